@@ -19,7 +19,7 @@ pub type Readiness = Arc<dyn Fn() -> Option<String> + Send + Sync>;
 
 /// The state that the admin interface reads and changes.
 #[derive(Clone)]
-pub struct Admin {
+pub struct AdminState {
     /// The metrics.
     pub metrics: Metrics,
     /// The log level.
@@ -32,7 +32,7 @@ pub struct Admin {
 ///
 /// # Errors
 /// When the listener fails as a whole.
-pub async fn serve(listener: TcpListener, admin: Admin, stop: CancellationToken) -> std::io::Result<()> {
+pub async fn serve(listener: TcpListener, admin: AdminState, stop: CancellationToken) -> std::io::Result<()> {
     let router = Router::new()
         .route("/healthz", get(|| async { "ok\n" }))
         .route("/readyz", get(ready))
@@ -43,7 +43,7 @@ pub async fn serve(listener: TcpListener, admin: Admin, stop: CancellationToken)
 }
 
 /// Serves only metrics, on an address that non-administrators may reach, until `stop`.
-pub async fn serve_metrics(listener: TcpListener, admin: Admin, stop: CancellationToken) -> std::io::Result<()> {
+pub async fn serve_metrics(listener: TcpListener, admin: AdminState, stop: CancellationToken) -> std::io::Result<()> {
     let router = Router::new().route("/metrics", get(metrics)).with_state(admin);
     axum::serve(listener, router).with_graceful_shutdown(stop.cancelled_owned()).await
 }
@@ -52,33 +52,36 @@ pub async fn serve_metrics(listener: TcpListener, admin: Admin, stop: Cancellati
 ///
 /// # Errors
 /// When the listener fails as a whole.
-pub async fn serve_health(listener: TcpListener, admin: Admin, stop: CancellationToken) -> std::io::Result<()> {
+pub async fn serve_health(listener: TcpListener, admin: AdminState, stop: CancellationToken) -> std::io::Result<()> {
     let router =
         Router::new().route("/healthz", get(|| async { "ok\n" })).route("/readyz", get(ready)).with_state(admin);
     axum::serve(listener, router).with_graceful_shutdown(stop.cancelled_owned()).await
 }
 
-async fn ready(State(admin): State<Admin>) -> impl IntoResponse {
+async fn ready(State(admin): State<AdminState>) -> impl IntoResponse {
     match (admin.readiness)() {
         None => (StatusCode::OK, "ok\n".to_owned()),
         Some(reason) => (StatusCode::SERVICE_UNAVAILABLE, format!("not ready: {reason}\n")),
     }
 }
 
-async fn metrics(State(admin): State<Admin>) -> impl IntoResponse {
+async fn metrics(State(admin): State<AdminState>) -> impl IntoResponse {
     ([(header::CONTENT_TYPE, "application/openmetrics-text; version=1.0.0; charset=utf-8")], admin.metrics.encode())
 }
 
-async fn log_level(State(admin): State<Admin>) -> String {
+async fn log_level(State(admin): State<AdminState>) -> String {
     format!("{}\n", admin.log_level.get())
 }
 
 #[derive(Debug, Deserialize)]
-struct Level {
+struct LevelQuery {
     level: Option<String>,
 }
 
-async fn set_log_level(State(admin): State<Admin>, Query(Level { level }): Query<Level>) -> impl IntoResponse {
+async fn set_log_level(
+    State(admin): State<AdminState>,
+    Query(LevelQuery { level }): Query<LevelQuery>,
+) -> impl IntoResponse {
     let Some(level) = level else {
         return (
             StatusCode::BAD_REQUEST,

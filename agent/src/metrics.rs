@@ -14,27 +14,28 @@ use prometheus_client::registry::Registry;
 
 /// The stage of the pipeline a number is about, as Envoy Gateway labels it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Stage {
+struct StageLabels {
     runner: &'static str,
     message: &'static str,
 }
 
 /// The only stage there is: objects in, snapshots out.
-const TRANSLATION: Stage = Stage { runner: "gateway-api", message: "provider-resources" };
+const TRANSLATION: StageLabels = StageLabels { runner: "gateway-api", message: "provider-resources" };
 
 /// The result of a stage.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Handled {
+struct ResultLabels {
     runner: &'static str,
     message: &'static str,
     status: &'static str,
 }
 
-const SUCCESS: Handled = Handled { runner: TRANSLATION.runner, message: TRANSLATION.message, status: "success" };
-const FAILURE: Handled = Handled { status: "failure", ..SUCCESS };
+const SUCCESS: ResultLabels =
+    ResultLabels { runner: TRANSLATION.runner, message: TRANSLATION.message, status: "success" };
+const FAILURE: ResultLabels = ResultLabels { status: "failure", ..SUCCESS };
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Severity {
+struct SeverityLabels {
     severity: &'static str,
 }
 
@@ -42,12 +43,12 @@ struct Severity {
 #[derive(Clone, Debug)]
 pub struct Metrics {
     registry: Arc<Mutex<Registry>>,
-    published: Family<Stage, Counter>,
-    translated: Family<Handled, Counter>,
-    translation_seconds: Family<Stage, Histogram>,
-    panics: Family<Stage, Counter>,
+    published: Family<StageLabels, Counter>,
+    translated: Family<ResultLabels, Counter>,
+    translation_seconds: Family<StageLabels, Histogram>,
+    panics: Family<StageLabels, Counter>,
     objects: Gauge,
-    file_findings: Family<Severity, Gauge>,
+    file_findings: Family<SeverityLabels, Gauge>,
     snapshot_problems: Gauge,
     snapshots_held: Gauge,
     quarantined: Gauge,
@@ -133,20 +134,20 @@ impl Metrics {
     }
 
     /// Registers a gauge whose series `read` returns at each scrape.
-    pub(crate) fn sample(&self, name: &str, help: &str, read: impl Fn() -> Vec<Sample> + Send + Sync + 'static) {
-        self.with_registry(|registry| registry.register(name, help, Sampled::Gauge(Box::new(read))));
+    pub(crate) fn sample(&self, name: &str, help: &str, read: impl Fn() -> Vec<GaugeSample> + Send + Sync + 'static) {
+        self.with_registry(|registry| registry.register(name, help, ScrapedMetric::Gauge(Box::new(read))));
     }
 
     /// Registers a counter whose value `read` returns at each scrape.
     pub(crate) fn sample_counter(&self, name: &str, help: &str, read: fn() -> f64) {
-        self.with_registry(|registry| registry.register(name, help, Sampled::Counter(read)));
+        self.with_registry(|registry| registry.register(name, help, ScrapedMetric::Counter(read)));
     }
 
     /// Registers the depth of the translation's input, which holds only the latest set of objects.
     pub(crate) fn sample_depth(&self, is_behind: impl Fn() -> bool + Send + Sync + 'static) {
         self.sample("watchable_depth", "1 while the latest resource set is not translated, else 0", move || {
-            let Stage { runner, message } = TRANSLATION;
-            vec![Sample::new(u8::from(is_behind()).into()).with("runner", runner).with("message", message)]
+            let StageLabels { runner, message } = TRANSLATION;
+            vec![GaugeSample::new(u8::from(is_behind()).into()).with("runner", runner).with("message", message)]
         });
     }
 
@@ -162,8 +163,8 @@ impl Metrics {
     pub fn loaded(&self, objects: usize, errors: usize, warnings: usize) {
         self.published.get_or_create(&TRANSLATION).inc();
         self.objects.set(count(objects));
-        self.file_findings.get_or_create(&Severity { severity: "error" }).set(count(errors));
-        self.file_findings.get_or_create(&Severity { severity: "warning" }).set(count(warnings));
+        self.file_findings.get_or_create(&SeverityLabels { severity: "error" }).set(count(errors));
+        self.file_findings.get_or_create(&SeverityLabels { severity: "warning" }).set(count(warnings));
     }
 
     /// A translation took this long, left this much out, and held this many snapshots back.
@@ -193,12 +194,12 @@ impl Metrics {
 }
 
 /// One series of a gauge that is read at each scrape.
-pub(crate) struct Sample {
+pub(crate) struct GaugeSample {
     labels: Vec<(&'static str, String)>,
     value: f64,
 }
 
-impl Sample {
+impl GaugeSample {
     /// A series without labels.
     pub(crate) const fn new(value: f64) -> Self {
         Self { labels: Vec::new(), value }
@@ -212,22 +213,22 @@ impl Sample {
 }
 
 /// A metric that is read at each scrape, and costs nothing in between.
-enum Sampled {
-    Gauge(Box<dyn Fn() -> Vec<Sample> + Send + Sync>),
+enum ScrapedMetric {
+    Gauge(Box<dyn Fn() -> Vec<GaugeSample> + Send + Sync>),
     Counter(fn() -> f64),
 }
 
-impl fmt::Debug for Sampled {
+impl fmt::Debug for ScrapedMetric {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Sampled")
     }
 }
 
-impl EncodeMetric for Sampled {
+impl EncodeMetric for ScrapedMetric {
     fn encode(&self, mut encoder: MetricEncoder<'_>) -> fmt::Result {
         match self {
             Self::Counter(read) => ConstCounter::new(read()).encode(encoder),
-            Self::Gauge(read) => read().iter().try_for_each(|Sample { labels, value }| {
+            Self::Gauge(read) => read().iter().try_for_each(|GaugeSample { labels, value }| {
                 if labels.is_empty() {
                     encoder.encode_gauge(value)
                 } else {
@@ -263,7 +264,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_those_dashboards_know() {
+    fn translation_metrics_use_envoy_gateway_names_and_labels() {
         let metrics = Metrics::default();
         metrics.loaded(3, 1, 0);
         metrics.translated(Duration::from_millis(5), 0, 1);
@@ -284,7 +285,7 @@ mod tests {
     #[test]
     fn sampled_labels_are_escaped() {
         let metrics = Metrics::default();
-        metrics.sample("odd", "Odd names", || vec![Sample::new(2.0).with("name", "a\"b\\c\n")]);
+        metrics.sample("odd", "Odd names", || vec![GaugeSample::new(2.0).with("name", "a\"b\\c\n")]);
         let text = metrics.encode();
         assert!(text.contains(r#"odd{name="a\"b\\c\n"} 2"#), "{text}");
     }

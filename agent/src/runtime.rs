@@ -16,7 +16,7 @@ use crate::lifecycle::Agent;
 use crate::program::args::{Args, Cli, Command};
 use crate::program::input_file;
 use crate::program::logging;
-use crate::program::settings::{Settings, Surroundings};
+use crate::program::settings::{ProcessEnvironment, Settings};
 
 /// How often the configuration file is looked at.
 const CONFIG_POLL: Duration = Duration::from_secs(1);
@@ -28,9 +28,9 @@ pub fn main() -> ExitCode {
         [mode, directory] if mode == OsStr::new(GUARD_MODE) => guard::run(Path::new(directory)),
         [mode, guard, program, rest @ ..] if mode == OsStr::new(EXEC_MODE) => {
             let guard = guard.to_str().and_then(|pid| pid.parse().ok()).unwrap_or_default();
-            Err(guard::become_envoy(guard, Path::new(program), rest))
+            Err(guard::exec_envoy(guard, Path::new(program), rest))
         }
-        _ => job(Cli::read()),
+        _ => run_command(Cli::read()),
     };
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
@@ -42,13 +42,13 @@ pub fn main() -> ExitCode {
 }
 
 /// Does what the command line asks for.
-fn job(cli: Cli) -> anyhow::Result<()> {
+fn run_command(cli: Cli) -> anyhow::Result<()> {
     match cli {
-        Cli { command: Some(Command::Server(args)), .. } => agent(&args),
-        Cli { command: None, agent: Some(args) } => agent(&args),
+        Cli { command: Some(Command::Server(args)), .. } => run_agent(&args),
+        Cli { command: None, agent: Some(args) } => run_agent(&args),
         Cli { command: Some(Command::Certgen(asked)), .. } => {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-            runtime.block_on(certificates::run(&asked, &Surroundings::of_process()))
+            runtime.block_on(certificates::run(&asked, &ProcessEnvironment::of_process()))
         }
         Cli { command: Some(Command::ShutdownManager(args)), .. } => shutdown_manager::manage(&args),
         Cli { command: Some(Command::Shutdown(args)), .. } => shutdown_manager::shut_down(&args),
@@ -56,8 +56,8 @@ fn job(cli: Cli) -> anyhow::Result<()> {
     }
 }
 
-fn agent(args: &Args) -> anyhow::Result<()> {
-    let surroundings = Surroundings::of_process();
+fn run_agent(args: &Args) -> anyhow::Result<()> {
+    let surroundings = ProcessEnvironment::of_process();
     let settings = Settings::read(args, &surroundings)?;
     let log_level = logging::start(&settings.log_level, settings.log_format).map_err(anyhow::Error::msg)?;
     // Resolved now, before an upgrade can replace the binary.
@@ -67,7 +67,7 @@ fn agent(args: &Args) -> anyhow::Result<()> {
         let mut signals = Signals::new(&args.config)?;
         let agent = Agent::start(settings, program.clone(), log_level).await?;
         let read = || Settings::read(args, &surroundings);
-        let agent = live(agent, read, &program, &mut signals).await?;
+        let agent = serve_until_stopped(agent, read, &program, &mut signals).await?;
         tokio::select! {
             () = agent.shut_down() => info!("agent stopped"),
             event = signals.stop() => warn!("{event} received again: exiting immediately; the guard processes keep draining Envoy"),
@@ -80,7 +80,7 @@ fn agent(args: &Args) -> anyhow::Result<()> {
 }
 
 /// Handles signals and reloads until a stop signal, then returns the agent for shutdown.
-async fn live(
+async fn serve_until_stopped(
     mut agent: Agent,
     read: impl Fn() -> anyhow::Result<Settings>,
     program: &Path,
@@ -88,29 +88,29 @@ async fn live(
 ) -> anyhow::Result<Agent> {
     loop {
         let event = tokio::select! {
-            why = agent.broken() => Event::Broken(why),
+            why = agent.run_until_failure() => RuntimeEvent::Broken(why),
             event = signals.next() => event,
         };
         match event {
-            Event::Reload => match read() {
-                Ok(newer) => agent = agent.renewed(newer, program.to_owned()).await?,
+            RuntimeEvent::Reload => match read() {
+                Ok(newer) => agent = agent.reload(newer, program.to_owned()).await?,
                 Err(error) => warn!("{error:#}; keeping the previous configuration"),
             },
-            Event::Stop(why) => {
+            RuntimeEvent::Stop(why) => {
                 info!("{why}: draining");
                 return Ok(agent);
             }
             // A partly failed agent would look healthy and do harm. Exit, so that the supervisor restarts it; the
             // Envoys keep running meanwhile.
-            Event::Broken(why) => {
-                agent.leave().await;
+            RuntimeEvent::Broken(why) => {
+                agent.detach().await;
                 bail!("{why}. The agent is exiting. Restart it: its Envoy proxies keep serving for a while");
             }
         }
     }
 }
 
-enum Event {
+enum RuntimeEvent {
     Reload,
     Broken(String),
     Stop(&'static str),
@@ -134,17 +134,17 @@ impl Signals {
         })
     }
 
-    async fn next(&mut self) -> Event {
+    async fn next(&mut self) -> RuntimeEvent {
         loop {
             tokio::select! {
-                _ = self.terminate.recv() => return Event::Stop("SIGTERM"),
-                _ = self.interrupt.recv() => return Event::Stop("SIGINT"),
-                _ = self.hangup.recv() => return Event::Reload,
+                _ = self.terminate.recv() => return RuntimeEvent::Stop("SIGTERM"),
+                _ = self.interrupt.recv() => return RuntimeEvent::Stop("SIGINT"),
+                _ = self.hangup.recv() => return RuntimeEvent::Reload,
                 () = tokio::time::sleep(CONFIG_POLL) => {
                     let path = self.config.path.clone();
                     let now = tokio::task::spawn_blocking(move || input_file::read(&path).ok()).await.ok().flatten();
                     if self.config.has_changed(now) {
-                        return Event::Reload;
+                        return RuntimeEvent::Reload;
                     }
                 }
             }
@@ -195,7 +195,7 @@ mod tests {
     use crate::program::logging::LogLevel;
 
     #[test]
-    fn a_configuration_that_is_being_written_is_left_alone() {
+    fn configuration_change_counts_only_after_two_equal_polls() {
         let mut file = ConfigFile { path: PathBuf::new(), used: Some(b"old".to_vec()), last: Some(b"old".to_vec()) };
         let mut look = |now: &str| file.has_changed(Some(now.as_bytes().to_vec()));
         let looks = ["old", "", "ne", "new", "new", "new", "", "new"].map(&mut look);
@@ -213,34 +213,34 @@ provider: {type: Custom, custom: {resource: {type: File, file: {paths: [PATH]}}}
         let nowhere = ["xds", "api", "admin", "metrics"].map(|what| format!("--{what}-address=127.0.0.1:0"));
         let words = ["gateway-agent".to_owned(), format!("--config={}", config.display())];
         let args = Cli::parse_from(words.into_iter().chain(nowhere)).agent.context("no arguments")?;
-        Settings::read(&args, &Surroundings::default())
+        Settings::read(&args, &ProcessEnvironment::default())
     }
 
     #[tokio::test]
-    async fn an_agent_with_a_dead_task_ends_and_says_why() {
+    async fn agent_exits_with_the_reason_when_an_essential_task_panics() {
         let directory = tempfile::tempdir().unwrap();
         let settings = || settings(CONFIG, directory.path());
         let agent = Agent::start(settings().unwrap(), "/nonexistent".into(), LogLevel::unconnected()).await.unwrap();
-        agent.tasks().essential("translation", async { panic!("a fault of ours") });
+        agent.tasks().spawn_essential("translation", async { panic!("a fault of ours") });
         let mut signals = Signals::new(&directory.path().join("config.yaml")).unwrap();
-        let lived = live(agent, settings, Path::new("/nonexistent"), &mut signals);
+        let lived = serve_until_stopped(agent, settings, Path::new("/nonexistent"), &mut signals);
         let lived = tokio::time::timeout(Duration::from_secs(10), lived).await.expect("it goes on");
         let error = lived.err().expect("it ends well").to_string();
         assert!(error.starts_with("task `translation` failed: ") && error.contains("a fault of ours"), "{error}");
     }
 
     #[tokio::test]
-    async fn a_configuration_counts_as_a_whole_or_not_at_all() {
+    async fn reload_restarts_only_if_needed_and_rolls_back_on_failure() {
         let directory = tempfile::tempdir().unwrap();
         let read = |text: &str| settings(text, directory.path()).unwrap();
         let agent = Agent::start(read(CONFIG), "/nonexistent".into(), LogLevel::unconnected()).await.unwrap();
         let before = agent.addresses;
         let louder = read(&format!("{CONFIG}logging: {{level: {{default: debug}}}}\n"));
-        let agent = agent.renewed(louder, "/nonexistent".into()).await.unwrap();
+        let agent = agent.reload(louder, "/nonexistent".into()).await.unwrap();
         assert_eq!(agent.addresses, before, "the same agent");
 
         let agent =
-            agent.renewed(read(&format!("{CONFIG}extensionApis: {{enableBackend: true}}\n")), "/nonexistent".into());
+            agent.reload(read(&format!("{CONFIG}extensionApis: {{enableBackend: true}}\n")), "/nonexistent".into());
         let agent = agent.await.unwrap();
         assert_ne!(agent.addresses, before, "another one");
 
@@ -248,8 +248,8 @@ provider: {type: Custom, custom: {resource: {type: File, file: {paths: [PATH]}}}
         let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let mut unusable = read(CONFIG);
         unusable.xds_address = taken.local_addr().ok();
-        let agent = agent.renewed(unusable, "/nonexistent".into()).await.unwrap();
+        let agent = agent.reload(unusable, "/nonexistent".into()).await.unwrap();
         assert_ne!(agent.addresses.xds, taken.local_addr().ok());
-        agent.leave().await;
+        agent.detach().await;
     }
 }

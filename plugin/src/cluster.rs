@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::pin::{Pin, pin};
 use std::time::Duration;
 
-use gateway_shared::reports::question::Kind;
+use gateway_shared::reports::question::ExplainKind;
 use gateway_shared::values::http_proxy::HttpProxies;
 use hyper::header::{AUTHORIZATION, HeaderValue};
 use hyper::{Request, Uri};
@@ -16,7 +16,7 @@ use kube::config::{AuthInfo, ExecConfig, KubeConfigOptions, Kubeconfig, Kubeconf
 use kube::{Api, Client, Config};
 use tower::util::MapRequestLayer;
 
-use crate::args::connection::Connection;
+use crate::args::connection::ConnectionFlags;
 use crate::credentials;
 use crate::exit::{Exit, Failure};
 
@@ -45,13 +45,13 @@ impl Cluster {
     ///
     /// # Errors
     /// When there is no kubeconfig, or it can't be used.
-    pub async fn connect(connection: &Connection) -> Result<Self, Failure> {
-        let mut config = configuration(connection, &Places::of_process()).await?;
+    pub async fn connect(connection: &ConnectionFlags) -> Result<Self, Failure> {
+        let mut config = configuration(connection, &KubeconfigLocations::of_process()).await?;
         let plugin = credentials::resolve(&mut config.auth_info)?;
         let mut once = config.clone();
         once.default_retry = false;
         let (client, without_retries) = (client(config.clone(), plugin.clone())?, client(once, plugin)?);
-        let Connection { request_timeout, agent_token, .. } = connection;
+        let ConnectionFlags { request_timeout, agent_token, .. } = connection;
         let namespace = config.default_namespace.clone();
         let request_timeout = (!request_timeout.is_zero()).then_some(*request_timeout);
         Ok(Self { client, without_retries, agent_token: agent_token.clone(), config, namespace, request_timeout })
@@ -60,29 +60,29 @@ impl Cluster {
     /// Awaits one API server request, within `--request-timeout`.
     ///
     /// # Errors
-    /// When the API server returns an error (see [`refused`]), or times out.
-    pub async fn ask<T>(
+    /// When the API server returns an error (see [`failure_from_kube_error`]), or times out.
+    pub async fn request<T>(
         &self,
         what: &str,
-        question: impl Future<Output = Result<T, kube::Error>>,
+        future: impl Future<Output = Result<T, kube::Error>>,
     ) -> Result<T, Failure> {
-        let answer = match self.request_timeout {
-            None => question.await,
-            Some(limit) => tokio::time::timeout(limit, question).await.map_err(|_| {
+        let result = match self.request_timeout {
+            None => future.await,
+            Some(limit) => tokio::time::timeout(limit, future).await.map_err(|_| {
                 Failure::new(Exit::TimedOut, format!("the API server didn't respond within {limit:?}: {what}"))
                     .hint("increase the timeout: --request-timeout=1m")
             })?,
         };
-        answer.map_err(|error| refused(what, &error))
+        result.map_err(|error| failure_from_kube_error(what, &error))
     }
 
     /// Discovers the API resource for `kind`, in the server's preferred version. This takes several requests.
     ///
     /// # Errors
     /// When the server doesn't serve the kind, or the requests fail.
-    pub async fn resource(&self, kind: Kind) -> Result<ApiResource, Failure> {
+    pub async fn resource(&self, kind: ExplainKind) -> Result<ApiResource, Failure> {
         let group = kube::discovery::group(&self.client, kind.group());
-        let group = self.ask(&format!("discover the API for {}", kind.kind()), group).await?;
+        let group = self.request(&format!("discover the API for {}", kind.kind()), group).await?;
         let (resource, _) = group.recommended_kind(kind.kind()).ok_or_else(|| {
             Failure::new(Exit::Undetermined, format!("this cluster has no {}.{}", kind.plural(), kind.group()))
                 .hint("its CRD isn't installed")
@@ -113,7 +113,7 @@ fn client(mut config: Config, plugin: Option<ExecConfig>) -> Result<Client, Fail
         }
         request
     });
-    let builder = ClientBuilder::try_from(config).map_err(|error| match causes(&error) {
+    let builder = ClientBuilder::try_from(config).map_err(|error| match error_chain(&error) {
         why if why.contains("UnsupportedCertVersion") => {
             unusable("its client certificate is an X.509 version 1 certificate, and only version 3 is supported")
                 .hint("use a token instead: --token \"$(kubectl create token SERVICE_ACCOUNT)\"")
@@ -136,8 +136,8 @@ pub fn proxy_for(url: &Uri) -> Result<Option<Uri>, Failure> {
 }
 
 /// Whether a cluster is configured: by flags, by a kubeconfig in a default location, or by running in a pod.
-pub fn is_configured(connection: &Connection) -> bool {
-    connection.names_a_cluster() || Places::of_process().is_anywhere()
+pub fn is_configured(connection: &ConnectionFlags) -> bool {
+    connection.names_a_cluster() || KubeconfigLocations::of_process().has_any()
 }
 
 /// Runs `work`, which talks to a cluster, on a new runtime.
@@ -160,7 +160,7 @@ fn run(work: Pin<&mut dyn Future<Output = ()>>) -> Result<(), Failure> {
 }
 
 /// Turns a failed API server request into a failure. `what` describes the request, such as `list pods in default`.
-pub fn refused(what: &str, error: &kube::Error) -> Failure {
+pub fn failure_from_kube_error(what: &str, error: &kube::Error) -> Failure {
     match error {
         kube::Error::Api(status) if status.code == 401 => {
             Failure::new(Exit::Undetermined, format!("the API server can't authenticate you: {}", status.message))
@@ -170,13 +170,13 @@ pub fn refused(what: &str, error: &kube::Error) -> Failure {
             Failure::new(Exit::Undetermined, format!("you may not {what}: {}", status.message))
         }
         kube::Error::Api(status) => Failure::new(Exit::Undetermined, format!("can't {what}: {}", status.message)),
-        other => Failure::new(Exit::Undetermined, format!("the API server can't be reached: {}", causes(other)))
+        other => Failure::new(Exit::Undetermined, format!("the API server can't be reached: {}", error_chain(other)))
             .hint("check the cluster with `kubectl config get-contexts`, or choose another one with --context"),
     }
 }
 
 /// An error and its causes on one line, without repetitions.
-pub fn causes(error: &dyn std::error::Error) -> String {
+pub fn error_chain(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();
     while let Some(error) = cause {
@@ -191,7 +191,7 @@ pub fn causes(error: &dyn std::error::Error) -> String {
 
 /// Where a kubeconfig may be when no flag names one.
 #[derive(Clone, Debug, Default)]
-struct Places {
+struct KubeconfigLocations {
     /// `KUBECONFIG`: a list of files.
     variable: Option<OsString>,
     /// `~/.kube/config`.
@@ -200,7 +200,7 @@ struct Places {
     in_pod: bool,
 }
 
-impl Places {
+impl KubeconfigLocations {
     fn of_process() -> Self {
         let home = std::env::home_dir().map(|home| home.join(".kube").join("config"));
         Self {
@@ -218,19 +218,28 @@ impl Places {
         }
     }
 
-    fn is_anywhere(&self) -> bool {
+    fn has_any(&self) -> bool {
         self.in_pod || !self.files().is_empty()
     }
 }
 
 /// The configuration of the client.
-async fn configuration(connection: &Connection, places: &Places) -> Result<Config, Failure> {
-    let Connection { kubeconfig, context, cluster, user, token, agent_token: _, as_user, as_group, request_timeout: _ } =
-        connection;
+async fn configuration(connection: &ConnectionFlags, places: &KubeconfigLocations) -> Result<Config, Failure> {
+    let ConnectionFlags {
+        kubeconfig,
+        context,
+        cluster,
+        user,
+        token,
+        agent_token: _,
+        as_user,
+        as_group,
+        request_timeout: _,
+    } = connection;
     let files = kubeconfig.as_ref().map_or_else(|| places.files(), |path| vec![path.clone()]);
     let mut config = if files.is_empty() {
         if !places.in_pod {
-            return Err(nowhere(places));
+            return Err(no_kubeconfig_error(places));
         }
         Config::incluster().map_err(|error| unusable(&error.to_string()))?
     } else {
@@ -239,7 +248,7 @@ async fn configuration(connection: &Connection, places: &Places) -> Result<Confi
         let known: Vec<String> = read.contexts.iter().map(|context| context.name.clone()).collect();
         let named = proxy_url(&read, &options);
         let mut config =
-            Config::from_custom_kubeconfig(read, &options).await.map_err(|error| misread(&error, &known))?;
+            Config::from_custom_kubeconfig(read, &options).await.map_err(|error| kubeconfig_error(&error, &known))?;
         // kube matches `NO_PROXY` against the proxy's URL instead of the server's.
         config.proxy_url = match named {
             Some(url) => Some(url.parse().map_err(|error| unusable(&format!("proxy-url is not a URL: {error}")))?),
@@ -281,14 +290,14 @@ fn read(files: &[PathBuf]) -> Result<Kubeconfig, Failure> {
 }
 
 fn unreadable(path: &Path, error: &KubeconfigError) -> Failure {
-    Failure::new(Exit::BadInput, format!("the kubeconfig {} can't be read: {}", path.display(), causes(error)))
+    Failure::new(Exit::BadInput, format!("the kubeconfig {} can't be read: {}", path.display(), error_chain(error)))
 }
 
 fn unusable(why: &str) -> Failure {
     Failure::new(Exit::BadInput, format!("the kubeconfig can't be used: {why}"))
 }
 
-fn nowhere(places: &Places) -> Failure {
+fn no_kubeconfig_error(places: &KubeconfigLocations) -> Failure {
     let looked = match &places.variable {
         Some(list) => format!("KUBECONFIG is set to {}, which doesn't exist", list.to_string_lossy()),
         None => "~/.kube/config doesn't exist, and KUBECONFIG is not set".to_owned(),
@@ -298,7 +307,7 @@ fn nowhere(places: &Places) -> Failure {
         .hint("or read manifests without a cluster: -f manifests/")
 }
 
-fn misread(error: &KubeconfigError, known: &[String]) -> Failure {
+fn kubeconfig_error(error: &KubeconfigError, known: &[String]) -> Failure {
     let contexts = || match known {
         [] => "the kubeconfig has no contexts".to_owned(),
         known => format!("available contexts: {}", known.join(", ")),
@@ -313,7 +322,7 @@ fn misread(error: &KubeconfigError, known: &[String]) -> Failure {
         KubeconfigError::LoadClusterOfContext(name) => {
             Failure::new(Exit::Usage, format!("the kubeconfig has no cluster `{name}`"))
         }
-        other => unusable(&causes(other)),
+        other => unusable(&error_chain(other)),
     }
 }
 
@@ -332,42 +341,43 @@ contexts:
 - {name: two, context: {cluster: d, user: u}}
 ";
 
-    fn places(text: &str) -> (tempfile::TempDir, Places) {
+    fn places(text: &str) -> (tempfile::TempDir, KubeconfigLocations) {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("config");
         std::fs::write(&path, text).unwrap();
         let list = std::env::join_paths([folder.path().join("absent"), path]).unwrap();
-        (folder, Places { variable: Some(list), home: None, in_pod: false })
+        (folder, KubeconfigLocations { variable: Some(list), home: None, in_pod: false })
     }
 
-    async fn told(connection: &Connection, places: &Places) -> String {
+    async fn describe_config(connection: &ConnectionFlags, places: &KubeconfigLocations) -> String {
         match configuration(connection, places).await {
             Ok(Config { cluster_url, default_namespace, auth_info, .. }) => {
                 format!("{cluster_url} {default_namespace} {:?}", auth_info.impersonate)
             }
-            Err(Failure::Told { message, hints, .. }) => format!("{message}; {}", hints.join("; ")),
+            Err(Failure::Message { message, hints, .. }) => format!("{message}; {}", hints.join("; ")),
             Err(other) => other.to_string(),
         }
     }
 
     #[tokio::test]
-    async fn flags_win_over_the_context_and_absent_files_are_passed_over() {
+    async fn flags_override_current_context_and_missing_kubeconfigs_are_skipped() {
         let (_folder, places) = places(TWO_CONTEXTS);
-        let plain = Connection::default();
-        assert_eq!(told(&plain, &places).await, "https://one.example/ shop None");
-        let other = Connection { context: Some("two".into()), as_user: Some("eve".into()), ..Connection::default() };
-        assert_eq!(told(&other, &places).await, "https://two.example/ default Some(\"eve\")");
-        let cluster = Connection { cluster: Some("d".into()), ..Connection::default() };
-        assert_eq!(told(&cluster, &places).await, "https://two.example/ shop None");
+        let plain = ConnectionFlags::default();
+        assert_eq!(describe_config(&plain, &places).await, "https://one.example/ shop None");
+        let other =
+            ConnectionFlags { context: Some("two".into()), as_user: Some("eve".into()), ..ConnectionFlags::default() };
+        assert_eq!(describe_config(&other, &places).await, "https://two.example/ default Some(\"eve\")");
+        let cluster = ConnectionFlags { cluster: Some("d".into()), ..ConnectionFlags::default() };
+        assert_eq!(describe_config(&cluster, &places).await, "https://two.example/ shop None");
     }
 
     #[tokio::test]
-    async fn what_is_missing_is_named_with_what_there_is() {
+    async fn unknown_context_lists_contexts_and_missing_kubeconfig_is_reported() {
         let (_folder, places) = places(TWO_CONTEXTS);
-        let wrong = Connection { context: Some("three".into()), ..Connection::default() };
-        let told = told(&wrong, &places).await;
-        assert!(told.contains("no context `three`") && told.contains("one, two"), "{told}");
-        let nowhere = configuration(&Connection::default(), &Places::default()).await.unwrap_err();
+        let wrong = ConnectionFlags { context: Some("three".into()), ..ConnectionFlags::default() };
+        let message = describe_config(&wrong, &places).await;
+        assert!(message.contains("no context `three`") && message.contains("one, two"), "{message}");
+        let nowhere = configuration(&ConnectionFlags::default(), &KubeconfigLocations::default()).await.unwrap_err();
         assert!(nowhere.to_string().contains("no kubeconfig"), "{nowhere}");
     }
 }

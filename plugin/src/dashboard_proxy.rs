@@ -28,9 +28,9 @@ use tonic::body::Body;
 use tonic::transport::Channel;
 use tower::ServiceExt as _;
 
-use crate::client::Live;
-use crate::cluster::causes;
-use crate::exit::{Exit, Failure, Outcome};
+use crate::client::QueryClient;
+use crate::cluster::error_chain;
+use crate::exit::{CommandResult, Exit, Failure};
 
 /// The path of the agent's dashboard.
 const PAGES: &str = "/dashboard";
@@ -43,23 +43,23 @@ const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
 /// A reverse proxy from one browser to one agent.
 pub struct DashboardProxy<'a> {
-    live: &'a Live<'a>,
+    client: &'a QueryClient<'a>,
     listener: TcpListener,
     port: u16,
     secret: String,
     /// The one-time token that redirects to the secret URL.
-    once: Mutex<Option<String>>,
+    one_time_token: Mutex<Option<String>>,
     /// The channel to the agent, and the user's credentials. `None` before the first request; replaced after a failed
     /// one.
     agent: Mutex<Option<(Channel, HeaderMap)>>,
 }
 
 impl<'a> DashboardProxy<'a> {
-    /// Starts listening on `port`, or on any free port for 0, to proxy to `live`.
+    /// Starts listening on `port`, or on any free port for 0, to proxy to `client`.
     ///
     /// # Errors
     /// When the port is taken, or the agent can't be reached or has no dashboard.
-    pub async fn open(live: &'a Live<'a>, port: u16) -> Result<Self, Failure> {
+    pub async fn open(client: &'a QueryClient<'a>, port: u16) -> Result<Self, Failure> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await;
         let taken = |error| {
             Failure::new(Exit::Undetermined, format!("can't listen on port {port}: {error}"))
@@ -67,15 +67,15 @@ impl<'a> DashboardProxy<'a> {
         };
         let listener = listener.map_err(taken)?;
         let port = listener.local_addr().map_err(taken)?.port();
-        let once = Mutex::new(Some(secret()?));
-        let gate = Self { live, listener, port, secret: secret()?, once, agent: Mutex::new(None) };
-        let first = Request::get(format!("{PAGES}/style.css")).body(Body::empty()).map_err(unsent)?;
-        let answer = gate.ask(&first.into_parts().0, &[]).await?;
-        if answer.headers().get(CONTENT_TYPE).is_none_or(|kind| kind != "text/css") {
-            return Err(Failure::new(Exit::Undetermined, format!("{} has no dashboard", live.way()))
+        let one_time_token = Mutex::new(Some(secret()?));
+        let proxy = Self { client, listener, port, secret: secret()?, one_time_token, agent: Mutex::new(None) };
+        let first = Request::get(format!("{PAGES}/style.css")).body(Body::empty()).map_err(request_build_error)?;
+        let response = proxy.forward(&first.into_parts().0, &[]).await?;
+        if response.headers().get(CONTENT_TYPE).is_none_or(|kind| kind != "text/css") {
+            return Err(Failure::new(Exit::Undetermined, format!("{} has no dashboard", client.location()))
                 .hint("the agent may be older than the plugin: check with `kubectl gateway version`"));
         }
-        Ok(gate)
+        Ok(proxy)
     }
 
     /// The address of the first page.
@@ -84,8 +84,8 @@ impl<'a> DashboardProxy<'a> {
     }
 
     /// A one-time URL that redirects to the first page.
-    pub fn address_for_once(&self) -> String {
-        let once = self.once.lock().map(|once| once.clone()).ok().flatten().unwrap_or_default();
+    pub fn one_time_address(&self) -> String {
+        let once = self.one_time_token.lock().map(|once| once.clone()).ok().flatten().unwrap_or_default();
         format!("http://127.0.0.1:{}/{once}", self.port)
     }
 
@@ -93,104 +93,107 @@ impl<'a> DashboardProxy<'a> {
     ///
     /// # Errors
     /// Never: failed connections are ignored.
-    pub async fn keep(&self) -> Outcome {
+    pub async fn serve(&self) -> CommandResult {
         let connections = futures::stream::unfold((), |()| async { Some((self.listener.accept().await, ())) });
         let serve = |accepted: std::io::Result<(TcpStream, SocketAddr)>| async move {
             let Ok((stream, _)) = accepted else { return };
-            let service = service_fn(|request| async move { Ok::<_, Infallible>(self.answer(request).await) });
+            let service = service_fn(|request| async move { Ok::<_, Infallible>(self.handle(request).await) });
             // A dropped connection is for the browser to handle.
             let _ = http1::Builder::new().serve_connection(TokioIo::new(stream), service).await;
         };
         connections.for_each_concurrent(None, serve).await;
-        Ok(Exit::Fine)
+        Ok(Exit::Success)
     }
 
-    async fn answer(&self, request: Request<Incoming>) -> Response<Body> {
+    async fn handle(&self, request: Request<Incoming>) -> Response<Body> {
         let (mut head, body) = request.into_parts();
-        if !is_of_this_machine(&head.headers) || !is_own(&head.headers) {
-            return told(StatusCode::FORBIDDEN, "Cross-site requests are not allowed.");
+        if !has_loopback_host(&head.headers) || !is_same_origin(&head.headers) {
+            return text_response(StatusCode::FORBIDDEN, "Cross-site requests are not allowed.");
         }
         let path = head.uri.path().trim_start_matches('/').to_owned();
         let (key, page) = path.split_once('/').unwrap_or((&path, ""));
-        if self.once.lock().is_ok_and(|mut once| once.take_if(|once| is_same(once, key)).is_some()) {
-            let mut answer = told(StatusCode::SEE_OTHER, "");
+        if self.one_time_token.lock().is_ok_and(|mut once| once.take_if(|once| constant_time_eq(once, key)).is_some()) {
+            let mut response = text_response(StatusCode::SEE_OTHER, "");
             if let Ok(to) = HeaderValue::from_str(&format!("/{}/", self.secret)) {
-                answer.headers_mut().insert(LOCATION, to);
+                response.headers_mut().insert(LOCATION, to);
             }
-            return answer;
+            return response;
         }
-        if !is_same(&self.secret, key) {
+        if !constant_time_eq(&self.secret, key) {
             let words = "This URL is invalid or has expired: its command has exited, or it was a one-time URL.\nUse the URL \
                  that `kubectl gateway dashboard` prints.";
-            return told(StatusCode::FORBIDDEN, words);
+            return text_response(StatusCode::FORBIDDEN, words);
         }
         if ![Method::GET, Method::HEAD, Method::POST].contains(&head.method) {
-            return told(StatusCode::METHOD_NOT_ALLOWED, "The dashboard is read-only.");
+            return text_response(StatusCode::METHOD_NOT_ALLOWED, "The dashboard is read-only.");
         }
         let query = head.uri.query().map(|query| format!("?{query}")).unwrap_or_default();
         let Ok(uri) = format!("{PAGES}/{page}{query}").parse() else {
-            return told(StatusCode::BAD_REQUEST, "The URL is invalid.");
+            return text_response(StatusCode::BAD_REQUEST, "The URL is invalid.");
         };
         let Ok(form) = Limited::new(body, FORM_LIMIT).collect().await else {
-            return told(StatusCode::PAYLOAD_TOO_LARGE, "The request body is too large.");
+            return text_response(StatusCode::PAYLOAD_TOO_LARGE, "The request body is too large.");
         };
         head.uri = uri;
-        match self.ask(&head, &form.to_bytes()).await {
-            Ok(answer) => answer,
-            Err(Failure::Told { message, .. }) => told(StatusCode::BAD_GATEWAY, &message),
-            Err(Failure::BrokenPipe) => told(StatusCode::BAD_GATEWAY, "The agent is unreachable."),
+        match self.forward(&head, &form.to_bytes()).await {
+            Ok(response) => response,
+            Err(Failure::Message { message, .. }) => text_response(StatusCode::BAD_GATEWAY, &message),
+            Err(Failure::BrokenPipe) => text_response(StatusCode::BAD_GATEWAY, "The agent is unreachable."),
         }
     }
 
     /// Requests a page from the agent, reconnecting if the last connection has closed or its credentials have expired.
-    async fn ask(&self, head: &Parts, form: &[u8]) -> Result<Response<Body>, Failure> {
+    async fn forward(&self, head: &Parts, form: &[u8]) -> Result<Response<Body>, Failure> {
         let known = self.agent.lock().ok().and_then(|known| known.clone());
         if let Some((channel, identity)) = known
-            && let Ok(answer) = channel.oneshot(question(head, &identity, form)?).await
-            && answer.status() != StatusCode::UNAUTHORIZED
+            && let Ok(response) = channel.oneshot(upstream_request(head, &identity, form)?).await
+            && response.status() != StatusCode::UNAUTHORIZED
         {
-            return Ok(answer);
+            return Ok(response);
         }
-        let (channel, identity) = self.live.agent()?.channel().await?;
+        let (channel, identity) = self.client.agent()?.channel().await?;
         let identity = identity.into_headers();
         if let Ok(mut known) = self.agent.lock() {
             *known = Some((channel.clone(), identity.clone()));
         }
-        channel.oneshot(question(head, &identity, form)?).await.map_err(|error| {
-            Failure::new(Exit::Undetermined, format!("{} doesn't respond: {}", self.live.way(), causes(&error)))
+        channel.oneshot(upstream_request(head, &identity, form)?).await.map_err(|error| {
+            Failure::new(
+                Exit::Undetermined,
+                format!("{} doesn't respond: {}", self.client.location(), error_chain(&error)),
+            )
         })
     }
 }
 
 /// The request to the agent: only the browser's method, URI and form, plus the user's credentials.
-fn question(head: &Parts, identity: &HeaderMap, form: &[u8]) -> Result<Request<Body>, Failure> {
+fn upstream_request(head: &Parts, identity: &HeaderMap, form: &[u8]) -> Result<Request<Body>, Failure> {
     let body = Body::new(Full::new(form.to_vec().into()));
-    let mut question = Request::builder().method(&head.method).uri(&head.uri).body(body).map_err(unsent)?;
-    question.headers_mut().extend(identity.clone());
+    let mut request = Request::builder().method(&head.method).uri(&head.uri).body(body).map_err(request_build_error)?;
+    request.headers_mut().extend(identity.clone());
     if let Some(kind) = head.headers.get(CONTENT_TYPE) {
-        question.headers_mut().insert(CONTENT_TYPE, kind.clone());
+        request.headers_mut().insert(CONTENT_TYPE, kind.clone());
     }
-    Ok(question)
+    Ok(request)
 }
 
-fn unsent(error: hyper::http::Error) -> Failure {
+fn request_build_error(error: hyper::http::Error) -> Failure {
     Failure::new(Exit::Undetermined, format!("can't build the dashboard request: {error}"))
 }
 
 /// Whether `Host` is a loopback name, rather than another name that resolves to this machine (DNS rebinding).
-fn is_of_this_machine(headers: &HeaderMap) -> bool {
+fn has_loopback_host(headers: &HeaderMap) -> bool {
     let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
     let name = host.rsplit_once(':').map_or(host, |(name, _)| name);
     ["127.0.0.1", "localhost"].contains(&name)
 }
 
 /// Whether the user or one of these pages initiated the request. Browsers that omit the header are let through.
-fn is_own(headers: &HeaderMap) -> bool {
+fn is_same_origin(headers: &HeaderMap) -> bool {
     headers.get(SEC_FETCH_SITE).is_none_or(|site| site == "none" || site == "same-origin")
 }
 
 /// Compares two secrets in constant time.
-fn is_same(secret: &str, given: &str) -> bool {
+fn constant_time_eq(secret: &str, given: &str) -> bool {
     secret.len() == given.len() && secret.bytes().zip(given.bytes()).fold(0, |all, (a, b)| all | (a ^ b)) == 0
 }
 
@@ -203,11 +206,11 @@ fn secret() -> Result<String, Failure> {
 }
 
 /// A plain-text response from this proxy itself.
-fn told(status: StatusCode, words: &str) -> Response<Body> {
-    let mut answer = Response::new(Body::new(Full::new(format!("{words}\n").into())));
-    *answer.status_mut() = status;
-    answer.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
-    answer
+fn text_response(status: StatusCode, words: &str) -> Response<Body> {
+    let mut response = Response::new(Body::new(Full::new(format!("{words}\n").into())));
+    *response.status_mut() = status;
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
+    response
 }
 
 #[cfg(test)]
@@ -219,29 +222,37 @@ mod tests {
     }
 
     #[test]
-    fn a_name_that_is_made_to_point_here_leads_nowhere() {
+    fn dashboard_rejects_non_loopback_host_header() {
         for host in ["127.0.0.1:4000", "localhost:4000", "localhost"] {
-            assert!(is_of_this_machine(&headers(HOST, host)), "{host}");
+            assert!(has_loopback_host(&headers(HOST, host)), "{host}");
         }
         for host in ["evil.example:4000", "127.0.0.1.evil.example:4000", "localhost.evil.example", "[::1]:4000", ""] {
-            assert!(!is_of_this_machine(&headers(HOST, host)), "{host}");
+            assert!(!has_loopback_host(&headers(HOST, host)), "{host}");
         }
-        assert!(!is_of_this_machine(&HeaderMap::new()));
+        assert!(!has_loopback_host(&HeaderMap::new()));
     }
 
     #[test]
-    fn other_sites_lead_nowhere() {
-        assert!(is_own(&headers(SEC_FETCH_SITE, "none")) && is_own(&headers(SEC_FETCH_SITE, "same-origin")));
+    fn dashboard_rejects_same_site_and_cross_site_requests() {
+        assert!(
+            is_same_origin(&headers(SEC_FETCH_SITE, "none")) && is_same_origin(&headers(SEC_FETCH_SITE, "same-origin"))
+        );
         // Another port of this machine is the same site.
-        assert!(!is_own(&headers(SEC_FETCH_SITE, "same-site")) && !is_own(&headers(SEC_FETCH_SITE, "cross-site")));
+        assert!(
+            !is_same_origin(&headers(SEC_FETCH_SITE, "same-site"))
+                && !is_same_origin(&headers(SEC_FETCH_SITE, "cross-site"))
+        );
     }
 
     #[test]
-    fn a_secret_is_new_each_time_and_compared_as_a_whole() {
+    fn dashboard_secret_is_random_and_compared_in_full() {
         let (one, other) = (secret().unwrap(), secret().unwrap());
         assert_eq!(one.len(), 24);
         assert!(
-            is_same(&one, &one) && !is_same(&one, &other) && !is_same(&one, "") && !is_same(&one, &format!("{one}x"))
+            constant_time_eq(&one, &one)
+                && !constant_time_eq(&one, &other)
+                && !constant_time_eq(&one, "")
+                && !constant_time_eq(&one, &format!("{one}x"))
         );
     }
 }

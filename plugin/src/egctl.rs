@@ -4,7 +4,7 @@ use std::ffi::OsString;
 
 /// A command line converted to our syntax, with notes on what was ignored.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Translated {
+pub struct ConvertedArgs {
     /// The command line; the first word is the program's own name.
     pub words: Vec<OsString>,
     /// The flags that were ignored, one sentence each.
@@ -74,7 +74,7 @@ const TYPES: [(&str, &str); 3] = [
 ];
 
 /// Converts an `egctl` command line to ours. Any other is returned unchanged.
-pub fn translated(words: Vec<OsString>) -> Translated {
+pub fn convert(words: Vec<OsString>) -> ConvertedArgs {
     let text = |index: usize| words.get(index).and_then(|word| word.to_str());
     let is_experimental = matches!(text(1), Some("x" | "experimental"));
     let known = COMMANDS.iter().find(|(theirs, ..)| is_experimental && text(2) == Some(theirs));
@@ -82,10 +82,10 @@ pub fn translated(words: Vec<OsString>) -> Translated {
     let has_format =
         (0..words.len()).filter_map(text).any(|word| word.starts_with("-o") || word.starts_with("--output"));
     let Some((theirs, ours, flags)) = known.or(is_config.then_some(&CONFIG)) else {
-        return Translated { words, notes: Vec::new() };
+        return ConvertedArgs { words, notes: Vec::new() };
     };
     let mut words = words.into_iter();
-    let mut translated = Translated { words: words.by_ref().take(1).collect(), notes: Vec::new() };
+    let mut translated = ConvertedArgs { words: words.by_ref().take(1).collect(), notes: Vec::new() };
     translated.words.push((*ours).into());
     let mut words = words.skip(2);
     while let Some(word) = words.next() {
@@ -124,9 +124,9 @@ fn argument(command: &str, word: &str) -> Option<OsString> {
 mod tests {
     use super::*;
 
-    fn ours(words: &str) -> (String, usize) {
+    fn convert_and_parse(words: &str) -> (String, usize) {
         let words = format!("kubectl-gateway {words}").split(' ').map(OsString::from).collect();
-        let Translated { words, notes } = translated(words);
+        let ConvertedArgs { words, notes } = convert(words);
         let words: Vec<String> = words.into_iter().skip(1).map(|word| word.into_string().unwrap()).collect();
         let line = words.join(" ");
         let parsed =
@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn the_examples_of_egctl_can_be_typed() {
+    fn egctl_example_commands_convert_to_valid_commands() {
         for (theirs, wanted, notes) in [
             ("x status gatewayclass", "status gatewayclass", 0),
             ("x status gateway -q", "status gateway", 1),
@@ -160,12 +160,12 @@ mod tests {
             ("c proxy route -l a=b -o yaml", "config route --selector a=b -o yaml", 0),
             ("x validate -f f", "analyze --filename f", 0),
         ] {
-            assert_eq!(ours(theirs), (wanted.to_owned(), notes), "{theirs}");
+            assert_eq!(convert_and_parse(theirs), (wanted.to_owned(), notes), "{theirs}");
         }
     }
 
     #[test]
-    fn what_is_ours_stays_as_it_is() {
-        assert_eq!(ours("status all-of-it/x -n x").0.split(' ').count(), 4);
+    fn native_command_line_is_not_converted() {
+        assert_eq!(convert_and_parse("status all-of-it/x -n x").0.split(' ').count(), 4);
     }
 }

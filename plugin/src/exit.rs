@@ -3,13 +3,13 @@
 use std::fmt;
 use std::process::ExitCode;
 
-use gateway_shared::reports::status::State;
+use gateway_shared::reports::status::ObjectState;
 
 /// The exit codes, the same for every command and output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Exit {
     /// All is well.
-    Fine,
+    Success,
     /// The command ran, and found a problem.
     Problem,
     /// The command could not determine the result.
@@ -25,13 +25,16 @@ pub enum Exit {
 impl Exit {
     /// The exit code for an object in this state. Files lack the state that only an agent has, so an unknown state
     /// matters only if the answer `is_live`.
-    pub const fn of(state: State, is_live: bool) -> Self {
+    pub const fn of(state: ObjectState, is_live: bool) -> Self {
         match state {
-            State::Broken => Self::Problem,
-            State::Unknown if is_live => Self::Undetermined,
-            State::Unknown | State::Warning | State::Valid | State::Serving | State::Unused | State::Foreign => {
-                Self::Fine
-            }
+            ObjectState::Broken => Self::Problem,
+            ObjectState::Unknown if is_live => Self::Undetermined,
+            ObjectState::Unknown
+            | ObjectState::Warning
+            | ObjectState::Valid
+            | ObjectState::Serving
+            | ObjectState::Unused
+            | ObjectState::Foreign => Self::Success,
         }
     }
 
@@ -47,7 +50,7 @@ impl Exit {
     /// The number the process ends with.
     pub const fn code(self) -> u8 {
         match self {
-            Self::Fine => 0,
+            Self::Success => 0,
             Self::Problem => 1,
             Self::Undetermined => 3,
             Self::TimedOut => 4,
@@ -67,7 +70,7 @@ impl From<Exit> for ExitCode {
 #[derive(Clone, Debug)]
 pub enum Failure {
     /// Printed to stderr as `error: …`, followed by the hints. The process exits with `exit`.
-    Told {
+    Message {
         /// The exit code.
         exit: Exit,
         /// What is wrong, and where.
@@ -82,13 +85,13 @@ pub enum Failure {
 impl Failure {
     /// A failure without hints.
     pub fn new(exit: Exit, message: impl Into<String>) -> Self {
-        Self::Told { exit, message: message.into(), hints: Vec::new() }
+        Self::Message { exit, message: message.into(), hints: Vec::new() }
     }
 
     /// Adds a hint on what to do.
     #[must_use]
     pub fn hint(mut self, line: impl Into<String>) -> Self {
-        if let Self::Told { hints, .. } = &mut self {
+        if let Self::Message { hints, .. } = &mut self {
             hints.push(line.into());
         }
         self
@@ -98,7 +101,7 @@ impl Failure {
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Told { message, .. } => f.write_str(message),
+            Self::Message { message, .. } => f.write_str(message),
             Self::BrokenPipe => f.write_str("the output was closed (broken pipe)"),
         }
     }
@@ -116,4 +119,4 @@ impl From<std::io::Error> for Failure {
 }
 
 /// What a command returns.
-pub type Outcome = Result<Exit, Failure>;
+pub type CommandResult = Result<Exit, Failure>;

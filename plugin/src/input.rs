@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use gateway_shared::resources::decode;
 use gateway_shared::yaml::{FILE_BYTES, Limit};
 
-use crate::args::source::Files;
+use crate::args::source::FileFlags;
 use crate::exit::{Exit, Failure};
 
 /// The extensions a folder is searched for, as kubectl does.
@@ -40,7 +40,7 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     /// As for [`Self::all`], or when the kustomization can't be built.
-    pub fn manifests(&mut self, files: &Files) -> Result<Vec<SourceFile>, Failure> {
+    pub fn manifests(&mut self, files: &FileFlags) -> Result<Vec<SourceFile>, Failure> {
         match &files.kustomize {
             Some(folder) => Ok(vec![kustomized(folder)?]),
             None => self.all(&files.filename),
@@ -62,7 +62,10 @@ impl<'a> Reader<'a> {
                     files.push(self.file(&path)?);
                 }
                 if files.len() == before {
-                    return Err(bad(format!("{}: no *.yaml, *.yml or *.json file in this directory", path.display())));
+                    return Err(bad_input(format!(
+                        "{}: no *.yaml, *.yml or *.json file in this directory",
+                        path.display()
+                    )));
                 }
             } else {
                 files.push(self.file(path)?);
@@ -80,7 +83,8 @@ impl<'a> Reader<'a> {
             return self.stdin();
         }
         let name = path.display().to_string();
-        let file = std::fs::File::open(path).map_err(|error| bad(format!("{name}: {}", in_words(&error))))?;
+        let file =
+            std::fs::File::open(path).map_err(|error| bad_input(format!("{name}: {}", describe_io_error(&error))))?;
         within_limit(&name, file.metadata().map_or(0, |metadata| metadata.len()))?;
         Ok(SourceFile { path: Some(path.to_path_buf()), ..read(name, file)? })
     }
@@ -98,9 +102,9 @@ fn kustomized(folder: &Path) -> Result<SourceFile, Failure> {
     let name = format!("kustomize {}", folder.display());
     let run = |program, verb| Command::new(program).args([verb, "--"]).arg(folder).stdin(Stdio::null()).output();
     let output = run("kubectl", "kustomize").or_else(|_| run("kustomize", "build"));
-    let output = output.map_err(|_| bad("-k needs kubectl or kustomize in the PATH".to_owned()))?;
+    let output = output.map_err(|_| bad_input("-k needs kubectl or kustomize in the PATH".to_owned()))?;
     if !output.status.success() {
-        return Err(bad(format!(
+        return Err(bad_input(format!(
             "{name}: {}",
             String::from_utf8_lossy(&output.stderr).trim().trim_start_matches("error: ")
         )));
@@ -112,17 +116,17 @@ fn kustomized(folder: &Path) -> Result<SourceFile, Failure> {
 fn read(name: String, source: impl Read) -> Result<SourceFile, Failure> {
     let mut bytes = Vec::new();
     let read = source.take(FILE_BYTES + 1).read_to_end(&mut bytes);
-    read.map_err(|error| bad(format!("{name}: {}", in_words(&error))))?;
+    read.map_err(|error| bad_input(format!("{name}: {}", describe_io_error(&error))))?;
     within_limit(&name, bytes.len() as u64)?;
     match decode::text(&bytes) {
         Ok(text) => Ok(SourceFile { name, path: None, text: text.into_owned() }),
-        Err((line, why)) => Err(bad(format!("{name}:{line}: {why}"))),
+        Err((line, why)) => Err(bad_input(format!("{name}:{line}: {why}"))),
     }
 }
 
 /// Refuses a file that is too large.
 fn within_limit(name: &str, bytes: u64) -> Result<(), Failure> {
-    if bytes > FILE_BYTES { Err(bad(format!("{name}: {}", Limit::FileBytes))) } else { Ok(()) }
+    if bytes > FILE_BYTES { Err(bad_input(format!("{name}: {}", Limit::FileBytes))) } else { Ok(()) }
 }
 
 /// The manifests in `folder` and below, sorted by path. Hidden files are skipped, since editors create them. Symlinks
@@ -131,7 +135,7 @@ fn manifests_below(folder: &Path) -> Result<Vec<PathBuf>, Failure> {
     let mut found = Vec::new();
     let mut open = vec![folder.to_path_buf()];
     while let Some(folder) = open.pop() {
-        let fault = |error: &std::io::Error| bad(format!("{}: {}", folder.display(), in_words(error)));
+        let fault = |error: &std::io::Error| bad_input(format!("{}: {}", folder.display(), describe_io_error(error)));
         for entry in std::fs::read_dir(&folder).map_err(|error| fault(&error))? {
             let entry = entry.map_err(|error| fault(&error))?;
             let path = entry.path();
@@ -150,7 +154,7 @@ fn manifests_below(folder: &Path) -> Result<Vec<PathBuf>, Failure> {
 }
 
 /// Why a file can't be read, without the OS error number.
-fn in_words(error: &std::io::Error) -> String {
+fn describe_io_error(error: &std::io::Error) -> String {
     match error.kind() {
         std::io::ErrorKind::NotFound => "no such file or directory".to_owned(),
         std::io::ErrorKind::PermissionDenied => "permission denied".to_owned(),
@@ -159,7 +163,7 @@ fn in_words(error: &std::io::Error) -> String {
 }
 
 /// A fault of an input file.
-fn bad(message: String) -> Failure {
+fn bad_input(message: String) -> Failure {
     Failure::new(Exit::BadInput, message)
 }
 
@@ -175,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn folders_are_read_by_path_and_faults_name_the_place() {
+    fn directories_are_read_sorted_and_errors_name_file_and_line() {
         let folder = tempfile::tempdir().unwrap();
         let at = |name: &str| folder.path().join(name);
         std::fs::create_dir(at("b")).unwrap();
@@ -199,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn stdin_is_read_once() {
+    fn stdin_given_twice_is_rejected() {
         let mut stdin = &b"a: 1"[..];
         let mut reader = Reader::new(&mut stdin);
         let twice = reader.all(&[PathBuf::from("-"), PathBuf::from("-")]);

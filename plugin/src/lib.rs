@@ -38,18 +38,18 @@ pub fn run(
     err: &mut dyn Write,
 ) -> Exit {
     let program = args::program_name(words.first());
-    let notes = egctl::translated(words.clone()).notes;
+    let notes = egctl::convert(words.clone()).notes;
     let cli = match args::parse(words, program) {
         Ok(cli) => cli,
-        Err(told) => return tell_usage(&told, environment, out, err),
+        Err(error) => return print_usage(&error, environment, out, err),
     };
     let style = Style::resolve(cli.color, environment);
     let mut printer = Printer::new(out, err, style);
     notes.iter().for_each(|note| printer.warning(note));
     match commands::dispatch(cli, program, &mut input::Reader::new(stdin), &mut printer) {
         Ok(exit) => exit,
-        Err(Failure::BrokenPipe) => Exit::Fine,
-        Err(Failure::Told { exit, message, hints }) => {
+        Err(Failure::BrokenPipe) => Exit::Success,
+        Err(Failure::Message { exit, message, hints }) => {
             printer.error(&message, &hints);
             exit
         }
@@ -57,19 +57,19 @@ pub fn run(
 }
 
 /// Prints the argument parser's output: help and version on stdout, usage errors on stderr.
-fn tell_usage(told: &clap::Error, environment: &Environment, out: &mut dyn Write, err: &mut dyn Write) -> Exit {
-    let rendered = told.render();
+fn print_usage(error: &clap::Error, environment: &Environment, out: &mut dyn Write, err: &mut dyn Write) -> Exit {
+    let rendered = error.render();
     let text = if Style::resolve(args::Color::Auto, environment).color {
         rendered.ansi().to_string()
     } else {
         rendered.to_string()
     };
     // Write errors are ignored, since there is nowhere left to report them.
-    if told.use_stderr() {
+    if error.use_stderr() {
         let _ = err.write_all(text.as_bytes());
         Exit::Usage
     } else {
         let _ = out.write_all(text.as_bytes());
-        Exit::Fine
+        Exit::Success
     }
 }

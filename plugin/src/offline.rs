@@ -12,37 +12,39 @@ use gateway_shared::api::kubernetes::metadata::{ObjectKey, Timestamp};
 use gateway_shared::assumed;
 use gateway_shared::config::Config;
 use gateway_shared::infra;
-use gateway_shared::pipeline::{self, Outcome};
-use gateway_shared::reports::facts::sources::{Identity, Sources};
+use gateway_shared::pipeline::{self, PipelineOutput};
+use gateway_shared::reports::facts::sources::{KindAndKey, Sources};
 use gateway_shared::reports::fix::Action;
 use gateway_shared::reports::report::Report;
 use gateway_shared::resources::Resources;
-use gateway_shared::resources::decode::{self, Decoded, DecodedConfig, DecodedObject, Finding, FoundConfig};
+use gateway_shared::resources::decode::{
+    self, DecodedConfig, DecodedFile, DecodedObject, FoundConfig, ManifestFinding,
+};
 use gateway_shared::resources::externals::Externals;
 use serde_json::Value;
 
-use crate::args::source::Files;
+use crate::args::source::FileFlags;
 use crate::exit::{Exit, Failure};
 use crate::input::{Reader, SourceFile};
 use crate::render::printer::Printer;
 
 /// The result of translating files.
-pub struct Offline {
+pub struct OfflineTranslation {
     /// The configuration used for translation.
     pub configuration: Configuration,
     /// The translation result.
-    pub outcome: Outcome,
+    pub outcome: PipelineOutput,
     /// The file locations of objects, and what could not be read.
     pub sources: Sources,
     /// The files themselves.
     pub files: Vec<SourceFile>,
     /// The objects that have their namespace from `-n`.
-    pub moved: BTreeSet<Identity>,
+    pub moved: BTreeSet<KindAndKey>,
 }
 
-impl Offline {
+impl OfflineTranslation {
     /// Makes the patches in `reports` name objects as the files do.
-    pub fn as_in_files(&self, reports: &mut [Report]) {
+    pub fn restore_file_namespaces(&self, reports: &mut [Report]) {
         let findings = reports.iter_mut().flat_map(|report| &mut report.layers).flat_map(|layer| &mut layer.findings);
         for action in findings.flat_map(|finding| &mut finding.fix).filter_map(|fix| fix.action.as_mut()) {
             if let Action::Patch(patch) = action
@@ -64,7 +66,11 @@ impl Offline {
 ///
 /// # Errors
 /// When a file can't be read, the configuration is invalid, or no object could be read at all.
-pub fn translate(files: &Files, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Result<Offline, Failure> {
+pub fn translate(
+    files: &FileFlags,
+    reader: &mut Reader<'_>,
+    printer: &mut Printer<'_>,
+) -> Result<OfflineTranslation, Failure> {
     let read = read(files, reader, printer)?;
     translated(files, read, false, reader, printer)
 }
@@ -75,27 +81,29 @@ pub fn translate(files: &Files, reader: &mut Reader<'_>, printer: &mut Printer<'
 /// # Errors
 /// As for [`translate`].
 pub fn as_applied(
-    files: &Files,
+    files: &FileFlags,
     namespace: Option<&str>,
     reader: &mut Reader<'_>,
     printer: &mut Printer<'_>,
-) -> Result<Offline, Failure> {
+) -> Result<OfflineTranslation, Failure> {
     let mut read = read(files, reader, printer)?;
-    let Objects { found, sources } = &mut read.objects;
+    let ParsedObjects { found, sources } = &mut read.objects;
     let mut moved = BTreeSet::new();
     for decoded in found {
-        let Some(object) = namespace.and_then(|namespace| placed(&decoded.object, namespace)) else { continue };
+        let Some(object) = namespace.and_then(|namespace| with_default_namespace(&decoded.object, namespace)) else {
+            continue;
+        };
         let [before, after] = [&decoded.object, &object].map(|it| (it.kind().to_owned(), it.key()));
         let origin = sources.origins.get(&before).cloned();
         sources.origins.extend(origin.map(|origin| (after.clone(), origin)));
         moved.insert(after);
         decoded.object = object;
     }
-    Ok(Offline { moved, ..translated(files, read, true, reader, printer)? })
+    Ok(OfflineTranslation { moved, ..translated(files, read, true, reader, printer)? })
 }
 
 /// `object` moved to `namespace`, if it is namespaced and has no namespace.
-pub fn placed(object: &AnyObject, namespace: &str) -> Option<AnyObject> {
+pub fn with_default_namespace(object: &AnyObject, namespace: &str) -> Option<AnyObject> {
     if !object.row().names().namespaced || object.metadata().namespace.is_some() {
         return None;
     }
@@ -105,33 +113,33 @@ pub fn placed(object: &AnyObject, namespace: &str) -> Option<AnyObject> {
     // A manifest doesn't have what was wrong with the object.
     Some(match (decode::object(object.row(), &manifest).ok()?, object) {
         (AnyObject::Raw(moved), AnyObject::Raw(policy)) => {
-            Arc::unwrap_or_clone(moved).refused(policy.refusals.clone()).into()
+            Arc::unwrap_or_clone(moved).with_admission_errors(policy.refusals.clone()).into()
         }
         (moved, _) => moved.with_unknown_fields(object.metadata().unknown_fields.all().map(str::to_owned).collect()),
     })
 }
 
 fn translated(
-    files: &Files,
-    read: Read,
+    files: &FileFlags,
+    read: ParsedInput,
     is_applied: bool,
     reader: &mut Reader<'_>,
     printer: &mut Printer<'_>,
-) -> Result<Offline, Failure> {
-    let Files { filename: _, kustomize: _, recursive: _, config: _, externals, as_stored: _, at } = files;
-    let Read { files, objects, configuration } = read;
-    let Objects { found, sources } = objects;
+) -> Result<OfflineTranslation, Failure> {
+    let FileFlags { filename: _, kustomize: _, recursive: _, config: _, externals, as_stored: _, at } = files;
+    let ParsedInput { files, objects, configuration } = read;
+    let ParsedObjects { found, sources } = objects;
     sources.warnings.iter().for_each(|warning| printer.warning(&warning.to_string()));
     sources.faults.iter().for_each(|error| printer.error(&error.to_string(), &[]));
     let mut resources: Resources = found.iter().map(|found| found.object.clone()).collect();
     if is_applied {
-        assumed::cookie_key(
+        assumed::assume_oidc_hmac_secret(
             &mut resources,
             found.iter().map(|it| &it.object),
             &configuration.settings.controller_namespace,
         );
     }
-    if is_applied && assumed::ready_pods(&mut resources) > 0 {
+    if is_applied && assumed::assume_ready_endpoints(&mut resources) > 0 {
         printer.note("assumed: every Service has ready pods, since the files have no EndpointSlices");
     }
     if let Some(time) = at.or_else(now) {
@@ -144,16 +152,16 @@ fn translated(
         resources.set_externals(Arc::new(externals));
     }
     let outcome = pipeline::run(&resources, &configuration.settings, &mut pipeline::Cache::default());
-    Ok(Offline { configuration, outcome, sources, files, moved: BTreeSet::new() })
+    Ok(OfflineTranslation { configuration, outcome, sources, files, moved: BTreeSet::new() })
 }
 
 /// Files that were read but not yet translated.
 #[derive(Default)]
-pub struct Read {
+pub struct ParsedInput {
     /// The files.
     pub files: Vec<SourceFile>,
     /// The objects in them.
-    pub objects: Objects,
+    pub objects: ParsedObjects,
     /// The configuration from `--config`, or else from among the files.
     pub configuration: Configuration,
 }
@@ -162,8 +170,8 @@ pub struct Read {
 ///
 /// # Errors
 /// When a file can't be read, the configuration is wrong, or no object could be read at all.
-pub fn read(files: &Files, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Result<Read, Failure> {
-    let Files { filename: _, kustomize: _, recursive: _, config, externals: _, as_stored, at: _ } = files;
+pub fn read(files: &FileFlags, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Result<ParsedInput, Failure> {
+    let FileFlags { filename: _, kustomize: _, recursive: _, config, externals: _, as_stored, at: _ } = files;
     let named = config.as_deref().map(|path| named_configuration(path, reader, printer)).transpose()?;
     let files = reader.manifests(files)?;
     let paths = files.iter().filter_map(|file| file.path.as_deref());
@@ -178,7 +186,7 @@ pub fn read(files: &Files, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
         None => found_configuration(configurations, printer)?,
     };
     configuration.settings.input_lacks_control_plane = true;
-    Ok(Read { files, objects, configuration })
+    Ok(ParsedInput { files, objects, configuration })
 }
 
 /// A configuration file, and what it means for translation.
@@ -204,9 +212,9 @@ impl Configuration {
 
     /// The settings for rendering a fleet's objects. No control plane runs here, so the shutdown manager's image
     /// defaults to Envoy Gateway's.
-    pub fn infra(&self) -> infra::settings::Settings {
+    pub fn infra(&self) -> infra::settings::InfraSettings {
         let Self { file, settings } = self;
-        infra::settings::Settings {
+        infra::settings::InfraSettings {
             file: Arc::clone(file),
             controller_namespace: settings.controller_namespace.clone(),
             dns_domain: settings.dns_domain.clone(),
@@ -241,7 +249,7 @@ pub fn named_configuration(
 /// # Errors
 /// When it is invalid.
 pub fn configuration_in(name: &str, text: &str) -> Result<Configuration, Failure> {
-    decode::config(name, text).map(Configuration::of).map_err(|findings| in_files(&findings))
+    decode::config(name, text).map(Configuration::of).map_err(|findings| input_error(&findings))
 }
 
 /// The configuration found among the manifests, or the defaults if there is none.
@@ -255,7 +263,7 @@ fn found_configuration(mut found: Configurations, printer: &mut Printer<'_>) -> 
 }
 
 /// The result of decoding a configuration.
-type ReadConfig = Result<DecodedConfig, Vec<Finding>>;
+type ReadConfig = Result<DecodedConfig, Vec<ManifestFinding>>;
 
 /// Derives the settings from a decoded configuration, and prints its warnings.
 fn configuration(read: ReadConfig, printer: &mut Printer<'_>) -> Result<Configuration, Failure> {
@@ -264,13 +272,13 @@ fn configuration(read: ReadConfig, printer: &mut Printer<'_>) -> Result<Configur
             decoded.warnings.iter().for_each(|warning| printer.warning(&warning.to_string()));
             Ok(Configuration::of(decoded))
         }
-        Err(findings) => Err(in_files(&findings)),
+        Err(findings) => Err(input_error(&findings)),
     }
 }
 
 /// The objects in files.
 #[derive(Default)]
-pub struct Objects {
+pub struct ParsedObjects {
     /// Every object, in order. Of duplicates the last one wins, as when they are applied in turn.
     pub found: Vec<DecodedObject>,
     /// Their file locations, and what could not be read.
@@ -286,7 +294,7 @@ fn objects(
     files: &[SourceFile],
     as_stored: bool,
     named: Option<&Configuration>,
-) -> Result<(Objects, Configurations), Failure> {
+) -> Result<(ParsedObjects, Configurations), Failure> {
     let mut found = Vec::new();
     let mut configurations = Vec::new();
     let mut sources = Sources::default();
@@ -300,13 +308,19 @@ fn objects(
         None => beside().flat_map(|it| Config::new(&it.config).extension_kinds()).collect(),
     };
     for (SourceFile { name, .. }, decoded) in files.iter().zip(decoded) {
-        let Decoded { objects, configurations: beside, warnings, errors: broken, foreign } = decoded.knowing(&kinds);
+        let DecodedFile { objects, configurations: beside, warnings, errors: broken, foreign } =
+            decoded.with_extension_kinds(&kinds);
         configurations.extend(beside.into_iter().map(|FoundConfig { line, read }| (format!("{name}:{line}"), read)));
         for decoded in objects {
             let id = (decoded.object.kind().to_owned(), decoded.object.key());
             let (line, place) = (decoded.line, format!("{name}:{}", decoded.line));
             if let Some((file, line)) = places.insert(id.clone(), (name.clone(), line)) {
-                passed_over.push(Finding::overruled(file, line, format!("{} {}", id.0, id.1), &place));
+                passed_over.push(ManifestFinding::duplicate_definition(
+                    file,
+                    line,
+                    format!("{} {}", id.0, id.1),
+                    &place,
+                ));
             }
             sources.origins.insert(id, place);
             found.push(decoded);
@@ -316,16 +330,16 @@ fn objects(
         skipped.extend(foreign.into_iter().map(|(_, finding)| finding));
     }
     if found.is_empty() {
-        let said = [errors, passed_over, skipped].into_iter().find(|said| !said.is_empty());
-        return Err(in_files(&said.unwrap_or_default()));
+        let findings = [errors, passed_over, skipped].into_iter().find(|findings| !findings.is_empty());
+        return Err(input_error(&findings.unwrap_or_default()));
     }
     sources.faults = errors;
     sources.warnings = passed_over;
-    Ok((Objects { found, sources }, configurations))
+    Ok((ParsedObjects { found, sources }, configurations))
 }
 
 /// A failure that lists the first few errors in the files.
-fn in_files(findings: &[Finding]) -> Failure {
+fn input_error(findings: &[ManifestFinding]) -> Failure {
     const SHOWN: usize = 5;
     let Some((first, rest)) = findings.split_first() else {
         return Failure::new(Exit::BadInput, "the files contain no objects");

@@ -10,31 +10,31 @@ use futures::StreamExt as _;
 use gateway_shared::api::kinds::{Capability, ObjectKind};
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::install::{CONFIG_KEY, CONFIG_MAP, SECRETS};
-use gateway_shared::reports::direct::reading::{ObjectId, Unlisted, Unread};
+use gateway_shared::reports::direct::reading::{ObjectId, UnlistedKind, UnreadObjects};
 use gateway_shared::reports::direct::translation::key_of;
-use gateway_shared::resources::references::{named_at, named_in};
+use gateway_shared::resources::references::{referenced_by_manifest, referenced_by_value};
 use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
 use crate::exit::{Exit, Failure};
-use crate::installation::live::{self, AT_ONCE, is_forbidden};
-use crate::installation::objects::found_behavior;
+use crate::installation::live::{self, MAX_CONCURRENT_REQUESTS, is_forbidden};
+use crate::installation::objects::detect_behavior;
 use crate::offline::{self, Configuration};
 
 /// What to read beside the lists and the objects that they refer to.
 #[derive(Debug, Default)]
-pub(crate) struct Wanted {
+pub(crate) struct ReadScope {
     /// The namespaces in which the user may have permissions.
     pub(crate) namespaces: BTreeSet<String>,
     /// Single objects.
     pub(crate) objects: BTreeSet<ObjectId>,
 }
 
-impl Wanted {
+impl ReadScope {
     /// The Secrets and ConfigMaps that `configuration` refers to.
     pub(crate) fn by_configuration(Configuration { file, settings }: &Configuration) -> Self {
         let (document, namespace) = (settings.with_extras(file), &settings.controller_namespace);
-        let named = |kind| named_at(&document, namespace, kind).into_iter().map(move |key| (kind, key));
+        let named = |kind| referenced_by_value(&document, namespace, kind).into_iter().map(move |key| (kind, key));
         Self { objects: ObjectKind::with(Capability::ReadByReference).flat_map(named).collect(), ..Self::default() }
     }
 
@@ -45,13 +45,13 @@ impl Wanted {
     }
 
     /// Adds what `object` refers to, among `kinds`.
-    pub(crate) fn follow(&mut self, (of, object): &(ObjectKind, Value), kinds: &[ObjectKind]) {
+    pub(crate) fn add_references(&mut self, (of, object): &(ObjectKind, Value), kinds: &[ObjectKind]) {
         if !of.names().group.starts_with("gateway.") {
             return;
         }
         let own = key_of(object).namespace;
         for kind in kinds {
-            for key in named_in(*of, object, *kind) {
+            for key in referenced_by_manifest(*of, object, *kind) {
                 let key = if kind.names().namespaced { key } else { ObjectKey::cluster(&key.name) };
                 self.namespaces.extend(Some(key.namespace.to_string()).filter(|it| !it.is_empty() && **it != *own));
                 self.objects.insert((*kind, key));
@@ -66,29 +66,29 @@ impl Wanted {
 
 /// The objects of a cluster.
 #[derive(Debug, Default)]
-pub(crate) struct Stored {
+pub(crate) struct ClusterObjects {
     /// Their manifests, with statuses.
     pub(crate) objects: Vec<(ObjectKind, Value)>,
     /// What could not be read.
-    pub(crate) unread: Unread,
+    pub(crate) unread: UnreadObjects,
     /// The first request that failed for another reason than a missing permission.
     pub(crate) failure: Option<Failure>,
-    known: BTreeSet<ObjectId>,
+    ids: BTreeSet<ObjectId>,
 }
 
-impl Stored {
+impl ClusterObjects {
     /// Reads all that the user may. Nothing fails: what can't be read is recorded.
-    pub(crate) async fn read(cluster: &Cluster, mut wanted: Wanted) -> Self {
+    pub(crate) async fn read(cluster: &Cluster, mut wanted: ReadScope) -> Self {
         let mut stored = Self::default();
         let (by_name, listed): (Vec<ObjectKind>, Vec<ObjectKind>) =
             ObjectKind::ALL.iter().partition(|kind| kind.has(Capability::ReadByReference));
         let mut forbidden = Vec::new();
-        for (kind, answer) in at_once(&listed, |kind| live::objects(cluster, *kind, "")).await {
+        for (kind, answer) in concurrently(&listed, |kind| live::objects(cluster, *kind, "")).await {
             match answer {
                 Ok(objects) => stored.add(*kind, objects),
                 Err(failure) => {
                     forbidden.extend(is_forbidden(&failure).then_some(*kind));
-                    let unlisted = Unlisted { why: stored.reason(failure), except: BTreeSet::new() };
+                    let unlisted = UnlistedKind { why: stored.record_failure(failure), except: BTreeSet::new() };
                     stored.unread.lists.insert(*kind, unlisted);
                 }
             }
@@ -96,7 +96,7 @@ impl Stored {
         let followed = if forbidden.is_empty() { by_name.as_slice() } else { ObjectKind::ALL };
         let (mut tried, mut seen) = (BTreeSet::new(), 0);
         loop {
-            stored.objects.iter().skip(seen).for_each(|object| wanted.follow(object, followed));
+            stored.objects.iter().skip(seen).for_each(|object| wanted.add_references(object, followed));
             seen = stored.objects.len();
             let untried: Vec<String> = wanted.namespaces.difference(&tried).cloned().collect();
             if !untried.is_empty() {
@@ -109,8 +109,9 @@ impl Stored {
             if open.is_empty() {
                 return stored;
             }
-            for (id, answer) in at_once(&open, |(kind, key)| live::object(cluster, *kind, key)).await {
-                let why = answer.map(|found| stored.add(id.0, found)).err().map(|failure| stored.reason(failure));
+            for (id, answer) in concurrently(&open, |(kind, key)| live::object(cluster, *kind, key)).await {
+                let why =
+                    answer.map(|found| stored.add(id.0, found)).err().map(|failure| stored.record_failure(failure));
                 stored.unread.objects.insert(id.clone(), why);
             }
         }
@@ -123,46 +124,50 @@ impl Stored {
         // References are found by their shape, so the name may be that of a header or a filter.
         let is_a_name = key.name.starts_with(char::is_alphanumeric)
             && key.name.chars().all(|it| matches!(it, 'a'..='z' | '0'..='9' | '-' | '.' | ':'));
-        is_unlisted && is_a_name && !self.known.contains(id) && !self.unread.objects.contains_key(id)
+        is_unlisted && is_a_name && !self.ids.contains(id) && !self.unread.objects.contains_key(id)
     }
 
     async fn list_in(&mut self, cluster: &Cluster, kinds: &[ObjectKind], namespaces: &[String]) {
         let kinds = kinds.iter().filter(|kind| kind.names().namespaced);
         let places: Vec<_> = kinds.flat_map(|kind| namespaces.iter().map(move |it| (*kind, it))).collect();
-        for ((kind, namespace), answer) in at_once(&places, |(kind, it)| live::objects(cluster, *kind, it)).await {
+        for ((kind, namespace), answer) in concurrently(&places, |(kind, it)| live::objects(cluster, *kind, it)).await {
             match answer {
                 Ok(objects) => {
                     self.add(*kind, objects);
                     self.unread.lists.entry(*kind).or_default().except.insert((*namespace).clone());
                 }
-                Err(failure) => drop(self.reason(failure)),
+                Err(failure) => drop(self.record_failure(failure)),
             }
         }
     }
 
     fn add(&mut self, kind: ObjectKind, objects: impl IntoIterator<Item = Value>) {
-        let new = objects.into_iter().filter(|object| self.known.insert((kind, key_of(object))));
+        let new = objects.into_iter().filter(|object| self.ids.insert((kind, key_of(object))));
         self.objects.extend(new.map(|object| (kind, typed(kind, object))));
     }
 
     /// Records `failure`, and returns it in a few words.
-    fn reason(&mut self, failure: Failure) -> String {
-        let why = in_brief(&failure);
+    fn record_failure(&mut self, failure: Failure) -> String {
+        let why = short_reason(&failure);
         self.failure = self.failure.take().or(Some(failure).filter(|failure| !is_forbidden(failure)));
         why
     }
 }
 
 /// `failure` without the API server's message for a missing permission, which only repeats the request.
-pub(crate) fn in_brief(failure: &Failure) -> String {
+pub(crate) fn short_reason(failure: &Failure) -> String {
     let text = failure.to_string();
     text.split_once(": ").filter(|_| is_forbidden(failure)).map_or_else(|| text.clone(), |(brief, _)| brief.to_owned())
 }
 
-/// Each of `questions` with its answer.
-pub(crate) async fn at_once<'q, Q, F: Future>(questions: &'q [Q], ask: impl Fn(&'q Q) -> F) -> Vec<(&'q Q, F::Output)> {
-    let answers: Vec<F::Output> = futures::stream::iter(questions).map(ask).buffered(AT_ONCE).collect().await;
-    questions.iter().zip(answers).collect()
+/// Each of `inputs` with its answer.
+pub(crate) async fn concurrently<'q, Q, F: Future>(
+    inputs: &'q [Q],
+    request: impl Fn(&'q Q) -> F,
+) -> Vec<(&'q Q, F::Output)> {
+    let results: Vec<F::Output> =
+        futures::stream::iter(inputs).map(request).buffered(MAX_CONCURRENT_REQUESTS).collect().await;
+    inputs.iter().zip(results).collect()
 }
 
 /// Adds `apiVersion` and `kind`, which list items lack.
@@ -188,7 +193,7 @@ pub(crate) async fn configuration(cluster: &Cluster, namespace: &str) -> Result<
     let mut configuration = offline::configuration_in(CONFIG_KEY, text).map_err(invalid)?;
     namespace.clone_into(&mut configuration.settings.controller_namespace);
     // Envoy Gateway's own configuration has no `behavior`.
-    if let Some(behavior) = configuration.file.behavior.or_else(|| found_behavior(map.as_ref()?)) {
+    if let Some(behavior) = configuration.file.behavior.or_else(|| detect_behavior(map.as_ref()?)) {
         Arc::make_mut(&mut configuration.file).behavior = Some(behavior);
         configuration.settings.behavior = behavior;
     }
@@ -200,7 +205,7 @@ mod tests {
     use std::sync::{Arc, Mutex};
 
     use super::*;
-    use crate::installation::fake_cluster::{answering, response};
+    use crate::installation::fake_cluster::{response, with_handler};
 
     fn object(namespace: &str, name: &str, spec: Value) -> Value {
         json!({"metadata": {"namespace": namespace, "name": name}, "spec": spec})
@@ -210,9 +215,9 @@ mod tests {
     /// get the Gateway `infra/edge`.
     #[tokio::test]
     async fn forbidden_lists_fall_back_to_namespaces_and_to_single_objects() {
-        let asked = Arc::new(Mutex::new(Vec::new()));
-        let notes = Arc::clone(&asked);
-        let cluster = answering(move |request| {
+        let paths = Arc::new(Mutex::new(Vec::new()));
+        let notes = Arc::clone(&paths);
+        let cluster = with_handler(move |request| {
             let (path, query) = (request.uri().path(), request.uri().query().unwrap_or_default());
             notes.lock().unwrap().push(path.to_owned());
             let page = |name: &str, more: &str| {
@@ -231,8 +236,11 @@ mod tests {
                 _ => response(403, forbidden.to_string()),
             }
         });
-        let stored =
-            Stored::read(&cluster, Wanted { namespaces: ["shop".to_owned()].into(), ..Wanted::default() }).await;
+        let stored = ClusterObjects::read(
+            &cluster,
+            ReadScope { namespaces: ["shop".to_owned()].into(), ..ReadScope::default() },
+        )
+        .await;
         let read: Vec<String> = stored.objects.iter().map(|(_, it)| format!("{} {}", it["kind"], key_of(it))).collect();
         assert_eq!(read, [r#""HTTPRoute" shop/first"#, r#""HTTPRoute" shop/second"#, r#""Gateway" infra/edge"#]);
         assert!(stored.failure.is_none(), "{:?}", stored.failure);
@@ -241,15 +249,17 @@ mod tests {
         assert_eq!(why(ObjectKind::HttpRoute, "bank", "a").unwrap(), "you may not list httproutes in namespace bank");
         assert_eq!(why(ObjectKind::Secret, "infra", "tls").unwrap(), "you may not get Secret infra/tls");
         assert_eq!(why(ObjectKind::GatewayClass, "", "eg").unwrap(), "you may not get GatewayClass eg");
-        let secrets: Vec<String> = asked.lock().unwrap().iter().filter(|it| it.contains("secrets")).cloned().collect();
+        let secrets: Vec<String> = paths.lock().unwrap().iter().filter(|it| it.contains("secrets")).cloned().collect();
         assert_eq!(secrets, ["/api/v1/namespaces/infra/secrets/tls"]);
     }
 
     #[tokio::test]
-    async fn absent_crds_have_no_objects_and_a_failing_server_is_no_empty_cluster() {
-        let absent = Stored::read(&answering(|_| response(404, "404 page not found")), Wanted::default()).await;
-        assert!(absent.objects.is_empty() && absent.unread == Unread::default() && absent.failure.is_none());
-        let failing = Stored::read(&answering(|_| response(500, "out of order")), Wanted::default()).await;
+    async fn absent_crds_yield_no_objects_but_server_error_is_a_failure() {
+        let absent =
+            ClusterObjects::read(&with_handler(|_| response(404, "404 page not found")), ReadScope::default()).await;
+        assert!(absent.objects.is_empty() && absent.unread == UnreadObjects::default() && absent.failure.is_none());
+        let failing =
+            ClusterObjects::read(&with_handler(|_| response(500, "out of order")), ReadScope::default()).await;
         assert!(failing.failure.is_some() && failing.unread.list(ObjectKind::HttpRoute, "shop").is_some());
     }
 }

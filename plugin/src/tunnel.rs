@@ -3,7 +3,7 @@
 //!
 //! The tunnel uses the API server's proxy for the agent's Service, which is open to every user who may query the agent,
 //! and falls back to a port-forward to its pod. The agent's certificate is verified against the CA in the ConfigMap
-//! [`AUTHORITY`]. Only then does the user authenticate: with the kubeconfig's client certificate, whose key stays here,
+//! [`CA_CONFIG_MAP`]. Only then does the user authenticate: with the kubeconfig's client certificate, whose key stays here,
 //! or with its token.
 
 use std::pin::pin;
@@ -31,9 +31,9 @@ use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 use tonic::metadata::{MetadataMap, MetadataValue};
 use tower::{Layer as _, ServiceExt as _};
 
-use crate::cluster::{Cluster, causes, refused};
+use crate::cluster::{Cluster, error_chain, failure_from_kube_error};
 use crate::exit::{Exit, Failure};
-use crate::installation::live::labelled;
+use crate::installation::live::list_typed;
 
 /// The agent's Service, its port, and the name in its certificate.
 const SERVICE: &str = "envoy-gateway";
@@ -44,7 +44,7 @@ const PROTOCOL: &str = "gateway-agent";
 /// The pods of the agent.
 const PODS: &str = "control-plane=envoy-gateway";
 /// The ConfigMap with the agent's CA certificate, and the data key it is under.
-const AUTHORITY: (&str, &str) = (AUTHORITY_CONFIG_MAP, AUTHORITY_KEY);
+const CA_CONFIG_MAP: (&str, &str) = (AUTHORITY_CONFIG_MAP, AUTHORITY_KEY);
 
 /// How long the Service proxy is tried alone.
 const HEAD_START: Duration = Duration::from_millis(1500);
@@ -68,8 +68,8 @@ pub type Tunnel = TlsStream<Box<dyn Bidirectional>>;
 /// # Errors
 /// When there is no agent, it can't be reached, or the peer isn't the agent.
 pub async fn open(cluster: &Cluster, namespace: &str) -> Result<(Tunnel, MetadataMap), Failure> {
-    let authority = authority(cluster, namespace).await?;
-    let stream = reach(cluster, namespace).await?;
+    let ca_pem = read_ca(cluster, namespace).await?;
+    let stream = connect_stream(cluster, namespace).await?;
     let certificate = if cluster.agent_token.is_some() { None } else { client_certificate(&cluster.config)? };
     let mut config = cluster.config.clone();
     if let Some(token) = &cluster.agent_token {
@@ -77,12 +77,12 @@ pub async fn open(cluster: &Cluster, namespace: &str) -> Result<(Tunnel, Metadat
         (user.token, user.auth_provider, user.username) = (Some(token.clone().into()), None, None);
     }
     let identity = identity(&config, certificate.is_some()).await?;
-    let tunnel = encrypt(stream, &authority, certificate).await?;
+    let tunnel = encrypt(stream, &ca_pem, certificate).await?;
     Ok((tunnel, identity))
 }
 
 /// A connection to the agent through the Service proxy or, if that fails or is slow, through a port-forward.
-async fn reach(cluster: &Cluster, namespace: &str) -> Result<Box<dyn Bidirectional>, Failure> {
+async fn connect_stream(cluster: &Cluster, namespace: &str) -> Result<Box<dyn Bidirectional>, Failure> {
     // Both attempts end before `--request-timeout` does, so that their causes can be reported.
     let limit = cluster.request_timeout.map_or(LONGEST_ATTEMPT, |limit| limit.mul_f32(0.7));
     let (failed, has_failed) = oneshot::channel::<()>();
@@ -115,14 +115,14 @@ async fn reach(cluster: &Cluster, namespace: &str) -> Result<Box<dyn Bidirection
 }
 
 /// The CA that signed the agent's certificate.
-async fn authority(cluster: &Cluster, namespace: &str) -> Result<String, Failure> {
+async fn read_ca(cluster: &Cluster, namespace: &str) -> Result<String, Failure> {
     let maps: Api<ConfigMap> = Api::namespaced(cluster.client.clone(), namespace);
-    let what = format!("read the ConfigMap {} in namespace {namespace}", AUTHORITY.0);
-    match maps.get_opt(AUTHORITY.0).await {
-        Ok(Some(map)) => map.data.unwrap_or_default().remove(AUTHORITY.1).ok_or_else(|| {
+    let what = format!("read the ConfigMap {} in namespace {namespace}", CA_CONFIG_MAP.0);
+    match maps.get_opt(CA_CONFIG_MAP.0).await {
+        Ok(Some(map)) => map.data.unwrap_or_default().remove(CA_CONFIG_MAP.1).ok_or_else(|| {
             Failure::new(
                 Exit::Undetermined,
-                format!("the ConfigMap {namespace}/{} has no {}", AUTHORITY.0, AUTHORITY.1),
+                format!("the ConfigMap {namespace}/{} has no {}", CA_CONFIG_MAP.0, CA_CONFIG_MAP.1),
             )
             .hint("recreate it: kubectl gateway upgrade")
         }),
@@ -133,13 +133,13 @@ async fn authority(cluster: &Cluster, namespace: &str) -> Result<String, Failure
         // With impersonation, the refusal may be of the impersonation itself, so the hint about the agent's Role is
         // left out.
         Err(error @ kube::Error::Api(_)) if cluster.config.auth_info.impersonate.is_none() => {
-            Err(ask_for_rights(refused(&what, &error), namespace))
+            Err(with_rbac_hint(failure_from_kube_error(&what, &error), namespace))
         }
-        Err(error) => Err(refused(&what, &error)),
+        Err(error) => Err(failure_from_kube_error(&what, &error)),
     }
 }
 
-fn ask_for_rights(failure: Failure, namespace: &str) -> Failure {
+fn with_rbac_hint(failure: Failure, namespace: &str) -> Failure {
     failure.hint(format!(
         "`kubectl gateway install` lets every user query the agent (Role envoy-gateway-ask in namespace \
          {namespace}); ask an administrator whether that Role exists"
@@ -154,12 +154,12 @@ async fn by_proxy(cluster: &Cluster, namespace: &str) -> Result<Box<dyn Bidirect
         .header(UPGRADE, PROTOCOL)
         .body(Body::empty())
         .map_err(|error| error.to_string())?;
-    let answer = cluster.without_retries.send(request).await.map_err(|error| causes(&error))?;
+    let answer = cluster.without_retries.send(request).await.map_err(|error| error_chain(&error))?;
     let status = answer.status();
     if status != StatusCode::SWITCHING_PROTOCOLS {
         let text = answer.into_body().collect_bytes().await.unwrap_or_default();
-        let told: Option<serde_json::Value> = serde_json::from_slice(&text).ok();
-        let message = told.as_ref().and_then(|told| told.get("message")?.as_str());
+        let body: Option<serde_json::Value> = serde_json::from_slice(&text).ok();
+        let message = body.as_ref().and_then(|body| body.get("message")?.as_str());
         return Err(message.map_or_else(|| format!("status {status}"), str::to_owned));
     }
     let upgraded = hyper::upgrade::on(answer).await.map_err(|error| error.to_string())?;
@@ -168,7 +168,7 @@ async fn by_proxy(cluster: &Cluster, namespace: &str) -> Result<Box<dyn Bidirect
 
 /// A tunnel through a forwarded port of a pod.
 async fn by_port_forward(cluster: &Cluster, namespace: &str) -> Result<Box<dyn Bidirectional>, String> {
-    let found: Vec<Pod> = labelled(&cluster.client, namespace, PODS).await.map_err(|error| causes(&error))?;
+    let found: Vec<Pod> = list_typed(&cluster.client, namespace, PODS).await.map_err(|error| error_chain(&error))?;
     let ready = found.iter().find(|pod| is_ready(pod));
     let Some(name) = ready.and_then(|pod| pod.metadata.name.as_deref()) else {
         return Err(match found.len() {
@@ -177,7 +177,7 @@ async fn by_port_forward(cluster: &Cluster, namespace: &str) -> Result<Box<dyn B
         });
     };
     let pods: Api<Pod> = Api::namespaced(cluster.client.clone(), namespace);
-    let mut forwarded = pods.portforward(name, &[PORT.1]).await.map_err(|error| causes(&error))?;
+    let mut forwarded = pods.portforward(name, &[PORT.1]).await.map_err(|error| error_chain(&error))?;
     let stream = forwarded.take_stream(PORT.1).ok_or_else(|| "the port wasn't forwarded".to_owned())?;
     Ok(Box::new(stream))
 }
@@ -194,7 +194,7 @@ fn unreachable(namespace: &str, by_proxy: &str, by_port_forward: &str) -> Failur
         .hint(format!("through its Service: {by_proxy}"))
         .hint(format!("through its pod: {by_port_forward}"));
     if by_proxy.contains("forbidden") {
-        return ask_for_rights(failure, namespace);
+        return with_rbac_hint(failure, namespace);
     }
     failure.hint(format!("check its pods: kubectl get pods -n {namespace} -l {PODS}"))
 }
@@ -202,7 +202,10 @@ fn unreachable(namespace: &str, by_proxy: &str, by_port_forward: &str) -> Failur
 /// The client certificate of the kubeconfig, if it has one (or its exec plugin gives one).
 fn client_certificate(config: &Config) -> Result<Option<Arc<dyn ResolvesClientCert>>, Failure> {
     let made = config.rustls_client_config().map_err(|error| {
-        Failure::new(Exit::BadInput, format!("the credentials of the kubeconfig can't be used: {}", causes(&error)))
+        Failure::new(
+            Exit::BadInput,
+            format!("the credentials of the kubeconfig can't be used: {}", error_chain(&error)),
+        )
     })?;
     Ok(Some(made.client_auth_cert_resolver).filter(|resolver| resolver.has_certs()))
 }
@@ -231,7 +234,7 @@ async fn identity(config: &Config, has_certificate: bool) -> Result<MetadataMap,
 async fn authorization(config: &Config) -> Result<Option<HeaderValue>, Failure> {
     let failed =
         |why: String| Failure::new(Exit::Undetermined, format!("the kubeconfig's user can't be authenticated: {why}"));
-    let Some(layer) = config.auth_layer().map_err(|error| failed(causes(&error)))? else { return Ok(None) };
+    let Some(layer) = config.auth_layer().map_err(|error| failed(error_chain(&error)))? else { return Ok(None) };
     let read = tower::service_fn(|request: Request<Body>| {
         let header = request.headers().get(AUTHORIZATION).cloned();
         std::future::ready(Ok::<_, tower::BoxError>(Response::new(header)))
@@ -244,7 +247,7 @@ async fn authorization(config: &Config) -> Result<Option<HeaderValue>, Failure> 
 /// Starts TLS to the agent, whose certificate is verified first.
 async fn encrypt(
     stream: Box<dyn Bidirectional>,
-    authority: &str,
+    ca_pem: &str,
     certificate: Option<Arc<dyn ResolvesClientCert>>,
 ) -> Result<Tunnel, Failure> {
     let refused = |why: String| {
@@ -256,7 +259,7 @@ async fn encrypt(
         .hint("check the certificates: kubectl gateway upgrade creates missing ones")
     };
     let mut roots = RootCertStore::empty();
-    let known = CertificateDer::pem_slice_iter(authority.as_bytes()).filter_map(Result::ok);
+    let known = CertificateDer::pem_slice_iter(ca_pem.as_bytes()).filter_map(Result::ok);
     roots.add_parsable_certificates(known);
     let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_protocol_versions(&[&TLS13])
@@ -294,7 +297,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_token_is_sent_only_where_nothing_else_says_who_asks() {
+    async fn bearer_token_is_sent_only_without_client_certificate() {
         assert_eq!(sent("{token: t}", false).await, ["authorization: Sensitive"]);
         assert_eq!(sent("{token: t}", true).await, [""; 0]);
         assert_eq!(sent("{username: u, password: p}", false).await, [""; 0], "a password is nobody else's business");
@@ -304,7 +307,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn whom_one_acts_as_is_told() {
+    async fn impersonated_user_and_groups_are_sent_as_metadata() {
         let mut config = config("{}").await;
         config.auth_info.impersonate = Some("eve".to_owned());
         config.auth_info.impersonate_groups = Some(vec!["a".to_owned(), "b".to_owned()]);

@@ -4,73 +4,87 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, ensure};
 
-use crate::cluster::{CONTROL_PLANE, Cluster, PATIENCE, eventually};
+use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, eventually};
 use crate::install::indented;
 use crate::kubectl::Kubectl;
 
 /// They get explanations of what they may read, refusals in words for the rest, and can neither install nor uninstall.
-pub(crate) async fn a_user_of_one_namespace(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+pub(crate) async fn namespace_user_sees_only_own_objects_and_cannot_install(
+    cluster: Arc<Cluster>,
+) -> anyhow::Result<()> {
     let (mine, other) = ("team-a", "quickstart");
-    cluster.serving(mine).await?;
-    let (user, _kubeconfig) = user_of(&cluster, mine).await?;
+    cluster.deploy_serving_route(mine).await?;
+    let (user, _kubeconfig) = namespace_user(&cluster, mine).await?;
 
-    eventually("an explanation", PATIENCE, async || {
-        let said = user.say(&["gateway", "explain", "httproute/home", "-n", mine]).await?;
-        ensure!(said.code == 0, "explain exited with {}: {}{}", said.code, said.out, said.err);
+    eventually("an explanation", WAIT_TIMEOUT, async || {
+        let printed = user.output(&["gateway", "explain", "httproute/home", "-n", mine]).await?;
+        ensure!(printed.code == 0, "explain exited with {}: {}{}", printed.code, printed.out, printed.err);
         Ok(())
     })
     .await?;
-    let said = user.say(&["gateway", "explain", "httproute/home", "-n", other]).await?;
-    ensure!(said.code == 3, "explaining somebody else's route exited with {}: {}{}", said.code, said.out, said.err);
-    ensure!(!said.out.contains("echo"), "it tells of somebody else's route: {}", said.out);
-    print!("{}", indented(&said.err));
-    let all = user.say(&["gateway", "status", "-A"]).await?;
+    let printed = user.output(&["gateway", "explain", "httproute/home", "-n", other]).await?;
+    ensure!(
+        printed.code == 3,
+        "explaining somebody else's route exited with {}: {}{}",
+        printed.code,
+        printed.out,
+        printed.err
+    );
+    ensure!(!printed.out.contains("echo"), "it tells of somebody else's route: {}", printed.out);
+    print!("{}", indented(&printed.err));
+    let all = user.output(&["gateway", "status", "-A"]).await?;
     ensure!(all.code == 0 && all.out.contains(mine) && !all.out.contains(other), "{}{}", all.out, all.err);
     // Their own Gateway's proxies, how their changes travelled, and nobody else's.
-    let own = user.say(&["gateway", "proxies"]).await?;
+    let own = user.output(&["gateway", "proxies"]).await?;
     ensure!(own.code == 0 && own.out.contains("team-a/edge") && !own.out.contains(other), "{}{}", own.out, own.err);
-    ensure!(user.say(&["gateway", "wait", "httproute/home", "--timeout=30s"]).await?.code == 0, "they can't wait");
-    ensure!(user.say(&["gateway", "trace", "httproute/home"]).await?.code == 0, "they can't follow their changes");
+    ensure!(user.output(&["gateway", "wait", "httproute/home", "--timeout=30s"]).await?.code == 0, "they can't wait");
+    ensure!(user.output(&["gateway", "trace", "httproute/home"]).await?.code == 0, "they can't follow their changes");
     // What a shell offers them is theirs, too.
     for (words, offered) in [
         (&["trace", "httproute/"][..], "httproute/home"),
         (&["wait", "gateway/e"], "gateway/edge"),
         (&["proxies", ""], "edge"),
     ] {
-        let said = user.say(&[&["gateway", "__complete"], words].concat()).await?;
-        ensure!(said.out.lines().any(|line| line == offered), "{} offers {}", words.join(" "), said.out);
+        let printed = user.output(&[&["gateway", "__complete"], words].concat()).await?;
+        ensure!(printed.out.lines().any(|line| line == offered), "{} offers {}", words.join(" "), printed.out);
     }
     // A request of their own is sent, and what the proxy says of it told, though they may not reach it.
     let url = format!("http://{mine}.example.com/");
-    let live = user.say(&["gateway", "trace", &url, "--gateway", "team-a/edge", "--live"]).await?;
+    let live = user.output(&["gateway", "trace", &url, "--gateway", "team-a/edge", "--live"]).await?;
     ensure!(live.code == 0 && live.out.contains("200 after"), "{}{}", live.out, live.err);
     ensure!(live.out.contains("HTTPRoute team-a/home, rule 0 →"), "the proxy's log says nothing: {}", live.out);
     // Somebody else's they learn of what anybody does who sends it, and have nothing sent.
     let (url, gateway) = (format!("http://{other}.example.com/"), format!("{other}/edge"));
-    let theirs = user.say(&["gateway", "trace", &url, "--gateway", &gateway]).await?;
+    let theirs = user.output(&["gateway", "trace", &url, "--gateway", &gateway]).await?;
     ensure!(!theirs.out.contains("home") && !theirs.out.contains("echo"), "it tells of others' Routes: {}", theirs.out);
-    let sent = user.say(&["gateway", "trace", &url, "--gateway", &gateway, "--live"]).await?;
+    let sent = user.output(&["gateway", "trace", &url, "--gateway", &gateway, "--live"]).await?;
     ensure!(sent.code == 3 && sent.out.is_empty(), "somebody else's request was sent: {}{}", sent.out, sent.err);
     for words in [&["proxies", "edge", "-n", other][..], &["trace", "httproute/home", "-n", other]] {
-        let said = user.say(&[&["gateway"], words].concat()).await?;
-        ensure!(said.code == 3 && said.out.is_empty(), "{} says {}: {}", words.join(" "), said.code, said.out);
+        let printed = user.output(&[&["gateway"], words].concat()).await?;
+        ensure!(
+            printed.code == 3 && printed.out.is_empty(),
+            "{} says {}: {}",
+            words.join(" "),
+            printed.code,
+            printed.out
+        );
     }
 
     let before = cluster.kubectl.get(&["deployment", "envoy-gateway", "-n", CONTROL_PLANE]).await?;
     for words in [&["gateway", "install", "--yes", "-n", "team-a"][..], &["gateway", "uninstall", "--yes"]] {
-        let said = user.say(words).await?;
-        ensure!(said.code != 0, "{} as a user of one namespace went through: {}", words.join(" "), said.out);
-        let told = [said.out, said.err].concat();
-        print!("{}", indented(&told));
-        ensure!(told.contains("may not"), "{} doesn't say what they may not do: {told}", words.join(" "));
+        let printed = user.output(words).await?;
+        ensure!(printed.code != 0, "{} as a user of one namespace went through: {}", words.join(" "), printed.out);
+        let text = [printed.out, printed.err].concat();
+        print!("{}", indented(&text));
+        ensure!(text.contains("may not"), "{} doesn't say what they may not do: {text}", words.join(" "));
     }
     let after = cluster.kubectl.get(&["deployment", "envoy-gateway", "-n", CONTROL_PLANE]).await?;
     ensure!(before["metadata"]["generation"] == after["metadata"]["generation"], "the agent was changed");
-    cluster.forget(mine).await
+    cluster.delete_namespace(mine).await
 }
 
 /// kubectl as a service account that may read everything of its namespace, and nothing else.
-pub(crate) async fn user_of(cluster: &Cluster, namespace: &str) -> anyhow::Result<(Kubectl, tempfile::TempDir)> {
+pub(crate) async fn namespace_user(cluster: &Cluster, namespace: &str) -> anyhow::Result<(Kubectl, tempfile::TempDir)> {
     let documents = format!(
         "apiVersion: v1
 kind: ServiceAccount
@@ -97,5 +111,5 @@ subjects: [{{kind: ServiceAccount, name: developer, namespace: {namespace}}}]"
     let folder = tempfile::tempdir().context("a temporary folder")?;
     let file = folder.path().join("kubeconfig");
     std::fs::write(&file, config.to_string())?;
-    Ok((Kubectl::with(file), folder))
+    Ok((Kubectl::with_kubeconfig(file), folder))
 }

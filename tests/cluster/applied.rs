@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use anyhow::{Context as _, ensure};
-use gateway_shared::schema::Definition;
+use gateway_shared::schema::CrdSchema;
 use kube::api::PostParams;
 use kube::core::{ApiResource, DynamicObject, GroupVersionKind};
 use kube::{Api, Client};
@@ -19,8 +19,10 @@ const NAMESPACE: &str = "applied";
 
 /// Everything that is stored is stored as we say, and everything that is refused we refuse. The definitions are those
 /// that came with the installation.
-pub(crate) async fn files_are_read_as_a_cluster_stores_them(cluster: Arc<Cluster>) -> anyhow::Result<()> {
-    cluster.namespace(NAMESPACE).await?;
+pub(crate) async fn offline_admission_matches_api_server_defaults_and_validation(
+    cluster: Arc<Cluster>,
+) -> anyhow::Result<()> {
+    cluster.create_namespace(NAMESPACE).await?;
     let client = Client::try_default().await?;
     let (mut stored, mut refused, mut differences) = (0, 0, Vec::new());
     for manifest in manifests()? {
@@ -36,7 +38,7 @@ pub(crate) async fn files_are_read_as_a_cluster_stores_them(cluster: Arc<Cluster
         }
     }
     println!("{stored} stored, {refused} refused");
-    cluster.forget(NAMESPACE).await?;
+    cluster.delete_namespace(NAMESPACE).await?;
     ensure!(stored > 500 && refused > 500, "{stored} stored, {refused} refused: that is no test");
     ensure!(differences.is_empty(), "{} differences:\n{}", differences.len(), differences.join("\n"));
     Ok(())
@@ -68,7 +70,7 @@ async fn create(client: &Client, manifest: &Value) -> anyhow::Result<Option<Valu
 /// The `spec` files are read as; `None` where the object is refused.
 pub(crate) fn read(manifest: &Value) -> Option<Value> {
     let text = |field: &str| manifest[field].as_str().unwrap_or_default();
-    let definition = Definition::of(text("apiVersion"), text("kind"))?;
+    let definition = CrdSchema::of(text("apiVersion"), text("kind"))?;
     let mut object = json!({"metadata": manifest["metadata"], "spec": manifest["spec"]});
     definition.admit(&mut object).faults.is_empty().then(|| object["spec"].take())
 }
@@ -85,7 +87,7 @@ pub(crate) fn manifests() -> anyhow::Result<Vec<Value>> {
     for document in texts.iter().flat_map(|text| serde_yaml::Deserializer::from_str(text)) {
         let object = Value::deserialize(document)?;
         let text = |field: &str| object[field].as_str().unwrap_or_default();
-        if Definition::of(text("apiVersion"), text("kind")).is_none() {
+        if CrdSchema::of(text("apiVersion"), text("kind")).is_none() {
             continue;
         }
         let made = |spec: Value| {

@@ -6,18 +6,20 @@ use std::time::Duration;
 use anyhow::ensure;
 use gateway_tests::load::Load;
 
-use crate::cluster::{CONTROL_PLANE, Cluster, PATIENCE, condition, eventually, home, route, version_served};
+use crate::cluster::{
+    CONTROL_PLANE, Cluster, WAIT_TIMEOUT, condition, eventually, home_request, route, wait_for_version,
+};
 use crate::install::indented;
 use crate::outage::none_failed;
 
 /// How long a replacement may take: the kubelet takes its time to bring new Secrets into pods.
-const REPLACEMENT: Duration = Duration::from_secs(600);
+const ROTATION_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// `certgen --overwrite` as a Job: no request fails, and proxies get changes before, meanwhile and after.
-pub(crate) async fn rotation_under_load(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+pub(crate) async fn certificate_rotation_under_load_fails_no_request(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     let namespace = "rotation";
-    let address = cluster.serving(namespace).await?;
-    let load = Load::on(2, address, &home(namespace));
+    let address = cluster.deploy_serving_route(namespace).await?;
+    let load = Load::start_at(2, address, &home_request(namespace));
     let before = cluster.kubectl.get(&["secret", "envoy-gateway", "-n", CONTROL_PLANE]).await?;
     let image = &cluster.image;
     // The account of the Job that made them has the rights for it.
@@ -45,11 +47,11 @@ spec:
     );
     cluster.kubectl.apply(&[&job]).await?;
     let mut version = 0;
-    eventually("new certificates", REPLACEMENT, async || {
+    eventually("new certificates", ROTATION_TIMEOUT, async || {
         version += 1;
         let version = format!("v{version}");
         cluster.kubectl.apply(&[&route(namespace, "home", &version)]).await?;
-        version_served(address, namespace, &version, PATIENCE).await?;
+        wait_for_version(address, namespace, &version, WAIT_TIMEOUT).await?;
         tokio::time::sleep(Duration::from_secs(3)).await;
         let job = cluster.kubectl.get(&["job", "rotate", "-n", CONTROL_PLANE]).await?;
         ensure!(
@@ -60,8 +62,8 @@ spec:
         Ok(())
     })
     .await?;
-    let said = cluster.kubectl.run(&["logs", "job/rotate", "-n", CONTROL_PLANE]).await?;
-    print!("{}", indented(&said));
+    let printed = cluster.kubectl.run(&["logs", "job/rotate", "-n", CONTROL_PLANE]).await?;
+    print!("{}", indented(&printed));
     let job = cluster.kubectl.get(&["job", "rotate", "-n", CONTROL_PLANE]).await?;
     ensure!(condition(&job, "Complete") == "True", "the Job failed: {}", job["status"]);
     let after = cluster.kubectl.get(&["secret", "envoy-gateway", "-n", CONTROL_PLANE]).await?;
@@ -69,8 +71,8 @@ spec:
         ensure!(before["data"][key] != after["data"][key], "{key} is the old one");
     }
     cluster.kubectl.apply(&[&route(namespace, "home", "after")]).await?;
-    version_served(address, namespace, "after", PATIENCE).await?;
+    wait_for_version(address, namespace, "after", WAIT_TIMEOUT).await?;
     none_failed(load, "certificates replaced").await?;
     cluster.kubectl.run(&["delete", "job", "rotate", "-n", CONTROL_PLANE]).await?;
-    cluster.forget(namespace).await
+    cluster.delete_namespace(namespace).await
 }

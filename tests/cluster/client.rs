@@ -6,8 +6,8 @@ use anyhow::{Context as _, ensure};
 use gateway_tests::client::get;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 
-use crate::access::user_of;
-use crate::cluster::{Cluster, PATIENCE, eventually, route};
+use crate::access::namespace_user;
+use crate::cluster::{Cluster, WAIT_TIMEOUT, eventually, route};
 use crate::kubectl::Kubectl;
 
 /// A command, what an administrator is told among other things, and whether a user of the namespace may ask it.
@@ -35,39 +35,50 @@ const COMMANDS: &[(&str, &str, bool)] = &[
 ];
 
 /// An administrator is told everything, somebody else what is theirs; what was recorded says the same.
-pub(crate) async fn every_command(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+pub(crate) async fn query_commands_respect_rbac_and_work_from_a_bundle(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     let (mine, other) = ("team-b", "team-c");
-    cluster.serving(mine).await?;
-    cluster.serving(other).await?;
-    let (user, _kubeconfig) = user_of(&cluster, mine).await?;
-    for (command, told, is_theirs) in COMMANDS {
+    cluster.deploy_serving_route(mine).await?;
+    cluster.deploy_serving_route(other).await?;
+    let (user, _kubeconfig) = namespace_user(&cluster, mine).await?;
+    for (command, expected, is_theirs) in COMMANDS {
         let words: Vec<&str> = ["gateway"].into_iter().chain(command.split(' ')).chain(["-n", mine]).collect();
         // `check` is about the whole installation.
         let words = if *command == "check" { &words[..2] } else { &words[..] };
         // Proxies and statistics take a moment.
-        eventually(command, PATIENCE, async || {
-            let said = cluster.kubectl.say(words).await?;
+        eventually(command, WAIT_TIMEOUT, async || {
+            let printed = cluster.kubectl.output(words).await?;
             ensure!(
-                said.code == 0 && said.out.contains(told),
+                printed.code == 0 && printed.out.contains(expected),
                 "{command} says {}: {}{}",
-                said.code,
-                said.out,
-                said.err
+                printed.code,
+                printed.out,
+                printed.err
             );
             Ok(())
         })
         .await?;
-        let said = user.say(words).await?;
-        ensure!((said.code == 0) == *is_theirs, "{command} tells them {}: {}{}", said.code, said.out, said.err);
-        ensure!(!said.out.contains(other), "{command} tells them of others: {}", said.out);
+        let printed = user.output(words).await?;
+        ensure!(
+            (printed.code == 0) == *is_theirs,
+            "{command} tells them {}: {}{}",
+            printed.code,
+            printed.out,
+            printed.err
+        );
+        ensure!(!printed.out.contains(other), "{command} tells them of others: {}", printed.out);
         if *is_theirs {
-            ensure!(said.out.contains(told), "{command} doesn't tell them {told}: {}{}", said.out, said.err);
+            ensure!(
+                printed.out.contains(expected),
+                "{command} doesn't tell them {expected}: {}{}",
+                printed.out,
+                printed.err
+            );
         }
     }
     let folder = tempfile::tempdir().context("a temporary folder")?;
     let bundle = folder.path().join("b.tar.gz").display().to_string();
     cluster.kubectl.run(&["gateway", "bundle", "--with-proxies", "-o", &bundle]).await?;
-    for (command, told) in [
+    for (command, expected) in [
         ("status -A", "team-c"),
         ("explain httproute/home -n team-b", "delivery"),
         ("config cluster edge -n team-b", "httproute/team-b/home/rule/0"),
@@ -78,21 +89,32 @@ pub(crate) async fn every_command(cluster: Arc<Cluster>) -> anyhow::Result<()> {
         ("config bootstrap edge -n team-b", "ads_config"),
     ] {
         let words = ["gateway"].into_iter().chain(command.split(' ')).chain(["--from", &bundle]).collect::<Vec<_>>();
-        let said = cluster.kubectl.say(&words).await?;
-        ensure!(said.out.contains(told), "{command} of the archive says {}: {}{}", said.code, said.out, said.err);
+        let printed = cluster.kubectl.output(&words).await?;
+        ensure!(
+            printed.out.contains(expected),
+            "{command} of the archive says {}: {}{}",
+            printed.code,
+            printed.out,
+            printed.err
+        );
     }
     let theirs = folder.path().join("theirs.tar.gz").display().to_string();
     user.run(&["gateway", "bundle", "-o", &theirs]).await?;
-    let said = user.say(&["gateway", "status", "-A", "--from", &theirs]).await?;
-    ensure!(said.out.contains(mine) && !said.out.contains(other), "their archive has {}{}", said.out, said.err);
+    let printed = user.output(&["gateway", "status", "-A", "--from", &theirs]).await?;
+    ensure!(
+        printed.out.contains(mine) && !printed.out.contains(other),
+        "their archive has {}{}",
+        printed.out,
+        printed.err
+    );
     for (who, sees_all) in [(&cluster.kubectl, true), (&user, false)] {
         let page = first_page(who).await?;
         ensure!(page.contains(mine) && page.contains(other) == sees_all, "it is for who sees all: {sees_all}: {page}");
     }
-    previews(&cluster, &user, mine).await?;
-    stale_status(&cluster, &user, mine).await?;
-    cluster.forget(mine).await?;
-    cluster.forget(other).await
+    preview_requires_update_permission(&cluster, &user, mine).await?;
+    unwritable_status_is_reported_stale(&cluster, &user, mine).await?;
+    cluster.delete_namespace(mine).await?;
+    cluster.delete_namespace(other).await
 }
 
 /// What `dashboard` shows `who` first.
@@ -102,16 +124,17 @@ async fn first_page(who: &Kubectl) -> anyhow::Result<String> {
     let address = lines.next_line().await?.context("it prints no address")?;
     let address = address.trim_start_matches("http://");
     let authority: std::net::SocketAddr = address.split('/').next().unwrap_or_default().parse()?;
-    Ok(get(address).of(authority.port()).await?.body)
+    Ok(get(address).send(authority.port()).await?.body)
 }
 
 /// What would come of a manifest is told to who may apply it.
-async fn previews(cluster: &Cluster, user: &Kubectl, namespace: &str) -> anyhow::Result<()> {
+async fn preview_requires_update_permission(cluster: &Cluster, user: &Kubectl, namespace: &str) -> anyhow::Result<()> {
     let mistyped = route(namespace, "home", "one").replace("name: echo", "name: ecko");
     let warns = async |who: &Kubectl| {
         for command in ["diff", "analyze"] {
-            let said = who.say_with(&["gateway", command, "-f", "-", "--against", "cluster"], &mistyped).await?;
-            ensure!(said.code == 1 && said.out.contains("EGX-2201"), "{command}: {}{}", said.out, said.err);
+            let printed =
+                who.output_with_stdin(&["gateway", command, "-f", "-", "--against", "cluster"], &mistyped).await?;
+            ensure!(printed.code == 1 && printed.out.contains("EGX-2201"), "{command}: {}{}", printed.out, printed.err);
         }
         Ok(())
     };
@@ -119,11 +142,11 @@ async fn previews(cluster: &Cluster, user: &Kubectl, namespace: &str) -> anyhow:
     ensure!(warns(user).await.is_err(), "who may only read is told, too");
     let writes = r#"[{"op": "add", "path": "/rules/0/verbs/-", "value": "update"}]"#;
     cluster.kubectl.run(&["patch", "role/developer", "-n", namespace, "--type=json", "-p", writes]).await?;
-    eventually("the new right to count", PATIENCE, async || warns(user).await).await
+    eventually("the new right to count", WAIT_TIMEOUT, async || warns(user).await).await
 }
 
 /// A status that the API server doesn't let the agent write is said to be behind.
-async fn stale_status(cluster: &Cluster, user: &Kubectl, namespace: &str) -> anyhow::Result<()> {
+async fn unwritable_status_is_reported_stale(cluster: &Cluster, user: &Kubectl, namespace: &str) -> anyhow::Result<()> {
     let refusal = format!(
         "apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -139,19 +162,19 @@ metadata: {{name: no-status}}
 spec: {{policyName: no-status, validationActions: [Deny]}}"
     );
     cluster.kubectl.apply(&[&refusal]).await?;
-    eventually("statuses to be refused", PATIENCE, async || {
+    eventually("statuses to be refused", WAIT_TIMEOUT, async || {
         let words = ["patch", "httproute/home", "-n", namespace, "--subresource=status", "--type=merge", "-p={}"];
-        ensure!(cluster.kubectl.say(&words).await?.err.contains("no-status"), "they are taken");
+        ensure!(cluster.kubectl.output(&words).await?.err.contains("no-status"), "they are taken");
         Ok(())
     })
     .await?;
     cluster.kubectl.apply(&[&route(namespace, "home", "unseen")]).await?;
     let is_stale = async |wanted: bool| {
-        let said = user.say(&["gateway", "status", "httproute"]).await?;
-        ensure!(said.out.contains("EGX-6104") == wanted, "{}{}", said.out, said.err);
+        let printed = user.output(&["gateway", "status", "httproute"]).await?;
+        ensure!(printed.out.contains("EGX-6104") == wanted, "{}{}", printed.out, printed.err);
         Ok(())
     };
-    eventually("the status to be called stale", PATIENCE, async || is_stale(true).await).await?;
-    cluster.kubectl.say_with(&["delete", "-f", "-"], &refusal).await?;
-    eventually("the status to be written after all", PATIENCE, async || is_stale(false).await).await
+    eventually("the status to be called stale", WAIT_TIMEOUT, async || is_stale(true).await).await?;
+    cluster.kubectl.output_with_stdin(&["delete", "-f", "-"], &refusal).await?;
+    eventually("the status to be written after all", WAIT_TIMEOUT, async || is_stale(false).await).await
 }

@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail, ensure};
-use gateway_tests::client::{Answer, Ask, get};
+use gateway_tests::client::{TestRequest, TestResponse, get};
 use serde_json::Value;
 use tokio::net::UdpSocket;
 
-use crate::kubectl::{Kubectl, Said};
+use crate::kubectl::{Kubectl, KubectlOutput};
 
 /// The namespace of the control plane.
 pub(crate) const CONTROL_PLANE: &str = "envoy-gateway-system";
@@ -21,7 +21,7 @@ pub(crate) const CLASS: &str = "eg";
 const ECHO_IMAGE: &str = "registry.k8s.io/gateway-api/echo-basic:v1.5.1";
 
 /// How long something may take that needs a pod to start.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(90);
+pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// The cluster, and what was made for the tests outside of it.
 #[derive(Clone, Debug)]
@@ -31,7 +31,7 @@ pub(crate) struct Cluster {
     /// The agent's image.
     pub(crate) image: String,
     /// The file with Gateway API's definitions.
-    pub(crate) definitions: String,
+    pub(crate) gateway_api_crds: String,
     /// The conformance suite, compiled.
     pub(crate) suite: PathBuf,
     /// Where a cluster made on this machine keeps its processes; `None` for another one.
@@ -45,22 +45,22 @@ impl Cluster {
             let found = std::env::var(name).ok().filter(|value| !value.is_empty());
             found.ok_or_else(|| format!("{name} is not set; `make test-cluster` runs them"))
         };
-        let definitions = variable("GATEWAY_TEST_DEFINITIONS")?;
+        let gateway_api_crds = variable("GATEWAY_TEST_DEFINITIONS")?;
         let suite = PathBuf::from(variable("GATEWAY_TEST_SUITE")?);
         let image = variable("AGENT_IMAGE")?;
         variable("KUBECONFIG")?;
         let processes = variable("GATEWAY_TEST_PROCESSES").ok().map(PathBuf::from);
-        Ok(Self { kubectl: Kubectl::default(), image, definitions, suite, processes })
+        Ok(Self { kubectl: Kubectl::default(), image, gateway_api_crds, suite, processes })
     }
 
     /// `kubectl gateway install` as the tests want it, with these words more.
-    pub(crate) async fn install(&self, words: &[&str]) -> anyhow::Result<Said> {
+    pub(crate) async fn install(&self, words: &[&str]) -> anyhow::Result<KubectlOutput> {
         let mut all = vec!["gateway", "install", "--yes", "--image", &self.image];
-        all.extend(["--gateway-api-crds", &self.definitions]);
+        all.extend(["--gateway-api-crds", &self.gateway_api_crds]);
         all.extend(words);
-        let said = self.kubectl.say(&all).await?;
-        ensure!(said.code == 0, "install exited with {}:\n{}{}", said.code, said.out, said.err);
-        Ok(said)
+        let printed = self.kubectl.output(&all).await?;
+        ensure!(printed.code == 0, "install exited with {}:\n{}{}", printed.code, printed.out, printed.err);
+        Ok(printed)
     }
 
     /// Installs the agent again with this configuration. A changed ConfigMap reaches its pod after a minute or more.
@@ -86,35 +86,35 @@ impl Cluster {
 
     /// Applies Gateway API's definitions, as they are published.
     pub(crate) async fn apply_definitions(&self) -> anyhow::Result<()> {
-        let words = ["apply", "--server-side", "--force-conflicts", "-f", &self.definitions];
+        let words = ["apply", "--server-side", "--force-conflicts", "-f", &self.gateway_api_crds];
         self.kubectl.run(&words).await.map(drop)
     }
 
     /// A namespace of one test, empty.
-    pub(crate) async fn namespace(&self, name: &str) -> anyhow::Result<()> {
+    pub(crate) async fn create_namespace(&self, name: &str) -> anyhow::Result<()> {
         self.kubectl.apply(&[&format!("apiVersion: v1\nkind: Namespace\nmetadata: {{name: {name}}}")]).await
     }
 
     /// Removes the namespace of a test, without waiting for it.
-    pub(crate) async fn forget(&self, namespace: &str) -> anyhow::Result<()> {
+    pub(crate) async fn delete_namespace(&self, namespace: &str) -> anyhow::Result<()> {
         self.kubectl.run(&["delete", "namespace", namespace, "--wait=false", "--ignore-not-found"]).await.map(drop)
     }
 
     /// A namespace with the Gateway `edge`, the backend `echo` and the HTTPRoute `home`, once requests are answered.
     /// Gives where.
-    pub(crate) async fn serving(&self, namespace: &str) -> anyhow::Result<SocketAddr> {
-        self.namespace(namespace).await?;
+    pub(crate) async fn deploy_serving_route(&self, namespace: &str) -> anyhow::Result<SocketAddr> {
+        self.create_namespace(namespace).await?;
         let documents = [class(CLASS), echo(namespace), gateway(namespace, "edge"), route(namespace, "home", "a")];
         self.kubectl.apply(&documents.iter().map(String::as_str).collect::<Vec<_>>()).await?;
         let address = self.address(namespace, "edge").await?;
-        answered(address, &home(namespace)).await?;
+        wait_for_200(address, &home_request(namespace)).await?;
         Ok(address)
     }
 
     /// Where a Gateway takes HTTP, once it is programmed.
     pub(crate) async fn address(&self, namespace: &str, name: &str) -> anyhow::Result<SocketAddr> {
         let what = format!("an address of the Gateway {namespace}/{name}");
-        eventually(&what, PATIENCE, async || {
+        eventually(&what, WAIT_TIMEOUT, async || {
             let gateway = self.kubectl.get(&["gateway", name, "-n", namespace]).await?;
             ensure!(condition(&gateway, "Programmed") == "True", "not programmed: {}", gateway["status"]);
             let address = gateway.pointer("/status/addresses/0/value").and_then(Value::as_str).context("no address")?;
@@ -138,7 +138,7 @@ impl Cluster {
     }
 
     /// The only object of that kind that belongs to a Gateway, from the control plane's namespace.
-    pub(crate) async fn of_gateway(&self, kind: &str, namespace: &str, name: &str) -> anyhow::Result<Value> {
+    pub(crate) async fn owned_by_gateway(&self, kind: &str, namespace: &str, name: &str) -> anyhow::Result<Value> {
         let labels = format!(
             "gateway.envoyproxy.io/owning-gateway-namespace={namespace},gateway.envoyproxy.io/owning-gateway-name={name}"
         );
@@ -148,21 +148,21 @@ impl Cluster {
     }
 
     /// Prints what helps to understand a failure.
-    pub(crate) async fn post_mortem(&self) {
+    pub(crate) async fn print_diagnostics(&self) {
         for words in [
             &["get", "pods", "-A", "-o", "wide"][..],
             &["get", "services,gateways,events", "-A"],
             &["logs", "-n", CONTROL_PLANE, "deployment/envoy-gateway", "--tail=30", "--all-pods"],
         ] {
-            if let Ok(said) = self.kubectl.say(words).await {
-                println!("$ kubectl {}\n{}{}", words.join(" "), said.out, said.err);
+            if let Ok(printed) = self.kubectl.output(words).await {
+                println!("$ kubectl {}\n{}{}", words.join(" "), printed.out, printed.err);
             }
         }
     }
 }
 
-/// A request to the route of [`Cluster::serving`].
-pub(crate) fn home(namespace: &str) -> Ask {
+/// A request to the route of [`Cluster::deploy_serving_route`].
+pub(crate) fn home_request(namespace: &str) -> TestRequest {
     get(&format!("{namespace}.example.com/"))
 }
 
@@ -174,9 +174,9 @@ pub(crate) fn condition<'a>(object: &'a Value, wanted: &str) -> &'a str {
 }
 
 /// Waits for an answer with 200.
-pub(crate) async fn answered(address: SocketAddr, ask: &Ask) -> anyhow::Result<Answer> {
-    eventually("an answer", PATIENCE, async || {
-        let answer = ask.at(address).await?;
+pub(crate) async fn wait_for_200(address: SocketAddr, request: &TestRequest) -> anyhow::Result<TestResponse> {
+    eventually("an answer", WAIT_TIMEOUT, async || {
+        let answer = request.send_to(address).await?;
         ensure!(answer.status == 200, "{}: {}", answer.status, answer.body);
         Ok(answer)
     })
@@ -184,14 +184,14 @@ pub(crate) async fn answered(address: SocketAddr, ask: &Ask) -> anyhow::Result<A
 }
 
 /// Waits until the route `home` sets this value of the header `x-version`.
-pub(crate) async fn version_served(
+pub(crate) async fn wait_for_version(
     address: SocketAddr,
     namespace: &str,
     version: &str,
     limit: Duration,
 ) -> anyhow::Result<()> {
     eventually(&format!("version {version}"), limit, async || {
-        let answer = home(namespace).at(address).await?;
+        let answer = home_request(namespace).send_to(address).await?;
         let found = answer.header("x-version").unwrap_or_default();
         ensure!(answer.status == 200 && found == version, "{} with version {found}", answer.status);
         Ok(())
@@ -203,11 +203,11 @@ pub(crate) async fn version_served(
 pub(crate) async fn eventually<T>(
     what: &str,
     limit: Duration,
-    mut ask: impl AsyncFnMut() -> anyhow::Result<T>,
+    mut poll: impl AsyncFnMut() -> anyhow::Result<T>,
 ) -> anyhow::Result<T> {
     let start = Instant::now();
     loop {
-        match ask().await {
+        match poll().await {
             Ok(found) => return Ok(found),
             Err(last) if start.elapsed() > limit => bail!("{what}: not within {limit:?}; last seen: {last:#}"),
             Err(_) => tokio::time::sleep(Duration::from_millis(200)).await,

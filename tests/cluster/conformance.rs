@@ -29,7 +29,7 @@ const TESTS: &[&str] = &[
 const CLASS: &str = "conformance";
 
 /// Each of [`TESTS`] passes.
-pub(crate) async fn a_dozen_tests(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+pub(crate) async fn conformance_subset_passes(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     cluster.kubectl.apply(&[&class(CLASS)]).await?;
     let output = Command::new(&cluster.suite)
         .args(["-test.v", "-test.timeout=15m", &format!("-test.run=TestConformance/^({})$", TESTS.join("|"))])
@@ -40,13 +40,13 @@ pub(crate) async fn a_dozen_tests(cluster: Arc<Cluster>) -> anyhow::Result<()> {
         .output()
         .await
         .context("run the suite")?;
-    let said = String::from_utf8_lossy(&output.stdout);
+    let printed = String::from_utf8_lossy(&output.stdout);
     let results: String =
-        said.lines().filter(|line| line.starts_with("    --- ")).map(|line| format!("{line}\n")).collect();
+        printed.lines().filter(|line| line.starts_with("    --- ")).map(|line| format!("{line}\n")).collect();
     print!("{}", indented(&results));
     let passed = results.matches("--- PASS").count();
     if !output.status.success() || passed != TESTS.len() {
-        let tail: Vec<&str> = said.lines().rev().take(60).collect();
+        let tail: Vec<&str> = printed.lines().rev().take(60).collect();
         println!("{}", indented(&tail.into_iter().rev().collect::<Vec<_>>().join("\n")));
     }
     ensure!(passed == TESTS.len(), "{passed} of {} passed", TESTS.len());

@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use anyhow::ensure;
 
-use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, PATIENCE, class, condition, eventually, gateway, route};
+use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, WAIT_TIMEOUT, class, condition, eventually, gateway, route};
 
 /// An agent that starts where no definition is installed is ready; once they are installed, it serves.
-pub(crate) async fn absent_at_start_and_installed_later(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+pub(crate) async fn agent_starts_without_crds_and_serves_once_they_are_installed(
+    cluster: Arc<Cluster>,
+) -> anyhow::Result<()> {
     let kubectl = &cluster.kubectl;
     delete_definitions(&cluster).await?;
     kubectl.run(&["rollout", "restart", "deployment/envoy-gateway", "-n", CONTROL_PLANE]).await?;
@@ -29,11 +31,11 @@ pub(crate) async fn absent_at_start_and_installed_later(cluster: Arc<Cluster>) -
     ensure!(restarts.split(' ').all(|count| count == "0"), "the agent was restarted: {restarts}");
 
     cluster.apply_definitions().await?;
-    eventually("a GatewayClass", PATIENCE, async || kubectl.apply(&[&class(CLASS)]).await).await?;
-    cluster.serving("definitions").await?;
-    cluster.forget("definitions").await?;
+    eventually("a GatewayClass", WAIT_TIMEOUT, async || kubectl.apply(&[&class(CLASS)]).await).await?;
+    cluster.deploy_serving_route("definitions").await?;
+    cluster.delete_namespace("definitions").await?;
     // The quick start went with its definitions.
-    cluster.serving("quickstart").await.map(drop)
+    cluster.deploy_serving_route("quickstart").await.map(drop)
 }
 
 async fn delete_definitions(cluster: &Cluster) -> anyhow::Result<()> {
@@ -48,18 +50,18 @@ async fn delete_definitions(cluster: &Cluster) -> anyhow::Result<()> {
 
 /// The API server accepts our statuses with the standard channel of each supported version, also one of a listener that
 /// supports no kind.
-pub(crate) async fn statuses_fit_every_version(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+pub(crate) async fn statuses_are_accepted_by_every_supported_crd_version(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     let (kubectl, namespace) = (&cluster.kubectl, "quickstart");
     let no_kinds = "{name: http, protocol: HTTP, port: 80}, {name: none, protocol: HTTP, port: 81, allowedRoutes: {kinds: [{kind: Other}]}}";
     let edge = gateway(namespace, "edge").replace("{name: http, protocol: HTTP, port: 80}", no_kinds);
     for version in ["1.2", "1.4", "1.6", "1.7"] {
         delete_definitions(&cluster).await?;
-        let file = cluster.definitions.replace(".yaml", &format!("-standard-{version}.yaml"));
+        let file = cluster.gateway_api_crds.replace(".yaml", &format!("-standard-{version}.yaml"));
         kubectl.run(&["apply", "--server-side", "-f", &file]).await?;
         let objects = [class(CLASS), edge.clone(), route(namespace, "home", "a")];
-        eventually("the objects", PATIENCE, async || kubectl.apply(&objects.each_ref().map(String::as_str)).await)
+        eventually("the objects", WAIT_TIMEOUT, async || kubectl.apply(&objects.each_ref().map(String::as_str)).await)
             .await?;
-        eventually(&format!("statuses with {version}"), PATIENCE, async || {
+        eventually(&format!("statuses with {version}"), WAIT_TIMEOUT, async || {
             let class = kubectl.get(&["gatewayclass", CLASS]).await?;
             let edge = kubectl.get(&["gateway", "edge", "-n", namespace]).await?;
             let home = kubectl.get(&["httproute", "home", "-n", namespace]).await?;
@@ -75,6 +77,6 @@ pub(crate) async fn statuses_fit_every_version(cluster: Arc<Cluster>) -> anyhow:
     }
     delete_definitions(&cluster).await?;
     cluster.apply_definitions().await?;
-    eventually("a GatewayClass", PATIENCE, async || kubectl.apply(&[&class(CLASS)]).await).await?;
-    eventually("the quick start", PATIENCE, async || cluster.serving(namespace).await.map(drop)).await
+    eventually("a GatewayClass", WAIT_TIMEOUT, async || kubectl.apply(&[&class(CLASS)]).await).await?;
+    eventually("the quick start", WAIT_TIMEOUT, async || cluster.deploy_serving_route(namespace).await.map(drop)).await
 }

@@ -6,20 +6,22 @@ use anyhow::{Context as _, ensure};
 use gateway_tests::load::Load;
 use serde_json::Value;
 
-use crate::cluster::{CONTROL_PLANE, Cluster, PATIENCE, condition, echo, eventually, gateway, home, route};
+use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, condition, echo, eventually, gateway, home_request, route};
 
 /// Somebody edits the Deployment of a fleet: it comes back as it was, and no request notices.
-pub(crate) async fn an_edited_deployment_is_put_right(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+pub(crate) async fn edited_proxy_deployment_is_reconciled_without_failed_requests(
+    cluster: Arc<Cluster>,
+) -> anyhow::Result<()> {
     let namespace = "drift";
-    let address = cluster.serving(namespace).await?;
-    let before = cluster.of_gateway("deployment", namespace, "edge").await?;
+    let address = cluster.deploy_serving_route(namespace).await?;
+    let before = cluster.owned_by_gateway("deployment", namespace, "edge").await?;
     let name = before.pointer("/metadata/name").and_then(Value::as_str).context("no name")?;
-    let load = Load::on(2, address, &home(namespace));
+    let load = Load::start_at(2, address, &home_request(namespace));
     let patch = r#"{"metadata":{"labels":{"app.kubernetes.io/managed-by":"somebody"}},
         "spec":{"template":{"spec":{"containers":[{"name":"envoy","image":"nobody.example.com/nothing:v0"}]}}}}"#;
     cluster.kubectl.run(&["patch", "deployment", name, "-n", CONTROL_PLANE, "--type=strategic", "-p", patch]).await?;
-    eventually("the Deployment as it was", PATIENCE, async || {
-        let now = cluster.of_gateway("deployment", namespace, "edge").await?;
+    eventually("the Deployment as it was", WAIT_TIMEOUT, async || {
+        let now = cluster.owned_by_gateway("deployment", namespace, "edge").await?;
         for at in ["/spec/template", "/metadata/labels"] {
             ensure!(now.pointer(at) == before.pointer(at), "{at} is {:?}", now.pointer(at));
         }
@@ -30,8 +32,8 @@ pub(crate) async fn an_edited_deployment_is_put_right(cluster: Arc<Cluster>) -> 
         .kubectl
         .run(&["delete", "deployment", name, "-n", CONTROL_PLANE, "--wait=false", "--cascade=orphan"])
         .await?;
-    eventually("the Deployment again", PATIENCE, async || {
-        let now = cluster.of_gateway("deployment", namespace, "edge").await?;
+    eventually("the Deployment again", WAIT_TIMEOUT, async || {
+        let now = cluster.owned_by_gateway("deployment", namespace, "edge").await?;
         ensure!(now.pointer("/metadata/uid") != before.pointer("/metadata/uid"), "still the old one");
         Ok(())
     })
@@ -39,19 +41,21 @@ pub(crate) async fn an_edited_deployment_is_put_right(cluster: Arc<Cluster>) -> 
     let tally = load.stop().await;
     ensure!(tally.failed.is_empty(), "{} of {} failed: {:?}", tally.failed.len(), tally.total(), tally.failed.first());
     println!("  {} requests, none failed", tally.total());
-    cluster.forget(namespace).await
+    cluster.delete_namespace(namespace).await
 }
 
 /// A Service that isn't ours has the name ours would have: it is left alone, and the Gateway says so.
-pub(crate) async fn a_service_of_somebody_else_is_left_alone(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+pub(crate) async fn foreign_service_with_conflicting_name_is_untouched_and_reported(
+    cluster: Arc<Cluster>,
+) -> anyhow::Result<()> {
     let namespace = "foreign";
-    cluster.serving(namespace).await?;
-    let ours = cluster.of_gateway("service", namespace, "edge").await?;
+    cluster.deploy_serving_route(namespace).await?;
+    let ours = cluster.owned_by_gateway("service", namespace, "edge").await?;
     let name = ours.pointer("/metadata/name").and_then(Value::as_str).context("no name")?;
     cluster.kubectl.run(&["delete", "gateway", "edge", "-n", namespace]).await?;
-    eventually("our Service to be gone", PATIENCE, async || {
-        let said = cluster.kubectl.say(&["get", "service", name, "-n", CONTROL_PLANE]).await?;
-        ensure!(said.code != 0, "it is still there");
+    eventually("our Service to be gone", WAIT_TIMEOUT, async || {
+        let printed = cluster.kubectl.output(&["get", "service", name, "-n", CONTROL_PLANE]).await?;
+        ensure!(printed.code != 0, "it is still there");
         Ok(())
     })
     .await?;
@@ -63,7 +67,7 @@ spec: {{selector: {{app: theirs}}, ports: [{{port: 80}}]}}"
     );
     cluster.kubectl.apply(&[&foreign]).await?;
     cluster.kubectl.apply(&[&echo(namespace), &gateway(namespace, "edge"), &route(namespace, "home", "a")]).await?;
-    eventually("a Gateway that says what is in its way", PATIENCE, async || {
+    eventually("a Gateway that says what is in its way", WAIT_TIMEOUT, async || {
         let gateway = cluster.kubectl.get(&["gateway", "edge", "-n", namespace]).await?;
         ensure!(condition(&gateway, "Accepted") == "True", "not accepted: {}", gateway["status"]);
         ensure!(condition(&gateway, "Programmed") == "False", "programmed is {}", condition(&gateway, "Programmed"));
@@ -79,5 +83,5 @@ spec: {{selector: {{app: theirs}}, ports: [{{port: 80}}]}}"
     // Out of the way, the Gateway gets its own.
     cluster.kubectl.run(&["delete", "service", name, "-n", CONTROL_PLANE]).await?;
     cluster.address(namespace, "edge").await?;
-    cluster.forget(namespace).await
+    cluster.delete_namespace(namespace).await
 }

@@ -12,12 +12,12 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::process::Command;
 
 use crate::cluster::{
-    CLASS, CONTROL_PLANE, Cluster, PATIENCE, answered, class, echo, eventually, gateway, home, route,
+    CLASS, CONTROL_PLANE, Cluster, WAIT_TIMEOUT, class, echo, eventually, gateway, home_request, route, wait_for_200,
 };
 
 /// A namespace like that of [`Cluster::serving`], whose Gateways have an EnvoyProxy with `spec`.
 async fn with_settings(cluster: &Cluster, namespace: &str, gateways: &[&str], spec: &Value) -> anyhow::Result<()> {
-    cluster.namespace(namespace).await?;
+    cluster.create_namespace(namespace).await?;
     let metadata = json!({"name": "own", "namespace": namespace});
     let proxy = json!({"apiVersion": "gateway.envoyproxy.io/v1alpha1", "kind": "EnvoyProxy", "metadata": metadata, "spec": spec});
     let reference = "\n  infrastructure: {parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: own}}";
@@ -40,7 +40,7 @@ pub(crate) async fn every_ip_family_of_the_node_is_served(cluster: Arc<Cluster>)
     ensure!(addresses.len() == families, "{families} families, and the addresses {addresses:?}");
     for address in addresses {
         let ip: IpAddr = address["value"].as_str().unwrap_or_default().parse()?;
-        answered(SocketAddr::new(ip, 80), &home(namespace)).await?;
+        wait_for_200(SocketAddr::new(ip, 80), &home_request(namespace)).await?;
         println!("  served at {ip}");
     }
     let url = format!("http://{namespace}.example.com/");
@@ -49,7 +49,7 @@ pub(crate) async fn every_ip_family_of_the_node_is_served(cluster: Arc<Cluster>)
     {
         cluster.kubectl.run(&[&["gateway"], words].concat()).await?;
     }
-    cluster.forget(namespace).await
+    cluster.delete_namespace(namespace).await
 }
 
 /// An HTTP proxy that counts its tunnels.
@@ -76,7 +76,9 @@ async fn http_proxy() -> anyhow::Result<(String, Arc<AtomicUsize>)> {
 
 /// The plugin works through an HTTP proxy, runs a credential plugin once, takes a token for the agent, and falls back to a
 /// port-forward.
-pub(crate) async fn proxies_and_credential_plugins_work(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+pub(crate) async fn plugin_works_with_http_proxy_exec_credentials_and_port_forward(
+    cluster: Arc<Cluster>,
+) -> anyhow::Result<()> {
     let (kubectl, folder) = (&cluster.kubectl, tempfile::tempdir()?);
     let usual: Value =
         serde_json::from_str(&kubectl.run(&["config", "view", "--raw", "--minify", "--flatten", "-o", "json"]).await?)?;
@@ -86,9 +88,9 @@ pub(crate) async fn proxies_and_credential_plugins_work(cluster: Arc<Cluster>) -
         let mut command = Command::new("kubectl-gateway");
         command.args(["status", "-n", "quickstart", "--kubeconfig"]).arg(path).env("NO_PROXY", "").env("no_proxy", "");
         let output = command.envs(variables.iter().copied()).output().await?;
-        let said = String::from_utf8_lossy(&output.stderr).into_owned();
-        ensure!(!said.contains("source: the cluster"), "the agent wasn't reached: {said}");
-        anyhow::Ok((output.status.success(), said))
+        let printed = String::from_utf8_lossy(&output.stderr).into_owned();
+        ensure!(!printed.contains("source: the cluster"), "the agent wasn't reached: {printed}");
+        anyhow::Ok((output.status.success(), printed))
     };
 
     let (proxy, tunnels) = http_proxy().await?;
@@ -101,9 +103,9 @@ pub(crate) async fn proxies_and_credential_plugins_work(cluster: Arc<Cluster>) -
         (&usual, &[("HTTPS_PROXY", &*proxy), ("NO_PROXY", "127.0.0.1")], is_remote),
         (&usual, &[("HTTPS_PROXY", &*proxy), ("NO_PROXY", &*host)], false),
     ] {
-        let (is_fine, said) = status(kubeconfig, variables).await?;
+        let (is_fine, printed) = status(kubeconfig, variables).await?;
         let tunnels = tunnels.swap(0, Ordering::SeqCst);
-        ensure!(is_fine && (tunnels > 0) == is_proxied, "{variables:?}: {tunnels} tunnels; {said}");
+        ensure!(is_fine && (tunnels > 0) == is_proxied, "{variables:?}: {tunnels} tunnels; {printed}");
     }
 
     kubectl
@@ -123,15 +125,15 @@ pub(crate) async fn proxies_and_credential_plugins_work(cluster: Arc<Cluster>) -
     let mut with_plugin = usual.clone();
     with_plugin["users"][0]["user"] =
         json!({"exec": {"apiVersion": "client.authentication.k8s.io/v1", "command": "sh", "args": ["-c", script]}});
-    let (is_fine, said) = status(&with_plugin, &[]).await?;
+    let (is_fine, printed) = status(&with_plugin, &[]).await?;
     let runs = std::fs::read_to_string(folder.path().join("runs"))?.lines().count();
-    ensure!(is_fine && runs == 1, "the credential plugin ran {runs} times: {said}");
+    ensure!(is_fine && runs == 1, "the credential plugin ran {runs} times: {printed}");
 
     // Behind an authenticating proxy, the agent is shown a token that the cluster doesn't know.
-    let (is_fine, said) = status(&usual, &[("KUBECTL_GATEWAY_AGENT_TOKEN", "of-a-proxy")]).await?;
-    ensure!(!is_fine && said.contains("--agent-token"), "{said}");
-    let (is_fine, said) = status(&usual, &[("KUBECTL_GATEWAY_AGENT_TOKEN", &token)]).await?;
-    ensure!(is_fine, "{said}");
+    let (is_fine, printed) = status(&usual, &[("KUBECTL_GATEWAY_AGENT_TOKEN", "of-a-proxy")]).await?;
+    ensure!(!is_fine && printed.contains("--agent-token"), "{printed}");
+    let (is_fine, printed) = status(&usual, &[("KUBECTL_GATEWAY_AGENT_TOKEN", &token)]).await?;
+    ensure!(is_fine, "{printed}");
     kubectl.run(&["delete", "rolebinding", "reader", "-n", "quickstart"]).await?;
 
     let route_api_to = async |port: u16| {
@@ -155,22 +157,24 @@ pub(crate) async fn proxies_and_credential_plugins_work(cluster: Arc<Cluster>) -
     let without_proxy = status(&usual, &[]).await;
     let took = started.elapsed();
     route_api_to(19010).await?;
-    let (is_fine, said) = without_proxy?;
-    ensure!(is_fine && took < Duration::from_secs(7), "without the Service, after {took:?}: {said}");
+    let (is_fine, printed) = without_proxy?;
+    ensure!(is_fine && took < Duration::from_secs(7), "without the Service, after {took:?}: {printed}");
     Ok(())
 }
 
 /// Proxies run as a ServiceAccount that exists already, and a BackendTLSPolicy may name `kube-root-ca.crt`.
-pub(crate) async fn existing_accounts_and_the_root_ca_are_used(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+pub(crate) async fn existing_service_account_and_kube_root_ca_can_be_referenced(
+    cluster: Arc<Cluster>,
+) -> anyhow::Result<()> {
     let (kubectl, namespace) = (&cluster.kubectl, "own-objects");
     kubectl.run(&["create", "serviceaccount", "cloud-identity", "-n", CONTROL_PLANE]).await?;
     let account = async || kubectl.get(&["serviceaccount", "cloud-identity", "-n", CONTROL_PLANE]).await;
     let before = account().await?;
     let provider = json!({"type": "Kubernetes", "kubernetes": {"envoyServiceAccount": {"name": "cloud-identity"}}});
     with_settings(&cluster, namespace, &["edge", "second"], &json!({"provider": provider})).await?;
-    answered(cluster.address(namespace, "edge").await?, &home(namespace)).await?;
+    wait_for_200(cluster.address(namespace, "edge").await?, &home_request(namespace)).await?;
     cluster.address(namespace, "second").await?;
-    let proxies = cluster.of_gateway("deployment", namespace, "edge").await?;
+    let proxies = cluster.owned_by_gateway("deployment", namespace, "edge").await?;
     ensure!(proxies["spec"]["template"]["spec"]["serviceAccountName"] == "cloud-identity", "{proxies}");
 
     let policy = json!({
@@ -183,7 +187,7 @@ pub(crate) async fn existing_accounts_and_the_root_ca_are_used(cluster: Arc<Clus
         },
     });
     kubectl.apply(&[&policy.to_string()]).await?;
-    eventually("an accepted policy", PATIENCE, async || {
+    eventually("an accepted policy", WAIT_TIMEOUT, async || {
         let policy = kubectl.get(&["backendtlspolicy", "echo", "-n", namespace]).await?;
         let conditions = policy["status"]["ancestors"][0]["conditions"].as_array().context("no status")?;
         ensure!(conditions.iter().all(|condition| condition["status"] == "True"), "{conditions:?}");
@@ -192,12 +196,12 @@ pub(crate) async fn existing_accounts_and_the_root_ca_are_used(cluster: Arc<Clus
     .await?;
 
     kubectl.run(&["delete", "gateways", "--all", "-n", namespace]).await?;
-    eventually("the proxies to be gone", PATIENCE, async || {
-        ensure!(cluster.of_gateway("deployment", namespace, "edge").await.is_err(), "they are still there");
+    eventually("the proxies to be gone", WAIT_TIMEOUT, async || {
+        ensure!(cluster.owned_by_gateway("deployment", namespace, "edge").await.is_err(), "they are still there");
         Ok(())
     })
     .await?;
     ensure!(account().await? == before, "the ServiceAccount was changed");
     kubectl.run(&["delete", "serviceaccount", "cloud-identity", "-n", CONTROL_PLANE]).await?;
-    cluster.forget(namespace).await
+    cluster.delete_namespace(namespace).await
 }

@@ -4,21 +4,21 @@ use std::sync::Arc;
 
 use anyhow::ensure;
 use gateway_tests::client::get;
-use gateway_tests::extension_server::{ExtensionServer, Mood};
+use gateway_tests::extension_server::{ExtensionServer, ServerMode};
 use serde_json::Value;
 
-use crate::access::user_of;
-use crate::cluster::{Cluster, PATIENCE, answered, eventually, home, route};
+use crate::access::namespace_user;
+use crate::cluster::{Cluster, WAIT_TIMEOUT, eventually, home_request, route, wait_for_200};
 use crate::install::indented;
 
 const NAMESPACE: &str = "extended";
 
 /// A route with a filter of the server's own is closed until its definition, the object and the server's word are there. The
 /// policy gets its status, and people are told of both by the names that kubectl takes.
-pub(crate) async fn kinds_of_its_own_change_traffic(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+pub(crate) async fn extension_resources_change_traffic_and_get_status(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     let kubectl = &cluster.kubectl;
-    let address = cluster.serving(NAMESPACE).await?;
-    let server = ExtensionServer::start((cluster.own_address().await?, 0).into(), Mood::Works).await;
+    let address = cluster.deploy_serving_route(NAMESPACE).await?;
+    let server = ExtensionServer::start((cluster.own_address().await?, 0).into(), ServerMode::Modifies).await;
     let filter = "type: ExtensionRef\n      extensionRef: {group: example.com, kind: Mark, name: red}";
     let marked = route(NAMESPACE, "marked", "a")
         .replace(&format!("[{NAMESPACE}."), &format!("[marked.{NAMESPACE}."))
@@ -38,56 +38,64 @@ pub(crate) async fn kinds_of_its_own_change_traffic(cluster: Arc<Cluster>) -> an
     kubectl.apply(&[&definition("Mark", "marks"), &definition("Rule", "rules")]).await?;
     let target = format!("targetRef: {{group: {}, kind: HTTPRoute, name: marked}}", "gateway.networking.k8s.io");
     let objects = [object("Mark", "red", "colour: red"), object("Rule", "strict", &target)];
-    eventually("objects of new kinds", PATIENCE, async || kubectl.apply(&objects.each_ref().map(String::as_str)).await)
-        .await?;
-    let ask = get(&format!("marked.{NAMESPACE}.example.com/"));
+    eventually("objects of new kinds", WAIT_TIMEOUT, async || {
+        kubectl.apply(&objects.each_ref().map(String::as_str)).await
+    })
+    .await?;
+    let request = get(&format!("marked.{NAMESPACE}.example.com/"));
     // A changed ConfigMap reaches a pod after a minute or more.
-    eventually("what the server adds to requests", PATIENCE * 2, async || {
-        let answer = ask.at(address).await?;
+    eventually("what the server adds to requests", WAIT_TIMEOUT * 2, async || {
+        let answer = request.send_to(address).await?;
         let seen = answer.seen_header("X-Route").unwrap_or_default();
         ensure!(answer.status == 200 && seen == "red/strict", "{} with {seen:?}: {}", answer.status, answer.body);
         Ok(())
     })
     .await?;
-    let untouched = answered(address, &home(NAMESPACE)).await?;
+    let untouched = wait_for_200(address, &home_request(NAMESPACE)).await?;
     ensure!(untouched.seen_header("X-Route").is_none(), "the server was asked about somebody else's route");
 
-    eventually("the status of a policy", PATIENCE, async || {
+    eventually("the status of a policy", WAIT_TIMEOUT, async || {
         let rule = kubectl.get(&["rules.example.com", "strict", "-n", NAMESPACE]).await?;
         let accepted = rule.pointer("/status/ancestors/0/conditions/0/status").and_then(Value::as_str);
         ensure!(accepted == Some("True"), "{}", rule["status"]);
         Ok(())
     })
     .await?;
-    explained(&cluster).await?;
+    extension_resources_are_explained_only_with_permission(&cluster).await?;
 
     cluster.configure("").await?;
-    eventually("a closed route without its server", PATIENCE * 2, async || {
-        let answer = ask.at(address).await?;
+    eventually("a closed route without its server", WAIT_TIMEOUT * 2, async || {
+        let answer = request.send_to(address).await?;
         ensure!(answer.status == 500, "{}", answer.status);
         Ok(())
     })
     .await?;
-    answered(address, &home(NAMESPACE)).await?;
+    wait_for_200(address, &home_request(NAMESPACE)).await?;
     kubectl.run(&["delete", "crd", "marks.example.com", "rules.example.com", "--wait=false"]).await?;
-    cluster.forget(NAMESPACE).await
+    cluster.delete_namespace(NAMESPACE).await
 }
 
 /// Whoever may read the objects is told of them, and nobody else.
-async fn explained(cluster: &Cluster) -> anyhow::Result<()> {
+async fn extension_resources_are_explained_only_with_permission(cluster: &Cluster) -> anyhow::Result<()> {
     let taken = format!("httproute/{NAMESPACE}/marked/");
     for object in ["mark/red", "rules.example.com/strict"] {
-        let said = eventually("an explanation without a but", PATIENCE, async || {
-            let said = cluster.kubectl.say(&["gateway", "explain", object, "-n", NAMESPACE]).await?;
-            ensure!(said.code == 0 && said.out.contains(&taken), "{}: {}{}", said.code, said.out, said.err);
-            Ok(said.out)
+        let printed = eventually("an explanation without a but", WAIT_TIMEOUT, async || {
+            let printed = cluster.kubectl.output(&["gateway", "explain", object, "-n", NAMESPACE]).await?;
+            ensure!(
+                printed.code == 0 && printed.out.contains(&taken),
+                "{}: {}{}",
+                printed.code,
+                printed.out,
+                printed.err
+            );
+            Ok(printed.out)
         });
-        print!("{}", indented(&said.await?));
+        print!("{}", indented(&printed.await?));
     }
     let listed = cluster.kubectl.run(&["gateway", "status", "-n", NAMESPACE]).await?;
     ensure!(listed.lines().any(|row| row.starts_with("Rule ")), "the policy is in no list:\n{listed}");
-    let (user, _kubeconfig) = user_of(cluster, NAMESPACE).await?;
-    let refused = user.say(&["gateway", "explain", "mark/red"]).await?;
+    let (user, _kubeconfig) = namespace_user(cluster, NAMESPACE).await?;
+    let refused = user.output(&["gateway", "explain", "mark/red"]).await?;
     ensure!(refused.code == 3 && refused.err.contains("marks.example.com"), "{}{}", refused.out, refused.err);
     Ok(())
 }

@@ -6,14 +6,16 @@ use anyhow::{Context as _, ensure};
 use gateway_tests::load::Load;
 use serde_json::Value;
 
-use crate::cluster::{CONTROL_PLANE, Cluster, PATIENCE, eventually, home, route, version_served};
+use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, eventually, home_request, route, wait_for_version};
 use crate::outage::none_failed;
 
 /// The release has the name of the plugin's installation, because the Deployment's selector includes it.
 const RELEASE: &str = "eg";
 
 /// Replaces the shared installation for a while, and then restores it with its values and configuration.
-pub(crate) async fn the_chart_from_install_to_uninstall(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+pub(crate) async fn helm_install_upgrade_handover_and_uninstall_fail_no_request(
+    cluster: Arc<Cluster>,
+) -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let file = |name: &str| folder.path().join(name).to_string_lossy().into_owned();
     let (values, config) = (file("shared.json"), file("shared.yaml"));
@@ -21,7 +23,7 @@ pub(crate) async fn the_chart_from_install_to_uninstall(cluster: Arc<Cluster>) -
     export(&cluster, &values, &config).await?;
     let result = exercise(&cluster, &file("values.json"), &file("envoy-gateway.yaml")).await;
     if result.is_err() {
-        cluster.post_mortem().await;
+        cluster.print_diagnostics().await;
         helm(&["uninstall", RELEASE, "--ignore-not-found", "--wait"]).await?;
     }
     // This also adopts the hooks that Helm leaves behind.
@@ -36,15 +38,15 @@ async fn exercise(cluster: &Cluster, values: &str, config: &str) -> anyhow::Resu
     kubectl.run(&["gateway", "uninstall", "--yes"]).await?;
     helm(&["install", RELEASE, &chart, "--create-namespace", "--set", &image, "--wait"]).await?;
     let namespace = "helm";
-    let address = cluster.serving(namespace).await?;
-    let load = Load::on(2, address, &home(namespace));
+    let address = cluster.deploy_serving_route(namespace).await?;
+    let load = Load::start_at(2, address, &home_request(namespace));
     let serves = async |version: &str, manager: &str| {
         cluster.agents_ready().await?;
         let deployment = deployment(cluster).await?;
         let labels = &deployment["metadata"]["labels"];
         ensure!(labels["app.kubernetes.io/managed-by"] == manager, "{version}: {labels}");
         kubectl.apply(&[&route(namespace, "home", version)]).await?;
-        version_served(address, namespace, version, PATIENCE).await?;
+        wait_for_version(address, namespace, version, WAIT_TIMEOUT).await?;
         anyhow::Ok(deployment)
     };
     let has_new_values = async |deployment: Value| {
@@ -62,13 +64,17 @@ async fn exercise(cluster: &Cluster, values: &str, config: &str) -> anyhow::Resu
     let webhook = format!("mutatingwebhookconfiguration/envoy-gateway-topology-injector.{CONTROL_PLANE}");
     let webhook = kubectl.get(&[&webhook]).await?;
     ensure!(webhook["webhooks"][0]["clientConfig"]["caBundle"].is_string(), "the webhook has no CA bundle");
-    eventually("the plugin's check of the chart's objects", PATIENCE, async || {
-        let said = kubectl.say(&["gateway", "check"]).await?;
-        ensure!(said.out.contains("has its RBAC permissions") && said.out.contains("is the leader"), "{}", said.out);
+    eventually("the plugin's check of the chart's objects", WAIT_TIMEOUT, async || {
+        let printed = kubectl.output(&["gateway", "check"]).await?;
+        ensure!(
+            printed.out.contains("has its RBAC permissions") && printed.out.contains("is the leader"),
+            "{}",
+            printed.out
+        );
         Ok(())
     })
     .await?;
-    let refused = kubectl.say(&["gateway", "uninstall", "--yes"]).await?;
+    let refused = kubectl.output(&["gateway", "uninstall", "--yes"]).await?;
     ensure!(
         refused.code == 1 && refused.err.contains("Helm"),
         "uninstall exited with {}: {}",
@@ -77,12 +83,12 @@ async fn exercise(cluster: &Cluster, values: &str, config: &str) -> anyhow::Resu
     );
 
     // The commands of docs/operating/helm.md, to the plugin and back.
-    let said = kubectl.say(&["gateway", "upgrade", "--replace-crds", "--yes"]).await?;
+    let printed = kubectl.output(&["gateway", "upgrade", "--replace-crds", "--yes"]).await?;
     ensure!(
-        said.code == 0 && said.err.contains("Helm (release eg)"),
+        printed.code == 0 && printed.err.contains("Helm (release eg)"),
         "upgrade exited with {}: {}",
-        said.code,
-        said.err
+        printed.code,
+        printed.err
     );
     kubectl.run(&["delete", "secret", "-n", CONTROL_PLANE, "-l", &format!("owner=helm,name={RELEASE}")]).await?;
     has_new_values(serves("plugin", "kubectl-gateway").await?).await?;
@@ -97,7 +103,7 @@ async fn exercise(cluster: &Cluster, values: &str, config: &str) -> anyhow::Resu
     kubectl.run(&["get", "crd", "envoyproxies.gateway.envoyproxy.io"]).await?;
     kubectl.run(&["get", "httproute", "home", "-n", namespace]).await?;
     none_failed(load, "installed, upgraded, moved and uninstalled with Helm").await?;
-    cluster.forget(namespace).await
+    cluster.delete_namespace(namespace).await
 }
 
 async fn deployment(cluster: &Cluster) -> anyhow::Result<Value> {

@@ -4,17 +4,17 @@ use std::sync::Arc;
 
 use anyhow::ensure;
 
-use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, PATIENCE, class, eventually};
+use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, WAIT_TIMEOUT, class, eventually};
 
 /// `kubectl gateway install` shows what it does, and ends when the agent is ready.
-pub(crate) async fn ends_when_the_agent_is_ready(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+pub(crate) async fn install_returns_when_the_agent_is_ready(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     let dry = cluster.install(&["--dry-run"]).await?;
     ensure!(dry.out.contains("Deployment "), "a dry run lists no Deployment:\n{}", dry.out);
-    let said = cluster.kubectl.say(&["get", "deployment", "envoy-gateway", "-n", CONTROL_PLANE]).await?;
-    ensure!(said.code != 0, "a dry run has made a Deployment, or somebody else has");
+    let printed = cluster.kubectl.output(&["get", "deployment", "envoy-gateway", "-n", CONTROL_PLANE]).await?;
+    ensure!(printed.code != 0, "a dry run has made a Deployment, or somebody else has");
 
-    let said = cluster.install(&[]).await?;
-    print!("{}", indented(&[said.out, said.err].concat()));
+    let printed = cluster.install(&[]).await?;
+    print!("{}", indented(&[printed.out, printed.err].concat()));
     let deployment = cluster.kubectl.get(&["deployment", "envoy-gateway", "-n", CONTROL_PLANE]).await?;
     ensure!(deployment["status"]["readyReplicas"] == 1, "installed, but not ready: {}", deployment["status"]);
     let pods = cluster.kubectl.list(&["pods", "-n", CONTROL_PLANE, "-l", "control-plane=envoy-gateway"]).await?;
@@ -26,26 +26,32 @@ pub(crate) async fn ends_when_the_agent_is_ready(cluster: Arc<Cluster>) -> anyho
 }
 
 /// The quick start: a class, a Gateway and a route, traffic, and what the plugin says of it.
-pub(crate) async fn a_manifest_becomes_traffic(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+pub(crate) async fn quickstart_route_serves_and_is_reported_healthy(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     let namespace = "quickstart";
     cluster.kubectl.apply(&[&class(CLASS)]).await?;
-    cluster.serving(namespace).await?;
+    cluster.deploy_serving_route(namespace).await?;
     let words = ["gateway", "explain", "httproute/home", "-n", namespace];
-    eventually("an explanation without a but", PATIENCE, async || {
-        let said = cluster.kubectl.say(&words).await?;
-        ensure!(said.code == 0 && said.out.contains("1 proxy serves"), "exit {}:\n{}{}", said.code, said.out, said.err);
-        println!("{}", indented(&said.out));
+    eventually("an explanation without a but", WAIT_TIMEOUT, async || {
+        let printed = cluster.kubectl.output(&words).await?;
+        ensure!(
+            printed.code == 0 && printed.out.contains("1 proxy serves"),
+            "exit {}:\n{}{}",
+            printed.code,
+            printed.out,
+            printed.err
+        );
+        println!("{}", indented(&printed.out));
         Ok(())
     })
     .await?;
-    let said = cluster.kubectl.say(&["gateway", "status", "-n", namespace]).await?;
-    println!("{}", indented(&said.out));
-    ensure!(said.code == 0, "status exited with {}:\n{}{}", said.code, said.out, said.err);
+    let printed = cluster.kubectl.output(&["gateway", "status", "-n", namespace]).await?;
+    println!("{}", indented(&printed.out));
+    ensure!(printed.code == 0, "status exited with {}:\n{}{}", printed.code, printed.out, printed.err);
     Ok(())
 }
 
 /// Installing what is installed changes nothing: no pod is replaced.
-pub(crate) async fn a_second_time_changes_nothing(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+pub(crate) async fn repeated_install_replaces_no_pod(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     let before = cluster.agents().await?;
     cluster.install(&[]).await?;
     let after = cluster.agents().await?;
@@ -55,12 +61,12 @@ pub(crate) async fn a_second_time_changes_nothing(cluster: Arc<Cluster>) -> anyh
 
 /// Uninstalling ends, takes what was installed, and leaves definitions and objects of users unless told otherwise.
 pub(crate) async fn uninstall_keeps_what_the_user_owns(cluster: Arc<Cluster>) -> anyhow::Result<()> {
-    let said = cluster.kubectl.say(&["gateway", "uninstall", "--yes"]).await?;
-    print!("{}", indented(&[said.out, said.err].concat()));
-    ensure!(said.code == 0, "uninstall exited with {}", said.code);
+    let printed = cluster.kubectl.output(&["gateway", "uninstall", "--yes"]).await?;
+    print!("{}", indented(&[printed.out, printed.err].concat()));
+    ensure!(printed.code == 0, "uninstall exited with {}", printed.code);
     for object in ["deployment/envoy-gateway", "service/envoy-gateway", "serviceaccount/envoy-gateway"] {
-        let said = cluster.kubectl.say(&["get", object, "-n", CONTROL_PLANE]).await?;
-        ensure!(said.code != 0, "{object} is still there");
+        let printed = cluster.kubectl.output(&["get", object, "-n", CONTROL_PLANE]).await?;
+        ensure!(printed.code != 0, "{object} is still there");
     }
     let roles = cluster.kubectl.run(&["get", "clusterroles,clusterrolebindings", "-o", "name"]).await?;
     ensure!(!roles.contains("envoy-gateway"), "roles are still there:\n{roles}");
@@ -69,8 +75,8 @@ pub(crate) async fn uninstall_keeps_what_the_user_owns(cluster: Arc<Cluster>) ->
     }
 
     cluster.install(&[]).await?;
-    let said = cluster.kubectl.say(&["gateway", "uninstall", "--yes", "--crds"]).await?;
-    ensure!(said.code == 0, "uninstall --crds exited with {}: {}{}", said.code, said.out, said.err);
+    let printed = cluster.kubectl.output(&["gateway", "uninstall", "--yes", "--crds"]).await?;
+    ensure!(printed.code == 0, "uninstall --crds exited with {}: {}{}", printed.code, printed.out, printed.err);
     let definitions = cluster.kubectl.run(&["get", "crds", "-o", "name"]).await?;
     ensure!(!definitions.contains("gateway.envoyproxy.io"), "definitions are still there:\n{definitions}");
     Ok(())

@@ -16,7 +16,7 @@ pub(crate) struct Kubectl {
 
 /// What a command said.
 #[derive(Clone, Debug)]
-pub(crate) struct Said {
+pub(crate) struct KubectlOutput {
     /// Its exit code.
     pub(crate) code: i32,
     /// On stdout.
@@ -27,13 +27,13 @@ pub(crate) struct Said {
 
 impl Kubectl {
     /// With another kubeconfig than the administrator's.
-    pub(crate) const fn with(kubeconfig: std::path::PathBuf) -> Self {
+    pub(crate) const fn with_kubeconfig(kubeconfig: std::path::PathBuf) -> Self {
         Self { kubeconfig: Some(kubeconfig) }
     }
 
     /// Runs it, whatever comes of it.
-    pub(crate) async fn say(&self, words: &[&str]) -> anyhow::Result<Said> {
-        self.say_with(words, "").await
+    pub(crate) async fn output(&self, words: &[&str]) -> anyhow::Result<KubectlOutput> {
+        self.output_with_stdin(words, "").await
     }
 
     /// Starts it; it ends when it is dropped.
@@ -47,7 +47,7 @@ impl Kubectl {
     }
 
     /// Runs it with that on stdin, whatever comes of it.
-    pub(crate) async fn say_with(&self, words: &[&str], stdin: &str) -> anyhow::Result<Said> {
+    pub(crate) async fn output_with_stdin(&self, words: &[&str], stdin: &str) -> anyhow::Result<KubectlOutput> {
         let mut child = self.start(words)?;
         if let Some(mut input) = child.stdin.take() {
             // Where kubectl ends before it has read everything, it says why.
@@ -59,7 +59,7 @@ impl Kubectl {
             }
         }
         let output = child.wait_with_output().await.context("run kubectl")?;
-        Ok(Said {
+        Ok(KubectlOutput {
             code: output.status.code().unwrap_or(-1),
             out: String::from_utf8_lossy(&output.stdout).into_owned(),
             err: String::from_utf8_lossy(&output.stderr).into_owned(),
@@ -68,9 +68,16 @@ impl Kubectl {
 
     /// Runs it and gives what it prints.
     pub(crate) async fn run(&self, words: &[&str]) -> anyhow::Result<String> {
-        let said = self.say(words).await?;
-        ensure!(said.code == 0, "kubectl {} exited with {}: {}{}", words.join(" "), said.code, said.out, said.err);
-        Ok(said.out)
+        let printed = self.output(words).await?;
+        ensure!(
+            printed.code == 0,
+            "kubectl {} exited with {}: {}{}",
+            words.join(" "),
+            printed.code,
+            printed.out,
+            printed.err
+        );
+        Ok(printed.out)
     }
 
     /// An object, or a list, as JSON.
@@ -89,8 +96,8 @@ impl Kubectl {
 
     /// Applies documents.
     pub(crate) async fn apply(&self, documents: &[&str]) -> anyhow::Result<()> {
-        let said = self.say_with(&["apply", "-f", "-"], &documents.join("\n---\n")).await?;
-        ensure!(said.code == 0, "kubectl apply exited with {}: {}", said.code, said.err);
+        let printed = self.output_with_stdin(&["apply", "-f", "-"], &documents.join("\n---\n")).await?;
+        ensure!(printed.code == 0, "kubectl apply exited with {}: {}", printed.code, printed.err);
         Ok(())
     }
 }

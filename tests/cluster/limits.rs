@@ -5,7 +5,7 @@ use std::sync::Arc;
 use anyhow::ensure;
 use gateway_tests::client::get;
 
-use crate::cluster::{CONTROL_PLANE, Cluster, PATIENCE, answered, eventually, home, route};
+use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, eventually, home_request, route, wait_for_200};
 
 /// What selects the objects of the service.
 const LABELS: &str = "app.kubernetes.io/component=ratelimit";
@@ -31,10 +31,12 @@ spec:
         command: [/usr/local/bin/redis-server, --save, '', --bind, 0.0.0.0, --protected-mode, 'no']
         ports: [{containerPort: 6379}]";
 
-pub(crate) async fn counted_for_all_proxies(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+pub(crate) async fn rate_limit_service_is_deployed_enforces_limit_and_is_removed(
+    cluster: Arc<Cluster>,
+) -> anyhow::Result<()> {
     let namespace = "limits";
-    let address = cluster.serving(namespace).await?;
-    answered(address, &home(namespace)).await?;
+    let address = cluster.deploy_serving_route(namespace).await?;
+    wait_for_200(address, &home_request(namespace)).await?;
     let limited =
         route(namespace, "limited", "a").replace(&format!("[{namespace}."), &format!("[limited.{namespace}."));
     let policy = format!(
@@ -44,9 +46,9 @@ pub(crate) async fn counted_for_all_proxies(cluster: Arc<Cluster>) -> anyhow::Re
          rateLimit: {{global: {{rules: [{{limit: {{requests: 3, unit: Hour}}}}]}}}}\n"
     );
     cluster.kubectl.apply(&[REDIS, &limited, &policy]).await?;
-    let ask = get(&format!("limited.{namespace}.example.com/"));
-    eventually("a closed route while nobody counts", PATIENCE, async || {
-        let answer = ask.at(address).await?;
+    let request = get(&format!("limited.{namespace}.example.com/"));
+    eventually("a closed route while nobody counts", WAIT_TIMEOUT, async || {
+        let answer = request.send_to(address).await?;
         ensure!(answer.status == 500, "{}", answer.status);
         Ok(())
     })
@@ -55,20 +57,20 @@ pub(crate) async fn counted_for_all_proxies(cluster: Arc<Cluster>) -> anyhow::Re
     let counting = "rateLimit: {backend: {type: Redis, redis: {url: 'redis.limits:6379'}}, failClosed: true}";
     cluster.configure(counting).await?;
     // A changed ConfigMap reaches a pod after a minute or more.
-    eventually("requests that are counted", PATIENCE * 2, async || {
-        let answer = ask.at(address).await?;
+    eventually("requests that are counted", WAIT_TIMEOUT * 2, async || {
+        let answer = request.send_to(address).await?;
         ensure!(answer.status == 200, "{}", answer.status);
         Ok(())
     })
     .await?;
     let mut answers = Vec::new();
     for _ in 0..3 {
-        answers.push(ask.at(address).await?.status);
+        answers.push(request.send_to(address).await?.status);
     }
     ensure!(answers == [200, 200, 429], "{answers:?}");
 
     cluster.configure("").await?;
-    eventually("the service to be gone", PATIENCE * 2, async || {
+    eventually("the service to be gone", WAIT_TIMEOUT * 2, async || {
         for kind in ["deployments", "services", "configmaps", "serviceaccounts"] {
             let left = cluster.kubectl.list(&[kind, "-n", CONTROL_PLANE, "-l", LABELS]).await?;
             ensure!(left.is_empty(), "{} {kind}", left.len());
@@ -76,6 +78,6 @@ pub(crate) async fn counted_for_all_proxies(cluster: Arc<Cluster>) -> anyhow::Re
         Ok(())
     })
     .await?;
-    answered(address, &home(namespace)).await?;
-    cluster.forget(namespace).await
+    wait_for_200(address, &home_request(namespace)).await?;
+    cluster.delete_namespace(namespace).await
 }

@@ -44,40 +44,70 @@ use tokio::task::LocalSet;
 
 /// Everything, in order: what a person does first comes first, and what disturbs everyone else comes last.
 const TESTS: &[Test] = &[
-    Test::new("install", |cluster| Box::pin(install::ends_when_the_agent_is_ready(cluster))),
-    Test::new("applied", |cluster| Box::pin(applied::files_are_read_as_a_cluster_stores_them(cluster))),
-    Test::new("served", |cluster| Box::pin(served::files_and_a_cluster_are_served_alike(cluster))),
-    Test::new("quickstart", |cluster| Box::pin(install::a_manifest_becomes_traffic(cluster))),
-    Test::new("install_again", |cluster| Box::pin(install::a_second_time_changes_nothing(cluster))),
-    Test::new("namespace_user", |cluster| Box::pin(access::a_user_of_one_namespace(cluster))),
-    Test::new("every_command", |cluster| Box::pin(client::every_command(cluster))),
+    Test::new("install", |cluster| Box::pin(install::install_returns_when_the_agent_is_ready(cluster))),
+    Test::new("applied", |cluster| {
+        Box::pin(applied::offline_admission_matches_api_server_defaults_and_validation(cluster))
+    }),
+    Test::new("served", |cluster| Box::pin(served::xds_from_cluster_equals_xds_from_files(cluster))),
+    Test::new("quickstart", |cluster| Box::pin(install::quickstart_route_serves_and_is_reported_healthy(cluster))),
+    Test::new("install_again", |cluster| Box::pin(install::repeated_install_replaces_no_pod(cluster))),
+    Test::new("namespace_user", |cluster| {
+        Box::pin(access::namespace_user_sees_only_own_objects_and_cannot_install(cluster))
+    }),
+    Test::new("every_command", |cluster| Box::pin(client::query_commands_respect_rbac_and_work_from_a_bundle(cluster))),
     Test::new("ip_families", |cluster| Box::pin(environments::every_ip_family_of_the_node_is_served(cluster))),
-    Test::new("kubeconfigs", |cluster| Box::pin(environments::proxies_and_credential_plugins_work(cluster))),
-    Test::new("own_objects", |cluster| Box::pin(environments::existing_accounts_and_the_root_ca_are_used(cluster))),
+    Test::new("kubeconfigs", |cluster| {
+        Box::pin(environments::plugin_works_with_http_proxy_exec_credentials_and_port_forward(cluster))
+    }),
+    Test::new("own_objects", |cluster| {
+        Box::pin(environments::existing_service_account_and_kube_root_ca_can_be_referenced(cluster))
+    }),
     Test::new("monitoring", |cluster| Box::pin(monitoring::dashboards_have_data(cluster))),
-    Test::new("night", |cluster| Box::pin(night::a_night(cluster))),
-    Test::new("mistakes", |cluster| Box::pin(mistakes::traffic_shows_them(cluster))),
-    Test::new("deployment_edited", |cluster| Box::pin(drift::an_edited_deployment_is_put_right(cluster))),
-    Test::new("foreign_service", |cluster| Box::pin(drift::a_service_of_somebody_else_is_left_alone(cluster))),
+    Test::new("night", |cluster| Box::pin(night::troubleshooting_transcript_matches_real_output(cluster))),
+    Test::new("mistakes", |cluster| Box::pin(mistakes::traffic_mistakes_are_diagnosed_and_fixed(cluster))),
+    Test::new("deployment_edited", |cluster| {
+        Box::pin(drift::edited_proxy_deployment_is_reconciled_without_failed_requests(cluster))
+    }),
+    Test::new("foreign_service", |cluster| {
+        Box::pin(drift::foreign_service_with_conflicting_name_is_untouched_and_reported(cluster))
+    }),
     Test::new("merge_gateways", |cluster| Box::pin(fleet::merged_gateways_share_one_fleet(cluster))),
-    Test::new("scaling", |cluster| Box::pin(fleet::an_autoscaler_owns_the_replicas(cluster))),
-    Test::new("limits", |cluster| Box::pin(limits::counted_for_all_proxies(cluster))),
-    Test::new("security", |cluster| Box::pin(security::tenants_stay_within_their_bounds(cluster))),
-    Test::new("extension_server", |cluster| Box::pin(extension_server::kinds_of_its_own_change_traffic(cluster))),
-    Test::new("malformed", |cluster| Box::pin(malformed::one_of_each_kind_stops_nobody(cluster))),
-    Test::new("certificates", |cluster| Box::pin(certificates::rotation_under_load(cluster))),
-    Test::new("every_proxy", |cluster| Box::pin(replicas::delivery::wait_ends_when_every_proxy_has_it(cluster))),
+    Test::new("scaling", |cluster| Box::pin(fleet::replica_count_is_left_to_the_hpa(cluster))),
+    Test::new("limits", |cluster| {
+        Box::pin(limits::rate_limit_service_is_deployed_enforces_limit_and_is_removed(cluster))
+    }),
+    Test::new("security", |cluster| Box::pin(security::authentication_and_tenant_isolation_are_enforced(cluster))),
+    Test::new("extension_server", |cluster| {
+        Box::pin(extension_server::extension_resources_change_traffic_and_get_status(cluster))
+    }),
+    Test::new("malformed", |cluster| {
+        Box::pin(malformed::malformed_object_of_each_kind_is_logged_once_and_blocks_nothing(cluster))
+    }),
+    Test::new("certificates", |cluster| {
+        Box::pin(certificates::certificate_rotation_under_load_fails_no_request(cluster))
+    }),
+    Test::new("every_proxy", |cluster| {
+        Box::pin(replicas::delivery::wait_returns_only_when_every_proxy_has_the_change(cluster))
+    }),
     Test::new("all_requests", |cluster| Box::pin(replicas::requests::failures_at_any_proxy_are_shown(cluster))),
-    Test::new("agent_killed", |cluster| Box::pin(outage::the_agent_killed_twenty_times(cluster))),
-    Test::new("leader_killed", |cluster| Box::pin(outage::the_leader_of_two_killed(cluster))),
-    Test::new("api_server_stopped", |cluster| Box::pin(outage::the_api_server_stopped(cluster))),
-    Test::new("without_agent", |cluster| Box::pin(without_agent::the_cluster_answers_as_files_do(cluster))),
-    Test::new("conformance", |cluster| Box::pin(conformance::a_dozen_tests(cluster))),
-    Test::new("namespace_mode", |cluster| Box::pin(namespace_mode::a_forged_token_is_refused(cluster))),
-    Test::new("definitions", |cluster| Box::pin(definitions::absent_at_start_and_installed_later(cluster))),
-    Test::new("older_definitions", |cluster| Box::pin(definitions::statuses_fit_every_version(cluster))),
-    Test::new("helm", |cluster| Box::pin(helm::the_chart_from_install_to_uninstall(cluster))),
-    Test::new("take_over", |cluster| Box::pin(take_over::a_layout_of_envoy_gateway(cluster))),
+    Test::new("agent_killed", |cluster| Box::pin(outage::killing_the_agent_repeatedly_fails_no_request(cluster))),
+    Test::new("leader_killed", |cluster| Box::pin(outage::second_replica_takes_over_when_leader_is_killed(cluster))),
+    Test::new("api_server_stopped", |cluster| Box::pin(outage::api_server_outage_fails_no_request(cluster))),
+    Test::new("without_agent", |cluster| {
+        Box::pin(without_agent::plugin_explains_cluster_objects_without_an_agent(cluster))
+    }),
+    Test::new("conformance", |cluster| Box::pin(conformance::conformance_subset_passes(cluster))),
+    Test::new("namespace_mode", |cluster| {
+        Box::pin(namespace_mode::xds_accepts_only_the_proxys_own_token_in_gateway_namespace_mode(cluster))
+    }),
+    Test::new("definitions", |cluster| {
+        Box::pin(definitions::agent_starts_without_crds_and_serves_once_they_are_installed(cluster))
+    }),
+    Test::new("older_definitions", |cluster| {
+        Box::pin(definitions::statuses_are_accepted_by_every_supported_crd_version(cluster))
+    }),
+    Test::new("helm", |cluster| Box::pin(helm::helm_install_upgrade_handover_and_uninstall_fail_no_request(cluster))),
+    Test::new("take_over", |cluster| Box::pin(take_over::take_over_and_restore_fail_no_request(cluster))),
     Test::new("uninstall", |cluster| Box::pin(install::uninstall_keeps_what_the_user_owns(cluster))),
 ];
 
@@ -111,7 +141,7 @@ async fn main() -> ExitCode {
             Ok(Ok(())) => println!("[{}/{}] {} ok, {took:.1} s", number + 1, chosen.len(), test.name),
             Ok(Err(error)) => {
                 println!("[{}/{}] {} FAILED, {took:.1} s: {error:#}", number + 1, chosen.len(), test.name);
-                cluster.post_mortem().await;
+                cluster.print_diagnostics().await;
                 failed.push(format!("{}: {error:#}", test.name));
             }
             Err(panic) => {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
 
-use crate::cluster::{CONTROL_PLANE, Cluster, PATIENCE, eventually, route, version_served};
+use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, eventually, route, wait_for_version};
 
 /// The kinds an agent reads, each with its definition and version.
 const KINDS: &[(&str, &str, &str)] = &[
@@ -24,13 +24,15 @@ const KINDS: &[(&str, &str, &str)] = &[
 
 /// The definitions are opened so that the API server takes anything, as a server with newer ones would; then there is
 /// one object of each kind that can't be read.
-pub(crate) async fn one_of_each_kind_stops_nobody(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+pub(crate) async fn malformed_object_of_each_kind_is_logged_once_and_blocks_nothing(
+    cluster: Arc<Cluster>,
+) -> anyhow::Result<()> {
     let namespace = "malformed";
-    let address = cluster.serving(namespace).await?;
+    let address = cluster.deploy_serving_route(namespace).await?;
     let mut before = Vec::new();
     for (_, definition, _) in KINDS {
         let found = cluster.kubectl.get(&["crd", definition]).await?;
-        open(&cluster, definition, &found).await?;
+        remove_schema(&cluster, definition, &found).await?;
         before.push(found);
     }
     let checked = malformed_objects(&cluster, namespace, address).await;
@@ -44,7 +46,7 @@ pub(crate) async fn one_of_each_kind_stops_nobody(cluster: Arc<Cluster>) -> anyh
         patch(&cluster, name, &spec).await?;
     }
     checked?;
-    cluster.forget(namespace).await
+    cluster.delete_namespace(namespace).await
 }
 
 async fn malformed_objects(cluster: &Cluster, namespace: &str, address: std::net::SocketAddr) -> anyhow::Result<()> {
@@ -60,9 +62,9 @@ async fn malformed_objects(cluster: &Cluster, namespace: &str, address: std::net
     }
     // Everything else goes on: a change is served.
     cluster.kubectl.apply(&[&route(namespace, "home", "beside")]).await?;
-    version_served(address, namespace, "beside", PATIENCE).await?;
+    wait_for_version(address, namespace, "beside", WAIT_TIMEOUT).await?;
     // Each is one finding, and the agent says so once.
-    eventually("a finding for each", PATIENCE, async || {
+    eventually("a finding for each", WAIT_TIMEOUT, async || {
         let log =
             cluster.kubectl.run(&["logs", "-n", CONTROL_PLANE, "deployment/envoy-gateway", "--tail=2000"]).await?;
         for (kind, _, _) in KINDS {
@@ -76,7 +78,7 @@ async fn malformed_objects(cluster: &Cluster, namespace: &str, address: std::net
 }
 
 /// Makes a definition take anything.
-async fn open(cluster: &Cluster, name: &str, definition: &Value) -> anyhow::Result<()> {
+async fn remove_schema(cluster: &Cluster, name: &str, definition: &Value) -> anyhow::Result<()> {
     let mut versions = definition["spec"]["versions"].clone();
     for version in versions.as_array_mut().context("no versions")? {
         version["schema"] = json!({

@@ -5,21 +5,21 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, anyhow, ensure};
 use gateway_shared::reports::report::Report;
-use gateway_tests::behind::Behind;
-use gateway_tests::certificates::Authority;
+use gateway_tests::behind::CatalogueBackends;
+use gateway_tests::certificates::TestCa;
 use gateway_tests::client::loopback;
 use gateway_tests::envoy::free_port;
-use gateway_tests::mistakes::{self, Case, Repair, worst};
+use gateway_tests::mistakes::{self, MistakeCase, Repair, worst};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::cluster::{Cluster, PATIENCE, eventually};
+use crate::cluster::{Cluster, WAIT_TIMEOUT, eventually};
 
 /// The kinds that cases and their fixes create or change.
 const KINDS: &str = "httproutes,services,backendtlspolicies,backendtrafficpolicies,securitypolicies";
 
-pub(crate) async fn traffic_shows_them(cluster: Arc<Cluster>) -> anyhow::Result<()> {
-    let (authority, own) = (Authority::new(), cluster.own_address().await?);
-    let behind = Behind::start(&authority).await;
+pub(crate) async fn traffic_mistakes_are_diagnosed_and_fixed(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+    let (authority, own) = (TestCa::new(), cluster.own_address().await?);
+    let behind = CatalogueBackends::start(&authority).await;
     // Other tests use the catalogue's namespaces.
     let names = [
         ("shop,", "mistakes,"),
@@ -33,21 +33,21 @@ pub(crate) async fn traffic_shows_them(cluster: Arc<Cluster>) -> anyhow::Result<
         let there = if *port == 3999 { free_port() } else { forwarded(TcpListener::bind((own, 0)).await?, *here)? };
         places.push((port.to_string(), there.to_string()));
     }
-    cluster.namespace("mistakes").await?;
-    cluster.namespace("mistakes-edge").await?;
-    let cases: Vec<Case> = mistakes::all(&authority).into_iter().filter(|case| case.head.cluster).collect();
+    cluster.create_namespace("mistakes").await?;
+    cluster.create_namespace("mistakes-edge").await?;
+    let cases: Vec<MistakeCase> = mistakes::all(&authority).into_iter().filter(|case| case.head.cluster).collect();
     ensure!(cases.len() >= 10, "only {} cases are marked", cases.len());
     let mut wrong = Vec::new();
     for case in cases {
-        let mut case = case.changed(&places);
+        let mut case = case.with_replacements(&places);
         let answer = &mut case.head.answer;
         (answer.object, answer.says) =
             (answer.object.replace("shop/", "mistakes/"), answer.says.replace("shop/", "mistakes/"));
-        wrong.extend(made_and_fixed(&cluster, &case).await.err().map(|why| format!("{}: {why:#}", case.name)));
+        wrong.extend(break_diagnose_and_fix(&cluster, &case).await.err().map(|why| format!("{}: {why:#}", case.name)));
     }
     cluster.kubectl.run(&["delete", KINDS, "--all", "-n", "mistakes"]).await?;
-    cluster.forget("mistakes").await?;
-    cluster.forget("mistakes-edge").await?;
+    cluster.delete_namespace("mistakes").await?;
+    cluster.delete_namespace("mistakes-edge").await?;
     ensure!(wrong.is_empty(), "{}", wrong.join("\n\n"));
     Ok(())
 }
@@ -72,10 +72,12 @@ async fn apply(cluster: &Cluster, manifests: &str) -> anyhow::Result<()> {
 }
 
 /// How many of six requests succeed.
-async fn send(case: &Case, address: SocketAddr) -> usize {
+async fn send(case: &MistakeCase, address: SocketAddr) -> usize {
     let mut succeeded = 0;
     for _ in 0..6 {
-        succeeded += usize::from(case.ask("shop.example.com/cart").at(address).await.is_ok_and(|it| it.status < 400));
+        succeeded += usize::from(
+            case.request_for("shop.example.com/cart").send_to(address).await.is_ok_and(|it| it.status < 400),
+        );
     }
     succeeded
 }
@@ -83,12 +85,12 @@ async fn send(case: &Case, address: SocketAddr) -> usize {
 const EXPLAIN: [&str; 5] = ["gateway", "explain", "httproute/checkout", "-n", "mistakes"];
 
 async fn explain(cluster: &Cluster) -> anyhow::Result<Report> {
-    let said = cluster.kubectl.say(&[&EXPLAIN[..], &["-o", "json"]].concat()).await?;
-    serde_json::from_str(&said.out).with_context(|| said.err)
+    let printed = cluster.kubectl.output(&[&EXPLAIN[..], &["-o", "json"]].concat()).await?;
+    serde_json::from_str(&printed.out).with_context(|| printed.err)
 }
 
-async fn serves(cluster: &Cluster, case: &Case, address: SocketAddr) -> anyhow::Result<()> {
-    eventually("a Route that serves", PATIENCE, async || {
+async fn serves(cluster: &Cluster, case: &MistakeCase, address: SocketAddr) -> anyhow::Result<()> {
+    eventually("a Route that serves", WAIT_TIMEOUT, async || {
         ensure!(send(case, address).await == 6, "requests fail");
         let report = explain(cluster).await?;
         ensure!(worst(&report).is_none(), "{:#?}", worst(&report));
@@ -97,7 +99,7 @@ async fn serves(cluster: &Cluster, case: &Case, address: SocketAddr) -> anyhow::
     .await
 }
 
-async fn made_and_fixed(cluster: &Cluster, case: &Case) -> anyhow::Result<()> {
+async fn break_diagnose_and_fix(cluster: &Cluster, case: &MistakeCase) -> anyhow::Result<()> {
     cluster.kubectl.run(&["delete", KINDS, "--all", "-n", "mistakes"]).await?;
     apply(cluster, &case.good).await?;
     let address = cluster.address("mistakes-edge", "edge").await?;
@@ -107,21 +109,21 @@ async fn made_and_fixed(cluster: &Cluster, case: &Case) -> anyhow::Result<()> {
     }
     apply(cluster, &case.broken).await?;
     let is_warning = case.head.answer.severity == "warning";
-    eventually("the mistake's effect", PATIENCE, async || {
+    eventually("the mistake's effect", WAIT_TIMEOUT, async || {
         let succeeded = send(case, address).await;
         ensure!(is_warning || succeeded == 0, "requests succeed");
-        if is_warning { case.differs(&explain(cluster).await?).map_err(|why| anyhow!(why)) } else { Ok(()) }
+        if is_warning { case.check_report(&explain(cluster).await?).map_err(|why| anyhow!(why)) } else { Ok(()) }
     })
     .await?;
-    case.differs(&explain(cluster).await?).map_err(|why| anyhow!(why))?;
+    case.check_report(&explain(cluster).await?).map_err(|why| anyhow!(why))?;
     match case.head.repair {
         Repair::ByHand => apply(cluster, &case.good).await?,
         Repair::AsPrinted => {
-            let said = cluster.kubectl.say(&[&EXPLAIN[..], &["--fix=apply", "--yes"]].concat()).await?;
+            let printed = cluster.kubectl.output(&[&EXPLAIN[..], &["--fix=apply", "--yes"]].concat()).await?;
             ensure!(
-                said.code == 0 && (said.err.contains("changed /") || said.err.contains("created ")),
+                printed.code == 0 && (printed.err.contains("changed /") || printed.err.contains("created ")),
                 "{}",
-                said.err
+                printed.err
             );
         }
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
-use gateway_tests::certificates::{Authority, secret};
+use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::loopback;
 use gateway_tests::envoy::free_port;
 use gateway_tests::prometheus::{NAMESPACE, Prometheus, dashboard_queries};
@@ -14,7 +14,7 @@ use tokio::process::Child;
 use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, class, eventually};
 
 /// How long a series may take to appear.
-const SCRAPED: Duration = Duration::from_secs(45);
+const SCRAPE_TIMEOUT: Duration = Duration::from_secs(45);
 
 /// The metrics that Envoy Gateway's control plane dashboard reads, with the labels that it selects or groups by.
 const UPSTREAM_DASHBOARD: &[(&str, &[&str])] = &[
@@ -60,8 +60,8 @@ pub(crate) async fn dashboards_have_data(cluster: Arc<Cluster>) -> anyhow::Resul
     let namespace = "monitoring";
     let (addresses, _forwards) = forward_metrics(&cluster).await?;
     let prometheus = Prometheus::start(&addresses)?;
-    cluster.namespace(namespace).await?;
-    let certificate = secret(namespace, "edge", &Authority::new().certificate("monitoring.example.com"));
+    cluster.create_namespace(namespace).await?;
+    let certificate = secret(namespace, "edge", &TestCa::new().certificate("monitoring.example.com"));
     let gateway = format!(
         "apiVersion: gateway.networking.k8s.io/v1
 kind: Gateway
@@ -83,14 +83,14 @@ spec:
     let upstream = UPSTREAM_DASHBOARD.iter().map(|(metric, labels)| selector(metric, labels));
     all_have_series(&prometheus, upstream.collect()).await?;
 
-    eventually("no alert about the agents", SCRAPED, async || {
+    eventually("no alert about the agents", SCRAPE_TIMEOUT, async || {
         let alerts = prometheus.alerts().await?;
         let of_agents = |alert: &String| alert.starts_with("GatewayAgent") || alert.starts_with("GatewayControlPlane");
         ensure!(!alerts.iter().any(of_agents), "{alerts:?}");
         Ok(())
     })
     .await?;
-    cluster.forget(namespace).await
+    cluster.delete_namespace(namespace).await
 }
 
 /// Forwards a local port to the metrics port of each agent, until the processes are dropped.
@@ -116,7 +116,7 @@ fn selector(metric: &str, labels: &[&str]) -> String {
 }
 
 async fn all_have_series(prometheus: &Prometheus, queries: Vec<String>) -> anyhow::Result<()> {
-    eventually("series for every query", SCRAPED, async || {
+    eventually("series for every query", SCRAPE_TIMEOUT, async || {
         let mut empty = Vec::new();
         for query in &queries {
             if prometheus.query(query).await.context("query Prometheus")?.is_empty() {

@@ -25,10 +25,12 @@ use crate::cluster::{CONTROL_PLANE, Cluster};
 const AUDIENCE: &str = "envoy-gateway.envoy-gateway-system.svc.cluster.local";
 
 /// A fleet in its Gateway's namespace serves; who asks for its configuration with another token than its own is refused.
-pub(crate) async fn a_forged_token_is_refused(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+pub(crate) async fn xds_accepts_only_the_proxys_own_token_in_gateway_namespace_mode(
+    cluster: Arc<Cluster>,
+) -> anyhow::Result<()> {
     let namespace = "beside";
     cluster.install(&["--namespace-mode", "GatewayNamespace"]).await?;
-    cluster.serving(namespace).await?;
+    cluster.deploy_serving_route(namespace).await?;
     let labels = "gateway.envoyproxy.io/owning-gateway-name=edge";
     let pods = cluster.kubectl.list(&["pods", "-n", namespace, "-l", labels]).await?;
     let proxy = pods.first().context("no proxy runs beside its Gateway")?;
@@ -37,7 +39,7 @@ pub(crate) async fn a_forged_token_is_refused(cluster: Arc<Cluster>) -> anyhow::
 
     let channel = control_plane(&cluster).await?;
     let own = token(&cluster, namespace, &account, Some(&pod)).await?;
-    let answer = asked(&channel, &pod, namespace, Some(&own)).await;
+    let answer = first_xds_response(&channel, &pod, namespace, Some(&own)).await;
     ensure!(answer.is_ok(), "a proxy with its own token is refused: {answer:?}");
 
     let unbound = token(&cluster, namespace, &account, None).await?;
@@ -52,7 +54,7 @@ pub(crate) async fn a_forged_token_is_refused(cluster: Arc<Cluster>) -> anyhow::
         ("a token that is bound to no pod", Some(&unbound)),
         ("the token of another pod", Some(&foreign)),
     ] {
-        match asked(&channel, &pod, namespace, token).await {
+        match first_xds_response(&channel, &pod, namespace, token).await {
             Err(status) if matches!(status.code(), Code::Unauthenticated | Code::PermissionDenied) => {
                 println!("  {what}: {}", status.message());
             }
@@ -60,9 +62,9 @@ pub(crate) async fn a_forged_token_is_refused(cluster: Arc<Cluster>) -> anyhow::
         }
     }
     // With the right token of the wrong fleet.
-    let answer = asked(&channel, &pod, "quickstart", Some(&own)).await;
+    let answer = first_xds_response(&channel, &pod, "quickstart", Some(&own)).await;
     ensure!(answer.is_err(), "a proxy got the configuration of another Gateway");
-    cluster.forget(namespace).await?;
+    cluster.delete_namespace(namespace).await?;
     cluster.install(&["--namespace-mode", "ControllerNamespace"]).await.map(drop)
 }
 
@@ -84,7 +86,12 @@ fn forge(token: &str) -> String {
 }
 
 /// What the first answer to a proxy of the Gateway `NAMESPACE/edge` is.
-async fn asked(channel: &Channel, pod: &str, namespace: &str, token: Option<&str>) -> Result<String, Status> {
+async fn first_xds_response(
+    channel: &Channel,
+    pod: &str,
+    namespace: &str,
+    token: Option<&str>,
+) -> Result<String, Status> {
     let node = Node { id: pod.to_owned(), cluster: format!("{namespace}/edge"), ..Node::default() };
     let type_url = "type.googleapis.com/envoy.config.cluster.v3.Cluster".to_owned();
     let first = DeltaDiscoveryRequest { node: Some(node), type_url, ..DeltaDiscoveryRequest::default() };

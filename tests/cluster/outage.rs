@@ -7,7 +7,7 @@ use anyhow::{Context as _, ensure};
 use gateway_tests::load::Load;
 use serde_json::Value;
 
-use crate::cluster::{CONTROL_PLANE, Cluster, PATIENCE, eventually, home, route, version_served};
+use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, eventually, home_request, route, wait_for_version};
 
 /// How often the agent is killed.
 const KILLS: usize = 20;
@@ -19,10 +19,10 @@ const OUTAGE: Duration = Duration::from_secs(35);
 const LEASE: &str = "5b9825d2.gateway.envoyproxy.io";
 
 /// The agent is killed again and again while requests go on: none fails, and each time it comes back it goes on working.
-pub(crate) async fn the_agent_killed_twenty_times(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+pub(crate) async fn killing_the_agent_repeatedly_fails_no_request(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     let namespace = "killed";
-    let address = cluster.serving(namespace).await?;
-    let load = Load::on(2, address, &home(namespace));
+    let address = cluster.deploy_serving_route(namespace).await?;
+    let load = Load::start_at(2, address, &home_request(namespace));
     for kill in 0..KILLS {
         for agent in cluster.agents().await? {
             kill_agent(&cluster, &agent).await?;
@@ -30,23 +30,23 @@ pub(crate) async fn the_agent_killed_twenty_times(cluster: Arc<Cluster>) -> anyh
         // Every other time something changes while nobody watches.
         if kill % 2 == 0 {
             cluster.kubectl.apply(&[&route(namespace, "home", &format!("v{kill}"))]).await?;
-            version_served(address, namespace, &format!("v{kill}"), PATIENCE).await?;
+            wait_for_version(address, namespace, &format!("v{kill}"), WAIT_TIMEOUT).await?;
         } else {
             cluster.agents_ready().await?;
         }
     }
     none_failed(load, &format!("agent killed {KILLS} times")).await?;
-    cluster.forget(namespace).await
+    cluster.delete_namespace(namespace).await
 }
 
 /// Of two agents the leader is killed: the other one leads, writes statuses and serves.
-pub(crate) async fn the_leader_of_two_killed(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+pub(crate) async fn second_replica_takes_over_when_leader_is_killed(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     let namespace = "leader";
-    let address = cluster.serving(namespace).await?;
-    let load = Load::on(2, address, &home(namespace));
+    let address = cluster.deploy_serving_route(namespace).await?;
+    let load = Load::start_at(2, address, &home_request(namespace));
     cluster.install(&["--replicas", "2"]).await?;
     cluster.agents_ready().await?;
-    let before = eventually("a leader among two", PATIENCE, async || {
+    let before = eventually("a leader among two", WAIT_TIMEOUT, async || {
         let agents = cluster.agents().await?;
         ensure!(agents.len() == 2, "{} agents", agents.len());
         let leader = leader(&cluster).await?;
@@ -54,10 +54,10 @@ pub(crate) async fn the_leader_of_two_killed(cluster: Arc<Cluster>) -> anyhow::R
     })
     .await?;
     cluster.kubectl.apply(&[&route(namespace, "home", "two")]).await?;
-    version_served(address, namespace, "two", PATIENCE).await?;
+    wait_for_version(address, namespace, "two", WAIT_TIMEOUT).await?;
     // The proxy is connected to one of them, and the Service sends each question to either.
     for _ in 0..8 {
-        eventually("an answer for all proxies", PATIENCE, async || {
+        eventually("an answer for all proxies", WAIT_TIMEOUT, async || {
             cluster.kubectl.run(&["gateway", "proxies", "edge", "-n", namespace]).await
         })
         .await?;
@@ -68,9 +68,9 @@ pub(crate) async fn the_leader_of_two_killed(cluster: Arc<Cluster>) -> anyhow::R
     kill_agent(&cluster, &before).await?;
     let killed = Instant::now();
     cluster.kubectl.apply(&[&route(namespace, "home", "after")]).await?;
-    version_served(address, namespace, "after", PATIENCE).await?;
+    wait_for_version(address, namespace, "after", WAIT_TIMEOUT).await?;
     println!("  a change was served {:.1} s after the leader was killed", killed.elapsed().as_secs_f32());
-    eventually("a status after the leader was killed", PATIENCE, async || {
+    eventually("a status after the leader was killed", WAIT_TIMEOUT, async || {
         let route = cluster.kubectl.get(&["httproute", "home", "-n", namespace]).await?;
         let observed = route.pointer("/status/parents/0/conditions/0/observedGeneration");
         ensure!(observed == route.pointer("/metadata/generation"), "{}", route["status"]);
@@ -79,7 +79,7 @@ pub(crate) async fn the_leader_of_two_killed(cluster: Arc<Cluster>) -> anyhow::R
     .await?;
     println!("  its status was written {:.1} s after it", killed.elapsed().as_secs_f32());
     // The one that was killed may have written that with its last breath.
-    eventually("another leader", PATIENCE, async || {
+    eventually("another leader", WAIT_TIMEOUT, async || {
         let after = leader(&cluster).await?;
         ensure!(!after.starts_with(&before), "{after} still leads");
         Ok(())
@@ -88,32 +88,32 @@ pub(crate) async fn the_leader_of_two_killed(cluster: Arc<Cluster>) -> anyhow::R
     println!("  another led {:.1} s after it", killed.elapsed().as_secs_f32());
     none_failed(load, "leader killed").await?;
     cluster.install(&["--replicas", "1"]).await?;
-    cluster.forget(namespace).await
+    cluster.delete_namespace(namespace).await
 }
 
 /// The API server stands still for a while: traffic goes on, and what changed is caught up with soon after.
-pub(crate) async fn the_api_server_stopped(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+pub(crate) async fn api_server_outage_fails_no_request(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     let Some(processes) = &cluster.processes else {
         println!("  not run: the API server of a cluster that isn't ours is not stopped");
         return Ok(());
     };
     let namespace = "outage";
-    let address = cluster.serving(namespace).await?;
+    let address = cluster.deploy_serving_route(namespace).await?;
     let pid = std::fs::read_to_string(processes.join("kube-apiserver.pid")).context("the API server's process")?;
     let pid = rustix::process::Pid::from_raw(pid.trim().parse()?).context("no process")?;
-    let load = Load::on(2, address, &home(namespace));
+    let load = Load::start_at(2, address, &home_request(namespace));
     rustix::process::kill_process(pid, rustix::process::Signal::STOP)?;
     tokio::time::sleep(OUTAGE).await;
     rustix::process::kill_process(pid, rustix::process::Signal::CONT)?;
-    eventually("the API server again", PATIENCE, async || {
+    eventually("the API server again", WAIT_TIMEOUT, async || {
         cluster.kubectl.apply(&[&route(namespace, "home", "after")]).await
     })
     .await?;
     let changed = Instant::now();
-    version_served(address, namespace, "after", Duration::from_secs(5)).await?;
+    wait_for_version(address, namespace, "after", Duration::from_secs(5)).await?;
     println!("  stopped for {OUTAGE:?}; caught up {:.1} s after a change", changed.elapsed().as_secs_f32());
     none_failed(load, "API server stopped").await?;
-    cluster.forget(namespace).await
+    cluster.delete_namespace(namespace).await
 }
 
 /// As a node that dies does it: no time to say good-bye.

@@ -4,39 +4,39 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use anyhow::{Context as _, ensure};
-use gateway_tests::client::{Answer, Ask, get};
+use gateway_tests::client::{TestRequest, TestResponse, get};
 use gateway_tests::load::Load;
 use gateway_tests::oidc::{cookies, provider};
 use serde_json::json;
 
-use crate::cluster::{Cluster, PATIENCE, answered, eventually, home, route};
+use crate::cluster::{Cluster, WAIT_TIMEOUT, eventually, home_request, route, wait_for_200};
 use crate::outage::none_failed;
-use crate::take_over::{all_refused, guard};
+use crate::take_over::{all_refused, api_key_route};
 
 const NAMESPACE: &str = "tenant";
 
-pub(crate) async fn tenants_stay_within_their_bounds(cluster: Arc<Cluster>) -> anyhow::Result<()> {
-    let address = cluster.serving(NAMESPACE).await?;
-    let load = Load::on(1, address, &home(NAMESPACE));
-    a_login_is_required(&cluster, address).await?;
+pub(crate) async fn authentication_and_tenant_isolation_are_enforced(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+    let address = cluster.deploy_serving_route(NAMESPACE).await?;
+    let load = Load::start_at(1, address, &home_request(NAMESPACE));
+    oidc_login_is_required(&cluster, address).await?;
 
     let guarded = get("guarded.tenant.example.com/");
-    cluster.kubectl.apply(&[&guard(NAMESPACE)]).await?;
+    cluster.kubectl.apply(&[&api_key_route(NAMESPACE)]).await?;
     responds(address, &guarded, 401).await?;
-    let intruder = Load::on(1, address, &guarded);
-    answered(address, &guarded.clone().header("x-api-key", "sesame")).await?;
+    let intruder = Load::start_at(1, address, &guarded);
+    wait_for_200(address, &guarded.clone().header("x-api-key", "sesame")).await?;
     for words in [&["explain", "httproute/login"][..], &["explain", "httproute/guarded"], &["status"]] {
         reported(&cluster, words, 0, "").await?;
     }
 
-    the_control_planes_key_is_refused(&cluster).await?;
+    envoy_proxy_may_not_mount_control_plane_secret(&cluster).await?;
     a_field_of_a_newer_gateway_api_fails_closed(&cluster, address).await?;
     all_refused(intruder).await?;
     none_failed(load, "beside protected and refused objects").await?;
-    cluster.forget(NAMESPACE).await
+    cluster.delete_namespace(NAMESPACE).await
 }
 
-async fn a_login_is_required(cluster: &Cluster, address: SocketAddr) -> anyhow::Result<()> {
+async fn oidc_login_is_required(cluster: &Cluster, address: SocketAddr) -> anyhow::Result<()> {
     let host = cluster.own_address().await?;
     let issuer = SocketAddr::new(host, provider(host).await.0);
     let policy = format!(
@@ -62,12 +62,12 @@ spec:
     let callback = get(&format!("login.tenant.example.com/oauth2/callback?code=c&state={state}"));
     let session = cookies(&responds(address, &callback.header("cookie", &cookies(&redirect)), 302).await?);
     ensure!(session.contains("=gcm."), "the tokens aren't encrypted with AES-GCM: {session}");
-    answered(address, &page.header("cookie", &session)).await.map(drop)
+    wait_for_200(address, &page.header("cookie", &session)).await.map(drop)
 }
 
 /// The Gateway is refused with the field, and its proxies stay as they are.
-async fn the_control_planes_key_is_refused(cluster: &Cluster) -> anyhow::Result<()> {
-    let before = cluster.of_gateway("deployment", NAMESPACE, "edge").await?;
+async fn envoy_proxy_may_not_mount_control_plane_secret(cluster: &Cluster) -> anyhow::Result<()> {
+    let before = cluster.owned_by_gateway("deployment", NAMESPACE, "edge").await?;
     let proxy = format!(
         "apiVersion: gateway.envoyproxy.io/v1alpha1
 kind: EnvoyProxy
@@ -81,7 +81,7 @@ spec:
     let parameters = json!({"parametersRef": {"group": "gateway.envoyproxy.io", "kind": "EnvoyProxy", "name": "own"}});
     patch_gateway(cluster, json!({"op": "add", "path": "/spec/infrastructure", "value": parameters})).await?;
     reported(cluster, &["explain", "gateway/edge"], 1, "pod.volumes[0].secret.secretName").await?;
-    let after = cluster.of_gateway("deployment", NAMESPACE, "edge").await?;
+    let after = cluster.owned_by_gateway("deployment", NAMESPACE, "edge").await?;
     ensure!(after["spec"] == before["spec"], "the Deployment changed: {}", after["spec"]);
     patch_gateway(cluster, json!({"op": "remove", "path": "/spec/infrastructure"})).await
 }
@@ -93,7 +93,7 @@ async fn a_field_of_a_newer_gateway_api_fails_closed(cluster: &Cluster, address:
     let listener = json!({"name": "admin", "hostname": "admin.tenant.example.com", "protocol": "HTTP", "port": 80});
     patch_gateway(cluster, json!({"op": "add", "path": "/spec/listeners/-", "value": listener})).await?;
     kubectl.apply(&[&route(NAMESPACE, "admin", "admin").replace("[tenant.", "[admin.tenant.")]).await?;
-    answered(address, &admin).await?;
+    wait_for_200(address, &admin).await?;
     let reference = json!({"group": "example.com", "kind": "Check", "name": "check"});
     let filters = json!({"requests": [{"type": "ExtensionRef", "extensionRef": reference}]});
     patch_gateway(cluster, json!({"op": "add", "path": "/spec/listeners/1/filters", "value": filters})).await?;
@@ -101,7 +101,7 @@ async fn a_field_of_a_newer_gateway_api_fails_closed(cluster: &Cluster, address:
     reported(cluster, &["explain", "httproute/admin"], 1, "spec.listeners[1].filters").await?;
 
     patch_gateway(cluster, json!({"op": "remove", "path": "/spec/listeners/1/filters"})).await?;
-    answered(address, &admin).await.map(drop)
+    wait_for_200(address, &admin).await.map(drop)
 }
 
 async fn patch_gateway(cluster: &Cluster, operation: serde_json::Value) -> anyhow::Result<()> {
@@ -110,9 +110,9 @@ async fn patch_gateway(cluster: &Cluster, operation: serde_json::Value) -> anyho
 }
 
 /// Waits for a response with this status.
-async fn responds(address: SocketAddr, ask: &Ask, status: u16) -> anyhow::Result<Answer> {
-    eventually(&format!("status {status}"), PATIENCE, async || {
-        let answer = ask.at(address).await?;
+async fn responds(address: SocketAddr, request: &TestRequest, status: u16) -> anyhow::Result<TestResponse> {
+    eventually(&format!("status {status}"), WAIT_TIMEOUT, async || {
+        let answer = request.send_to(address).await?;
         ensure!(answer.status == status, "{}: {}", answer.status, answer.body);
         Ok(answer)
     })
@@ -121,9 +121,15 @@ async fn responds(address: SocketAddr, ask: &Ask, status: u16) -> anyhow::Result
 
 /// Waits until the plugin exits with `code` and prints `text`.
 async fn reported(cluster: &Cluster, words: &[&str], code: i32, text: &str) -> anyhow::Result<()> {
-    eventually(&words.join(" "), PATIENCE, async || {
-        let said = cluster.kubectl.say(&[&["gateway"], words, &["-n", NAMESPACE, "-o", "json"]].concat()).await?;
-        ensure!(said.code == code && said.out.contains(text), "exit code {}:\n{}{}", said.code, said.out, said.err);
+    eventually(&words.join(" "), WAIT_TIMEOUT, async || {
+        let printed = cluster.kubectl.output(&[&["gateway"], words, &["-n", NAMESPACE, "-o", "json"]].concat()).await?;
+        ensure!(
+            printed.code == code && printed.out.contains(text),
+            "exit code {}:\n{}{}",
+            printed.code,
+            printed.out,
+            printed.err
+        );
         Ok(())
     })
     .await

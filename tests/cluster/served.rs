@@ -10,12 +10,12 @@ use gateway_shared::config::Config;
 use gateway_shared::pipeline::{self, Cache};
 use gateway_shared::resources::{Resources, decode};
 use gateway_shared::xds::message::json::to_json;
-use gateway_shared::xds::table::{ResourceType, Table};
-use gateway_tests::certificates::{Authority, Pair};
+use gateway_shared::xds::table::{ResourceType, XdsResources};
+use gateway_tests::certificates::{CertAndKey, TestCa};
 use kube::Client;
 use tokio_util::sync::CancellationToken;
 
-use crate::cluster::{Cluster, PATIENCE};
+use crate::cluster::{Cluster, WAIT_TIMEOUT};
 
 const NAMESPACE: &str = "served";
 
@@ -30,17 +30,17 @@ extensionApis: {enableBackend: true}
 
 /// The manifests of `served.yaml` are applied and watched as the agent does, and read as files. Then the certificate of a
 /// listener changes, and the listener names another one: it never looks as if its Secret were empty.
-pub(crate) async fn files_and_a_cluster_are_served_alike(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+pub(crate) async fn xds_from_cluster_equals_xds_from_files(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     let file = decode::config("config", CONFIG).map_err(|faults| anyhow!("{faults:?}"))?.config;
     let config = Config::new(&file);
-    cluster.namespace(NAMESPACE).await?;
+    cluster.create_namespace(NAMESPACE).await?;
     let stop = CancellationToken::new();
     let _stop = stop.clone().drop_guard();
     let settings = WatchSettings { file: Arc::new(file), controller_namespace: NAMESPACE.to_owned() };
     let tasks = Tasks::new(stop.clone());
     let mut watched = start(Client::try_default().await?, settings, StatusCache::default(), &tasks, stop);
 
-    let authority = Authority::new();
+    let authority = TestCa::new();
     let bundle = trust_bundle(&cluster, &authority).await?;
     for name in ["shop", "shop", "other"] {
         let text = include_str!("served.yaml")
@@ -58,7 +58,7 @@ pub(crate) async fn files_and_a_cluster_are_served_alike(cluster: Arc<Cluster>) 
             loop {
                 let loaded = watched.borrow_and_update().clone();
                 if let Some(loaded) = loaded {
-                    nothing_looks_empty(&loaded.resources)?;
+                    ensure_listener_secrets_have_data(&loaded.resources)?;
                     match table(&loaded.resources, &config).and_then(|table| same(&table, &from_files)) {
                         Ok(()) => return anyhow::Ok(()),
                         Err(difference) => last = difference,
@@ -67,27 +67,27 @@ pub(crate) async fn files_and_a_cluster_are_served_alike(cluster: Arc<Cluster>) 
                 watched.changed().await.context("the watch ended")?;
             }
         };
-        match tokio::time::timeout(PATIENCE, alike).await {
+        match tokio::time::timeout(WAIT_TIMEOUT, alike).await {
             Ok(done) => done?,
             Err(_) => return Err(last),
         }
     }
     cluster.kubectl.run(&["delete", "gatewayclass,clustertrustbundle", NAMESPACE]).await?;
-    cluster.forget(NAMESPACE).await
+    cluster.delete_namespace(NAMESPACE).await
 }
 
 /// A ClusterTrustBundle with the certificate of `authority`, in the version that the cluster serves.
-async fn trust_bundle(cluster: &Cluster, authority: &Authority) -> anyhow::Result<String> {
+async fn trust_bundle(cluster: &Cluster, authority: &TestCa) -> anyhow::Result<String> {
     let kinds = cluster.kubectl.run(&["api-resources", "--api-group=certificates.k8s.io"]).await?;
     let line = kinds.lines().find(|line| line.starts_with("clustertrustbundles"));
     let version = line.and_then(|line| line.split_whitespace().find(|word| word.contains('/')));
     let version = version.context("the cluster has no ClusterTrustBundles: enable the feature gate and its API")?;
-    let spec = serde_json::json!({"trustBundle": authority.certificate_of_its_own()});
+    let spec = serde_json::json!({"trustBundle": authority.ca_pem()});
     Ok(format!("apiVersion: {version}\nkind: ClusterTrustBundle\nmetadata: {{name: {NAMESPACE}}}\nspec: {spec}"))
 }
 
 /// A Secret that a listener names is there with what it holds, or not at all.
-fn nothing_looks_empty(resources: &Resources) -> anyhow::Result<()> {
+fn ensure_listener_secrets_have_data(resources: &Resources) -> anyhow::Result<()> {
     let named =
         resources.gateways().iter().flat_map(|gateway| &gateway.spec.listeners).filter_map(|it| it.tls.as_ref());
     for reference in named.flat_map(|tls| &tls.certificate_refs) {
@@ -98,14 +98,14 @@ fn nothing_looks_empty(resources: &Resources) -> anyhow::Result<()> {
 }
 
 /// What the fleet of the Gateway `edge` is served.
-fn table(resources: &Resources, config: &Config) -> anyhow::Result<Arc<Table>> {
+fn table(resources: &Resources, config: &Config) -> anyhow::Result<Arc<XdsResources>> {
     let outcome = pipeline::run(resources, config, &mut Cache::default());
     let snapshot = outcome.snapshots.get("served/edge").context("there is no fleet served/edge")?;
     ensure!(snapshot.problems.is_empty() && snapshot.held_back.is_none(), "{snapshot:?}");
     Ok(Arc::clone(&snapshot.table))
 }
 
-fn same(ours: &Table, theirs: &Table) -> anyhow::Result<()> {
+fn same(ours: &XdsResources, theirs: &XdsResources) -> anyhow::Result<()> {
     for kind in ResourceType::ALL {
         for resource in ours.of(kind).iter().chain(theirs.of(kind).iter()) {
             let [cluster, files] = [ours, theirs].map(|table| table.of(kind).get(&resource.name));
@@ -119,7 +119,7 @@ fn same(ours: &Table, theirs: &Table) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn secret(name: &str, Pair { certificate, key }: &Pair) -> String {
+fn secret(name: &str, CertAndKey { certificate, key }: &CertAndKey) -> String {
     let indented = |pem: &str| pem.trim_end().replace('\n', "\n    ");
     format!(
         "apiVersion: v1

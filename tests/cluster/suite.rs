@@ -7,19 +7,19 @@ use std::sync::Arc;
 use crate::cluster::Cluster;
 
 /// What running one gives.
-type Running = Pin<Box<dyn Future<Output = anyhow::Result<()>>>>;
+type TestFuture = Pin<Box<dyn Future<Output = anyhow::Result<()>>>>;
 
 /// One test.
 pub(crate) struct Test {
     /// What it is chosen by.
     pub(crate) name: &'static str,
     /// Runs it.
-    pub(crate) run: fn(Arc<Cluster>) -> Running,
+    pub(crate) run: fn(Arc<Cluster>) -> TestFuture,
 }
 
 impl Test {
     /// A test.
-    pub(crate) const fn new(name: &'static str, run: fn(Arc<Cluster>) -> Running) -> Self {
+    pub(crate) const fn new(name: &'static str, run: fn(Arc<Cluster>) -> TestFuture) -> Self {
         Self { name, run }
     }
 }

@@ -7,63 +7,65 @@ use gateway_tests::client::get;
 use gateway_tests::load::Load;
 use serde_json::{Value, json};
 
-use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, PATIENCE, class, eventually, home, route, version_served};
+use crate::cluster::{
+    CLASS, CONTROL_PLANE, Cluster, WAIT_TIMEOUT, class, eventually, home_request, route, wait_for_version,
+};
 use crate::install::indented;
 use crate::outage::none_failed;
 
 /// The ConfigMap with the authority of the agent's certificate.
-const AUTHORITY: &str = "envoy-gateway-ca";
+const CA_CONFIG_MAP: &str = "envoy-gateway-ca";
 
 /// The layout is that of Envoy Gateway's chart: its names, labels and owner. What runs in it is our program, since what
 /// matters to the plugin is whose objects they are, and to proxies that somebody answers.
-pub(crate) async fn a_layout_of_envoy_gateway(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+pub(crate) async fn take_over_and_restore_fail_no_request(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     let kubectl = &cluster.kubectl;
-    let said = kubectl.say(&["gateway", "uninstall", "--yes"]).await?;
-    ensure!(said.code == 0, "uninstall exited with {}: {}{}", said.code, said.out, said.err);
-    eventually("nobody who controls", PATIENCE, async || {
+    let printed = kubectl.output(&["gateway", "uninstall", "--yes"]).await?;
+    ensure!(printed.code == 0, "uninstall exited with {}: {}{}", printed.code, printed.out, printed.err);
+    eventually("nobody who controls", WAIT_TIMEOUT, async || {
         ensure!(cluster.agents().await?.is_empty(), "agents still run");
         Ok(())
     })
     .await?;
-    lay_out(&cluster).await?;
+    install_as_helm_release(&cluster).await?;
     // Envoy Gateway's own certgen doesn't make it.
-    kubectl.run(&["delete", "configmap", AUTHORITY, "-n", CONTROL_PLANE, "--ignore-not-found"]).await?;
+    kubectl.run(&["delete", "configmap", CA_CONFIG_MAP, "-n", CONTROL_PLANE, "--ignore-not-found"]).await?;
     cluster.agents_ready().await?;
 
     let namespace = "taken";
     kubectl.apply(&[&class(CLASS)]).await?;
-    let address = cluster.serving(namespace).await?;
-    let before = cluster.of_gateway("deployment", namespace, "edge").await?;
+    let address = cluster.deploy_serving_route(namespace).await?;
+    let before = cluster.owned_by_gateway("deployment", namespace, "edge").await?;
     let secret = kubectl.get(&["secret", "envoy", "-n", CONTROL_PLANE]).await?;
-    let load = Load::on(2, address, &home(namespace));
+    let load = Load::start_at(2, address, &home_request(namespace));
     let guarded = get(&format!("guarded.{namespace}.example.com/"));
-    kubectl.apply(&[&guard(namespace)]).await?;
-    eventually("a guard", PATIENCE, async || {
-        let answer = guarded.at(address).await?;
+    kubectl.apply(&[&api_key_route(namespace)]).await?;
+    eventually("a guard", WAIT_TIMEOUT, async || {
+        let answer = guarded.send_to(address).await?;
         ensure!(answer.status == 401, "{}: {}", answer.status, answer.body);
         Ok(())
     })
     .await?;
-    let intruder = Load::on(1, address, &guarded);
+    let intruder = Load::start_at(1, address, &guarded);
 
-    let refused = kubectl.say(&["gateway", "install", "--yes", "--image", &cluster.image]).await?;
+    let refused = kubectl.output(&["gateway", "install", "--yes", "--image", &cluster.image]).await?;
     ensure!(refused.code != 0, "install went over an Envoy Gateway without being told to");
     // What would be closed is told before anything is touched.
     accepted_by_envoy_gateway(&cluster, namespace).await?;
-    let told = kubectl.say(&["gateway", "install", "--take-over", "--yes", "--image", &cluster.image]).await?;
+    let blocked = kubectl.output(&["gateway", "install", "--take-over", "--yes", "--image", &cluster.image]).await?;
     let words = format!("BackendTrafficPolicy {namespace}/limit would fail closed");
-    let text = told.err.split_whitespace().collect::<Vec<_>>().join(" ");
-    ensure!(told.code != 0 && text.contains(&words), "nobody was told what would be closed: {}", told.err);
+    let text = blocked.err.split_whitespace().collect::<Vec<_>>().join(" ");
+    ensure!(blocked.code != 0 && text.contains(&words), "nobody was told what would be closed: {}", blocked.err);
     kubectl.run(&["scale", "deployment", "envoy-gateway", "-n", CONTROL_PLANE, "--replicas=1"]).await?;
     cluster.agents_ready().await?;
-    let said = cluster.install(&["--take-over", "--accept-differences"]).await?;
-    print!("{}", indented(&[said.out, said.err].concat()));
+    let printed = cluster.install(&["--take-over", "--accept-differences"]).await?;
+    print!("{}", indented(&[printed.out, printed.err].concat()));
     kubectl.run(&["delete", "backendtrafficpolicy", "limit", "-n", namespace]).await?;
     kubectl.apply(&[&route(namespace, "home", "ours")]).await?;
-    version_served(address, namespace, "ours", PATIENCE).await?;
-    eventually("a status of what was taken over", PATIENCE, async || {
-        let said = kubectl.say(&["gateway", "status", "-n", namespace]).await?;
-        ensure!(said.code == 0, "status exited with {}:\n{}{}", said.code, said.out, said.err);
+    wait_for_version(address, namespace, "ours", WAIT_TIMEOUT).await?;
+    eventually("a status of what was taken over", WAIT_TIMEOUT, async || {
+        let printed = kubectl.output(&["gateway", "status", "-n", namespace]).await?;
+        ensure!(printed.code == 0, "status exited with {}:\n{}{}", printed.code, printed.out, printed.err);
         Ok(())
     })
     .await?;
@@ -71,24 +73,24 @@ pub(crate) async fn a_layout_of_envoy_gateway(cluster: Arc<Cluster>) -> anyhow::
     ensure!(owner["metadata"]["labels"]["app.kubernetes.io/managed-by"] != "Helm", "it is still Helm's");
     let kept = kubectl.get(&["secret", "envoy", "-n", CONTROL_PLANE]).await?;
     ensure!(kept["data"] == secret["data"], "the certificates of proxies were replaced");
-    let after = cluster.of_gateway("deployment", namespace, "edge").await?;
+    let after = cluster.owned_by_gateway("deployment", namespace, "edge").await?;
     ensure!(after["metadata"]["uid"] == before["metadata"]["uid"], "the fleet was made anew");
 
-    let said = kubectl.say(&["gateway", "uninstall", "--restore", "--yes"]).await?;
-    print!("{}", indented(&[said.out.as_str(), &said.err].concat()));
-    ensure!(said.code == 0, "the way back exited with {}", said.code);
+    let printed = kubectl.output(&["gateway", "uninstall", "--restore", "--yes"]).await?;
+    print!("{}", indented(&[printed.out.as_str(), &printed.err].concat()));
+    ensure!(printed.code == 0, "the way back exited with {}", printed.code);
     cluster.agents_ready().await?;
     let owner = kubectl.get(&["deployment", "envoy-gateway", "-n", CONTROL_PLANE]).await?;
     ensure!(owner["metadata"]["labels"]["app.kubernetes.io/managed-by"] == "Helm", "{}", owner["metadata"]["labels"]);
     kubectl.apply(&[&route(namespace, "home", "theirs")]).await?;
-    version_served(address, namespace, "theirs", PATIENCE).await?;
+    wait_for_version(address, namespace, "theirs", WAIT_TIMEOUT).await?;
     none_failed(load, "taken over and given back").await?;
     all_refused(intruder).await?;
 
     // For the tests after this one the installation is ours again.
     cluster.install(&["--take-over"]).await?;
-    kubectl.say(&["delete", "secret", "envoy-gateway-before-take-over", "-n", CONTROL_PLANE]).await?;
-    cluster.forget(namespace).await
+    kubectl.output(&["delete", "secret", "envoy-gateway-before-take-over", "-n", CONTROL_PLANE]).await?;
+    cluster.delete_namespace(namespace).await
 }
 
 /// Ends requests without the key; at no moment may one of them have passed.
@@ -96,14 +98,14 @@ pub(crate) async fn all_refused(intruder: Load) -> anyhow::Result<()> {
     let tally = intruder.stop().await;
     println!("  without the key: {} of {} requests refused", tally.failed.len(), tally.total());
     let other = tally.failed.iter().find(|why| !why.starts_with("401: "));
-    ensure!(tally.answered.is_empty(), "requests passed without the key: {:?}", tally.answered);
+    ensure!(tally.succeeded.is_empty(), "requests passed without the key: {:?}", tally.succeeded);
     ensure!(other.is_none(), "not refused but {other:?}");
     ensure!(tally.total() > 100, "only {} requests were sent", tally.total());
     Ok(())
 }
 
 /// A route that wants an API key.
-pub(crate) fn guard(namespace: &str) -> String {
+pub(crate) fn api_key_route(namespace: &str) -> String {
     let route =
         route(namespace, "guarded", "guarded").replace(&format!("[{namespace}."), &format!("[guarded.{namespace}."));
     format!(
@@ -119,7 +121,7 @@ pub(crate) fn guard(namespace: &str) -> String {
 async fn accepted_by_envoy_gateway(cluster: &Cluster, namespace: &str) -> anyhow::Result<()> {
     let kubectl = &cluster.kubectl;
     kubectl.run(&["scale", "deployment", "envoy-gateway", "-n", CONTROL_PLANE, "--replicas=0"]).await?;
-    eventually("nobody who controls", PATIENCE, async || {
+    eventually("nobody who controls", WAIT_TIMEOUT, async || {
         ensure!(cluster.agents().await?.is_empty(), "agents still run");
         Ok(())
     })
@@ -152,7 +154,7 @@ fn limit(namespace: &str) -> String {
 }
 
 /// Applies what an installation is made of as Helm would own it.
-async fn lay_out(cluster: &Cluster) -> anyhow::Result<()> {
+async fn install_as_helm_release(cluster: &Cluster) -> anyhow::Result<()> {
     let all = cluster.kubectl.run(&["gateway", "install", "-o", "json", "--image", &cluster.image]).await?;
     let list: Value = serde_json::from_str(&all).context("what is installed, as JSON")?;
     let mut items = list["items"].as_array().cloned().context("no items")?;

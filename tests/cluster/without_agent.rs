@@ -6,23 +6,23 @@ use std::sync::Arc;
 use anyhow::{Context as _, anyhow, bail, ensure};
 use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::reports::report::{Report, Verdict};
-use gateway_tests::certificates::Authority;
-use gateway_tests::mistakes::{self, Case, split_configuration, worst};
+use gateway_tests::certificates::TestCa;
+use gateway_tests::mistakes::{self, MistakeCase, split_configuration, worst};
 use kube::api::{DeleteParams, Patch, PatchParams};
 use kube::core::{ApiResource, DynamicObject, GroupVersionKind};
 use kube::{Api, Client};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-use crate::access::user_of;
-use crate::cluster::{CONTROL_PLANE, Cluster, PATIENCE, eventually, route};
-use crate::kubectl::{Kubectl, Said};
+use crate::access::namespace_user;
+use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, eventually, route};
+use crate::kubectl::{Kubectl, KubectlOutput};
 
 /// The namespace of a Route that keeps serving.
-const SERVING: &str = "agentless";
+const SERVING_NAMESPACE: &str = "agentless";
 
 /// A namespace that has what Envoy Gateway's has for the plugin: a configuration, and no agent.
-const THEIRS: &str = "agentless-system";
+const AGENTLESS_CONTROL_PLANE: &str = "agentless-system";
 
 /// The configuration of cases that have none of their own.
 const CONFIGURATION: &str = "\
@@ -32,12 +32,12 @@ provider: {type: Kubernetes}
 extensionApis: {enableBackend: true, enableLua: true, enableEnvoyPatchPolicy: true}
 ";
 
-pub(crate) async fn the_cluster_answers_as_files_do(cluster: Arc<Cluster>) -> anyhow::Result<()> {
-    cluster.serving(SERVING).await?;
-    let explain = ["gateway", "explain", "httproute/home", "-n", SERVING];
-    eventually("a Route that serves", PATIENCE, async || cluster.kubectl.run(&explain).await).await?;
-    eventually("its status", PATIENCE, async || {
-        let route = cluster.kubectl.get(&["httproute", "home", "-n", SERVING]).await?;
+pub(crate) async fn plugin_explains_cluster_objects_without_an_agent(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+    cluster.deploy_serving_route(SERVING_NAMESPACE).await?;
+    let explain = ["gateway", "explain", "httproute/home", "-n", SERVING_NAMESPACE];
+    eventually("a Route that serves", WAIT_TIMEOUT, async || cluster.kubectl.run(&explain).await).await?;
+    eventually("its status", WAIT_TIMEOUT, async || {
+        let route = cluster.kubectl.get(&["httproute", "home", "-n", SERVING_NAMESPACE]).await?;
         route.pointer("/status/parents/0").map(drop).context("it has none")
     })
     .await?;
@@ -46,31 +46,31 @@ pub(crate) async fn the_cluster_answers_as_files_do(cluster: Arc<Cluster>) -> an
     };
     scale("--replicas=0").await?;
     let checked = async {
-        eventually("no agent", PATIENCE, async || {
+        eventually("no agent", WAIT_TIMEOUT, async || {
             let pods =
                 cluster.kubectl.list(&["pods", "-n", CONTROL_PLANE, "-l", "control-plane=envoy-gateway"]).await?;
             ensure!(pods.is_empty(), "an agent still runs");
             Ok(())
         })
         .await?;
-        a_serving_route(&cluster).await?;
-        the_catalogue(&cluster).await
+        route_is_serving_only_with_port_forward_permission(&cluster).await?;
+        catalogue_mistakes_are_diagnosed(&cluster).await
     };
     let checked = checked.await;
-    for namespace in [SERVING, THEIRS, "shop", "infra"] {
-        cluster.forget(namespace).await?;
+    for namespace in [SERVING_NAMESPACE, AGENTLESS_CONTROL_PLANE, "shop", "infra"] {
+        cluster.delete_namespace(namespace).await?;
     }
     scale("--replicas=1").await?;
     cluster.agents_ready().await?;
     checked
 }
 
-async fn gateway(who: &Kubectl, command: &str) -> anyhow::Result<Said> {
-    who.say(&["gateway"].into_iter().chain(command.split(' ')).collect::<Vec<_>>()).await
+async fn gateway(who: &Kubectl, command: &str) -> anyhow::Result<KubectlOutput> {
+    who.output(&["gateway"].into_iter().chain(command.split(' ')).collect::<Vec<_>>()).await
 }
 
-fn report(said: &Said) -> anyhow::Result<Report> {
-    serde_json::from_str(&said.out).with_context(|| format!("exit code {}: {}", said.code, said.err))
+fn report(printed: &KubectlOutput) -> anyhow::Result<Report> {
+    serde_json::from_str(&printed.out).with_context(|| format!("exit code {}: {}", printed.code, printed.err))
 }
 
 fn verdicts(report: &Report) -> Vec<Verdict> {
@@ -78,49 +78,51 @@ fn verdicts(report: &Report) -> Vec<Verdict> {
 }
 
 /// It serves for those who may port-forward to its proxy, and is unknown for the others.
-async fn a_serving_route(cluster: &Cluster) -> anyhow::Result<()> {
-    let (admin, (user, _kubeconfig)) = (&cluster.kubectl, user_of(cluster, SERVING).await?);
-    let explain = format!("explain httproute/home -n {SERVING} -o json");
-    let said = gateway(admin, &explain).await?;
-    let answer = report(&said)?;
-    ensure!(said.code == 0 && verdicts(&answer) == [Verdict::Yes; 5], "{answer:#?}");
+async fn route_is_serving_only_with_port_forward_permission(cluster: &Cluster) -> anyhow::Result<()> {
+    let (admin, (user, _kubeconfig)) = (&cluster.kubectl, namespace_user(cluster, SERVING_NAMESPACE).await?);
+    let explain = format!("explain httproute/home -n {SERVING_NAMESPACE} -o json");
+    let printed = gateway(admin, &explain).await?;
+    let answer = report(&printed)?;
+    ensure!(printed.code == 0 && verdicts(&answer) == [Verdict::Yes; 5], "{answer:#?}");
     ensure!(
         answer.source.is_some_and(|it| it.kind == "cluster" && it.why.contains("can't be reached")),
         "{}",
-        said.out
+        printed.out
     );
-    ensure!(said.err.contains("can't be reached") && said.err.contains("source: the cluster"), "{}", said.err);
+    ensure!(printed.err.contains("can't be reached") && printed.err.contains("source: the cluster"), "{}", printed.err);
 
     let unconfirmed = [Verdict::Yes, Verdict::Yes, Verdict::Yes, Verdict::Unknown, Verdict::Unknown];
     let unknown_because = async |reason: &str| {
-        let said = gateway(&user, &explain).await?;
-        let answer = report(&said)?;
-        ensure!(said.code == 3 && verdicts(&answer) == unconfirmed, "{answer:#?}");
+        let printed = gateway(&user, &explain).await?;
+        let answer = report(&printed)?;
+        ensure!(printed.code == 3 && verdicts(&answer) == unconfirmed, "{answer:#?}");
         ensure!(answer.layers[3].summary.contains(reason), "{answer:#?}");
         Ok(())
     };
     unknown_because("you may not list pods").await?;
-    admin.run(&["create", "role", SERVING, "-n", CONTROL_PLANE, "--verb=list", "--resource=pods"]).await?;
-    let (role, account) = (format!("--role={SERVING}"), format!("--serviceaccount={SERVING}:developer"));
-    admin.run(&["create", "rolebinding", SERVING, "-n", CONTROL_PLANE, &role, &account]).await?;
-    let forbidden = eventually("no port-forward", PATIENCE, async || unknown_because("pods/portforward").await).await;
-    admin.run(&["delete", "role,rolebinding", SERVING, "-n", CONTROL_PLANE]).await?;
+    admin.run(&["create", "role", SERVING_NAMESPACE, "-n", CONTROL_PLANE, "--verb=list", "--resource=pods"]).await?;
+    let (role, account) =
+        (format!("--role={SERVING_NAMESPACE}"), format!("--serviceaccount={SERVING_NAMESPACE}:developer"));
+    admin.run(&["create", "rolebinding", SERVING_NAMESPACE, "-n", CONTROL_PLANE, &role, &account]).await?;
+    let forbidden =
+        eventually("no port-forward", WAIT_TIMEOUT, async || unknown_because("pods/portforward").await).await;
+    admin.run(&["delete", "role,rolebinding", SERVING_NAMESPACE, "-n", CONTROL_PLANE]).await?;
     forbidden?;
 
-    let trace = format!("trace http://{SERVING}.example.com/ --gateway {SERVING}/edge");
-    for command in [&format!("status -n {SERVING}"), &format!("graph -n {SERVING}"), &trace] {
+    let trace = format!("trace http://{SERVING_NAMESPACE}.example.com/ --gateway {SERVING_NAMESPACE}/edge");
+    for command in [&format!("status -n {SERVING_NAMESPACE}"), &format!("graph -n {SERVING_NAMESPACE}"), &trace] {
         let (ours, theirs) = tokio::try_join!(gateway(admin, command), gateway(&user, command))?;
         ensure!(ours.out.contains("home") && theirs.out.contains("home"), "{command}: {ours:#?} {theirs:#?}");
         ensure!(theirs.code == 3, "{command} as a user: {theirs:#?}");
     }
     let traced = gateway(admin, &trace).await?;
     ensure!(traced.code == 0, "{traced:#?}");
-    let status = gateway(admin, &format!("status httproute -n {SERVING}")).await?;
+    let status = gateway(admin, &format!("status httproute -n {SERVING_NAMESPACE}")).await?;
     ensure!(status.code == 0 && status.out.contains("serving"), "{status:#?}");
-    let mistyped = route(SERVING, "home", "a").replace("name: echo", "name: ecko");
-    let diff = admin.say_with(&["gateway", "diff", "-f", "-"], &mistyped).await?;
+    let mistyped = route(SERVING_NAMESPACE, "home", "a").replace("name: echo", "name: ecko");
+    let diff = admin.output_with_stdin(&["gateway", "diff", "-f", "-"], &mistyped).await?;
     ensure!(diff.code == 1 && diff.out.contains("EGX-2201"), "{diff:#?}");
-    let waited = gateway(admin, &format!("wait httproute/home -n {SERVING} --timeout=1s")).await?;
+    let waited = gateway(admin, &format!("wait httproute/home -n {SERVING_NAMESPACE} --timeout=1s")).await?;
     ensure!(waited.code != 0, "wait needs no agent: {waited:#?}");
     let named = gateway(admin, &format!("{explain} --agent 127.0.0.1:1")).await?;
     ensure!(named.code == 3 && named.out.is_empty(), "--agent has a substitute: {named:#?}");
@@ -132,30 +134,30 @@ async fn a_serving_route(cluster: &Cluster) -> anyhow::Result<()> {
     ensure!(recorded.verdict == Verdict::Yes, "{recorded:#?}");
 
     // The proxy has the Route under the same names, but no controller has seen this generation.
-    admin.apply(&[&route(SERVING, "home", "b")]).await?;
+    admin.apply(&[&route(SERVING_NAMESPACE, "home", "b")]).await?;
     let edited = report(&gateway(admin, &explain).await?)?;
     ensure!(verdicts(&edited) == unconfirmed, "{edited:#?}");
     Ok(())
 }
 
 /// Each mistake that files show and that the API server admits.
-async fn the_catalogue(cluster: &Cluster) -> anyhow::Result<()> {
-    for namespace in [THEIRS, "shop", "infra"] {
-        eventually("a namespace", PATIENCE, async || {
-            cluster.namespace(namespace).await?;
+async fn catalogue_mistakes_are_diagnosed(cluster: &Cluster) -> anyhow::Result<()> {
+    for namespace in [AGENTLESS_CONTROL_PLANE, "shop", "infra"] {
+        eventually("a namespace", WAIT_TIMEOUT, async || {
+            cluster.create_namespace(namespace).await?;
             let there = cluster.kubectl.get(&["namespace", namespace]).await?;
             ensure!(there["status"]["phase"] == "Active", "an earlier test's is still being deleted");
             Ok(())
         })
         .await?;
     }
-    let (user, _kubeconfig) = user_of(cluster, "shop").await?;
+    let (user, _kubeconfig) = namespace_user(cluster, "shop").await?;
     // The other tests keep their GatewayClass.
     let class = [("name: eg", "name: agentless"), ("gatewayClassName: eg", "gatewayClassName: agentless")];
     let class = class.map(|(from, to)| (from.to_owned(), to.to_owned()));
-    let mut stored = Stored { client: Client::try_default().await?, objects: Vec::new() };
+    let mut stored = AppliedObjects { client: Client::try_default().await?, objects: Vec::new() };
     let (mut compared, mut exact, mut refused, mut wrong) = (0, 0, Vec::new(), Vec::new());
-    for case in mistakes::all(&Authority::new()) {
+    for case in mistakes::all(&TestCa::new()) {
         let answer = &case.head.answer;
         if case.name.starts_with("file/")
             || answer.code == "EGX-9102"
@@ -163,7 +165,7 @@ async fn the_catalogue(cluster: &Cluster) -> anyhow::Result<()> {
         {
             continue;
         }
-        let mut case = case.changed(&class);
+        let mut case = case.with_replacements(&class);
         case.head.answer.object = case.head.answer.object.replace("GatewayClass eg", "GatewayClass agentless");
         if !stored.replace(manifests(&case)?).await.with_context(|| case.name.clone())? {
             refused.push(case.name);
@@ -171,14 +173,16 @@ async fn the_catalogue(cluster: &Cluster) -> anyhow::Result<()> {
         }
         compared += 1;
         let (ours, theirs) = tokio::try_join!(explained(&cluster.kubectl, &case), explained(&user, &case))?;
-        wrong.extend(case.differs(&ours).err().map(|why| format!("{}, as the administrator: {why}", case.name)));
+        wrong.extend(case.check_report(&ours).err().map(|why| format!("{}, as the administrator: {why}", case.name)));
         match worst(&theirs).map(|(_, finding)| finding) {
             Some(finding) if finding.code == case.head.answer.code => exact += 1,
             None if theirs.layers.iter().any(|layer| layer.verdict == Verdict::Unknown) => {}
             _ => wrong.push(format!("{}, as a user of one namespace: {:#?}", case.name, theirs.layers)),
         }
     }
-    let analyzed = gateway(&cluster.kubectl, &format!("analyze --control-plane-namespace {THEIRS} -o json")).await?;
+    let analyzed =
+        gateway(&cluster.kubectl, &format!("analyze --control-plane-namespace {AGENTLESS_CONTROL_PLANE} -o json"))
+            .await?;
     stored.replace(Vec::new()).await?;
     println!("  {compared} mistakes, of which a user of one namespace finds {exact}; not admitted: {refused:?}");
     ensure!(wrong.is_empty(), "{}", wrong.join("\n\n"));
@@ -189,23 +193,24 @@ async fn the_catalogue(cluster: &Cluster) -> anyhow::Result<()> {
 }
 
 /// The layers that files show, of what `case` asks about.
-async fn explained(who: &Kubectl, case: &Case) -> anyhow::Result<Report> {
+async fn explained(who: &Kubectl, case: &MistakeCase) -> anyhow::Result<Report> {
     let (kind, key) = case.head.ask.split_once(' ').context("no kind")?;
     let (namespace, name) = key.split_once('/').context("no namespace")?;
-    let command = format!("explain {kind}/{name} -n {namespace} --control-plane-namespace {THEIRS} -o json");
-    let said = gateway(who, &command).await?;
-    let mut answer = report(&said).with_context(|| case.name.clone())?;
-    ensure!(said.code != 0 && answer.source.is_some(), "{}: {said:#?}", case.name);
+    let command =
+        format!("explain {kind}/{name} -n {namespace} --control-plane-namespace {AGENTLESS_CONTROL_PLANE} -o json");
+    let printed = gateway(who, &command).await?;
+    let mut answer = report(&printed).with_context(|| case.name.clone())?;
+    ensure!(printed.code != 0 && answer.source.is_some(), "{}: {printed:#?}", case.name);
     answer.layers.truncate(3);
     Ok(answer)
 }
 
 /// The objects of `case` and its configuration, by kind and name. Created in this order, the oldest of two is the one
 /// that takes precedence in files.
-fn manifests(case: &Case) -> anyhow::Result<Vec<Value>> {
+fn manifests(case: &MistakeCase) -> anyhow::Result<Vec<Value>> {
     let (configuration, objects) = split_configuration(&case.broken);
     let mut all = vec![json!({
-        "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "envoy-gateway-config", "namespace": THEIRS},
+        "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "envoy-gateway-config", "namespace": AGENTLESS_CONTROL_PLANE},
         "data": {"envoy-gateway.yaml": configuration.unwrap_or(CONFIGURATION)},
     })];
     for document in serde_yaml::Deserializer::from_str(&objects) {
@@ -224,12 +229,12 @@ fn manifests(case: &Case) -> anyhow::Result<Vec<Value>> {
 }
 
 /// The objects of the current case in the cluster.
-struct Stored {
+struct AppliedObjects {
     client: Client,
     objects: Vec<Value>,
 }
 
-impl Stored {
+impl AppliedObjects {
     /// Makes the cluster have `wanted` instead. Returns whether the API server admits them all.
     async fn replace(&mut self, wanted: Vec<Value>) -> anyhow::Result<bool> {
         // Most kinds are the same in two cases, and are left as they are.

@@ -16,15 +16,15 @@ use gateway_agent::metrics::Metrics;
 use gateway_agent::program::tasks::Tasks;
 use gateway_agent::provider::kube::{self as provider, StatusCache, WatchSettings};
 use gateway_agent::status_writer::StatusWriter;
-use gateway_agent::translation::quarantine_store::Remembered;
-use gateway_agent::translation::{self, Questions, Readers, Refusals, attribution};
+use gateway_agent::translation::quarantine_store::QuarantineChannels;
+use gateway_agent::translation::{self, ExternalChannels, QuarantineInputs, TranslationOutputs, attribution};
 use gateway_agent::xds::cache::SnapshotCache;
 use gateway_agent::xds::ledger::Ledger;
 use gateway_agent::xds::metrics::XdsMetrics;
 use gateway_shared::config::Config;
 use gateway_shared::xds::table::ResourceType;
-use gateway_tests::certificates::{self, Authority};
-use gateway_tests::measuring::{FRAME, route, service, slice};
+use gateway_tests::certificates::{self, TestCa};
+use gateway_tests::measuring::{BASE_OBJECTS, endpoint_slice, route, service};
 use serde_json::{Value, json};
 use stats_alloc::{INSTRUMENTED_SYSTEM, StatsAlloc};
 use tokio::sync::{mpsc, watch};
@@ -39,7 +39,7 @@ const FLEET: &str = "bench/edge";
 
 /// What the agent's timers allocate in a second. A round takes about that long, so they can fire during the same change
 /// in every round. One allocation for each route would add 19,000.
-const TIMERS: usize = 400;
+const TIMER_ALLOCATIONS: usize = 400;
 
 const GATEWAY: &str = "
 apiVersion: gateway.networking.k8s.io/v1
@@ -65,7 +65,7 @@ fn object(text: &str) -> Value {
 }
 
 /// An object of the namespace in which things change.
-fn of_team(text: &str) -> Value {
+fn in_team_namespace(text: &str) -> Value {
     object(
         &text
             .replace(r#""bench""#, r#""team""#)
@@ -79,12 +79,13 @@ fn namespace(name: &str, served: &str) -> Value {
 
 /// Starts the parts of the agent that a change passes through.
 fn start(server: &ApiServer, received: &Arc<AtomicUsize>) -> SnapshotCache {
-    let (stop, seen, metrics) = (CancellationToken::new(), StatusCache::default(), Metrics::default());
+    let (stop, status_cache, metrics) = (CancellationToken::new(), StatusCache::default(), Metrics::default());
     let (snapshots, config) = (SnapshotCache::new(), Arc::new(Config::default()));
     let settings = WatchSettings { file: Arc::default(), controller_namespace: "system".to_owned() };
-    let objects = provider::start(server.client(), settings, seen.clone(), &Tasks::new(stop.clone()), stop.clone());
+    let objects =
+        provider::start(server.client(), settings, status_cache.clone(), &Tasks::new(stop.clone()), stop.clone());
     let ((translated, latest), (judge, verdicts)) = (watch::channel(None), mpsc::channel(1));
-    let readers = Readers {
+    let readers = TranslationOutputs {
         snapshots: snapshots.clone(),
         latest: translated,
         cache: Default::default(),
@@ -97,21 +98,29 @@ fn start(server: &ApiServer, received: &Arc<AtomicUsize>) -> SnapshotCache {
     fn fixed<T: Default>() -> watch::Receiver<T> {
         watch::channel(T::default()).1
     }
-    let questions =
-        Questions { wanted: watch::Sender::default(), answers: fixed(), servers: fixed(), older_proxies: fixed() };
-    let refusals = Refusals { verdicts, remembered: Remembered { known: fixed(), held: watch::Sender::default() } };
+    let questions = ExternalChannels {
+        wanted: watch::Sender::default(),
+        answers: fixed(),
+        servers: fixed(),
+        older_proxies: fixed(),
+    };
+    let refusals = QuarantineInputs {
+        verdicts,
+        remembered: QuarantineChannels { known: fixed(), held: watch::Sender::default() },
+    };
     tokio::spawn(proxy::follow(snapshots.follow(&FLEET.into()), Arc::clone(received)));
     tokio::spawn(translation::run(objects, questions, refusals, Arc::clone(&config), readers, stop.clone()));
     tokio::spawn(attribution::run(latest.clone(), Ledger::new(), judge, stop.clone()));
-    let leads = watch::channel(true).1;
+    let is_leader = watch::channel(true).1;
     tokio::spawn(
-        StatusWriter { client: server.client(), leads, config, latest, live: fixed(), seen, metrics }.run(stop),
+        StatusWriter { client: server.client(), is_leader, config, latest, live: fixed(), status_cache, metrics }
+            .run(stop),
     );
     snapshots
 }
 
 /// Waits until `count` has reached `least`, and then until nothing allocates any more.
-async fn settle(what: &str, count: &AtomicUsize, least: usize) {
+async fn settle(description: &str, count: &AtomicUsize, least: usize) {
     let started = Instant::now();
     loop {
         let before = (count.load(Ordering::Relaxed), ALLOCATOR.stats().allocations);
@@ -119,19 +128,25 @@ async fn settle(what: &str, count: &AtomicUsize, least: usize) {
         if before.0 >= least && before.1 == ALLOCATOR.stats().allocations {
             return;
         }
-        assert!(started.elapsed() < Duration::from_mins(5), "{what}: {} of {least}", before.0);
+        assert!(started.elapsed() < Duration::from_mins(5), "{description}: {} of {least}", before.0);
     }
 }
 
 /// By kind of change, the allocations and their bytes; and the size of the route configuration.
 #[tokio::main(flavor = "current_thread")]
 async fn costs(routes: usize) -> (BTreeMap<&'static str, (usize, usize)>, usize) {
-    let (server, received, authority) = (ApiServer::default(), Arc::default(), Authority::new());
-    let secret = || object(&certificates::secret("bench", "edge", &authority.certificate("example.com")));
-    let frame = [object(FRAME[0]), object(GATEWAY), namespace("bench", "yes"), namespace("team", "yes"), secret()];
-    let backends = [of_team(&service(0)), of_team(&slice(0, 0)), object(&service(1)), object(&slice(1, 0))];
+    let (server, received, ca) = (ApiServer::default(), Arc::default(), TestCa::new());
+    let secret = || object(&certificates::secret("bench", "edge", &ca.certificate("example.com")));
+    let frame =
+        [object(BASE_OBJECTS[0]), object(GATEWAY), namespace("bench", "yes"), namespace("team", "yes"), secret()];
+    let backends = [
+        in_team_namespace(&service(0)),
+        in_team_namespace(&endpoint_slice(0, 0)),
+        object(&service(1)),
+        object(&endpoint_slice(1, 0)),
+    ];
     let others = (1..routes).map(|index| object(&route(index, "v").replace(&format!(r#""s{index}""#), r#""s1""#)));
-    for object in frame.into_iter().chain(backends).chain(others).chain([of_team(&route(0, "v"))]) {
+    for object in frame.into_iter().chain(backends).chain(others).chain([in_team_namespace(&route(0, "v"))]) {
         server.change("ADDED", object);
     }
     let snapshots = start(&server, &received);
@@ -141,24 +156,24 @@ async fn costs(routes: usize) -> (BTreeMap<&'static str, (usize, usize)>, usize)
     for round in 1..4 {
         let added = object(&route(routes + round, "v").replace(&format!(r#""s{}""#, routes + round), r#""s1""#));
         let changes = [
-            ("edit", "MODIFIED", of_team(&route(0, &round.to_string()))),
+            ("edit", "MODIFIED", in_team_namespace(&route(0, &round.to_string()))),
             ("add", "ADDED", added.clone()),
             ("remove", "DELETED", added),
-            ("reorder", "MODIFIED", of_team(&route(0, "v").replace("PathPrefix", "Exact"))),
+            ("reorder", "MODIFIED", in_team_namespace(&route(0, "v").replace("PathPrefix", "Exact"))),
             ("add a policy", "ADDED", object(POLICY)),
             ("remove a policy", "DELETED", object(POLICY)),
-            ("endpoint", "MODIFIED", of_team(&slice(0, round))),
+            ("endpoint", "MODIFIED", in_team_namespace(&endpoint_slice(0, round))),
             ("certificate", "MODIFIED", secret()),
             ("namespace label", "MODIFIED", namespace("team", "no")),
             ("namespace label", "MODIFIED", namespace("team", "yes")),
         ];
-        for (what, event, object) in changes {
+        for (description, event, object) in changes {
             let (before, sent) = (ALLOCATOR.stats(), received.load(Ordering::Relaxed));
             server.change(event, object);
-            settle(what, &received, sent + 1).await;
+            settle(description, &received, sent + 1).await;
             let used = ALLOCATOR.stats() - before;
             // A timer of the agent, or a table that doubles, can add to any one round.
-            let least = costs.entry(what).or_insert((usize::MAX, usize::MAX));
+            let least = costs.entry(description).or_insert((usize::MAX, usize::MAX));
             *least = (least.0.min(used.allocations), least.1.min(used.bytes_allocated));
         }
     }
@@ -170,10 +185,11 @@ fn a_change_allocates_about_the_same_at_1000_and_20000_routes() {
     let ((few, _), (many, configuration)) = (costs(1_000), costs(20_000));
     let table = format!("{few:?}\n{many:?}\nthe route configuration has {configuration} bytes");
     println!("{table}");
-    for ((what, few), many) in few.iter().zip(many.values()) {
-        assert!(many.0 <= few.0 * 5 / 4 + TIMERS, "allocations for: {what}\n{table}");
+    for ((description, few), many) in few.iter().zip(many.values()) {
+        assert!(many.0 <= few.0 * 5 / 4 + TIMER_ALLOCATIONS, "allocations for: {description}\n{table}");
         // One copy of the route configuration, and lists of pointers to the routes.
-        let linear = if ["endpoint", "certificate"].contains(what) { 0 } else { configuration * 3 / 2 } + 20_000 * 32;
-        assert!(many.1 <= few.1 * 5 / 4 + linear, "bytes for: {what}\n{table}");
+        let linear =
+            if ["endpoint", "certificate"].contains(description) { 0 } else { configuration * 3 / 2 } + 20_000 * 32;
+        assert!(many.1 <= few.1 * 5 / 4 + linear, "bytes for: {description}\n{table}");
     }
 }

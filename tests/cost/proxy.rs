@@ -5,17 +5,17 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use envoy_types::pb::envoy::service::discovery::v3::DeltaDiscoveryRequest;
-use gateway_agent::xds::cache::Follower;
+use gateway_agent::xds::cache::SnapshotWatch;
 use gateway_agent::xds::protocol::delta::on_request;
-use gateway_agent::xds::protocol::stream::{Behaviour, Dialect, Stream};
-use gateway_agent::xds::protocol::wire::Pieces;
-use gateway_shared::xds::table::{Change, ResourceType, Table};
+use gateway_agent::xds::protocol::stream::{StreamOptions, XdsStream, XdsVariant};
+use gateway_agent::xds::protocol::wire::ResponseChunks;
+use gateway_shared::xds::table::{ResourceType, XdsResourceChange, XdsResources};
 
 /// Follows the snapshots, and adds the bytes that it is sent to `received`.
-pub(crate) async fn follow(mut follower: Follower, received: Arc<AtomicUsize>) {
-    let dialect = Dialect::Delta;
-    let mut stream = Stream::new(Behaviour { dialect, ordered: true, hold_limit: Duration::from_secs(15) });
-    let mut table = Arc::new(Table::default());
+pub(crate) async fn follow(mut follower: SnapshotWatch, received: Arc<AtomicUsize>) {
+    let variant = XdsVariant::Delta;
+    let mut stream = XdsStream::new(StreamOptions { variant, ordered: true, hold_limit: Duration::from_secs(15) });
+    let mut table = Arc::new(XdsResources::default());
     while follower.changed().await.is_ok() {
         let Some(snapshot) = follower.borrow_and_update().clone() else { continue };
         let old = std::mem::replace(&mut table, Arc::clone(&snapshot.table));
@@ -24,9 +24,9 @@ pub(crate) async fn follow(mut follower: Follower, received: Arc<AtomicUsize>) {
             let mut request = DeltaDiscoveryRequest::default();
             for change in old.of(kind).changes(table.of(kind)).filter(|_| !kind.is_wildcard_by_default()) {
                 match change {
-                    Change::Updated(it) if old.of(kind).get(&it.name).is_some() => {}
-                    Change::Updated(it) => request.resource_names_subscribe.push(it.name.to_string()),
-                    Change::Removed(name) => request.resource_names_unsubscribe.push(name.to_string()),
+                    XdsResourceChange::Updated(it) if old.of(kind).get(&it.name).is_some() => {}
+                    XdsResourceChange::Updated(it) => request.resource_names_subscribe.push(it.name.to_string()),
+                    XdsResourceChange::Removed(name) => request.resource_names_unsubscribe.push(name.to_string()),
                 }
             }
             on_request(&mut stream, kind, &request, Instant::now());
@@ -36,7 +36,8 @@ pub(crate) async fn follow(mut follower: Follower, received: Arc<AtomicUsize>) {
             for push in std::iter::from_fn(|| stream.poll(Instant::now())).collect::<Vec<_>>() {
                 let ack = DeltaDiscoveryRequest { response_nonce: push.nonce.clone(), ..Default::default() };
                 on_request(&mut stream, push.kind, &ack, Instant::now());
-                received.fetch_add(Pieces::of(push, dialect).unwrap().map(|it| it.len()).sum(), Ordering::Relaxed);
+                received
+                    .fetch_add(ResponseChunks::of(push, variant).unwrap().map(|it| it.len()).sum(), Ordering::Relaxed);
             }
         }
         assert_eq!(stream.poll(Instant::now()), None);

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use gateway_tests::backend::Backend;
-use gateway_tests::certificates::{Authority, secret};
+use gateway_tests::backend::EchoBackend;
+use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::{get, loopback};
 use gateway_tests::envoy::free_port;
 use gateway_tests::manifests::{GATEWAY, service};
 use gateway_tests::wait;
 use tokio::net::UdpSocket;
 
-use crate::Serving;
+use crate::GatewayFixture;
 
 pub(crate) fn route(kind: &str, name: &str, hostnames: &str, backends: &str) -> String {
     format!(
@@ -28,7 +28,7 @@ spec:
 }
 
 /// Answers each datagram with this name.
-pub(crate) async fn answer_with(name: &'static str) -> u16 {
+pub(crate) async fn start_udp_backend(name: &'static str) -> u16 {
     let socket = UdpSocket::bind("127.0.0.1:0").await.expect("loopback has a free port");
     let port = socket.local_addr().expect("a bound socket has an address").port();
     tokio::spawn(async move {
@@ -41,17 +41,17 @@ pub(crate) async fn answer_with(name: &'static str) -> u16 {
 }
 
 /// Who answers a datagram from a client of its own.
-pub(crate) async fn asked(port: u16) -> Result<String, String> {
+pub(crate) async fn udp_response(port: u16) -> Result<String, String> {
     let socket = UdpSocket::bind("127.0.0.1:0").await.map_err(|error| error.to_string())?;
     socket.send_to(b"?", loopback(port)).await.map_err(|error| error.to_string())?;
-    let mut answer = Vec::with_capacity(64);
-    let read = tokio::time::timeout(Duration::from_millis(500), socket.recv_buf(&mut answer)).await;
+    let mut response = Vec::with_capacity(64);
+    let read = tokio::time::timeout(Duration::from_millis(500), socket.recv_buf(&mut response)).await;
     read.map_err(|_| "no answer".to_owned())?.map_err(|error| error.to_string())?;
-    Ok(String::from_utf8_lossy(&answer).into_owned())
+    Ok(String::from_utf8_lossy(&response).into_owned())
 }
 
 #[tokio::test]
-async fn weights_count_and_tls_ends_where_it_should() {
+async fn tcp_and_udp_routes_follow_weights_and_tls_routes_follow_the_tls_mode() {
     let [tcp, udp, through, ended] = [(); 4].map(|()| free_port());
     let routes = "allowedRoutes: {namespaces: {from: All}}";
     let gateway = GATEWAY.replace("port: 8080", "port: PORT").replace(
@@ -65,9 +65,9 @@ async fn weights_count_and_tls_ends_where_it_should() {
 "
         ),
     );
-    let (ours, theirs) = (Authority::new(), Authority::new());
-    let vault = Backend::start_tls("vault", &theirs.certificate("vault.example.com"), None).await;
-    let (one, two) = (answer_with("one").await, answer_with("two").await);
+    let (ours, theirs) = (TestCa::new(), TestCa::new());
+    let vault = EchoBackend::start_tls("vault", &theirs.certificate("vault.example.com"), None).await;
+    let (one, two) = (start_udp_backend("one").await, start_udp_backend("two").await);
     let documents = [
         secret("infra", "web", &ours.certificate("shop.example.com")),
         service("shop", "vault", &[("127.0.0.1", vault.port)]),
@@ -79,15 +79,15 @@ async fn weights_count_and_tls_ends_where_it_should() {
         route("TLSRoute", "ended", "  hostnames: [shop.example.com]", "{name: cart, port: 80}"),
     ];
     let documents = documents.each_ref().map(String::as_str);
-    let serving = Serving::with_gateway(&gateway, &documents).await;
+    let fixture = GatewayFixture::with_gateway(&gateway, &documents).await;
 
-    let ask = get("any.example.com/");
-    ask.until(tcp, |answer| answer.status == 200, || serving.envoy.log()).await;
+    let request = get("any.example.com/");
+    request.send_until(tcp, |response| response.status == 200, || fixture.envoy.log()).await;
     let (mut over_tcp, mut over_udp) = (BTreeMap::new(), BTreeMap::new());
-    wait::until("datagrams", async || asked(udp).await).await;
+    wait::until("datagrams", async || udp_response(udp).await).await;
     for _ in 0..200 {
-        *over_tcp.entry(ask.of(tcp).await.unwrap().backend()).or_insert(0) += 1;
-        *over_udp.entry(asked(udp).await.unwrap()).or_insert(0) += 1;
+        *over_tcp.entry(request.send(tcp).await.unwrap().backend()).or_insert(0) += 1;
+        *over_udp.entry(udp_response(udp).await.unwrap()).or_insert(0) += 1;
     }
     // 40 are expected of the second one, with a standard deviation of six.
     assert!((15..=65).contains(&over_tcp["stock"]) && over_tcp.len() == 2, "{over_tcp:?}");
@@ -97,12 +97,12 @@ async fn weights_count_and_tls_ends_where_it_should() {
     for (url, port, authority, backend) in
         [("vault.example.com/", through, &theirs, "vault"), ("shop.example.com/", ended, &ours, "cart")]
     {
-        let answer = wait::until(url, async || get(url).over_tls(port, authority.client_config()).await).await;
-        assert_eq!((answer.status, answer.backend().as_str()), (200, backend), "{url}");
+        let response = wait::until(url, async || get(url).over_tls(port, authority.client_config()).await).await;
+        assert_eq!((response.status, response.backend().as_str()), (200, backend), "{url}");
     }
     assert!(
         get("other.example.com/").over_tls(through, theirs.client_config()).await.is_err(),
         "no route has that name"
     );
-    assert_eq!(serving.rejections(), [] as [&str; 0]);
+    assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }

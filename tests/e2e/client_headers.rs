@@ -4,20 +4,20 @@ use std::time::{Duration, Instant};
 
 use gateway_shared::config::Config;
 use gateway_shared::pipeline;
-use gateway_shared::reports::facts::Facts;
+use gateway_shared::reports::facts::ExplainContext;
 use gateway_shared::reports::facts::sources::Sources;
 use gateway_shared::resources::decode;
 use gateway_shared::trace::request::Request;
 use gateway_shared::trace::trace;
-use gateway_tests::certificates::Authority;
+use gateway_tests::certificates::TestCa;
 use gateway_tests::client::{get, raw};
 use gateway_tests::manifests::{GATEWAY, file, http_route};
-use gateway_tests::policies::referred_to;
+use gateway_tests::policies::referenced_objects;
 use gateway_tests::wait;
 use tokio::task::JoinSet;
 
-use crate::clients::{HTTP, HTTPS, URL, good, serving};
-use crate::{Serving, with_policy};
+use crate::clients::{HTTP, HTTPS, URL, require_200, start_with_client_policies};
+use crate::{GatewayFixture, route_with_policy};
 
 const MUTATIONS: &str = "
 headers:
@@ -72,7 +72,7 @@ spec:
 }
 
 #[tokio::test]
-async fn plain_listeners_follow_their_header_and_connection_settings() {
+async fn http_listeners_apply_header_mutations_limits_and_connection_settings() {
     let specs = [
         MUTATIONS,
         "headers: {maxRequestHeaderLimit: 96Ki}",
@@ -80,25 +80,26 @@ async fn plain_listeners_follow_their_header_and_connection_settings() {
         "proxyProtocol: {optional: true, forwardProtoConfig: {httpsDestinationPorts: [443], httpDestinationPorts: [80]}}",
         "connection: {connectionLimit: {maxConnectionDuration: 1s, maxConnectionDurationJitter: 100}}",
     ];
-    let (serving, ports) = serving(HTTP, specs, &[]).await;
-    for port in ports.into_iter().chain([serving.port]) {
-        get(URL).until(port, |answer| answer.status == 200, || serving.envoy.log()).await;
+    let (fixture, ports) = start_with_client_policies(HTTP, specs, &[]).await;
+    for port in ports.into_iter().chain([fixture.port]) {
+        get(URL).send_until(port, |response| response.status == 200, || fixture.envoy.log()).await;
     }
     let [mutating, large, small, proxied, jittered] = ports;
 
     let sent = MUTATED.iter().filter_map(|(name, sent, _)| Some((name, (*sent)?)));
-    let answer = sent.fold(get(URL), |ask, (name, value)| ask.header(name, value)).of(mutating).await.unwrap();
+    let response = sent.fold(get(URL), |ask, (name, value)| ask.header(name, value)).send(mutating).await.unwrap();
     for (name, _, seen) in MUTATED {
-        assert_eq!(answer.seen_header(name).as_deref(), seen, "{name}: {answer:?}");
+        assert_eq!(response.seen_header(name).as_deref(), seen, "{name}: {response:?}");
     }
-    assert_eq!(answer.header("content-type"), Some("text/plain"));
+    assert_eq!(response.header("content-type"), Some("text/plain"));
 
     for (port, bytes, status) in
-        [(serving.port, 70_000, 431), (large, 70_000, 200), (small, 1500, 200), (small, 2500, 431)]
+        [(fixture.port, 70_000, 431), (large, 70_000, 200), (small, 1500, 200), (small, 2500, 431)]
     {
         // Envoy may reset the connection while the client is still sending.
         let ask = get(URL).header("cookie", &"x".repeat(bytes));
-        ask.until(port, |answer| answer.status == status, || format!("{bytes} bytes don't get {status}")).await;
+        ask.send_until(port, |response| response.status == status, || format!("{bytes} bytes don't get {status}"))
+            .await;
     }
 
     for (destination, protocol) in [(443, "https"), (80, "http"), (81, "http")] {
@@ -106,8 +107,8 @@ async fn plain_listeners_follow_their_header_and_connection_settings() {
             "PROXY TCP4 203.0.113.7 127.0.0.1 40000 {destination}\r\n\
              GET / HTTP/1.1\r\nHost: shop.example.com\r\nConnection: close\r\n\r\n"
         );
-        let answer = raw(proxied, &request).await.unwrap();
-        assert!(answer.contains(&format!(r#""x-forwarded-proto":["{protocol}"]"#)), "{destination}: {answer}");
+        let response = raw(proxied, &request).await.unwrap();
+        assert!(response.contains(&format!(r#""x-forwarded-proto":["{protocol}"]"#)), "{destination}: {response}");
     }
 
     let mut connections = JoinSet::new();
@@ -120,12 +121,12 @@ async fn plain_listeners_follow_their_header_and_connection_settings() {
     let lifetimes: Vec<Duration> = connections.join_all().await.into_iter().map(Result::unwrap).collect();
     assert!(lifetimes.iter().all(|it| *it >= Duration::from_millis(950)), "{lifetimes:?}");
     assert!(lifetimes.iter().any(|it| *it >= Duration::from_millis(1300)), "{lifetimes:?}");
-    assert_eq!(serving.rejections(), [] as [&str; 0]);
+    assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
 
 #[tokio::test]
-async fn tls_listeners_name_the_issuer_and_the_advertised_port() {
-    let authority = Authority::new();
+async fn https_listeners_apply_xfcc_issuer_alt_svc_port_cipher_and_san_settings() {
+    let authority = TestCa::new();
     let specs = [
         "tls: {clientValidation: {caCertificateRefs: [{name: authority}]}}
 headers: {xForwardedClientCert: {mode: SanitizeSet, certDetailsToAdd: [Issuer]}}",
@@ -134,36 +135,40 @@ headers: {xForwardedClientCert: {mode: SanitizeSet, certDetailsToAdd: [Issuer]}}
         "tls: {clientValidation: {mode: VerifyIfGiven, caCertificateRefs: [{name: authority}], \
          subjectAltNames: {dnsNames: [{value: ann.example.com}]}}}",
     ];
-    let (serving, [issuer, quic, grouped, named]) = serving(HTTPS, specs, &[&referred_to(&authority, &[])]).await;
-    let ann = authority.client_showing(&authority.certificate("ann.example.com"));
-    let answer = async |port| wait::until("TLS", async || good(get(URL).over_tls(port, ann.clone()).await)).await;
+    let (fixture, [issuer, quic, grouped, named]) =
+        start_with_client_policies(HTTPS, specs, &[&referenced_objects(&authority, &[])]).await;
+    let ann = authority.client_with_certificate(&authority.certificate("ann.example.com"));
+    let response =
+        async |port| wait::until("TLS", async || require_200(get(URL).over_tls(port, ann.clone()).await)).await;
 
-    let details = answer(issuer).await.seen_header("x-forwarded-client-cert").unwrap_or_default();
+    let details = response(issuer).await.seen_header("x-forwarded-client-cert").unwrap_or_default();
     assert!(details.contains("Issuer=") && details.contains("the authority of a test"), "{details}");
-    assert_eq!(answer(quic).await.header("alt-svc"), Some("h3=\":443\"; ma=86400"));
-    assert_eq!(answer(grouped).await.backend(), "cart");
-    assert_eq!(answer(named).await.backend(), "cart");
+    assert_eq!(response(quic).await.header("alt-svc"), Some("h3=\":443\"; ma=86400"));
+    assert_eq!(response(grouped).await.backend(), "cart");
+    assert_eq!(response(named).await.backend(), "cart");
     let anonymous = get(URL).over_tls(named, authority.client_config()).await;
     assert!(anonymous.is_err(), "EGX-2262 says that the certificate isn't optional: {anonymous:?}");
-    assert_eq!(serving.rejections(), [] as [&str; 0]);
+    assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
 
 #[tokio::test]
-async fn rate_limited_responses_say_when_to_retry_unless_that_is_disabled() {
-    let limited = with_policy("BackendTrafficPolicy", "limited", ONE_AN_HOUR);
+async fn rate_limited_response_has_retry_after_unless_disabled() {
+    let limited = route_with_policy("BackendTrafficPolicy", "limited", ONE_AN_HOUR);
     let gateway = GATEWAY.replace("port: 8080", "port: PORT");
-    let serving = Serving::configured("behavior: v1.10\n", &gateway, &[&limited]).await;
-    let ask = get("limited.example.com/");
-    let answer = serving.until(&ask, |answer| answer.status == 429).await;
-    let seconds = answer.header("retry-after").and_then(|it| it.parse::<u32>().ok());
-    assert!(seconds.is_some_and(|it| (1..=3600).contains(&it)), "{answer:?}");
+    let fixture = GatewayFixture::configured("behavior: v1.10\n", &gateway, &[&limited]).await;
+    let request = get("limited.example.com/");
+    let response = fixture.wait_for_response(&request, |response| response.status == 429).await;
+    let seconds = response.header("retry-after").and_then(|it| it.parse::<u32>().ok());
+    assert!(seconds.is_some_and(|it| (1..=3600).contains(&it)), "{response:?}");
 
-    serving.agent.write("clients.yaml", &[&client_policy("headers: {disableRetryAfterHeader: true}")]);
-    serving.until(&ask, |answer| answer.status == 429 && answer.header("retry-after").is_none()).await;
+    fixture.agent.write("clients.yaml", &[&client_policy("headers: {disableRetryAfterHeader: true}")]);
+    fixture
+        .wait_for_response(&request, |response| response.status == 429 && response.header("retry-after").is_none())
+        .await;
 }
 
 /// The status that `trace` predicts under a policy with `spec`: 302 if the header `name` then has `value`.
-fn predicted(spec: &str, headers: &[String], name: &str, value: &str) -> Option<u32> {
+fn traced_status(spec: &str, headers: &[String], name: &str, value: &str) -> Option<u32> {
     let rule = format!(
         "  rules:
   - matches: [{{headers: [{{name: {name}, value: '{value}'}}]}}]
@@ -174,11 +179,11 @@ fn predicted(spec: &str, headers: &[String], name: &str, value: &str) -> Option<
     let resources = decoded.objects.into_iter().map(|found| found.object).collect();
     let outcome = pipeline::run(&resources, &Config::default(), &mut pipeline::Cache::default());
     let request = Request::parse("GET", "http://shop.example.com:8080/", headers, None).expect("a request");
-    trace(&Facts::new(&outcome, &Sources::default(), None), &request, None).expect("one Gateway").answer.status
+    trace(&ExplainContext::new(&outcome, &Sources::default(), None), &request, None).expect("one Gateway").answer.status
 }
 
 #[test]
-fn trace_follows_mutations_and_limits() {
+fn trace_applies_early_header_mutations_and_the_header_size_limit() {
     let sent: Vec<String> =
         MUTATED.iter().filter_map(|(name, sent, _)| Some(format!("{name}: {}", (*sent)?))).collect();
     for (name, value, status) in [
@@ -193,16 +198,16 @@ fn trace_follows_mutations_and_limits() {
         ("x-id-1", "client", 404),
         ("x-id-a", "client", 302),
     ] {
-        assert_eq!(predicted(MUTATIONS, &sent, name, value), Some(status), "{name}: {value}");
+        assert_eq!(traced_status(MUTATIONS, &sent, name, value), Some(status), "{name}: {value}");
     }
 
     // Envoy sets its own headers after the mutations.
     let forged =
         "headers: {earlyRequestHeaders: {mutations: [{write: {header: {name: x-forwarded-proto, value: https}}}]}}";
-    assert_eq!(predicted(forged, &[], "x-forwarded-proto", "https"), Some(404));
+    assert_eq!(traced_status(forged, &[], "x-forwarded-proto", "https"), Some(404));
     let by_port = "proxyProtocol: {optional: true, forwardProtoConfig: {httpsDestinationPorts: [8080]}}";
-    assert_eq!(predicted(by_port, &[], "x-forwarded-proto", "https"), Some(302));
+    assert_eq!(traced_status(by_port, &[], "x-forwarded-proto", "https"), Some(302));
     let cookie = [format!("cookie: {}", "x".repeat(2500))];
-    assert_eq!(predicted("headers: {maxRequestHeaderLimit: 2Ki}", &cookie, "x-a", "a"), Some(431));
-    assert_eq!(predicted("headers: {maxRequestHeaderLimit: 3Ki}", &cookie, "x-a", "a"), Some(404));
+    assert_eq!(traced_status("headers: {maxRequestHeaderLimit: 2Ki}", &cookie, "x-a", "a"), Some(431));
+    assert_eq!(traced_status("headers: {maxRequestHeaderLimit: 3Ki}", &cookie, "x-a", "a"), Some(404));
 }

@@ -4,11 +4,11 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use gateway_shared::xds::table::ResourceType;
 use gateway_tests::browser::{self, Browser};
-use gateway_tests::certificates::{Authority, Pair, secret};
-use gateway_tests::client::{Answer, Connection, get, loopback, raw};
+use gateway_tests::certificates::{CertAndKey, TestCa, secret};
+use gateway_tests::client::{Connection, TestResponse, get, loopback, raw};
 use gateway_tests::envoy::free_port;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
-use gateway_tests::policies::{CLIENT_TRAFFIC_SPECS, referred_to};
+use gateway_tests::policies::{CLIENT_TRAFFIC_SPECS, referenced_objects};
 use gateway_tests::wait;
 use rcgen::{KeyPair, PublicKeyData as _};
 use ring::digest::{SHA256, digest};
@@ -16,7 +16,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::rustls::version::{TLS12, TLS13};
 
-use crate::Serving;
+use crate::GatewayFixture;
 
 pub(crate) const HTTP: &str = "protocol: HTTP, hostname: shop.example.com";
 pub(crate) const HTTPS: &str = "protocol: HTTPS, hostname: shop.example.com, tls: {certificateRefs: [{name: shop}]}";
@@ -27,11 +27,11 @@ const CLIENT: &str = "203.0.113.7";
 
 /// For each of these specs a listener with a port of its own and a policy of the same name, `l0`, `l1` and so on, beside the plain one
 /// without a policy. The backend `cart` gets all requests, and is told in `x-client` who Envoy takes for the client.
-pub(crate) async fn serving<const N: usize>(
+pub(crate) async fn start_with_client_policies<const N: usize>(
     listener: &str,
     specs: [&str; N],
     documents: &[&str],
-) -> (Serving, [u16; N]) {
+) -> (GatewayFixture, [u16; N]) {
     let ports = [(); N].map(|()| free_port());
     let (mut listeners, mut policies) = (String::from("  listeners:\n"), Vec::new());
     for (index, (port, spec)) in ports.iter().zip(specs).enumerate() {
@@ -62,33 +62,33 @@ spec:
     backendRefs: [{name: cart, port: 80}]",
     );
     let all = policies.iter().map(String::as_str).chain([route.as_str()]).chain(documents.iter().copied());
-    let serving = Serving::with_gateway(&gateway, &all.collect::<Vec<_>>()).await;
-    (serving, ports)
+    let fixture = GatewayFixture::with_gateway(&gateway, &all.collect::<Vec<_>>()).await;
+    (fixture, ports)
 }
 
 /// The answer, if it is a good one.
-pub(crate) fn good(answer: anyhow::Result<Answer>) -> Result<Answer, String> {
-    match answer {
-        Ok(answer) if answer.status == 200 => Ok(answer),
+pub(crate) fn require_200(response: anyhow::Result<TestResponse>) -> Result<TestResponse, String> {
+    match response {
+        Ok(response) if response.status == 200 => Ok(response),
         other => Err(format!("{other:?}")),
     }
 }
 
 #[tokio::test]
-async fn envoy_takes_every_field() {
-    let objects = referred_to(&Authority::new(), &[]);
+async fn envoy_accepts_every_client_traffic_policy_field() {
+    let objects = referenced_objects(&TestCa::new(), &[]);
     let specs: Vec<&str> = CLIENT_TRAFFIC_SPECS.split("\n---\n").collect();
     let specs: [&str; 4] = specs.try_into().expect("four specs");
-    let (serving, _) = serving(HTTPS, specs, &[&objects]).await;
+    let (fixture, _) = start_with_client_policies(HTTPS, specs, &[&objects]).await;
     for (index, spec) in specs.iter().enumerate() {
         let is_outdated =
             ["enableProxyProtocol", "preserveXRequestID", "optional: true, ca"].iter().any(|old| spec.contains(old));
         let warning = if is_outdated { ", {type: Warning, reason: DeprecatedField}" } else { "" };
         let accepted = format!("ancestors: [{{conditions: [{{type: Accepted, status: 'True'}}{warning}]}}]");
-        serving.agent.expect_status("ClientTrafficPolicy", &format!("infra/l{index}"), &accepted).await;
+        fixture.agent.expect_status("ClientTrafficPolicy", &format!("infra/l{index}"), &accepted).await;
     }
     wait::until("Envoy's word on all listeners", async || {
-        let proxies = serving.agent.ledger().read();
+        let proxies = fixture.agent.ledger().read();
         let listeners = proxies.iter().find_map(|proxy| proxy.types.get(&ResourceType::Listener));
         let has_answered = listeners.is_some_and(|it| {
             let sent = it.sent.as_ref().map(|sent| &sent.version);
@@ -98,11 +98,11 @@ async fn envoy_takes_every_field() {
         if has_answered { Ok(()) } else { Err(format!("{proxies:?}")) }
     })
     .await;
-    assert_eq!(serving.rejections(), [] as [&str; 0]);
+    assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
 
 #[tokio::test]
-async fn the_client_is_who_the_proxies_in_front_say() {
+async fn client_ip_comes_from_xff_a_custom_header_or_proxy_protocol_as_configured() {
     let specs = [
         "clientIPDetection: {xForwardedFor: {numTrustedHops: 2}}",
         "clientIPDetection: {xForwardedFor: {trustedCIDRs: [127.0.0.0/8, 198.51.100.0/24]}}",
@@ -110,32 +110,32 @@ async fn the_client_is_who_the_proxies_in_front_say() {
         "proxyProtocol: {}",
         "proxyProtocol: {optional: true}",
     ];
-    let (serving, [hops, ranges, named, proxied, either]) = serving(HTTP, specs, &[]).await;
-    let ask = get(URL).header("x-forwarded-for", &format!("{CLIENT}, 198.51.100.2")).header("x-real-ip", CLIENT);
+    let (fixture, [hops, ranges, named, proxied, either]) = start_with_client_policies(HTTP, specs, &[]).await;
+    let request = get(URL).header("x-forwarded-for", &format!("{CLIENT}, 198.51.100.2")).header("x-real-ip", CLIENT);
     let unknown = "127.0.0.1";
     for (port, client) in
-        [(serving.port, unknown), (hops, CLIENT), (ranges, CLIENT), (named, CLIENT), (either, unknown)]
+        [(fixture.port, unknown), (hops, CLIENT), (ranges, CLIENT), (named, CLIENT), (either, unknown)]
     {
-        let answer = ask.until(port, |answer| answer.status == 200, || serving.envoy.log()).await;
-        assert_eq!(answer.seen_header("x-client").as_deref(), Some(client), "{answer:?}");
+        let response = request.send_until(port, |response| response.status == 200, || fixture.envoy.log()).await;
+        assert_eq!(response.seen_header("x-client").as_deref(), Some(client), "{response:?}");
     }
-    assert_eq!(get(URL).of(named).await.unwrap().status, 403, "nobody says who the client is");
+    assert_eq!(get(URL).send(named).await.unwrap().status, 403, "nobody says who the client is");
 
     for port in [proxied, either] {
-        let answer = wait::until("an answer by the PROXY protocol", async || {
-            let connection = Connection::open_for(CLIENT.parse().unwrap(), loopback(port)).await;
-            good(connection.map_err(|error| format!("{error:#}"))?.send(&ask).await)
+        let response = wait::until("an answer by the PROXY protocol", async || {
+            let connection = Connection::open_with_proxy_header(CLIENT.parse().unwrap(), loopback(port)).await;
+            require_200(connection.map_err(|error| format!("{error:#}"))?.send(&request).await)
         })
         .await;
-        assert_eq!(answer.seen_header("x-client").as_deref(), Some(CLIENT), "{answer:?}");
+        assert_eq!(response.seen_header("x-client").as_deref(), Some(CLIENT), "{response:?}");
     }
-    assert!(ask.of(proxied).await.is_err(), "a connection without the header is closed");
+    assert!(request.send(proxied).await.is_err(), "a connection without the header is closed");
 }
 
 #[tokio::test]
-async fn clients_show_a_certificate_that_is_trusted() {
-    let (ours, theirs) = (Authority::new(), Authority::new());
-    let objects = referred_to(&ours, &["gone.example.com"]);
+async fn client_validation_admits_only_trusted_unrevoked_certificates() {
+    let (ours, theirs) = (TestCa::new(), TestCa::new());
+    let objects = referenced_objects(&ours, &["gone.example.com"]);
     let revoked = "crl: {refs: [{group: '', kind: ConfigMap, name: revoked, namespace: trust}]}";
     let strict = format!(
         "tls: {{clientValidation: {{caCertificateRefs: [{{name: authority}}], {revoked}}}}}
@@ -147,23 +147,24 @@ headers: {{xForwardedClientCert: {{mode: SanitizeSet, certDetailsToAdd: [DNS]}}}
         "tls: {clientValidation: {caCertificateRefs: [{name: authority}], subjectAltNames: {dnsNames: [{value: bob.example.com}]}}}",
         "tls: {clientValidation: {mode: VerifyIfGiven, caCertificateRefs: [{name: gone}]}}",
     ];
-    let (serving, [strict, lenient, named, unknown]) = serving(HTTPS, specs, &[&objects]).await;
-    let ask = get(URL).header("x-forwarded-client-cert", "By=somebody");
+    let (fixture, [strict, lenient, named, unknown]) = start_with_client_policies(HTTPS, specs, &[&objects]).await;
+    let request = get(URL).header("x-forwarded-client-cert", "By=somebody");
     let (ann, bob) = (ours.certificate("ann.example.com"), ours.certificate("bob.example.com"));
-    let (ann, bob) = (ours.client_showing(&ann), ours.client_showing(&bob));
+    let (ann, bob) = (ours.client_with_certificate(&ann), ours.client_with_certificate(&bob));
     for (port, client) in [(strict, &ann), (lenient, &ann), (lenient, &ours.client_config()), (named, &bob)] {
-        let answer =
-            wait::until("a client that is let in", async || good(ask.over_tls(port, client.clone()).await)).await;
-        let told = answer.seen_header("x-forwarded-client-cert");
+        let response =
+            wait::until("a client that is let in", async || require_200(request.over_tls(port, client.clone()).await))
+                .await;
+        let xfcc = response.seen_header("x-forwarded-client-cert");
         if port == strict {
-            let told = told.unwrap_or_default();
-            assert!(told.starts_with("Hash=") && told.ends_with(";DNS=ann.example.com"), "{told}");
+            let xfcc = xfcc.unwrap_or_default();
+            assert!(xfcc.starts_with("Hash=") && xfcc.ends_with(";DNS=ann.example.com"), "{xfcc}");
         } else {
-            assert_eq!(told, None, "what a client says of its certificate isn't passed on");
+            assert_eq!(xfcc, None, "what a client says of its certificate isn't passed on");
         }
     }
-    let gone = ours.client_showing(&ours.certificate("gone.example.com"));
-    let stranger = ours.client_showing(&theirs.certificate("ann.example.com"));
+    let gone = ours.client_with_certificate(&ours.certificate("gone.example.com"));
+    let stranger = ours.client_with_certificate(&theirs.certificate("ann.example.com"));
     for (port, client, why) in [
         (strict, ours.client_config(), "it shows none"),
         (strict, gone, "it was revoked"),
@@ -173,43 +174,44 @@ headers: {{xForwardedClientCert: {{mode: SanitizeSet, certDetailsToAdd: [DNS]}}}
         (unknown, ann, "nobody knows whom to trust"),
         (unknown, ours.client_config(), "nobody knows whom to trust"),
     ] {
-        let answer = ask.over_tls(port, client).await;
-        assert!(!answer.as_ref().is_ok_and(|answer| answer.status == 200), "{why}: {answer:?}");
-        assert!(port == unknown || answer.is_err(), "{why}: {answer:?}");
+        let response = request.over_tls(port, client).await;
+        assert!(!response.as_ref().is_ok_and(|response| response.status == 200), "{why}: {response:?}");
+        assert!(port == unknown || response.is_err(), "{why}: {response:?}");
     }
-    assert_eq!(serving.rejections(), [] as [&str; 0]);
+    assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
 
 /// The SHA-256 hash of the pair's public key (SPKI), in base64.
-fn key_hash(pair: &Pair) -> String {
+fn key_hash(pair: &CertAndKey) -> String {
     let key = KeyPair::from_pem(&pair.key).expect("a key");
     BASE64_STANDARD.encode(digest(&SHA256, &key.subject_public_key_info()))
 }
 
 #[tokio::test]
-async fn only_pinned_clients_are_let_in() {
-    let authority = Authority::new();
+async fn spki_and_certificate_hashes_admit_only_the_pinned_client() {
+    let authority = TestCa::new();
     let (ann, bob) = (authority.certificate("ann.example.com"), authority.certificate("bob.example.com"));
     let hash = digest(&SHA256, pem::parse(&ann.certificate).unwrap().contents());
     let hash: String = hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
     let pinned = |pin| format!("tls: {{clientValidation: {{caCertificateRefs: [{{name: authority}}], {pin}}}}}");
     let specs = [format!("spkiHashes: ['{}']", key_hash(&ann)), format!("certificateHashes: ['{hash}']")].map(pinned);
-    let objects = referred_to(&authority, &[]);
-    let (_serving, ports) = serving(HTTPS, specs.each_ref().map(String::as_str), &[&objects]).await;
-    let (ask, ann, bob) = (get(URL), authority.client_showing(&ann), authority.client_showing(&bob));
+    let objects = referenced_objects(&authority, &[]);
+    let (_fixture, ports) = start_with_client_policies(HTTPS, specs.each_ref().map(String::as_str), &[&objects]).await;
+    let (request, ann, bob) =
+        (get(URL), authority.client_with_certificate(&ann), authority.client_with_certificate(&bob));
     for port in ports {
-        wait::until("the pinned client", async || good(ask.over_tls(port, ann.clone()).await)).await;
-        assert!(ask.over_tls(port, bob.clone()).await.is_err(), "a certificate of the same CA isn't enough");
+        wait::until("the pinned client", async || require_200(request.over_tls(port, ann.clone()).await)).await;
+        assert!(request.over_tls(port, bob.clone()).await.is_err(), "a certificate of the same CA isn't enough");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_browser_is_served_over_http_3() {
     let program = browser::binary();
-    let authority = Authority::new();
+    let authority = TestCa::new();
     let pair = authority.certificate("shop.example.com");
-    let (_serving, [port]) = serving(HTTPS, ["http3: {}"], &[&secret("infra", "shop", &pair)]).await;
-    wait::until("the listener", async || good(get(URL).over_tls(port, authority.client_config()).await)).await;
+    let (_fixture, [port]) = start_with_client_policies(HTTPS, ["http3: {}"], &[&secret("infra", "shop", &pair)]).await;
+    wait::until("the listener", async || require_200(get(URL).over_tls(port, authority.client_config()).await)).await;
     let flags = [
         format!("--origin-to-force-quic-on=shop.example.com:{port}"),
         format!("--ignore-certificate-errors-spki-list={}", key_hash(&pair)),
@@ -219,32 +221,33 @@ async fn a_browser_is_served_over_http_3() {
     let mut browser = Browser::start(&program, &flags);
     // The QUIC listener may warm after the TCP one.
     wait::until("an answer over QUIC", async || {
-        browser.go(&format!("https://shop.example.com:{port}/"));
-        let page = browser.value("document.body.innerText").to_string();
+        browser.navigate(&format!("https://shop.example.com:{port}/"));
+        let page = browser.evaluate("document.body.innerText").to_string();
         if page.contains("HTTP/3") { Ok(()) } else { Err(page) }
     })
     .await;
 }
 
 #[tokio::test]
-async fn tls_is_spoken_as_it_is_allowed() {
-    let authority = Authority::new();
+async fn listeners_enforce_tls_version_limits_and_advertise_http3() {
+    let authority = TestCa::new();
     let specs = ["tls: {minVersion: '1.3'}", "tls: {maxVersion: '1.2'}", "http3: {}"];
-    let objects = referred_to(&authority, &[]);
-    let (_serving, [new, old, quic]) = serving(HTTPS, specs, &[&objects]).await;
-    let ask = get(URL);
+    let objects = referenced_objects(&authority, &[]);
+    let (_fixture, [new, old, quic]) = start_with_client_policies(HTTPS, specs, &[&objects]).await;
+    let request = get(URL);
     for (port, spoken, refused) in [(new, &TLS13, &TLS12), (old, &TLS12, &TLS13)] {
-        let client = authority.client_speaking(spoken);
-        wait::until("TLS", async || good(ask.over_tls(port, client.clone()).await)).await;
-        let answer = ask.over_tls(port, authority.client_speaking(refused)).await;
-        assert!(answer.is_err(), "{refused:?}: {answer:?}");
+        let client = authority.client_with_version(spoken);
+        wait::until("TLS", async || require_200(request.over_tls(port, client.clone()).await)).await;
+        let response = request.over_tls(port, authority.client_with_version(refused)).await;
+        assert!(response.is_err(), "{refused:?}: {response:?}");
     }
-    let answer = wait::until("HTTP/3", async || good(ask.over_tls(quic, authority.client_config()).await)).await;
-    assert_eq!(answer.header("alt-svc"), Some(format!("h3=\":{quic}\"; ma=86400").as_str()));
+    let response =
+        wait::until("HTTP/3", async || require_200(request.over_tls(quic, authority.client_config()).await)).await;
+    assert_eq!(response.header("alt-svc"), Some(format!("h3=\":{quic}\"; ma=86400").as_str()));
 }
 
 #[tokio::test]
-async fn requests_are_tidied_up_or_refused() {
+async fn client_policy_normalizes_or_rejects_headers_and_paths_as_configured() {
     let specs = [
         "headers: {withUnderscoresAction: Allow, requestID: Preserve}",
         "headers: {withUnderscoresAction: DropHeader, earlyRequestHeaders: {set: [{name: x-early, value: a}]}, \
@@ -253,40 +256,44 @@ async fn requests_are_tidied_up_or_refused() {
         "path: {escapedSlashesAction: UnescapeAndForward}",
         "healthCheck: {path: /healthz}",
     ];
-    let (serving, [allows, drops, strict, unescapes, checked]) = serving(HTTP, specs, &[]).await;
-    let ask = |path: &str| get(&format!("shop.example.com{path}"));
-    for port in [serving.port, allows, drops, strict, unescapes, checked] {
-        ask("/").until(port, |answer| answer.status == 200, || serving.envoy.log()).await;
+    let (fixture, [allows, drops, strict, unescapes, checked]) = start_with_client_policies(HTTP, specs, &[]).await;
+    let request = |path: &str| get(&format!("shop.example.com{path}"));
+    for port in [fixture.port, allows, drops, strict, unescapes, checked] {
+        request("/").send_until(port, |response| response.status == 200, || fixture.envoy.log()).await;
     }
-    let odd = ask("/").header("x_odd", "c").header("x-request-id", "one");
-    assert_eq!(odd.of(serving.port).await.unwrap().status, 400);
-    let allowed = odd.of(allows).await.unwrap();
+    let odd = request("/").header("x_odd", "c").header("x-request-id", "one");
+    assert_eq!(odd.send(fixture.port).await.unwrap().status, 400);
+    let allowed = odd.send(allows).await.unwrap();
     assert_eq!(
         (allowed.seen_header("x_odd"), allowed.seen_header("x-request-id")),
         (Some("c".into()), Some("one".into()))
     );
-    let dropped = odd.of(drops).await.unwrap();
+    let dropped = odd.send(drops).await.unwrap();
     assert_eq!((dropped.seen_header("x_odd"), dropped.seen_header("x-early")), (None, Some("a".into())));
     assert_eq!(dropped.header("x-late"), Some("b"));
     assert_ne!(dropped.seen_header("x-request-id"), Some("one".into()));
 
-    for (port, asked, status, path) in [
-        (serving.port, "/a//b", 200, "/a/b"),
-        (serving.port, "/a%2Fb", 307, ""),
+    for (port, sent_path, status, path) in [
+        (fixture.port, "/a//b", 200, "/a/b"),
+        (fixture.port, "/a%2Fb", 307, ""),
         (strict, "/a//b", 200, "/a//b"),
         (strict, "/a%2Fb", 400, ""),
         (unescapes, "/a%2Fb", 200, "/a/b"),
     ] {
-        let answer = ask(asked).of(port).await.unwrap();
-        assert_eq!((answer.status, answer.asked("path").as_str().unwrap_or_default()), (status, path), "{asked}");
+        let response = request(sent_path).send(port).await.unwrap();
+        assert_eq!(
+            (response.status, response.echoed("path").as_str().unwrap_or_default()),
+            (status, path),
+            "{sent_path}"
+        );
     }
-    let served = serving.cart.served();
-    assert_eq!(ask("/healthz").of(checked).await.unwrap().status, 200);
-    assert_eq!(serving.cart.served(), served, "the proxy answers itself");
+    let served = fixture.cart.request_count();
+    assert_eq!(request("/healthz").send(checked).await.unwrap().status, 200);
+    assert_eq!(fixture.cart.request_count(), served, "the proxy answers itself");
 }
 
 #[tokio::test]
-async fn slow_and_greedy_clients_are_cut_off() {
+async fn client_timeouts_and_connection_limits_are_enforced() {
     let specs = [
         "timeout: {http: {requestHeadersReceivedTimeout: 300ms}}",
         "timeout: {http: {requestReceivedTimeout: 300ms}}",
@@ -296,38 +303,38 @@ async fn slow_and_greedy_clients_are_cut_off() {
         "connection: {connectionLimit: {maxRequestsPerConnection: 2}}",
         "connection: {connectionLimit: {value: 1}}",
     ];
-    let (serving, ports) = serving(HTTP, specs, &[]).await;
-    let ask = get(URL);
+    let (fixture, ports) = start_with_client_policies(HTTP, specs, &[]).await;
+    let request = get(URL);
     for port in ports {
-        ask.until(port, |answer| answer.status == 200, || serving.envoy.log()).await;
+        request.send_until(port, |response| response.status == 200, || fixture.envoy.log()).await;
     }
     let [headers, body, idle, silent, long, two, one] = ports;
     let half = "POST / HTTP/1.1\r\nHost: shop.example.com\r\n";
-    let answer = raw(headers, half).await.unwrap();
-    assert!(answer.starts_with("HTTP/1.1 408 "), "{answer}");
-    let answer = raw(body, &format!("{half}Content-Length: 5\r\n\r\na")).await.unwrap();
-    assert!(answer.starts_with("HTTP/1.1 408 "), "{answer}");
+    let response = raw(headers, half).await.unwrap();
+    assert!(response.starts_with("HTTP/1.1 408 "), "{response}");
+    let response = raw(body, &format!("{half}Content-Length: 5\r\n\r\na")).await.unwrap();
+    assert!(response.starts_with("HTTP/1.1 408 "), "{response}");
     assert_eq!(raw(idle, "").await.unwrap(), "");
     for port in [silent, long] {
-        assert_eq!(get("shop.example.com/delay/10000").of(port).await.unwrap().status, 504);
+        assert_eq!(get("shop.example.com/delay/10000").send(port).await.unwrap().status, 504);
     }
 
     let mut connection = Connection::open(loopback(two)).await.unwrap();
-    assert_eq!(connection.send(&ask).await.unwrap().header("connection"), None);
-    assert_eq!(connection.send(&ask).await.unwrap().header("connection"), Some("close"));
+    assert_eq!(connection.send(&request).await.unwrap().header("connection"), None);
+    assert_eq!(connection.send(&request).await.unwrap().header("connection"), Some("close"));
 
     let first = wait::until("the only connection", async || {
         let mut connection = Connection::open(loopback(one)).await.map_err(|error| format!("{error:#}"))?;
-        good(connection.send(&ask).await).map(|_| connection)
+        require_200(connection.send(&request).await).map(|_| connection)
     })
     .await;
-    assert!(ask.of(one).await.is_err(), "there is one connection already");
+    assert!(request.send(one).await.is_err(), "there is one connection already");
     drop(first);
-    ask.until(one, |answer| answer.status == 200, || serving.envoy.log()).await;
+    request.send_until(one, |response| response.status == 200, || fixture.envoy.log()).await;
 }
 
 /// A backend that answers with the text of each request.
-async fn mirror(listener: TcpListener) {
+async fn echo_raw_requests(listener: TcpListener) {
     while let Ok((mut stream, _)) = listener.accept().await {
         let mut text = Vec::new();
         // The requests below end with a trailer, or with nothing where trailers are dropped.
@@ -342,7 +349,7 @@ async fn mirror(listener: TcpListener) {
 }
 
 #[tokio::test]
-async fn old_and_odd_clients_of_http_1_are_understood() {
+async fn http1_settings_enable_http10_header_case_and_trailers() {
     // A cluster that several listeners lead to has the settings of the first of them.
     let specs = ["http1: {preserveHeaderCase: true, enableTrailers: true}", "http1: {http10: {useDefaultHost: true}}"];
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -357,21 +364,22 @@ async fn old_and_odd_clients_of_http_1_are_understood() {
         http_route("full", "  rules: [{matches: [{path: {value: /full}}], backendRefs: [{name: mirror, port: 80}]}]"),
         crate::policy("BackendTrafficPolicy", "full", "  http1: {preserveHeaderCase: true, enableTrailers: true}"),
     ];
-    let (serving, [exact, old]) = serving(HTTP, specs, &mirrored.each_ref().map(String::as_str)).await;
-    tokio::spawn(mirror(listener));
-    for port in [serving.port, old, exact] {
-        get(URL).until(port, |answer| answer.status == 200, || serving.envoy.log()).await;
+    let (fixture, [exact, old]) =
+        start_with_client_policies(HTTP, specs, &mirrored.each_ref().map(String::as_str)).await;
+    tokio::spawn(echo_raw_requests(listener));
+    for port in [fixture.port, old, exact] {
+        get(URL).send_until(port, |response| response.status == 200, || fixture.envoy.log()).await;
     }
     let nameless = "GET / HTTP/1.0\r\n\r\n";
-    let refused = raw(serving.port, nameless).await.unwrap();
+    let refused = raw(fixture.port, nameless).await.unwrap();
     assert!(refused.starts_with("HTTP/1.1 426 "), "{refused}");
-    let answer = raw(old, nameless).await.unwrap();
-    assert!(answer.contains(" 200 OK\r\n") && answer.contains(r#""host":"shop.example.com""#), "{answer}");
+    let response = raw(old, nameless).await.unwrap();
+    assert!(response.contains(" 200 OK\r\n") && response.contains(r#""host":"shop.example.com""#), "{response}");
 
     let request = "POST /mirror HTTP/1.1\r\nHost: shop.example.com\r\nX-OdD: a\r\nConnection: close\r\n\
                    Transfer-Encoding: chunked\r\n\r\n1\r\nb\r\n0\r\nx-trailer: c\r\n\r\n";
     for (port, path, name, has_trailer) in [
-        (serving.port, "/mirror", "x-odd: a", false),
+        (fixture.port, "/mirror", "x-odd: a", false),
         (exact, "/mirror", "X-OdD: a", true),
         // A BackendTrafficPolicy decides about trailers to the backend.
         (exact, "/plain", ": a", false),
@@ -399,9 +407,9 @@ async fn http2_settings(port: u16) -> std::io::Result<Vec<(u16, u32)>> {
 }
 
 #[tokio::test]
-async fn clients_of_http_2_are_told_their_limits() {
+async fn http2_settings_frame_has_the_configured_limits() {
     let specs = ["http2: {maxConcurrentStreams: 50, initialStreamWindowSize: 128Ki}"];
-    let (_serving, [port]) = serving(HTTP, specs, &[]).await;
+    let (_fixture, [port]) = start_with_client_policies(HTTP, specs, &[]).await;
     let settings = wait::until("the settings", async || http2_settings(port).await).await;
     for setting in [(3, 50), (4, 128 * 1024)] {
         assert!(settings.contains(&setting), "{settings:?}");

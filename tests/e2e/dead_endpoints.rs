@@ -1,9 +1,9 @@
 //! Endpoints that discovery calls ready and that take no connection: requests fail, and the explanation says so.
 
-use gateway_tests::backend::Backend;
+use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
 use gateway_tests::envoy::{self, free_port};
-use gateway_tests::host::Host;
+use gateway_tests::host::StandaloneAgent;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::wait;
 use serde_json::Value;
@@ -11,23 +11,23 @@ use serde_json::Value;
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 
 /// The verdict of the last layer, and the evidence of its first finding.
-fn warming(report: &Value) -> (String, String) {
+fn warming_verdict_and_finding(report: &Value) -> (String, String) {
     let layer = report.pointer("/layers/4").cloned().unwrap_or_default();
     let text = |pointer: &str| layer.pointer(pointer).map(ToString::to_string).unwrap_or_default();
     (text("/verdict").replace('"', ""), text("/findings/0"))
 }
 
 #[tokio::test]
-async fn a_dead_endpoint_is_named_whether_it_never_lived_or_died() {
+async fn explain_names_an_endpoint_that_refuses_connections_from_the_start_or_later() {
     let program = envoy::binary();
     let (port, dead) = (free_port(), free_port());
     // What runs by itself can die at once, with all its connections.
     let cart_alone = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
-    let cart = cart_alone.spawn(Backend::start("cart")).await.unwrap();
-    let stock = Backend::start("stock").await;
+    let cart = cart_alone.spawn(EchoBackend::start("cart")).await.unwrap();
+    let stock = EchoBackend::start("stock").await;
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));
     let cart_port = cart.port;
-    let host = Host::start(
+    let host = StandaloneAgent::start(
         AGENT,
         &program,
         &[
@@ -42,31 +42,31 @@ async fn a_dead_endpoint_is_named_whether_it_never_lived_or_died() {
         ],
     );
     let status = async |path: &str, wanted: u16| {
-        get(path).until(port, |answer| answer.status == wanted, || host.log()).await;
+        get(path).send_until(port, |response| response.status == wanted, || host.log()).await;
     };
-    let said = async |route: &str, wanted: &str, address: u16| {
+    let check_verdict = async |route: &str, wanted: &str, address: u16| {
         let report = host.explain("HTTPRoute", "shop", route).await.map_err(|error| format!("{error:#}"))?;
-        let (verdict, finding) = warming(&report);
+        let (verdict, finding) = warming_verdict_and_finding(&report);
         let named = finding.contains("EGX-5105") && finding.contains(&format!("127.0.0.1:{address}"));
         if verdict == wanted && named == (address != 0) { Ok(()) } else { Err(format!("{verdict} {finding}")) }
     };
-    let says = async |route: &str, wanted: &str, address: u16| {
-        wait::until(route, async || said(route, wanted, address).await).await;
+    let wait_for_verdict = async |route: &str, wanted: &str, address: u16| {
+        wait::until(route, async || check_verdict(route, wanted, address).await).await;
     };
     status("x/", 200).await;
-    says("checkout", "yes", 0).await;
+    wait_for_verdict("checkout", "yes", 0).await;
 
     status("x/returns", 503).await;
     // The other endpoint serves, so this is a warning.
     status("x/returns", 200).await;
-    says("returns", "yes", dead).await;
+    wait_for_verdict("returns", "yes", dead).await;
 
     drop(cart);
     cart_alone.shutdown_background();
     // It may answer some more before it is gone, and Envoy's counters don't say what came last: the next request does.
     wait::until("checkout", async || {
         status("x/", 503).await;
-        said("checkout", "no", cart_port).await
+        check_verdict("checkout", "no", cart_port).await
     })
     .await;
 }

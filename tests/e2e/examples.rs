@@ -10,9 +10,9 @@ use envoy_types::pb::envoy::service::auth::v3::authorization_client::Authorizati
 use envoy_types::pb::envoy::service::ext_proc::v3::ProcessingRequest;
 use envoy_types::pb::envoy::service::ext_proc::v3::external_processor_client::ExternalProcessorClient;
 use gateway_tests::agent::Agent;
-use gateway_tests::backend::Backend;
-use gateway_tests::certificates::{Authority, secret};
-use gateway_tests::client::{Answer, Ask, get};
+use gateway_tests::backend::EchoBackend;
+use gateway_tests::certificates::{TestCa, secret};
+use gateway_tests::client::{TestRequest, TestResponse, get};
 use gateway_tests::envoy::{self, Envoy, free_port};
 use gateway_tests::grpc::GrpcServices;
 use gateway_tests::oidc::{cookies, provider};
@@ -50,12 +50,12 @@ struct Example {
     envoy: Envoy,
     /// The port that replaces port 80 of the listeners.
     port: u16,
-    echo: Backend,
+    echo: EchoBackend,
 }
 
 impl Example {
     async fn start(gateway: &str, documents: &[String]) -> Self {
-        let (echo, port) = (Backend::start("echo").await, free_port());
+        let (echo, port) = (EchoBackend::start("echo").await, free_port());
         let base = [read("base/gateway.yaml"), read("base/echo.yaml"), endpoints("default", "echo", echo.port)];
         let listener = format!("port: {port}\n");
         let all: Vec<String> = base.iter().chain(documents).map(|it| it.replace("port: 80\n", &listener)).collect();
@@ -65,19 +65,19 @@ impl Example {
     }
 
     /// Repeats the request until the response has this status.
-    async fn until(&self, request: &Ask, status: u16) -> Answer {
-        request.until(self.port, |response| response.status == status, || self.envoy.log()).await
+    async fn until(&self, request: &TestRequest, status: u16) -> TestResponse {
+        request.send_until(self.port, |response| response.status == status, || self.envoy.log()).await
     }
 
     /// Sends the request once.
-    async fn send(&self, request: &Ask) -> Answer {
-        request.of(self.port).await.expect("Envoy responds")
+    async fn send(&self, request: &TestRequest) -> TestResponse {
+        request.send(self.port).await.expect("Envoy responds")
     }
 }
 
 #[tokio::test]
 async fn tls_is_terminated_and_http_is_redirected() {
-    let (port, ca) = (free_port(), Authority::new());
+    let (port, ca) = (free_port(), TestCa::new());
     let documents = [
         read("tls/gateway.yaml").replace("port: 443\n", &format!("port: {port}\n")),
         secret("default", "www-tls", &ca.certificate("www.example.com")),
@@ -95,7 +95,7 @@ async fn tls_is_terminated_and_http_is_redirected() {
 
 #[tokio::test]
 async fn a_canary_gets_its_share_and_all_requests_with_the_header() {
-    let canary = Backend::start("canary").await;
+    let canary = EchoBackend::start("canary").await;
     let documents =
         [read("canary/backend.yaml"), read("canary/route.yaml"), endpoints("default", "echo-canary", canary.port)];
     let example = Example::start("default/demo", &documents).await;
@@ -105,11 +105,11 @@ async fn a_canary_gets_its_share_and_all_requests_with_the_header() {
     for _ in 0..10 {
         assert_eq!(example.send(&marked).await.backend(), "canary");
     }
-    let before = canary.served();
+    let before = canary.request_count();
     for _ in 0..300 {
         assert_eq!(example.send(&plain).await.status, 200);
     }
-    let share = canary.served() - before;
+    let share = canary.request_count() - before;
     assert!((5..=65).contains(&share), "the canary got {share} of 300 requests");
 }
 
@@ -131,7 +131,7 @@ async fn only_the_listed_grpc_service_is_exposed() {
 }
 
 /// Runs the JWT guide's script, and returns what it prints.
-fn issuer(verb: &str, key: &Path, arguments: &[&str]) -> String {
+fn run_issuer_script(verb: &str, key: &Path, arguments: &[&str]) -> String {
     let output = Command::new(path("jwt-and-oidc/issuer.sh")).arg(verb).arg(key).args(arguments).output();
     let output = output.expect("the script starts");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
@@ -142,7 +142,7 @@ fn issuer(verb: &str, key: &Path, arguments: &[&str]) -> String {
 async fn a_jwt_route_fails_closed_without_keys_and_then_admits_one_team() {
     let folder = tempfile::tempdir().unwrap();
     let key = folder.path().join("key.pem");
-    let jwks = issuer("jwks", &key, &[]);
+    let jwks = run_issuer_script("jwks", &key, &[]);
     let example = Example::start("default/demo", &[read("jwt-and-oidc/jwt.yaml")]).await;
     let anonymous = get("api.example.com/");
     example.until(&anonymous, 500).await;
@@ -152,7 +152,7 @@ async fn a_jwt_route_fails_closed_without_keys_and_then_admits_one_team() {
     );
     example.agent.write("jwks.yaml", &[&keys]);
     let bearer = |user: &str, team: &str| {
-        let token = issuer("token", &key, &[user, team]);
+        let token = run_issuer_script("token", &key, &[user, team]);
         get("api.example.com/").header("authorization", &format!("Bearer {token}"))
     };
     assert_eq!(example.until(&bearer("ann", "shop"), 200).await.seen_header("x-user").as_deref(), Some("ann"));
@@ -187,7 +187,7 @@ stringData: {hmac-secret: a key that signs the test cookies}";
 }
 
 #[tokio::test]
-async fn each_user_has_a_rate_limit() {
+async fn rate_limit_example_limits_each_user_separately() {
     let example = Example::start("default/demo", &[read("rate-limits/route.yaml")]).await;
     example.until(&get("limited.example.com/"), 200).await;
     for (user, status) in [("ann", 200), ("ann", 200), ("ann", 200), ("ann", 429), ("bob", 200)] {
@@ -200,15 +200,15 @@ async fn a_slow_request_times_out_and_a_503_is_retried_twice() {
     let example = Example::start("default/demo", &[read("timeouts-and-retries/route.yaml")]).await;
     example.until(&get("resilient.example.com/"), 200).await;
     for (target, status, tries) in [("status/503", 503, 3), ("status/500", 500, 1), ("delay/5000", 504, 1)] {
-        let before = example.echo.served();
+        let before = example.echo.request_count();
         let response = example.send(&get(&format!("resilient.example.com/{target}"))).await;
-        assert_eq!((response.status, example.echo.served() - before), (status, tries), "{target}");
+        assert_eq!((response.status, example.echo.request_count() - before), (status, tries), "{target}");
     }
 }
 
 #[tokio::test]
-async fn a_team_serves_only_its_own_hostnames() {
-    let (a, b) = (Backend::start("team-a").await, Backend::start("team-b").await);
+async fn multi_tenancy_example_limits_each_team_to_its_hostnames() {
+    let (a, b) = (EchoBackend::start("team-a").await, EchoBackend::start("team-b").await);
     let documents = [
         read("multi-tenancy/platform.yaml"),
         read("multi-tenancy/teams.yaml"),
@@ -235,12 +235,12 @@ fn plugin(words: &[&str], manifest: &str) -> (Exit, String) {
 }
 
 #[test]
-fn the_ci_checks_pass_and_catch_mistakes() {
+fn ci_example_passes_analyze_and_trace_and_fails_after_a_mistake() {
     let (route, cases) = (read("checking-in-ci/route.yaml"), path("checking-in-ci/requests.yaml"));
     let (analyze, trace) = (["analyze", "--fail-on", "warning"], ["trace", "--cases", cases.to_str().unwrap()]);
     for (words, from, to) in [(analyze, "port: 3000", "port: 8080"), (trace, "value: /cart", "value: /")] {
         let (exit, output) = plugin(&words, &route);
-        assert_eq!(exit, Exit::Fine, "{output}");
+        assert_eq!(exit, Exit::Success, "{output}");
         let (exit, output) = plugin(&words, &route.replace(from, to));
         assert_eq!(exit, Exit::Problem, "{output}");
     }

@@ -4,7 +4,7 @@ use gateway_shared::xds::table::ResourceType::Listener;
 use gateway_tests::client::get;
 use gateway_tests::manifests::http_route;
 
-use crate::{Serving, policy, with_policy, with_settings};
+use crate::{GatewayFixture, gateway_with_envoy_proxy, policy, route_with_policy};
 
 const KIND: &str = "EnvoyExtensionPolicy";
 
@@ -34,54 +34,56 @@ const CALLER: &str = r#"  lua:
         handle:headers():add("x-helper", string.find(body or "", "stock") and "stock" or "other")
       end"#;
 
-fn calling(name: &str, service: &str) -> String {
-    with_policy(
+fn route_with_lua_call(name: &str, service: &str) -> String {
+    route_with_policy(
         KIND,
         name,
         &format!("{CALLER}\n  backends: [{{name: helper, backendRef: {{name: {service}, port: 80}}}}]"),
     )
 }
 
-async fn expect_call(serving: &Serving, name: &str) {
-    let ask = get(&format!("{name}.example.com/"));
-    serving
-        .until(&ask, |answer| answer.status == 200 && answer.seen_header("x-helper").as_deref() == Some("stock"))
+async fn expect_call(fixture: &GatewayFixture, name: &str) {
+    let request = get(&format!("{name}.example.com/"));
+    fixture
+        .wait_for_response(&request, |response| {
+            response.status == 200 && response.seen_header("x-helper").as_deref() == Some("stock")
+        })
         .await;
 }
 
 #[tokio::test]
-async fn local_modules_share_a_vm_on_request_and_scripts_call_their_backends() {
+async fn local_wasm_modules_share_a_vm_by_scope_and_lua_scripts_call_backends() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("counter.wasm");
     std::fs::write(&file, wat::parse_str(COUNTER).unwrap()).unwrap();
-    let gateway = with_settings(&format!(
+    let gateway = gateway_with_envoy_proxy(&format!(
         "ipFamily: PreferDualStack, wasmModules: [{{name: counter, source: {{local: {{path: '{}'}}}}}}]",
         file.display()
     ));
     let counting =
-        |name, scope| with_policy(KIND, name, &format!("  wasm: [{{name: counter, vmSharingScope: {scope}}}]"));
+        |name, scope| route_with_policy(KIND, name, &format!("  wasm: [{{name: counter, vmSharingScope: {scope}}}]"));
     let documents = [
         counting("one", "Namespace"),
         counting("two", "Namespace"),
         counting("alone", "Policy"),
-        with_policy(KIND, "unlisted", "  wasm: [{name: other}]"),
-        calling("calls", "stock"),
-        calling("broken", "missing"),
+        route_with_policy(KIND, "unlisted", "  wasm: [{name: other}]"),
+        route_with_lua_call("calls", "stock"),
+        route_with_lua_call("broken", "missing"),
     ];
-    let serving = Serving::with_gateway(&gateway, &documents.each_ref().map(String::as_str)).await;
-    expect_call(&serving, "calls").await;
+    let fixture = GatewayFixture::with_gateway(&gateway, &documents.each_ref().map(String::as_str)).await;
+    expect_call(&fixture, "calls").await;
     for (name, count) in [("one", "1"), ("two", "2"), ("alone", "1"), ("one", "3")] {
-        let answer = get(&format!("{name}.example.com/")).of(serving.port).await.unwrap();
-        assert_eq!(answer.header("x-count"), Some(count), "{name}");
+        let response = get(&format!("{name}.example.com/")).send(fixture.port).await.unwrap();
+        assert_eq!(response.header("x-count"), Some(count), "{name}");
     }
     for name in ["unlisted", "broken"] {
-        assert_eq!(get(&format!("{name}.example.com/")).of(serving.port).await.unwrap().status, 500, "{name}");
+        assert_eq!(get(&format!("{name}.example.com/")).send(fixture.port).await.unwrap().status, 500, "{name}");
     }
-    assert_eq!(serving.rejections(), Vec::<String>::new());
+    assert_eq!(fixture.nacks(), Vec::<String>::new());
 }
 
 #[tokio::test]
-async fn with_the_behavior_of_1_10_routes_share_a_script_and_an_edit_keeps_the_listener() {
+async fn behavior_1_10_shares_a_lua_script_and_keeps_the_listener_on_edits() {
     let script = |mark: &str| {
         let code = format!(
             "n = 0 function envoy_on_request(handle) os.getenv([[HOME]]) n = n + 1 handle:headers():add([[x-lua]], [[{mark}]] .. n) end"
@@ -92,7 +94,7 @@ async fn with_the_behavior_of_1_10_routes_share_a_script_and_an_edit_keeps_the_l
         "both",
         "  hostnames: [a.example.com, b.example.com]\n  rules: [{backendRefs: [{name: cart, port: 80}]}]",
     );
-    let gateway = with_settings("lua: {strictValidation: {allowedEnvVars: [HOME]}}");
+    let gateway = gateway_with_envoy_proxy("lua: {strictValidation: {allowedEnvVars: [HOME]}}");
     let denied = "  lua: [{type: Inline, inline: 'function envoy_on_request(handle) os.getenv([[PATH]]) end'}]";
     // The route's policy has the script, and inherits the backend from the Gateway's.
     let parent = "
@@ -109,21 +111,23 @@ metadata: {name: extensions, namespace: shop}
 spec:
   from: [{group: gateway.envoyproxy.io, kind: EnvoyExtensionPolicy, namespace: infra}]
   to: [{group: '', kind: Service}]";
-    let inherits = with_policy(KIND, "inherits", &format!("{CALLER}\n  mergeType: JSONMerge\n  backends: []"));
-    let documents = [route.as_str(), parent, &inherits, &with_policy(KIND, "denied", denied)];
-    let serving = Serving::configured("behavior: v1.10\n", &gateway, &documents).await;
-    expect_call(&serving, "inherits").await;
-    assert_eq!(get("denied.example.com/").of(serving.port).await.unwrap().status, 500);
+    let inherits = route_with_policy(KIND, "inherits", &format!("{CALLER}\n  mergeType: JSONMerge\n  backends: []"));
+    let documents = [route.as_str(), parent, &inherits, &route_with_policy(KIND, "denied", denied)];
+    let fixture = GatewayFixture::configured("behavior: v1.10\n", &gateway, &documents).await;
+    expect_call(&fixture, "inherits").await;
+    assert_eq!(get("denied.example.com/").send(fixture.port).await.unwrap().status, 500);
 
-    let listeners = || serving.agent.snapshots().get("infra/edge").unwrap().table.of(Listener).clone();
+    let listeners = || fixture.agent.snapshots().get("infra/edge").unwrap().table.of(Listener).clone();
     let before = listeners();
     for mark in ["first", "second"] {
-        serving.agent.write("policy.yaml", &[&script(mark)]);
+        fixture.agent.write("policy.yaml", &[&script(mark)]);
         let is_first = |seen: String| seen == format!("{mark}1");
-        serving.until(&get("a.example.com/"), |answer| answer.seen_header("x-lua").is_some_and(is_first)).await;
-        let other = get("b.example.com/").of(serving.port).await.unwrap();
+        fixture
+            .wait_for_response(&get("a.example.com/"), |response| response.seen_header("x-lua").is_some_and(is_first))
+            .await;
+        let other = get("b.example.com/").send(fixture.port).await.unwrap();
         assert_eq!(other.seen_header("x-lua"), Some(format!("{mark}2")));
         assert_eq!(listeners(), before);
     }
-    assert_eq!(serving.rejections(), Vec::<String>::new());
+    assert_eq!(fixture.nacks(), Vec::<String>::new());
 }

@@ -2,10 +2,10 @@
 
 use gateway_tests::client::get;
 use gateway_tests::envoy::free_port;
-use gateway_tests::extension_server::{ExtensionServer, Mood};
+use gateway_tests::extension_server::{ExtensionServer, ServerMode};
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 
-use crate::Serving;
+use crate::GatewayFixture;
 
 /// A server at this port that wants to see `hooks`.
 fn configuration(port: u16, hooks: &str, fail_open: bool) -> String {
@@ -34,28 +34,28 @@ fn object(kind: &str, namespace: &str, name: &str, spec: &str) -> String {
 }
 
 /// A route for requests to `name.example.com` with the filter `shop/mark`.
-fn marked(name: &str) -> String {
+fn route_with_extension_filter(name: &str) -> String {
     let filter = "{type: ExtensionRef, extensionRef: {group: example.com, kind: Mark, name: mark}}";
     let rule = format!("{{filters: [{filter}], backendRefs: [{{name: cart, port: 80}}]}}");
     http_route(name, &format!("  hostnames: [{name}.example.com]\n  rules: [{rule}]"))
 }
 
 /// A route for requests to `name.example.com` that has nothing to do with the server.
-fn plain(name: &str) -> String {
+fn plain_route(name: &str) -> String {
     http_route(
         name,
         &format!("  hostnames: [{name}.example.com]\n  rules: [{{backendRefs: [{{name: cart, port: 80}}]}}]"),
     )
 }
 
-async fn serving(configuration: &str, documents: &[String]) -> Serving {
+async fn start_with_config(configuration: &str, documents: &[String]) -> GatewayFixture {
     let documents: Vec<&str> = documents.iter().map(String::as_str).collect();
-    Serving::configured(configuration, &GATEWAY.replace("port: 8080", "port: PORT"), &documents).await
+    GatewayFixture::configured(configuration, &GATEWAY.replace("port: 8080", "port: PORT"), &documents).await
 }
 
 #[tokio::test]
-async fn every_hook_shows_in_a_request() {
-    let server = ExtensionServer::start(LOCAL.into(), Mood::Works).await;
+async fn every_extension_hook_affects_requests() {
+    let server = ExtensionServer::start(LOCAL.into(), ServerMode::Modifies).await;
     let hooks = "Route, VirtualHost, HTTPListener, Cluster, Endpoints, Translation";
     let target =
         |kind: &str, name: &str| format!("targetRef: {{group: gateway.networking.k8s.io, kind: {kind}, name: {name}}}");
@@ -70,97 +70,102 @@ async fn every_hook_shows_in_a_request() {
             "none",
             &(target("HTTPRoute", "checkout") + ", sectionName: x").replace("}, sectionName: x", ", sectionName: x}"),
         ),
-        marked("checkout"),
+        route_with_extension_filter("checkout"),
         http_route("sum", &format!("  hostnames: [sum.example.com]\n  rules: [{{backendRefs: [{function}]}}]")),
         http_route("far", "  hostnames: [far.example.com]\n  rules: [{backendRefs: [{name: far, port: 80}]}]"),
     ];
-    let serving = serving(&configuration(server.port(), hooks, false), &documents).await;
+    let fixture = start_with_config(&configuration(server.port(), hooks, false), &documents).await;
     // Whom the server has to move, and what it has to find.
-    let far = service("shop", "far", &[("127.0.0.2", serving.cart.port)]);
-    let sum = object("Function", "shop", "sum", &format!("port: {}", serving.stock.port));
-    serving.agent.write("more.yaml", &[&far, &sum]);
+    let far = service("shop", "far", &[("127.0.0.2", fixture.cart.port)]);
+    let sum = object("Function", "shop", "sum", &format!("port: {}", fixture.stock.port));
+    fixture.agent.write("more.yaml", &[&far, &sum]);
 
-    let answer = serving.ask(&get("checkout.example.com/")).await;
-    let seen = ["x-route", "x-host", "via", "x-all"].map(|name| answer.seen_header(name).unwrap_or_default());
+    let response = fixture.wait_for_success(&get("checkout.example.com/")).await;
+    let seen = ["x-route", "x-host", "via", "x-all"].map(|name| response.seen_header(name).unwrap_or_default());
     assert_eq!(seen, ["mark/one", "checkout.example.com", "extension-all", "all"]);
-    let answer = serving.ask(&get("sum.example.com/")).await;
-    assert!(answer.body.contains("stock"), "the server says where a function is: {answer:?}");
-    let answer = serving.ask(&get("far.example.com/")).await;
-    assert_eq!(answer.seen_header("x-route"), None, "nothing of the server is on this route");
-    assert_eq!(serving.rejections(), Vec::<String>::new());
+    let response = fixture.wait_for_success(&get("sum.example.com/")).await;
+    assert!(response.body.contains("stock"), "the server says where a function is: {response:?}");
+    let response = fixture.wait_for_success(&get("far.example.com/")).await;
+    assert_eq!(response.seen_header("x-route"), None, "nothing of the server is on this route");
+    assert_eq!(fixture.nacks(), Vec::<String>::new());
 
     let accepted = |status| format!("ancestors: [{{conditions: [{{type: Accepted, status: '{status}'}}]}}]");
-    serving.agent.expect_status("Rule", "infra/all", &accepted("True")).await;
-    serving.agent.expect_status("Rule", "shop/one", &accepted("True")).await;
-    serving.agent.expect_status("Rule", "shop/none", &accepted("False")).await;
+    fixture.agent.expect_status("Rule", "infra/all", &accepted("True")).await;
+    fixture.agent.expect_status("Rule", "shop/one", &accepted("True")).await;
+    fixture.agent.expect_status("Rule", "shop/none", &accepted("False")).await;
 }
 
 #[tokio::test]
-async fn what_a_server_that_is_down_is_to_see_is_closed_until_it_comes() {
+async fn route_that_needs_an_unreachable_extension_server_fails_closed_until_it_is_up() {
     let port = free_port();
-    let documents = [object("Mark", "shop", "mark", ""), marked("checkout"), plain("other")];
-    let serving = serving(&configuration(port, "Route", false), &documents).await;
-    let ask = get("checkout.example.com/");
-    assert_eq!(serving.ask(&get("other.example.com/")).await.status, 200);
-    assert_eq!(serving.until(&ask, |answer| answer.status != 404).await.status, 500);
+    let documents = [object("Mark", "shop", "mark", ""), route_with_extension_filter("checkout"), plain_route("other")];
+    let fixture = start_with_config(&configuration(port, "Route", false), &documents).await;
+    let request = get("checkout.example.com/");
+    assert_eq!(fixture.wait_for_success(&get("other.example.com/")).await.status, 200);
+    assert_eq!(fixture.wait_for_response(&request, |response| response.status != 404).await.status, 500);
     let refused = "parents: [{conditions: [{type: Accepted, status: 'False'}, {type: ResolvedRefs, status: 'True'}]}]";
-    serving.agent.expect_status("HTTPRoute", "shop/checkout", refused).await;
+    fixture.agent.expect_status("HTTPRoute", "shop/checkout", refused).await;
 
-    let server = ExtensionServer::start(([127, 0, 0, 1], port).into(), Mood::Works).await;
-    assert_eq!(serving.ask(&ask).await.seen_header("x-route").as_deref(), Some("mark/"));
+    let server = ExtensionServer::start(([127, 0, 0, 1], port).into(), ServerMode::Modifies).await;
+    assert_eq!(fixture.wait_for_success(&request).await.seen_header("x-route").as_deref(), Some("mark/"));
     // What it said holds, and what is new is closed.
-    server.set(Mood::Refuses);
-    serving.agent.write("more.yaml", &[&marked("late")]);
-    assert_eq!(serving.until(&get("late.example.com/"), |answer| answer.status != 404).await.status, 500);
-    assert_eq!(serving.ask(&ask).await.seen_header("x-route").as_deref(), Some("mark/"));
+    server.set_mode(ServerMode::ReturnsError);
+    fixture.agent.write("more.yaml", &[&route_with_extension_filter("late")]);
+    assert_eq!(
+        fixture.wait_for_response(&get("late.example.com/"), |response| response.status != 404).await.status,
+        500
+    );
+    assert_eq!(fixture.wait_for_success(&request).await.seen_header("x-route").as_deref(), Some("mark/"));
 }
 
 #[tokio::test]
-async fn a_server_that_need_not_be_heard_closes_nothing_whatever_it_says() {
-    for mood in [Mood::Refuses, Mood::Raves, Mood::Gushes] {
+async fn failing_extension_server_with_fail_open_leaves_routes_serving() {
+    for mood in [ServerMode::ReturnsError, ServerMode::ReturnsGarbage, ServerMode::ReturnsOversized] {
         let server = ExtensionServer::start(LOCAL.into(), mood).await;
         let hooks = "Route, VirtualHost, HTTPListener, Cluster, Endpoints, Translation";
-        let documents = [object("Mark", "shop", "mark", ""), marked("checkout")];
-        let serving = serving(&configuration(server.port(), hooks, true), &documents).await;
-        let answer = serving.ask(&get("checkout.example.com/")).await;
-        assert_eq!((answer.status, answer.seen_header("x-route")), (200, None), "{mood:?}");
-        server.set(Mood::Works);
-        serving.until(&get("checkout.example.com/"), |answer| answer.seen_header("x-route").is_some()).await;
-        assert_eq!(serving.rejections(), Vec::<String>::new());
+        let documents = [object("Mark", "shop", "mark", ""), route_with_extension_filter("checkout")];
+        let fixture = start_with_config(&configuration(server.port(), hooks, true), &documents).await;
+        let response = fixture.wait_for_success(&get("checkout.example.com/")).await;
+        assert_eq!((response.status, response.seen_header("x-route")), (200, None), "{mood:?}");
+        server.set_mode(ServerMode::Modifies);
+        fixture
+            .wait_for_response(&get("checkout.example.com/"), |response| response.seen_header("x-route").is_some())
+            .await;
+        assert_eq!(fixture.nacks(), Vec::<String>::new());
     }
 }
 
 #[tokio::test]
-async fn a_server_that_everything_goes_through_keeps_what_was_good_while_it_fails() {
-    let server = ExtensionServer::start(LOCAL.into(), Mood::Works).await;
-    let documents = [plain("checkout")];
-    let serving = serving(&configuration(server.port(), "VirtualHost", false), &documents).await;
-    let (ask, late) = (get("checkout.example.com/"), get("late.example.com/"));
-    assert_eq!(serving.ask(&ask).await.seen_header("x-host").as_deref(), Some("checkout.example.com"));
-    for mood in [Mood::Refuses, Mood::Raves, Mood::Sleeps] {
-        server.set(mood);
-        drop(server.take_asked());
-        serving.agent.write("more.yaml", &[&plain("late")]);
+async fn failing_virtual_host_hook_keeps_the_last_good_snapshot() {
+    let server = ExtensionServer::start(LOCAL.into(), ServerMode::Modifies).await;
+    let documents = [plain_route("checkout")];
+    let fixture = start_with_config(&configuration(server.port(), "VirtualHost", false), &documents).await;
+    let (request, late) = (get("checkout.example.com/"), get("late.example.com/"));
+    assert_eq!(fixture.wait_for_success(&request).await.seen_header("x-host").as_deref(), Some("checkout.example.com"));
+    for mood in [ServerMode::ReturnsError, ServerMode::ReturnsGarbage, ServerMode::Hangs] {
+        server.set_mode(mood);
+        drop(server.take_calls());
+        fixture.agent.write("more.yaml", &[&plain_route("late")]);
         gateway_tests::wait::until(
             "a question",
             async || {
-                if server.take_asked().is_empty() { Err(mood) } else { Ok(()) }
+                if server.take_calls().is_empty() { Err(mood) } else { Ok(()) }
             },
         )
         .await;
-        let answer = serving.ask(&ask).await;
-        assert_eq!(answer.seen_header("x-host").as_deref(), Some("checkout.example.com"), "{mood:?}");
-        assert_eq!(late.of(serving.port).await.unwrap().status, 404, "{mood:?}");
-        if mood == Mood::Refuses {
+        let response = fixture.wait_for_success(&request).await;
+        assert_eq!(response.seen_header("x-host").as_deref(), Some("checkout.example.com"), "{mood:?}");
+        assert_eq!(late.send(fixture.port).await.unwrap().status, 404, "{mood:?}");
+        if mood == ServerMode::ReturnsError {
             gateway_tests::wait::until("an explanation", async || {
-                let explained = serving.agent.explain("HTTPRoute", "shop", "late").await.to_string();
+                let explained = fixture.agent.explain("HTTPRoute", "shop", "late").await.to_string();
                 if explained.contains("no licence") { Ok(()) } else { Err(explained) }
             })
             .await;
         }
-        serving.agent.remove("more.yaml");
+        fixture.agent.remove("more.yaml");
     }
-    server.set(Mood::Works);
-    serving.agent.write("more.yaml", &[&plain("late")]);
-    assert_eq!(serving.ask(&late).await.seen_header("x-host").as_deref(), Some("late.example.com"));
+    server.set_mode(ServerMode::Modifies);
+    fixture.agent.write("more.yaml", &[&plain_route("late")]);
+    assert_eq!(fixture.wait_for_success(&late).await.seen_header("x-host").as_deref(), Some("late.example.com"));
 }

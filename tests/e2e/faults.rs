@@ -3,20 +3,20 @@
 use gateway_tests::client::get;
 use gateway_tests::manifests::service;
 
-use crate::Serving;
+use crate::GatewayFixture;
 
 #[tokio::test]
-async fn a_missing_service_is_500_and_no_endpoints_are_503_until_they_come() {
+async fn missing_service_returns_500_and_service_without_endpoints_returns_503() {
     let rules = "
   rules:
   - matches: [{path: {value: /missing}}]
     backendRefs: [{name: nowhere, port: 80}]
   - backendRefs: [{name: idle, port: 80}]";
-    let serving = Serving::route(rules).await;
-    serving.agent.write("idle.yaml", &[&service("shop", "idle", &[])]);
-    assert_eq!(serving.until(&get("x/missing"), |answer| answer.status == 500).await.status, 500);
-    serving.until(&get("x/"), |answer| answer.status == 503).await;
-    serving.agent.write("idle.yaml", &[&service("shop", "idle", &[("127.0.0.1", serving.cart.port)])]);
-    assert_eq!(serving.ask(&get("x/")).await.backend(), "cart");
-    assert_eq!(get("x/missing").of(serving.port).await.map(|answer| answer.status).ok(), Some(500));
+    let fixture = GatewayFixture::with_route(rules).await;
+    fixture.agent.write("idle.yaml", &[&service("shop", "idle", &[])]);
+    assert_eq!(fixture.wait_for_response(&get("x/missing"), |response| response.status == 500).await.status, 500);
+    fixture.wait_for_response(&get("x/"), |response| response.status == 503).await;
+    fixture.agent.write("idle.yaml", &[&service("shop", "idle", &[("127.0.0.1", fixture.cart.port)])]);
+    assert_eq!(fixture.wait_for_success(&get("x/")).await.backend(), "cart");
+    assert_eq!(get("x/missing").send(fixture.port).await.map(|response| response.status).ok(), Some(500));
 }

@@ -2,7 +2,7 @@
 
 use gateway_tests::client::get;
 
-use crate::{Serving, with_policy, with_settings};
+use crate::{GatewayFixture, gateway_with_envoy_proxy, route_with_policy};
 
 const BEHIND_A_PROXY: &str = "
 apiVersion: gateway.envoyproxy.io/v1alpha1
@@ -39,23 +39,23 @@ fn database() -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn a_country_is_let_in_and_nobody_can_claim_to_be_there() {
+async fn geo_ip_rule_allows_one_country_and_ignores_a_spoofed_country_header() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("countries.mmdb");
     std::fs::write(&path, database()).unwrap();
     let databases = format!("{{countryDbSource: {{local: {{path: '{}'}}}}}}", path.display());
-    let gateway = with_settings(&format!("geoIP: {{provider: {{type: MaxMind, maxMind: {databases}}}}}"));
+    let gateway = gateway_with_envoy_proxy(&format!("geoIP: {{provider: {{type: MaxMind, maxMind: {databases}}}}}"));
     let rules = "  authorization: {defaultAction: Deny, rules: [{action: Allow, principal: {clientIPGeoLocations: [{country: 'NO'}]}}]}";
-    let documents = [BEHIND_A_PROXY, &with_policy("SecurityPolicy", "north", rules)];
-    let serving = Serving::with_gateway(&gateway, &documents).await;
+    let documents = [BEHIND_A_PROXY, &route_with_policy("SecurityPolicy", "north", rules)];
+    let fixture = GatewayFixture::with_gateway(&gateway, &documents).await;
 
     const COUNTRY: &str = "x-eg-internal-geoip-country";
     let from = |address| get("north.example.com/").header("x-forwarded-for", address);
-    assert_eq!(serving.ask(&from("10.1.2.3")).await.seen_header(COUNTRY), None);
+    assert_eq!(fixture.wait_for_success(&from("10.1.2.3")).await.seen_header(COUNTRY), None);
     // Of the second one the database knows nothing.
     for address in ["192.0.2.1", "2001:db8::1", "10.1.2.3, 192.0.2.1"] {
-        assert_eq!(from(address).of(serving.port).await.unwrap().status, 403, "{address}");
+        assert_eq!(from(address).send(fixture.port).await.unwrap().status, 403, "{address}");
         let claiming = from(address).header(COUNTRY, "NO");
-        assert_eq!(claiming.of(serving.port).await.unwrap().status, 403, "{address}, by its own word in Norway");
+        assert_eq!(claiming.send(fixture.port).await.unwrap().status, 403, "{address}, by its own word in Norway");
     }
 }

@@ -13,7 +13,7 @@ use gateway_tests::wait;
 use tonic::Code;
 use tonic::transport::{Channel, Endpoint};
 
-use crate::{Serving, with_policy};
+use crate::{GatewayFixture, route_with_policy};
 
 const ROUTE: &str = "
 apiVersion: gateway.networking.k8s.io/v1
@@ -36,98 +36,101 @@ fn channel(port: u16) -> Channel {
 }
 
 /// Shows the processor a request with this header.
-fn shown(header: &str) -> ProcessingRequest {
+fn request_with_header(header: &str) -> ProcessingRequest {
     let headers = HeaderMap { headers: vec![HeaderValue { key: header.to_owned(), ..HeaderValue::default() }] };
     let headers = HttpHeaders { headers: Some(headers), ..HttpHeaders::default() };
     ProcessingRequest { request: Some(Shown::RequestHeaders(headers)), ..ProcessingRequest::default() }
 }
 
 #[tokio::test]
-async fn calls_streams_and_trailers_get_through_and_copies_are_made() {
+async fn grpc_route_forwards_calls_streams_and_trailers_and_mirrors_calls() {
     let (calls, copies) = (GrpcServices::start().await, GrpcServices::start().await);
     let documents = [
         service("shop", "calls", &[("127.0.0.1", calls.port)]),
         service("shop", "copies", &[("127.0.0.1", copies.port)]),
         ROUTE.to_owned(),
     ];
-    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
-    let mut client = AuthorizationClient::new(channel(serving.port));
+    let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
+    let mut client = AuthorizationClient::new(channel(fixture.port));
     // The answer is good only with the trailer that says so.
     wait::until("a call", async || client.check(CheckRequest::default()).await).await;
-    let before = (calls.called(), copies.called());
+    let before = (calls.call_count(), copies.call_count());
     for _ in 0..5 {
         client.check(CheckRequest::default()).await.unwrap();
     }
-    assert_eq!(calls.called() - before.0, 5);
-    wait::until("the copies", async || if copies.called() - before.1 >= 5 { Ok(()) } else { Err(copies.called()) })
-        .await;
+    assert_eq!(calls.call_count() - before.0, 5);
+    wait::until(
+        "the copies",
+        async || if copies.call_count() - before.1 >= 5 { Ok(()) } else { Err(copies.call_count()) },
+    )
+    .await;
 
-    let copied = copies.called();
-    let mut client = ExternalProcessorClient::new(channel(serving.port));
-    let asked = tokio_stream::iter(["x-a", "x-b", "x-end", "x-c"].map(shown));
-    let mut answers = client.process(asked).await.unwrap().into_inner();
+    let copied = copies.call_count();
+    let mut client = ExternalProcessorClient::new(channel(fixture.port));
+    let requests = tokio_stream::iter(["x-a", "x-b", "x-end", "x-c"].map(request_with_header));
+    let mut answers = client.process(requests).await.unwrap().into_inner();
     for _ in 0..2 {
         assert!(answers.message().await.unwrap().is_some());
     }
     let end = answers.message().await.unwrap_err();
     assert_eq!((end.code(), end.message()), (Code::Aborted, "that is the end"));
-    assert_eq!(copies.called(), copied, "the rule of streams makes no copies");
-    assert_eq!(serving.rejections(), [] as [&str; 0]);
+    assert_eq!(copies.call_count(), copied, "the rule of streams makes no copies");
+    assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
 
 #[tokio::test]
-async fn services_decide_about_requests_and_change_them() {
+async fn grpc_ext_auth_and_ext_proc_apply_and_follow_fail_open_when_down() {
     let services = GrpcServices::start().await;
-    let decided = |more: &str| {
+    let ext_auth = |more: &str| {
         format!(
             "  extAuth: {{grpc: {{backendRefs: [{{name: judge, port: 80}}]}}, contextExtensions: [{{name: place, type: Value, value: shop}}]{more}}}"
         )
     };
-    let processed = |more: &str| {
+    let ext_proc = |more: &str| {
         format!(
             "  extProc: [{{backendRefs: [{{name: judge, port: 80}}], processingMode: {{request: {{}}, response: {{}}}}{more}}}]"
         )
     };
     let documents = [
         service("shop", "judge", &[("127.0.0.1", services.port)]),
-        with_policy("SecurityPolicy", "decided", &decided("")),
-        with_policy("SecurityPolicy", "lenient", &decided(", failOpen: true")),
-        with_policy("EnvoyExtensionPolicy", "processed", &processed("")),
-        with_policy("EnvoyExtensionPolicy", "passing", &processed(", failOpen: true")),
+        route_with_policy("SecurityPolicy", "decided", &ext_auth("")),
+        route_with_policy("SecurityPolicy", "lenient", &ext_auth(", failOpen: true")),
+        route_with_policy("EnvoyExtensionPolicy", "processed", &ext_proc("")),
+        route_with_policy("EnvoyExtensionPolicy", "passing", &ext_proc(", failOpen: true")),
     ];
-    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
+    let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
     let pass = |url: &str| get(url).header("x-pass", "yes");
     for url in ["decided.example.com/", "lenient.example.com/"] {
-        let answer = serving.ask(&pass(url)).await;
-        assert_eq!(answer.seen_header("x-decided").as_deref(), Some("shop"), "{answer:?}");
-        let refused = get(url).of(serving.port).await.unwrap();
+        let response = fixture.wait_for_success(&pass(url)).await;
+        assert_eq!(response.seen_header("x-decided").as_deref(), Some("shop"), "{response:?}");
+        let refused = get(url).send(fixture.port).await.unwrap();
         assert_eq!(
             (refused.status, refused.header("x-why"), refused.body.as_str()),
             (401, Some("nobody vouches for you"), "who are you?")
         );
     }
     for url in ["processed.example.com/", "passing.example.com/"] {
-        let answer = serving.ask(&get(url)).await;
+        let response = fixture.wait_for_success(&get(url)).await;
         assert_eq!(
-            (answer.seen_header("x-processed").as_deref(), answer.header("x-processed")),
+            (response.seen_header("x-processed").as_deref(), response.header("x-processed")),
             (Some("yes"), Some("yes"))
         );
-        assert_eq!(get(url).header("x-stop", "1").of(serving.port).await.unwrap().status, 418);
+        assert_eq!(get(url).header("x-stop", "1").send(fixture.port).await.unwrap().status, 418);
     }
 
     // Nobody decides any more: what may fail open does, and nothing else.
     drop(services);
-    for (ask, status) in [
+    for (request, status) in [
         (pass("decided.example.com/"), 403),
         (get("lenient.example.com/"), 200),
         (get("processed.example.com/"), 500),
         (get("passing.example.com/"), 200),
     ] {
         // What is under way when it ends may still be answered.
-        serving.until(&ask, |answer| answer.status == status).await;
-        let served = serving.cart.served();
-        assert_eq!(ask.of(serving.port).await.unwrap().status, status, "{ask:?}");
-        assert_eq!(serving.cart.served() - served, usize::from(status == 200), "{ask:?}");
+        fixture.wait_for_response(&request, |response| response.status == status).await;
+        let served = fixture.cart.request_count();
+        assert_eq!(request.send(fixture.port).await.unwrap().status, status, "{request:?}");
+        assert_eq!(fixture.cart.request_count() - served, usize::from(status == 200), "{request:?}");
     }
-    assert_eq!(serving.rejections(), [] as [&str; 0]);
+    assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }

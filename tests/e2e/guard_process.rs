@@ -10,14 +10,14 @@ use std::time::Duration;
 
 use gateway_agent::infra::host::envoy_binary::EnvoyBinary;
 use gateway_agent::infra::host::lease::Phase;
-use gateway_agent::infra::host::{Desired, Host, HostConfig, HostStatus, Proxy};
-use gateway_shared::infra::bootstrap::Options;
+use gateway_agent::infra::host::{DesiredFleets, Host, HostConfig, HostProxy, HostStatus};
+use gateway_shared::infra::bootstrap::BootstrapOptions;
 use tokio::sync::watch;
 
 const KEY: &str = "default/eg";
 
 /// A program that takes Envoy's place and does `script`.
-fn stand_in(directory: &Path, script: &str) -> PathBuf {
+fn fake_envoy(directory: &Path, script: &str) -> PathBuf {
     let path = directory.join("stand-in");
     std::fs::write(&path, format!("#!/bin/sh\n{script}\n")).unwrap();
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
@@ -33,10 +33,10 @@ fn config(directory: &Path, envoy: PathBuf, grace: Duration) -> HostConfig {
     }
 }
 
-fn proxy(log_level: &str) -> Proxy {
-    Proxy {
+fn proxy(log_level: &str) -> HostProxy {
+    HostProxy {
         ir_key: KEY.to_owned(),
-        bootstrap: Options::on_this_host("127.0.0.1", 1),
+        bootstrap: BootstrapOptions::standalone("127.0.0.1", 1),
         bootstrap_override: None,
         dual_stack: false,
         log_level: log_level.to_owned(),
@@ -47,12 +47,12 @@ fn proxy(log_level: &str) -> Proxy {
     }
 }
 
-fn desired(proxies: Vec<Proxy>) -> Desired {
-    Desired { proxies, unknown: BTreeSet::new(), complete: true }
+fn desired(proxies: Vec<HostProxy>) -> DesiredFleets {
+    DesiredFleets { proxies, unknown: BTreeSet::new(), complete: true }
 }
 
 /// The processes of the only fleet, once the status is as `wanted`.
-async fn pids(status: &mut watch::Receiver<HostStatus>, wanted: impl Fn(&HostStatus) -> bool) -> Vec<u32> {
+async fn wait_for_pids(status: &mut watch::Receiver<HostStatus>, wanted: impl Fn(&HostStatus) -> bool) -> Vec<u32> {
     let deadline = tokio::time::sleep(Duration::from_secs(20));
     tokio::pin!(deadline);
     loop {
@@ -72,19 +72,19 @@ async fn pids(status: &mut watch::Receiver<HostStatus>, wanted: impl Fn(&HostSta
     }
 }
 
-fn runs(status: &HostStatus) -> bool {
+fn has_running_envoy(status: &HostStatus) -> bool {
     status.fleets.get(KEY).is_some_and(|fleet| fleet.values().any(|instance| instance.state.pid.is_some()))
 }
 
-fn alive(pid: u32) -> bool {
+fn is_alive(pid: u32) -> bool {
     // A process that has ended and is not yet waited for counts as ended.
     std::fs::read_to_string(format!("/proc/{pid}/stat")).is_ok_and(|stat| !stat.contains(") Z "))
 }
 
-async fn ends(pid: u32, within: Duration) -> bool {
+async fn exits_within(pid: u32, within: Duration) -> bool {
     let deadline = tokio::time::Instant::now() + within;
     while tokio::time::Instant::now() < deadline {
-        if !alive(pid) {
+        if !is_alive(pid) {
             return true;
         }
         tokio::time::sleep(Duration::from_millis(20)).await;
@@ -93,7 +93,7 @@ async fn ends(pid: u32, within: Duration) -> bool {
 }
 
 /// What a killed agent looks like to its guards: the runtime that held the leases is gone, with no word said.
-fn killed(runtime: tokio::runtime::Runtime) {
+fn kill_agent(runtime: tokio::runtime::Runtime) {
     runtime.shutdown_timeout(Duration::from_secs(1));
 }
 
@@ -104,75 +104,75 @@ fn runtime() -> tokio::runtime::Runtime {
 #[test]
 fn an_envoy_outlives_a_killed_agent_and_the_next_one_takes_it_over() {
     let directory = tempfile::tempdir().unwrap();
-    let config = config(directory.path(), stand_in(directory.path(), "exec sleep 600"), Duration::from_secs(30));
+    let config = config(directory.path(), fake_envoy(directory.path(), "exec sleep 600"), Duration::from_secs(30));
 
     let first = runtime();
     let before = first.block_on(async {
         let host = Host::start(config.clone()).unwrap();
         host.apply(desired(vec![proxy("warn")]));
-        pids(&mut host.status(), runs).await
+        wait_for_pids(&mut host.status(), has_running_envoy).await
     });
-    killed(first);
-    assert!(alive(before[0]));
+    kill_agent(first);
+    assert!(is_alive(before[0]));
 
     runtime().block_on(async {
         let host = Host::start(config).unwrap();
         host.apply(desired(vec![proxy("warn")]));
-        let after = pids(&mut host.status(), runs).await;
+        let after = wait_for_pids(&mut host.status(), has_running_envoy).await;
         assert_eq!(before, after, "the same process goes on");
         host.shut_down().await;
-        assert!(!alive(before[0]), "and is gone when the agent ends in good order");
+        assert!(!is_alive(before[0]), "and is gone when the agent ends in good order");
     });
 }
 
 #[test]
 fn without_an_agent_an_envoy_ends_after_its_grace_period() {
     let directory = tempfile::tempdir().unwrap();
-    let config = config(directory.path(), stand_in(directory.path(), "exec sleep 600"), Duration::from_millis(500));
+    let config = config(directory.path(), fake_envoy(directory.path(), "exec sleep 600"), Duration::from_millis(500));
     let agent = runtime();
     let pid = agent.block_on(async {
         let host = Host::start(config).unwrap();
         host.apply(desired(vec![proxy("warn")]));
-        pids(&mut host.status(), runs).await
+        wait_for_pids(&mut host.status(), has_running_envoy).await
     })[0];
-    killed(agent);
-    assert!(alive(pid));
-    assert!(runtime().block_on(ends(pid, Duration::from_secs(5))), "it is an orphan");
+    kill_agent(agent);
+    assert!(is_alive(pid));
+    assert!(runtime().block_on(exits_within(pid, Duration::from_secs(5))), "it is an orphan");
 }
 
 #[test]
-fn an_agent_that_does_not_know_yet_what_is_asked_for_holds_every_envoy_until_it_does() {
+fn envoys_keep_running_until_the_desired_state_is_complete() {
     let directory = tempfile::tempdir().unwrap();
-    let config = config(directory.path(), stand_in(directory.path(), "exec sleep 600"), Duration::from_secs(2));
+    let config = config(directory.path(), fake_envoy(directory.path(), "exec sleep 600"), Duration::from_secs(2));
     let first = runtime();
     let pid = first.block_on(async {
         let host = Host::start(config.clone()).unwrap();
         host.apply(desired(vec![proxy("warn")]));
-        pids(&mut host.status(), runs).await
+        wait_for_pids(&mut host.status(), has_running_envoy).await
     })[0];
-    killed(first);
+    kill_agent(first);
     runtime().block_on(async {
         let host = Host::start(config).unwrap();
-        host.apply(Desired { complete: false, ..desired(Vec::new()) });
-        assert!(!ends(pid, Duration::from_secs(4)).await, "a file was broken when the agent started");
+        host.apply(DesiredFleets { complete: false, ..desired(Vec::new()) });
+        assert!(!exits_within(pid, Duration::from_secs(4)).await, "a file was broken when the agent started");
         host.apply(desired(Vec::new()));
-        assert!(ends(pid, Duration::from_secs(5)).await, "now it is certain");
+        assert!(exits_within(pid, Duration::from_secs(5)).await, "now it is certain");
     });
 }
 
 #[test]
-fn an_envoy_ends_with_its_guard_and_is_started_again() {
+fn envoy_exits_with_its_guard_process_and_is_restarted() {
     let directory = tempfile::tempdir().unwrap();
-    let config = config(directory.path(), stand_in(directory.path(), "exec sleep 600"), Duration::from_secs(30));
+    let config = config(directory.path(), fake_envoy(directory.path(), "exec sleep 600"), Duration::from_secs(30));
     runtime().block_on(async {
         let host = Host::start(config.clone()).unwrap();
         host.apply(desired(vec![proxy("warn")]));
-        let pid = pids(&mut host.status(), runs).await[0];
+        let pid = wait_for_pids(&mut host.status(), has_running_envoy).await[0];
         let lock = find(&config.state_dir, "guard.lock").unwrap();
         let guard = std::fs::read_to_string(lock).unwrap();
         assert!(std::process::Command::new("kill").args(["-9", guard.trim()]).status().unwrap().success());
-        assert!(ends(pid, Duration::from_secs(5)).await, "it is an orphan");
-        let again = pids(&mut host.status(), |status| {
+        assert!(exits_within(pid, Duration::from_secs(5)).await, "it is an orphan");
+        let again = wait_for_pids(&mut host.status(), |status| {
             status
                 .fleets
                 .values()
@@ -194,9 +194,9 @@ fn find(under: &Path, name: &str) -> Option<PathBuf> {
 }
 
 #[test]
-fn an_envoy_that_fails_is_started_again_and_says_why() {
+fn crashing_envoy_is_restarted_with_backoff_and_its_exit_code_is_reported() {
     let directory = tempfile::tempdir().unwrap();
-    let config = config(directory.path(), stand_in(directory.path(), "exit 3"), Duration::from_secs(30));
+    let config = config(directory.path(), fake_envoy(directory.path(), "exit 3"), Duration::from_secs(30));
     runtime().block_on(async {
         let host = Host::start(config).unwrap();
         host.apply(desired(vec![proxy("warn")]));
@@ -217,9 +217,9 @@ fn an_envoy_that_fails_is_started_again_and_says_why() {
 }
 
 #[test]
-fn two_agents_do_not_share_a_state_directory() {
+fn second_agent_on_the_same_state_directory_fails_to_start() {
     let directory = tempfile::tempdir().unwrap();
-    let config = config(directory.path(), stand_in(directory.path(), "exec sleep 600"), Duration::from_secs(30));
+    let config = config(directory.path(), fake_envoy(directory.path(), "exec sleep 600"), Duration::from_secs(30));
     runtime().block_on(async {
         let host = Host::start(config.clone()).unwrap();
         let error = Host::start(config).err().map(|error| error.to_string()).unwrap_or_default();
@@ -234,7 +234,7 @@ fn a_real_envoy_becomes_ready_is_replaced_and_stops() {
     let directory = tempfile::tempdir().unwrap();
     let config = config(directory.path(), envoy, Duration::from_secs(30));
     // Without a single dynamic resource Envoy is ready at once.
-    let of = |level: &str| Proxy {
+    let of = |level: &str| HostProxy {
         bootstrap_override: Some("admin: {address: {socket_address: {address: 127.0.0.1, port_value: 0}}}".to_owned()),
         ..proxy(level)
     };
@@ -244,15 +244,15 @@ fn a_real_envoy_becomes_ready_is_replaced_and_stops() {
     runtime().block_on(async {
         let host = Host::start(config).unwrap();
         host.apply(desired(vec![of("warn")]));
-        let first = pids(&mut host.status(), ready).await;
+        let first = wait_for_pids(&mut host.status(), ready).await;
         host.apply(desired(vec![of("info")]));
-        let second = pids(&mut host.status(), |status| {
+        let second = wait_for_pids(&mut host.status(), |status| {
             ready(status)
                 && status.fleets.values().flat_map(|fleet| fleet.values()).all(|it| it.state.pid != Some(first[0]))
         })
         .await;
-        assert!(!alive(first[0]) && alive(second[0]));
+        assert!(!is_alive(first[0]) && is_alive(second[0]));
         host.shut_down().await;
-        assert!(!alive(second[0]));
+        assert!(!is_alive(second[0]));
     });
 }

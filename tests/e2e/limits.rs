@@ -4,18 +4,18 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
 use gateway_shared::reports::report::Severity;
-use gateway_tests::backend::Backend;
-use gateway_tests::certificates::{Authority, secret};
-use gateway_tests::client::{Ask, get};
+use gateway_tests::backend::EchoBackend;
+use gateway_tests::certificates::{TestCa, secret};
+use gateway_tests::client::{TestRequest, get};
 use gateway_tests::envoy::{self, free_port};
-use gateway_tests::host::Host;
+use gateway_tests::host::StandaloneAgent;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::wait;
 use tokio::process::{Child, Command};
 use tokio::sync::Mutex;
 
-use crate::outages::route_and_policy_report;
-use crate::with_policy;
+use crate::outages::ensure_finding_on_route_and_policy;
+use crate::route_with_policy;
 
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 
@@ -37,17 +37,17 @@ fn redis(folder: &Path, words: &[&str]) -> Child {
 }
 
 /// What the configuration file says of a Redis, and whoever has to run for it.
-struct Form {
+struct RedisSetup {
     said: String,
     _running: Vec<Child>,
 }
 
 /// Redis in each form that the file can say, all with the password `secret`; the Secret `redis` has what `tls` and `urlRef` name.
-async fn forms(folder: &Path) -> (String, Vec<Form>) {
-    let authority = Authority::new();
+async fn forms(folder: &Path) -> (String, Vec<RedisSetup>) {
+    let authority = TestCa::new();
     let (ours, theirs) = (authority.certificate("ratelimit"), authority.certificate("localhost"));
     let [encrypted, member, bus, master, sentinel] = [(); 5].map(|()| free_port());
-    let own = authority.certificate_of_its_own();
+    let own = authority.ca_pem();
     for (name, content) in [("ca.crt", &own), ("tls.crt", &theirs.certificate), ("tls.key", &theirs.key)] {
         std::fs::write(folder.join(name), content).expect("the file can be written");
     }
@@ -82,7 +82,7 @@ async fn forms(folder: &Path) -> (String, Vec<Form>) {
         redis(folder, &["--port", &port(master), "--requirepass", "secret"]),
         redis(folder, &["sentinel.conf", "--sentinel"]),
     ];
-    let form = |said: String, running| Form { said, _running: running };
+    let form = |said: String, running| RedisSetup { said, _running: running };
     let forms = vec![
         form(
             "urlRef: {secretKeyRef: {name: redis, key: url}}, tls: {certificateRef: {name: redis}}".to_owned(),
@@ -94,43 +94,50 @@ async fn forms(folder: &Path) -> (String, Vec<Form>) {
     (secret, forms)
 }
 
-fn limited(name: &str, rules: &str) -> String {
-    with_policy("BackendTrafficPolicy", name, &format!("  rateLimit: {{type: Global, global: {{rules: {rules}}}}}"))
+fn route_with_global_limit(name: &str, rules: &str) -> String {
+    route_with_policy(
+        "BackendTrafficPolicy",
+        name,
+        &format!("  rateLimit: {{type: Global, global: {{rules: {rules}}}}}"),
+    )
 }
 
 /// The answers to the same request, one after the other.
-async fn answers(port: u16, ask: &Ask, times: usize) -> Vec<u16> {
+async fn response_statuses(port: u16, request: &TestRequest, times: usize) -> Vec<u16> {
     let mut all = Vec::new();
     for _ in 0..times {
-        all.push(ask.of(port).await.map_or(0, |answer| answer.status));
+        all.push(request.send(port).await.map_or(0, |response| response.status));
     }
     all
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_rate_limit_service_counts_for_all_proxies() {
+async fn global_rate_limits_are_enforced_with_each_kind_of_redis_setup() {
     require_service();
     let _port = SERVICE_PORT.lock().await;
     let program = envoy::binary();
-    let cart = Backend::start("cart").await;
+    let cart = EchoBackend::start("cart").await;
     let (port, redis_port) = (free_port(), free_port());
     let folder = tempfile::tempdir().unwrap();
     let (secret, forms) = forms(folder.path()).await;
     let documents = [
         GATEWAY.replace("port: 8080", &format!("port: {port}")),
         service("shop", "cart", &[("127.0.0.1", cart.port)]),
-        limited(
+        route_with_global_limit(
             "each",
             "[{clientSelectors: [{headers: [{name: x-user, type: Distinct}]}], limit: {requests: 2, unit: Hour}}]",
         ),
-        limited("dear", "[{limit: {requests: 4, unit: Hour}, cost: {request: {from: Number, number: 2}}}]"),
-        limited(
+        route_with_global_limit(
+            "dear",
+            "[{limit: {requests: 4, unit: Hour}, cost: {request: {from: Number, number: 2}}}]",
+        ),
+        route_with_global_limit(
             "ranges",
             "[{clientSelectors: [{sourceCIDR: {value: 127.0.0.0/8}}], limit: {requests: 9, unit: Hour}},
               {clientSelectors: [{sourceCIDR: {value: 127.0.0.0/8}}], limit: {requests: 1, unit: Hour}}]",
         ),
-        limited("watched", "[{limit: {requests: 1, unit: Hour}, shadowMode: true}]"),
-        limited("shared", "[{limit: {requests: 3, unit: Hour}, shared: true}]").replace(
+        route_with_global_limit("watched", "[{limit: {requests: 1, unit: Hour}, shadowMode: true}]"),
+        route_with_global_limit("shared", "[{limit: {requests: 3, unit: Hour}, shared: true}]").replace(
             "kind: HTTPRoute, name: shared}]",
             "kind: HTTPRoute, name: shared}, {group: gateway.networking.k8s.io, kind: HTTPRoute, name: sharing}]",
         ),
@@ -144,11 +151,11 @@ spec:
   headers: {disableRetryAfterHeader: false}"
             .to_owned(),
     ];
-    let host = Host::start(AGENT, &program, &documents.each_ref().map(String::as_str));
+    let host = StandaloneAgent::start(AGENT, &program, &documents.each_ref().map(String::as_str));
     let each = |user: &str| get("each.example.com/").header("x-user", user);
 
     // Nobody gets in while nobody counts.
-    each("ann").until(port, |answer| answer.status == 500, || host.log()).await;
+    each("ann").send_until(port, |response| response.status == 500, || host.log()).await;
 
     let mut redis = redis(folder.path(), &["--port", &redis_port.to_string()]);
     let text = std::fs::read_to_string(host.configuration()).unwrap();
@@ -156,80 +163,88 @@ spec:
         let text = format!("{text}rateLimit: {{backend: {{type: Redis, redis: {{{redis}}}}}{more}}}\n");
         std::fs::write(host.configuration(), text).unwrap();
     };
-    let told = || host.log().matches("the rate limit service accepted its configuration").count();
+    let accepted_configs = || host.log().matches("the rate limit service accepted its configuration").count();
     let has_its_limits = async |before: usize| {
-        let told = async || if told() > before { Ok(()) } else { Err(host.log()) };
-        wait::until("the limits", told).await;
+        let accepted_configs = async || if accepted_configs() > before { Ok(()) } else { Err(host.log()) };
+        wait::until("the limits", accepted_configs).await;
     };
     let plain = format!("url: '127.0.0.1:{redis_port}'");
     configure(&plain, "");
     has_its_limits(0).await;
-    get("watched.example.com/").until(port, |answer| answer.status == 200, || host.log()).await;
+    get("watched.example.com/").send_until(port, |response| response.status == 200, || host.log()).await;
 
-    assert_eq!(answers(port, &each("ann"), 3).await, [200, 200, 429], "{}", host.log());
-    let denied = each("ann").of(port).await.unwrap();
+    assert_eq!(response_statuses(port, &each("ann"), 3).await, [200, 200, 429], "{}", host.log());
+    let denied = each("ann").send(port).await.unwrap();
     let seconds = denied.header("retry-after").and_then(|it| it.parse::<u32>().ok());
     assert!(seconds.is_some_and(|it| (1..=3600).contains(&it)), "{denied:?}");
-    assert_eq!(answers(port, &each("bob"), 1).await, [200], "everybody for themselves");
-    assert_eq!(answers(port, &get("dear.example.com/"), 3).await, [200, 200, 429], "each costs two");
-    assert_eq!(answers(port, &get("ranges.example.com/"), 2).await, [200, 429], "both rules about a range count");
-    assert_eq!(answers(port, &get("watched.example.com/"), 3).await, [200, 200, 200], "it only counts");
-    assert_eq!(answers(port, &get("shared.example.com/"), 2).await, [200, 200]);
-    assert_eq!(answers(port, &get("sharing.example.com/"), 2).await, [200, 429], "both routes use up one limit");
+    assert_eq!(response_statuses(port, &each("bob"), 1).await, [200], "everybody for themselves");
+    assert_eq!(response_statuses(port, &get("dear.example.com/"), 3).await, [200, 200, 429], "each costs two");
+    assert_eq!(
+        response_statuses(port, &get("ranges.example.com/"), 2).await,
+        [200, 429],
+        "both rules about a range count"
+    );
+    assert_eq!(response_statuses(port, &get("watched.example.com/"), 3).await, [200, 200, 200], "it only counts");
+    assert_eq!(response_statuses(port, &get("shared.example.com/"), 2).await, [200, 200]);
+    assert_eq!(
+        response_statuses(port, &get("sharing.example.com/"), 2).await,
+        [200, 429],
+        "both routes use up one limit"
+    );
 
     // A circuit breaker that allows no call to the service leaves every request undecided.
     configure(&plain, ", failClosed: true, serviceSettings: {circuitBreaker: {maxParallelRequests: 0}}");
-    let is_cut_off = async || match answers(port, &each("ann"), 1).await.as_slice() {
-        [500] if told() > 1 => Ok(()),
+    let is_cut_off = async || match response_statuses(port, &each("ann"), 1).await.as_slice() {
+        [500] if accepted_configs() > 1 => Ok(()),
         other => Err(format!("{other:?}\n{}", host.log())),
     };
     wait::until("the circuit breaker", is_cut_off).await;
-    assert_eq!(answers(port, &each("eve"), 3).await, [500; 3]);
+    assert_eq!(response_statuses(port, &each("eve"), 3).await, [500; 3]);
     configure(&plain, "");
-    each("ann").until(port, |answer| answer.status == 429, || host.log()).await;
+    each("ann").send_until(port, |response| response.status == 429, || host.log()).await;
 
     // Without Redis nobody knows: requests pass, unless that is forbidden.
     redis.kill().await.unwrap();
-    each("ann").until(port, |answer| answer.status == 200, || host.log()).await;
+    each("ann").send_until(port, |response| response.status == 200, || host.log()).await;
 
-    for (index, Form { said, .. }) in forms.iter().enumerate() {
-        let before = told();
+    for (index, RedisSetup { said, .. }) in forms.iter().enumerate() {
+        let before = accepted_configs();
         configure(said, ", failClosed: true");
         has_its_limits(before).await;
         let user = each(&format!("user-{index}"));
-        user.until(port, |answer| answer.status == 200, || host.log()).await;
-        assert_eq!(answers(port, &user, 2).await, [200, 429], "{said}\n{}", host.log());
+        user.send_until(port, |response| response.status == 200, || host.log()).await;
+        assert_eq!(response_statuses(port, &user, 2).await, [200, 429], "{said}\n{}", host.log());
     }
 
     // A service that finds no Redis doesn't start, and the explanation says what that means.
     for (more, status, verdict) in [("", 200, "yes"), (", failClosed: true", 500, "no")] {
         configure(&plain, more);
         wait::until("what is said of a service that is gone", async || {
-            each("ann").until(port, |answer| answer.status == status, || host.log()).await;
+            each("ann").send_until(port, |response| response.status == status, || host.log()).await;
             let report = host.explain("HTTPRoute", "shop", "each").await.map_err(|error| format!("{error:#}"))?;
             let warming = report.pointer("/layers/4").cloned().unwrap_or_default();
-            let is_said = warming["verdict"] == verdict && warming.to_string().contains("EGX-5106");
-            if is_said { Ok(()) } else { Err(warming.to_string()) }
+            let is_reported = warming["verdict"] == verdict && warming.to_string().contains("EGX-5106");
+            if is_reported { Ok(()) } else { Err(warming.to_string()) }
         })
         .await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_redis_that_is_down_is_named_on_the_route_and_the_policy() {
+async fn explain_reports_a_redis_outage_on_the_route_and_the_policy() {
     require_service();
     let _port = SERVICE_PORT.lock().await;
-    let cart = Backend::start("cart").await;
+    let cart = EchoBackend::start("cart").await;
     let (port, folder) = (free_port(), tempfile::tempdir().unwrap());
     let documents = [
         GATEWAY.replace("port: 8080", &format!("port: {port}")),
         service("shop", "cart", &[("127.0.0.1", cart.port)]),
-        limited("page", "[{limit: {requests: 1, unit: Hour}}]"),
+        route_with_global_limit("page", "[{limit: {requests: 1, unit: Hour}}]"),
     ];
-    let host = Host::start(AGENT, &envoy::binary(), &documents.each_ref().map(String::as_str));
+    let host = StandaloneAgent::start(AGENT, &envoy::binary(), &documents.each_ref().map(String::as_str));
     let page = get("page.example.com/");
     // The Route fails closed until a rate limit service is configured.
-    page.until(port, |answer| answer.status == 500, || host.log()).await;
+    page.send_until(port, |response| response.status == 500, || host.log()).await;
     let text = std::fs::read_to_string(host.configuration()).unwrap();
 
     for (fail_closed, status, severity, consequence) in
@@ -241,14 +256,14 @@ async fn a_redis_that_is_down_is_named_on_the_route_and_the_policy() {
         let backend = format!("{{type: Redis, redis: {{url: '127.0.0.1:{redis_port}'}}}}");
         let limits = format!("rateLimit: {{backend: {backend}, timeout: 100ms, failClosed: {fail_closed}}}");
         std::fs::write(host.configuration(), format!("{text}{limits}\n")).unwrap();
-        page.until(port, |answer| answer.status == 429, || host.log()).await;
+        page.send_until(port, |response| response.status == 429, || host.log()).await;
 
         redis.kill().await.unwrap();
         wait::until(&format!("the finding with failClosed: {fail_closed}"), async || -> anyhow::Result<()> {
-            let statuses = answers(port, &page, 6).await;
+            let statuses = response_statuses(port, &page, 6).await;
             anyhow::ensure!(statuses == [status; 6], "expected {status}, got {statuses:?}\n{}", host.log());
             let words = ["rate limit service", "Redis", consequence];
-            route_and_policy_report(&host, "BackendTrafficPolicy", "EGX-5106", severity, &words).await
+            ensure_finding_on_route_and_policy(&host, "BackendTrafficPolicy", "EGX-5106", severity, &words).await
         })
         .await;
     }

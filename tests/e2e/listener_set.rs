@@ -1,19 +1,19 @@
 //! Traffic through listeners of a ListenerSet: on a port of its own, and on the Gateway's.
 
-use gateway_tests::certificates::{Authority, secret};
+use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::get;
 use gateway_tests::envoy::free_port;
 use gateway_tests::manifests::GATEWAY;
 use gateway_tests::wait;
 
-use crate::Serving;
+use crate::GatewayFixture;
 
 #[tokio::test]
-async fn a_set_serves_on_its_own_port_and_beside_the_gateway() {
+async fn listener_set_serves_on_its_own_port_and_on_a_port_of_the_gateway() {
     let gateway = GATEWAY
         .replace("port: 8080", "port: PORT")
         .replace("  gatewayClassName: eg\n", "  gatewayClassName: eg\n  allowedListeners: {namespaces: {from: All}}\n");
-    let serving = Serving::with_gateway(&gateway, &[]).await;
+    let fixture = GatewayFixture::with_gateway(&gateway, &[]).await;
     let own = free_port();
     let set = format!(
         "
@@ -32,20 +32,21 @@ metadata: {{name: checkout, namespace: shop}}
 spec:
   parentRefs: [{{kind: ListenerSet, name: more}}]
   rules: [{{backendRefs: [{{name: cart, port: 80}}]}}]",
-        serving.port
+        fixture.port
     );
-    serving.agent.write("set.yaml", &[&set]);
-    assert_eq!(serving.ask(&get("shop.example.com/")).await.backend(), "cart");
-    let answer = get("any.example.org/").until(own, |answer| answer.status < 400, || serving.envoy.log()).await;
-    assert_eq!(answer.backend(), "cart");
-    assert_eq!(serving.rejections(), [] as [&str; 0]);
+    fixture.agent.write("set.yaml", &[&set]);
+    assert_eq!(fixture.wait_for_success(&get("shop.example.com/")).await.backend(), "cart");
+    let response =
+        get("any.example.org/").send_until(own, |response| response.status < 400, || fixture.envoy.log()).await;
+    assert_eq!(response.backend(), "cart");
+    assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
 
 /// Two names on one port of HTTPS, one of the Gateway and one of a ListenerSet with a Secret of its own namespace: one listener of
 /// Envoy with a filter chain each.
 #[tokio::test]
-async fn a_set_shares_a_port_of_https_with_the_gateway() {
-    let (port, authority) = (free_port(), Authority::new());
+async fn listener_set_shares_an_https_port_with_the_gateway() {
+    let (port, authority) = (free_port(), TestCa::new());
     let https = |name: &str| {
         format!(
             "- {{name: {name}, protocol: HTTPS, port: {port}, hostname: {name}.example.com, tls: {{certificateRefs: [{{name: \
@@ -83,10 +84,10 @@ spec:
     );
     let www = secret("infra", "www", &authority.certificate("www.example.com"));
     let shop = secret("shop", "shop", &authority.certificate("shop.example.com"));
-    let serving = Serving::with_gateway(&gateway, &[&objects, &www, &shop]).await;
+    let fixture = GatewayFixture::with_gateway(&gateway, &[&objects, &www, &shop]).await;
     for (url, backend) in [("shop.example.com/", "cart"), ("www.example.com/", "stock")] {
-        let answer = wait::until(url, async || get(url).over_tls(port, authority.client_config()).await).await;
-        assert_eq!((answer.status, answer.backend().as_str()), (200, backend), "{url}");
+        let response = wait::until(url, async || get(url).over_tls(port, authority.client_config()).await).await;
+        assert_eq!((response.status, response.backend().as_str()), (200, backend), "{url}");
     }
-    assert_eq!(serving.rejections(), [] as [&str; 0]);
+    assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use gateway_tests::certificates::{Authority, secret};
+use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::get;
 use gateway_tests::envoy::free_port;
 use gateway_tests::manifests::http_route;
@@ -13,7 +13,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
 
-use crate::Serving;
+use crate::GatewayFixture;
 
 const ALL: &str = "allowedRoutes: {namespaces: {from: All}}";
 
@@ -37,7 +37,7 @@ spec:
     )
 }
 
-fn layer4(kind: &str, name: &str, section: &str, hostnames: &str, backend: &str) -> String {
+fn layer4_route(kind: &str, name: &str, section: &str, hostnames: &str, backend: &str) -> String {
     format!(
         "
 apiVersion: gateway.networking.k8s.io/v1
@@ -52,23 +52,23 @@ spec:
 }
 
 #[tokio::test]
-async fn a_name_belongs_to_the_closest_listener_alone() {
+async fn listeners_with_overlapping_hostnames_serve_every_host_without_a_nack() {
     let gateway = gateway(&format!(
         "  - {{name: all, protocol: HTTP, port: PORT, hostname: '*.example.com', {ALL}}}
   - {{name: dev, protocol: HTTP, port: PORT, hostname: '*.dev.example.com', {ALL}}}"
     ));
     let names = "  hostnames: [test.dev.example.com, shop.example.com, example.org]\n";
     let route = http_route("checkout", &format!("{names}  rules: [{{backendRefs: [{{name: cart, port: 80}}]}}]"));
-    let serving = Serving::with_gateway(&gateway, &[&route]).await;
+    let fixture = GatewayFixture::with_gateway(&gateway, &[&route]).await;
     for host in ["test.dev.example.com/", "shop.example.com/", "example.org/"] {
-        assert_eq!(serving.ask(&get(host)).await.backend(), "cart", "{host}");
+        assert_eq!(fixture.wait_for_success(&get(host)).await.backend(), "cart", "{host}");
     }
-    assert_eq!(serving.rejections(), [] as [&str; 0]);
+    assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
 
 #[tokio::test]
-async fn connections_that_nothing_tells_apart_have_one_filter_chain() {
-    let (port, authority) = (free_port(), Authority::new());
+async fn https_and_tls_listeners_with_duplicate_sni_matches_cause_no_nack() {
+    let (port, authority) = (free_port(), TestCa::new());
     let gateway = gateway(&format!(
         "  - {{name: https, protocol: HTTPS, port: {port}, tls: {{certificateRefs: [{{name: web}}]}}, {ALL}}}
   - {{name: idle, protocol: TLS, port: {port}, hostname: '*.example.com', tls: {{mode: Passthrough}}, {ALL}}}
@@ -77,23 +77,23 @@ async fn connections_that_nothing_tells_apart_have_one_filter_chain() {
     let web = secret("infra", "web", &authority.certificate("shop.example.net"));
     let route = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
     // Two routes for one name: the first has it.
-    let through = |name| layer4("TLSRoute", name, "twice", "  hostnames: [a.example.org]", "stock");
-    let serving = Serving::with_gateway(&gateway, &[&web, &route, &through("a"), &through("b")]).await;
-    let ask = get("shop.example.net/");
-    let answer = wait::until("HTTPS", async || ask.over_tls(port, authority.client_config()).await).await;
-    assert_eq!(answer.backend(), "cart");
-    assert_eq!(serving.rejections(), [] as [&str; 0]);
+    let through = |name| layer4_route("TLSRoute", name, "twice", "  hostnames: [a.example.org]", "stock");
+    let fixture = GatewayFixture::with_gateway(&gateway, &[&web, &route, &through("a"), &through("b")]).await;
+    let request = get("shop.example.net/");
+    let response = wait::until("HTTPS", async || request.over_tls(port, authority.client_config()).await).await;
+    assert_eq!(response.backend(), "cart");
+    assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
 
 #[tokio::test]
-async fn tls_that_ends_before_a_tcp_backend_offers_no_protocol() {
-    let (port, authority) = (free_port(), Authority::new());
+async fn terminating_tls_listener_with_a_tcp_route_negotiates_no_alpn() {
+    let (port, authority) = (free_port(), TestCa::new());
     let gateway = gateway(&format!(
         "  - {{name: tls, protocol: TLS, port: {port}, tls: {{mode: Terminate, certificateRefs: [{{name: web}}]}}, {ALL}}}"
     ));
     let web = secret("infra", "web", &authority.certificate("shop.example.net"));
-    let route = layer4("TCPRoute", "raw", "tls", "", "cart");
-    let serving = Serving::with_gateway(&gateway, &[&web, &route]).await;
+    let route = layer4_route("TCPRoute", "raw", "tls", "", "cart");
+    let fixture = GatewayFixture::with_gateway(&gateway, &[&web, &route]).await;
     let mut config = (*authority.client_config()).clone();
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     let config = Arc::new(config);
@@ -105,11 +105,11 @@ async fn tls_that_ends_before_a_tcp_backend_offers_no_protocol() {
     })
     .await;
     assert_eq!(protocol, None, "a client would speak HTTP/2 to whatever is behind");
-    assert_eq!(serving.rejections(), [] as [&str; 0]);
+    assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
 
 /// The status of a request for `host` over HTTP/2, on a connection for the server name `name`.
-async fn over_http2(authority: &Authority, port: u16, name: &str, host: &str) -> anyhow::Result<u16> {
+async fn over_http2(authority: &TestCa, port: u16, name: &str, host: &str) -> anyhow::Result<u16> {
     let mut config = (*authority.client_config()).clone();
     config.alpn_protocols = vec![b"h2".to_vec()];
     let stream = TcpStream::connect(("127.0.0.1", port)).await?;
@@ -121,8 +121,8 @@ async fn over_http2(authority: &Authority, port: u16, name: &str, host: &str) ->
 }
 
 #[tokio::test]
-async fn only_an_http2_request_on_a_connection_of_another_listener_is_sent_away() {
-    let (port, authority) = (free_port(), Authority::new());
+async fn only_http2_requests_for_the_host_of_another_listener_get_421() {
+    let (port, authority) = (free_port(), TestCa::new());
     let rest = format!("protocol: HTTPS, port: {port}, tls: {{certificateRefs: [{{name: web}}]}}, {ALL}");
     let listeners = [("a", "a"), ("b", "b"), ("any", "*")].map(|(name, label)| {
         format!(
@@ -132,7 +132,7 @@ async fn only_an_http2_request_on_a_connection_of_another_listener_is_sent_away(
     });
     let web = secret("infra", "web", &authority.certificate("*.example.com"));
     let route = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
-    let serving = Serving::with_gateway(&gateway(&listeners.concat()), &[&web, &route]).await;
+    let fixture = GatewayFixture::with_gateway(&gateway(&listeners.concat()), &[&web, &route]).await;
     for (name, host, http1, http2) in [
         ("b.example.com", "b.example.com", 200, 200),
         ("c.example.com", "d.example.com", 200, 200),
@@ -141,17 +141,18 @@ async fn only_an_http2_request_on_a_connection_of_another_listener_is_sent_away(
         ("c.example.com", "b.example.com", 200, 421),
         ("a.example.com", "example.net", 404, 404),
     ] {
-        let ask = get(&format!("{host}/"));
-        let answer = wait::until(name, async || ask.over_tls_to(name, port, authority.client_config()).await).await;
-        let statuses = (answer.status, over_http2(&authority, port, name, host).await.unwrap());
+        let request = get(&format!("{host}/"));
+        let response =
+            wait::until(name, async || request.over_tls_with_sni(name, port, authority.client_config()).await).await;
+        let statuses = (response.status, over_http2(&authority, port, name, host).await.unwrap());
         assert_eq!(statuses, (http1, http2), "{host} on a connection for {name}");
     }
-    assert_eq!(serving.rejections(), [] as [&str; 0]);
+    assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
 
 #[tokio::test]
-async fn a_group_of_cipher_suites_is_served() {
-    let (port, authority) = (free_port(), Authority::new());
+async fn listener_with_an_equal_preference_cipher_group_serves_tls() {
+    let (port, authority) = (free_port(), TestCa::new());
     let listener =
         format!("  - {{name: tls, protocol: HTTPS, port: {port}, tls: {{certificateRefs: [{{name: web}}]}}, {ALL}}}");
     let policy = "
@@ -164,8 +165,8 @@ spec:
 ";
     let web = secret("infra", "web", &authority.certificate("a.example.com"));
     let route = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
-    let _serving = Serving::with_gateway(&gateway(&listener), &[&web, &route, policy]).await;
-    let answer =
+    let _fixture = GatewayFixture::with_gateway(&gateway(&listener), &[&web, &route, policy]).await;
+    let response =
         wait::until("TLS", async || get("a.example.com/").over_tls(port, authority.client_config()).await).await;
-    assert_eq!(answer.status, 200);
+    assert_eq!(response.status, 200);
 }

@@ -6,28 +6,28 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use gateway_agent::request_log::store::RequestLog;
 use gateway_agent::translation::journal::Journal;
-use gateway_agent::xds::authentication::{Answer, Authentication, Bearer, Refusal};
+use gateway_agent::xds::authentication::{BoxedFuture, ProxyAuthenticator, TokenError, TokenIdentity};
 use gateway_agent::xds::service::XdsOptions;
 use gateway_shared::config::Config;
-use gateway_shared::infra::bootstrap::{Admin, Options, XdsTransport};
+use gateway_shared::infra::bootstrap::{AdminListener, BootstrapOptions, XdsTransport};
 use gateway_shared::pipeline;
 use gateway_shared::xds::LOG_CLUSTER;
 use gateway_shared::xds::message::json::{from_json, to_json};
-use gateway_shared::xds::table::{ResourceType, Table};
+use gateway_shared::xds::table::{ResourceType, XdsResources};
 use gateway_tests::agent::Agent;
-use gateway_tests::certificates::{Authority, in_front_of};
+use gateway_tests::certificates::{TestCa, tls_terminator};
 use gateway_tests::client::{get, loopback};
 use gateway_tests::envoy::{self, Envoy, free_port};
 use gateway_tests::load::Load;
 use gateway_tests::manifests::GATEWAY;
-use gateway_tests::xds_server::Served;
+use gateway_tests::xds_server::TestXdsServer;
 use serde_json::json;
 
 /// Writes the SDS files of a proxy pod to `folder`, and returns their paths: CA, certificate and token.
-fn write_credentials(folder: &Path, authority: &Authority) -> [String; 3] {
+fn write_credentials(folder: &Path, authority: &TestCa) -> [String; 3] {
     let (client, inline) = (authority.certificate("envoy"), |text: &str| json!({"inline_string": text}));
     let certificate = json!({"certificate_chain": inline(&client.certificate), "private_key": inline(&client.key)});
-    let trusted = json!({"trusted_ca": inline(&authority.certificate_of_its_own())});
+    let trusted = json!({"trusted_ca": inline(&authority.ca_pem())});
     [
         ("xds-trusted-ca.json", "xds_trusted_ca", "validation_context", trusted),
         ("xds-certificate.json", "xds_certificate", "tls_certificate", certificate),
@@ -42,7 +42,7 @@ fn write_credentials(folder: &Path, authority: &Authority) -> [String; 3] {
 }
 
 /// Points the log's cluster at the test's `folder` and `port`, in place of the pod's volume and the agent's Service.
-fn relocate(table: &mut Table, folder: &Path, port: u16) {
+fn relocate(table: &mut XdsResources, folder: &Path, port: u16) {
     let cluster = table.of(ResourceType::Cluster).get(LOG_CLUSTER).expect("the log has a cluster");
     let text = to_json(ResourceType::Cluster, cluster).expect("a cluster").to_string();
     let text = text
@@ -59,27 +59,29 @@ async fn reviews_for_ten_batches(program: &Path, gateway_namespace_mode: bool) -
     let translated = Agent::start(&[&GATEWAY.replace("8080", &port.to_string())]).await.translated();
     let config = Config { request_log: true, gateway_namespace_mode, ..translated.outcome.config.clone() };
     let outcome = pipeline::run(&translated.outcome.resources, &config, &mut pipeline::Cache::default());
-    let mut table = Table::clone(&outcome.snapshots.get("infra/edge").expect("a snapshot").table);
+    let mut table = XdsResources::clone(&outcome.snapshots.get("infra/edge").expect("a snapshot").table);
 
-    let (authority, folder) = (Authority::new(), tempfile::tempdir().expect("a temporary directory"));
+    let (authority, folder) = (TestCa::new(), tempfile::tempdir().expect("a temporary directory"));
     let tls = authority.certificate("envoy-gateway").server_config((!gateway_namespace_mode).then_some(&authority));
-    let (address, relay) = in_front_of(xds, tls).await;
+    let (address, relay) = tls_terminator(xds, tls).await;
     tokio::spawn(relay);
     relocate(&mut table, folder.path(), address.port());
 
     let reviews = Arc::new(AtomicUsize::new(0));
     let count = Arc::clone(&reviews);
-    let review = move |token: String| -> Answer<Result<Result<Bearer, Refusal>, String>> {
+    let review = move |token: String| -> BoxedFuture<Result<Result<TokenIdentity, TokenError>, String>> {
         count.fetch_add(1, Ordering::SeqCst);
-        let bearer = Bearer { namespace: "infra".into(), account: "edge".into(), pod: Some("envoy-under-test".into()) };
-        Box::pin(async move { Ok(if token == "token" { Ok(bearer) } else { Err(Refusal::Invalid(token)) }) })
+        let bearer =
+            TokenIdentity { namespace: "infra".into(), account: "edge".into(), pod: Some("envoy-under-test".into()) };
+        Box::pin(async move { Ok(if token == "token" { Ok(bearer) } else { Err(TokenError::Invalid(token)) }) })
     };
     let options = XdsOptions {
-        authentication: gateway_namespace_mode.then(|| Authentication::new(Arc::new(review), Arc::new(|_: &str| None))),
+        authentication: gateway_namespace_mode
+            .then(|| ProxyAuthenticator::new(Arc::new(review), Arc::new(|_: &str| None))),
         request_log: Some(RequestLog::new(tokio::sync::watch::channel(Some(translated)).1, Journal::default())),
         ..XdsOptions::default()
     };
-    let _served = Served::start(loopback(xds), table, options).await;
+    let _served = TestXdsServer::start(loopback(xds), table, options).await;
 
     let [trusted_ca_path, certificate_path, token_path] = write_credentials(folder.path(), &authority);
     let transport = if gateway_namespace_mode {
@@ -87,29 +89,32 @@ async fn reviews_for_ten_batches(program: &Path, gateway_namespace_mode: bool) -
     } else {
         XdsTransport::MutualTls { certificate_path, trusted_ca_path }
     };
-    let options =
-        Options { transport, admin: Admin::Port(admin), ..Options::on_this_host("127.0.0.1", address.port()) };
+    let options = BootstrapOptions {
+        transport,
+        admin: AdminListener::Port(admin),
+        ..BootstrapOptions::standalone("127.0.0.1", address.port())
+    };
     let envoy = Envoy::start_with(program, "infra/edge", &options);
     let load = Load::start(1, port, &get("x/"));
     let responses = |stats: &str| stats.lines().filter_map(|line| line.rsplit_once(": ")?.1.parse::<u32>().ok()).max();
     let batches = get(&format!("admin/stats?filter=cluster.{LOG_CLUSTER}.upstream_rq_200"));
-    batches.until(admin, |answer| responses(&answer.body) >= Some(10), || envoy.log()).await;
+    batches.send_until(admin, |response| responses(&response.body) >= Some(10), || envoy.log()).await;
     load.stop().await;
     // A refused call has HTTP status 200 too, but Envoy counts its entries as dropped.
-    let logs = get("admin/stats?filter=gateway_agent.logs_").of(admin).await.expect("statistics").body;
+    let logs = get("admin/stats?filter=gateway_agent.logs_").send(admin).await.expect("statistics").body;
     assert!(logs.contains("logs_dropped: 0") && !logs.contains("logs_written: 0"), "{logs}");
     reviews.load(Ordering::SeqCst)
 }
 
 #[tokio::test]
-async fn the_log_is_sent_with_the_client_certificate() {
+async fn request_log_is_sent_with_the_client_certificate() {
     for program in [envoy::binary(), envoy::oldest()] {
         assert_eq!(reviews_for_ten_batches(&program, false).await, 0);
     }
 }
 
 #[tokio::test]
-async fn the_log_is_sent_with_the_token_and_its_batches_cause_no_token_review() {
+async fn request_log_is_sent_with_the_token_and_causes_no_extra_token_review() {
     for program in [envoy::binary(), envoy::oldest()] {
         assert_eq!(reviews_for_ten_batches(&program, true).await, 1, "only that of the xDS stream");
     }

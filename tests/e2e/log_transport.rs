@@ -4,37 +4,37 @@ use std::path::Path;
 use std::time::Duration;
 
 use gateway_shared::xds::LOG_CLUSTER;
-use gateway_tests::backend::Backend;
-use gateway_tests::certificates::{Authority, secret};
+use gateway_tests::backend::EchoBackend;
+use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::get;
-use gateway_tests::dice::Dice;
+use gateway_tests::dice::SeededRng;
 use gateway_tests::envoy::{self, free_port};
-use gateway_tests::host::Host;
+use gateway_tests::host::StandaloneAgent;
 use gateway_tests::host_admin::{process_id, stat};
 use gateway_tests::load::Load;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::wait;
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::with_settings;
+use crate::gateway_with_envoy_proxy;
 
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 
 /// An agent with the EnvoyProxy `spec` whose Envoy serves requests on the returned port.
-async fn serving(spec: &str, cart: &Backend) -> (Host, u16) {
+async fn start_with_envoy_proxy(spec: &str, cart: &EchoBackend) -> (StandaloneAgent, u16) {
     let port = free_port();
     let route = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
-    let gateway = with_settings(spec).replace("PORT", &port.to_string());
-    let host = Host::start(
+    let gateway = gateway_with_envoy_proxy(spec).replace("PORT", &port.to_string());
+    let host = StandaloneAgent::start(
         AGENT,
         &envoy::binary(),
         &[&gateway, &service("shop", "cart", &[("127.0.0.1", cart.port)]), &route],
     );
-    get("x/").until(port, |answer| answer.status == 200, || host.log()).await;
+    get("x/").send_until(port, |response| response.status == 200, || host.log()).await;
     (host, port)
 }
 
-async fn until_counted(host: &Host, name: &str, least: u64) {
+async fn wait_for_counter(host: &StandaloneAgent, name: &str, least: u64) {
     wait::until(name, async || match stat(&host.state(), name).await {
         Ok(count) if count >= least => Ok(()),
         other => Err(other),
@@ -43,37 +43,38 @@ async fn until_counted(host: &Host, name: &str, least: u64) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn calls_to_a_frozen_agent_time_out_and_leave_the_xds_cluster_free() {
-    let cart = Backend::start("cart").await;
-    let (mut host, port) = serving("", &cart).await;
+async fn request_log_calls_to_a_frozen_agent_time_out_and_leave_the_xds_cluster_free() {
+    let cart = EchoBackend::start("cart").await;
+    let (mut host, port) = start_with_envoy_proxy("", &cart).await;
     let load = Load::start(2, port, &get("x/"));
-    until_counted(&host, &format!("cluster.{LOG_CLUSTER}.upstream_rq_200"), 1).await;
+    wait_for_counter(&host, &format!("cluster.{LOG_CLUSTER}.upstream_rq_200"), 1).await;
     let report = host.explain("Gateway", "infra", "edge").await.expect("an explanation").to_string();
     assert!(report.contains(", 1 healthy endpoint") && !report.contains(LOG_CLUSTER), "{report}");
 
     let agent = host.agent_id().and_then(|id| Pid::from_raw(id.cast_signed())).expect("the agent runs");
     kill_process(agent, Signal::STOP).expect("the agent can be stopped");
-    until_counted(&host, &format!("cluster.{LOG_CLUSTER}.upstream_rq_timeout"), 3).await;
+    wait_for_counter(&host, &format!("cluster.{LOG_CLUSTER}.upstream_rq_timeout"), 3).await;
     let xds_calls = stat(&host.state(), "cluster.xds_cluster.upstream_rq_total").await.expect("a counter");
     host.kill_agent();
     host.start_agent();
     assert_eq!(xds_calls, 1, "only the ADS stream");
-    until_counted(&host, "cluster.xds_cluster.upstream_rq_200", 2).await;
+    wait_for_counter(&host, "cluster.xds_cluster.upstream_rq_200", 2).await;
     assert_eq!(load.stop().await.failed, [""; 0]);
 }
 
 #[tokio::test]
-async fn the_log_of_a_fleet_that_overrides_the_xds_cluster_goes_through_that_cluster() {
-    let cart = Backend::start("cart").await;
+async fn request_log_uses_the_xds_cluster_if_the_bootstrap_overrides_it() {
+    let cart = EchoBackend::start("cart").await;
     let patch = "{op: replace, path: /static_resources/clusters/0/connect_timeout, value: 3s}";
-    let (host, _) = serving(&format!("bootstrap: {{type: JSONPatch, jsonPatches: [{patch}]}}"), &cart).await;
-    until_counted(&host, "cluster.xds_cluster.upstream_rq_200", 2).await;
+    let (host, _) =
+        start_with_envoy_proxy(&format!("bootstrap: {{type: JSONPatch, jsonPatches: [{patch}]}}"), &cart).await;
+    wait_for_counter(&host, "cluster.xds_cluster.upstream_rq_200", 2).await;
     assert_eq!(stat(&host.state(), &format!("cluster.{LOG_CLUSTER}.membership_total")).await.ok(), Some(0));
 }
 
 /// The Gateway with a random selection of listeners, and policies that change their filters. The ports are for HTTP,
 /// HTTPS, TCP and UDP; the UDP listener keeps Envoy running when it has no other.
-fn shuffled(dice: &mut Dice, [http, https, tcp, udp]: [u16; 4], round: usize) -> (String, [bool; 4]) {
+fn random_gateway(dice: &mut SeededRng, [http, https, tcp, udp]: [u16; 4], round: usize) -> (String, [bool; 4]) {
     let has = [(); 4].map(|()| dice.below(2) == 0);
     let tls = |name: &str| {
         format!(
@@ -106,14 +107,14 @@ fn shuffled(dice: &mut Dice, [http, https, tcp, udp]: [u16; 4], round: usize) ->
 }
 
 /// The agent's log without Envoy's access log.
-fn problems(host: &Host) -> String {
+fn problems(host: &StandaloneAgent) -> String {
     host.log().lines().filter(|line| !line.contains(" INFO ")).collect::<Vec<_>>().join("\n")
 }
 
 /// Changes listeners and restarts the agent under traffic. `CHURN_ROUNDS` makes the run longer.
 async fn survives_listener_churn(program: &Path, seed: u64) {
     let rounds = std::env::var("CHURN_ROUNDS").map_or(10, |it| it.parse().expect("CHURN_ROUNDS is a number"));
-    let (cart, authority, mut dice) = (Backend::start("cart").await, Authority::new(), Dice::new(seed));
+    let (cart, authority, mut dice) = (EchoBackend::start("cart").await, TestCa::new(), SeededRng::new(seed));
     let ports @ [http, https, tcp, _] = [(); 4].map(|()| free_port());
     let fixed = [
         service("shop", "cart", &[("127.0.0.1", cart.port)]),
@@ -122,24 +123,24 @@ async fn survives_listener_churn(program: &Path, seed: u64) {
         secret("infra", "a", &authority.certificate("a.test")),
         secret("infra", "b", &authority.certificate("b.test")),
     ];
-    let mut host = Host::start(AGENT, program, &fixed.each_ref().map(String::as_str));
+    let mut host = StandaloneAgent::start(AGENT, program, &fixed.each_ref().map(String::as_str));
     let loads = [http, https, tcp].map(|port| Load::start(1, port, &get("x/")));
     let mut envoy = None;
     for round in 0..rounds {
         // This change is replaced while Envoy may still be applying it.
-        host.write("gateway.yaml", &[&shuffled(&mut dice, ports, round).0]);
+        host.write("gateway.yaml", &[&random_gateway(&mut dice, ports, round).0]);
         tokio::time::sleep(Duration::from_millis(dice.below(300) as u64)).await;
         if round % 4 == 3 {
             host.kill_agent();
             host.start_agent();
         }
-        let (gateway, has) = shuffled(&mut dice, ports, round);
+        let (gateway, has) = random_gateway(&mut dice, ports, round);
         host.write("gateway.yaml", &[&gateway]);
         wait::until(&format!("the listeners of round {round}"), async || {
             let tls = async |url: &str| get(url).over_tls(https, authority.client_config()).await;
             let answers =
-                [get("x/").of(http).await, tls("a.test/").await, tls("b.test/").await, get("x/").of(tcp).await];
-            let serves = answers.each_ref().map(|it| it.as_ref().is_ok_and(|answer| answer.status == 200));
+                [get("x/").send(http).await, tls("a.test/").await, tls("b.test/").await, get("x/").send(tcp).await];
+            let serves = answers.each_ref().map(|it| it.as_ref().is_ok_and(|response| response.status == 200));
             let warming = stat(&host.state(), "listener_manager.total_listeners_warming").await?;
             anyhow::ensure!(
                 serves == has && warming == 0,

@@ -61,22 +61,22 @@ mod waiting;
 mod wasm;
 
 use gateway_tests::agent::Agent;
-use gateway_tests::backend::Backend;
-use gateway_tests::client::{Answer, Ask};
+use gateway_tests::backend::EchoBackend;
+use gateway_tests::client::{TestRequest, TestResponse};
 use gateway_tests::envoy::{self, Envoy, free_port};
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 
 /// An agent in this process, one Envoy and two backends, the Services `shop/cart` and `shop/stock`.
-struct Serving {
+struct GatewayFixture {
     agent: Agent,
     envoy: Envoy,
     /// Where Envoy takes requests.
     port: u16,
-    cart: Backend,
-    stock: Backend,
+    cart: EchoBackend,
+    stock: EchoBackend,
 }
 
-impl Serving {
+impl GatewayFixture {
     /// Starts everything, with these objects more.
     async fn start(documents: &[&str]) -> Self {
         let gateway = GATEWAY.replace("port: 8080", "port: PORT");
@@ -91,7 +91,7 @@ impl Serving {
     /// The same with `more` at the end of the agent's configuration.
     async fn configured(more: &str, gateway: &str, documents: &[&str]) -> Self {
         let program = envoy::binary();
-        let (cart, stock) = (Backend::start("cart").await, Backend::start("stock").await);
+        let (cart, stock) = (EchoBackend::start("cart").await, EchoBackend::start("stock").await);
         let port = free_port();
         let base = [
             gateway.replace("PORT", &port.to_string()),
@@ -99,42 +99,46 @@ impl Serving {
             service("shop", "stock", &[("127.0.0.1", stock.port)]),
         ];
         let all: Vec<&str> = base.iter().map(String::as_str).chain(documents.iter().copied()).collect();
-        let agent = Agent::configured(more, &all).await;
+        let agent = Agent::start_with_config(more, &all).await;
         let envoy = Envoy::start(&program, "infra/edge", agent.xds());
         Self { agent, envoy, port, cart, stock }
     }
 
     /// With one HTTPRoute `shop/checkout` of this specification.
-    async fn route(spec: &str) -> Self {
+    async fn with_route(spec: &str) -> Self {
         Self::start(&[&http_route("checkout", spec)]).await
     }
 
-    /// Asks until Envoy answers and `holds` says so of the answer.
-    async fn until(&self, ask: &Ask, holds: impl Fn(&Answer) -> bool) -> Answer {
-        ask.until(self.port, holds, || self.envoy.log()).await
+    /// Asks until Envoy answers and `is_expected` says so of the answer.
+    async fn wait_for_response(
+        &self,
+        request: &TestRequest,
+        is_expected: impl Fn(&TestResponse) -> bool,
+    ) -> TestResponse {
+        request.send_until(self.port, is_expected, || self.envoy.log()).await
     }
 
     /// Asks once Envoy serves: until then there is nobody, or 503 and 404 from a configuration that is not whole yet.
-    async fn ask(&self, ask: &Ask) -> Answer {
-        self.until(ask, |answer| answer.status < 400).await
+    async fn wait_for_success(&self, request: &TestRequest) -> TestResponse {
+        self.wait_for_response(request, |response| response.status < 400).await
     }
 
     /// What Envoy refuses of what it was sent.
-    fn rejections(&self) -> Vec<String> {
+    fn nacks(&self) -> Vec<String> {
         let proxies = self.agent.ledger().read();
         let types = proxies.iter().flat_map(|proxy| proxy.types.values());
         types.filter_map(|of_type| of_type.rejected.as_ref()).map(|rejection| rejection.text.clone()).collect()
     }
 
     /// The status, once Envoy serves this question with another question.
-    async fn status_once_serving(&self, serves: &Ask, ask: &Ask) -> u16 {
-        self.ask(serves).await;
-        ask.of(self.port).await.map_or(0, |answer| answer.status)
+    async fn status_once_serving(&self, serves: &TestRequest, request: &TestRequest) -> u16 {
+        self.wait_for_success(serves).await;
+        request.send(self.port).await.map_or(0, |response| response.status)
     }
 }
 
-/// The Gateway for [`Serving::with_gateway`], and an EnvoyProxy of its own with this `spec`.
-fn with_settings(spec: &str) -> String {
+/// The Gateway for [`GatewayFixture::with_gateway`], and an EnvoyProxy of its own with this `spec`.
+fn gateway_with_envoy_proxy(spec: &str) -> String {
     let reference = "  infrastructure: {parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: edge}}";
     let gateway =
         GATEWAY.replace("port: 8080", "port: PORT").replace("  listeners:", &format!("{reference}\n  listeners:"));
@@ -150,16 +154,16 @@ spec: {{{spec}}}
 }
 
 /// A policy of this kind on the HTTPRoute `name`, which takes requests for `name.example.com`.
-fn with_policy(kind: &str, name: &str, asks: &str) -> String {
+fn route_with_policy(kind: &str, name: &str, spec: &str) -> String {
     let route = http_route(
         name,
         &format!("  hostnames: [{name}.example.com]\n  rules: [{{backendRefs: [{{name: cart, port: 80}}]}}]"),
     );
-    format!("{route}---{}", policy(kind, name, asks))
+    format!("{route}---{}", policy(kind, name, spec))
 }
 
 /// A policy of this kind for the HTTPRoute `name` alone.
-fn policy(kind: &str, name: &str, asks: &str) -> String {
+fn policy(kind: &str, name: &str, spec: &str) -> String {
     format!(
         "
 apiVersion: gateway.envoyproxy.io/v1alpha1
@@ -167,7 +171,7 @@ kind: {kind}
 metadata: {{name: {name}, namespace: shop}}
 spec:
   targetRefs: [{{group: gateway.networking.k8s.io, kind: HTTPRoute, name: {name}}}]
-{asks}
+{spec}
 "
     )
 }

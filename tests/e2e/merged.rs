@@ -1,7 +1,7 @@
 //! Gateways of one class that share their proxies.
 
 use gateway_tests::agent::Agent;
-use gateway_tests::backend::Backend;
+use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
 use gateway_tests::envoy::{self, Envoy, free_port};
 use gateway_tests::manifests::service;
@@ -24,7 +24,7 @@ spec: {{parentRefs: [{{name: edge}}], rules: [{{backendRefs: [{{name: {backend},
 }
 
 #[tokio::test]
-async fn gateways_of_two_namespaces_are_served_by_one_envoy() {
+async fn merged_gateways_of_two_namespaces_are_served_by_one_envoy() {
     const CLASS: &str = "
 apiVersion: gateway.networking.k8s.io/v1
 kind: GatewayClass
@@ -39,7 +39,7 @@ metadata: {name: merged, namespace: infra}
 spec: {mergeGateways: true}
 ";
     let program = envoy::binary();
-    let (cart, stock) = (Backend::start("cart").await, Backend::start("stock").await);
+    let (cart, stock) = (EchoBackend::start("cart").await, EchoBackend::start("stock").await);
     let (shared, own) = (free_port(), free_port());
     let other = gateway("other", own, "*.example.org", "stock")
         .replace("name: edge", "name: own")
@@ -59,10 +59,10 @@ spec: {mergeGateways: true}
         ("www.example.com/", shared, "stock"),
         ("www.example.org/", own, "stock"),
     ] {
-        let answer = get(url).until(port, |answer| answer.status == 200, || envoy.log()).await;
-        assert_eq!(answer.backend(), backend, "{url}");
+        let response = get(url).send_until(port, |response| response.status == 200, || envoy.log()).await;
+        assert_eq!(response.backend(), backend, "{url}");
     }
-    assert_eq!(get("example.net/").of(shared).await.unwrap().status, 404);
+    assert_eq!(get("example.net/").send(shared).await.unwrap().status, 404);
     for name in ["shop/edge", "other/edge", "other/own"] {
         agent.expect_status("Gateway", name, "conditions: [{type: Accepted, status: 'True'}]").await;
     }

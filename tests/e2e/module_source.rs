@@ -33,18 +33,18 @@ struct Content {
 
 /// The server. It stops when it is dropped.
 #[derive(Debug)]
-pub(crate) struct ModuleSource {
+pub(crate) struct WasmServer {
     pub(crate) port: u16,
     content: Arc<Mutex<Content>>,
     task: JoinHandle<std::io::Result<()>>,
 }
 
-impl ModuleSource {
+impl WasmServer {
     pub(crate) async fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has a free port");
         let port = listener.local_addr().expect("a bound socket has an address").port();
         let content = Arc::new(Mutex::new(Content { port, ..Content::default() }));
-        let router = Router::new().fallback(answer).with_state(Arc::clone(&content));
+        let router = Router::new().fallback(handle_request).with_state(Arc::clone(&content));
         Self { port, content, task: tokio::spawn(async move { axum::serve(listener, router).await }) }
     }
 
@@ -79,13 +79,13 @@ impl ModuleSource {
     }
 }
 
-impl Drop for ModuleSource {
+impl Drop for WasmServer {
     fn drop(&mut self) {
         self.task.abort();
     }
 }
 
-async fn answer(State(content): State<Arc<Mutex<Content>>>, request: Request) -> Response {
+async fn handle_request(State(content): State<Arc<Mutex<Content>>>, request: Request) -> Response {
     let content = content.lock().expect("nobody panicked with it");
     let path = request.uri().path();
     if content.is_down {
@@ -117,7 +117,7 @@ fn authorization(headers: &HeaderMap) -> &str {
 }
 
 /// A module that adds `x-guard` with this value to every response.
-pub(crate) fn guard(value: &str) -> Vec<u8> {
+pub(crate) fn header_module(value: &str) -> Vec<u8> {
     let length = value.len();
     let text = format!(
         r#"(module

@@ -2,15 +2,15 @@
 
 use std::time::{Duration, SystemTime};
 
-use gateway_tests::certificates::{Authority, secret};
+use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::get;
 use gateway_tests::envoy::free_port;
 use gateway_tests::manifests::{GATEWAY, http_route};
 use gateway_tests::prometheus::{Prometheus, Series, dashboard_queries, promtool, shipped};
 use gateway_tests::wait;
 
-use crate::Serving;
-use crate::quarantine::patch;
+use crate::GatewayFixture;
+use crate::quarantine::virtual_host_patch;
 
 /// Waits until `query` returns a series.
 async fn series(prometheus: &Prometheus, query: &str) -> Series {
@@ -47,10 +47,12 @@ fn every_alert_is_tested_and_documented() {
 
 #[tokio::test]
 async fn a_nack_and_a_stopped_agent_raise_their_alerts() {
-    let serving =
-        Serving::route("  hostnames: [shop.example.com]\n  rules: [{backendRefs: [{name: cart, port: 80}]}]").await;
-    let prometheus = Prometheus::start(&[serving.agent.metrics()]).unwrap();
-    serving.ask(&get("shop.example.com/")).await;
+    let fixture = GatewayFixture::with_route(
+        "  hostnames: [shop.example.com]\n  rules: [{backendRefs: [{name: cart, port: 80}]}]",
+    )
+    .await;
+    let prometheus = Prometheus::start(&[fixture.agent.metrics()]).unwrap();
+    fixture.wait_for_success(&get("shop.example.com/")).await;
     for query in [
         "gateway_agent_build_info == 1",
         r#"watchable_depth{runner="gateway-api"} == 0"#,
@@ -72,15 +74,15 @@ async fn a_nack_and_a_stopped_agent_raise_their_alerts() {
     expect_alerts(&prometheus, &[]).await;
 
     // Envoy rejects a route configuration that has a domain twice.
-    serving.agent.write("patch.yaml", &[&patch("shop.example.com")]);
+    fixture.agent.write("patch.yaml", &[&virtual_host_patch("shop.example.com")]);
     series(&prometheus, r#"ALERTS{alertname="GatewayConfigurationRejected", alertstate="firing"}"#).await;
     series(&prometheus, r#"xds_nack_total{typeURL=~".*RouteConfiguration"} > 0"#).await;
     expect_alerts(&prometheus, &["GatewayConfigurationRejected", "GatewayObjectQuarantined"]).await;
 
-    serving.agent.remove("patch.yaml");
+    fixture.agent.remove("patch.yaml");
     expect_alerts(&prometheus, &["GatewayConfigurationRejected"]).await;
 
-    drop(serving);
+    drop(fixture);
     expect_alerts(&prometheus, &["GatewayAgentDown", "GatewayAgentReplicaDown"]).await;
 }
 
@@ -92,20 +94,20 @@ async fn a_listener_certificate_alerts_before_and_after_it_expires() {
     );
     let gateway = GATEWAY.replace("port: 8080", "port: PORT").replace("  listeners:", &listener);
     let route = http_route("shop", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
-    let (serving, authority) = (Serving::with_gateway(&gateway, &[&route]).await, Authority::new());
-    let prometheus = Prometheus::start(&[serving.agent.metrics()]).unwrap();
+    let (fixture, authority) = (GatewayFixture::with_gateway(&gateway, &[&route]).await, TestCa::new());
+    let prometheus = Prometheus::start(&[fixture.agent.metrics()]).unwrap();
 
     let expiry = SystemTime::UNIX_EPOCH.elapsed().unwrap() + Duration::from_hours(72);
-    let soon = authority.until("shop.example.com", expiry);
-    serving.agent.write("secret.yaml", &[&secret("infra", "shop", &soon)]);
+    let soon = authority.expiring_at("shop.example.com", expiry);
+    fixture.agent.write("secret.yaml", &[&secret("infra", "shop", &soon)]);
     let query = r#"gateway_listener_certificate_expiry_timestamp_seconds{fleet="infra/edge", secret="infra/shop"}"#;
     assert_eq!(series(&prometheus, query).await.value(), expiry.as_secs() as f64);
     expect_alerts(&prometheus, &["GatewayListenerCertificateExpiring"]).await;
 
-    serving.agent.write("secret.yaml", &[&secret("infra", "shop", &authority.expired("shop.example.com"))]);
+    fixture.agent.write("secret.yaml", &[&secret("infra", "shop", &authority.expired("shop.example.com"))]);
     expect_alerts(&prometheus, &["GatewayListenerCertificateInvalid"]).await;
 
-    serving.agent.write("secret.yaml", &[&secret("infra", "shop", &authority.certificate("shop.example.com"))]);
+    fixture.agent.write("secret.yaml", &[&secret("infra", "shop", &authority.certificate("shop.example.com"))]);
     series(&prometheus, &format!("{query} > {}", expiry.as_secs())).await;
     expect_alerts(&prometheus, &[]).await;
 }

@@ -1,11 +1,11 @@
 //! Values that Envoy would refuse, each beside a good neighbour: whoever wrote one is told, nobody else notices.
 
 use gateway_tests::client::get;
-use gateway_tests::dice::Dice;
+use gateway_tests::dice::SeededRng;
 use gateway_tests::manifests::http_route;
 use gateway_tests::pieces::{EXPRESSIONS, FORMATS as FORMAT_PIECES};
 
-use crate::Serving;
+use crate::GatewayFixture;
 
 /// Values of headers, and whether Envoy can read them.
 const FORMATS: [(&str, bool); 12] = [
@@ -24,7 +24,7 @@ const FORMATS: [(&str, bool); 12] = [
 ];
 
 #[tokio::test]
-async fn a_header_that_cannot_be_filled_in_costs_its_own_rule() {
+async fn invalid_format_string_in_a_header_fails_only_its_own_rule() {
     let rules: String = FORMATS
         .iter()
         .enumerate()
@@ -38,21 +38,21 @@ async fn a_header_that_cannot_be_filled_in_costs_its_own_rule() {
         })
         .collect();
     let spec = format!("  rules:{rules}\n  - backendRefs: [{{name: cart, port: 80}}]");
-    let serving = Serving::start(&[&http_route("checkout", &spec)]).await;
+    let fixture = GatewayFixture::start(&[&http_route("checkout", &spec)]).await;
     let neighbour = get("x/");
     for (index, (value, good)) in FORMATS.iter().enumerate() {
-        let status = serving.status_once_serving(&neighbour, &get(&format!("x/{index}"))).await;
+        let status = fixture.status_once_serving(&neighbour, &get(&format!("x/{index}"))).await;
         assert_eq!(status, if *good { 200 } else { 500 }, "{value}");
     }
-    assert_eq!(serving.rejections(), [] as [&str; 0]);
-    let status = serving.agent.status("HTTPRoute", "shop/checkout");
+    assert_eq!(fixture.nacks(), [] as [&str; 0]);
+    let status = fixture.agent.status("HTTPRoute", "shop/checkout");
     let conditions = status.pointer("/parents/0/conditions").and_then(serde_json::Value::as_array);
     let partly = conditions.into_iter().flatten().find(|condition| condition["type"] == "PartiallyInvalid");
     assert_eq!(partly.map(|condition| &condition["reason"]), Some(&"UnsupportedValue".into()), "{status:#}");
 }
 
 #[tokio::test]
-async fn a_body_that_cannot_be_filled_in_costs_its_own_rule() {
+async fn invalid_format_string_in_a_direct_response_fails_only_its_own_rule() {
     let filter = |(index, (value, _)): (usize, &(&str, bool))| {
         format!(
             "
@@ -74,24 +74,24 @@ spec: {{directResponse: {{statusCode: 200, body: {{type: Inline, inline: '{value
     let filters: Vec<String> = FORMATS.iter().enumerate().map(filter).collect();
     let rules: String = (0..FORMATS.len()).map(rule).collect();
     let spec = format!("  rules:{rules}\n  - backendRefs: [{{name: cart, port: 80}}]");
-    let serving = Serving::start(&[&filters.join("---"), &http_route("checkout", &spec)]).await;
+    let fixture = GatewayFixture::start(&[&filters.join("---"), &http_route("checkout", &spec)]).await;
     let neighbour = get("x/");
     for (index, (value, good)) in FORMATS.iter().enumerate() {
-        let status = serving.status_once_serving(&neighbour, &get(&format!("x/{index}"))).await;
+        let status = fixture.status_once_serving(&neighbour, &get(&format!("x/{index}"))).await;
         assert_eq!(status, if *good { 200 } else { 500 }, "{value}");
     }
-    assert_eq!(serving.rejections(), [] as [&str; 0]);
+    assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
 
 /// Some pieces in a row, as a quoted text.
-fn text(dice: &mut Dice, pieces: &[&str]) -> String {
+fn text(dice: &mut SeededRng, pieces: &[&str]) -> String {
     serde_json::to_string(dice.text(pieces).trim()).unwrap_or_default()
 }
 
 #[tokio::test]
-async fn no_snapshot_is_refused_whatever_is_written_beside_a_good_route() {
+async fn random_regexes_and_format_strings_cause_no_nack() {
     const SEED: u64 = 0x5eed;
-    let mut dice = Dice::new(SEED);
+    let mut dice = SeededRng::new(SEED);
     let odd: Vec<String> = (0..10)
         .map(|route| {
             let rules: String = (0..16)
@@ -113,7 +113,7 @@ async fn no_snapshot_is_refused_whatever_is_written_beside_a_good_route() {
         .collect();
     let good = http_route("good", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
     let documents: Vec<&str> = odd.iter().map(String::as_str).chain([good.as_str()]).collect();
-    let serving = Serving::start(&documents).await;
-    assert_eq!(serving.ask(&get("x/")).await.backend(), "cart", "seed {SEED}");
-    assert_eq!(serving.rejections(), [] as [&str; 0], "seed {SEED}");
+    let fixture = GatewayFixture::start(&documents).await;
+    assert_eq!(fixture.wait_for_success(&get("x/")).await.backend(), "cart", "seed {SEED}");
+    assert_eq!(fixture.nacks(), [] as [&str; 0], "seed {SEED}");
 }

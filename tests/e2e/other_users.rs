@@ -5,10 +5,10 @@ use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use gateway_tests::backend::Backend;
+use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
 use gateway_tests::envoy::{self, free_port};
-use gateway_tests::host::Host;
+use gateway_tests::host::StandaloneAgent;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
@@ -28,21 +28,24 @@ fn open_to_others(path: &Path) -> Option<bool> {
     let open = "import socket, sys; p = sys.argv[1]; s = socket.socket(socket.AF_UNIX)\n\
                 s.connect(p) if p.endswith('.sock') else open(p)";
     let nobody = Command::new("python3").args(["-c", open]).arg(path).uid(65534).gid(65534).output().ok()?;
-    let said = String::from_utf8_lossy(&nobody.stderr).into_owned();
-    assert!(nobody.status.success() || said.contains("PermissionError"), "{}: {said}", path.display());
+    let stderr = String::from_utf8_lossy(&nobody.stderr).into_owned();
+    assert!(nobody.status.success() || stderr.contains("PermissionError"), "{}: {stderr}", path.display());
     Some(nobody.status.success())
 }
 
 #[tokio::test]
-async fn nobody_else_reaches_xds_the_api_or_envoys_admin_interface() {
+async fn other_users_cannot_reach_the_xds_api_or_admin_sockets() {
     let program = envoy::binary();
-    let cart = Backend::start("cart").await;
+    let cart = EchoBackend::start("cart").await;
     let port = free_port();
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));
     let checkout = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
-    let host =
-        Host::start(AGENT, &program, &[&gateway, &service("shop", "cart", &[("127.0.0.1", cart.port)]), &checkout]);
-    get("x/").until(port, |answer| answer.status == 200, || host.log()).await;
+    let host = StandaloneAgent::start(
+        AGENT,
+        &program,
+        &[&gateway, &service("shop", "cart", &[("127.0.0.1", cart.port)]), &checkout],
+    );
+    get("x/").send_until(port, |response| response.status == 200, || host.log()).await;
     host.explain("HTTPRoute", "shop", "checkout").await.unwrap();
 
     // Everybody may enter the folder of the test, so that what is in it has to look after itself.
@@ -50,15 +53,15 @@ async fn nobody_else_reaches_xds_the_api_or_envoys_admin_interface() {
         std::fs::set_permissions(folder, std::fs::Permissions::from_mode(0o755)).unwrap();
     }
     let folders = ["fleets", "sockets"].map(|name| host.state().join(name));
-    let known: Vec<PathBuf> = folders.iter().flat_map(|folder| files(folder)).collect();
-    let sockets = known.iter().filter(|path| path.metadata().unwrap().file_type().is_socket());
+    let private_files: Vec<PathBuf> = folders.iter().flat_map(|folder| files(folder)).collect();
+    let sockets = private_files.iter().filter(|path| path.metadata().unwrap().file_type().is_socket());
     let mut names: Vec<&str> = sockets.filter_map(|path| path.file_name()?.to_str()).collect();
     names.sort_unstable();
     assert_eq!(names, ["admin.sock", "api.sock", "guard.sock", "xds.sock"]);
     assert_eq!(folders.map(|folder| mode(&folder)), [Some(0o700); 2]);
     match open_to_others(&host.configuration()) {
         // Envoy's log is open to whoever reaches it; nobody does.
-        Some(true) => assert_eq!(known.iter().find(|path| open_to_others(path) != Some(false)), None),
+        Some(true) => assert_eq!(private_files.iter().find(|path| open_to_others(path) != Some(false)), None),
         _ => eprintln!("not tried as another user: that takes root and python3"),
     }
 }

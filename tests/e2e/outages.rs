@@ -3,19 +3,19 @@
 use gateway_shared::reports::report::{Report, Severity, Verdict};
 use gateway_tests::client::get;
 use gateway_tests::envoy::{self, free_port};
-use gateway_tests::host::Host;
+use gateway_tests::host::StandaloneAgent;
 use gateway_tests::manifests::{GATEWAY, service};
 use gateway_tests::oidc::cookies;
 use gateway_tests::wait;
 
-use crate::with_policy;
+use crate::route_with_policy;
 
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 
 /// Checks that the HTTPRoute `shop/page` and its policy of kind `policy` both have a finding with this code and
 /// severity, whose cause contains all `words`. An error has the whole report.
-pub(crate) async fn route_and_policy_report(
-    host: &Host,
+pub(crate) async fn ensure_finding_on_route_and_policy(
+    host: &StandaloneAgent,
     policy: &str,
     code: &str,
     severity: Severity,
@@ -37,7 +37,7 @@ pub(crate) async fn route_and_policy_report(
 }
 
 #[tokio::test]
-async fn a_token_endpoint_that_is_down_is_named_on_the_route_and_the_policy() {
+async fn explain_reports_an_oidc_token_endpoint_outage_on_the_route_and_the_policy() {
     let (port, issuer) = (free_port(), format!("http://127.0.0.1:{}", free_port()));
     let token_endpoint = format!("{issuer}/token");
     let login = format!(
@@ -51,23 +51,23 @@ async fn a_token_endpoint_that_is_down_is_named_on_the_route_and_the_policy() {
         service("shop", "cart", &[("127.0.0.1", free_port())]),
         "{apiVersion: v1, kind: Secret, metadata: {name: client, namespace: shop}, stringData: {client-secret: test}}"
             .to_owned(),
-        with_policy("SecurityPolicy", "page", &login),
+        route_with_policy("SecurityPolicy", "page", &login),
     ];
-    let host = Host::start(AGENT, &envoy::binary(), &documents.each_ref().map(String::as_str));
+    let host = StandaloneAgent::start(AGENT, &envoy::binary(), &documents.each_ref().map(String::as_str));
     let page = get("page.example.com/");
-    page.until(port, |answer| answer.status == 302, || host.log()).await;
+    page.send_until(port, |response| response.status == 302, || host.log()).await;
     wait::until("the finding for the token endpoint", async || -> anyhow::Result<()> {
         // As in a browser, a redirect precedes each callback.
         for _ in 0..6 {
-            let redirect = page.of(port).await?;
+            let redirect = page.send(port).await?;
             let location = redirect.header("location").unwrap_or_default();
             let state = location.split(['?', '&']).find_map(|part| part.strip_prefix("state=")).unwrap_or_default();
             let callback = get(&format!("page.example.com/oauth2/callback?code=c&state={state}"));
-            let answer = callback.header("cookie", &cookies(&redirect)).of(port).await?;
-            anyhow::ensure!(!state.is_empty() && answer.status == 401, "{redirect:?}\n{answer:?}\n{}", host.log());
+            let response = callback.header("cookie", &cookies(&redirect)).send(port).await?;
+            anyhow::ensure!(!state.is_empty() && response.status == 401, "{redirect:?}\n{response:?}\n{}", host.log());
         }
         let words = ["OIDC provider", token_endpoint.as_str(), "got 401"];
-        route_and_policy_report(&host, "SecurityPolicy", "EGX-5114", Severity::Error, &words).await
+        ensure_finding_on_route_and_policy(&host, "SecurityPolicy", "EGX-5114", Severity::Error, &words).await
     })
     .await;
 }

@@ -1,45 +1,45 @@
 //! Ports that somebody else has: said by name, and taken over when they come free.
 
 use gateway_shared::xds::table::ResourceType;
-use gateway_tests::backend::Backend;
+use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
 use gateway_tests::envoy::{self, free_port};
-use gateway_tests::host::Host;
+use gateway_tests::host::StandaloneAgent;
 use gateway_tests::load::Load;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::wait;
 
-use crate::Serving;
+use crate::GatewayFixture;
 
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 
 #[tokio::test]
-async fn a_port_that_was_held_is_served_once_it_is_free() {
+async fn port_in_use_is_reported_and_served_once_it_is_free() {
     let port = free_port();
     let holder = std::net::TcpListener::bind(("0.0.0.0", port)).unwrap();
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));
     let route = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
-    let serving = Serving::with_gateway(&gateway, &[&route]).await;
+    let fixture = GatewayFixture::with_gateway(&gateway, &[&route]).await;
     wait::until("a rejection", async || {
-        let proxies = serving.agent.ledger().read();
+        let proxies = fixture.agent.ledger().read();
         let listeners = proxies.iter().find_map(|proxy| proxy.types.get(&ResourceType::Listener));
         listeners.and_then(|it| it.rejected.as_ref()).map(|_| ()).ok_or_else(|| format!("{proxies:?}"))
     })
     .await;
-    let report = serving.agent.explain("HTTPRoute", "shop", "checkout").await.to_string();
+    let report = fixture.agent.explain("HTTPRoute", "shop", "checkout").await.to_string();
     assert!(report.contains("EGX-4104") && report.contains(&format!(":{port}")), "{report}");
 
     drop(holder);
-    get("x/").until(port, |answer| answer.status == 200, || serving.envoy.log()).await;
+    get("x/").send_until(port, |response| response.status == 200, || fixture.envoy.log()).await;
     wait::until("no finding", async || {
-        let report = serving.agent.explain("HTTPRoute", "shop", "checkout").await.to_string();
+        let report = fixture.agent.explain("HTTPRoute", "shop", "checkout").await.to_string();
         if report.contains("EGX-4104") { Err(report) } else { Ok(()) }
     })
     .await;
 }
 
 #[tokio::test]
-async fn of_two_gateways_with_one_port_the_one_that_runs_keeps_it() {
+async fn running_gateway_keeps_its_port_when_a_new_gateway_claims_it() {
     let program = envoy::binary();
     let port = free_port();
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));
@@ -52,11 +52,11 @@ spec: {{gatewayClassName: eg, listeners: [{{name: http, protocol: HTTP, port: {p
     );
     // It comes first by name, and last in time.
     let other = other.replace("name: other", "name: another");
-    let cart = Backend::start("cart").await;
+    let cart = EchoBackend::start("cart").await;
     let service = service("shop", "cart", &[("127.0.0.1", cart.port)]);
     let route = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
-    let mut host = Host::start(AGENT, &program, &[&gateway, &service, &route]);
-    get("x/").until(port, |answer| answer.status == 200, || host.log()).await;
+    let mut host = StandaloneAgent::start(AGENT, &program, &[&gateway, &service, &route]);
+    get("x/").send_until(port, |response| response.status == 200, || host.log()).await;
     let load = Load::start(2, port, &get("x/"));
     host.write("other.yaml", &[&other]);
     for restart in [false, true] {
@@ -79,14 +79,14 @@ spec: {{gatewayClassName: eg, listeners: [{{name: http, protocol: HTTP, port: {p
 
 /// Envoy refuses a listener whose address another one has, even if that one moves in the same change.
 #[tokio::test]
-async fn listeners_exchange_their_ports() {
+async fn listeners_that_swap_ports_cause_no_nack() {
     let (class, _) = GATEWAY.split_once("---").unwrap();
     let route = |name: &str, backend: &str| {
         let to = format!("  rules: [{{backendRefs: [{{name: {backend}, port: 80}}]}}]");
         http_route(name, &to).replace("namespace: infra", &format!("namespace: infra, sectionName: {name}"))
     };
-    let serving = Serving::with_gateway(class, &[&route("a", "cart"), &route("b", "stock")]).await;
-    let ports = [serving.port, free_port()];
+    let fixture = GatewayFixture::with_gateway(class, &[&route("a", "cart"), &route("b", "stock")]).await;
+    let ports = [fixture.port, free_port()];
     for [a, b] in [ports, [ports[1], ports[0]], ports] {
         let gateway = format!(
             "
@@ -99,10 +99,10 @@ spec:
   - {{name: a, protocol: HTTP, port: {a}, allowedRoutes: {{namespaces: {{from: All}}}}}}
   - {{name: b, protocol: HTTP, port: {b}, allowedRoutes: {{namespaces: {{from: All}}}}}}"
         );
-        serving.agent.write("gateway.yaml", &[&gateway]);
+        fixture.agent.write("gateway.yaml", &[&gateway]);
         for (port, backend) in [(a, "cart"), (b, "stock")] {
-            get("x/").until(port, |answer| answer.backend() == backend, || serving.envoy.log()).await;
+            get("x/").send_until(port, |response| response.backend() == backend, || fixture.envoy.log()).await;
         }
-        assert_eq!(serving.rejections(), [] as [&str; 0]);
+        assert_eq!(fixture.nacks(), [] as [&str; 0]);
     }
 }

@@ -3,7 +3,7 @@
 use gateway_tests::client::get;
 use gateway_tests::manifests::http_route;
 
-use crate::Serving;
+use crate::GatewayFixture;
 
 const PREFIXES: [&str; 3] = ["/foo", "/foo/", "/"];
 const REPLACEMENTS: [&str; 4] = ["/xyz", "/xyz/", "/", ""];
@@ -35,32 +35,36 @@ fn route(host: &str, kind: &str, filter: &str, rest: &str) -> String {
 }
 
 #[tokio::test]
-async fn slashes_at_the_ends_do_not_count() {
+async fn replace_prefix_match_ignores_trailing_slashes_in_rewrites_and_redirects() {
     let rewrites = route("rewrite", "URLRewrite", "urlRewrite", "    backendRefs: [{name: cart, port: 80}]");
     let redirects = route("redirect", "RequestRedirect", "requestRedirect", "");
-    let serving = Serving::start(&[&rewrites, &redirects]).await;
+    let fixture = GatewayFixture::start(&[&rewrites, &redirects]).await;
     for (prefix, replacement, name) in combinations() {
         for (below, replaced, dropped) in PATHS {
-            let asked = format!("{}{below}", prefix.trim_end_matches('/'));
+            let request_path = format!("{}{below}", prefix.trim_end_matches('/'));
             // Nothing stands behind `/`, so it is replaced as a whole.
-            let asked_for_root = prefix == "/" && below == "/";
-            if asked.is_empty() {
+            let is_root = prefix == "/" && below == "/";
+            if request_path.is_empty() {
                 continue;
             }
-            let wanted = match (replacement.trim_end_matches('/'), asked_for_root) {
+            let wanted = match (replacement.trim_end_matches('/'), is_root) {
                 ("", _) => dropped,
                 (_, true) => "/xyz",
                 _ => replaced,
             };
-            let what = format!("{asked} with {prefix} replaced by {replacement:?}");
-            let answer = serving.ask(&get(&format!("rewrite.example.com{asked}")).header("x-case", &name)).await;
-            assert_eq!(answer.asked("path"), wanted, "rewrite of {what}");
-            let answer = serving.ask(&get(&format!("redirect.example.com{asked}")).header("x-case", &name)).await;
-            let location = answer.header("location").unwrap_or_default();
+            let description = format!("{request_path} with {prefix} replaced by {replacement:?}");
+            let response = fixture
+                .wait_for_success(&get(&format!("rewrite.example.com{request_path}")).header("x-case", &name))
+                .await;
+            assert_eq!(response.echoed("path"), wanted, "rewrite of {description}");
+            let response = fixture
+                .wait_for_success(&get(&format!("redirect.example.com{request_path}")).header("x-case", &name))
+                .await;
+            let location = response.header("location").unwrap_or_default();
             let path = location.split_once("example.com").map_or("", |(_, path)| path);
             let path = path.find('/').map_or("", |at| path.get(at..).unwrap_or_default());
-            assert_eq!(path, wanted, "redirect of {what}: {location}");
+            assert_eq!(path, wanted, "redirect of {description}: {location}");
         }
     }
-    assert_eq!(serving.rejections(), [] as [&str; 0]);
+    assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }

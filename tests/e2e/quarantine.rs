@@ -2,14 +2,14 @@
 
 use std::time::{Duration, Instant};
 
-use gateway_tests::backend::Backend;
+use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
 use gateway_tests::envoy::{self, free_port};
-use gateway_tests::host::Host;
+use gateway_tests::host::StandaloneAgent;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::wait;
 
-use crate::Serving;
+use crate::GatewayFixture;
 
 /// So many routes share the port.
 const ROUTES: usize = 200;
@@ -27,7 +27,7 @@ fn routes(version: &str) -> String {
 }
 
 /// A patch that adds a virtual host for these domains.
-pub(crate) fn patch(domain: &str) -> String {
+pub(crate) fn virtual_host_patch(domain: &str) -> String {
     format!(
         "apiVersion: gateway.envoyproxy.io/v1alpha1
 kind: EnvoyPatchPolicy
@@ -50,31 +50,31 @@ spec:
 }
 
 #[tokio::test]
-async fn the_others_change_within_a_second() {
-    let serving = Serving::start(&[]).await;
-    serving.agent.write("routes.yaml", &[&routes("a")]);
-    let ask = get("r7.example.com/");
-    serving.ask(&ask).await;
-    let before = serving.agent.status("HTTPRoute", "shop/r7");
+async fn nacked_patch_is_quarantined_and_other_routes_keep_updating() {
+    let fixture = GatewayFixture::start(&[]).await;
+    fixture.agent.write("routes.yaml", &[&routes("a")]);
+    let request = get("r7.example.com/");
+    fixture.wait_for_success(&request).await;
+    let before = fixture.agent.status("HTTPRoute", "shop/r7");
 
     // Envoy refuses a whole configuration in which a domain stands twice.
-    serving.agent.write("patch.yaml", &[&patch("r7.example.com")]);
+    fixture.agent.write("patch.yaml", &[&virtual_host_patch("r7.example.com")]);
     let refused = "ancestors: [{conditions: [{type: Accepted, status: 'False', reason: Invalid}]}]";
-    serving.agent.expect_status("EnvoyPatchPolicy", "infra/by-hand", refused).await;
-    let message = serving.agent.status("EnvoyPatchPolicy", "infra/by-hand").to_string();
+    fixture.agent.expect_status("EnvoyPatchPolicy", "infra/by-hand", refused).await;
+    let message = fixture.agent.status("EnvoyPatchPolicy", "infra/by-hand").to_string();
     assert!(message.contains("rejected by Envoy: ") && message.contains("r7.example.com"), "{message}");
 
     let changed = Instant::now();
-    serving.agent.write("routes.yaml", &[&routes("b")]);
-    serving.until(&ask, |answer| answer.header("x-version") == Some("b")).await;
+    fixture.agent.write("routes.yaml", &[&routes("b")]);
+    fixture.wait_for_response(&request, |response| response.header("x-version") == Some("b")).await;
     let took = changed.elapsed();
     assert!(took < Duration::from_secs(2), "it took {took:?}");
-    wait::until("the end of the rejection", async || match serving.rejections().as_slice() {
+    wait::until("the end of the rejection", async || match fixture.nacks().as_slice() {
         [] => Ok(()),
         all => Err(all.to_vec()),
     })
     .await;
-    assert_eq!(serving.agent.status("HTTPRoute", "shop/r7"), before, "nobody else hears of it");
+    assert_eq!(fixture.agent.status("HTTPRoute", "shop/r7"), before, "nobody else hears of it");
 
     // Among others that come with it, it is found, too.
     let new = |number| {
@@ -83,36 +83,42 @@ async fn the_others_change_within_a_second() {
             &format!("  hostnames: [n{number}.example.com]\n  rules: [{{backendRefs: [{{name: cart, port: 80}}]}}]"),
         )
     };
-    let together: Vec<String> = (0..5).map(new).chain([patch("r8.example.com")]).collect();
+    let together: Vec<String> = (0..5).map(new).chain([virtual_host_patch("r8.example.com")]).collect();
     let all: Vec<&str> = together.iter().map(String::as_str).collect();
-    serving.agent.remove("patch.yaml");
-    serving.agent.write("together.yaml", &all);
+    fixture.agent.remove("patch.yaml");
+    fixture.agent.write("together.yaml", &all);
     for number in 0..5 {
-        let answer = serving.until(&get(&format!("n{number}.example.com/")), |answer| answer.status != 404).await;
-        assert_eq!(answer.status, 200);
+        let response = fixture
+            .wait_for_response(&get(&format!("n{number}.example.com/")), |response| response.status != 404)
+            .await;
+        assert_eq!(response.status, 200);
     }
-    serving.agent.expect_status("EnvoyPatchPolicy", "infra/by-hand", refused).await;
-    serving.agent.remove("together.yaml");
+    fixture.agent.expect_status("EnvoyPatchPolicy", "infra/by-hand", refused).await;
+    fixture.agent.remove("together.yaml");
 
     // It is tried again once somebody changes it.
-    serving.agent.write("patch.yaml", &[&patch("by-hand.example.com")]);
-    assert_eq!(serving.until(&get("by-hand.example.com/"), |answer| answer.status != 404).await.status, 418);
+    fixture.agent.write("patch.yaml", &[&virtual_host_patch("by-hand.example.com")]);
+    assert_eq!(
+        fixture.wait_for_response(&get("by-hand.example.com/"), |response| response.status != 404).await.status,
+        418
+    );
 }
 
 /// Until somebody changes it, whoever restarts the agent gets the port as it was, and everything else goes on changing.
 #[tokio::test]
-async fn an_agent_that_starts_again_knows_what_was_refused() {
+async fn quarantine_survives_an_agent_restart() {
     let program = envoy::binary();
-    let cart = Backend::start("cart").await;
+    let cart = EchoBackend::start("cart").await;
     let port = free_port();
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));
     let agent = env!("CARGO_BIN_EXE_agent_under_test");
-    let mut host = Host::start(agent, &program, &[&gateway, &service("shop", "cart", &[("127.0.0.1", cart.port)])]);
-    let ask = get("r7.example.com/");
-    let serves = async |host: &Host, version: &str| {
-        ask.until(port, |answer| answer.header("x-version") == Some(version), || host.log()).await;
+    let mut host =
+        StandaloneAgent::start(agent, &program, &[&gateway, &service("shop", "cart", &[("127.0.0.1", cart.port)])]);
+    let request = get("r7.example.com/");
+    let serves = async |host: &StandaloneAgent, version: &str| {
+        request.send_until(port, |response| response.header("x-version") == Some(version), || host.log()).await;
     };
-    let refused = async |host: &Host| {
+    let refused = async |host: &StandaloneAgent| {
         wait::until("the refusal", async || {
             let report =
                 host.explain("EnvoyPatchPolicy", "infra", "by-hand").await.map_err(|error| format!("{error:#}"))?;
@@ -122,7 +128,7 @@ async fn an_agent_that_starts_again_knows_what_was_refused() {
     };
     host.write("routes.yaml", &[&routes("a")]);
     serves(&host, "a").await;
-    host.write("patch.yaml", &[&patch("r7.example.com")]);
+    host.write("patch.yaml", &[&virtual_host_patch("r7.example.com")]);
     refused(&host).await;
 
     host.kill_agent();
@@ -131,13 +137,13 @@ async fn an_agent_that_starts_again_knows_what_was_refused() {
     serves(&host, "b").await;
     refused(&host).await;
 
-    host.write("patch.yaml", &[&patch("by-hand.example.com")]);
-    get("by-hand.example.com/").until(port, |answer| answer.status == 418, || host.log()).await;
+    host.write("patch.yaml", &[&virtual_host_patch("by-hand.example.com")]);
+    get("by-hand.example.com/").send_until(port, |response| response.status == 418, || host.log()).await;
 
     // What was written while no agent ran is told from what was there before.
     host.kill_agent();
     host.write("routes.yaml", &[&routes("c")]);
-    host.write("patch.yaml", &[&patch("r8.example.com")]);
+    host.write("patch.yaml", &[&virtual_host_patch("r8.example.com")]);
     host.start_agent();
     serves(&host, "c").await;
     refused(&host).await;

@@ -12,27 +12,27 @@ use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::DownstreamTl
 use envoy_types::pb::google::protobuf::Duration as WireDuration;
 use gateway_agent::xds::ledger::NodeDelivery;
 use gateway_agent::xds::service::XdsOptions;
-use gateway_shared::xds::table::{Resource, ResourceType, Table};
+use gateway_shared::xds::table::{Resource, ResourceType, XdsResources};
 use gateway_tests::agent::Agent;
-use gateway_tests::backend::Backend;
-use gateway_tests::certificates::{Authority, secret};
-use gateway_tests::client::{Answer, get, loopback};
+use gateway_tests::backend::EchoBackend;
+use gateway_tests::certificates::{TestCa, secret};
+use gateway_tests::client::{TestResponse, get, loopback};
 use gateway_tests::envoy::{self, Envoy, free_port};
 use gateway_tests::load::Load;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::wait;
-use gateway_tests::xds_server::Served;
+use gateway_tests::xds_server::TestXdsServer;
 use prost::Message as _;
 
 /// What an agent makes of these objects.
-async fn translated(documents: &[&str]) -> Table {
+async fn translate_to_xds(documents: &[&str]) -> XdsResources {
     let agent = Agent::start(documents).await;
-    agent.snapshots().get("infra/edge").map(|snapshot| Table::clone(&snapshot.table)).unwrap_or_default()
+    agent.snapshots().get("infra/edge").map(|snapshot| XdsResources::clone(&snapshot.table)).unwrap_or_default()
 }
 
 /// The same with other clusters and listeners, on the same endpoints, secrets and routes. Listeners say so: they answer
 /// with `server: NAME`.
-fn edited(table: &Table, server: &str, seconds: i64) -> Table {
+fn with_changed_clusters_and_listeners(table: &XdsResources, server: &str, seconds: i64) -> XdsResources {
     let mut edited = table.clone();
     for resource in table.of(ResourceType::Cluster).iter() {
         let mut cluster = Cluster::decode(&*resource.body).unwrap_or_default();
@@ -59,23 +59,24 @@ fn edited(table: &Table, server: &str, seconds: i64) -> Table {
 }
 
 /// The only proxy, once it acknowledged all it is served.
-async fn settled(server: &Served) -> NodeDelivery {
+async fn wait_until_acked(server: &TestXdsServer) -> NodeDelivery {
     wait::until("a proxy that has all", async || {
         let proxy = server.ledger.read().into_iter().next().ok_or_else(|| "nobody is connected".to_owned())?;
-        let asked = [ResourceType::Cluster, ResourceType::Endpoints, ResourceType::Listener, ResourceType::Route];
+        let required_types =
+            [ResourceType::Cluster, ResourceType::Endpoints, ResourceType::Listener, ResourceType::Route];
         let has = |kind| proxy.types.get(kind).is_some_and(|it| it.acknowledged.is_some() && it.held.is_empty());
-        if asked.iter().all(has) { Ok(proxy) } else { Err(format!("{proxy:?}")) }
+        if required_types.iter().all(has) { Ok(proxy) } else { Err(format!("{proxy:?}")) }
     })
     .await
 }
 
 #[tokio::test]
-async fn what_changed_meanwhile_is_warm_at_once() {
+async fn clusters_changed_during_a_disconnect_warm_promptly_after_the_reconnect() {
     let program = envoy::binary();
-    let (cart, authority, port, xds) = (Backend::start("cart").await, Authority::new(), free_port(), free_port());
+    let (cart, authority, port, xds) = (EchoBackend::start("cart").await, TestCa::new(), free_port(), free_port());
     let tls = "protocol: HTTPS, hostname: shop.example.com, tls: {certificateRefs: [{name: shop}]}";
     let gateway = GATEWAY.replace("protocol: HTTP", tls).replace("port: 8080", &format!("port: {port}"));
-    let table = translated(&[
+    let table = translate_to_xds(&[
         &gateway,
         &secret("infra", "shop", &authority.certificate("shop.example.com")),
         &service("shop", "cart", &[("127.0.0.1", cart.port)]),
@@ -83,19 +84,24 @@ async fn what_changed_meanwhile_is_warm_at_once() {
     ])
     .await;
     let start = async |name: &str, seconds| {
-        Served::start(loopback(xds), edited(&table, name, seconds), XdsOptions::default()).await
+        TestXdsServer::start(
+            loopback(xds),
+            with_changed_clusters_and_listeners(&table, name, seconds),
+            XdsOptions::default(),
+        )
+        .await
     };
     let mut server = start("server-0", 10).await;
     let envoy = Envoy::start(&program, "infra/edge", loopback(xds));
     let answers_as = async |name: &str| {
         wait::until(name, async || match get("shop.example.com/").over_tls(port, authority.client_config()).await {
-            Ok(answer) if answer.status == 200 && answer.header("server") == Some(name) => Ok(()),
+            Ok(response) if response.status == 200 && response.header("server") == Some(name) => Ok(()),
             other => Err(format!("{other:?}\n{}", envoy.log())),
         })
         .await;
     };
     answers_as("server-0").await;
-    settled(&server).await;
+    wait_until_acked(&server).await;
 
     let mut times = Vec::new();
     for (round, seconds) in (1..=6).zip(11..) {
@@ -103,7 +109,7 @@ async fn what_changed_meanwhile_is_warm_at_once() {
         let name = format!("server-{round}");
         server = start(&name, seconds).await;
         answers_as(&name).await;
-        let proxy = settled(&server).await;
+        let proxy = wait_until_acked(&server).await;
         let clusters = proxy.types.get(&ResourceType::Cluster).and_then(|it| it.acknowledged.clone());
         let warm = clusters.and_then(|it| it.at.duration_since(proxy.connected_since).ok());
         times.push(warm.unwrap_or(Duration::MAX));
@@ -114,25 +120,26 @@ async fn what_changed_meanwhile_is_warm_at_once() {
 }
 
 #[tokio::test]
-async fn old_streams_end_and_no_request_notices() {
+async fn xds_streams_end_at_max_connection_age_without_failing_requests() {
     let program = envoy::binary();
-    let (cart, port, xds) = (Backend::start("cart").await, free_port(), free_port());
-    let table = translated(&[
+    let (cart, port, xds) = (EchoBackend::start("cart").await, free_port(), free_port());
+    let table = translate_to_xds(&[
         &GATEWAY.replace("port: 8080", &format!("port: {port}")),
         &service("shop", "cart", &[("127.0.0.1", cart.port)]),
         &http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]"),
     ])
     .await;
     let options = XdsOptions { max_connection_age: Duration::from_millis(500), ..XdsOptions::default() };
-    let server = Served::start(loopback(xds), edited(&table, "server-0", 10), options).await;
+    let server =
+        TestXdsServer::start(loopback(xds), with_changed_clusters_and_listeners(&table, "server-0", 10), options).await;
     let envoy = Envoy::start(&program, "infra/edge", loopback(xds));
     let answers_as = async |name: &str| {
-        let holds = |answer: &Answer| answer.status == 200 && answer.header("server") == Some(name);
-        get("x/").until(port, holds, || envoy.log()).await;
+        let holds = |response: &TestResponse| response.status == 200 && response.header("server") == Some(name);
+        get("x/").send_until(port, holds, || envoy.log()).await;
     };
     answers_as("server-0").await;
     let load = Load::start(2, port, &get("x/"));
-    let mut since = settled(&server).await.connected_since;
+    let mut since = wait_until_acked(&server).await.connected_since;
     for (round, seconds) in (1..=4).zip(11..) {
         since = wait::until("another stream", async || match server.ledger.read().first() {
             Some(proxy) if proxy.connected_since > since => Ok(proxy.connected_since),
@@ -140,7 +147,7 @@ async fn old_streams_end_and_no_request_notices() {
         })
         .await;
         let name = format!("server-{round}");
-        server.publish(edited(&table, &name, seconds));
+        server.publish(with_changed_clusters_and_listeners(&table, &name, seconds));
         answers_as(&name).await;
     }
     let tally = load.stop().await;
@@ -149,7 +156,7 @@ async fn old_streams_end_and_no_request_notices() {
 }
 
 /// The same, with proxies waiting this long for the certificates of listeners; `None` is Envoy's default.
-fn with_secret_timeout(table: &Table, timeout: Option<WireDuration>) -> Table {
+fn with_secret_timeout(table: &XdsResources, timeout: Option<WireDuration>) -> XdsResources {
     let mut edited = table.clone();
     for resource in table.of(ResourceType::Listener).iter() {
         let mut listener = Listener::decode(&*resource.body).unwrap_or_default();
@@ -169,10 +176,10 @@ fn with_secret_timeout(table: &Table, timeout: Option<WireDuration>) -> Table {
 
 /// Versions of Envoy Gateway differ in this timeout, so a take-over, or the way back, changes it under running proxies.
 #[tokio::test]
-async fn tls_goes_on_when_the_next_server_has_another_timeout_for_secrets() {
-    let (cart, authority, port, xds) = (Backend::start("cart").await, Authority::new(), free_port(), free_port());
+async fn tls_keeps_serving_when_the_next_xds_server_changes_the_sds_fetch_timeout() {
+    let (cart, authority, port, xds) = (EchoBackend::start("cart").await, TestCa::new(), free_port(), free_port());
     let tls = "protocol: HTTPS, hostname: shop.example.com, tls: {certificateRefs: [{name: shop}]}";
-    let table = translated(&[
+    let table = translate_to_xds(&[
         &GATEWAY.replace("protocol: HTTP", tls).replace("port: 8080", &format!("port: {port}")),
         &secret("infra", "shop", &authority.certificate("shop.example.com")),
         &service("shop", "cart", &[("127.0.0.1", cart.port)]),
@@ -180,19 +187,19 @@ async fn tls_goes_on_when_the_next_server_has_another_timeout_for_secrets() {
     ])
     .await;
     let start = async |name: &str, timeout| {
-        let table = with_secret_timeout(&edited(&table, name, 10), timeout);
-        Served::start(loopback(xds), table, XdsOptions::default()).await
+        let table = with_secret_timeout(&with_changed_clusters_and_listeners(&table, name, 10), timeout);
+        TestXdsServer::start(loopback(xds), table, XdsOptions::default()).await
     };
     let mut server = start("first", None).await;
     let envoy = Envoy::start(&envoy::binary(), "infra/edge", loopback(xds));
-    let ask = async || get("shop.example.com/").over_tls(port, authority.client_config()).await;
-    wait::until("TLS", ask).await;
+    let request = async || get("shop.example.com/").over_tls(port, authority.client_config()).await;
+    wait::until("TLS", request).await;
     for (name, timeout) in [("endless", Some(WireDuration::default())), ("default", None)] {
         server.stop().await;
         server = start(name, timeout).await;
         let started = std::time::Instant::now();
         // Every request must succeed, until the new listener answers.
-        while ask().await.unwrap().header("server") != Some(name) {
+        while request().await.unwrap().header("server") != Some(name) {
             assert!(started.elapsed() < Duration::from_secs(12), "the listener of {name} is warming\n{}", envoy.log());
             tokio::time::sleep(Duration::from_millis(5)).await;
         }

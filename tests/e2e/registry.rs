@@ -18,8 +18,8 @@ use serde_json::json;
 use tokio::net::TcpListener;
 use tokio::process::{Child, Command};
 
-use crate::module_source::{LOGIN, guard, layer, pull_secret, sha256};
-use crate::{Serving, with_policy};
+use crate::module_source::{LOGIN, header_module, layer, pull_secret, sha256};
+use crate::{GatewayFixture, route_with_policy};
 
 /// [`LOGIN`] in an htpasswd file.
 const USERS: &str = "shop:$2b$04$6dWA9jz9mNejW1n.gezq4umHKhmfrdbdKlrTsqbiDbIQW418IWETm";
@@ -32,7 +32,7 @@ async fn storage(State(root): State<PathBuf>, request: Request) -> Result<Vec<u8
     std::fs::read(root.join(request.uri().path().trim_start_matches('/'))).map_err(|_| StatusCode::NOT_FOUND)
 }
 
-async fn start(root: &Path, port: u16) -> anyhow::Result<Child> {
+async fn start_registry(root: &Path, port: u16) -> anyhow::Result<Child> {
     let blobs = TcpListener::bind("127.0.0.2:0").await?;
     let config = json!({
         "version": "0.1",
@@ -79,30 +79,31 @@ async fn push(port: u16, module: &[u8]) -> anyhow::Result<()> {
 }
 
 #[tokio::test]
-async fn a_module_runs_and_the_registrys_errors_are_in_the_status() {
+async fn wasm_image_from_a_real_registry_runs_and_pull_errors_are_in_the_status() {
     let (root, port) = (tempfile::tempdir().unwrap(), free_port());
-    let _registry =
-        start(root.path(), port).await.expect("docker-registry runs; hack/get-debian.sh docker-registry installs it");
-    wait::until("the registry", async || push(port, &guard("real")).await).await;
-    let guarded = |name: &str, tag: &str, more: &str| {
+    let _registry = start_registry(root.path(), port)
+        .await
+        .expect("docker-registry runs; hack/get-debian.sh docker-registry installs it");
+    wait::until("the registry", async || push(port, &header_module("real")).await).await;
+    let route_with_image = |name: &str, tag: &str, more: &str| {
         let code = format!("{{type: Image, image: {{url: '127.0.0.1:{port}/filters/guard:{tag}'{more}}}}}");
-        with_policy("EnvoyExtensionPolicy", name, &format!("  wasm: [{{code: {code}}}]"))
+        route_with_policy("EnvoyExtensionPolicy", name, &format!("  wasm: [{{code: {code}}}]"))
     };
     let login = ", pullSecretRef: {name: login}";
     let documents = [
-        guarded("good", "v1", login),
-        guarded("tag", "v2", login),
-        guarded("anybody", "v1", ""),
+        route_with_image("good", "v1", login),
+        route_with_image("tag", "v2", login),
+        route_with_image("anybody", "v1", ""),
         pull_secret("login", port, LOGIN),
     ];
-    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
-    serving.until(&get("good.example.com/"), |answer| answer.header("x-guard") == Some("real")).await;
-    for (name, words) in
+    let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
+    fixture.wait_for_response(&get("good.example.com/"), |response| response.header("x-guard") == Some("real")).await;
+    for (name, message) in
         [("shop/tag", "MANIFEST_UNKNOWN: manifest unknown"), ("shop/anybody", "UNAUTHORIZED: authentication required")]
     {
-        wait::until(words, async || {
-            let status = serving.agent.status("EnvoyExtensionPolicy", name).to_string();
-            if status.contains(words) { Ok(()) } else { Err(status) }
+        wait::until(message, async || {
+            let status = fixture.agent.status("EnvoyExtensionPolicy", name).to_string();
+            if status.contains(message) { Ok(()) } else { Err(status) }
         })
         .await;
     }

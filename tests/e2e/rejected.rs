@@ -9,13 +9,13 @@ use gateway_tests::client::get;
 use gateway_tests::wait;
 use prost::Message as _;
 
-use crate::Serving;
+use crate::GatewayFixture;
 
 #[tokio::test]
-async fn its_words_are_in_the_ledger_and_the_old_configuration_serves_on() {
-    let serving = Serving::route("  rules: [{backendRefs: [{name: cart, port: 80}]}]").await;
-    serving.ask(&get("x/")).await;
-    let good = serving.agent.snapshots().get("infra/edge").map(|snapshot| Arc::clone(&snapshot.table));
+async fn nack_message_is_recorded_and_the_previous_configuration_keeps_serving() {
+    let fixture = GatewayFixture::with_route("  rules: [{backendRefs: [{name: cart, port: 80}]}]").await;
+    fixture.wait_for_success(&get("x/")).await;
+    let good = fixture.agent.snapshots().get("infra/edge").map(|snapshot| Arc::clone(&snapshot.table));
     let good = good.unwrap_or_default();
 
     // No translation of ours gives two virtual hosts with one domain, so the table is broken by hand.
@@ -26,10 +26,10 @@ async fn its_words_are_in_the_ledger_and_the_old_configuration_serves_on() {
     configuration.virtual_hosts.extend(configuration.virtual_hosts.clone());
     broken.of_mut(ResourceType::Route).insert(Arc::new(Resource::new(&*route.name, configuration.encode_to_vec())));
     let key = Arc::from("infra/edge");
-    serving.agent.snapshots().publish(&key, Arc::new(broken), SystemTime::now());
+    fixture.agent.snapshots().publish(&key, Arc::new(broken), SystemTime::now());
 
     let rejection = || {
-        let proxies = serving.agent.ledger().read();
+        let proxies = fixture.agent.ledger().read();
         let routes = proxies.iter().find_map(|proxy| proxy.types.get(&ResourceType::Route).cloned());
         routes.and_then(|routes| routes.rejected)
     };
@@ -37,11 +37,11 @@ async fn its_words_are_in_the_ledger_and_the_old_configuration_serves_on() {
     assert_eq!(text, format!("Only a single wildcard domain is permitted in route {}", route.name));
     let named: Vec<_> = rejection().into_iter().flat_map(|it| it.resources).map(|it| it.name.to_string()).collect();
     assert_eq!(named, [route.name.to_string()]);
-    assert_eq!(serving.ask(&get("x/")).await.backend(), "cart");
-    let report = serving.agent.explain("HTTPRoute", "shop", "checkout").await;
+    assert_eq!(fixture.wait_for_success(&get("x/")).await.backend(), "cart");
+    let report = fixture.agent.explain("HTTPRoute", "shop", "checkout").await;
     assert!(report.to_string().contains(&text), "the explanation has Envoy's words: {report:#}");
 
-    serving.agent.snapshots().publish(&key, good, SystemTime::now());
+    fixture.agent.snapshots().publish(&key, good, SystemTime::now());
     wait::until("the repair", async || match rejection() {
         None => Ok(()),
         Some(rejection) => Err(rejection),

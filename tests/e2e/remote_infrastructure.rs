@@ -13,7 +13,7 @@ use gateway_shared::proto::remote_infra::{
     DeleteRateLimitInfraRequest, DeleteRateLimitInfraResponse, Infra, ProxyInfra,
 };
 use gateway_tests::agent::Agent;
-use gateway_tests::backend::Backend;
+use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
 use gateway_tests::envoy::{self, Envoy, free_port};
 use gateway_tests::manifests::{GATEWAY, http_route, service};
@@ -128,11 +128,11 @@ async fn agent(port: u16, more: &str, documents: &[&str]) -> Agent {
     .await
 }
 
-/// Waits until the explanation of the Gateway contains `words`, and returns its verdict.
-async fn verdict_with(agent: &Agent, words: &str) -> Value {
-    wait::until(words, async || {
+/// Waits until the explanation of the Gateway contains `text`, and returns its verdict.
+async fn verdict_with(agent: &Agent, text: &str) -> Value {
+    wait::until(text, async || {
         let report = agent.explain("Gateway", "infra", "edge").await;
-        if report.to_string().contains(words) {
+        if report.to_string().contains(text) {
             Ok(report.get("verdict").cloned().unwrap_or_default())
         } else {
             Err(report)
@@ -142,8 +142,8 @@ async fn verdict_with(agent: &Agent, words: &str) -> Value {
 }
 
 #[tokio::test]
-async fn a_provider_that_is_down_at_first_runs_updates_and_stops_the_envoy_of_a_gateway() {
-    let (cart, provider_port) = (Backend::start("cart").await, free_port());
+async fn remote_provider_creates_updates_and_deletes_proxies_after_an_outage() {
+    let (cart, provider_port) = (EchoBackend::start("cart").await, free_port());
     let (first, second) = (free_port(), free_port());
     let gateway = |port: u16| GATEWAY.replace("port: 8080", &format!("port: {port}"));
     let agent = agent(provider_port, "retry: {maxAttempts: 1}", &[&gateway(first)]).await;
@@ -159,7 +159,10 @@ async fn a_provider_that_is_down_at_first_runs_updates_and_stops_the_envoy_of_a_
     // A new route reaches Envoy over xDS, without a call to the provider.
     let route = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
     agent.write("route.yaml", &[&route, &service("shop", "cart", &[("127.0.0.1", cart.port)])]);
-    assert_eq!(get("x/").until(first, |answer| answer.status == 200, || provider.log()).await.backend(), "cart");
+    assert_eq!(
+        get("x/").send_until(first, |response| response.status == 200, || provider.log()).await.backend(),
+        "cart"
+    );
     assert_eq!(verdict_with(&agent, "a remote infrastructure provider manages this proxy").await, "unknown");
     assert_eq!(provider.state().calls.len(), 2);
 
@@ -170,13 +173,13 @@ async fn a_provider_that_is_down_at_first_runs_updates_and_stops_the_envoy_of_a_
     provider.state().refuses = false;
     provider.expect_calls(&["delete rate limit", "update infra/edge", "update infra/edge"]).await;
     assert_eq!(provider.state().fleets["infra/edge"].0.listeners[0].ports[0].service_port, i32::from(second));
-    get("x/").until(second, |answer| answer.status == 200, || provider.log()).await;
+    get("x/").send_until(second, |response| response.status == 200, || provider.log()).await;
 
     let (class, _) = GATEWAY.split_once("---").unwrap();
     agent.write("objects.yaml", &[class]);
     provider.expect_calls(&["delete infra/edge", "delete rate limit", "update infra/edge", "update infra/edge"]).await;
     assert!(provider.state().fleets.is_empty());
-    wait::until("the end of Envoy", async || get("x/").of(second).await.err().ok_or("it responds")).await;
+    wait::until("the end of Envoy", async || get("x/").send(second).await.err().ok_or("it responds")).await;
 }
 
 #[tokio::test]

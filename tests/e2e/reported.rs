@@ -12,7 +12,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use tokio::io::AsyncReadExt as _;
 use tokio::net::TcpListener;
 
-use crate::{Serving, policy, with_policy};
+use crate::{GatewayFixture, policy, route_with_policy};
 
 async fn listener() -> (TcpListener, u16) {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has a free port");
@@ -33,10 +33,11 @@ async fn a_rule_retries_after_a_reset_unless_the_request_may_have_had_an_effect(
     let rules = "  rules:
   - {retry: {attempts: 2, codes: [500]}, backendRefs: [{name: cart, port: 80}]}
   - {retry: {attempts: 2, codes: [500]}, matches: [{path: {value: /reset}}], backendRefs: [{name: resets, port: 80}]}";
-    let serving = Serving::start(&[&service("shop", "resets", &[("127.0.0.1", port)]), &http_route("a", rules)]).await;
-    assert_eq!(serving.ask(&get("a/")).await.seen_header("x-envoy-retry-on"), None);
+    let fixture =
+        GatewayFixture::start(&[&service("shop", "resets", &[("127.0.0.1", port)]), &http_route("a", rules)]).await;
+    assert_eq!(fixture.wait_for_success(&get("a/")).await.seen_header("x-envoy-retry-on"), None);
     for (method, wanted) in [("GET", 3), ("PUT", 3), ("POST", 1)] {
-        assert_eq!(get("a/reset").method(method).of(serving.port).await.unwrap().status, 503);
+        assert_eq!(get("a/reset").method(method).send(fixture.port).await.unwrap().status, 503);
         assert_eq!(tries.swap(0, Ordering::SeqCst), wanted, "{method}");
     }
 }
@@ -45,22 +46,22 @@ async fn a_rule_retries_after_a_reset_unless_the_request_may_have_had_an_effect(
 async fn a_redirect_to_https_drops_the_port_of_the_request() {
     let rules = "  hostnames: [a.example.com, '*.example.net']
   rules: [{filters: [{type: RequestRedirect, requestRedirect: {scheme: https}}]}]";
-    let serving = Serving::route(rules).await;
+    let fixture = GatewayFixture::with_route(rules).await;
     for (host, wanted) in
         [("a.example.com", "https://a.example.com/x"), ("b.example.net", "https://b.example.net:443/x")]
     {
-        let answer = serving.ask(&get(&format!("{host}:{}/x", serving.port))).await;
-        assert_eq!(answer.header("location"), Some(wanted));
+        let response = fixture.wait_for_success(&get(&format!("{host}:{}/x", fixture.port))).await;
+        assert_eq!(response.header("location"), Some(wanted));
     }
 }
 
 #[tokio::test]
 async fn a_websocket_without_endpoints_gets_503() {
     let route = http_route("chat", "  rules: [{backendRefs: [{name: idle, port: 80}]}]");
-    let serving = Serving::start(&[&service("shop", "idle", &[]), &route]).await;
+    let fixture = GatewayFixture::start(&[&service("shop", "idle", &[]), &route]).await;
     let upgrade = get("chat/").header("connection", "Upgrade").header("upgrade", "websocket");
-    for ask in [get("chat/"), upgrade] {
-        assert_eq!(serving.until(&ask, |answer| answer.status != 404).await.status, 503);
+    for request in [get("chat/"), upgrade] {
+        assert_eq!(fixture.wait_for_response(&request, |response| response.status != 404).await.status, 503);
     }
 }
 
@@ -77,24 +78,27 @@ async fn a_backend_that_only_speaks_http2_passes_its_health_check() {
         service("shop", "h2", &[("127.0.0.1", port)]).replacen("protocol: TCP", "appProtocol: kubernetes.io/h2c", 1);
     let route = http_route("a", "  hostnames: [a]\n  rules: [{backendRefs: [{name: h2, port: 80}]}]");
     let checks = "  healthCheck: {panicThreshold: 0, active: {type: HTTP, http: {path: /}}}";
-    let serving = Serving::start(&[&backend, &route, &policy("BackendTrafficPolicy", "a", checks)]).await;
-    assert_eq!(serving.ask(&get("a/")).await.status, 200);
+    let fixture = GatewayFixture::start(&[&backend, &route, &policy("BackendTrafficPolicy", "a", checks)]).await;
+    assert_eq!(fixture.wait_for_success(&get("a/")).await.status, 200);
 }
 
 #[tokio::test]
 async fn each_route_has_its_own_order_and_options_of_compressors() {
     let (gzip, brotli) = ("{type: Gzip, gzip: {}}", "{type: Brotli, brotli: {}}");
-    let compressed = |name, list: &str| with_policy("BackendTrafficPolicy", name, &format!("  compressor: [{list}]"));
+    let compressed =
+        |name, list: &str| route_with_policy("BackendTrafficPolicy", name, &format!("  compressor: [{list}]"));
     let documents = [
         compressed("a", &format!("{brotli}, {gzip}")),
         compressed("b", &format!("{gzip}, {brotli}")),
         compressed("c", "{type: Gzip, gzip: {}, minContentLength: 1Mi}"),
     ];
-    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
+    let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
     for (name, wanted) in [("a", Some("br")), ("b", Some("gzip")), ("c", None)] {
         for accepted in ["gzip, br", "br, gzip"] {
-            let answer = serving.ask(&get(&format!("{name}.example.com/")).header("accept-encoding", accepted)).await;
-            assert_eq!(answer.header("content-encoding"), wanted, "{name} for {accepted}");
+            let response = fixture
+                .wait_for_success(&get(&format!("{name}.example.com/")).header("accept-encoding", accepted))
+                .await;
+            assert_eq!(response.header("content-encoding"), wanted, "{name} for {accepted}");
         }
     }
 }
@@ -103,7 +107,7 @@ async fn each_route_has_its_own_order_and_options_of_compressors() {
 async fn all_address_selectors_of_a_rate_limit_rule_must_match() {
     let limited = |name, selectors: &str| {
         let rule = format!("{{clientSelectors: [{selectors}], limit: {{requests: 1, unit: Hour}}}}");
-        with_policy("BackendTrafficPolicy", name, &format!("  rateLimit: {{local: {{rules: [{rule}]}}}}"))
+        route_with_policy("BackendTrafficPolicy", name, &format!("  rateLimit: {{local: {{rules: [{rule}]}}}}"))
     };
     let (each, not_eight) =
         ("{sourceCIDR: {type: Distinct, value: 127.0.0.0/24}}", "{sourceCIDR: {value: 127.0.0.8/32, invert: true}}");
@@ -112,25 +116,25 @@ async fn all_address_selectors_of_a_rate_limit_rule_must_match() {
         limited("b", &format!("{not_eight}, {each}")),
         limited("never", "{sourceCIDR: {value: 10.0.0.0/8}}, {sourceCIDR: {value: 11.0.0.0/8}}"),
     ];
-    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
-    serving.ask(&get("a.example.com/")).await;
+    let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
+    fixture.wait_for_success(&get("a.example.com/")).await;
     for name in ["a", "b"] {
         for (client, wanted) in [(2, [200, 429]), (3, [200, 429]), (8, [200, 200])] {
             let mut connection =
-                Connection::open_from([127, 0, 0, client].into(), loopback(serving.port)).await.unwrap();
+                Connection::open_from([127, 0, 0, client].into(), loopback(fixture.port)).await.unwrap();
             for wanted in wanted {
-                let answer = connection.send(&get(&format!("{name}.example.com/"))).await.unwrap();
-                assert_eq!(answer.status, wanted, "{name} from .{client}");
+                let response = connection.send(&get(&format!("{name}.example.com/"))).await.unwrap();
+                assert_eq!(response.status, wanted, "{name} from .{client}");
             }
         }
     }
     let refused = "ancestors: [{conditions: [{type: Accepted, status: 'False', reason: Invalid}]}]";
-    serving.agent.expect_status("BackendTrafficPolicy", "shop/never", refused).await;
+    fixture.agent.expect_status("BackendTrafficPolicy", "shop/never", refused).await;
 }
 
 #[tokio::test]
 async fn a_fallback_takes_the_share_of_a_backend_without_endpoints() {
-    let spare = gateway_tests::backend::Backend::start("spare").await;
+    let spare = gateway_tests::backend::EchoBackend::start("spare").await;
     let backend = format!(
         "apiVersion: gateway.envoyproxy.io/v1alpha1
 kind: Backend
@@ -144,9 +148,9 @@ spec: {{fallback: true, endpoints: [{{ip: {{address: 127.0.0.1, port: {}}}}}]}}"
     let gateway = gateway_tests::manifests::GATEWAY.replace("port: 8080", &format!("port: {port}"));
     let documents = [gateway, backend, service("shop", "idle", &[]), http_route("a", refs)];
     let (agent, envoy) = (env!("CARGO_BIN_EXE_agent_under_test"), gateway_tests::envoy::binary());
-    let host = gateway_tests::host::Host::start(agent, &envoy, &documents.each_ref().map(String::as_str));
-    get("a/").until(port, |response| response.status == 200, || host.log()).await;
+    let host = gateway_tests::host::StandaloneAgent::start(agent, &envoy, &documents.each_ref().map(String::as_str));
+    get("a/").send_until(port, |response| response.status == 200, || host.log()).await;
     for _ in 0..20 {
-        assert_eq!(get("a/").of(port).await.unwrap().backend(), "spare");
+        assert_eq!(get("a/").send(port).await.unwrap().backend(), "spare");
     }
 }

@@ -1,38 +1,38 @@
 //! The standalone agent as people run it: its Envoys outlive it, and no request notices that it was killed.
 
-use gateway_tests::backend::Backend;
+use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
 use gateway_tests::envoy::{self, free_port};
-use gateway_tests::host::Host;
+use gateway_tests::host::StandaloneAgent;
 use gateway_tests::load::Load;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::wait;
 
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 
-fn to(backend: &str) -> String {
+fn route_to(backend: &str) -> String {
     http_route("checkout", &format!("  rules: [{{backendRefs: [{{name: {backend}, port: 80}}]}}]"))
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_agent_killed_and_started_again_loses_no_request() {
+async fn killing_and_restarting_the_agent_loses_no_request() {
     let program = envoy::binary();
-    let (cart, stock) = (Backend::start("cart").await, Backend::start("stock").await);
+    let (cart, stock) = (EchoBackend::start("cart").await, EchoBackend::start("stock").await);
     let port = free_port();
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));
     let services =
         [service("shop", "cart", &[("127.0.0.1", cart.port)]), service("shop", "stock", &[("127.0.0.1", stock.port)])];
-    let mut host = Host::start(AGENT, &program, &[&gateway, &services[0], &services[1]]);
-    host.write("checkout.yaml", &[&to("cart")]);
-    let answered_by = async |host: &Host, backend: &str| {
-        get("x/").until(port, |answer| answer.backend() == backend, || host.log()).await;
+    let mut host = StandaloneAgent::start(AGENT, &program, &[&gateway, &services[0], &services[1]]);
+    host.write("checkout.yaml", &[&route_to("cart")]);
+    let answered_by = async |host: &StandaloneAgent, backend: &str| {
+        get("x/").send_until(port, |response| response.backend() == backend, || host.log()).await;
     };
     answered_by(&host, "cart").await;
 
     let load = Load::start(4, port, &get("x/"));
     let more = async |count: usize| {
-        let goal = load.answered() + count;
-        wait::until("more answers", async || match load.answered() {
+        let goal = load.succeeded() + count;
+        wait::until("more answers", async || match load.succeeded() {
             now if now >= goal => Ok(()),
             now => Err(now),
         })
@@ -43,24 +43,32 @@ async fn an_agent_killed_and_started_again_loses_no_request() {
         host.kill_agent();
         more(200).await;
         // What changed while nobody watched is there when the agent is back.
-        host.write("checkout.yaml", &[&to(backend)]);
+        host.write("checkout.yaml", &[&route_to(backend)]);
         host.start_agent();
         answered_by(&host, backend).await;
         more(100).await;
     }
     let tally = load.stop().await;
-    println!("agent killed 3 times: {} of {} requests failed; {:?}", tally.failed.len(), tally.total(), tally.answered);
+    println!(
+        "agent killed 3 times: {} of {} requests failed; {:?}",
+        tally.failed.len(),
+        tally.total(),
+        tally.succeeded
+    );
     assert!(tally.failed.is_empty(), "{} of {}: {:?}", tally.failed.len(), tally.total(), tally.failed.first());
 }
 
 /// Requests are answered all the time, so nothing is broken: until its proxies are back, the agent doesn't know.
 #[tokio::test]
-async fn an_agent_that_has_just_started_calls_nothing_broken() {
+async fn restarted_agent_never_reports_a_serving_route_as_broken() {
     let program = envoy::binary();
-    let cart = Backend::start("cart").await;
+    let cart = EchoBackend::start("cart").await;
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {}", free_port()));
-    let mut host =
-        Host::start(AGENT, &program, &[&gateway, &service("shop", "cart", &[("127.0.0.1", cart.port)]), &to("cart")]);
+    let mut host = StandaloneAgent::start(
+        AGENT,
+        &program,
+        &[&gateway, &service("shop", "cart", &[("127.0.0.1", cart.port)]), &route_to("cart")],
+    );
     // The first round is the fleet's own beginning.
     for round in 0..4 {
         let start = std::time::Instant::now();
@@ -83,12 +91,13 @@ async fn an_agent_that_has_just_started_calls_nothing_broken() {
 /// What protects a route is enforced on, and what a broken file says of a route is served on, though the agent that read them
 /// is gone.
 #[tokio::test]
-async fn files_that_break_while_no_agent_runs_open_and_stop_nothing() {
+async fn files_broken_while_the_agent_is_down_keep_their_last_valid_objects() {
     let program = envoy::binary();
-    let cart = Backend::start("cart").await;
+    let cart = EchoBackend::start("cart").await;
     let port = free_port();
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));
-    let mut host = Host::start(AGENT, &program, &[&gateway, &service("shop", "cart", &[("127.0.0.1", cart.port)])]);
+    let mut host =
+        StandaloneAgent::start(AGENT, &program, &[&gateway, &service("shop", "cart", &[("127.0.0.1", cart.port)])]);
     let guarded =
         http_route("guarded", "  hostnames: [guarded.example.com]\n  rules: [{backendRefs: [{name: cart, port: 80}]}]");
     let policy = "
@@ -99,15 +108,15 @@ spec:
   targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: guarded}]
   authorization: {defaultAction: Deny}
 ";
-    host.write("checkout.yaml", &[&to("cart")]);
+    host.write("checkout.yaml", &[&route_to("cart")]);
     host.write("guarded.yaml", &[&guarded]);
     host.write("policy.yaml", &[policy]);
     let (open, closed) = (get("x/"), get("guarded.example.com/"));
-    open.until(port, |answer| answer.status == 200, || host.log()).await;
-    closed.until(port, |answer| answer.status == 403, || host.log()).await;
+    open.send_until(port, |response| response.status == 200, || host.log()).await;
+    closed.send_until(port, |response| response.status == 403, || host.log()).await;
     host.kill_agent();
     host.write("policy.yaml", &[&policy.replace("Deny}", "Deny")]);
-    host.write("checkout.yaml", &[&to("cart").replace("]}]", "]")]);
+    host.write("checkout.yaml", &[&route_to("cart").replace("]}]", "]")]);
     host.start_agent();
     wait::until("that the agent has read the files", async || {
         let report = host.explain("SecurityPolicy", "shop", "guard").await.map_err(|error| format!("{error:#}"))?;
@@ -115,25 +124,29 @@ spec:
     })
     .await;
     for _ in 0..50 {
-        let statuses = (open.of(port).await.map(|it| it.status).ok(), closed.of(port).await.map(|it| it.status).ok());
+        let statuses =
+            (open.send(port).await.map(|it| it.status).ok(), closed.send(port).await.map(|it| it.status).ok());
         assert_eq!(statuses, (Some(200), Some(403)));
         tokio::time::sleep(std::time::Duration::from_millis(20)).await;
     }
 }
 
 #[tokio::test]
-async fn an_agent_that_is_told_to_stop_takes_its_envoys_along() {
+async fn graceful_agent_shutdown_stops_its_envoys() {
     let program = envoy::binary();
-    let cart = Backend::start("cart").await;
+    let cart = EchoBackend::start("cart").await;
     let port = free_port();
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));
-    let host =
-        Host::start(AGENT, &program, &[&gateway, &service("shop", "cart", &[("127.0.0.1", cart.port)]), &to("cart")]);
-    get("x/").until(port, |answer| answer.status == 200, || host.log()).await;
+    let host = StandaloneAgent::start(
+        AGENT,
+        &program,
+        &[&gateway, &service("shop", "cart", &[("127.0.0.1", cart.port)]), &route_to("cart")],
+    );
+    get("x/").send_until(port, |response| response.status == 200, || host.log()).await;
     drop(host);
-    wait::until("nobody on the port", async || match get("x/").of(port).await {
+    wait::until("nobody on the port", async || match get("x/").send(port).await {
         Err(_) => Ok(()),
-        Ok(answer) => Err(answer),
+        Ok(response) => Err(response),
     })
     .await;
 }

@@ -11,7 +11,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 
-use crate::{Serving, policy};
+use crate::{GatewayFixture, policy};
 
 /// The HTTPRoute `name` for the host `name`, with one rule.
 fn route(name: &str, filters: &str, backends: &str) -> String {
@@ -58,7 +58,7 @@ async fn requests_go_to_the_first_priority_that_has_healthy_endpoints() {
         route("fast", "", &backend_ref("fast")),
     ];
     documents.extend([0, 1, 5, 128].map(|rank| route_filter(&format!("p{rank}"), &format!("backendPriority: {rank}"))));
-    let serving = Serving::start(&documents.iter().map(String::as_str).collect::<Vec<_>>()).await;
+    let fixture = GatewayFixture::start(&documents.iter().map(String::as_str).collect::<Vec<_>>()).await;
     for (host, wanted) in [
         ("healthy", "cart"),
         ("empty", "stock"),
@@ -67,28 +67,28 @@ async fn requests_go_to_the_first_priority_that_has_healthy_endpoints() {
         ("fallback", "cart"),
         ("overridden", "stock"),
     ] {
-        let ask = get(&format!("{host}/"));
-        serving.until(&ask, |answer| answer.backend() == wanted).await;
+        let request = get(&format!("{host}/"));
+        fixture.wait_for_response(&request, |response| response.backend() == wanted).await;
         for _ in 0..12 {
-            assert_eq!(ask.of(serving.port).await.unwrap().backend(), wanted, "{host}");
+            assert_eq!(request.send(fixture.port).await.unwrap().backend(), wanted, "{host}");
         }
     }
-    let answer = serving.ask(&get("fast/")).await;
-    assert_eq!((answer.backend().as_str(), answer.asked("http2")), ("stock", json!(true)));
+    let response = fixture.wait_for_success(&get("fast/")).await;
+    assert_eq!((response.backend().as_str(), response.echoed("http2")), ("stock", json!(true)));
     // The Backend follows the endpoints of its Service.
-    serving.agent.write(
+    fixture.agent.write(
         "late.yaml",
         &[&service("shop", "late", &[]), &backend("late", "late", ""), &route("late", "", &backend_ref("late"))],
     );
-    serving.until(&get("late/"), |answer| answer.status == 503).await;
-    let late = service("shop", "late", &[("127.0.0.1", serving.cart.port)]);
-    serving.agent.write("late.yaml", &[&late, &backend("late", "late", ""), &route("late", "", &backend_ref("late"))]);
-    serving.until(&get("late/"), |answer| answer.backend() == "cart").await;
-    assert_eq!(serving.rejections(), [] as [&str; 0]);
+    fixture.wait_for_response(&get("late/"), |response| response.status == 503).await;
+    let late = service("shop", "late", &[("127.0.0.1", fixture.cart.port)]);
+    fixture.agent.write("late.yaml", &[&late, &backend("late", "late", ""), &route("late", "", &backend_ref("late"))]);
+    fixture.wait_for_response(&get("late/"), |response| response.backend() == "cart").await;
+    assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
 
 #[tokio::test]
-async fn json_requests_become_grpc_calls() {
+async fn grpc_json_transcoder_converts_json_requests_to_grpc_calls() {
     let calls = GrpcServices::start().await;
     let transcoder = |name: &str, map: &str, more: &str| {
         let source = format!("protoDescriptor: {{valueRef: {{group: '', kind: ConfigMap, name: {map}}}}}");
@@ -113,22 +113,26 @@ async fn json_requests_become_grpc_calls() {
   rules: [{matches: [{path: {value: /envoy.service.auth.v3.Authorization}}], backendRefs: [{name: cart, port: 80}]}]",
         ),
     ];
-    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
+    let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
     let denied = json!({"body": "who are you?"});
-    let answer = serving.ask(&get("plain/v1/check/a")).await;
-    assert_eq!((answer.asked("deniedResponse"), answer.asked("unset")), (denied.clone(), json!(null)), "{answer:?}");
-    assert_eq!(serving.cart.served(), 0);
-    let answer = serving.ask(&get("options/v1/check/a?unknown=1")).await;
-    assert_eq!((answer.asked("denied_response"), answer.asked("unset")), (denied, json!("")), "{answer:?}");
-    assert!(answer.body.contains('\n'), "{answer:?}");
+    let response = fixture.wait_for_success(&get("plain/v1/check/a")).await;
+    assert_eq!(
+        (response.echoed("deniedResponse"), response.echoed("unset")),
+        (denied.clone(), json!(null)),
+        "{response:?}"
+    );
+    assert_eq!(fixture.cart.request_count(), 0);
+    let response = fixture.wait_for_success(&get("options/v1/check/a?unknown=1")).await;
+    assert_eq!((response.echoed("denied_response"), response.echoed("unset")), (denied, json!("")), "{response:?}");
+    assert!(response.body.contains('\n'), "{response:?}");
     let not_json = get("post/v1/check").method("POST").body(3);
-    assert_eq!(not_json.of(serving.port).await.unwrap().status, 400);
-    assert_eq!(get("bad/v1/a").of(serving.port).await.unwrap().status, 500);
-    assert_eq!(serving.rejections(), [] as [&str; 0]);
+    assert_eq!(not_json.send(fixture.port).await.unwrap().status, 400);
+    assert_eq!(get("bad/v1/a").send(fixture.port).await.unwrap().status, 500);
+    assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
 
 #[tokio::test]
-async fn only_mirrored_requests_get_the_host_of_the_filter() {
+async fn mirror_hostname_applies_only_to_mirrored_requests() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
     let (sender, mut copies) = mpsc::unbounded_channel();
@@ -152,22 +156,22 @@ async fn only_mirrored_requests_get_the_host_of_the_filter() {
         route("literal", &format!("{}, {mirror}", filter_ref("literal")), "{name: cart, port: 80}"),
         route("backend", &format!("{mirror}, {}", filter_ref("backend")), "{name: cart, port: 80}"),
     ];
-    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
+    let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
     for (host, wanted) in [("literal", "copy.example.com"), ("backend", "copies.shop.svc.cluster.local")] {
-        let ask = get(&format!("{host}/{host}"));
+        let request = get(&format!("{host}/{host}"));
         let copy = wait::until("a copy", async || {
-            assert_eq!(serving.ask(&ask).await.seen_header("host").as_deref(), Some(host));
+            assert_eq!(fixture.wait_for_success(&request).await.seen_header("host").as_deref(), Some(host));
             let mut arrived = std::iter::from_fn(|| copies.try_recv().ok());
             arrived.find(|head| head.starts_with(&format!("GET /{host} "))).ok_or("none yet")
         })
         .await;
         assert!(copy.contains(&format!("\r\nhost: {wanted}\r\n")), "{copy}");
     }
-    assert_eq!(serving.rejections(), [] as [&str; 0]);
+    assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
 
 #[tokio::test]
-async fn filters_after_a_direct_response_apply_to_it() {
+async fn header_and_match_filters_after_a_direct_response_apply_to_it() {
     let header = "{type: ResponseHeaderModifier, responseHeaderModifier: {set: [{name: x-page, value: static}]}}";
     let cors = "{type: CORS, cors: {allowOrigins: ['https://app.example.com']}}";
     let mirror = "{type: RequestMirror, requestMirror: {backendRef: {name: cart, port: 80}}}";
@@ -183,24 +187,24 @@ async fn filters_after_a_direct_response_apply_to_it() {
         after("members", &filter_ref("members")),
         after("missing", &filter_ref("gone")),
     ];
-    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
-    assert_eq!(serving.ask(&get("header/")).await.header("x-page"), Some("static"));
+    let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
+    assert_eq!(fixture.wait_for_success(&get("header/")).await.header("x-page"), Some("static"));
     // Envoy skips CORS where it responds itself, in any order of the filters.
     let preflight = get("cors/").method("OPTIONS").header("access-control-request-method", "GET");
-    for ask in [get("cors/"), preflight] {
-        let answer = serving.ask(&ask.header("origin", "https://app.example.com")).await;
-        assert_eq!((answer.status, answer.header("access-control-allow-origin")), (203, None));
+    for request in [get("cors/"), preflight] {
+        let response = fixture.wait_for_success(&request.header("origin", "https://app.example.com")).await;
+        assert_eq!((response.status, response.header("access-control-allow-origin")), (203, None));
     }
-    for (ask, status) in [
+    for (request, status) in [
         (get("mirror/"), 203),
         (get("second/"), 203),
         (get("members/").header("cookie", "member=yes"), 203),
         (get("members/"), 404),
         (get("missing/"), 500),
     ] {
-        assert_eq!(ask.of(serving.port).await.unwrap().status, status, "{ask:?}");
+        assert_eq!(request.send(fixture.port).await.unwrap().status, status, "{request:?}");
     }
     let unresolved = "parents: [{conditions: [{type: Accepted}, {type: ResolvedRefs, status: 'False'}]}]";
-    serving.agent.expect_status("HTTPRoute", "shop/missing", unresolved).await;
-    assert_eq!(serving.rejections(), [] as [&str; 0]);
+    fixture.agent.expect_status("HTTPRoute", "shop/missing", unresolved).await;
+    assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }

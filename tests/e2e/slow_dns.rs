@@ -4,32 +4,32 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use gateway_shared::reports::report::{Report, Verdict};
-use gateway_tests::backend::Backend;
+use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
 use gateway_tests::envoy::{self, free_port};
-use gateway_tests::host::Host;
+use gateway_tests::host::StandaloneAgent;
 use gateway_tests::host_admin::stat;
 use gateway_tests::load::Load;
 use gateway_tests::manifests::{http_route, service};
 use gateway_tests::wait;
 use tokio::net::UdpSocket;
 
-use crate::{below_http, policy, with_settings};
+use crate::{below_http, gateway_with_envoy_proxy, policy};
 
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 
 /// A Gateway whose Envoy has its own DNS server, with the Routes `named` to a DNS name and `other` to an IP address.
-struct Setup {
-    host: Host,
+struct DnsFixture {
+    host: StandaloneAgent,
     port: u16,
     /// The DNS server. Queries pile up until [`Self::respond`] is called.
     dns: Arc<UdpSocket>,
-    _cart: Backend,
+    _cart: EchoBackend,
 }
 
-impl Setup {
+impl DnsFixture {
     async fn start(more: &[&str]) -> Self {
-        let (cart, port) = (Backend::start("cart").await, free_port());
+        let (cart, port) = (EchoBackend::start("cart").await, free_port());
         let dns = Arc::new(UdpSocket::bind("127.0.0.1:0").await.expect("loopback has a free port"));
         let resolver = format!(
             "{{name: envoy.network.dns_resolver.cares, typed_config: {{
@@ -47,7 +47,7 @@ impl Setup {
             free_port()
         );
         let documents = [
-            with_settings(&format!("bootstrap: {{type: JSONPatch, jsonPatches: [{patch}]}}"))
+            gateway_with_envoy_proxy(&format!("bootstrap: {{type: JSONPatch, jsonPatches: [{patch}]}}"))
                 .replace("PORT", &port.to_string())
                 .replace("  listeners:\n", &tcp),
             service("shop", "cart", &[("127.0.0.1", cart.port)]),
@@ -60,7 +60,7 @@ impl Setup {
             route("other", "{name: cart, port: 80}"),
         ];
         let documents: Vec<&str> = documents.iter().map(String::as_str).chain(more.iter().copied()).collect();
-        Self { host: Host::start(AGENT, &envoy::binary(), &documents), port, dns, _cart: cart }
+        Self { host: StandaloneAgent::start(AGENT, &envoy::binary(), &documents), port, dns, _cart: cart }
     }
 
     /// From now on, resolves every name to 127.0.0.1, after `delay`.
@@ -80,12 +80,14 @@ impl Setup {
         });
     }
 
-    async fn serves(&self, route: &str) {
-        get(&format!("{route}.example.com/")).until(self.port, |answer| answer.status == 200, || self.host.log()).await;
+    async fn wait_until_serving(&self, route: &str) {
+        get(&format!("{route}.example.com/"))
+            .send_until(self.port, |response| response.status == 200, || self.host.log())
+            .await;
     }
 
     /// Waits until `explain` has this verdict for the Route, and its findings have all `words`.
-    async fn reports(&self, route: &str, verdict: Verdict, words: &[&str]) {
+    async fn wait_for_verdict(&self, route: &str, verdict: Verdict, words: &[&str]) {
         wait::until(&format!("{verdict:?} with {words:?} for {route}"), async || {
             let json = self.host.explain(if route == "tcp" { "TCPRoute" } else { "HTTPRoute" }, "shop", route).await?;
             let report: Report = serde_json::from_value(json.clone())?;
@@ -102,17 +104,17 @@ const CAUSE: [&str; 3] = ["DNS", "cart.corp.test", "Backend shop/app"];
 #[tokio::test]
 async fn a_silent_dns_server_breaks_only_the_route_that_needs_it() {
     let tcp = below_http::route("TCPRoute", "tcp", "", "{group: gateway.envoyproxy.io, kind: Backend, name: app}");
-    let setup = Setup::start(&[&tcp]).await;
-    setup.serves("other").await;
-    setup.reports("other", Verdict::Yes, &[]).await;
-    setup.reports("named", Verdict::No, &CAUSE).await;
-    setup.reports("tcp", Verdict::No, &CAUSE).await;
+    let setup = DnsFixture::start(&[&tcp]).await;
+    setup.wait_until_serving("other").await;
+    setup.wait_for_verdict("other", Verdict::Yes, &[]).await;
+    setup.wait_for_verdict("named", Verdict::No, &CAUSE).await;
+    setup.wait_for_verdict("tcp", Verdict::No, &CAUSE).await;
     setup.respond(Duration::ZERO);
-    setup.serves("named").await;
+    setup.wait_until_serving("named").await;
 }
 
 #[tokio::test]
-async fn a_proxy_that_must_wait_for_dns_names_the_backend_on_every_route() {
+async fn explain_names_the_backend_on_every_route_while_envoy_init_waits_for_dns() {
     let wait = "
 apiVersion: gateway.envoyproxy.io/v1alpha1
 kind: EnvoyPatchPolicy
@@ -125,22 +127,22 @@ spec:
     name: httproute/shop/named/rule/0
     operation: {op: add, path: /wait_for_warm_on_init, value: true}
 ";
-    let setup = Setup::start(&[wait]).await;
+    let setup = DnsFixture::start(&[wait]).await;
     for route in ["named", "other"] {
-        setup.reports(route, Verdict::No, &[["doesn't listen yet"].as_slice(), &CAUSE].concat()).await;
+        setup.wait_for_verdict(route, Verdict::No, &[["doesn't listen yet"].as_slice(), &CAUSE].concat()).await;
     }
     setup.respond(Duration::ZERO);
-    setup.serves("named").await;
-    setup.reports("other", Verdict::Yes, &[]).await;
+    setup.wait_until_serving("named").await;
+    setup.wait_for_verdict("other", Verdict::Yes, &[]).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_slow_dns_server_fails_no_request_at_the_start_or_when_the_cluster_changes() {
-    let setup = Setup::start(&[]).await;
+    let setup = DnsFixture::start(&[]).await;
     setup.respond(Duration::from_millis(400));
-    let ask = get("named.example.com/");
-    assert_eq!(ask.until(setup.port, |_| true, || setup.host.log()).await.status, 200);
-    let load = Load::start(2, setup.port, &ask);
+    let request = get("named.example.com/");
+    assert_eq!(request.send_until(setup.port, |_| true, || setup.host.log()).await.status, 200);
+    let load = Load::start(2, setup.port, &request);
     let limit = policy("BackendTrafficPolicy", "named", "  circuitBreaker: {maxConnections: 77}");
     setup.host.write("policy.yaml", &[&limit]);
     wait::until("the changed cluster", async || {
@@ -150,7 +152,7 @@ async fn a_slow_dns_server_fails_no_request_at_the_start_or_when_the_cluster_cha
         Ok(())
     })
     .await;
-    setup.serves("named").await;
+    setup.wait_until_serving("named").await;
     let tally = load.stop().await;
     assert!(tally.failed.is_empty() && tally.total() > 0, "{tally:?}");
 }

@@ -3,10 +3,10 @@
 use std::io::Write as _;
 use std::time::Duration;
 
-use gateway_tests::backend::Backend;
+use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
 use gateway_tests::envoy::{self, free_port};
-use gateway_tests::host::Host;
+use gateway_tests::host::StandaloneAgent;
 use gateway_tests::load::Load;
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
 use gateway_tests::wait;
@@ -16,16 +16,16 @@ const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 /// Longer than an object has to be missing to be gone.
 const SETTLED: Duration = Duration::from_millis(1500);
 
-fn to(backend: &str) -> String {
+fn route_to(backend: &str) -> String {
     http_route("checkout", &format!("  rules: [{{backendRefs: [{{name: {backend}, port: 80}}]}}]"))
 }
 
-async fn answered_by(host: &Host, port: u16, backend: &str) {
-    get("x/").until(port, |answer| answer.backend() == backend, || host.log()).await;
+async fn wait_for_backend(host: &StandaloneAgent, port: u16, backend: &str) {
+    get("x/").send_until(port, |response| response.backend() == backend, || host.log()).await;
 }
 
-async fn says(host: &Host, words: &str, times: usize) {
-    wait::until(words, async || match host.log().matches(words).count() {
+async fn wait_for_log(host: &StandaloneAgent, text: &str, times: usize) {
+    wait::until(text, async || match host.log().matches(text).count() {
         count if count >= times => Ok(()),
         count => Err(format!("{count} of {times} times\n{}", host.log())),
     })
@@ -33,17 +33,17 @@ async fn says(host: &Host, words: &str, times: usize) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn files_that_are_written_broken_or_without_their_class_stop_no_traffic() {
+async fn partial_or_broken_files_and_a_deleted_gateway_class_lose_no_request() {
     const TAKEN_OVER: &str = "adopting a running Envoy process";
     let program = envoy::binary();
-    let (cart, stock) = (Backend::start("cart").await, Backend::start("stock").await);
+    let (cart, stock) = (EchoBackend::start("cart").await, EchoBackend::start("stock").await);
     let port = free_port();
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));
     let services =
         [service("shop", "cart", &[("127.0.0.1", cart.port)]), service("shop", "stock", &[("127.0.0.1", stock.port)])];
-    let mut host = Host::start(AGENT, &program, &[&gateway, &services[0], &services[1]]);
-    host.write("checkout.yaml", &[&to("cart")]);
-    answered_by(&host, port, "cart").await;
+    let mut host = StandaloneAgent::start(AGENT, &program, &[&gateway, &services[0], &services[1]]);
+    host.write("checkout.yaml", &[&route_to("cart")]);
+    wait_for_backend(&host, port, "cart").await;
     let load = Load::start(2, port, &get("x/"));
 
     // `(sleep .5; cat gateway.yaml) > gateway.yaml`, and a writer that is slower than anything is settled.
@@ -53,57 +53,57 @@ async fn files_that_are_written_broken_or_without_their_class_stop_no_traffic() 
         tokio::time::sleep(pause).await;
         file.write_all(whole.as_bytes()).unwrap();
     }
-    host.write("checkout.yaml", &[&to("stock")]);
-    answered_by(&host, port, "stock").await;
+    host.write("checkout.yaml", &[&route_to("stock")]);
+    wait_for_backend(&host, port, "stock").await;
 
     // The class goes; the Gateway is served on.
     let (class, rest) = gateway.split_once("---").unwrap();
     host.write("objects.yaml", &[rest, &services[0], &services[1]]);
-    says(&host, "the GatewayClass is deleted or invalid", 1).await;
+    wait_for_log(&host, "the GatewayClass is deleted or invalid", 1).await;
     tokio::time::sleep(SETTLED).await;
 
     // So it is for an agent that never saw the class, and for one beside a broken file.
     host.kill_agent();
     host.start_agent();
-    says(&host, TAKEN_OVER, 1).await;
+    wait_for_log(&host, TAKEN_OVER, 1).await;
     tokio::time::sleep(SETTLED).await;
     host.kill_agent();
     host.write("objects.yaml", &["kind: ["]);
     host.start_agent();
-    says(&host, TAKEN_OVER, 2).await;
+    wait_for_log(&host, TAKEN_OVER, 2).await;
     tokio::time::sleep(SETTLED).await;
     host.write("objects.yaml", &[class, rest, &services[0], &services[1]]);
-    host.write("checkout.yaml", &[&to("cart")]);
-    answered_by(&host, port, "cart").await;
+    host.write("checkout.yaml", &[&route_to("cart")]);
+    wait_for_backend(&host, port, "cart").await;
 
     // Another configuration is another agent, with the same Envoy.
     let text = std::fs::read_to_string(host.configuration()).unwrap();
     std::fs::write(host.configuration(), text.replace("enableBackend: true", "enableBackend: false")).unwrap();
-    says(&host, TAKEN_OVER, 3).await;
-    host.write("checkout.yaml", &[&to("stock")]);
-    answered_by(&host, port, "stock").await;
+    wait_for_log(&host, TAKEN_OVER, 3).await;
+    host.write("checkout.yaml", &[&route_to("stock")]);
+    wait_for_backend(&host, port, "stock").await;
 
     let tally = load.stop().await;
-    println!("{} of {} requests failed; {:?}", tally.failed.len(), tally.total(), tally.answered);
+    println!("{} of {} requests failed; {:?}", tally.failed.len(), tally.total(), tally.succeeded);
     let log = host.log();
     assert!(tally.failed.is_empty(), "{} of {}: {:?}\n{log}", tally.failed.len(), tally.total(), tally.failed.first());
     assert_eq!(log.matches("Envoy process started").count(), 1, "one Envoy served all the time\n{log}");
 }
 
 #[test]
-fn subcommands_run_while_the_agents_variables_are_set() {
+fn subcommands_run_with_the_agents_environment_variables_set() {
     let home = tempfile::tempdir().unwrap();
     let run = |words: &[&str]| {
         let variables = [("ENVOY_BINARY", "/envoy"), ("GATEWAY_LOG", "info")];
         std::process::Command::new(AGENT).args(words).envs(variables).env("HOME", home.path()).output().unwrap()
     };
     assert!(run(&["certgen", "--local"]).status.success());
-    let said = String::from_utf8(run(&["server", "--config", "/absent.yaml"]).stderr).unwrap();
-    assert!(said.contains("can't read the configuration file /absent.yaml"), "{said}");
+    let stderr = String::from_utf8(run(&["server", "--config", "/absent.yaml"]).stderr).unwrap();
+    assert!(stderr.contains("can't read the configuration file /absent.yaml"), "{stderr}");
 }
 
 #[tokio::test]
-async fn oidc_needs_no_secret_of_the_control_plane() {
+async fn standalone_oidc_works_without_the_hmac_secret() {
     let port = free_port();
     let login = "  oidc:
     clientID: shop
@@ -114,22 +114,27 @@ async fn oidc_needs_no_secret_of_the_control_plane() {
         service("shop", "cart", &[("127.0.0.1", 1)]),
         "{apiVersion: v1, kind: Secret, metadata: {name: client, namespace: shop}, stringData: {client-secret: test}}"
             .to_owned(),
-        crate::with_policy("SecurityPolicy", "page", login),
+        crate::route_with_policy("SecurityPolicy", "page", login),
     ];
-    let host = Host::start(AGENT, &envoy::binary(), &documents.each_ref().map(String::as_str));
-    assert_eq!(get("page.example.com/").until(port, |answer| answer.status != 404, || host.log()).await.status, 302);
+    let host = StandaloneAgent::start(AGENT, &envoy::binary(), &documents.each_ref().map(String::as_str));
+    assert_eq!(
+        get("page.example.com/").send_until(port, |response| response.status != 404, || host.log()).await.status,
+        302
+    );
 }
 
 #[tokio::test]
-async fn the_socket_follows_a_change_of_ip_family() {
+async fn listener_socket_follows_a_change_of_ip_family() {
     let port = free_port();
-    let with = |family: &str| crate::with_settings(&format!("ipFamily: {family}")).replace("PORT", &port.to_string());
-    let host = Host::start(AGENT, &envoy::binary(), &[&with("DualStack")]);
+    let with = |family: &str| {
+        crate::gateway_with_envoy_proxy(&format!("ipFamily: {family}")).replace("PORT", &port.to_string())
+    };
+    let host = StandaloneAgent::start(AGENT, &envoy::binary(), &[&with("DualStack")]);
     for (family, takes_ipv4) in [("DualStack", true), ("IPv6", false), ("DualStack", true)] {
         host.write("objects.yaml", &[&with(family)]);
         wait::until(family, async || {
-            let ipv6 = get("a/").at((std::net::Ipv6Addr::LOCALHOST, port).into()).await.is_ok();
-            let ipv4 = get("a/").of(port).await.is_ok();
+            let ipv6 = get("a/").send_to((std::net::Ipv6Addr::LOCALHOST, port).into()).await.is_ok();
+            let ipv4 = get("a/").send(port).await.is_ok();
             if ipv6 && ipv4 == takes_ipv4 { Ok(()) } else { Err(format!("IPv4 {ipv4}, IPv6 {ipv6}\n{}", host.log())) }
         })
         .await;

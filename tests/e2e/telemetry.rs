@@ -9,10 +9,10 @@ use axum::extract::State;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use gateway_tests::agent::Agent;
-use gateway_tests::backend::Backend;
+use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
 use gateway_tests::envoy::{self, free_port};
-use gateway_tests::host::Host;
+use gateway_tests::host::StandaloneAgent;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::wait;
 use http_body_util::{BodyExt as _, Full};
@@ -29,7 +29,7 @@ const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 const ROUTE: &str = "  rules: [{backendRefs: [{name: cart, port: 80}]}]";
 
 #[derive(Clone, Default)]
-struct Received {
+struct OtlpExports {
     metrics: Vec<ResourceMetrics>,
     traces: Vec<ResourceSpans>,
 }
@@ -39,7 +39,7 @@ struct Received {
 struct Collector {
     port: u16,
     protocol: &'static str,
-    received: Arc<Mutex<Received>>,
+    received: Arc<Mutex<OtlpExports>>,
 }
 
 impl Collector {
@@ -52,7 +52,7 @@ impl Collector {
         collector
     }
 
-    fn received(&self) -> Received {
+    fn received(&self) -> OtlpExports {
         self.received.lock().expect("no handler panicked").clone()
     }
 
@@ -119,11 +119,12 @@ fn attribute(attributes: &[KeyValue], key: &str) -> String {
 }
 
 #[tokio::test]
-async fn metrics_and_the_trace_of_a_change_arrive_over_both_protocols() {
+async fn otlp_metrics_and_traces_arrive_over_grpc_and_http() {
     for protocol in ["grpc", "http"] {
         let collector = Collector::start(protocol, 0).await;
         let configuration = telemetry(protocol, collector.port, "exportInterval: 50ms");
-        let agent = Agent::configured(&configuration, &[GATEWAY, &service("shop", "cart", &[("127.0.0.1", 9)])]).await;
+        let agent =
+            Agent::start_with_config(&configuration, &[GATEWAY, &service("shop", "cart", &[("127.0.0.1", 9)])]).await;
         let objects = agent.translated().loaded.resources.len();
         wait::until("the first objects", async || collector.objects().filter(|it| *it == objects).ok_or(protocol))
             .await;
@@ -171,7 +172,7 @@ async fn metrics_and_the_trace_of_a_change_arrive_over_both_protocols() {
         assert_eq!(histogram.bucket_counts.iter().sum::<u64>(), histogram.count);
         assert_eq!(histogram.bucket_counts.len(), histogram.explicit_bounds.len() + 1);
 
-        let Received { metrics, traces } = collector.received();
+        let OtlpExports { metrics, traces } = collector.received();
         for resource in [&metrics[0].resource, &traces[0].resource] {
             let attributes = &resource.as_ref().unwrap().attributes;
             assert_eq!(attribute(attributes, "service.name"), "envoy-gateway");
@@ -181,11 +182,11 @@ async fn metrics_and_the_trace_of_a_change_arrive_over_both_protocols() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_agent_that_stops_exports_what_it_has() {
+async fn agent_flushes_metrics_and_spans_on_shutdown() {
     let collector = Collector::start("grpc", 0).await;
     let configuration = telemetry("grpc", collector.port, "exportInterval: 1h");
     let (class, _) = GATEWAY.split_once("---").unwrap();
-    let host = Host::configured(AGENT, &envoy::binary(), &configuration, &[class]);
+    let host = StandaloneAgent::start_with_config(AGENT, &envoy::binary(), &configuration, &[class]);
     wait::until("a translation", async || host.explain("GatewayClass", "", "eg").await).await;
     assert!(collector.received().metrics.is_empty() && collector.spans().is_empty());
     drop(host);
@@ -197,14 +198,14 @@ async fn an_agent_that_stops_exports_what_it_has() {
 async fn a_collector_that_never_responds_delays_neither_changes_nor_the_stop() {
     let mute = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let configuration = telemetry("http", mute.local_addr().unwrap().port(), "exportInterval: 20ms, exportTimeout: 1h");
-    let (cart, port) = (Backend::start("cart").await, free_port());
+    let (cart, port) = (EchoBackend::start("cart").await, free_port());
     let objects =
         [GATEWAY.replace("port: 8080", &format!("port: {port}")), service("shop", "cart", &[("127.0.0.1", cart.port)])];
-    let host = Host::configured(AGENT, &envoy::binary(), &configuration, &[&objects[0], &objects[1]]);
+    let host = StandaloneAgent::start_with_config(AGENT, &envoy::binary(), &configuration, &[&objects[0], &objects[1]]);
     host.write("other.yaml", &[&http_route("other", &format!("  hostnames: [other.example.com]\n{ROUTE}"))]);
-    get("x/").until(port, |answer| answer.status == 404, || host.log()).await;
+    get("x/").send_until(port, |response| response.status == 404, || host.log()).await;
     host.write("route.yaml", &[&http_route("checkout", ROUTE)]);
-    get("x/").until(port, |answer| answer.status == 200, || host.log()).await;
+    get("x/").send_until(port, |response| response.status == 200, || host.log()).await;
     // A stop without a limit would be killed after 15 s, or warn after 5 s.
     let log = std::fs::File::open(host.configuration().with_file_name("agent.log")).unwrap();
     let stopping = Instant::now();
@@ -220,7 +221,7 @@ async fn a_collector_that_is_down_causes_one_warning_and_gets_metrics_when_it_is
     let port = free_port();
     let configuration = telemetry("http", port, "exportInterval: 20ms") + "logging: {level: {default: debug}}\n";
     let (class, _) = GATEWAY.split_once("---").unwrap();
-    let host = Host::configured(AGENT, &envoy::binary(), &configuration, &[class]);
+    let host = StandaloneAgent::start_with_config(AGENT, &envoy::binary(), &configuration, &[class]);
     let logged = async |words: &str, times: usize| {
         wait::until(words, async || {
             (host.log().matches(words).count() >= times).then_some(()).ok_or_else(|| host.log())

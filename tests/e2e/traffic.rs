@@ -2,24 +2,24 @@
 
 use std::time::{Duration, Instant};
 
-use gateway_tests::client::{Ask, get, loopback, raw};
+use gateway_tests::client::{TestRequest, get, loopback, raw};
 use gateway_tests::envoy::free_port;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::{Serving, policy, with_policy};
+use crate::{GatewayFixture, policy, route_with_policy};
 
 const READY: &str = "ready.example.com/";
 
-fn shaped(name: &str, asks: &str) -> String {
-    with_policy("BackendTrafficPolicy", name, asks)
+fn route_with_traffic_policy(name: &str, spec: &str) -> String {
+    route_with_policy("BackendTrafficPolicy", name, spec)
 }
 
-async fn statuses<const N: usize>(port: u16, ask: &Ask) -> [u16; N] {
+async fn statuses<const N: usize>(port: u16, request: &TestRequest) -> [u16; N] {
     let mut all = [0; N];
     for status in &mut all {
-        *status = ask.of(port).await.map_or(0, |answer| answer.status);
+        *status = request.send(port).await.map_or(0, |response| response.status);
     }
     all
 }
@@ -31,15 +31,16 @@ async fn post(port: u16, host: &str, bytes: usize) -> String {
 }
 
 #[tokio::test]
-async fn a_local_limit_for_each_user_holds_among_many_users() {
+async fn distinct_local_rate_limit_tracks_a_hundred_users_separately() {
     let rule = "{clientSelectors: [{headers: [{name: x-user, type: Distinct}]}], limit: {requests: 1, unit: Hour}}";
-    let limited = shaped("users", &format!("  rateLimit: {{type: Local, local: {{rules: [{rule}]}}}}"));
-    let serving = Serving::start(&[&limited]).await;
-    serving.ask(&get("users.example.com/")).await;
+    let limited =
+        route_with_traffic_policy("users", &format!("  rateLimit: {{type: Local, local: {{rules: [{rule}]}}}}"));
+    let fixture = GatewayFixture::start(&[&limited]).await;
+    fixture.wait_for_success(&get("users.example.com/")).await;
     for expected in [200, 429] {
         for user in 0..100 {
-            let ask = get("users.example.com/").header("x-user", &user.to_string());
-            assert_eq!(statuses(serving.port, &ask).await, [expected], "user {user}");
+            let request = get("users.example.com/").header("x-user", &user.to_string());
+            assert_eq!(statuses(fixture.port, &request).await, [expected], "user {user}");
         }
     }
 }
@@ -55,31 +56,31 @@ spec:
   rateLimit: {local: {rules: [{limit: {requests: 2, unit: Day}}]}}
 ";
     let merged = |name, how: &str, rule: &str| {
-        shaped(name, &format!("  mergeType: {how}\n  rateLimit: {{local: {{rules: [{rule}]}}}}"))
+        route_with_traffic_policy(name, &format!("  mergeType: {how}\n  rateLimit: {{local: {{rules: [{rule}]}}}}"))
     };
     // Its unit is shorter than the Gateway's.
     let for_ann = "{clientSelectors: [{headers: [{name: x-user, value: ann}]}], limit: {requests: 3, unit: Hour}}";
     let documents = [
         above.to_owned(),
-        shaped("ready", "  timeout: {http: {requestTimeout: 10s}}"),
+        route_with_traffic_policy("ready", "  timeout: {http: {requestTimeout: 10s}}"),
         merged("adds", "StrategicMerge", for_ann),
         merged("own", "StrategicMerge", "{limit: {requests: 1, unit: Day}}"),
         merged("replaces", "JSONMerge", for_ann),
     ];
-    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
-    get(READY).until(serving.port, |answer| answer.status == 200, || serving.envoy.log()).await;
-    for (ask, expected) in [
+    let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
+    get(READY).send_until(fixture.port, |response| response.status == 200, || fixture.envoy.log()).await;
+    for (request, expected) in [
         (get("adds.example.com/").header("x-user", "ann"), [200, 200, 200, 429]),
         (get("adds.example.com/"), [200, 200, 429, 429]),
         (get("own.example.com/"), [200, 429, 429, 429]),
         (get("replaces.example.com/"), [200; 4]),
     ] {
-        assert_eq!(statuses(serving.port, &ask).await, expected, "{ask:?}");
+        assert_eq!(statuses(fixture.port, &request).await, expected, "{request:?}");
     }
 }
 
 #[tokio::test]
-async fn each_proxy_limits_requests_by_itself() {
+async fn local_rate_limits_follow_their_client_selectors_and_shadow_mode() {
     // One more listener: what is said of a Gateway counts on each of them.
     let second = free_port();
     let gateway = GATEWAY.replace("port: 8080", "port: PORT").replace(
@@ -88,33 +89,33 @@ async fn each_proxy_limits_requests_by_itself() {
     );
     let local = |rules: &str| format!("  rateLimit: {{type: Local, local: {{rules: {rules}}}}}");
     let documents = [
-        shaped("ready", "  timeout: {http: {requestTimeout: 10s}}"),
-        shaped(
+        route_with_traffic_policy("ready", "  timeout: {http: {requestTimeout: 10s}}"),
+        route_with_traffic_policy(
             "ann",
             &local(
                 "[{clientSelectors: [{headers: [{name: x-user, value: ann}]}], limit: {requests: 2, unit: Hour}},
                   {limit: {requests: 3, unit: Hour}}]",
             ),
         ),
-        shaped(
+        route_with_traffic_policy(
             "others",
             &local("[{clientSelectors: [{headers: [{name: x-user, value: ann, invert: true}]}], limit: {requests: 1, unit: Hour}}]"),
         ),
-        shaped(
+        route_with_traffic_policy(
             "ranges",
             &local(
                 "[{clientSelectors: [{sourceCIDR: {value: 127.0.0.0/8}}], limit: {requests: 9, unit: Hour}},
                   {clientSelectors: [{sourceCIDR: {value: 127.0.0.0/8}}], limit: {requests: 1, unit: Hour}}]",
             ),
         ),
-        shaped(
+        route_with_traffic_policy(
             "parts",
             &local(
                 "[{clientSelectors: [{methods: [{value: PUT}], path: {type: PathPrefix, value: /a}, queryParams: [{name: q, value: '1'}]}],
                    limit: {requests: 1, unit: Hour}, xRateLimitHeaders: DraftVersion03}]",
             ),
         ),
-        shaped(
+        route_with_traffic_policy(
             "watched",
             &local("[{clientSelectors: [{sourceCIDR: {value: 127.0.0.0/8}}], limit: {requests: 1, unit: Hour}, shadowMode: true}]"),
         ),
@@ -130,16 +131,16 @@ spec:
         .to_owned(),
     ];
     let documents = documents.each_ref().map(String::as_str);
-    let serving = Serving::with_gateway(&gateway, &documents).await;
-    for port in [serving.port, second] {
-        get(READY).until(port, |answer| answer.status == 200, || serving.envoy.log()).await;
+    let fixture = GatewayFixture::with_gateway(&gateway, &documents).await;
+    for port in [fixture.port, second] {
+        get(READY).send_until(port, |response| response.status == 200, || fixture.envoy.log()).await;
         assert_eq!(
             statuses(port, &get("plain.example.com/")).await,
             [200, 200, 429],
             "the Gateway's policy, on port {port}"
         );
     }
-    let port = serving.port;
+    let port = fixture.port;
     let by = |url: &str, user: &str| get(url).header("x-user", user);
     assert_eq!(statuses(port, &by("ann.example.com/", "ann")).await, [200, 200, 429]);
     assert_eq!(statuses(port, &by("ann.example.com/", "bob")).await, [200, 200, 200, 429]);
@@ -148,28 +149,31 @@ spec:
     assert_eq!(statuses(port, &get("ranges.example.com/")).await, [200, 429], "both rules about a range count");
     assert_eq!(statuses(port, &get("watched.example.com/")).await, [200, 200, 200], "it only counts");
     let put = |path: &str| get(&format!("parts.example.com{path}")).method("PUT");
-    let first = put("/a/b?q=1").of(port).await.unwrap();
+    let first = put("/a/b?q=1").send(port).await.unwrap();
     assert_eq!((first.status, first.header("x-ratelimit-remaining")), (200, Some("0")), "{first:?}");
-    for (ask, status) in
+    for (request, status) in
         [(put("/a?q=1"), 429), (put("/a?q=2"), 200), (put("/b?q=1"), 200), (get("parts.example.com/a?q=1"), 200)]
     {
-        assert_eq!(statuses(port, &ask).await, [status], "{ask:?}");
+        assert_eq!(statuses(port, &request).await, [status], "{request:?}");
     }
-    assert_eq!(serving.rejections(), [] as [&str; 0]);
+    assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
 
 #[tokio::test]
-async fn failures_are_made_tried_again_and_kept_away() {
+async fn fault_injection_retries_circuit_breaker_and_admission_control_take_effect() {
     let documents = [
-        shaped("ready", "  timeout: {http: {requestTimeout: 10s}}"),
-        shaped("broken", "  faultInjection: {abort: {httpStatus: 418}}"),
-        shaped("late", "  faultInjection: {delay: {fixedDelay: 300ms}}"),
-        shaped(
+        route_with_traffic_policy("ready", "  timeout: {http: {requestTimeout: 10s}}"),
+        route_with_traffic_policy("broken", "  faultInjection: {abort: {httpStatus: 418}}"),
+        route_with_traffic_policy("late", "  faultInjection: {delay: {fixedDelay: 300ms}}"),
+        route_with_traffic_policy(
             "again",
             "  retry: {numRetries: 2, retryOn: {httpStatusCodes: [503]}, perRetry: {backOff: {baseInterval: 1ms}}}",
         ),
-        shaped("one", "  circuitBreaker: {maxParallelRequests: 1}"),
-        shaped("ill", "  admissionControl: {samplingWindow: 30s, minSuccessRate: 95, maxRejectionPercent: 90}"),
+        route_with_traffic_policy("one", "  circuitBreaker: {maxParallelRequests: 1}"),
+        route_with_traffic_policy(
+            "ill",
+            "  admissionControl: {samplingWindow: 30s, minSuccessRate: 95, maxRejectionPercent: 90}",
+        ),
         // The route says one thing, its policy another: both hold.
         http_route(
             "both",
@@ -177,14 +181,14 @@ async fn failures_are_made_tried_again_and_kept_away() {
         ),
         policy("BackendTrafficPolicy", "both", "  retry: {numRetries: 1, retryOn: {httpStatusCodes: [503]}}"),
     ];
-    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
-    serving.ask(&get(READY)).await;
-    let port = serving.port;
+    let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
+    fixture.wait_for_success(&get(READY)).await;
+    let port = fixture.port;
     // What came back, and how many requests the backend had for it.
     let counted = async |url: &str| {
-        let before = serving.cart.served();
-        let status = get(url).of(port).await.unwrap().status;
-        (status, serving.cart.served() - before)
+        let before = fixture.cart.request_count();
+        let status = get(url).send(port).await.unwrap().status;
+        (status, fixture.cart.request_count() - before)
     };
     assert_eq!(counted("broken.example.com/").await, (418, 0));
     let started = Instant::now();
@@ -195,33 +199,36 @@ async fn failures_are_made_tried_again_and_kept_away() {
     assert_eq!(counted("both.example.com/status/503").await, (503, 2));
     assert_eq!(counted("both.example.com/delay/10000").await, (504, 1));
 
-    let before = serving.cart.served();
-    let (first, second) = tokio::join!(async { get("one.example.com/delay/1000").of(port).await }, async {
+    let before = fixture.cart.request_count();
+    let (first, second) = tokio::join!(async { get("one.example.com/delay/1000").send(port).await }, async {
         tokio::time::sleep(Duration::from_millis(300)).await;
-        get("one.example.com/").of(port).await
+        get("one.example.com/").send(port).await
     });
     assert_eq!((first.unwrap().status, second.unwrap().status), (200, 503));
-    assert_eq!(serving.cart.served() - before, 1, "the second one isn't sent");
+    assert_eq!(fixture.cart.request_count() - before, 1, "the second one isn't sent");
 
-    let before = serving.cart.served();
+    let before = fixture.cart.request_count();
     for _ in 0..200 {
-        assert_eq!(get("ill.example.com/status/503").of(port).await.unwrap().status, 503);
+        assert_eq!(get("ill.example.com/status/503").send(port).await.unwrap().status, 503);
     }
-    let reached = serving.cart.served() - before;
+    let reached = fixture.cart.request_count() - before;
     // Nine of ten are refused once it is clear that all fail.
     assert!((10..100).contains(&reached), "{reached} of 200 requests reached a backend that fails them all");
-    assert_eq!(serving.rejections(), [] as [&str; 0]);
+    assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
 
 #[tokio::test]
-async fn answers_are_compressed_replaced_and_slowed_down() {
-    let asked = |status: u16| {
+async fn compression_response_override_buffer_and_bandwidth_limits_take_effect() {
+    let ext_auth = |status: u16| {
         format!("  extAuth: {{http: {{backendRefs: [{{name: stock, port: 80}}], path: /status/{status}}}}}")
     };
     let documents = [
-        shaped("ready", "  timeout: {http: {requestTimeout: 10s}}"),
-        shaped("small", "  compressor: [{type: Gzip, gzip: {}}, {type: Brotli, brotli: {}}, {type: Zstd, zstd: {}}]"),
-        shaped(
+        route_with_traffic_policy("ready", "  timeout: {http: {requestTimeout: 10s}}"),
+        route_with_traffic_policy(
+            "small",
+            "  compressor: [{type: Gzip, gzip: {}}, {type: Brotli, brotli: {}}, {type: Zstd, zstd: {}}]",
+        ),
+        route_with_traffic_policy(
             "sorry",
             "  responseOverride:
   - match: {statusCodes: [{value: 503}]}
@@ -238,79 +245,83 @@ async fn answers_are_compressed_replaced_and_slowed_down() {
     response: {}",
         ),
         // Whoever is sent somewhere else arrives there, whatever is said about other answers.
-        with_policy("SecurityPolicy", "sent", &asked(302)),
+        route_with_policy("SecurityPolicy", "sent", &ext_auth(302)),
         policy(
             "BackendTrafficPolicy",
             "sent",
             "  responseOverride: [{match: {statusCodes: [{type: Range, range: {start: 400, end: 599}}]}, response: {body: {inline: no}}}]",
         ),
-        shaped("whole", "  requestBuffer: {limit: 1Ki}"),
-        shaped("slow", "  bandwidthLimit: {response: {limit: {value: 1Ki, unit: Second}}}"),
-        shaped("narrow", "  bandwidthLimit: {request: {limit: {value: 60Ki, unit: Minute}}}"),
+        route_with_traffic_policy("whole", "  requestBuffer: {limit: 1Ki}"),
+        route_with_traffic_policy("slow", "  bandwidthLimit: {response: {limit: {value: 1Ki, unit: Second}}}"),
+        route_with_traffic_policy("narrow", "  bandwidthLimit: {request: {limit: {value: 60Ki, unit: Minute}}}"),
     ];
-    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
-    serving.ask(&get(READY)).await;
-    let port = serving.port;
+    let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
+    fixture.wait_for_success(&get(READY)).await;
+    let port = fixture.port;
 
     for (accepted, encoding) in [("gzip", Some("gzip")), ("br", Some("br")), ("zstd", Some("zstd")), ("x-odd", None)] {
-        let answer = get("small.example.com/").header("accept-encoding", accepted).of(port).await.unwrap();
-        assert_eq!((answer.status, answer.header("content-encoding")), (200, encoding), "{answer:?}");
+        let response = get("small.example.com/").header("accept-encoding", accepted).send(port).await.unwrap();
+        assert_eq!((response.status, response.header("content-encoding")), (200, encoding), "{response:?}");
     }
 
     let sorry = |path: &str| get(&format!("sorry.example.com{path}")).header("x-who", "ann");
-    let answer = sorry("/status/503").of(port).await.unwrap();
-    assert_eq!((answer.status, answer.body.as_str()), (530, "sorry, ann"));
-    assert_eq!((answer.header("content-type"), answer.header("x-sorry")), (Some("text/plain"), Some("yes")));
-    let answer = sorry("/status/404").of(port).await.unwrap();
-    assert_eq!((answer.status, answer.body.as_str()), (404, "gone"));
-    let answer = sorry("/status/511").of(port).await.unwrap();
-    assert_eq!((answer.status, answer.asked("path").as_str()), (302, Some("/instead")), "{answer:?}");
-    assert_eq!(sorry("/").of(port).await.unwrap().backend(), "cart");
+    let response = sorry("/status/503").send(port).await.unwrap();
+    assert_eq!((response.status, response.body.as_str()), (530, "sorry, ann"));
+    assert_eq!((response.header("content-type"), response.header("x-sorry")), (Some("text/plain"), Some("yes")));
+    let response = sorry("/status/404").send(port).await.unwrap();
+    assert_eq!((response.status, response.body.as_str()), (404, "gone"));
+    let response = sorry("/status/511").send(port).await.unwrap();
+    assert_eq!((response.status, response.echoed("path").as_str()), (302, Some("/instead")), "{response:?}");
+    assert_eq!(sorry("/").send(port).await.unwrap().backend(), "cart");
     assert_eq!(statuses(port, &get("sent.example.com/")).await, [302]);
 
-    let answer = post(port, "whole.example.com", 500).await;
-    assert!(answer.contains(" 200 OK\r\n") && answer.contains(r#""bytes":500"#), "{answer}");
-    let answer = post(port, "whole.example.com", 5_000).await;
-    assert!(answer.starts_with("HTTP/1.1 413 "), "{answer}");
+    let response = post(port, "whole.example.com", 500).await;
+    assert!(response.contains(" 200 OK\r\n") && response.contains(r#""bytes":500"#), "{response}");
+    let response = post(port, "whole.example.com", 5_000).await;
+    assert!(response.starts_with("HTTP/1.1 413 "), "{response}");
 
     let started = Instant::now();
     // The backend repeats what it was told, so these are 3 KiB each way.
     let long = "x".repeat(3 * 1024);
     let slow = get("slow.example.com/").header("x-long", &long);
-    let (answer, sent) =
-        tokio::join!(slow.of(port), async { (post(port, "narrow.example.com", 3 * 1024).await, started.elapsed()) });
-    assert_eq!(answer.unwrap().seen_header("x-long"), Some(long));
+    let (response, sent) =
+        tokio::join!(slow.send(port), async { (post(port, "narrow.example.com", 3 * 1024).await, started.elapsed()) });
+    assert_eq!(response.unwrap().seen_header("x-long"), Some(long));
     assert!(sent.0.contains(" 200 OK\r\n"), "{}", sent.0);
     let least = Duration::from_secs(1);
     assert!(started.elapsed() > least && sent.1 > least, "{:?} {:?}", started.elapsed(), sent.1);
-    assert_eq!(serving.rejections(), [] as [&str; 0]);
+    assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
 
 /// A backend that changes to another protocol: it sends back whatever comes.
-async fn switching(listener: TcpListener) {
+async fn websocket_echo_backend(listener: TcpListener) {
     while let Ok((mut stream, _)) = listener.accept().await {
         let mut head = Vec::new();
         while !head.ends_with(b"\r\n\r\n") && stream.read_buf(&mut head).await.is_ok_and(|read| read > 0) {}
-        let answer = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n";
-        let _ = stream.write_all(answer.as_bytes()).await;
+        let response = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n";
+        let _ = stream.write_all(response.as_bytes()).await;
         let (mut reader, mut writer) = stream.split();
         let _ = tokio::io::copy(&mut reader, &mut writer).await;
     }
 }
 
 /// Sends this head and gives the connection with the head of the answer.
-async fn began(port: u16, head: &str) -> (TcpStream, String) {
+async fn send_request_head(port: u16, head: &str) -> (TcpStream, String) {
     let mut stream = TcpStream::connect(loopback(port)).await.expect("Envoy listens");
     stream.write_all(head.as_bytes()).await.expect("Envoy reads");
-    let mut answer = Vec::new();
-    while !answer.ends_with(b"\r\n\r\n") {
-        assert!(stream.read_buf(&mut answer).await.expect("Envoy answers") > 0, "{}", String::from_utf8_lossy(&answer));
+    let mut response = Vec::new();
+    while !response.ends_with(b"\r\n\r\n") {
+        assert!(
+            stream.read_buf(&mut response).await.expect("Envoy answers") > 0,
+            "{}",
+            String::from_utf8_lossy(&response)
+        );
     }
-    (stream, String::from_utf8_lossy(&answer).into_owned())
+    (stream, String::from_utf8_lossy(&response).into_owned())
 }
 
 #[tokio::test]
-async fn protocols_change_where_that_is_allowed() {
+async fn websocket_and_connect_upgrades_work_only_where_allowed() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let socket = listener.local_addr().unwrap().port();
     let to_socket = |name: &str| {
@@ -321,33 +332,33 @@ async fn protocols_change_where_that_is_allowed() {
     };
     let documents = [
         service("shop", "socket", &[("127.0.0.1", socket)]),
-        shaped("ready", "  timeout: {http: {requestTimeout: 10s}}"),
+        route_with_traffic_policy("ready", "  timeout: {http: {requestTimeout: 10s}}"),
         to_socket("socket"),
         to_socket("other"),
         policy("BackendTrafficPolicy", "other", "  httpUpgrade: [{type: example}]"),
-        shaped("tunnel", "  httpUpgrade: [{type: CONNECT, connect: {terminate: true}}]"),
+        route_with_traffic_policy("tunnel", "  httpUpgrade: [{type: CONNECT, connect: {terminate: true}}]"),
     ];
-    let serving = Serving::start(&documents.each_ref().map(String::as_str)).await;
-    tokio::spawn(switching(listener));
-    serving.ask(&get(READY)).await;
+    let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
+    tokio::spawn(websocket_echo_backend(listener));
+    fixture.wait_for_success(&get(READY)).await;
     let upgrade = |host: &str| {
         format!("GET / HTTP/1.1\r\nHost: {host}.example.com\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n")
     };
-    let (mut stream, answer) = began(serving.port, &upgrade("socket")).await;
-    assert!(answer.starts_with("HTTP/1.1 101 "), "{answer}");
+    let (mut stream, response) = send_request_head(fixture.port, &upgrade("socket")).await;
+    assert!(response.starts_with("HTTP/1.1 101 "), "{response}");
     stream.write_all(b"ping").await.unwrap();
     let mut echo = [0; 4];
     stream.read_exact(&mut echo).await.unwrap();
     assert_eq!(&echo, b"ping");
-    let (_, answer) = began(serving.port, &upgrade("other")).await;
-    assert!(answer.starts_with("HTTP/1.1 403 "), "only another protocol is allowed: {answer}");
+    let (_, response) = send_request_head(fixture.port, &upgrade("other")).await;
+    assert!(response.starts_with("HTTP/1.1 403 "), "only another protocol is allowed: {response}");
 
     let connect = "CONNECT tunnel.example.com:80 HTTP/1.1\r\nHost: tunnel.example.com:80\r\n\r\n";
-    let (mut stream, answer) = began(serving.port, connect).await;
-    assert!(answer.starts_with("HTTP/1.1 200 "), "{answer}");
+    let (mut stream, response) = send_request_head(fixture.port, connect).await;
+    assert!(response.starts_with("HTTP/1.1 200 "), "{response}");
     stream.write_all(b"GET /through HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n").await.unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).await.unwrap();
-    assert!(answer.contains(r#""path":"/through""#), "{answer}");
-    assert_eq!(serving.rejections(), [] as [&str; 0]);
+    let mut response = String::new();
+    stream.read_to_string(&mut response).await.unwrap();
+    assert!(response.contains(r#""path":"/through""#), "{response}");
+    assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }

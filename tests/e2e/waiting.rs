@@ -3,10 +3,10 @@
 use std::ffi::OsString;
 use std::io::Write as _;
 
-use gateway_tests::backend::Backend;
+use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
 use gateway_tests::envoy::{self, free_port};
-use gateway_tests::host::Host;
+use gateway_tests::host::StandaloneAgent;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use kubectl_gateway::exit::Exit;
 use kubectl_gateway::render::style::Environment;
@@ -18,38 +18,38 @@ const API_KEY: &str = "  apiKeyAuth: {credentialRefs: [{name: keys}], extractFro
 
 /// An agent that serves the HTTPRoute `shop/checkout`.
 struct Standalone {
-    host: Host,
+    host: StandaloneAgent,
     port: u16,
-    _backend: Backend,
+    _backend: EchoBackend,
 }
 
 impl Standalone {
     async fn start() -> Self {
-        let (backend, port) = (Backend::start("cart").await, free_port());
+        let (backend, port) = (EchoBackend::start("cart").await, free_port());
         let objects = [
             GATEWAY.replace("port: 8080", &format!("port: {port}")),
             service("shop", "cart", &[("127.0.0.1", backend.port)]),
             http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]"),
         ];
-        let host = Host::start(
+        let host = StandaloneAgent::start(
             env!("CARGO_BIN_EXE_agent_under_test"),
             &envoy::binary(),
             &objects.each_ref().map(String::as_str),
         );
-        get("shop.example.com/").until(port, |answer| answer.status == 200, || host.log()).await;
+        get("shop.example.com/").send_until(port, |response| response.status == 200, || host.log()).await;
         Self { host, port, _backend: backend }
     }
 
     /// Checks the exit code of a command, and returns its output.
-    async fn exits(&self, expected: Exit, command: &str) -> String {
-        let words = format!("kubectl-gateway {command} -n shop --agent {}", self.host.api());
-        let words = words.split(' ').map(OsString::from).collect();
-        let said = tokio::task::spawn_blocking(move || {
+    async fn expect_exit(&self, expected: Exit, command: &str) -> String {
+        let args = format!("kubectl-gateway {command} -n shop --agent {}", self.host.api());
+        let args = args.split(' ').map(OsString::from).collect();
+        let task = tokio::task::spawn_blocking(move || {
             let (mut out, mut err) = (Vec::new(), Vec::new());
-            let exit = kubectl_gateway::run(words, &Environment::default(), &mut std::io::empty(), &mut out, &mut err);
+            let exit = kubectl_gateway::run(args, &Environment::default(), &mut std::io::empty(), &mut out, &mut err);
             (exit, String::from_utf8_lossy(&[out, err].concat()).into_owned())
         });
-        let (exit, text) = said.await.expect("the command ends");
+        let (exit, text) = task.await.expect("the command ends");
         assert_eq!(exit, expected, "{command}:\n{text}");
         text
     }
@@ -57,11 +57,11 @@ impl Standalone {
     /// Writes the file `name`, and checks the exit code of `wait -f` for it.
     async fn write_and_wait(&self, name: &str, document: &str, expected: Exit) -> String {
         self.host.write(name, &[document]);
-        self.exits(expected, &format!("wait -f {}", self.host.objects().join(name).display())).await
+        self.expect_exit(expected, &format!("wait -f {}", self.host.objects().join(name).display())).await
     }
 
     async fn status_with(&self, key: &str) -> u16 {
-        get("shop.example.com/").header("x-api-key", key).of(self.port).await.expect("Envoy responds").status
+        get("shop.example.com/").header("x-api-key", key).send(self.port).await.expect("Envoy responds").status
     }
 }
 
@@ -71,50 +71,50 @@ fn keys(key: &str) -> String {
 
 #[tokio::test]
 async fn a_policy_and_its_secret_are_in_effect_when_wait_succeeds() {
-    let serving = Standalone::start().await;
+    let fixture = Standalone::start().await;
     let protect = |route: &str| policy("SecurityPolicy", route, API_KEY);
-    let text = serving.write_and_wait("policy.yaml", &protect("checkout"), Exit::Problem).await;
+    let text = fixture.write_and_wait("policy.yaml", &protect("checkout"), Exit::Problem).await;
     assert!(text.contains("EGX-2211"), "{text}");
     for key in ["one", "two", "one", "two", "one"] {
-        serving.write_and_wait("keys.yaml", &keys(key), Exit::Fine).await;
-        assert_eq!((serving.status_with(key).await, serving.status_with("none").await), (200, 401), "{key}");
+        fixture.write_and_wait("keys.yaml", &keys(key), Exit::Success).await;
+        assert_eq!((fixture.status_with(key).await, fixture.status_with("none").await), (200, 401), "{key}");
     }
 
     // An object that has left its file is served for another moment.
-    let text = serving.write_and_wait("policy.yaml", &protect("chekout"), Exit::Problem).await;
+    let text = fixture.write_and_wait("policy.yaml", &protect("chekout"), Exit::Problem).await;
     assert!(text.contains("there is no HTTPRoute shop/chekout"), "{text}");
-    assert_eq!(serving.status_with("none").await, 200);
-    for (command, exit) in [("status", Exit::Fine), ("explain", Exit::Undetermined)] {
-        let text = serving.exits(exit, &format!("{command} securitypolicy/chekout")).await;
+    assert_eq!(fixture.status_with("none").await, 200);
+    for (command, exit) in [("status", Exit::Success), ("explain", Exit::Undetermined)] {
+        let text = fixture.expect_exit(exit, &format!("{command} securitypolicy/chekout")).await;
         assert!(text.contains("there is no HTTPRoute"), "{text}");
     }
 }
 
 #[tokio::test]
 async fn wait_continues_while_a_file_is_being_written() {
-    let serving = Standalone::start().await;
-    let mut file = std::fs::File::create(serving.host.objects().join("policy.yaml")).expect("a new file");
+    let fixture = Standalone::start().await;
+    let mut file = std::fs::File::create(fixture.host.objects().join("policy.yaml")).expect("a new file");
     write!(file, "{}---{}", keys("one"), policy("SecurityPolicy", "checkout", API_KEY)).expect("it can be written");
-    let text = serving.exits(Exit::TimedOut, "wait httproute/checkout --timeout=600ms").await;
+    let text = fixture.expect_exit(Exit::TimedOut, "wait httproute/checkout --timeout=600ms").await;
     assert!(text.contains("policy.yaml is still being written"), "{text}");
     drop(file);
-    serving.exits(Exit::Fine, "wait httproute/checkout").await;
-    assert_eq!(serving.status_with("none").await, 401);
+    fixture.expect_exit(Exit::Success, "wait httproute/checkout").await;
+    assert_eq!(fixture.status_with("none").await, 401);
 }
 
 #[tokio::test]
 async fn wait_continues_while_the_new_listener_warms_and_the_old_one_serves() {
-    let serving = Standalone::start().await;
+    let fixture = Standalone::start().await;
     // Envoy ACKs the listener at once, and uses it when its request for the keys has ended.
     let silent = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let uri = format!("http://{}/keys", silent.local_addr().expect("its address"));
     let jwt = format!("  jwt: {{providers: [{{name: idp, remoteJWKS: {{uri: '{uri}'}}}}]}}");
-    serving.host.write("policy.yaml", &[&policy("SecurityPolicy", "checkout", &jwt)]);
+    fixture.host.write("policy.yaml", &[&policy("SecurityPolicy", "checkout", &jwt)]);
     let request = silent.accept().await.expect("Envoy requests the keys");
-    let text = serving.exits(Exit::TimedOut, "wait securitypolicy/checkout --for=acked --timeout=600ms").await;
+    let text = fixture.expect_exit(Exit::TimedOut, "wait securitypolicy/checkout --for=acked --timeout=600ms").await;
     assert!(text.contains("still uses the previous version of listener"), "{text}");
-    assert_eq!(serving.status_with("none").await, 200);
+    assert_eq!(fixture.status_with("none").await, 200);
     drop((request, silent));
-    serving.exits(Exit::Fine, "wait securitypolicy/checkout --for=acked").await;
-    assert_eq!(serving.status_with("none").await, 401);
+    fixture.expect_exit(Exit::Success, "wait securitypolicy/checkout --for=acked").await;
+    assert_eq!(fixture.status_with("none").await, 401);
 }

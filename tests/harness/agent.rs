@@ -9,8 +9,8 @@ use anyhow::Context as _;
 use clap::Parser as _;
 use gateway_agent::program::args::Cli;
 use gateway_agent::program::logging::LogLevel;
-use gateway_agent::program::settings::{Settings, Surroundings};
-use gateway_agent::translation::Translated;
+use gateway_agent::program::settings::{ProcessEnvironment, Settings};
+use gateway_agent::translation::PublishedTranslation;
 use gateway_agent::xds::cache::SnapshotCache;
 use gateway_agent::xds::ledger::Ledger;
 use gateway_shared::config::Config;
@@ -24,7 +24,7 @@ use tonic::transport::{Channel, Endpoint};
 use crate::contains::difference;
 use crate::proxy_config::ProxyConfig;
 use crate::wait;
-use crate::xds_client::{Received, XdsClient};
+use crate::xds_client::{ReceivedResources, XdsClient};
 
 /// A running agent. It stops when it is dropped.
 pub struct Agent {
@@ -39,14 +39,14 @@ impl Agent {
     /// # Panics
     /// When it can't be started, or never translates.
     pub async fn start(documents: &[&str]) -> Self {
-        Self::configured("", documents).await
+        Self::start_with_config("", documents).await
     }
 
     /// The same with `more` at the end of its configuration.
     ///
     /// # Panics
     /// When it can't be started, or never translates.
-    pub async fn configured(more: &str, documents: &[&str]) -> Self {
+    pub async fn start_with_config(more: &str, documents: &[&str]) -> Self {
         Self::with_infrastructure("", more, documents).await
     }
 
@@ -72,7 +72,7 @@ impl Agent {
         ]);
         let cli = Cli::try_parse_from(words).expect("the command line is right");
         let args = cli.agent.expect("the configuration is named");
-        let settings = Settings::read(&args, &Surroundings::default()).expect("the configuration is right");
+        let settings = Settings::read(&args, &ProcessEnvironment::default()).expect("the configuration is right");
         let config = settings.translation.clone();
         // It runs no Envoys, so it needs no guard program.
         let agent =
@@ -125,14 +125,15 @@ impl Agent {
     ///
     /// # Panics
     /// Never: the first one has been waited for.
-    pub fn translated(&self) -> Arc<Translated> {
+    pub fn translated(&self) -> Arc<PublishedTranslation> {
         self.agent.latest.borrow().clone().expect("the first translation has been waited for")
     }
 
     /// The status that object gets now; null where it gets none.
     pub fn status(&self, kind: &str, name: &str) -> Value {
-        let Translated { outcome, .. } = &*self.translated();
-        let statuses = object_statuses(&outcome.resources, &self.config, &outcome.translation, None, &outcome.served());
+        let PublishedTranslation { outcome, .. } = &*self.translated();
+        let statuses =
+            object_statuses(&outcome.resources, &self.config, &outcome.translation, None, &outcome.xds_build_report());
         let found = statuses.into_iter().find(|status| {
             let namespace = status.metadata.get("namespace").map(|namespace| format!("{namespace}/"));
             let of = status.metadata.get("name").map(|of| format!("{}{of}", namespace.unwrap_or_default()));
@@ -178,8 +179,9 @@ impl Agent {
     /// What a proxy of the fleet `ir_key` is sent over gRPC.
     pub async fn proxy(&self, ir_key: &str) -> ProxyConfig {
         let mut client = self.client(ir_key);
-        let served =
-            |received: &Received| self.snapshots().get(ir_key).is_some_and(|snapshot| received.is(&snapshot.table));
+        let served = |received: &ReceivedResources| {
+            self.snapshots().get(ir_key).is_some_and(|snapshot| received.equals(&snapshot.table))
+        };
         ProxyConfig::new(client.until("all that is served", served).await)
     }
 }
@@ -205,7 +207,7 @@ pub async fn explain(api: &str, kind: &str, namespace: &str, name: &str) -> anyh
 }
 
 /// What a proxy of the Gateway `infra/edge` is sent when these are the objects.
-pub async fn served(documents: &[&str]) -> ProxyConfig {
+pub async fn proxy_config_for(documents: &[&str]) -> ProxyConfig {
     Agent::start(documents).await.proxy("infra/edge").await
 }
 

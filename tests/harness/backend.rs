@@ -10,19 +10,19 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 use tokio_rustls::TlsAcceptor;
 
-use crate::certificates::{Authority, Pair};
+use crate::certificates::{CertAndKey, TestCa};
 use crate::echo;
 
 /// An [`echo`] server on loopback that counts. It stops when it is dropped.
 #[derive(Debug)]
-pub struct Backend {
+pub struct EchoBackend {
     /// The port it listens on.
     pub port: u16,
-    served: Arc<AtomicUsize>,
+    request_count: Arc<AtomicUsize>,
     task: JoinHandle<std::io::Result<()>>,
 }
 
-impl Backend {
+impl EchoBackend {
     /// Starts one that calls itself `name`.
     ///
     /// # Panics
@@ -30,17 +30,17 @@ impl Backend {
     pub async fn start(name: &str) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has a free port");
         let port = listener.local_addr().expect("a bound socket has an address").port();
-        let served = Arc::new(AtomicUsize::new(0));
-        let task = tokio::spawn(echo::serve_counted(listener, name.to_owned(), Arc::clone(&served)));
-        Self { port, served, task }
+        let request_count = Arc::new(AtomicUsize::new(0));
+        let task = tokio::spawn(echo::serve_counted(listener, name.to_owned(), Arc::clone(&request_count)));
+        Self { port, request_count, task }
     }
 
     /// Starts one that speaks TLS and shows this certificate; with an authority for `clients` it wants one of theirs, too.
     ///
     /// # Panics
     /// When loopback has no free port, or the certificate is none.
-    pub async fn start_tls(name: &str, pair: &Pair, clients: Option<&Authority>) -> Self {
-        Self::start_opening(name, false, Some(TlsAcceptor::from(pair.server_config(clients)))).await
+    pub async fn start_tls(name: &str, pair: &CertAndKey, clients: Option<&TestCa>) -> Self {
+        Self::start_with_handshake(name, false, Some(TlsAcceptor::from(pair.server_config(clients)))).await
     }
 
     /// Starts one that takes only connections on which version 2 of the PROXY protocol says first that the client is on loopback;
@@ -48,39 +48,39 @@ impl Backend {
     ///
     /// # Panics
     /// When loopback has no free port, or the certificate is none.
-    pub async fn start_proxied(name: &str, pair: Option<&Pair>) -> Self {
-        Self::start_opening(name, true, pair.map(|pair| TlsAcceptor::from(pair.server_config(None)))).await
+    pub async fn start_with_proxy_protocol(name: &str, pair: Option<&CertAndKey>) -> Self {
+        Self::start_with_handshake(name, true, pair.map(|pair| TlsAcceptor::from(pair.server_config(None)))).await
     }
 
-    async fn start_opening(name: &str, is_proxied: bool, tls: Option<TlsAcceptor>) -> Self {
+    async fn start_with_handshake(name: &str, is_proxied: bool, tls: Option<TlsAcceptor>) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has a free port");
         let port = listener.local_addr().expect("a bound socket has an address").port();
-        let served = Arc::new(AtomicUsize::new(0));
-        let listener = OpeningListener { listener, is_proxied, tls };
-        let task = tokio::spawn(echo::serve_counted(listener, name.to_owned(), Arc::clone(&served)));
-        Self { port, served, task }
+        let request_count = Arc::new(AtomicUsize::new(0));
+        let listener = HandshakeListener { listener, is_proxied, tls };
+        let task = tokio::spawn(echo::serve_counted(listener, name.to_owned(), Arc::clone(&request_count)));
+        Self { port, request_count, task }
     }
 
     /// How many requests it has been asked.
-    pub fn served(&self) -> usize {
-        self.served.load(Ordering::SeqCst)
+    pub fn request_count(&self) -> usize {
+        self.request_count.load(Ordering::SeqCst)
     }
 }
 
 /// What requests are read from once a connection is open.
-trait Opened: AsyncRead + AsyncWrite + Send + Unpin {}
+trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
 
-impl<S: AsyncRead + AsyncWrite + Send + Unpin> Opened for S {}
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> ByteStream for S {}
 
 /// Connections after what comes first on them; those on which it doesn't are passed over.
-struct OpeningListener {
+struct HandshakeListener {
     listener: TcpListener,
     is_proxied: bool,
     tls: Option<TlsAcceptor>,
 }
 
-impl OpeningListener {
-    async fn open(&self, mut stream: TcpStream) -> std::io::Result<Box<dyn Opened>> {
+impl HandshakeListener {
+    async fn open(&self, mut stream: TcpStream) -> std::io::Result<Box<dyn ByteStream>> {
         if self.is_proxied {
             // The signature, "PROXY" over TCP with IPv4, twelve more bytes, and the client's address.
             let expected = b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x0c\x7f\0\0\x01";
@@ -97,8 +97,8 @@ impl OpeningListener {
     }
 }
 
-impl Listener for OpeningListener {
-    type Io = Box<dyn Opened>;
+impl Listener for HandshakeListener {
+    type Io = Box<dyn ByteStream>;
     type Addr = SocketAddr;
 
     async fn accept(&mut self) -> (Self::Io, Self::Addr) {
@@ -116,7 +116,7 @@ impl Listener for OpeningListener {
     }
 }
 
-impl Drop for Backend {
+impl Drop for EchoBackend {
     fn drop(&mut self) {
         self.task.abort();
     }

@@ -6,46 +6,46 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, UdpSocket};
 
-use crate::backend::Backend;
-use crate::certificates::Authority;
+use crate::backend::EchoBackend;
+use crate::certificates::TestCa;
 use crate::envoy::free_port;
 use crate::grpc::GrpcServices;
 use crate::oidc;
 
 /// The running servers.
 #[derive(Debug)]
-pub struct Behind {
+pub struct CatalogueBackends {
     /// Each port of the catalogue, with the loopback port that stands for it.
     pub ports: Vec<(u16, u16)>,
-    _servers: ([Backend; 4], GrpcServices),
+    _servers: ([EchoBackend; 4], GrpcServices),
 }
 
-impl Behind {
+impl CatalogueBackends {
     /// Starts them, with certificates that `authority` signs.
-    pub async fn start(authority: &Authority) -> Self {
+    pub async fn start(authority: &TestCa) -> Self {
         let name = "vault.example.com";
         let backends = [
-            Backend::start("cart").await,
-            Backend::start_tls("cart", &authority.certificate(name), None).await,
-            Backend::start_tls("cart", &authority.expired(name), None).await,
-            Backend::start_tls("cart", &authority.certificate(name), Some(authority)).await,
+            EchoBackend::start("cart").await,
+            EchoBackend::start_tls("cart", &authority.certificate(name), None).await,
+            EchoBackend::start_tls("cart", &authority.expired(name), None).await,
+            EchoBackend::start_tls("cart", &authority.certificate(name), Some(authority)).await,
         ];
         let grpc = GrpcServices::start().await;
         let response = |head: &str| format!("HTTP/1.1 {head}\r\ncontent-length: 0\r\nconnection: close\r\n\r\n");
         let mut ports: Vec<_> = [3000, 3443, 3444, 3445].into_iter().zip(backends.iter().map(|it| it.port)).collect();
         ports.extend([
-            (3001, fixed(response("200 OK"), 0).await),
+            (3001, fixed_response_server(response("200 OK"), 0).await),
             (3008, oidc::provider(Ipv4Addr::LOCALHOST.into()).await.0),
             (3053, udp().await),
-            (3100, fixed(response("200 OK"), 150).await),
+            (3100, fixed_response_server(response("200 OK"), 150).await),
             (3200, grpc.port),
-            (3300, fixed(String::new(), 0).await),
-            (3301, fixed("-ERR unknown command\r\n".to_owned(), 0).await),
-            (3302, fixed(response(&format!("200 OK\r\nset-cookie: {}", "a".repeat(100_000))), 0).await),
-            (3500, fixed(response("500 Internal Server Error"), 0).await),
+            (3300, fixed_response_server(String::new(), 0).await),
+            (3301, fixed_response_server("-ERR unknown command\r\n".to_owned(), 0).await),
+            (3302, fixed_response_server(response(&format!("200 OK\r\nset-cookie: {}", "a".repeat(100_000))), 0).await),
+            (3500, fixed_response_server(response("500 Internal Server Error"), 0).await),
             // Envoy merges changes of health within a second.
-            (3501, fixed(response("500 Internal Server Error"), 1200).await),
-            (3503, fixed(response("503 Service Unavailable"), 0).await),
+            (3501, fixed_response_server(response("500 Internal Server Error"), 1200).await),
+            (3503, fixed_response_server(response("503 Service Unavailable"), 0).await),
             (3999, free_port()),
         ]);
         Self { ports, _servers: (backends, grpc) }
@@ -53,7 +53,7 @@ impl Behind {
 }
 
 /// Starts a server that sends `response` some `milliseconds` after it has read anything. Returns its port.
-async fn fixed(response: String, milliseconds: u64) -> u16 {
+async fn fixed_response_server(response: String, milliseconds: u64) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has a free port");
     let port = listener.local_addr().expect("a bound socket has an address").port();
     tokio::spawn(async move {

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 /// How long the browser may take to answer.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// What Chromium is called on different systems.
 const NAMES: [&str; 4] = ["chromium", "chromium-browser", "google-chrome", "google-chrome-stable"];
@@ -35,14 +35,14 @@ pub fn binary() -> PathBuf {
 #[derive(Debug)]
 pub struct Browser {
     process: Child,
-    sends: ChildStdin,
-    says: Receiver<Value>,
+    commands: ChildStdin,
+    messages: Receiver<Value>,
     session: String,
-    asked: u64,
+    last_id: u64,
     /// How many pages it has loaded.
     loaded: usize,
     /// What the page complained about: errors of scripts, and what its own rules refused.
-    complaints: Vec<String>,
+    console_errors: Vec<String>,
     _profile: TempDir,
 }
 
@@ -66,18 +66,26 @@ impl Browser {
         }
         let mut process =
             command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("the browser can be started");
-        let sends = process.stdin.take().expect("a pipe to it");
+        let commands = process.stdin.take().expect("a pipe to it");
         let said = process.stdout.take().expect("a pipe from it");
-        let (told, says) = channel();
-        std::thread::spawn(move || listen(said, &told));
+        let (sender, messages) = channel();
+        std::thread::spawn(move || listen(said, &sender));
         let session = String::new();
-        let mut browser =
-            Self { process, sends, says, session, asked: 0, loaded: 0, complaints: Vec::new(), _profile: profile };
-        let target = browser.ask("Target.createTarget", json!({"url": "about:blank"}));
-        let attached = browser.ask("Target.attachToTarget", json!({"targetId": target["targetId"], "flatten": true}));
+        let mut browser = Self {
+            process,
+            commands,
+            messages,
+            session,
+            last_id: 0,
+            loaded: 0,
+            console_errors: Vec::new(),
+            _profile: profile,
+        };
+        let target = browser.send("Target.createTarget", json!({"url": "about:blank"}));
+        let attached = browser.send("Target.attachToTarget", json!({"targetId": target["targetId"], "flatten": true}));
         attached["sessionId"].as_str().unwrap_or_default().clone_into(&mut browser.session);
         for domain in ["Page", "Runtime", "Log"] {
-            browser.ask(&format!("{domain}.enable"), json!({}));
+            browser.send(&format!("{domain}.enable"), json!({}));
         }
         browser
     }
@@ -86,18 +94,18 @@ impl Browser {
     ///
     /// # Panics
     /// When it fails or takes too long.
-    pub fn ask(&mut self, method: &str, parameters: Value) -> Value {
-        self.asked += 1;
-        let mut message = json!({"id": self.asked, "method": method, "params": parameters});
+    pub fn send(&mut self, method: &str, parameters: Value) -> Value {
+        self.last_id += 1;
+        let mut message = json!({"id": self.last_id, "method": method, "params": parameters});
         if !self.session.is_empty() {
             message["sessionId"] = json!(self.session);
         }
         let mut bytes = message.to_string().into_bytes();
         bytes.push(0);
-        self.sends.write_all(&bytes).expect("the browser listens");
+        self.commands.write_all(&bytes).expect("the browser listens");
         loop {
             let said = self.next();
-            if said["id"] == self.asked {
+            if said["id"] == self.last_id {
                 assert!(said["error"].is_null(), "{method}: {}", said["error"]);
                 return said["result"].clone();
             }
@@ -105,16 +113,16 @@ impl Browser {
     }
 
     /// Goes to `url` and waits until it is there.
-    pub fn go(&mut self, url: &str) {
+    pub fn navigate(&mut self, url: &str) {
         let before = self.loaded;
-        self.ask("Page.navigate", json!({"url": url}));
+        self.send("Page.navigate", json!({"url": url}));
         self.wait_after(before);
     }
 
     /// Has a script do what leads to another page, and waits until that is there.
     pub fn follow(&mut self, script: &str) {
         let before = self.loaded;
-        self.value(script);
+        self.evaluate(script);
         self.wait_after(before);
     }
 
@@ -125,41 +133,41 @@ impl Browser {
     }
 
     /// What an expression of a script comes to.
-    pub fn value(&mut self, expression: &str) -> Value {
+    pub fn evaluate(&mut self, expression: &str) -> Value {
         let result = self
-            .ask("Runtime.evaluate", json!({"expression": expression, "returnByValue": true, "awaitPromise": true}));
+            .send("Runtime.evaluate", json!({"expression": expression, "returnByValue": true, "awaitPromise": true}));
         assert!(result["exceptionDetails"].is_null(), "{expression}: {}", result["exceptionDetails"]);
         result["result"]["value"].clone()
     }
 
     /// Gives the page a window of this width, light or dark.
-    pub fn window(&mut self, width: u32, dark: bool) {
+    pub fn set_viewport(&mut self, width: u32, dark: bool) {
         let height = if width < 600 { 780 } else { 800 };
         let size = json!({"width": width, "height": height, "deviceScaleFactor": 1, "mobile": width < 600});
-        self.ask("Emulation.setDeviceMetricsOverride", size);
+        self.send("Emulation.setDeviceMetricsOverride", size);
         let scheme = if dark { "dark" } else { "light" };
         let features = json!([{"name": "prefers-color-scheme", "value": scheme}]);
-        self.ask("Emulation.setEmulatedMedia", json!({"features": features}));
+        self.send("Emulation.setEmulatedMedia", json!({"features": features}));
     }
 
     /// What the window shows, as a WebP file in base 64.
-    pub fn picture(&mut self) -> String {
-        let shot = self.ask("Page.captureScreenshot", json!({"format": "webp", "quality": 82}));
+    pub fn screenshot(&mut self) -> String {
+        let shot = self.send("Page.captureScreenshot", json!({"format": "webp", "quality": 82}));
         shot["data"].as_str().unwrap_or_default().to_owned()
     }
 
     /// What the page complained about since this was asked last.
-    pub fn complaints(&mut self) -> Vec<String> {
-        std::mem::take(&mut self.complaints)
+    pub fn console_errors(&mut self) -> Vec<String> {
+        std::mem::take(&mut self.console_errors)
     }
 
     fn next(&mut self) -> Value {
-        let said = self.says.recv_timeout(PATIENCE).expect("the browser answers");
+        let said = self.messages.recv_timeout(TIMEOUT).expect("the browser answers");
         match said["method"].as_str() {
             Some("Page.loadEventFired") => self.loaded += 1,
-            Some("Runtime.exceptionThrown") => self.complaints.push(said["params"]["exceptionDetails"].to_string()),
+            Some("Runtime.exceptionThrown") => self.console_errors.push(said["params"]["exceptionDetails"].to_string()),
             Some("Log.entryAdded") if said["params"]["entry"]["level"] == "error" => {
-                self.complaints.push(said["params"]["entry"]["text"].to_string());
+                self.console_errors.push(said["params"]["entry"]["text"].to_string());
             }
             _ => {}
         }
@@ -168,7 +176,7 @@ impl Browser {
 }
 
 /// Reads messages, which end with a zero byte, and passes them on.
-fn listen(said: ChildStdout, told: &std::sync::mpsc::Sender<Value>) {
+fn listen(said: ChildStdout, sender: &std::sync::mpsc::Sender<Value>) {
     let mut said = BufReader::new(said);
     loop {
         let mut message = Vec::new();
@@ -177,7 +185,7 @@ fn listen(said: ChildStdout, told: &std::sync::mpsc::Sender<Value>) {
         }
         message.pop();
         if let Ok(message) = serde_json::from_slice(&message)
-            && told.send(message).is_err()
+            && sender.send(message).is_err()
         {
             return;
         }

@@ -19,20 +19,20 @@ use tokio_rustls::rustls::{
 };
 
 /// A certificate authority that exists for one test.
-pub struct Authority {
+pub struct TestCa {
     issuer: CertifiedIssuer<'static, KeyPair>,
 }
 
 /// A certificate and its key, as PEM.
 #[derive(Clone, Debug)]
-pub struct Pair {
+pub struct CertAndKey {
     /// The certificate.
     pub certificate: String,
     /// The private key.
     pub key: String,
 }
 
-impl Authority {
+impl TestCa {
     /// A new authority.
     ///
     /// # Panics
@@ -63,7 +63,7 @@ impl Authority {
     ///
     /// # Panics
     /// When `host` is no host name.
-    pub fn certificate(&self, host: &str) -> Pair {
+    pub fn certificate(&self, host: &str) -> CertAndKey {
         self.sign(params(host))
     }
 
@@ -71,7 +71,7 @@ impl Authority {
     ///
     /// # Panics
     /// When `host` is no host name.
-    pub fn expired(&self, host: &str) -> Pair {
+    pub fn expired(&self, host: &str) -> CertAndKey {
         let mut params = params(host);
         params.not_before = rcgen::date_time_ymd(2001, 1, 1);
         params.not_after = rcgen::date_time_ymd(2002, 1, 1);
@@ -82,20 +82,20 @@ impl Authority {
     ///
     /// # Panics
     /// When `host` is no host name.
-    pub fn until(&self, host: &str, expiry: std::time::Duration) -> Pair {
+    pub fn expiring_at(&self, host: &str, expiry: std::time::Duration) -> CertAndKey {
         let mut params = params(host);
         params.not_after = rcgen::date_time_ymd(1970, 1, 1) + expiry;
         self.sign(params)
     }
 
-    fn sign(&self, params: CertificateParams) -> Pair {
+    fn sign(&self, params: CertificateParams) -> CertAndKey {
         let key = KeyPair::generate().expect("a key can be made");
         let certificate = params.signed_by(&key, &self.issuer).expect("the authority signs");
-        Pair { certificate: certificate.pem(), key: key.serialize_pem() }
+        CertAndKey { certificate: certificate.pem(), key: key.serialize_pem() }
     }
 
     /// The authority's own certificate, as PEM.
-    pub fn certificate_of_its_own(&self) -> String {
+    pub fn ca_pem(&self) -> String {
         self.issuer.pem()
     }
 
@@ -103,9 +103,9 @@ impl Authority {
     ///
     /// # Panics
     /// When the authority can't sign it.
-    pub fn revoked(&self, hosts: &[&str]) -> String {
+    pub fn crl(&self, hosts: &[&str]) -> String {
         let revoked = |host: &&str| RevokedCertParams {
-            serial_number: number(host),
+            serial_number: serial_number(host),
             revocation_time: rcgen::date_time_ymd(2020, 1, 1),
             reason_code: None,
             invalidity_date: None,
@@ -147,7 +147,7 @@ impl Authority {
     ///
     /// # Panics
     /// When the authority's own certificate can't be read.
-    pub fn client_speaking(&self, version: &'static SupportedProtocolVersion) -> Arc<ClientConfig> {
+    pub fn client_with_version(&self, version: &'static SupportedProtocolVersion) -> Arc<ClientConfig> {
         Arc::new(self.client(&[version]).with_no_client_auth())
     }
 
@@ -155,7 +155,7 @@ impl Authority {
     ///
     /// # Panics
     /// When the authority's own certificate or this one can't be read.
-    pub fn client_showing(&self, pair: &Pair) -> Arc<ClientConfig> {
+    pub fn client_with_certificate(&self, pair: &CertAndKey) -> Arc<ClientConfig> {
         let (chain, key) = pair.read();
         Arc::new(self.client(ALL_VERSIONS).with_client_auth_cert(chain, key).expect("they belong together"))
     }
@@ -164,17 +164,17 @@ impl Authority {
 /// What a certificate for `host` says. Its number is made from the name, by which it's found on a list of revoked ones.
 fn params(host: &str) -> CertificateParams {
     let mut params = CertificateParams::new(vec![host.to_owned()]).expect("a host name");
-    params.serial_number = Some(number(host));
+    params.serial_number = Some(serial_number(host));
     params
 }
 
-fn number(host: &str) -> SerialNumber {
+fn serial_number(host: &str) -> SerialNumber {
     let mut hasher = DefaultHasher::new();
     host.hash(&mut hasher);
     SerialNumber::from(hasher.finish())
 }
 
-impl Pair {
+impl CertAndKey {
     fn read(&self) -> (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>) {
         let certificate = CertificateDer::from_pem_slice(self.certificate.as_bytes()).expect("a certificate");
         (vec![certificate], PrivateKeyDer::from_pem_slice(self.key.as_bytes()).expect("a key"))
@@ -184,7 +184,7 @@ impl Pair {
     ///
     /// # Panics
     /// When certificate or key can't be read.
-    pub fn server_config(&self, clients: Option<&Authority>) -> Arc<ServerConfig> {
+    pub fn server_config(&self, clients: Option<&TestCa>) -> Arc<ServerConfig> {
         let provider = Arc::new(tokio_rustls::rustls::crypto::ring::default_provider());
         let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
@@ -208,7 +208,7 @@ impl Pair {
 ///
 /// # Panics
 /// When loopback has no free port.
-pub async fn in_front_of(behind: u16, server: Arc<ServerConfig>) -> (SocketAddr, impl Future<Output = ()> + Send) {
+pub async fn tls_terminator(behind: u16, server: Arc<ServerConfig>) -> (SocketAddr, impl Future<Output = ()> + Send) {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has a free port");
     let address = listener.local_addr().expect("a bound socket has an address");
     let acceptor = TlsAcceptor::from(server);
@@ -225,15 +225,15 @@ pub async fn in_front_of(behind: u16, server: Arc<ServerConfig>) -> (SocketAddr,
     (address, accepting)
 }
 
-impl Default for Authority {
+impl Default for TestCa {
     fn default() -> Self {
         Self::new()
     }
 }
 
 /// The ConfigMap `namespace/name` with the certificate of this authority, for those who have to trust it.
-pub fn config_map(namespace: &str, name: &str, authority: &Authority) -> String {
-    let own = authority.certificate_of_its_own();
+pub fn config_map(namespace: &str, name: &str, authority: &TestCa) -> String {
+    let own = authority.ca_pem();
     let indented: String = own.lines().map(|line| format!("    {line}\n")).collect();
     format!(
         "\napiVersion: v1\nkind: ConfigMap\nmetadata: {{name: {name}, namespace: {namespace}}}\ndata:\n  ca.crt: |\n{indented}"
@@ -241,7 +241,7 @@ pub fn config_map(namespace: &str, name: &str, authority: &Authority) -> String 
 }
 
 /// The Secret `namespace/name` with this pair.
-pub fn secret(namespace: &str, name: &str, pair: &Pair) -> String {
+pub fn secret(namespace: &str, name: &str, pair: &CertAndKey) -> String {
     let indented = |text: &str| text.lines().map(|line| format!("    {line}\n")).collect::<String>();
     format!(
         "

@@ -19,11 +19,11 @@ use tokio_rustls::rustls::pki_types::ServerName;
 use crate::wait;
 
 /// How long one request may take.
-const LIMIT: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// What to ask.
 #[derive(Clone, Debug)]
-pub struct Ask {
+pub struct TestRequest {
     method: String,
     host: String,
     path: String,
@@ -33,7 +33,7 @@ pub struct Ask {
 
 /// What came back.
 #[derive(Clone, Debug)]
-pub struct Answer {
+pub struct TestResponse {
     /// The status code.
     pub status: u16,
     /// The headers, names in lower case.
@@ -46,10 +46,10 @@ pub struct Answer {
 ///
 /// # Panics
 /// When `url` has no path.
-pub fn get(url: &str) -> Ask {
+pub fn get(url: &str) -> TestRequest {
     let at = url.find('/').expect("a URL is host/path");
     let (host, path) = url.split_at(at);
-    Ask {
+    TestRequest {
         method: "GET".to_owned(),
         host: host.to_owned(),
         path: path.to_owned(),
@@ -58,7 +58,7 @@ pub fn get(url: &str) -> Ask {
     }
 }
 
-impl Ask {
+impl TestRequest {
     /// With another method.
     #[must_use]
     pub fn method(mut self, method: &str) -> Self {
@@ -83,21 +83,26 @@ impl Ask {
     ///
     /// # Errors
     /// When no whole answer comes.
-    pub async fn of(&self, port: u16) -> anyhow::Result<Answer> {
-        self.at(loopback(port)).await
+    pub async fn send(&self, port: u16) -> anyhow::Result<TestResponse> {
+        self.send_to(loopback(port)).await
     }
 
     /// Asks on a connection of its own to that address.
     ///
     /// # Errors
     /// When no whole answer comes.
-    pub async fn at(&self, address: SocketAddr) -> anyhow::Result<Answer> {
+    pub async fn send_to(&self, address: SocketAddr) -> anyhow::Result<TestResponse> {
         Connection::open(address).await?.send(self).await
     }
 
     /// Asks again and again until an answer `holds`, and returns it. Whoever waits in vain reads the last one and `log`.
-    pub async fn until(&self, port: u16, holds: impl Fn(&Answer) -> bool, log: impl Fn() -> String) -> Answer {
-        wait::until("the answer", async || match self.of(port).await {
+    pub async fn send_until(
+        &self,
+        port: u16,
+        holds: impl Fn(&TestResponse) -> bool,
+        log: impl Fn() -> String,
+    ) -> TestResponse {
+        wait::until("the answer", async || match self.send(port).await {
             Ok(answer) if holds(&answer) => Ok(answer),
             other => Err(format!("{other:?}\n{}", log())),
         })
@@ -108,15 +113,20 @@ impl Ask {
     ///
     /// # Errors
     /// When the certificate isn't good for the host, or no whole answer comes.
-    pub async fn over_tls(&self, port: u16, config: Arc<ClientConfig>) -> anyhow::Result<Answer> {
-        self.over_tls_to(&self.host, port, config).await
+    pub async fn over_tls(&self, port: u16, config: Arc<ClientConfig>) -> anyhow::Result<TestResponse> {
+        self.over_tls_with_sni(&self.host, port, config).await
     }
 
     /// Asks over TLS, with another server name than the host.
     ///
     /// # Errors
     /// When the certificate isn't good for that name, or no whole answer comes.
-    pub async fn over_tls_to(&self, name: &str, port: u16, config: Arc<ClientConfig>) -> anyhow::Result<Answer> {
+    pub async fn over_tls_with_sni(
+        &self,
+        name: &str,
+        port: u16,
+        config: Arc<ClientConfig>,
+    ) -> anyhow::Result<TestResponse> {
         Connection::open_tls([0, 0, 0, 0].into(), loopback(port), name, config).await?.send(self).await
     }
 }
@@ -131,8 +141,8 @@ async fn connected(from: IpAddr, address: SocketAddr) -> anyhow::Result<TcpStrea
     if !from.is_unspecified() {
         socket.bind(SocketAddr::new(from, 0)).context("bind")?;
     }
-    let connect = tokio::time::timeout(LIMIT, socket.connect(address));
-    let stream = connect.await.map_err(|_| anyhow!("no connection within {LIMIT:?}"))?.context("connect")?;
+    let connect = tokio::time::timeout(TIMEOUT, socket.connect(address));
+    let stream = connect.await.map_err(|_| anyhow!("no connection within {TIMEOUT:?}"))?.context("connect")?;
     stream.set_nodelay(true).context("TCP_NODELAY")?;
     Ok(stream)
 }
@@ -145,8 +155,8 @@ pub async fn raw(port: u16, sent: &str) -> anyhow::Result<String> {
     let mut stream = connected([0, 0, 0, 0].into(), loopback(port)).await?;
     stream.write_all(sent.as_bytes()).await.context("send")?;
     let mut answer = Vec::new();
-    let read = tokio::time::timeout(LIMIT, stream.read_to_end(&mut answer)).await;
-    read.map_err(|_| anyhow!("still open after {LIMIT:?}: {}", String::from_utf8_lossy(&answer)))?.context("read")?;
+    let read = tokio::time::timeout(TIMEOUT, stream.read_to_end(&mut answer)).await;
+    read.map_err(|_| anyhow!("still open after {TIMEOUT:?}: {}", String::from_utf8_lossy(&answer)))?.context("read")?;
     Ok(String::from_utf8_lossy(&answer).into_owned())
 }
 
@@ -177,7 +187,7 @@ impl Connection {
     ///
     /// # Errors
     /// When nobody listens there.
-    pub async fn open_for(client: IpAddr, address: SocketAddr) -> anyhow::Result<Self> {
+    pub async fn open_with_proxy_header(client: IpAddr, address: SocketAddr) -> anyhow::Result<Self> {
         let mut stream = connected([0, 0, 0, 0].into(), address).await?;
         let header = format!("PROXY TCP4 {client} {} 40000 {}\r\n", address.ip(), address.port());
         stream.write_all(header.as_bytes()).await.context("send the PROXY header")?;
@@ -196,8 +206,8 @@ impl Connection {
     ) -> anyhow::Result<Self> {
         let stream = connected(from, address).await?;
         let name = ServerName::try_from(name.to_owned()).context("the host is no server name")?;
-        let tls = tokio::time::timeout(LIMIT, TlsConnector::from(config).connect(name, stream));
-        Self::over(tls.await.map_err(|_| anyhow!("no TLS within {LIMIT:?}"))?.context("TLS handshake")?).await
+        let tls = tokio::time::timeout(TIMEOUT, TlsConnector::from(config).connect(name, stream));
+        Self::over(tls.await.map_err(|_| anyhow!("no TLS within {TIMEOUT:?}"))?.context("TLS handshake")?).await
     }
 
     async fn over<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(stream: S) -> anyhow::Result<Self> {
@@ -215,13 +225,13 @@ impl Connection {
     ///
     /// # Errors
     /// When no whole answer comes.
-    pub async fn send(&mut self, ask: &Ask) -> anyhow::Result<Answer> {
-        tokio::time::timeout(LIMIT, self.exchange(ask)).await.map_err(|_| anyhow!("no answer within {LIMIT:?}"))?
+    pub async fn send(&mut self, ask: &TestRequest) -> anyhow::Result<TestResponse> {
+        tokio::time::timeout(TIMEOUT, self.exchange(ask)).await.map_err(|_| anyhow!("no answer within {TIMEOUT:?}"))?
     }
 
-    async fn exchange(&mut self, ask: &Ask) -> anyhow::Result<Answer> {
+    async fn exchange(&mut self, ask: &TestRequest) -> anyhow::Result<TestResponse> {
         self.sender.ready().await.context("wait for the connection")?;
-        let Ask { method, host, path, headers, body } = ask;
+        let TestRequest { method, host, path, headers, body } = ask;
         let mut request = hyper::Request::builder().method(method.as_str()).uri(path).header("host", host);
         for (name, value) in headers {
             request = request.header(name, value);
@@ -233,7 +243,7 @@ impl Connection {
         let header = |(name, value): (&hyper::header::HeaderName, &hyper::header::HeaderValue)| {
             (name.to_string(), String::from_utf8_lossy(value.as_bytes()).into_owned())
         };
-        Ok(Answer {
+        Ok(TestResponse {
             status: head.status.as_u16(),
             headers: head.headers.iter().map(header).collect(),
             body: String::from_utf8_lossy(&body).into_owned(),
@@ -241,27 +251,27 @@ impl Connection {
     }
 }
 
-impl Answer {
+impl TestResponse {
     /// The first value of a header (name in lower case).
     pub fn header(&self, name: &str) -> Option<&str> {
         self.headers.iter().find(|(found, _)| found == name).map(|(_, value)| value.as_str())
     }
 
     /// One thing the backend says it was asked (see [`crate::echo::serve`]); null where no backend of ours answered.
-    pub fn asked(&self, what: &str) -> Value {
+    pub fn echoed(&self, what: &str) -> Value {
         let echo: Value = serde_json::from_str(&self.body).unwrap_or_default();
         echo.get(what).cloned().unwrap_or_default()
     }
 
     /// Which backend answered, or which pod of the conformance suite's echo server; empty for neither.
     pub fn backend(&self) -> String {
-        let named = self.asked("backend").as_str().map(str::to_owned);
-        named.or_else(|| Some(self.asked("pod").as_str()?.to_owned())).unwrap_or_default()
+        let named = self.echoed("backend").as_str().map(str::to_owned);
+        named.or_else(|| Some(self.echoed("pod").as_str()?.to_owned())).unwrap_or_default()
     }
 
     /// A header as the backend saw it, values joined by a comma; `None` where it saw none.
     pub fn seen_header(&self, name: &str) -> Option<String> {
-        let headers = self.asked("headers");
+        let headers = self.echoed("headers");
         let values = headers.get(name)?.as_array()?.iter().filter_map(Value::as_str);
         Some(values.collect::<Vec<_>>().join(","))
     }

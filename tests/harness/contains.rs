@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn more_members_are_fine_and_everything_else_is_told() {
+    fn extra_members_are_ignored_and_other_differences_are_reported() {
         let actual = json!({"a": [{"b": 1, "c": 2}], "d": "x"});
         assert_eq!(difference(&actual, &json!({"a": [{"b": 1}], "e": null})), None);
         for expected in [json!({"a": []}), json!({"a": [{"b": 2}]}), json!({"d": null}), json!({"e": 1})] {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::atomic::{AtomicU16, Ordering};
 
-use gateway_shared::infra::bootstrap::{Options, XdsTransport, bootstrap, to_yaml};
+use gateway_shared::infra::bootstrap::{BootstrapOptions, XdsTransport, bootstrap, to_yaml};
 use tempfile::TempDir;
 use tokio::process::{Child, Command};
 
@@ -71,14 +71,14 @@ impl Envoy {
     /// # Panics
     /// When it can't be started.
     pub fn start(program: &Path, ir_key: &str, xds: SocketAddr) -> Self {
-        Self::spawn(Command::new(program), ir_key, &Options::on_this_host(xds.ip().to_string(), xds.port()))
+        Self::spawn(Command::new(program), ir_key, &BootstrapOptions::standalone(xds.ip().to_string(), xds.port()))
     }
 
     /// Starts one with these bootstrap options.
     ///
     /// # Panics
     /// When it can't be started.
-    pub fn start_with(program: &Path, ir_key: &str, options: &Options) -> Self {
+    pub fn start_with(program: &Path, ir_key: &str, options: &BootstrapOptions) -> Self {
         Self::spawn(Command::new(program), ir_key, options)
     }
 
@@ -87,9 +87,9 @@ impl Envoy {
     /// # Panics
     /// When it can't be started.
     pub fn start_in_zone(program: &Path, ir_key: &str, xds: SocketAddr, zone: &str) -> Self {
-        let options = Options::on_this_host(xds.ip().to_string(), xds.port());
+        let options = BootstrapOptions::standalone(xds.ip().to_string(), xds.port());
         let (local_cluster, zone) = (Some(ir_key.to_owned()), Some(zone.to_owned()));
-        Self::spawn(Command::new(program), ir_key, &Options { local_cluster, zone, ..options })
+        Self::spawn(Command::new(program), ir_key, &BootstrapOptions { local_cluster, zone, ..options })
     }
 
     /// Starts an Envoy of the fleet `ir_key` with a network of its own, where nobody else is: every port is free, and it
@@ -97,7 +97,7 @@ impl Envoy {
     ///
     /// # Panics
     /// When it can't be started, or nobody may have networks of their own here.
-    pub fn start_alone(program: &Path, ir_key: &str, xds: &Path) -> Self {
+    pub fn start_in_network_namespace(program: &Path, ir_key: &str, xds: &Path) -> Self {
         let mut alone = Command::new("unshare");
         if !rustix::process::geteuid().is_root() {
             alone.arg("--map-root-user");
@@ -105,13 +105,13 @@ impl Envoy {
         // Without its loopback interface a network has not even an address to listen on.
         alone.args(["--net", "--", "sh", "-c", r#"ip link set lo up && exec "$0" "$@""#]).arg(program);
         let transport = XdsTransport::Socket { path: xds.display().to_string() };
-        let options = Options { transport, ..Options::on_this_host("", 0) };
+        let options = BootstrapOptions { transport, ..BootstrapOptions::standalone("", 0) };
         // What it is told to close makes room at once.
         alone.args(["--drain-time-s", "1", "--parent-shutdown-time-s", "2"]);
         Self::spawn(alone, ir_key, &options)
     }
 
-    fn spawn(mut program: Command, ir_key: &str, options: &Options) -> Self {
+    fn spawn(mut program: Command, ir_key: &str, options: &BootstrapOptions) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let file = directory.path().join("bootstrap.yaml");
         std::fs::write(&file, to_yaml(&bootstrap(options))).expect("the bootstrap can be written");
@@ -135,7 +135,7 @@ impl Envoy {
     ///
     /// # Panics
     /// When the system doesn't say.
-    pub fn runs(&mut self) -> bool {
+    pub fn is_running(&mut self) -> bool {
         self.process.try_wait().expect("the system knows its processes").is_none()
     }
 

@@ -32,28 +32,28 @@ use tokio::task::JoinHandle;
 use tokio_stream::wrappers::{TcpListenerStream, UnixListenerStream};
 use tonic::{Request, Response, Status};
 
-use crate::certificates::{Authority, Pair, in_front_of};
+use crate::certificates::{CertAndKey, TestCa, tls_terminator};
 
 /// How it answers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Mood {
+pub enum ServerMode {
     /// It changes what it gets, so that each request shows which hooks it went through: `x-route`, `x-host`, `via` and `x-all`.
     #[default]
-    Works,
+    Modifies,
     /// It refuses.
-    Refuses,
+    ReturnsError,
     /// It never answers.
-    Sleeps,
+    Hangs,
     /// It sends what no Envoy takes.
-    Raves,
+    ReturnsGarbage,
     /// It sends more than anybody reads.
-    Gushes,
+    ReturnsOversized,
 }
 
 #[derive(Debug, Default)]
 struct State {
-    mood: Mood,
-    asked: Vec<String>,
+    mode: ServerMode,
+    calls: Vec<String>,
 }
 
 /// A running server. It stops when it is dropped.
@@ -73,10 +73,10 @@ impl ExtensionServer {
     ///
     /// # Panics
     /// When the address is taken.
-    pub async fn start(address: SocketAddr, mood: Mood) -> Self {
+    pub async fn start(address: SocketAddr, mode: ServerMode) -> Self {
         let listener = TcpListener::bind(address).await.expect("the address is free");
         let address = listener.local_addr().ok();
-        Self::serve(address, mood, move |router| router.serve_with_incoming(TcpListenerStream::new(listener)))
+        Self::serve(address, mode, move |router| router.serve_with_incoming(TcpListenerStream::new(listener)))
     }
 
     /// Starts one on a socket.
@@ -86,13 +86,13 @@ impl ExtensionServer {
     pub fn on_socket(path: &std::path::Path) -> Self {
         let listener = UnixListener::bind(path).expect("the socket can be made");
         let incoming = UnixListenerStream::new(listener);
-        Self::serve(None, Mood::Works, move |router| router.serve_with_incoming(incoming))
+        Self::serve(None, ServerMode::Modifies, move |router| router.serve_with_incoming(incoming))
     }
 
     /// Starts one that shows this certificate and wants one from that authority.
-    pub async fn encrypted(pair: &Pair, clients: &Authority) -> Self {
-        let plain = Self::start(([127, 0, 0, 1], 0).into(), Mood::Works).await;
-        let (address, accepting) = in_front_of(plain.port(), pair.server_config(Some(clients))).await;
+    pub async fn encrypted(pair: &CertAndKey, clients: &TestCa) -> Self {
+        let plain = Self::start(([127, 0, 0, 1], 0).into(), ServerMode::Modifies).await;
+        let (address, accepting) = tls_terminator(plain.port(), pair.server_config(Some(clients))).await;
         let state = Arc::clone(&plain.state);
         let task = tokio::spawn(async move {
             // It serves as long as it is here.
@@ -104,13 +104,13 @@ impl ExtensionServer {
 
     fn serve<F>(
         address: Option<SocketAddr>,
-        mood: Mood,
+        mode: ServerMode,
         serve: impl FnOnce(tonic::transport::server::Router) -> F,
     ) -> Self
     where
         F: Future<Output = Result<(), tonic::transport::Error>> + Send + 'static,
     {
-        let state = Arc::new(Mutex::new(State { mood, asked: Vec::new() }));
+        let state = Arc::new(Mutex::new(State { mode, calls: Vec::new() }));
         let service =
             EnvoyGatewayExtensionServer::new(Service(Arc::clone(&state))).max_encoding_message_size(usize::MAX);
         let serving = serve(tonic::transport::Server::builder().add_service(service));
@@ -127,13 +127,13 @@ impl ExtensionServer {
     }
 
     /// Changes how it answers from now on.
-    pub fn set(&self, mood: Mood) {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner).mood = mood;
+    pub fn set_mode(&self, mode: ServerMode) {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner).mode = mode;
     }
 
     /// What it was asked since the last time, in order: the hook, and with how many objects.
-    pub fn take_asked(&self) -> Vec<String> {
-        std::mem::take(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner).asked)
+    pub fn take_calls(&self) -> Vec<String> {
+        std::mem::take(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner).calls)
     }
 }
 
@@ -160,28 +160,28 @@ impl Service {
     /// Notes the question, and gives the answer that the mood allows: `change` is what a server that works does.
     async fn answer<M: Message + Default>(
         &self,
-        asked: String,
+        call: String,
         message: &Bytes,
         change: impl FnOnce(&mut M),
     ) -> Result<Bytes, Status> {
-        let mood = {
+        let mode = {
             let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-            state.asked.push(asked);
-            state.mood
+            state.calls.push(call);
+            state.mode
         };
-        match mood {
-            Mood::Works => {
+        match mode {
+            ServerMode::Modifies => {
                 let mut message = M::decode(message.clone()).map_err(|error| Status::internal(error.to_string()))?;
                 change(&mut message);
                 Ok(message.encode_to_vec().into())
             }
-            Mood::Refuses => Err(Status::failed_precondition("no licence")),
-            Mood::Sleeps => {
+            ServerMode::ReturnsError => Err(Status::failed_precondition("no licence")),
+            ServerMode::Hangs => {
                 tokio::time::sleep(Duration::from_hours(1)).await;
                 Err(Status::cancelled("awake"))
             }
-            Mood::Raves => Ok(Bytes::from_static(b"\x0a\x02hi\xff\xff")),
-            Mood::Gushes => Ok(vec![0x72; 5 * 1024 * 1024].into()),
+            ServerMode::ReturnsGarbage => Ok(Bytes::from_static(b"\x0a\x02hi\xff\xff")),
+            ServerMode::ReturnsOversized => Ok(vec![0x72; 5 * 1024 * 1024].into()),
         }
     }
 }
@@ -289,7 +289,7 @@ impl EnvoyGatewayExtension for Service {
         let PostTranslateModifyRequest { post_translate_context, clusters, secrets, listeners, routes } =
             request.into_inner();
         let with = names(&post_translate_context.unwrap_or_default().extension_resources);
-        let asked = format!(
+        let call = format!(
             "everything {with} {} {} {} {}",
             !clusters.is_empty(),
             !secrets.is_empty(),
@@ -299,7 +299,7 @@ impl EnvoyGatewayExtension for Service {
         let mut changed = Vec::new();
         for route in &routes {
             let change = |route: &mut RouteConfiguration| route.request_headers_to_add.push(header("x-all", &with));
-            changed.push(self.answer(asked.clone(), route, change).await?);
+            changed.push(self.answer(call.clone(), route, change).await?);
         }
         Ok(Response::new(PostTranslateModifyResponse { clusters, secrets, listeners, routes: changed }))
     }

@@ -36,7 +36,7 @@ use tonic::{Code, Request, Response, Status, Streaming};
 pub struct GrpcServices {
     /// The port they listen on.
     pub port: u16,
-    called: Arc<AtomicUsize>,
+    call_count: Arc<AtomicUsize>,
     /// Whoever waits at the other end is told when this is gone.
     _running: oneshot::Sender<()>,
 }
@@ -49,20 +49,20 @@ impl GrpcServices {
     pub async fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has a free port");
         let port = listener.local_addr().expect("a bound socket has an address").port();
-        let called = Arc::new(AtomicUsize::new(0));
-        let service = Service { called: Arc::clone(&called) };
+        let call_count = Arc::new(AtomicUsize::new(0));
+        let service = Service { called: Arc::clone(&call_count) };
         let server = Server::builder()
             .add_service(AuthorizationServer::new(service.clone()))
             .add_service(ExternalProcessorServer::new(service));
         let (running, gone) = oneshot::channel();
         let ended = async { drop(gone.await) };
         tokio::spawn(server.serve_with_incoming_shutdown(TcpIncoming::from(listener), ended));
-        Self { port, called, _running: running }
+        Self { port, call_count, _running: running }
     }
 
     /// How often one of them was called.
-    pub fn called(&self) -> usize {
-        self.called.load(Ordering::SeqCst)
+    pub fn call_count(&self) -> usize {
+        self.call_count.load(Ordering::SeqCst)
     }
 }
 

@@ -12,7 +12,7 @@ use crate::envoy::free_port;
 
 /// A standalone agent and all it runs. When it is dropped, the agent is told to stop, its Envoys with it, and waited for.
 #[derive(Debug)]
-pub struct Host {
+pub struct StandaloneAgent {
     program: PathBuf,
     envoy: PathBuf,
     directory: TempDir,
@@ -21,20 +21,20 @@ pub struct Host {
     agent: Option<Child>,
 }
 
-impl Host {
+impl StandaloneAgent {
     /// Starts the agent `program` with this Envoy on a file `objects.yaml` of these documents.
     ///
     /// # Panics
     /// When it can't be started.
     pub fn start(program: &str, envoy: &Path, documents: &[&str]) -> Self {
-        Self::configured(program, envoy, "", documents)
+        Self::start_with_config(program, envoy, "", documents)
     }
 
     /// The same with `more` at the end of its configuration.
     ///
     /// # Panics
     /// When it can't be started.
-    pub fn configured(program: &str, envoy: &Path, more: &str, documents: &[&str]) -> Self {
+    pub fn start_with_config(program: &str, envoy: &Path, more: &str, documents: &[&str]) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
         std::fs::create_dir(directory.path().join("objects")).expect("a folder for the objects");
         let config = configuration(&directory.path().join("objects"), "infrastructure: {type: Host, host: {}}") + more;
@@ -133,7 +133,7 @@ impl Host {
     }
 }
 
-impl Drop for Host {
+impl Drop for StandaloneAgent {
     fn drop(&mut self) {
         let Some(mut agent) = self.agent.take() else { return };
         // A plain `kill` is SIGTERM: the agent stops its Envoys and ends.

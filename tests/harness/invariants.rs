@@ -5,15 +5,15 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use gateway_shared::xds::message::json::to_json;
-use gateway_shared::xds::table::{ResourceType, Table};
+use gateway_shared::xds::table::{ResourceType, XdsResources};
 use serde_json::Value;
 
 /// Clusters that no table has: those of the bootstrap, and the one that stands for backends which can't be used. Its share of the
 /// requests is answered 500 because nobody has it.
-const ELSEWHERE: [&str; 4] = ["xds_cluster", "wasm_cluster", "prometheus_stats", "invalid-backend-cluster"];
+const IMPLICIT_CLUSTERS: [&str; 4] = ["xds_cluster", "wasm_cluster", "prometheus_stats", "invalid-backend-cluster"];
 
 /// What is wrong with `table`, one sentence each.
-pub fn broken(table: &Table) -> Vec<String> {
+pub fn violations(table: &XdsResources) -> Vec<String> {
     let of = |kind: ResourceType| -> Vec<(String, Value)> {
         let resources = table.of(kind).iter();
         resources.map(|it| (it.name.to_string(), to_json(kind, it).unwrap_or(Value::Null))).collect()
@@ -24,18 +24,20 @@ pub fn broken(table: &Table) -> Vec<String> {
     for (name, routes) in &routes {
         let hosts = routes["virtualHosts"].as_array().into_iter().flatten();
         let domains = hosts.flat_map(|host| host["domains"].as_array().into_iter().flatten());
-        wrong.extend(twice(domains).map(|domain| format!("route configuration {name} has the domain {domain} twice")));
+        wrong.extend(
+            duplicates(domains).map(|domain| format!("route configuration {name} has the domain {domain} twice")),
+        );
     }
     for (name, listener) in &listeners {
         let chains = || listener["filterChains"].as_array().into_iter().flatten();
         let matches = chains().map(|chain| &chain["filterChainMatch"]);
-        wrong.extend(twice(matches).map(|it| format!("listener {name} has two filter chains for {it}")));
+        wrong.extend(duplicates(matches).map(|it| format!("listener {name} has two filter chains for {it}")));
         let is_udp = listener.pointer("/address/socketAddress/protocol").is_some_and(|protocol| protocol == "UDP");
         if is_udp && chains().next().is_some() && listener.pointer("/udpListenerConfig/quicOptions").is_none() {
             wrong.push(format!("listener {name} takes datagrams and has filters for connections"));
         }
     }
-    let there: BTreeSet<&str> = clusters.iter().map(|(name, _)| name.as_str()).chain(ELSEWHERE).collect();
+    let there: BTreeSet<&str> = clusters.iter().map(|(name, _)| name.as_str()).chain(IMPLICIT_CLUSTERS).collect();
     let secrets: BTreeSet<String> = table.of(ResourceType::Secret).iter().map(|it| it.name.to_string()).collect();
     for (name, resource) in listeners.iter().chain(&routes).chain(&clusters) {
         let mut found = References::default();
@@ -45,7 +47,7 @@ pub fn broken(table: &Table) -> Vec<String> {
         let missing = found.secrets.difference(&secrets);
         wrong.extend(missing.map(|secret| format!("{name} refers to secret {secret}, which isn't there")));
     }
-    wrong.extend(requirements(&listeners, &routes));
+    wrong.extend(unknown_jwt_requirements(&listeners, &routes));
     let is_static = |cluster: &Value| matches!(cluster["type"].as_str(), None | Some("STATIC"));
     // Clusters of types that extensions bring say so elsewhere; the one for names is among them.
     let addresses = clusters.iter().filter(|(_, it)| is_static(it) && it.get("clusterType").is_none());
@@ -58,7 +60,7 @@ pub fn broken(table: &Table) -> Vec<String> {
 }
 
 /// The values that come more than once.
-fn twice<'v>(values: impl Iterator<Item = &'v Value>) -> impl Iterator<Item = String> {
+fn duplicates<'v>(values: impl Iterator<Item = &'v Value>) -> impl Iterator<Item = String> {
     let mut seen = BTreeSet::new();
     values.map(Value::to_string).filter(move |value| !seen.insert(value.clone()))
 }
@@ -94,7 +96,7 @@ impl References {
 }
 
 /// Routes that ask for a token requirement which the filter of their listener doesn't know.
-fn requirements(listeners: &[(String, Value)], routes: &[(String, Value)]) -> Vec<String> {
+fn unknown_jwt_requirements(listeners: &[(String, Value)], routes: &[(String, Value)]) -> Vec<String> {
     let mut wrong = Vec::new();
     for (name, configuration) in routes {
         let mut wanted = BTreeSet::new();
@@ -150,16 +152,16 @@ mod tests {
     use crate::manifests::{GATEWAY, http_route, service};
 
     #[test]
-    fn a_cluster_that_is_gone_and_a_domain_that_stands_twice_are_found() {
+    fn reference_to_removed_cluster_is_a_violation() {
         let route = http_route("cart", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
         let manifests = [GATEWAY, &service("shop", "cart", &[("10.0.0.1", 80)]), &route].join("\n---\n");
         let resources = decode::applied("f", &manifests).objects.into_iter().map(|found| found.object).collect();
         let outcome = pipeline::run(&resources, &Config::default(), &mut pipeline::Cache::default());
-        let mut table = Table::clone(&outcome.snapshots["infra/edge"].table);
-        assert_eq!(broken(&table), [] as [&str; 0]);
+        let mut table = XdsResources::clone(&outcome.snapshots["infra/edge"].table);
+        assert_eq!(violations(&table), [] as [&str; 0]);
         let cluster = "httproute/shop/cart/rule/0";
         table.of_mut(ResourceType::Cluster).remove(cluster);
         let routes = &table.of(ResourceType::Route).iter().next().unwrap().name;
-        assert_eq!(broken(&table), [format!("{routes} refers to cluster {cluster}, which isn't there")]);
+        assert_eq!(violations(&table), [format!("{routes} refers to cluster {cluster}, which isn't there")]);
     }
 }

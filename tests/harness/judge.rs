@@ -9,7 +9,7 @@ use gateway_agent::xds::cache::SnapshotCache;
 use gateway_agent::xds::ledger::{Ledger, NodeDelivery};
 use gateway_agent::xds::metrics::XdsMetrics;
 use gateway_agent::xds::service::{XdsOptions, XdsServer};
-use gateway_shared::xds::table::{Resource, ResourceType, Table};
+use gateway_shared::xds::table::{Resource, ResourceType, XdsResources};
 use prometheus_client::registry::Registry;
 use tempfile::TempDir;
 use tokio_stream::wrappers::UnixListenerStream;
@@ -21,16 +21,16 @@ const FLEET: &str = "infra/judged";
 /// Where it asks, in a folder of its own.
 const SOCKET: &str = "xds.sock";
 /// How long it may think about one configuration: it goes on without secrets that nobody gives it after 15 seconds.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 /// How often the ledger is read.
 const POLL: Duration = Duration::from_millis(4);
 /// So many times it has to say the same: a listener asks for its routes only when it is taken, and what came with one that is refused is
 /// sent once more.
-const STEADY: u32 = 5;
+const STABLE_POLLS: u32 = 5;
 
 /// What Envoy has against one resource.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Refusal {
+pub struct EnvoyRejection {
     /// The resource's type.
     pub kind: ResourceType,
     /// Its name, or nothing where Envoy didn't say a word in time.
@@ -41,7 +41,7 @@ pub struct Refusal {
 
 /// An Envoy that judges.
 #[derive(Debug)]
-pub struct Judge {
+pub struct EnvoyValidator {
     program: PathBuf,
     envoy: Envoy,
     cache: SnapshotCache,
@@ -49,7 +49,7 @@ pub struct Judge {
     socket: TempDir,
 }
 
-impl Judge {
+impl EnvoyValidator {
     /// Starts one.
     ///
     /// # Panics
@@ -62,34 +62,38 @@ impl Judge {
         let metrics = XdsMetrics::new(&mut Registry::default());
         let server = XdsServer::new(cache.clone(), ledger.clone(), metrics, XdsOptions::default());
         tokio::spawn(async move { server.serve_connections(connections, std::future::pending()).await });
-        let envoy = Envoy::start_alone(program, FLEET, &socket.path().join(SOCKET));
+        let envoy = Envoy::start_in_network_namespace(program, FLEET, &socket.path().join(SOCKET));
         Self { program: program.to_owned(), envoy, cache, ledger, socket }
     }
 
     /// What Envoy refuses of `table`, what it never answers about, and whether it ends because of it.
-    pub async fn refusals(&mut self, table: &Table) -> Vec<Refusal> {
+    pub async fn rejections(&mut self, table: &XdsResources) -> Vec<EnvoyRejection> {
         let table = &without_warming(table);
-        let mut served = self.serve_after_nothing(table).await;
+        let mut served = self.serve_from_empty(table).await;
         // Envoy 1.39.0 may end when a secret of a login goes (envoyproxy/envoy#47631): what ended it has to do so again.
         if served.is_err() {
             self.restart();
-            served = self.serve_after_nothing(table).await;
+            served = self.serve_from_empty(table).await;
         }
         let (answered, delivery) = match served {
             Ok(served) => served,
             Err(last_words) => {
                 self.restart();
-                return vec![Refusal { kind: ResourceType::Listener, name: Arc::from(""), text: last_words.into() }];
+                return vec![EnvoyRejection {
+                    kind: ResourceType::Listener,
+                    name: Arc::from(""),
+                    text: last_words.into(),
+                }];
             }
         };
         let refused = delivery.types.iter().flat_map(|(kind, delivery)| {
             let resources = delivery.rejected.iter().flat_map(|rejection| &rejection.resources);
-            resources.map(|it| Refusal { kind: *kind, name: Arc::clone(&it.name), text: Arc::clone(&it.text) })
+            resources.map(|it| EnvoyRejection { kind: *kind, name: Arc::clone(&it.name), text: Arc::clone(&it.text) })
         });
-        let mut refusals: Vec<Refusal> = refused.collect();
+        let mut refusals: Vec<EnvoyRejection> = refused.collect();
         if !answered && refusals.is_empty() {
             let open = ResourceType::ALL.into_iter().filter(|kind| !is_settled(&delivery, table, *kind));
-            refusals.extend(open.map(|kind| Refusal {
+            refusals.extend(open.map(|kind| EnvoyRejection {
                 kind,
                 name: Arc::from(""),
                 text: format!("no answer: {:?}", delivery.types.get(&kind)).into(),
@@ -101,23 +105,23 @@ impl Judge {
     /// Starts another Envoy, which doesn't meet what ended this one.
     fn restart(&mut self) {
         self.cache.publish(&Arc::from(FLEET), Arc::default(), SystemTime::now());
-        self.envoy = Envoy::start_alone(&self.program, FLEET, &self.socket.path().join(SOCKET));
+        self.envoy = Envoy::start_in_network_namespace(&self.program, FLEET, &self.socket.path().join(SOCKET));
     }
 
     /// Serves `table` to an Envoy that has nothing: what an earlier one left behind must not decide about this one.
-    async fn serve_after_nothing(&mut self, table: &Table) -> Result<(bool, NodeDelivery), String> {
-        self.serve(&Table::default()).await?;
+    async fn serve_from_empty(&mut self, table: &XdsResources) -> Result<(bool, NodeDelivery), String> {
+        self.serve(&XdsResources::default()).await?;
         self.serve(table).await
     }
 
     /// Serves `table` until Envoy has an opinion of all of it; says whether it had one in time, or Envoy's last words where
     /// it ended.
-    async fn serve(&mut self, table: &Table) -> Result<(bool, NodeDelivery), String> {
+    async fn serve(&mut self, table: &XdsResources) -> Result<(bool, NodeDelivery), String> {
         self.cache.publish(&Arc::from(FLEET), Arc::new(table.clone()), SystemTime::now());
         let began = Instant::now();
         let (mut steady, mut last) = (0, None);
         loop {
-            if !self.envoy.runs() {
+            if !self.envoy.is_running() {
                 let log = self.envoy.log();
                 let last_words = log.lines().filter(|line| line.contains("[critical]") || line.contains("rror: "));
                 return Err(format!("Envoy ended: {}", last_words.take(1).collect::<String>()));
@@ -129,10 +133,10 @@ impl Judge {
             });
             steady = if settled && last == delivery { steady + 1 } else { 0 };
             last = delivery;
-            if let Some(delivery) = last.take_if(|_| steady >= STEADY || began.elapsed() > PATIENCE) {
-                return Ok((steady >= STEADY, delivery));
+            if let Some(delivery) = last.take_if(|_| steady >= STABLE_POLLS || began.elapsed() > TIMEOUT) {
+                return Ok((steady >= STABLE_POLLS, delivery));
             }
-            if began.elapsed() > PATIENCE {
+            if began.elapsed() > TIMEOUT {
                 return Err(format!("Envoy never asked for anything: {}", self.envoy.log()));
             }
             tokio::time::sleep(POLL).await;
@@ -142,7 +146,7 @@ impl Judge {
 
 /// The same, with clusters that are ready before their health checks are: nobody answers those, and Envoy acknowledges no clusters
 /// while one isn't ready.
-fn without_warming(table: &Table) -> Table {
+fn without_warming(table: &XdsResources) -> XdsResources {
     /// `wait_for_warm_on_init: {value: false}` of a `Cluster`, field 54; what is said last counts.
     const READY_AT_ONCE: [u8; 3] = [0xb2, 0x03, 0x00];
     let mut changed = table.clone();
@@ -154,7 +158,7 @@ fn without_warming(table: &Table) -> Table {
 }
 
 /// Whether the proxy has an opinion of everything of `kind`. Routes are asked for by listeners, which may have been refused.
-fn is_settled(delivery: &NodeDelivery, table: &Table, kind: ResourceType) -> bool {
+fn is_settled(delivery: &NodeDelivery, table: &XdsResources, kind: ResourceType) -> bool {
     let wanted = table.of(kind);
     let Some(of_kind) = delivery.types.get(&kind) else {
         let refused = delivery.types.values().any(|it| it.rejected.is_some());

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::task::JoinHandle;
 
-use crate::client::{Ask, Connection, loopback};
+use crate::client::{Connection, TestRequest, loopback};
 
 /// The pause of one worker between two requests: the machine is small, and what is tested needs the processor too.
 const PAUSE: Duration = Duration::from_millis(2);
@@ -17,51 +17,51 @@ const PAUSE: Duration = Duration::from_millis(2);
 #[derive(Debug)]
 pub struct Load {
     stop: Arc<AtomicBool>,
-    answered: Arc<AtomicUsize>,
-    workers: Vec<JoinHandle<Tally>>,
+    succeeded: Arc<AtomicUsize>,
+    workers: Vec<JoinHandle<LoadResult>>,
 }
 
 /// What became of all requests.
 #[derive(Clone, Debug, Default)]
-pub struct Tally {
+pub struct LoadResult {
     /// Answered with 200, by the backend that answered.
-    pub answered: BTreeMap<String, usize>,
+    pub succeeded: BTreeMap<String, usize>,
     /// Everything else, in words.
     pub failed: Vec<String>,
 }
 
 impl Load {
     /// Starts `workers` that ask the Envoy on `port` of loopback.
-    pub fn start(workers: usize, port: u16, ask: &Ask) -> Self {
-        Self::on(workers, loopback(port), ask)
+    pub fn start(workers: usize, port: u16, request: &TestRequest) -> Self {
+        Self::start_at(workers, loopback(port), request)
     }
 
     /// Starts `workers` that ask whoever is at `address`.
-    pub fn on(workers: usize, address: SocketAddr, ask: &Ask) -> Self {
+    pub fn start_at(workers: usize, address: SocketAddr, request: &TestRequest) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
-        let answered = Arc::new(AtomicUsize::new(0));
+        let succeeded = Arc::new(AtomicUsize::new(0));
         let workers = (0..workers)
-            .map(|_| tokio::spawn(work(address, ask.clone(), Arc::clone(&stop), Arc::clone(&answered))))
+            .map(|_| tokio::spawn(work(address, request.clone(), Arc::clone(&stop), Arc::clone(&succeeded))))
             .collect();
-        Self { stop, answered, workers }
+        Self { stop, succeeded, workers }
     }
 
     /// How many requests have been answered with 200 so far.
-    pub fn answered(&self) -> usize {
-        self.answered.load(Ordering::SeqCst)
+    pub fn succeeded(&self) -> usize {
+        self.succeeded.load(Ordering::SeqCst)
     }
 
     /// Ends the requests and counts.
     ///
     /// # Panics
     /// When a worker panicked.
-    pub async fn stop(self) -> Tally {
+    pub async fn stop(self) -> LoadResult {
         self.stop.store(true, Ordering::SeqCst);
-        let mut sum = Tally::default();
+        let mut sum = LoadResult::default();
         for worker in self.workers {
             let tally = worker.await.expect("a worker doesn't panic");
-            for (backend, count) in tally.answered {
-                *sum.answered.entry(backend).or_default() += count;
+            for (backend, count) in tally.succeeded {
+                *sum.succeeded.entry(backend).or_default() += count;
             }
             sum.failed.extend(tally.failed);
         }
@@ -69,15 +69,20 @@ impl Load {
     }
 }
 
-impl Tally {
+impl LoadResult {
     /// How many requests were sent.
     pub fn total(&self) -> usize {
-        self.answered.values().sum::<usize>() + self.failed.len()
+        self.succeeded.values().sum::<usize>() + self.failed.len()
     }
 }
 
-async fn work(address: SocketAddr, ask: Ask, stop: Arc<AtomicBool>, answered: Arc<AtomicUsize>) -> Tally {
-    let mut tally = Tally::default();
+async fn work(
+    address: SocketAddr,
+    request: TestRequest,
+    stop: Arc<AtomicBool>,
+    succeeded: Arc<AtomicUsize>,
+) -> LoadResult {
+    let mut tally = LoadResult::default();
     let mut kept: Option<Connection> = None;
     while !stop.load(Ordering::SeqCst) {
         // Only a connection that is known to be closed is replaced; a request lost on an open one is a failure.
@@ -86,11 +91,11 @@ async fn work(address: SocketAddr, ask: Ask, stop: Arc<AtomicBool>, answered: Ar
             None => Connection::open(address).await,
         };
         match connection {
-            Ok(mut connection) => match connection.send(&ask).await {
+            Ok(mut connection) => match connection.send(&request).await {
                 Ok(answer) => {
                     if answer.status == 200 {
-                        answered.fetch_add(1, Ordering::SeqCst);
-                        *tally.answered.entry(answer.backend()).or_default() += 1;
+                        succeeded.fetch_add(1, Ordering::SeqCst);
+                        *tally.succeeded.entry(answer.backend()).or_default() += 1;
                     } else {
                         tally.failed.push(format!("{}: {}", answer.status, answer.body));
                     }

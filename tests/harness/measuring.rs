@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 /// What there is beside the routes and their backends.
-pub const FRAME: [&str; 3] = [
+pub const BASE_OBJECTS: [&str; 3] = [
     r#"{"apiVersion":"gateway.networking.k8s.io/v1","kind":"GatewayClass","metadata":{"name":"eg"},"spec":{"controllerName":"gateway.envoyproxy.io/gatewayclass-controller"}}"#,
     r#"{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"bench"}}"#,
     r#"{"apiVersion":"gateway.networking.k8s.io/v1","kind":"Gateway","metadata":{"name":"edge","namespace":"bench"},"spec":{"gatewayClassName":"eg","listeners":[{"name":"http","protocol":"HTTP","port":80}]}}"#,
@@ -24,7 +24,7 @@ pub fn service(index: usize) -> String {
 }
 
 /// Its two endpoints, one of which is another in each `round`.
-pub fn slice(index: usize, round: usize) -> String {
+pub fn endpoint_slice(index: usize, round: usize) -> String {
     let (a, b, c) = (index / 65_536 % 256, index / 256 % 256, index % 256);
     let last = round % 250;
     format!(

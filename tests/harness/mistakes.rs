@@ -7,17 +7,17 @@ use gateway_shared::reports::report::{Finding, Layer, LayerName, Report, Severit
 use serde::Deserialize;
 use serde_yaml::Value;
 
-use crate::certificates::Authority;
-use crate::client::{Ask, get};
-use crate::oidc::ANN;
+use crate::certificates::TestCa;
+use crate::client::{TestRequest, get};
+use crate::oidc::ANN_TOKEN;
 
 /// One mistake, with the manifests it is made in.
 #[derive(Clone, Debug)]
-pub struct Case {
+pub struct MistakeCase {
     /// Its file below `tests/mistakes`, without the extension.
     pub name: String,
     /// What the file says about it.
-    pub head: Head,
+    pub head: CaseHeader,
     /// The manifests before the mistake.
     pub good: String,
     /// The manifests with it.
@@ -27,7 +27,7 @@ pub struct Case {
 /// What a case says beside its manifests.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct Head {
+pub struct CaseHeader {
     /// The mistake, in one sentence.
     pub mistake: String,
     /// Where somebody told of it.
@@ -40,7 +40,7 @@ pub struct Head {
     #[serde(default = "checkout")]
     pub ask: String,
     /// The right answer.
-    pub answer: Answer,
+    pub answer: ExpectedDiagnosis,
     /// What has to answer once the fix is made.
     #[serde(default = "cart")]
     pub request: String,
@@ -76,7 +76,7 @@ enum Edit {
 /// The right answer.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct Answer {
+pub struct ExpectedDiagnosis {
     /// The first layer that is broken or has a warning.
     pub layer: String,
     /// The finding.
@@ -131,8 +131,8 @@ pub fn folder() -> PathBuf {
 ///
 /// # Panics
 /// When a file isn't a case: the message says which and why.
-pub fn all(authority: &Authority) -> Vec<Case> {
-    let words = Words::new(authority);
+pub fn all(authority: &TestCa) -> Vec<MistakeCase> {
+    let words = PemPlaceholders::new(authority);
     let read = |path: &Path| std::fs::read_to_string(path).unwrap_or_else(|why| panic!("{}: {why}", path.display()));
     let listed = |folder: &Path| -> Vec<PathBuf> {
         let entries = std::fs::read_dir(folder).expect("the folder can be read");
@@ -144,19 +144,19 @@ pub fn all(authority: &Authority) -> Vec<Case> {
     let case = |path: &PathBuf| {
         let name = path.strip_prefix(folder()).unwrap_or(path).with_extension("").display().to_string();
         let base = |name: &str| read(&folder().join("base").join(name).with_extension("yaml"));
-        Case::read(name, &read(path), base, &words).unwrap_or_else(|why| panic!("{}: {why}", path.display()))
+        MistakeCase::read(name, &read(path), base, &words).unwrap_or_else(|why| panic!("{}: {why}", path.display()))
     };
     files.iter().map(case).collect()
 }
 
-impl Case {
-    fn read(name: String, text: &str, base: impl Fn(&str) -> String, words: &Words) -> Result<Self, String> {
+impl MistakeCase {
+    fn read(name: String, text: &str, base: impl Fn(&str) -> String, words: &PemPlaceholders) -> Result<Self, String> {
         let (head, own) = text.split_once("\n---\n").unwrap_or((text, ""));
-        let head: Head = serde_yaml::from_str(head).map_err(|error| error.to_string())?;
-        let base = head.base.as_ref().map_or_else(|| base("web"), |name| with(&base("web"), &base(name)));
-        let good = with(&base, own);
-        let broken = head.edit.made_in(&good)?;
-        Ok(Self { name, head, good: words.put_into(&good), broken: words.put_into(&broken) })
+        let head: CaseHeader = serde_yaml::from_str(head).map_err(|error| error.to_string())?;
+        let base = head.base.as_ref().map_or_else(|| base("web"), |name| overlay(&base("web"), &base(name)));
+        let good = overlay(&base, own);
+        let broken = head.edit.apply_to(&good)?;
+        Ok(Self { name, head, good: words.substitute(&good), broken: words.substitute(&broken) })
     }
 
     /// The line (from 1) that the answer has to name, if the mistake stands on one.
@@ -172,17 +172,17 @@ impl Case {
     }
 
     /// The case's request for `url`, which is `host/path`.
-    pub fn ask(&self, url: &str) -> Ask {
+    pub fn request_for(&self, url: &str) -> TestRequest {
         self.headers().fold(get(url), |ask, (name, value)| ask.header(name, &value)).body(self.head.body)
     }
 
     /// The headers of that request.
     pub fn headers(&self) -> impl Iterator<Item = (&str, String)> {
-        self.head.headers.iter().map(|(name, value)| (name.as_str(), value.replace("$TOKEN", ANN)))
+        self.head.headers.iter().map(|(name, value)| (name.as_str(), value.replace("$TOKEN", ANN_TOKEN)))
     }
 
     /// Whether only traffic shows the mistake.
-    pub fn is_of_traffic(&self) -> bool {
+    pub fn needs_traffic(&self) -> bool {
         self.head.answer.layer == "warming"
     }
 
@@ -190,7 +190,7 @@ impl Case {
     ///
     /// # Errors
     /// Each difference from the right answer.
-    pub fn differs(&self, report: &Report) -> Result<(), String> {
+    pub fn check_report(&self, report: &Report) -> Result<(), String> {
         let expected = &self.head.answer;
         let said = || serde_json::to_string_pretty(&report.layers).unwrap_or_default();
         let Some((layer, finding)) = worst(report) else {
@@ -222,7 +222,7 @@ impl Case {
     }
 
     /// Whether the mistake is one in the configuration of the control plane.
-    pub fn is_of_the_configuration(&self) -> bool {
+    pub fn is_in_configuration(&self) -> bool {
         split_configuration(&self.good).0.is_some()
     }
 
@@ -242,10 +242,10 @@ impl Case {
 
     /// The same case with these words changed wherever they stand as a whole.
     #[must_use]
-    pub fn changed(mut self, changes: &[(String, String)]) -> Self {
-        self.good = changed(&self.good, changes);
-        self.broken = changed(&self.broken, changes);
-        self.head.request = changed(&self.head.request, changes);
+    pub fn with_replacements(mut self, changes: &[(String, String)]) -> Self {
+        self.good = replace_words(&self.good, changes);
+        self.broken = replace_words(&self.broken, changes);
+        self.head.request = replace_words(&self.head.request, changes);
         self
     }
 }
@@ -258,7 +258,7 @@ pub fn worst(report: &Report) -> Option<(&Layer, &Finding)> {
 }
 
 /// `text` with words changed, each once: what a change brings isn't changed again.
-fn changed(text: &str, changes: &[(String, String)]) -> String {
+fn replace_words(text: &str, changes: &[(String, String)]) -> String {
     let mut new = String::with_capacity(text.len());
     let mut rest = text;
     while let Some(first) = rest.chars().next() {
@@ -284,7 +284,7 @@ pub fn split_configuration(manifests: &str) -> (Option<&str>, String) {
 
 impl Edit {
     /// The manifests with the mistake.
-    fn made_in(&self, good: &str) -> Result<String, String> {
+    fn apply_to(&self, good: &str) -> Result<String, String> {
         let mut made = 0;
         let edited = documents(good).filter_map(|document| match self {
             Self::Changed { r#in, right, wrong } => {
@@ -319,7 +319,7 @@ fn identity(document: &str) -> Option<String> {
 }
 
 /// The documents of `base`, with those of `own` in their places or behind them.
-fn with(base: &str, own: &str) -> String {
+fn overlay(base: &str, own: &str) -> String {
     let mut own: Vec<(Option<String>, &str)> = documents(own).map(|document| (identity(document), document)).collect();
     let mut all: Vec<&str> = Vec::new();
     for document in documents(base) {
@@ -334,10 +334,10 @@ fn with(base: &str, own: &str) -> String {
 }
 
 /// The words that stand for keys and certificates, and what they stand for, as YAML on one line.
-struct Words(Vec<(&'static str, String)>);
+struct PemPlaceholders(Vec<(&'static str, String)>);
 
-impl Words {
-    fn new(authority: &Authority) -> Self {
+impl PemPlaceholders {
+    fn new(authority: &TestCa) -> Self {
         let pair = authority.certificate("*.example.com");
         let other = authority.certificate("*.example.com");
         let expired = authority.expired("*.example.com");
@@ -347,13 +347,13 @@ impl Words {
             ("$EXPIRED_KEY", expired.key),
             ("$EXPIRED", expired.certificate),
             ("$OTHER_KEY", other.key),
-            ("$OTHER_AUTHORITY", Authority::new().certificate_of_its_own()),
-            ("$AUTHORITY", authority.certificate_of_its_own()),
+            ("$OTHER_AUTHORITY", TestCa::new().ca_pem()),
+            ("$AUTHORITY", authority.ca_pem()),
         ];
         Self(values.map(|(word, pem)| (word, Value::from(pem))).map(|(word, pem)| (word, quoted(&pem))).into())
     }
 
-    fn put_into(&self, text: &str) -> String {
+    fn substitute(&self, text: &str) -> String {
         self.0.iter().fold(text.to_owned(), |text, (word, value)| text.replace(word, value))
     }
 }

@@ -8,13 +8,13 @@ use axum::Router;
 use axum::routing::{get as answer, post};
 use tokio::net::TcpListener;
 
-use crate::client::Answer;
+use crate::client::TestResponse;
 
 /// The key of the test tokens, as a set of keys.
-pub const KEYS: &str =
+pub const JWKS: &str =
     r#"{"keys": [{"kty": "oct", "alg": "HS256", "kid": "k", "k": "YSBrZXkgb2YgdGhpcnR5LXR3byBvY3RldHMsIGhlcmU"}]}"#;
 /// Ann is of the team `shop`, and may read and write.
-pub const ANN: &str = "eyJhbGciOiJIUzI1NiIsImtpZCI6ImsiLCJ0eXAiOiJKV1QifQ.eyJpc3MiOiJodHRwczovL2lzc3Vlci5leGFtcGxlLmNvbSIsInN1YiI6ImFubiIsInRlYW0iOiJzaG9wIiwic2NvcGUiOiJyZWFkIHdyaXRlIn0.cK-GTO2n24lJG5DcabqWdl5Gcnn-hGa6drjUZbz1BHk";
+pub const ANN_TOKEN: &str = "eyJhbGciOiJIUzI1NiIsImtpZCI6ImsiLCJ0eXAiOiJKV1QifQ.eyJpc3MiOiJodHRwczovL2lzc3Vlci5leGFtcGxlLmNvbSIsInN1YiI6ImFubiIsInRlYW0iOiJzaG9wIiwic2NvcGUiOiJyZWFkIHdyaXRlIn0.cK-GTO2n24lJG5DcabqWdl5Gcnn-hGa6drjUZbz1BHk";
 
 /// An OpenID Connect provider at `host` that logs every user in as Ann, for two seconds. Returns its port, and the number of
 /// tokens it has refreshed.
@@ -32,7 +32,7 @@ pub async fn provider(host: IpAddr) -> (u16, Arc<AtomicUsize>) {
         at("/token")
     );
     let tokens = format!(
-        r#"{{"access_token": "{ANN}", "id_token": "{ANN}", "refresh_token": "again", "token_type": "Bearer", "expires_in": 2}}"#
+        r#"{{"access_token": "{ANN_TOKEN}", "id_token": "{ANN_TOKEN}", "refresh_token": "again", "token_type": "Bearer", "expires_in": 2}}"#
     );
     let refreshed = Arc::new(AtomicUsize::new(0));
     let counted = Arc::clone(&refreshed);
@@ -44,13 +44,13 @@ pub async fn provider(host: IpAddr) -> (u16, Arc<AtomicUsize>) {
     let app = Router::new()
         .route("/.well-known/openid-configuration", answer(move || std::future::ready(endpoints.clone())))
         .route("/token", post(token))
-        .route("/keys", answer(|| std::future::ready(KEYS)));
+        .route("/keys", answer(|| std::future::ready(JWKS)));
     tokio::spawn(async move { axum::serve(listener, app).await });
     (address.port(), refreshed)
 }
 
 /// The cookies of an answer, as a browser sends them back.
-pub fn cookies(answer: &Answer) -> String {
+pub fn cookies(answer: &TestResponse) -> String {
     let set = answer.headers.iter().filter(|(name, _)| name == "set-cookie");
     set.filter_map(|(_, cookie)| cookie.split(';').next()).collect::<Vec<_>>().join("; ")
 }

@@ -81,7 +81,7 @@ impl Prometheus {
     pub async fn query(&self, query: &str) -> anyhow::Result<Vec<Series>> {
         let encoded: String = query.bytes().map(|byte| format!("%{byte:02X}")).collect();
         let log = || std::fs::read_to_string(self.directory.path().join("log")).unwrap_or_default();
-        let answer = get(&format!("localhost/api/v1/query?query={encoded}")).of(self.port).await.with_context(log)?;
+        let answer = get(&format!("localhost/api/v1/query?query={encoded}")).send(self.port).await.with_context(log)?;
         ensure!(answer.status == 200, "{query}: {} {}", answer.status, answer.body);
         let body: Value = serde_json::from_str(&answer.body)?;
         Ok(Vec::deserialize(body.pointer("/data/result").context("no result")?)?)

@@ -5,17 +5,17 @@ use gateway_shared::xds::table::ResourceType;
 use serde_json::Value;
 
 use crate::contains::assert_contains;
-use crate::xds_client::Received;
+use crate::xds_client::ReceivedResources;
 
 /// All a proxy has been sent, decoded.
 #[derive(Clone, Debug)]
 pub struct ProxyConfig {
-    received: Received,
+    received: ReceivedResources,
 }
 
 impl ProxyConfig {
     /// What a client has.
-    pub const fn new(received: Received) -> Self {
+    pub const fn new(received: ReceivedResources) -> Self {
         Self { received }
     }
 

@@ -11,37 +11,37 @@ use envoy_types::pb::envoy::service::discovery::v3::aggregated_discovery_service
 use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryRequest, DeltaDiscoveryResponse};
 use envoy_types::pb::google::rpc::Status;
 use gateway_shared::xds::message::json::to_json;
-use gateway_shared::xds::table::{Resource, ResourceType, Table};
+use gateway_shared::xds::table::{Resource, ResourceType, XdsResources};
 use serde_json::Value;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_stream::wrappers::ReceiverStream;
 
-use crate::wait::PATIENCE;
+use crate::wait::WAIT_TIMEOUT;
 
 /// A connected client. The stream ends when it is dropped.
 #[derive(Debug)]
 pub struct XdsClient {
-    received: watch::Receiver<Received>,
+    received: watch::Receiver<ReceivedResources>,
     task: JoinHandle<()>,
 }
 
 /// Why a client doesn't take a resource, by its JSON form; `None` where it does.
-pub type Refuses = fn(&Value) -> Option<&'static str>;
+pub type NackRule = fn(&Value) -> Option<&'static str>;
 
 /// What a client has.
 #[derive(Clone, Debug, Default)]
-pub struct Received {
+pub struct ReceivedResources {
     resources: BTreeMap<ResourceType, BTreeMap<String, (String, Arc<Value>)>>,
     /// Every response so far, in order.
-    pub responses: Vec<Delivered>,
+    pub responses: Vec<DeltaResponse>,
     /// Why the stream ended, where it has.
     pub ended: Option<String>,
 }
 
 /// One response.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Delivered {
+pub struct DeltaResponse {
     /// The type.
     pub kind: ResourceType,
     /// New and changed resources.
@@ -50,7 +50,7 @@ pub struct Delivered {
     pub removed: Vec<String>,
 }
 
-impl Received {
+impl ReceivedResources {
     /// All resources of one type, by name, in the JSON form of their messages.
     pub fn of(&self, kind: ResourceType) -> impl Iterator<Item = (&str, &Value)> {
         self.resources.get(&kind).into_iter().flatten().map(|(name, (_, value))| (name.as_str(), &**value))
@@ -62,7 +62,7 @@ impl Received {
     }
 
     /// Whether this is all of `table`, and nothing else.
-    pub fn is(&self, table: &Table) -> bool {
+    pub fn equals(&self, table: &XdsResources) -> bool {
         ResourceType::ALL.iter().all(|kind| {
             let has = self.resources.get(kind).into_iter().flatten();
             let has: BTreeSet<_> = has.map(|(name, (version, _))| (name.clone(), version.clone())).collect();
@@ -76,15 +76,15 @@ impl Received {
 impl XdsClient {
     /// Connects as a proxy of the fleet `ir_key`, which takes everything.
     pub fn connect(server: SocketAddr, ir_key: &str) -> Self {
-        Self::refusing(server, ir_key, |_| None)
+        Self::with_nack_rule(server, ir_key, |_| None)
     }
 
     /// The same, but it refuses some resources, and then keeps what it had.
-    pub fn refusing(server: SocketAddr, ir_key: &str, refuses: Refuses) -> Self {
-        let (sender, received) = watch::channel(Received::default());
+    pub fn with_nack_rule(server: SocketAddr, ir_key: &str, refuses: NackRule) -> Self {
+        let (sender, received) = watch::channel(ReceivedResources::default());
         let cluster = ir_key.to_owned();
         let task = tokio::spawn(async move {
-            if let Err(error) = converse(server, cluster, refuses, &sender).await {
+            if let Err(error) = run_stream(server, cluster, refuses, &sender).await {
                 sender.send_modify(|received| received.ended = Some(format!("{error:#}")));
             }
         });
@@ -95,8 +95,8 @@ impl XdsClient {
     ///
     /// # Panics
     /// When that never comes.
-    pub async fn until(&mut self, what: &str, mut holds: impl FnMut(&Received) -> bool) -> Received {
-        let waited = tokio::time::timeout(PATIENCE, self.received.wait_for(|received| holds(received))).await;
+    pub async fn until(&mut self, what: &str, mut holds: impl FnMut(&ReceivedResources) -> bool) -> ReceivedResources {
+        let waited = tokio::time::timeout(WAIT_TIMEOUT, self.received.wait_for(|received| holds(received))).await;
         let found = waited.ok().and_then(Result::ok).map(|found| found.clone());
         if let Some(found) = found {
             return found;
@@ -112,26 +112,26 @@ impl Drop for XdsClient {
 }
 
 /// The conversation on one stream.
-struct Conversation<'a> {
+struct DeltaStream<'a> {
     requests: mpsc::Sender<DeltaDiscoveryRequest>,
     node: Option<Node>,
     subscribed: BTreeMap<ResourceType, BTreeSet<String>>,
-    received: &'a watch::Sender<Received>,
-    refuses: Refuses,
+    received: &'a watch::Sender<ReceivedResources>,
+    refuses: NackRule,
 }
 
-async fn converse(
+async fn run_stream(
     server: SocketAddr,
     cluster: String,
-    refuses: Refuses,
-    received: &watch::Sender<Received>,
+    refuses: NackRule,
+    received: &watch::Sender<ReceivedResources>,
 ) -> anyhow::Result<()> {
     let mut client = AggregatedDiscoveryServiceClient::connect(format!("http://{server}"))
         .await?
         .max_decoding_message_size(256 << 20);
     let (requests, receiver) = mpsc::channel(64);
     let node = Some(Node { id: "client-under-test".to_owned(), cluster, ..Node::default() });
-    let mut conversation = Conversation { requests, node, subscribed: BTreeMap::new(), received, refuses };
+    let mut conversation = DeltaStream { requests, node, subscribed: BTreeMap::new(), received, refuses };
     for kind in [ResourceType::Cluster, ResourceType::Listener] {
         conversation.send(kind, DeltaDiscoveryRequest::default()).await?;
     }
@@ -142,7 +142,7 @@ async fn converse(
     Err(anyhow!("the server ended the stream"))
 }
 
-impl Conversation<'_> {
+impl DeltaStream<'_> {
     async fn send(&mut self, kind: ResourceType, request: DeltaDiscoveryRequest) -> anyhow::Result<()> {
         let request = DeltaDiscoveryRequest { type_url: kind.type_url().to_owned(), node: self.node.take(), ..request };
         self.requests.send(request).await.context("the stream is closed")
@@ -165,7 +165,7 @@ impl Conversation<'_> {
         }
         let error_detail =
             (!faults.is_empty()).then(|| Status { code: 13, message: faults.join("; "), details: vec![] });
-        let delivered = Delivered {
+        let delivered = DeltaResponse {
             kind,
             updated: response.resources.iter().map(|resource| resource.name.clone()).collect(),
             removed: response.removed_resources.clone(),
@@ -181,7 +181,7 @@ impl Conversation<'_> {
                 for name in &response.removed_resources {
                     has.remove(name);
                 }
-                wanted = mentioned(received);
+                wanted = referenced_names(received);
                 // What nothing mentions any more is forgotten, as Envoy does.
                 for (kind, names) in &wanted {
                     if let Some(has) = received.resources.get_mut(kind) {
@@ -211,7 +211,7 @@ impl Conversation<'_> {
 }
 
 /// The names of endpoints, route configurations and secrets that clusters and listeners mention.
-fn mentioned(received: &Received) -> BTreeMap<ResourceType, BTreeSet<String>> {
+fn referenced_names(received: &ReceivedResources) -> BTreeMap<ResourceType, BTreeSet<String>> {
     let mut names: BTreeMap<ResourceType, BTreeSet<String>> = BTreeMap::new();
     for (name, cluster) in received.of(ResourceType::Cluster) {
         if cluster.get("type").and_then(Value::as_str) == Some("EDS") {

@@ -8,7 +8,7 @@ use gateway_agent::xds::cache::SnapshotCache;
 use gateway_agent::xds::ledger::Ledger;
 use gateway_agent::xds::metrics::XdsMetrics;
 use gateway_agent::xds::service::{XdsOptions, XdsServer};
-use gateway_shared::xds::table::Table;
+use gateway_shared::xds::table::XdsResources;
 use prometheus_client::registry::Registry;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
@@ -16,7 +16,7 @@ use tokio::task::JoinHandle;
 
 /// A running server of the fleet `infra/edge`.
 #[derive(Debug)]
-pub struct Served {
+pub struct TestXdsServer {
     /// What it delivered.
     pub ledger: Ledger,
     cache: SnapshotCache,
@@ -24,12 +24,12 @@ pub struct Served {
     task: JoinHandle<()>,
 }
 
-impl Served {
+impl TestXdsServer {
     /// Starts one at `address`.
     ///
     /// # Panics
     /// When somebody else is there.
-    pub async fn start(address: SocketAddr, table: Table, options: XdsOptions) -> Self {
+    pub async fn start(address: SocketAddr, table: XdsResources, options: XdsOptions) -> Self {
         let listener = TcpListener::bind(address).await.expect("the address is free");
         let (cache, ledger) = (SnapshotCache::new(), Ledger::new());
         let server = XdsServer::new(cache.clone(), ledger.clone(), XdsMetrics::new(&mut Registry::default()), options);
@@ -43,7 +43,7 @@ impl Served {
     }
 
     /// Serves something else.
-    pub fn publish(&self, table: Table) {
+    pub fn publish(&self, table: XdsResources) {
         self.cache.publish(&Arc::from("infra/edge"), Arc::new(table), SystemTime::now());
     }
 

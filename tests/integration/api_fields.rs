@@ -35,14 +35,14 @@ const CRDS: &[&str] = &[
 ];
 
 /// A kind that has a type, but isn't among the objects that are translated.
-struct Policy {
+struct PolicyKind {
     kind: &'static str,
     plural: &'static str,
     /// Reads an object and writes it again.
-    through: fn(Value) -> serde_json::Result<Value>,
+    round_trip: fn(Value) -> serde_json::Result<Value>,
 }
 
-const POLICIES: &[Policy] = &[
+const POLICIES: &[PolicyKind] = &[
     policy::<BackendTrafficPolicy>(),
     policy::<ClientTrafficPolicy>(),
     policy::<EnvoyExtensionPolicy>(),
@@ -50,15 +50,15 @@ const POLICIES: &[Policy] = &[
     policy::<SecurityPolicy>(),
 ];
 
-const fn policy<T: Object + Serialize + DeserializeOwned>() -> Policy {
-    Policy {
+const fn policy<T: Object + Serialize + DeserializeOwned>() -> PolicyKind {
+    PolicyKind {
         kind: T::KIND,
         plural: T::PLURAL,
-        through: |object| metadata::manifest(&serde_json::from_value::<T>(object)?),
+        round_trip: |object| metadata::manifest(&serde_json::from_value::<T>(object)?),
     }
 }
 
-impl Policy {
+impl PolicyKind {
     /// The schema of the kind in Envoy Gateway's CRDs.
     fn schema(&self, crds: &Path) -> Value {
         let file = crds.join(format!("envoy-gateway-v1.9.0/gateway.envoyproxy.io_{}.yaml", self.plural));
@@ -68,7 +68,7 @@ impl Policy {
 }
 
 /// Cases with policies an API server refuses, but a file may hold.
-const REFUSED: &[&str] = &[
+const INVALID_CASES: &[&str] = &[
     "backendtrafficpolicy-dns-lookup-family",
     "backendtrafficpolicy-with-loadbalancer-invalid-consistent-hash-table-size",
     "backendtrafficpolicy-with-timeout-error",
@@ -117,16 +117,16 @@ fn every_field_of_the_crds_survives_decoding() {
 
 #[test]
 #[ignore = "needs the golden cases: make score"]
-fn every_field_of_policies_survives_reading() {
+fn every_policy_field_survives_a_round_trip() {
     let crds = reference::folder("../reference/crds");
     let mut faults = Vec::new();
-    for policy @ Policy { kind, through, .. } in POLICIES {
+    for policy @ PolicyKind { kind, round_trip, .. } in POLICIES {
         let schema = policy.schema(&crds);
         for round in 0..ROUNDS {
             let mut sample = sample(&schema, "", round);
             sample["apiVersion"] = "gateway.envoyproxy.io/v1alpha1".into();
             sample["kind"] = (*kind).into();
-            match through(sample.clone()) {
+            match round_trip(sample.clone()) {
                 Ok(found) => compare(kind, "", &sample, &found, &mut faults),
                 Err(error) => faults.push(format!("{kind}: {error}")),
             }
@@ -216,7 +216,7 @@ fn is_respelled(one: &str, other: &str) -> bool {
 }
 
 #[test]
-fn a_changed_value_is_noticed_and_another_spelling_is_not() {
+fn comparison_reports_changed_values_but_not_equal_durations() {
     let mut faults = Vec::new();
     let found = json!({"same": "1m30s", "time": "1s", "text": "b", "number": 2});
     compare("p", "", &json!({"same": "90s", "time": "2s", "text": "a", "number": 1}), &found, &mut faults);
@@ -225,7 +225,7 @@ fn a_changed_value_is_noticed_and_another_spelling_is_not() {
 
 #[test]
 #[ignore = "needs the golden cases: make score"]
-fn the_corpus_decodes() {
+fn golden_inputs_decode_without_errors() {
     let corpus = reference::folder("translate");
     let mut cases: Vec<_> = std::fs::read_dir(corpus).unwrap().map(|entry| entry.unwrap().path()).collect();
     cases.sort();
@@ -246,14 +246,14 @@ fn the_corpus_decodes() {
 
 #[test]
 #[ignore = "needs the golden cases: make score"]
-fn the_policies_of_the_corpus_are_read_without_loss() {
+fn golden_policies_survive_a_round_trip() {
     let (corpus, crds) = (reference::folder("translate"), reference::folder("../reference/crds"));
     let policies: Vec<_> = POLICIES.iter().map(|policy| (policy, policy.schema(&crds))).collect();
     let mut faults = Vec::new();
     for case in std::fs::read_dir(corpus).unwrap() {
         let case = case.unwrap();
         let case_name = case.file_name().to_string_lossy().into_owned();
-        if REFUSED.contains(&case_name.as_str()) {
+        if INVALID_CASES.contains(&case_name.as_str()) {
             continue;
         }
         let text = std::fs::read_to_string(case.path().join("in.yaml")).unwrap();
@@ -262,9 +262,9 @@ fn the_policies_of_the_corpus_are_read_without_loss() {
             let Some((policy, schema)) = policies.iter().find(|(policy, _)| object["kind"] == policy.kind) else {
                 continue;
             };
-            spell(&mut object, schema);
+            normalize_field_case(&mut object, schema);
             let source = format!("{case_name} {}", object["metadata"]["name"]);
-            match (policy.through)(object.clone()) {
+            match (policy.round_trip)(object.clone()) {
                 Ok(found) => compare(&source, "", &object, &found, &mut faults),
                 Err(error) => faults.push(format!("{source}: {error}")),
             }
@@ -277,7 +277,7 @@ fn the_policies_of_the_corpus_are_read_without_loss() {
 }
 
 /// Gives fields the capitals they have in the schema: Go reads them whatever their capitals are, and so does decoding.
-fn spell(value: &mut Value, schema: &Value) {
+fn normalize_field_case(value: &mut Value, schema: &Value) {
     match value {
         Value::Object(fields) => {
             let known = schema["properties"].as_object();
@@ -286,12 +286,12 @@ fn spell(value: &mut Value, schema: &Value) {
                 .map(|(name, mut value)| {
                     let right = known.into_iter().flatten().find(|(known, _)| known.eq_ignore_ascii_case(&name));
                     let inner = right.map_or(&schema["additionalProperties"], |(_, schema)| schema);
-                    spell(&mut value, inner);
+                    normalize_field_case(&mut value, inner);
                     (right.map_or(name, |(known, _)| known.clone()), value)
                 })
                 .collect();
         }
-        Value::Array(items) => items.iter_mut().for_each(|item| spell(item, &schema["items"])),
+        Value::Array(items) => items.iter_mut().for_each(|item| normalize_field_case(item, &schema["items"])),
         _ => {}
     }
 }

@@ -12,11 +12,11 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use gateway_shared::api::envoy_gateway::defaults::{ENVOY_PROXY_IMAGE, RATE_LIMIT_IMAGE};
 use gateway_shared::install::changes::changes;
-use gateway_shared::install::chart::keys::{Checked, KEYS, Type, names_below};
+use gateway_shared::install::chart::keys::{KEYS, ValueType, ValuesKeyCheck, names_below};
 use gateway_shared::install::configuration::ConfigFile;
-use gateway_shared::install::rbac::table::{NEEDS, Need};
+use gateway_shared::install::rbac::table::{RBAC_REQUIREMENTS, RbacRequirement};
 use gateway_shared::install::values::Values;
-use gateway_shared::install::{self, CONFIG_KEY, InstallKind, MANAGED_BY, Options, REMEMBERED};
+use gateway_shared::install::{self, CONFIG_KEY, InstallKind, InstallOptions, MANAGED_BY, VALUES_ANNOTATION};
 use gateway_shared::{crds, reading};
 use gateway_tests::helm;
 use serde::Deserialize as _;
@@ -60,15 +60,15 @@ fn of_kind<'a>(objects: &'a [Value], kind: &str) -> &'a Value {
 
 /// What `install` gives for these values and, like the plugin in a cluster, for this earlier configuration.
 fn installed(values: &Value, namespace: &str, config: Option<&str>) -> Vec<Value> {
-    let Checked = reading::read(values).unwrap();
+    let ValuesKeyCheck = reading::read(values).unwrap();
     let values: Values = reading::read(values).unwrap();
     let config = config.or_else(|| values.chart.text("configFile"));
     let config = config.map(|text| ConfigFile::read("the file", text).unwrap()).unwrap_or_default();
-    let options = Options {
+    let options = InstallOptions {
         namespace: namespace.to_owned(),
         instance: RELEASE.to_owned(),
         version: concat!("v", env!("CARGO_PKG_VERSION")).to_owned(),
-        config: config.with_all(&values).unwrap(),
+        config: config.with_values(&values).unwrap(),
         values,
         autoscaled: false,
     };
@@ -86,7 +86,7 @@ fn comparable(objects: &[Value]) -> BTreeMap<String, Value> {
         // Each tool marks its objects, and Helm runs certgen as a hook. The stored values are compared by their effect.
         for map in ["labels", "annotations"] {
             let entries = metadata.entry(map).or_insert_with(|| json!({})).as_object_mut().unwrap();
-            entries.retain(|key, _| !key.starts_with("helm.sh/") && key != MANAGED_BY && key != REMEMBERED);
+            entries.retain(|key, _| !key.starts_with("helm.sh/") && key != MANAGED_BY && key != VALUES_ANNOTATION);
         }
         // The configuration is formatted differently, and so has another hash.
         if let Some(text) = object.pointer_mut(&format!("/data/{CONFIG_KEY}")) {
@@ -116,12 +116,12 @@ fn assert_same(case: &str, of_chart: &[Value], of_install: &[Value]) {
 
 /// The values on the Deployment, and the configuration file.
 fn stored(objects: &[Value]) -> (Value, &str) {
-    let values = of_kind(objects, "Deployment")["metadata"]["annotations"][REMEMBERED].as_str().unwrap();
+    let values = of_kind(objects, "Deployment")["metadata"]["annotations"][VALUES_ANNOTATION].as_str().unwrap();
     (serde_json::from_str(values).unwrap(), of_kind(objects, "ConfigMap")["data"][CONFIG_KEY].as_str().unwrap())
 }
 
 #[test]
-fn the_chart_and_install_give_the_same_objects_and_each_continues_from_the_other() {
+fn chart_and_install_render_the_same_objects_also_from_stored_values() {
     for (case, values) in cases() {
         let namespace = values["namespaceOverride"].as_str().filter(|name| !name.is_empty()).unwrap_or(NAMESPACE);
         let (of_chart, of_install) = (template(&values), installed(&values, namespace, None));
@@ -143,7 +143,7 @@ fn the_chart_and_install_give_the_same_objects_and_each_continues_from_the_other
 }
 
 #[test]
-fn the_table_of_values_sets_every_key() {
+fn chart_test_cases_set_every_values_key() {
     let cases = cases();
     let is_set =
         |path: &str| cases.values().any(|values| !path.split('.').fold(values, |it, name| &it[name]).is_null());
@@ -165,14 +165,16 @@ fn the_chart_and_install_reject_the_same_keys() {
         (json!({ "commonLabels": { "a": 1 } }), "commonLabels"),
         (json!({ "deployment": { "ports": [{ "name": "grpc" }] } }), "ports"),
     ] {
-        let errors =
-            [run("template", &values, &[]).unwrap_err(), reading::read::<Checked>(&values).unwrap_err().to_string()];
+        let errors = [
+            run("template", &values, &[]).unwrap_err(),
+            reading::read::<ValuesKeyCheck>(&values).unwrap_err().to_string(),
+        ];
         assert!(errors.iter().all(|error| error.contains(name)), "{errors:#?}");
     }
 }
 
 #[test]
-fn envoy_gateways_image_never_runs_in_place_of_the_agent() {
+fn chart_rejects_the_envoy_gateway_image_for_the_agent() {
     for values in [
         json!({ "global": { "images": { "envoyGateway": { "image": "docker.io/envoyproxy/gateway:v1.9.0" } } } }),
         json!({ "deployment": { "envoyGateway": { "image": { "repository": "example.com:5000/envoyproxy/gateway" } } } }),
@@ -265,20 +267,20 @@ fn schema(prefix: &str) -> Value {
             continue;
         };
         let mut schema = match key.r#type {
-            Type::String => json!({ "type": ["string", "null"] }),
-            Type::Boolean => json!({ "type": ["boolean", "null"] }),
-            Type::Count => json!({ "type": ["integer", "null"], "minimum": 0 }),
-            Type::Amount => json!({ "type": ["integer", "string", "null"], "minimum": 0 }),
-            Type::PullPolicy => json!({ "enum": ["", "Always", "IfNotPresent", "Never", null] }),
-            Type::NamespaceMode => json!({ "enum": ["ControllerNamespace", "GatewayNamespace", null] }),
-            Type::Strings => list(text.clone()),
-            Type::Labels => {
+            ValueType::String => json!({ "type": ["string", "null"] }),
+            ValueType::Boolean => json!({ "type": ["boolean", "null"] }),
+            ValueType::Count => json!({ "type": ["integer", "null"], "minimum": 0 }),
+            ValueType::Amount => json!({ "type": ["integer", "string", "null"], "minimum": 0 }),
+            ValueType::PullPolicy => json!({ "enum": ["", "Always", "IfNotPresent", "Never", null] }),
+            ValueType::NamespaceMode => json!({ "enum": ["ControllerNamespace", "GatewayNamespace", null] }),
+            ValueType::Strings => list(text.clone()),
+            ValueType::Labels => {
                 json!({ "type": ["object", "null"], "additionalProperties": { "type": ["string", "null"] } })
             }
-            Type::Object => json!({ "type": ["object", "null"] }),
-            Type::Objects => list(json!({ "type": "object" })),
-            Type::Named => list(json!({ "type": "object", "required": ["name"], "properties": { "name": text } })),
-            Type::Ports => {
+            ValueType::Object => json!({ "type": ["object", "null"] }),
+            ValueType::Objects => list(json!({ "type": "object" })),
+            ValueType::Named => list(json!({ "type": "object", "required": ["name"], "properties": { "name": text } })),
+            ValueType::Ports => {
                 let properties = json!({ "name": text, "port": { "type": "integer" } });
                 list(json!({ "type": "object", "required": ["name", "port"], "properties": properties }))
             }
@@ -296,13 +298,13 @@ fn schema(prefix: &str) -> Value {
 }
 
 #[test]
-fn the_generated_files_are_current() {
-    let need = |need: &Need| json!({ "scope": format!("{:?}", need.scope), "when": format!("{:?}", need.when), "rule": need.rule("{namespace}") });
+fn generated_chart_files_are_current() {
+    let need = |need: &RbacRequirement| json!({ "scope": format!("{:?}", need.scope), "when": format!("{:?}", need.when), "rule": need.rule("{namespace}") });
     let tables = json!({
         "$comment": "Generated from shared/install by BLESS=1 make test. Do not edit.",
         "images": { "envoyProxy": ENVOY_PROXY_IMAGE, "ratelimit": RATE_LIMIT_IMAGE },
         "keys": *KEYS,
-        "needs": NEEDS.iter().map(need).collect::<Vec<_>>(),
+        "needs": RBAC_REQUIREMENTS.iter().map(need).collect::<Vec<_>>(),
     });
     let mut schema = schema("");
     schema["$schema"] = json!("http://json-schema.org/draft-07/schema#");

@@ -22,32 +22,32 @@ const BUNDLE: &str = "gateway-bundle.tar.gz";
 /// An example for each command that needs neither an agent nor a cluster, with how it ends; the archive is made first, and has
 /// what can be known without an agent. Other tests run the others: `tests/e2e/trace/commands.rs` and `tests/cluster`.
 const EXAMPLES: [(&str, Exit); 16] = [
-    ("bundle -f examples/quickstart --agent 127.0.0.1:1 -o gateway-bundle.tar.gz", Exit::Fine),
+    ("bundle -f examples/quickstart --agent 127.0.0.1:1 -o gateway-bundle.tar.gz", Exit::Success),
     ("explain httproute/returns -f examples/quickstart", Exit::Problem),
     ("status -f examples/quickstart", Exit::Problem),
     ("status httproute --from gateway-bundle.tar.gz", Exit::Problem),
-    ("trace http://www.example.com:8888/green -f examples/quickstart", Exit::Fine),
-    ("translate -f examples/quickstart --to xds --type cluster", Exit::Fine),
+    ("trace http://www.example.com:8888/green -f examples/quickstart", Exit::Success),
+    ("translate -f examples/quickstart --to xds --type cluster", Exit::Success),
     ("graph httproute/returns -f examples/quickstart", Exit::Problem),
-    ("ir -f examples/quickstart", Exit::Fine),
-    ("snapshot -f examples/quickstart", Exit::Fine),
+    ("ir -f examples/quickstart", Exit::Success),
+    ("snapshot -f examples/quickstart", Exit::Success),
     ("analyze -f examples/quickstart", Exit::Problem),
-    ("diff -f examples/quickstart/routes.yaml --against gateway-bundle.tar.gz", Exit::Fine),
-    ("install --gateway-class eg --gateway-api-crds none -o yaml", Exit::Fine),
-    ("version --client", Exit::Fine),
-    ("completion bash", Exit::Fine),
+    ("diff -f examples/quickstart/routes.yaml --against gateway-bundle.tar.gz", Exit::Success),
+    ("install --gateway-class eg --gateway-api-crds none -o yaml", Exit::Success),
+    ("version --client", Exit::Success),
+    ("completion bash", Exit::Success),
     ("x status all --from gateway-bundle.tar.gz", Exit::Problem),
     ("x validate --file examples/quickstart", Exit::Problem),
 ];
 
 /// What `line` prints when the archive is at `bundle`.
 fn printed(line: &str, wanted: Exit, bundle: &str) -> String {
-    let words = format!("kubectl-gateway {line}");
-    let words: Vec<OsString> = words.split(' ').map(|word| word.replace(BUNDLE, bundle).into()).collect();
+    let arguments = format!("kubectl-gateway {line}");
+    let arguments: Vec<OsString> = arguments.split(' ').map(|word| word.replace(BUNDLE, bundle).into()).collect();
     let (mut out, mut err) = (Vec::new(), Vec::new());
     let environment =
         Environment { variables: [("LANG".to_owned(), "C.UTF-8".to_owned())].into(), ..Environment::default() };
-    let exit = kubectl_gateway::run(words, &environment, &mut std::io::empty(), &mut out, &mut err);
+    let exit = kubectl_gateway::run(arguments, &environment, &mut std::io::empty(), &mut out, &mut err);
     let text = String::from_utf8(out).unwrap().replace(bundle, BUNDLE);
     assert_eq!(exit, wanted, "{line}\n{text}{}", String::from_utf8_lossy(&err));
     let mut shown: String = text.lines().take(LINES).map(|line| format!("{line}\n")).collect();
@@ -69,7 +69,7 @@ fn help(command: &mut clap::Command, path: &str, examples: &[(&str, String)], pa
 }
 
 #[test]
-fn the_page_says_what_the_program_says() {
+fn cli_reference_page_matches_help_and_example_output() {
     // The examples name relative paths. No other test of this binary does, so none notices the change of directory.
     std::env::set_current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("..")).unwrap();
     let folder = tempfile::tempdir().unwrap();

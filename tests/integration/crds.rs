@@ -20,7 +20,7 @@ use serde_json::{Map, Value, json};
 use crate::reference;
 
 /// An API server keeps an object in one record of etcd, with what was applied last beside it.
-const LARGEST: usize = 1 << 20;
+const MAX_CRD_BYTES: usize = 1 << 20;
 
 /// Changes that were reviewed by hand: a part of the changed rule, and why objects of v1.9.0 are unaffected.
 const REVIEWED: &[(&str, &str)] = &[
@@ -35,7 +35,7 @@ const REVIEWED: &[(&str, &str)] = &[
 
 #[test]
 #[ignore = "needs the golden cases: make score"]
-fn definitions_accept_all_that_those_of_envoy_gateway_do() {
+fn crds_accept_every_object_that_envoy_gateway_crds_accept() {
     let folder = reference::folder("../reference/crds/envoy-gateway-v1.9.0");
     let mut theirs = BTreeMap::new();
     for entry in std::fs::read_dir(folder).unwrap() {
@@ -55,7 +55,10 @@ fn definitions_accept_all_that_those_of_envoy_gateway_do() {
         if frame != their_frame {
             differences.push(format!("{name}: ours {frame}, theirs {their_frame}"));
         }
-        schemas.iter().zip(&their_schemas).for_each(|(ours, theirs)| stricter(&name, ours, theirs, &mut changes));
+        schemas
+            .iter()
+            .zip(&their_schemas)
+            .for_each(|(ours, theirs)| find_stricter_constraints(&name, ours, theirs, &mut changes));
         ours.insert(name);
     }
     differences.extend(theirs.keys().filter(|name| !ours.contains(*name)).map(|name| format!("{name}: missing")));
@@ -68,14 +71,14 @@ fn definitions_accept_all_that_those_of_envoy_gateway_do() {
 
 /// A definition without its schemas, and those.
 fn split(crd: &Value) -> (Value, Vec<Value>) {
-    let mut spec = normal(&crd["spec"]);
+    let mut spec = normalized(&crd["spec"]);
     let versions = spec["versions"].as_array_mut().unwrap().iter_mut();
     let schemas = versions.map(|version| version["schema"]["openAPIV3Schema"].take()).collect();
     (spec, schemas)
 }
 
 /// Notes where `ours` may reject or default an object that `theirs` accepts: each as a path, and what is found there.
-fn stricter(path: &str, ours: &Value, theirs: &Value, found: &mut Vec<(String, String)>) {
+fn find_stricter_constraints(path: &str, ours: &Value, theirs: &Value, found: &mut Vec<(String, String)>) {
     let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
     let is_within = |some: &Value, all: &Value| list(some).iter().all(|item| list(all).contains(item));
     let keywords: BTreeSet<&String> =
@@ -87,7 +90,7 @@ fn stricter(path: &str, ours: &Value, theirs: &Value, found: &mut Vec<(String, S
             "properties" => {
                 for (field, schema) in their.as_object().into_iter().flatten() {
                     match our.get(field) {
-                        Some(our) => stricter(&format!("{path}.{field}"), our, schema, found),
+                        Some(our) => find_stricter_constraints(&format!("{path}.{field}"), our, schema, found),
                         None => found.push((format!("{path}.{field}"), "is missing".to_owned())),
                     }
                 }
@@ -99,12 +102,12 @@ fn stricter(path: &str, ours: &Value, theirs: &Value, found: &mut Vec<(String, S
                 true
             }
             "items" | "additionalProperties" if our.is_object() && their.is_object() => {
-                stricter(&format!("{path}[]"), our, their, found);
+                find_stricter_constraints(&format!("{path}[]"), our, their, found);
                 true
             }
             "x-kubernetes-validations" => {
                 // A rule that is added for something new is taken to hold without it. One that replaces another isn't.
-                let (news, only_adds) = (new_words(ours, theirs), is_within(their, our));
+                let (news, only_adds) = (new_names(ours, theirs), is_within(their, our));
                 let is_about_news = |rule: &Value| {
                     let mut words = rule.as_str().unwrap().split(|sign: char| !sign.is_alphanumeric());
                     only_adds && words.any(|word| news.contains(word))
@@ -131,24 +134,24 @@ fn stricter(path: &str, ours: &Value, theirs: &Value, found: &mut Vec<(String, S
 }
 
 /// The field names and enum values that only `ours` has, at any depth.
-fn new_words(ours: &Value, theirs: &Value) -> BTreeSet<String> {
+fn new_names(ours: &Value, theirs: &Value) -> BTreeSet<String> {
     let values = ours["enum"].as_array().into_iter().flatten();
     let values = values.filter(|value| theirs["enum"].as_array().is_some_and(|known| !known.contains(value)));
     let mut words: BTreeSet<String> = values.filter_map(Value::as_str).map(str::to_owned).collect();
     for (field, schema) in ours["properties"].as_object().into_iter().flatten() {
         match theirs["properties"].get(field) {
-            Some(known) => words.extend(new_words(schema, known)),
+            Some(known) => words.extend(new_names(schema, known)),
             None => words.extend([field.clone()]),
         }
     }
     if ours["items"].is_object() {
-        words.extend(new_words(&ours["items"], &theirs["items"]));
+        words.extend(new_names(&ours["items"], &theirs["items"]));
     }
     words
 }
 
 #[test]
-fn only_what_may_reject_or_change_an_old_object_is_stricter() {
+fn schema_comparison_flags_tightened_but_not_relaxed_constraints() {
     let old = json!({
         "properties": {"a": {"enum": ["A"], "maxLength": 5, "default": "A"}},
         "required": ["a"],
@@ -157,7 +160,7 @@ fn only_what_may_reject_or_change_an_old_object_is_stricter() {
     let found = |change: Value| {
         let (mut new, mut found) = (old.clone(), Vec::new());
         merge(&mut new, &change, MergeType::JsonMerge, &strategic::ENVOY_PROXY).unwrap();
-        stricter("", &new, &old, &mut found);
+        find_stricter_constraints("", &new, &old, &mut found);
         found.len()
     };
     let rules = |rules: &[&str]| json!({"properties": {"b": {}}, "x-kubernetes-validations": rules});
@@ -184,12 +187,12 @@ fn only_what_may_reject_or_change_an_old_object_is_stricter() {
 }
 
 /// A definition, or a part of one, without words and without what makes no difference: order, repetition, absence.
-fn normal(part: &Value) -> Value {
+fn normalized(part: &Value) -> Value {
     match part {
         Value::Object(fields) => {
             let mut fields: Map<_, _> = fields
                 .iter()
-                .map(|(key, value)| (key.clone(), normal(value)))
+                .map(|(key, value)| (key.clone(), normalized(value)))
                 .filter(|(_, value)| !empty(value))
                 .collect();
             if fields.get("description").is_some_and(Value::is_string) {
@@ -204,10 +207,10 @@ fn normal(part: &Value) -> Value {
                 }
             }
             sort(fields.get_mut("x-kubernetes-validations"));
-            enumeration_said_twice(&mut fields);
+            intersect_all_of_enums(&mut fields);
             fields.into()
         }
-        Value::Array(items) => items.iter().map(normal).collect(),
+        Value::Array(items) => items.iter().map(normalized).collect(),
         other => other.clone(),
     }
 }
@@ -224,7 +227,7 @@ fn sort(list: Option<&mut Value>) {
 
 /// The reference says some enumerations at the type and again at the field: `allOf: [{enum: …}, {enum: …}]`. What both
 /// allow is allowed.
-fn enumeration_said_twice(fields: &mut Map<String, Value>) {
+fn intersect_all_of_enums(fields: &mut Map<String, Value>) {
     let Some(Value::Array(parts)) = fields.get("allOf") else { return };
     let lists: Option<Vec<_>> = parts.iter().map(|part| part["enum"].as_array()).collect();
     let Some([first, more @ ..]) = lists.as_deref() else { return };
@@ -234,17 +237,17 @@ fn enumeration_said_twice(fields: &mut Map<String, Value>) {
 }
 
 #[test]
-fn every_part_of_a_schema_has_a_type_and_every_rule_says_what_to_do() {
+fn crd_schemas_are_structural_and_every_cel_rule_has_a_message() {
     for crd in crds::all() {
         let name = crd["metadata"]["name"].as_str().unwrap();
         let mut faults = Vec::new();
-        check(name, &crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"], &mut faults);
+        check_structural(name, &crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"], &mut faults);
         assert!(faults.is_empty(), "{}", faults.join("\n"));
     }
 }
 
 /// What an API server demands of a structural schema.
-fn check(path: &str, schema: &Value, faults: &mut Vec<String>) {
+fn check_structural(path: &str, schema: &Value, faults: &mut Vec<String>) {
     let open = schema["x-kubernetes-preserve-unknown-fields"] == true || schema["x-kubernetes-int-or-string"] == true;
     if !schema["type"].is_string() && !open {
         faults.push(format!("{path} has no type"));
@@ -260,17 +263,17 @@ fn check(path: &str, schema: &Value, faults: &mut Vec<String>) {
         }
     }
     for (field, schema) in schema["properties"].as_object().into_iter().flatten() {
-        check(&format!("{path}.{field}"), schema, faults);
+        check_structural(&format!("{path}.{field}"), schema, faults);
     }
     for keyword in ["items", "additionalProperties"] {
         if schema[keyword].is_object() {
-            check(&format!("{path}[]"), &schema[keyword], faults);
+            check_structural(&format!("{path}[]"), &schema[keyword], faults);
         }
     }
 }
 
 #[test]
-fn nothing_is_said_of_metadata_which_an_api_server_refuses() {
+fn crd_schemas_declare_metadata_as_a_plain_object() {
     for definition in crds::all() {
         let schema = &definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
         assert_eq!(schema["properties"]["metadata"], json!({"type": "object"}), "{}", definition["metadata"]["name"]);
@@ -278,10 +281,10 @@ fn nothing_is_said_of_metadata_which_an_api_server_refuses() {
 }
 
 #[test]
-fn definitions_fit_into_one_object_and_carry_their_version() {
+fn crds_are_below_the_size_limit_and_have_the_version_annotation() {
     for crd in crds::all() {
         let size = crd.to_string().len();
-        assert!(size < LARGEST, "{} takes {size} bytes", crd["metadata"]["name"]);
+        assert!(size < MAX_CRD_BYTES, "{} takes {size} bytes", crd["metadata"]["name"]);
         assert_eq!(crd["metadata"]["annotations"][crds::VERSION_ANNOTATION], crds::VERSION);
     }
 }
@@ -299,7 +302,7 @@ const PACKED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../shared/resources/s
 /// writes the file from a release. It holds v1.6.1, which `schema/gateway_api_changes.rs` builds on.
 #[test]
 #[ignore = "needs the golden cases: make score"]
-fn schemas_of_gateway_api_are_those_of_its_release() {
+fn embedded_schemas_of_gateway_api_match_its_release() {
     let given = std::env::var_os("GATEWAY_API").map(std::path::PathBuf::from);
     let text = match &given {
         Some(file) => std::fs::read_to_string(file).unwrap(),
@@ -328,7 +331,7 @@ fn schemas(text: &str) -> Map<String, Value> {
             continue;
         }
         for version in spec["versions"].as_array().unwrap() {
-            let mut schema = without_words(&version["schema"]["openAPIV3Schema"]);
+            let mut schema = without_descriptions(&version["schema"]["openAPIV3Schema"]);
             schema["properties"].as_object_mut().unwrap().retain(|field, _| field == "spec");
             found.insert(format!("{}/{}", kind.as_str().unwrap(), version["name"].as_str().unwrap()), schema);
         }
@@ -337,15 +340,15 @@ fn schemas(text: &str) -> Map<String, Value> {
     found.into_iter().collect()
 }
 
-fn without_words(schema: &Value) -> Value {
+fn without_descriptions(schema: &Value) -> Value {
     match schema {
         Value::Object(keywords) => keywords
             .iter()
             // A field may have that name, too.
             .filter(|(keyword, value)| *keyword != "description" || !value.is_string())
-            .map(|(keyword, value)| (keyword.clone(), without_words(value)))
+            .map(|(keyword, value)| (keyword.clone(), without_descriptions(value)))
             .collect(),
-        Value::Array(items) => items.iter().map(without_words).collect(),
+        Value::Array(items) => items.iter().map(without_descriptions).collect(),
         other => other.clone(),
     }
 }

@@ -76,7 +76,7 @@ fn run(words: &[&str], manifests: &str) -> (Exit, String, String) {
 }
 
 /// `GOOD` with `pairs` replaced in turn; each has to be there.
-fn changed(manifests: &str, pairs: &[(&str, &str)]) -> String {
+fn with_replacements(manifests: &str, pairs: &[(&str, &str)]) -> String {
     pairs.iter().fold(manifests.to_owned(), |text, (from, to)| {
         assert!(text.contains(from), "{from:?} isn't in the manifests");
         text.replace(from, to)
@@ -84,7 +84,7 @@ fn changed(manifests: &str, pairs: &[(&str, &str)]) -> String {
 }
 
 /// One fault: what it is made of, and what has to be said about it.
-struct Fault {
+struct BrokenCase {
     /// Replacements that break `GOOD`.
     broken: &'static [(&'static str, &'static str)],
     /// The first broken layer.
@@ -99,10 +99,10 @@ struct Fault {
     fixed: &'static [(&'static str, &'static str)],
 }
 
-impl Fault {
+impl BrokenCase {
     /// Holds the answer about `object` to what it has to be, broken and fixed.
     fn check_on(&self, object: &[&str]) {
-        let broken = changed(GOOD, self.broken);
+        let broken = with_replacements(GOOD, self.broken);
         let mut words = vec!["explain"];
         words.extend(object);
         let (exit, text, err) = run(&words, &broken);
@@ -119,19 +119,19 @@ impl Fault {
         assert!(cause.contains(self.cause), "cause {cause:?} lacks {:?}\n{text}", self.cause);
         let fix = finding.get("fix").unwrap().to_string().replace("\\\"", "\"");
         assert!(fix.contains(self.fix), "fix {fix} lacks {:?}\n{text}", self.fix);
-        let behind = layers.iter().skip_while(|layer| *layer != first).skip(1);
-        assert!(behind.clone().all(|layer| layer.get("verdict").unwrap() == "notReached"), "{text}");
+        let later = layers.iter().skip_while(|layer| *layer != first).skip(1);
+        assert!(later.clone().all(|layer| layer.get("verdict").unwrap() == "notReached"), "{text}");
 
         words.truncate(words.len() - 2);
         let fixed = if self.fixed.is_empty() {
             let (exit, fixed, err) = run(&[words.as_slice(), &["--fix=apply"]].concat(), &broken);
-            assert_eq!(exit, Exit::Fine, "the fix can't be applied:\n{text}{err}");
+            assert_eq!(exit, Exit::Success, "the fix can't be applied:\n{text}{err}");
             fixed
         } else {
-            changed(&broken, self.fixed)
+            with_replacements(&broken, self.fixed)
         };
         let (exit, text, err) = run(&words, &fixed);
-        assert_eq!(exit, Exit::Fine, "the fix doesn't work:\n{text}{err}");
+        assert_eq!(exit, Exit::Success, "the fix doesn't work:\n{text}{err}");
     }
 
     fn check(&self) {
@@ -140,9 +140,9 @@ impl Fault {
 }
 
 #[test]
-fn nothing_is_wrong() {
+fn explain_shows_every_layer_of_a_valid_route() {
     let (exit, text, err) = run(&["explain", "httproute/checkout", "-n", "shop"], GOOD);
-    assert_eq!((exit, err.as_str()), (Exit::Fine, ""), "{text}");
+    assert_eq!((exit, err.as_str()), (Exit::Success, ""), "{text}");
     let version = text.split("snapshot     ").nth(1).and_then(|rest| rest.get(..8)).unwrap().to_owned();
     let want = "\
 HTTPRoute shop/checkout (stdin:18)
@@ -158,8 +158,8 @@ HTTPRoute shop/checkout (stdin:18)
 }
 
 #[test]
-fn foreign_gateway_class() {
-    Fault {
+fn explain_reports_and_fixes_a_class_of_another_controller() {
+    BrokenCase {
         broken: &[("gateway.envoyproxy.io/gatewayclass-controller}", "example.com/other}\n---\napiVersion: gateway.networking.k8s.io/v1\nkind: GatewayClass\nmetadata: {name: ours}\nspec: {controllerName: gateway.envoyproxy.io/gatewayclass-controller}")],
         layer: "attachment",
         code: "EGX-1104",
@@ -171,8 +171,8 @@ fn foreign_gateway_class() {
 }
 
 #[test]
-fn missing_gateway_class() {
-    Fault {
+fn explain_reports_and_fixes_a_missing_gateway_class() {
+    BrokenCase {
         broken: &[("gatewayClassName: eg", "gatewayClassName: nginx")],
         layer: "attachment",
         code: "EGX-1105",
@@ -184,8 +184,8 @@ fn missing_gateway_class() {
 }
 
 #[test]
-fn missing_gateway() {
-    Fault {
+fn explain_reports_and_fixes_a_misspelled_gateway_name() {
+    BrokenCase {
         broken: &[("{name: edge, namespace: infra, sectionName", "{name: egde, namespace: infra, sectionName")],
         layer: "attachment",
         code: "EGX-1103",
@@ -197,8 +197,8 @@ fn missing_gateway() {
 }
 
 #[test]
-fn gateway_in_another_namespace() {
-    Fault {
+fn explain_reports_and_fixes_a_parent_ref_without_namespace() {
+    BrokenCase {
         broken: &[("{name: edge, namespace: infra, sectionName", "{name: edge, sectionName")],
         layer: "attachment",
         code: "EGX-1103",
@@ -210,8 +210,8 @@ fn gateway_in_another_namespace() {
 }
 
 #[test]
-fn wrong_section_name() {
-    Fault {
+fn explain_reports_and_fixes_a_wrong_section_name() {
+    BrokenCase {
         broken: &[("sectionName: http,", "sectionName: htpp,")],
         layer: "attachment",
         code: "EGX-1201",
@@ -223,8 +223,8 @@ fn wrong_section_name() {
 }
 
 #[test]
-fn wrong_port() {
-    Fault {
+fn explain_reports_and_fixes_a_wrong_parent_port() {
+    BrokenCase {
         broken: &[("sectionName: http, port: 80}", "sectionName: http, port: 8080}")],
         layer: "attachment",
         code: "EGX-1202",
@@ -236,8 +236,8 @@ fn wrong_port() {
 }
 
 #[test]
-fn namespace_not_allowed() {
-    Fault {
+fn explain_reports_and_fixes_a_namespace_the_listener_does_not_allow() {
+    BrokenCase {
         broken: &[("{from: All}", "{from: Same}")],
         layer: "attachment",
         code: "EGX-1204",
@@ -249,8 +249,8 @@ fn namespace_not_allowed() {
 }
 
 #[test]
-fn namespace_not_selected() {
-    Fault {
+fn explain_reports_and_fixes_a_namespace_without_the_selected_label() {
+    BrokenCase {
         broken: &[("{from: All}", "{from: Selector, selector: {matchLabels: {team: web}}}")],
         layer: "attachment",
         code: "EGX-1204",
@@ -262,8 +262,8 @@ fn namespace_not_selected() {
 }
 
 #[test]
-fn namespace_not_selected_by_name_label() {
-    Fault {
+fn explain_reports_a_namespace_excluded_by_its_name_label() {
+    BrokenCase {
         broken: &[("{from: All}", "{from: Selector, selector: {matchLabels: {kubernetes.io/metadata.name: web}}}")],
         layer: "attachment",
         code: "EGX-1204",
@@ -275,8 +275,8 @@ fn namespace_not_selected_by_name_label() {
 }
 
 #[test]
-fn namespace_not_selected_by_name_expression() {
-    Fault {
+fn explain_reports_a_namespace_excluded_by_a_name_expression() {
+    BrokenCase {
         broken: &[(
             "{from: All}",
             "{from: Selector, selector: {matchExpressions: [{key: kubernetes.io/metadata.name, operator: In, values: [web]}]}}",
@@ -291,8 +291,8 @@ fn namespace_not_selected_by_name_expression() {
 }
 
 #[test]
-fn kind_not_allowed() {
-    Fault {
+fn explain_reports_and_fixes_a_route_kind_the_listener_does_not_allow() {
+    BrokenCase {
         broken: &[("{namespaces: {from: All}}", "{namespaces: {from: All}, kinds: [{kind: GRPCRoute}]}")],
         layer: "attachment",
         code: "EGX-1205",
@@ -304,8 +304,8 @@ fn kind_not_allowed() {
 }
 
 #[test]
-fn a_limit_that_nobody_counts_closes_the_route() {
-    Fault {
+fn explain_reports_a_global_rate_limit_without_the_rate_limit_service() {
+    BrokenCase {
         broken: &[(
             "apiVersion: v1\nkind: Namespace\nmetadata: {name: shop}",
             "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: BackendTrafficPolicy\nmetadata: {name: limit, namespace: infra}\n\
@@ -323,8 +323,8 @@ fn a_limit_that_nobody_counts_closes_the_route() {
 }
 
 #[test]
-fn hostnames_do_not_meet() {
-    Fault {
+fn explain_reports_and_fixes_hostnames_that_do_not_intersect() {
+    BrokenCase {
         broken: &[("[shop.example.com]", "[shop.example.org]")],
         layer: "attachment",
         code: "EGX-1203",
@@ -336,8 +336,8 @@ fn hostnames_do_not_meet() {
 }
 
 #[test]
-fn listener_conflict() {
-    Fault {
+fn explain_reports_and_fixes_a_listener_conflict() {
+    BrokenCase {
         broken: &[(
             "    allowedRoutes: {namespaces: {from: All}}",
             "    allowedRoutes: {namespaces: {from: All}}\n  - {name: raw, port: 80, protocol: TCP}",
@@ -352,7 +352,7 @@ fn listener_conflict() {
 }
 
 #[test]
-fn missing_certificate() {
+fn explain_reports_a_missing_certificate_secret() {
     let key = rcgen::generate_simple_self_signed(["shop.example.com".to_owned()]).unwrap();
     let secret = serde_json::json!({
         "apiVersion": "v1", "kind": "Secret", "type": "kubernetes.io/tls",
@@ -361,7 +361,7 @@ fn missing_certificate() {
     });
     let secret: &'static str =
         Box::leak(format!("---\n{secret}\n---\napiVersion: v1\nkind: Service\n").into_boxed_str());
-    Fault {
+    BrokenCase {
         broken: &[
             (
                 "    port: 80\n    protocol: HTTP\n",
@@ -379,8 +379,8 @@ fn missing_certificate() {
 }
 
 #[test]
-fn missing_reference_grant_is_not_a_missing_service() {
-    Fault {
+fn explain_reports_and_fixes_a_missing_reference_grant() {
+    BrokenCase {
         broken: &[
             ("{name: cart, port: 8080}", "{name: cart, namespace: infra, port: 8080}"),
             ("{name: cart, namespace: shop}", "{name: cart, namespace: infra}"),
@@ -396,8 +396,8 @@ fn missing_reference_grant_is_not_a_missing_service() {
 }
 
 #[test]
-fn missing_service() {
-    Fault {
+fn explain_reports_and_fixes_a_misspelled_service_name() {
+    BrokenCase {
         broken: &[("{name: cart, port: 8080}", "{name: crat, port: 8080}")],
         layer: "IR",
         code: "EGX-2201",
@@ -409,8 +409,8 @@ fn missing_service() {
 }
 
 #[test]
-fn no_ready_endpoints() {
-    Fault {
+fn explain_reports_a_service_without_ready_endpoints() {
+    BrokenCase {
         broken: &[("ready: true", "ready: false")],
         layer: "IR",
         code: "EGX-2203",
@@ -422,8 +422,8 @@ fn no_ready_endpoints() {
 }
 
 #[test]
-fn no_such_object() {
-    Fault {
+fn explain_suggests_a_similar_name_for_a_missing_object() {
+    BrokenCase {
         broken: &[("{name: checkout, namespace: shop}", "{name: chekout, namespace: shop}")],
         layer: "attachment",
         code: "EGX-9101",
@@ -435,8 +435,8 @@ fn no_such_object() {
 }
 
 #[test]
-fn an_object_in_a_broken_file_is_not_just_missing() {
-    let broken = changed(GOOD, &[("  hostnames: [shop.example.com]\n", "  hostnames: {shop: example}\n")]);
+fn explain_reports_the_decode_error_of_an_invalid_object() {
+    let broken = with_replacements(GOOD, &[("  hostnames: [shop.example.com]\n", "  hostnames: {shop: example}\n")]);
     let (exit, text, err) = run(&["explain", "httproute/checkout", "-n", "shop"], &broken);
     assert_eq!(exit, Exit::BadInput, "{text}{err}");
     assert!(err.contains("error: stdin:"), "{err}");
@@ -445,23 +445,23 @@ fn an_object_in_a_broken_file_is_not_just_missing() {
 }
 
 #[test]
-fn a_gateway_and_its_class_are_explained_too() {
+fn explain_covers_gateways_and_gateway_classes() {
     for object in [&["gateway/edge", "-n", "infra"][..], &["gatewayclass/eg"]] {
         let mut words = vec!["explain"];
         words.extend(object);
         let (exit, text, err) = run(&words, GOOD);
-        assert_eq!((exit, err.as_str()), (Exit::Fine, ""), "{text}");
+        assert_eq!((exit, err.as_str()), (Exit::Success, ""), "{text}");
         assert!(text.contains("✓ attachment") && text.contains("✓ IR") && text.contains("✓ snapshot"), "{text}");
     }
-    let foreign = changed(GOOD, &[("gateway.envoyproxy.io/gatewayclass-controller", "example.com/other")]);
+    let foreign = with_replacements(GOOD, &[("gateway.envoyproxy.io/gatewayclass-controller", "example.com/other")]);
     let (exit, text, _) = run(&["explain", "gc", "eg"], &foreign);
     assert_eq!(exit, Exit::Problem);
     assert!(text.contains("✗ attachment   it belongs to another controller: example.com/other"), "{text}");
 }
 
 #[test]
-fn status_is_one_line_an_object_worst_first() {
-    let broken = changed(GOOD, &[("[shop.example.com]", "[shop.example.org]")]);
+fn status_lists_one_object_per_line_with_broken_ones_first() {
+    let broken = with_replacements(GOOD, &[("[shop.example.com]", "[shop.example.org]")]);
     let (exit, text, err) = run(&["status"], &broken);
     assert_eq!((exit, err.as_str()), (Exit::Problem, ""), "{text}");
     let lines: Vec<&str> = text.lines().collect();
@@ -469,18 +469,18 @@ fn status_is_one_line_an_object_worst_first() {
     let first = lines.get(1).unwrap();
     assert!(first.contains("checkout") && first.contains("✗ attachment") && first.contains("(EGX-1203)"), "{text}");
     assert_eq!(*lines.last().unwrap(), "3 objects: 2 valid, 1 broken", "{text}");
-    let foreign = changed(GOOD, &[("gateway.envoyproxy.io/gatewayclass-controller", "example.com/other")]);
+    let foreign = with_replacements(GOOD, &[("gateway.envoyproxy.io/gatewayclass-controller", "example.com/other")]);
     let (exit, text, err) = run(&["status"], &foreign);
-    assert_eq!((exit, err.as_str()), (Exit::Fine, ""), "{text}");
+    assert_eq!((exit, err.as_str()), (Exit::Success, ""), "{text}");
     assert!(text.contains("not ours") && text.ends_with("3 objects: 3 of other controllers\n"), "{text}");
     let (exit, text, _) = run(&["status", "gateways", "-o", "name"], &broken);
-    assert_eq!((exit, text.as_str()), (Exit::Fine, "gateway/edge\n"));
+    assert_eq!((exit, text.as_str()), (Exit::Success, "gateway/edge\n"));
     let (exit, text, _) = run(&["status", "-l", "team=web"], &broken);
-    assert_eq!((exit, text.as_str()), (Exit::Fine, ""));
+    assert_eq!((exit, text.as_str()), (Exit::Success, ""));
 }
 
 /// Routes below HTTP: each on a listener of its own of one Gateway, the last one on a Service that isn't there.
-const BELOW_HTTP: &str = "\
+const L4_ROUTES: &str = "\
 ---
 apiVersion: gateway.networking.k8s.io/v1
 kind: Gateway
@@ -516,8 +516,8 @@ spec:
 ";
 
 #[test]
-fn routes_below_http_are_explained_to_their_clusters_and_listeners() {
-    let manifests = format!("{GOOD}{BELOW_HTTP}");
+fn explain_and_status_cover_tls_tcp_and_udp_routes() {
+    let manifests = format!("{GOOD}{L4_ROUTES}");
     for (object, listener, cluster) in [
         ("tlsroute/secret", "shop/streams/tls", "tlsroute/shop/secret/rule/-1"),
         ("tcproute/plain", "shop/streams/tcp", "tcproute/shop/plain/rule/-1"),
@@ -540,7 +540,7 @@ fn routes_below_http_are_explained_to_their_clusters_and_listeners() {
 
 /// Backends that can't share a cluster have one each, and it is those that are looked for.
 #[test]
-fn backends_with_clusters_of_their_own_are_found_in_the_snapshot() {
+fn explain_finds_per_backend_clusters_in_the_snapshot() {
     let backend = |name: &str, endpoint: &str| {
         format!(
             "---\napiVersion: gateway.envoyproxy.io/v1alpha1\nkind: Backend\nmetadata: {{name: {name}, namespace: shop}}\n\
@@ -548,7 +548,7 @@ fn backends_with_clusters_of_their_own_are_found_in_the_snapshot() {
         )
     };
     let reference = "{group: gateway.envoyproxy.io, kind: Backend, name: far}";
-    let beside = changed(
+    let beside = with_replacements(
         GOOD,
         &[("    - {name: cart, port: 8080}", &format!("    - {{name: cart, port: 8080}}\n    - {reference}"))],
     );
@@ -559,24 +559,24 @@ fn backends_with_clusters_of_their_own_are_found_in_the_snapshot() {
         let (exit, out, err) = run(&["explain", "httproute/checkout", "-n", "shop", "-o", "json"], &manifests);
         let report: Value = serde_json::from_str(&out).unwrap();
         assert_eq!(report.pointer("/layers/2/verdict"), Some(&Value::from("yes")), "{endpoint}: {out}{err}");
-        assert_eq!(exit, Exit::Fine, "{endpoint}: {out}{err}");
+        assert_eq!(exit, Exit::Success, "{endpoint}: {out}{err}");
     }
 }
 
 #[test]
-fn manifests_from_a_pipe_come_out_once_however_many_fixes_there_are() {
+fn fix_apply_prints_stdin_manifests_once_for_any_number_of_fixes() {
     let words = ["explain", "httproute/checkout", "httproute/second", "-n", "shop", "--fix=apply"];
     let route = GOOD.split("---\n").find(|document| document.contains("kind: HTTPRoute")).unwrap();
     let good = format!("{GOOD}---\n{}", route.replace("checkout", "second").replace("/cart", "/second"));
     for manifests in [good.clone(), good.replace("sectionName: http", "sectionName: htp")] {
         let (exit, fixed, err) = run(&words, &manifests);
-        assert_eq!((exit, fixed), (Exit::Fine, good.clone()), "{err}");
+        assert_eq!((exit, fixed), (Exit::Success, good.clone()), "{err}");
     }
 }
 
 /// `GOOD` with a second parent for its Route: a Gateway of `class`, beside the class `other` of `controller`.
 fn with_second_parent(class: &str, controller: &str) -> String {
-    let on_both = changed(GOOD, &[("  parentRefs:\n", "  parentRefs:\n  - {name: old}\n")]);
+    let on_both = with_replacements(GOOD, &[("  parentRefs:\n", "  parentRefs:\n  - {name: old}\n")]);
     format!(
         "{on_both}---\napiVersion: gateway.networking.k8s.io/v1\nkind: GatewayClass\nmetadata: {{name: other}}\n\
          spec: {{controllerName: {controller}}}\n\
@@ -591,29 +591,30 @@ fn unwrapped(text: &str) -> String {
 }
 
 #[test]
-fn a_second_parent_that_somebody_else_serves_is_no_fault() {
-    let in_mesh = changed(GOOD, &[("  parentRefs:\n", "  parentRefs:\n  - {group: '', kind: Service, name: cart}\n")]);
+fn second_parent_of_another_controller_or_a_mesh_is_not_an_error() {
+    let in_mesh =
+        with_replacements(GOOD, &[("  parentRefs:\n", "  parentRefs:\n  - {group: '', kind: Service, name: cart}\n")]);
     for (manifests, words) in [
         (with_second_parent("other", "example.com/other"), "Gateway shop/old is managed by example.com/other"),
         (in_mesh, "Service cart is left to a service mesh"),
     ] {
         let (exit, out, err) = run(&["explain", "httproute/checkout", "-n", "shop"], &manifests);
-        assert!(exit == Exit::Fine && unwrapped(&out).contains(words), "{out}{err}");
+        assert!(exit == Exit::Success && unwrapped(&out).contains(words), "{out}{err}");
         for command in [&["status", "-A"][..], &["graph", "-A"], &["explain", "service/cart", "-n", "shop"]] {
             let (exit, out, err) = run(command, &manifests);
-            assert_eq!(exit, Exit::Fine, "{command:?}: {out}{err}");
+            assert_eq!(exit, Exit::Success, "{command:?}: {out}{err}");
         }
     }
 }
 
 #[test]
-fn a_second_parent_hides_no_fault() {
+fn route_with_two_parents_reports_an_error_of_either() {
     let foreign = with_second_parent("other", "example.com/other");
     for (manifests, code) in [
         (with_second_parent("othr", "example.com/other"), "EGX-1105"),
         (with_second_parent("other", "gateway.envoyproxy.io/gatewayclass-controler"), "EGX-1104"),
-        (changed(&foreign, &[("sectionName: http", "sectionName: htp")]), "EGX-1201"),
-        (changed(&foreign, &[("- {name: edge,", "- {name: edg,")]), "EGX-1103"),
+        (with_replacements(&foreign, &[("sectionName: http", "sectionName: htp")]), "EGX-1201"),
+        (with_replacements(&foreign, &[("- {name: edge,", "- {name: edg,")]), "EGX-1103"),
     ] {
         let (exit, out, err) = run(&["explain", "httproute/checkout", "-n", "shop"], &manifests);
         assert!(exit == Exit::Problem && out.contains(code), "{code}: {out}{err}");
@@ -623,7 +624,7 @@ fn a_second_parent_hides_no_fault() {
 }
 
 #[test]
-fn a_trace_names_the_local_limits_that_there_are() {
+fn trace_describes_default_and_selective_local_rate_limits() {
     let for_ann = "{clientSelectors: [{headers: [{name: x-user, value: ann}]}], limit: {requests: 3, unit: Hour}}";
     let for_others = "{limit: {requests: 2, unit: Minute}}";
     for (rules, words) in [

@@ -2,14 +2,14 @@
 //! `BLESS=1 cargo test --workspace --test integration findings_page` writes it.
 
 use gateway_shared::reports::findings::page;
-use gateway_tests::certificates::Authority;
+use gateway_tests::certificates::TestCa;
 use gateway_tests::mistakes;
 
 #[test]
-fn the_page_says_what_the_catalogues_say() {
-    let cases = mistakes::all(&Authority::new());
+fn findings_page_matches_the_finding_and_mistake_catalogs() {
+    let cases = mistakes::all(&TestCa::new());
     let leading_to = |code: &str| {
-        let leads = |case: &&mistakes::Case| case.head.answer.code == code;
+        let leads = |case: &&mistakes::MistakeCase| case.head.answer.code == code;
         cases.iter().filter(leads).map(|case| case.head.mistake.clone()).collect()
     };
     let page = page(leading_to);

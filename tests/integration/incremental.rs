@@ -6,14 +6,14 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::api::raw_object::{Target, TargetKind};
+use gateway_shared::api::raw_object::{PolicyTarget, TargetKind};
 use gateway_shared::config::Config;
-use gateway_shared::ir::served::Served;
-use gateway_shared::pipeline::{self, Cache, Outcome};
+use gateway_shared::ir::served::XdsBuildReport;
+use gateway_shared::pipeline::{self, Cache, PipelineOutput};
 use gateway_shared::resources::{Resources, decode};
 use gateway_shared::translate::decision::ParentOutcome;
 use gateway_shared::translate::status::object::{HeldFleets, Statuses, object_statuses};
-use gateway_tests::certificates::{Authority, Pair, secret};
+use gateway_tests::certificates::{CertAndKey, TestCa, secret};
 use gateway_tests::invariants;
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -27,7 +27,7 @@ struct Change {
 }
 
 /// What is said of translations that are sent to nobody.
-static NOTHING: Served = Served { patched: Vec::new(), refused: Vec::new() };
+static NOTHING_SERVED: XdsBuildReport = XdsBuildReport { patched: Vec::new(), refused: Vec::new() };
 
 fn change() -> impl Strategy<Value = Change> {
     (0..OBJECTS, any::<u8>(), prop::bool::weighted(0.25)).prop_map(|(object, variant, remove)| Change {
@@ -40,8 +40,8 @@ fn change() -> impl Strategy<Value = Change> {
 const OBJECTS: u8 = 56;
 
 /// Two certificates with their keys; the same ones as long as the process runs.
-static PAIRS: LazyLock<[Pair; 2]> =
-    LazyLock::new(|| ["shop.example.com", "a.example.com"].map(|host| Authority::new().certificate(host)));
+static PAIRS: LazyLock<[CertAndKey; 2]> =
+    LazyLock::new(|| ["shop.example.com", "a.example.com"].map(|host| TestCa::new().certificate(host)));
 
 /// Settings under which everything in the universe is looked at.
 fn config() -> Config {
@@ -163,7 +163,7 @@ fn object(number: u8, variant: u8) -> AnyObject {
             let pair = match v % 4 {
                 0 | 1 => first.clone(),
                 2 => second.clone(),
-                _ => Pair { certificate: second.certificate.clone(), key: first.key.clone() },
+                _ => CertAndKey { certificate: second.certificate.clone(), key: first.key.clone() },
             };
             secret(pick(&["infra", "apps"], 2), if number == 30 { "one" } else { "two" }, &pair)
         }
@@ -220,7 +220,7 @@ fn object(number: u8, variant: u8) -> AnyObject {
             ),
         ),
         39..=45 => {
-            let (kind, asks) = [
+            let (kind, spec) = [
                 ("SecurityPolicy", "jwt: {}"),
                 ("SecurityPolicy", "cors: {}, mergeType: JSONMerge"),
                 ("ClientTrafficPolicy", "tls: {clientValidation: {}}"),
@@ -255,7 +255,7 @@ fn object(number: u8, variant: u8) -> AnyObject {
             let selector = pick(&["", "", ", targetSelectors: [{kind: HTTPRoute, namespaces: {from: All}}]"], 3);
             let namespace = pick(&["infra", "apps"], 2);
             format!(
-                "{{apiVersion: gateway.{group}, kind: {kind}, metadata: {{name: p{number}, namespace: {namespace}}}, spec: {{targetRefs: [{attached}]{selector}, {asks}}}}}"
+                "{{apiVersion: gateway.{group}, kind: {kind}, metadata: {{name: p{number}, namespace: {namespace}}}, spec: {{targetRefs: [{attached}]{selector}, {spec}}}}}"
             )
         }
         46 | 47 => format!(
@@ -278,7 +278,7 @@ fn object(number: u8, variant: u8) -> AnyObject {
             v % 3,
         ),
         50..=55 => {
-            let (kind, asks) = [
+            let (kind, spec) = [
                 ("ClientTrafficPolicy", ["path: {disableMergeSlashes: true}", "timeout: {http: {idleTimeout: soon}}"]),
                 ("ClientTrafficPolicy", ["connection: {bufferLimit: 32Ki}", "http3: {}"]),
                 ("BackendTrafficPolicy", ["timeout: {http: {requestTimeout: 3s}}", "requestBuffer: {limit: 1Ki}"]),
@@ -302,7 +302,7 @@ fn object(number: u8, variant: u8) -> AnyObject {
             format!(
                 "{{apiVersion: gateway.envoyproxy.io/v1alpha1, kind: {kind}, metadata: {{name: p{number}, namespace: apps, creationTimestamp: '{}'}}, spec: {{{attached}, {}}}}}",
                 pick(&["2026-01-01T00:00:00Z", "2026-01-02T00:00:00Z"], 3),
-                asks[(v >> 4) % 2],
+                spec[(v >> 4) % 2],
             )
         }
         _ => format!(
@@ -327,9 +327,9 @@ fn object(number: u8, variant: u8) -> AnyObject {
 const UNRELATED: &str = "unrelated";
 
 /// Everything a consumer can see of an outcome, statuses included.
-fn visible(outcome: &Outcome) -> String {
+fn visible(outcome: &PipelineOutput) -> String {
     let mut text = format!("{:#?}\n", outcome.translation);
-    let mut statuses = object_statuses(&outcome.resources, &config(), &outcome.translation, None, &NOTHING);
+    let mut statuses = object_statuses(&outcome.resources, &config(), &outcome.translation, None, &NOTHING_SERVED);
     // What is said of such a policy itself is no change for others.
     statuses.retain(|status| status.metadata.get("name").is_none_or(|name| &**name != UNRELATED));
     text.push_str(&format!("{statuses:#?}\n"));
@@ -339,22 +339,22 @@ fn visible(outcome: &Outcome) -> String {
     text
 }
 
-fn fresh(resources: &Resources) -> Outcome {
+fn fresh(resources: &Resources) -> PipelineOutput {
     pipeline::run(resources, &config(), &mut Cache::default())
 }
 
-fn statuses<'a>(outcome: &'a Outcome, config: &'a Config, held: &'a HeldFleets) -> Statuses<'a> {
+fn statuses<'a>(outcome: &'a PipelineOutput, config: &'a Config, held: &'a HeldFleets) -> Statuses<'a> {
     Statuses {
         resources: &outcome.resources,
         config,
         translation: &outcome.translation,
         live: None,
         held,
-        served: &NOTHING,
+        served: &NOTHING_SERVED,
     }
 }
 
-fn start() -> Vec<AnyObject> {
+fn initial_objects() -> Vec<AnyObject> {
     (0..OBJECTS).map(|number| object(number, 0)).collect()
 }
 
@@ -364,7 +364,7 @@ proptest! {
     #[test]
     fn an_incremental_result_equals_one_from_an_empty_cache(changes in prop::collection::vec(change(), 1..20)) {
         let config = config();
-        let mut resources: Resources = start().into_iter().collect();
+        let mut resources: Resources = initial_objects().into_iter().collect();
         let mut cache = Cache::default();
         let mut before = pipeline::run(&resources, &config, &mut cache);
         for change in changes {
@@ -374,17 +374,17 @@ proptest! {
             prop_assert_eq!(visible(&incremental), visible(&fresh(&resources)));
             let held = HeldFleets::new();
             let (old, new) = (statuses(&before, &config, &held), statuses(&incremental, &config, &held));
-            let told = new.changed_since(&old);
+            let changed = new.changed_since(&old);
             for subject in old.subjects().into_iter().chain(new.subjects()) {
                 let same = old.of(&subject) == new.of(&subject);
-                prop_assert!(same || told.contains(&subject), "nobody would write the status of {}", subject);
+                prop_assert!(same || changed.contains(&subject), "nobody would write the status of {}", subject);
             }
             before = incremental;
         }
     }
 
     #[test]
-    fn the_order_of_the_inputs_changes_no_byte(
+    fn pipeline_output_does_not_depend_on_input_order(
         variants in prop::collection::vec(any::<u8>(), usize::from(OBJECTS)),
         order in prop::collection::vec(any::<Index>(), usize::from(OBJECTS)),
     ) {
@@ -401,12 +401,12 @@ proptest! {
     }
 
     #[test]
-    fn what_a_fleet_is_served_hangs_together(
+    fn every_snapshot_is_consistent_and_shared_clusters_agree(
         variants in prop::collection::vec(any::<u8>(), usize::from(OBJECTS)),
     ) {
         let outcome = fresh(&(0..OBJECTS).zip(variants).map(|(number, variant)| object(number, variant)).collect());
         for snapshot in outcome.snapshots.values().filter(|snapshot| snapshot.held_back.is_none()) {
-            prop_assert_eq!(invariants::broken(&snapshot.table), [] as [&str; 0]);
+            prop_assert_eq!(invariants::violations(&snapshot.table), [] as [&str; 0]);
         }
         // Whoever shares a cluster wants the same of it.
         let mut shared = BTreeMap::new();
@@ -432,7 +432,7 @@ proptest! {
         let mut policy = (*policy).clone();
         policy.id.key.name = UNRELATED.into();
         policy.metadata.name = UNRELATED.to_owned();
-        policy.targets = vec![Target::Named { kind: TargetKind::ListenerSet, name: "nobody".into(), section: None }];
+        policy.targets = vec![PolicyTarget::Named { kind: TargetKind::ListenerSet, name: "nobody".into(), section: None }];
         let mut with = resources.clone();
         with.insert(policy.into());
         let after = pipeline::run(&with, &config(), &mut cache);
@@ -441,8 +441,8 @@ proptest! {
 }
 
 #[test]
-fn one_broken_object_leaves_fifty_good_ones_serving() {
-    let mut objects = start();
+fn one_invalid_route_leaves_fifty_valid_routes_serving() {
+    let mut objects = initial_objects();
     // Policies close what they cover, however good it is.
     objects.retain(|object| !matches!(object, AnyObject::Raw(_)));
     for number in 0..50 {

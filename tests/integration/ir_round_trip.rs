@@ -120,7 +120,7 @@ fn without_nulls(value: &Value) -> Value {
 }
 
 /// What goes wrong when `document` is decoded as `T` and encoded again.
-fn fault<T: Serialize + DeserializeOwned>(document: &Value) -> Option<String> {
+fn round_trip_error<T: Serialize + DeserializeOwned>(document: &Value) -> Option<String> {
     let text = match serde_yaml::to_string(&without_nulls(document)) {
         Ok(text) => text,
         Err(error) => return Some(format!("not YAML: {error}")),
@@ -154,12 +154,12 @@ fn fault<T: Serialize + DeserializeOwned>(document: &Value) -> Option<String> {
 const REFUSED: &[(&str, &str)] = &[("xds/cors", "there is nothing to repeat before a repetition")];
 
 /// Decodes and encodes each document and fails with all that went wrong.
-fn check<T: Serialize + DeserializeOwned>(documents: &[(String, Value)]) {
+fn assert_round_trips<T: Serialize + DeserializeOwned>(documents: &[(String, Value)]) {
     assert!(!documents.is_empty(), "the corpus holds none of these documents");
     let faults: Vec<String> = documents
         .iter()
         .filter_map(|(name, document)| {
-            let fault = fault::<T>(document);
+            let fault = round_trip_error::<T>(document);
             match REFUSED.iter().find(|(refused, _)| refused == name) {
                 Some((_, why)) if fault.as_ref().is_some_and(|fault| fault.contains(why)) => None,
                 Some((_, why)) => Some(format!("{name}: should be refused with {why:?}, not {fault:?}")),
@@ -183,28 +183,28 @@ fn members(documents: Vec<(String, Value)>, field: &str) -> Vec<(String, Value)>
 
 #[test]
 #[ignore = "needs the golden cases: make score"]
-fn inputs_of_the_xds_cases() {
+fn golden_xds_inputs_survive_a_round_trip() {
     let corpus = corpus();
-    check::<Xds>(&documents(&corpus, "xds", "in.yaml"));
+    assert_round_trips::<Xds>(&documents(&corpus, "xds", "in.yaml"));
 }
 
 #[test]
 #[ignore = "needs the golden cases: make score"]
-fn inputs_of_the_infra_cases() {
+fn golden_infra_inputs_survive_a_round_trip() {
     let corpus = corpus();
-    check::<Infra>(&members(documents(&corpus, "infra", "in.yaml"), "infraIR"));
+    assert_round_trips::<Infra>(&members(documents(&corpus, "infra", "in.yaml"), "infraIR"));
 }
 
 #[test]
 #[ignore = "needs the golden cases: make score"]
-fn xds_irs_of_the_translate_cases() {
+fn golden_xds_ir_outputs_survive_a_round_trip() {
     let corpus = corpus();
-    check::<Xds>(&members(documents(&corpus, "translate", "want.yaml"), "xdsIR"));
+    assert_round_trips::<Xds>(&members(documents(&corpus, "translate", "want.yaml"), "xdsIR"));
 }
 
 #[test]
 #[ignore = "needs the golden cases: make score"]
-fn infra_irs_of_the_translate_cases() {
+fn golden_infra_ir_outputs_survive_a_round_trip() {
     let corpus = corpus();
-    check::<Infra>(&members(documents(&corpus, "translate", "want.yaml"), "infraIR"));
+    assert_round_trips::<Infra>(&members(documents(&corpus, "translate", "want.yaml"), "infraIR"));
 }

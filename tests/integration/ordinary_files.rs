@@ -42,9 +42,9 @@ fn run(words: &[&str], stdin: impl AsRef<[u8]>) -> (Exit, String) {
 #[track_caller]
 fn check(words: &str, stdin: impl AsRef<[u8]>, exit: Exit, part: &str) -> String {
     let words: Vec<&str> = words.split(' ').chain(["-f", "-"]).collect();
-    let said = run(&words, stdin);
-    assert!(said.0 == exit && said.1.contains(part), "{words:?}: {said:?}");
-    said.1
+    let output = run(&words, stdin);
+    assert!(output.0 == exit && output.1.contains(part), "{words:?}: {output:?}");
+    output.1
 }
 
 fn with_policy(kind: &str, spec: &str) -> String {
@@ -56,23 +56,25 @@ fn with_policy(kind: &str, spec: &str) -> String {
 
 #[test]
 fn services_are_assumed_to_have_pods_except_in_a_translation() {
-    check("status", SHOP, Exit::Fine, "3 valid");
-    check("explain httproute/home", SHOP, Exit::Fine, "every Service has ready pods");
-    assert!(!check("trace http://a/shop --expect 200", SHOP, Exit::Fine, "Service default/web").contains("192.0.2.1"));
-    assert!(!check("translate --to xds", SHOP, Exit::Fine, "default/edge").contains("192.0.2.1"));
-    check("status", SHOP.split("---").next().unwrap(), Exit::Fine, "1 valid");
+    check("status", SHOP, Exit::Success, "3 valid");
+    check("explain httproute/home", SHOP, Exit::Success, "every Service has ready pods");
+    assert!(
+        !check("trace http://a/shop --expect 200", SHOP, Exit::Success, "Service default/web").contains("192.0.2.1")
+    );
+    assert!(!check("translate --to xds", SHOP, Exit::Success, "default/edge").contains("192.0.2.1"));
+    check("status", SHOP.split("---").next().unwrap(), Exit::Success, "1 valid");
 }
 
 #[test]
-fn a_service_is_used_without_a_namespace_and_with_filters() {
+fn explain_service_finds_routes_without_namespace_and_with_filters() {
     let filter = "port: 80, filters: [{type: RequestHeaderModifier, requestHeaderModifier: {remove: [a]}}]}]}]";
     for text in [SHOP.to_owned(), SHOP.replace("port: 80}]}]", filter)] {
-        check("explain service/web", text, Exit::Fine, "used by HTTPRoute default/home");
+        check("explain service/web", text, Exit::Success, "used by HTTPRoute default/home");
     }
 }
 
 #[test]
-fn the_namespace_flag_places_objects_and_their_fix_still_applies() {
+fn namespace_flag_sets_the_default_namespace_and_fixes_still_apply() {
     let broken = SHOP.replace("name: web, port", "name: webb, port");
     check(
         "status -n shop",
@@ -81,23 +83,23 @@ fn the_namespace_flag_places_objects_and_their_fix_still_applies() {
         "EGX-2211",
     );
     check("status -n shop", &broken, Exit::Problem, "EGX-2201");
-    check("explain httproute/home -n shop --fix=apply", &broken, Exit::Fine, "name: web, port");
+    check("explain httproute/home -n shop --fix=apply", &broken, Exit::Success, "name: web, port");
 }
 
 #[test]
-fn streams_of_json_utf16_and_inner_marks_are_read() {
+fn json_streams_utf16_and_byte_order_marks_are_read() {
     let json = SHOP
         .split("---")
         .map(|it| serde_json::to_string_pretty(&serde_yaml::from_str::<serde_json::Value>(it).unwrap()).unwrap());
     let utf16 = |unit: fn(u16) -> [u8; 2]| format!("\u{feff}{SHOP}").encode_utf16().flat_map(unit).collect::<Vec<u8>>();
     let marked = [SHOP.replace("---\n", "---\n\u{feff}"), SHOP.replace("---\n", "\u{feff}---\n"), json.collect()];
     for bytes in marked.map(String::into_bytes).into_iter().chain([utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)]) {
-        check("status -R", bytes, Exit::Fine, "3 valid");
+        check("status -R", bytes, Exit::Success, "3 valid");
     }
 }
 
 #[test]
-fn a_missing_separator_and_a_template_are_named() {
+fn missing_document_separator_and_helm_template_get_specific_errors() {
     check("status", SHOP.replacen("---\n", "", 1), Exit::BadInput, "`---` is missing before line 5");
     for template in [
         SHOP.replace("name: home", "name: {{ .Values.name }} "),
@@ -126,46 +128,46 @@ fn a_mistyped_group_is_an_error_and_other_kinds_are_skipped_silently() {
     ];
     let others =
         others.map(|(version, kind)| format!("---\napiVersion: {version}\nkind: {kind}\nmetadata: {{name: a}}\n"));
-    check("analyze --fail-on warning", SHOP.to_owned() + &others.concat(), Exit::Fine, "");
+    check("analyze --fail-on warning", SHOP.to_owned() + &others.concat(), Exit::Success, "");
 }
 
 #[test]
-fn warnings_fail_on_request() {
+fn fail_on_warning_makes_a_warning_exit_1() {
     for command in ["analyze", "status"] {
-        check(command, SHOP.replace("/shop", "/shop/*"), Exit::Fine, "EGX-2213");
+        check(command, SHOP.replace("/shop", "/shop/*"), Exit::Success, "EGX-2213");
         check(&format!("{command} --fail-on warning"), SHOP.replace("/shop", "/shop/*"), Exit::Problem, "EGX-2213");
     }
 }
 
 #[test]
-fn what_a_cluster_accepts_raises_no_alarm() {
+fn manifests_that_work_in_a_cluster_cause_no_false_findings() {
     let keys =
         with_policy("SecurityPolicy", "apiKeyAuth: {credentialRefs: [{name: k}], extractFrom: [{headers: [a]}]}");
     check("analyze", &keys, Exit::Problem, "1 error");
     let wrapped = keys + "---\napiVersion: v1\nkind: Secret\nmetadata: {name: k}\ndata:\n  a: |\n    a2V5\n    a2V5\n";
-    check("analyze --fail-on warning", wrapped, Exit::Fine, "");
+    check("analyze --fail-on warning", wrapped, Exit::Success, "");
     let oidc = "oidc: {provider: {issuer: 'https://a.test', authorizationEndpoint: 'https://a.test/a', tokenEndpoint: 'https://a.test/t'}, \
                 clientID: a, clientSecret: {name: o}, redirectURL: 'http://a/shop/back'}";
     let oidc = with_policy("SecurityPolicy", oidc)
         + "---\napiVersion: v1\nkind: Secret\nmetadata: {name: o}\nstringData: {client-secret: a}\n";
-    check("analyze --fail-on warning", &oidc, Exit::Fine, "");
-    check("status --fail-on warning", &oidc, Exit::Fine, "");
+    check("analyze --fail-on warning", &oidc, Exit::Success, "");
+    check("status --fail-on warning", &oidc, Exit::Success, "");
     let wasm = with_policy("EnvoyExtensionPolicy", "wasm: [{code: {type: Image, image: {url: example.com/a:1}}}]");
-    check("analyze", wasm, Exit::Fine, "assumed: ");
+    check("analyze", wasm, Exit::Success, "assumed: ");
     let proxy = "controller, parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: a, namespace: b}}";
     assert!(!check("analyze", SHOP.replace("controller}", proxy), Exit::Problem, "EGX-1106").contains("EGX-2104"));
 }
 
 #[test]
-fn http_settings_on_a_tcp_route_have_no_effect() {
+fn http_policy_settings_on_a_tcp_route_are_reported_as_ineffective() {
     let policy =
         with_policy("BackendTrafficPolicy", "retry: {numRetries: 2}").replace("protocol: HTTP", "protocol: TCP");
     let policy = policy.replace("v1\nkind: HTTPRoute", "v1alpha2\nkind: HTTPRoute").replace("HTTPRoute", "TCPRoute");
-    check("analyze", policy.replace("matches: [{path: {value: /shop}}], ", ""), Exit::Fine, "EGX-2218");
+    check("analyze", policy.replace("matches: [{path: {value: /shop}}], ", ""), Exit::Success, "EGX-2218");
 }
 
 #[test]
-fn trace_tells_what_a_browser_makes_of_a_preflight() {
+fn trace_reports_whether_a_cors_preflight_is_allowed() {
     let policy = with_policy(
         "SecurityPolicy",
         "cors: {allowOrigins: ['https://app.test'], allowMethods: [PUT], allowHeaders: [x-a]}",
@@ -174,7 +176,7 @@ fn trace_tells_what_a_browser_makes_of_a_preflight() {
     check(
         &format!("{preflight}:PUT -H access-control-request-headers:X-A"),
         &policy,
-        Exit::Fine,
+        Exit::Success,
         "(SecurityPolicy default/p)",
     );
     let refused = format!("{preflight}:DELETE -H access-control-request-headers:authorization");

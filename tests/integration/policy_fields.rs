@@ -7,17 +7,17 @@ use std::sync::Arc;
 
 use gateway_shared::config::Config;
 use gateway_shared::crds;
-use gateway_shared::ir::served::Served;
+use gateway_shared::ir::served::XdsBuildReport;
 use gateway_shared::pipeline::{self, Cache};
 use gateway_shared::resources::externals::Externals;
 use gateway_shared::resources::{Resources, decode};
 use gateway_shared::translate::status::object::object_statuses;
-use gateway_tests::certificates::Authority;
-use gateway_tests::policies::{CLIENT_TRAFFIC_SPECS, referred_to};
+use gateway_tests::certificates::TestCa;
+use gateway_tests::policies::{CLIENT_TRAFFIC_SPECS, referenced_objects};
 use serde_json::Value;
 
 /// A kind, and policies that have all of its fields between them: some exclude each other.
-struct Full {
+struct FullPolicies {
     kind: &'static str,
     /// What they are attached to.
     target: &'static str,
@@ -25,45 +25,45 @@ struct Full {
     /// Fields that change nothing, as `explain` says.
     without_effect: &'static [&'static str],
     /// Fields that can't be tried like this, with the reason.
-    elsewhere: &'static [(&'static str, &'static str)],
+    untestable: &'static [(&'static str, &'static str)],
 }
 
-const KINDS: [Full; 4] = [
-    Full {
+const KINDS: [FullPolicies; 4] = [
+    FullPolicies {
         kind: "ClientTrafficPolicy",
         target: "Gateway edge",
         specs: CLIENT_TRAFFIC_SPECS,
         without_effect: &["connection.socketBufferLimit"],
-        elsewhere: &[],
+        untestable: &[],
     },
-    Full {
+    FullPolicies {
         kind: "BackendTrafficPolicy",
         target: "HTTPRoute home",
         specs: include_str!("../harness/full-policies/backend-traffic-policy.yaml"),
         without_effect: &["connection.socketBufferLimit", "loadBalancer.dynamicModule.config"],
-        elsewhere: &[
+        untestable: &[
             ("rateLimit.global", "whatever it says, what it covers is closed; policies/enforcement.rs says until when"),
             ("mergeType", "only with a policy above it"),
             ("responseOverride[].response.header.remove", "it is refused, whatever it says"),
         ],
     },
-    Full {
+    FullPolicies {
         kind: "SecurityPolicy",
         target: "HTTPRoute home",
         specs: include_str!("../harness/full-policies/security-policy.yaml"),
         without_effect: &[],
-        elsewhere: &[
+        untestable: &[
             ("mergeType", "only with a policy above it"),
             ("jwt.providers[].remoteJWKS.backendRef.", "it is refused, whatever it says"),
             ("oidc.provider.backendRef.", "it is refused, whatever it says"),
         ],
     },
-    Full {
+    FullPolicies {
         kind: "EnvoyExtensionPolicy",
         target: "HTTPRoute home",
         specs: include_str!("../harness/full-policies/envoy-extension-policy.yaml"),
         without_effect: &[],
-        elsewhere: &[
+        untestable: &[
             ("mergeType", "only with a policy above it"),
             ("extProc[].backendRef.", "it is refused, whatever it says"),
             ("wasm[].code.http.sha256", "who fetches the module holds it against that"),
@@ -74,7 +74,7 @@ const KINDS: [Full; 4] = [
 ];
 
 /// What policies of routes are put on and refer to, beside what those of Gateways do.
-const OF_ROUTES: &str = r#"
+const ROUTE_OBJECTS: &str = r#"
 apiVersion: gateway.networking.k8s.io/v1
 kind: HTTPRoute
 metadata: {name: home, namespace: infra}
@@ -166,13 +166,13 @@ wasm:
 ";
 
 /// What a policy of `kind` with this spec is put on, and everything it refers to.
-struct World {
+struct Fixture {
     objects: String,
 }
 
-impl World {
+impl Fixture {
     fn new() -> Self {
-        let referred = referred_to(&Authority::new(), &[]);
+        let referred = referenced_objects(&TestCa::new(), &[]);
         let objects = format!(
             "
 apiVersion: gateway.networking.k8s.io/v1
@@ -209,7 +209,7 @@ spec:
     }
 
     /// The IR and the policy's status.
-    fn with(&self, Full { kind, target, .. }: &Full, spec: &Value) -> String {
+    fn ir_and_status(&self, FullPolicies { kind, target, .. }: &FullPolicies, spec: &Value) -> String {
         let mut spec = spec.clone();
         let (target_kind, name) = target.split_once(' ').expect("a kind and a name");
         spec["targetRefs"] =
@@ -220,31 +220,32 @@ spec:
             "metadata": {"name": "full", "namespace": "infra"},
             "spec": spec,
         });
-        let of_routes = if target_kind == "Gateway" { "" } else { OF_ROUTES };
+        let of_routes = if target_kind == "Gateway" { "" } else { ROUTE_OBJECTS };
         let decoded = decode::manifests("full", &format!("{}\n---\n{policy}\n---\n{of_routes}", self.objects));
         let mut resources: Resources = decoded.objects.into_iter().map(|decoded| decoded.object).collect();
         resources.set_externals(Arc::new(Externals::read(EXTERNALS).expect("they can be read")));
         let config =
             Config { backend_enabled: true, lua_enabled: true, extension_backends_enabled: true, ..Config::default() };
         let outcome = pipeline::run(&resources, &config, &mut Cache::default());
-        let statuses = object_statuses(&outcome.resources, &config, &outcome.translation, None, &Served::default());
+        let statuses =
+            object_statuses(&outcome.resources, &config, &outcome.translation, None, &XdsBuildReport::default());
         let of_policy: Vec<&Value> = statuses.iter().filter(|it| it.kind == *kind).map(|it| &it.status).collect();
         format!("{:#?}\n{of_policy:#?}", outcome.translation.xds)
     }
 }
 
 /// The fields at the ends of `value`, each as a JSON pointer and as people write it.
-fn ends(value: &Value, pointer: &str, path: &str, found: &mut Vec<(String, String)>) {
+fn leaf_fields(value: &Value, pointer: &str, path: &str, found: &mut Vec<(String, String)>) {
     match value {
         Value::Object(fields) if !fields.is_empty() => {
             for (name, value) in fields {
                 let path = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
-                ends(value, &format!("{pointer}/{name}"), &path, found);
+                leaf_fields(value, &format!("{pointer}/{name}"), &path, found);
             }
         }
         Value::Array(items) if !items.is_empty() => {
             for (index, value) in items.iter().enumerate() {
-                ends(value, &format!("{pointer}/{index}"), &format!("{path}[]"), found);
+                leaf_fields(value, &format!("{pointer}/{index}"), &format!("{path}[]"), found);
             }
         }
         _ => found.push((pointer.to_owned(), path.to_owned())),
@@ -252,14 +253,14 @@ fn ends(value: &Value, pointer: &str, path: &str, found: &mut Vec<(String, Strin
 }
 
 /// The same of a schema.
-fn fields(schema: &Value, path: &str, found: &mut BTreeSet<String>) {
+fn schema_fields(schema: &Value, path: &str, found: &mut BTreeSet<String>) {
     if let Some(items) = schema.get("items") {
-        return fields(items, &format!("{path}[]"), found);
+        return schema_fields(items, &format!("{path}[]"), found);
     }
     match schema.get("properties").and_then(Value::as_object).filter(|properties| !properties.is_empty()) {
         Some(properties) => {
             for (name, schema) in properties {
-                fields(schema, &if path.is_empty() { name.clone() } else { format!("{path}.{name}") }, found);
+                schema_fields(schema, &if path.is_empty() { name.clone() } else { format!("{path}.{name}") }, found);
             }
         }
         None => drop(found.insert(path.to_owned())),
@@ -279,7 +280,7 @@ fn without(spec: &Value, pointer: &str) -> Value {
 
 /// Whether the fields beside one say the same: the group and kind of a reference are written out, and are what they are by default,
 /// a type is that of the field that is set, and settings without fields have nothing to say.
-fn is_said_twice(spec: &Value, pointer: &str) -> bool {
+fn is_redundant(spec: &Value, pointer: &str) -> bool {
     let is_empty = spec.pointer(pointer).and_then(Value::as_object).is_some_and(serde_json::Map::is_empty);
     is_empty || ["/group", "/kind", "/type"].iter().any(|name| pointer.ends_with(name))
 }
@@ -288,23 +289,26 @@ fn is_said_twice(spec: &Value, pointer: &str) -> bool {
 const SETTINGS: &str = ".backendSettings";
 
 /// What a full policy has wrong.
-fn judge(world: &World, full: &Full) -> Vec<String> {
-    let Full { kind, target: _, specs, without_effect, elsewhere } = full;
+fn field_errors(fixture: &Fixture, full: &FullPolicies) -> Vec<String> {
+    let FullPolicies { kind, target: _, specs, without_effect, untestable } = full;
     let (mut covered, mut idle, mut wrong) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
     for spec in specs.split("\n---\n") {
         let spec: Value =
             serde_yaml::from_str::<serde_yaml::Value>(spec).and_then(serde_yaml::from_value).expect("a spec is YAML");
-        let whole = world.with(full, &spec);
+        let whole = fixture.ir_and_status(full, &spec);
         if !whole.contains("Accepted") || whole.contains("String(\"False\")") {
             let status = whole.rsplit("\n[").next().unwrap_or_default();
             wrong.push(format!("{kind} isn't accepted: {spec}\n{status}"));
             continue;
         }
         let mut found = Vec::new();
-        ends(&spec, "", "", &mut found);
+        leaf_fields(&spec, "", "", &mut found);
         for (pointer, path) in found {
-            let is_left_out = elsewhere.iter().any(|(other, _)| path.starts_with(other));
-            if !is_left_out && !is_said_twice(&spec, &pointer) && world.with(full, &without(&spec, &pointer)) == whole {
+            let is_left_out = untestable.iter().any(|(other, _)| path.starts_with(other));
+            if !is_left_out
+                && !is_redundant(&spec, &pointer)
+                && fixture.ir_and_status(full, &without(&spec, &pointer)) == whole
+            {
                 idle.insert(path.clone());
             }
             covered.insert(path);
@@ -318,11 +322,11 @@ fn judge(world: &World, full: &Full) -> Vec<String> {
     let definition = definitions.iter().find(|it| it["spec"]["names"]["kind"] == *kind).expect("a definition");
     let schema = &definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
     let mut all = BTreeSet::new();
-    fields(schema, "", &mut all);
+    schema_fields(schema, "", &mut all);
     let all: BTreeSet<&str> = all
         .iter()
         .map(|path| path.find(SETTINGS).map_or(path.as_str(), |at| path.split_at(at + SETTINGS.len()).0))
-        .filter(|path| !path.starts_with("target") && !elsewhere.iter().any(|(other, _)| path.starts_with(other)))
+        .filter(|path| !path.starts_with("target") && !untestable.iter().any(|(other, _)| path.starts_with(other)))
         .collect();
     // A field may hold whatever its author likes.
     let is_covered = |path: &&&str| {
@@ -334,8 +338,8 @@ fn judge(world: &World, full: &Full) -> Vec<String> {
 }
 
 #[test]
-fn every_field_of_every_policy_counts_or_is_told() {
-    let world = World::new();
-    let wrong: Vec<String> = KINDS.iter().flat_map(|full| judge(&world, full)).collect();
+fn every_policy_field_has_an_effect_or_is_reported() {
+    let fixture = Fixture::new();
+    let wrong: Vec<String> = KINDS.iter().flat_map(|full| field_errors(&fixture, full)).collect();
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }

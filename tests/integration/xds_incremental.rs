@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use gateway_shared::diagnostic::Diagnostic;
-use gateway_shared::extension_server::Answers;
+use gateway_shared::extension_server::HookResponses;
 use gateway_shared::ir::destination::{
     AppProtocol, BackendCluster, BackendClusterRef, DestinationAddressType, DestinationEndpoint, DestinationSetting,
     RouteDestination,
@@ -24,7 +24,7 @@ use gateway_shared::ir::tls::TlsConfig;
 use gateway_shared::ir::xds::Xds;
 use gateway_shared::xds::message::encode;
 use gateway_shared::xds::table::ResourceType;
-use gateway_shared::xds::{self, Cache, Options, Translated, ValidationCache, plain_name};
+use gateway_shared::xds::{self, TranslatedXds, ValidationCache, XdsBuildCache, XdsBuildOptions, plain_name};
 use proptest::prelude::{Just, Strategy, any, prop_oneof};
 use proptest::test_runner::{Config, TestRunner};
 use prost::Message as _;
@@ -307,13 +307,13 @@ fn apply(ir: &mut Xds, step: &Step) {
 }
 
 /// What becomes of `ir` where nobody is asked about it.
-fn translate(ir: &Xds, options: &Options, cache: &mut Cache) -> Result<Translated, Vec<Diagnostic>> {
+fn translate(ir: &Xds, options: &XdsBuildOptions, cache: &mut XdsBuildCache) -> Result<TranslatedXds, Vec<Diagnostic>> {
     let draft = xds::translate(&Arc::new(ir.clone()), options, cache)?;
-    Ok(draft.finish(options, &Answers::new(), &mut ValidationCache::default()))
+    Ok(draft.finish(options, &HookResponses::new(), &mut ValidationCache::default()))
 }
 
 /// Every resource as text, for a readable failure.
-fn summary(translated: &Translated) -> Vec<String> {
+fn summary(translated: &TranslatedXds) -> Vec<String> {
     let of = |kind: ResourceType| {
         translated
             .table
@@ -329,13 +329,13 @@ fn an_incremental_translation_equals_one_from_an_empty_cache() {
     let mut runner = TestRunner::new(Config { cases: 60, ..Config::default() });
     let sequences = proptest::collection::vec(steps(), 1..40);
     let result = runner.run(&sequences, |sequence| {
-        let options = Options::default();
+        let options = XdsBuildOptions::default();
         let mut ir = Xds { http: vec![listener(0, 0, false, &[])], ..Xds::default() };
-        let mut cache = Cache::default();
+        let mut cache = XdsBuildCache::default();
         for step in &sequence {
             apply(&mut ir, step);
             let incremental = translate(&ir, &options, &mut cache).expect("names are unique");
-            let fresh = translate(&ir, &options, &mut Cache::default()).expect("names are unique");
+            let fresh = translate(&ir, &options, &mut XdsBuildCache::default()).expect("names are unique");
             assert_eq!(summary(&incremental), summary(&fresh), "after {step:?}");
             assert_eq!(incremental.table, fresh.table);
             assert_eq!(incremental.problems, fresh.problems, "after {step:?}");
@@ -348,7 +348,7 @@ fn an_incremental_translation_equals_one_from_an_empty_cache() {
 }
 
 #[test]
-fn a_spliced_route_configuration_is_what_the_library_would_encode() {
+fn spliced_route_configuration_equals_prost_encoding() {
     let sources: Vec<Route> = (0..40u8)
         .map(|index| Route {
             name: index,
@@ -366,7 +366,7 @@ fn a_spliced_route_configuration_is_what_the_library_would_encode() {
             metrics,
             ..Xds::default()
         };
-        let made = translate(&ir, &Options::default(), &mut Cache::default()).expect("the IR is right");
+        let made = translate(&ir, &XdsBuildOptions::default(), &mut XdsBuildCache::default()).expect("the IR is right");
         let route = made.table.of(ResourceType::Route).iter().find(|it| plain_name(&it.name) == "listener-0");
         let route = route.expect("both listeners share it");
         let decoded = envoy_types::pb::envoy::config::route::v3::RouteConfiguration::decode(route.body.as_ref())
@@ -382,10 +382,10 @@ fn an_endpoint_changes_no_resource_but_its_assignment() {
         .map(|index| Route { name: index, host: 0, path: 0, destination: index, endpoint: 1, kind: 8 })
         .collect();
     let mut ir = Xds { http: vec![listener(0, 0, false, &sources)], ..Xds::default() };
-    let mut cache = Cache::default();
-    let before = translate(&ir, &Options::default(), &mut cache).expect("the IR is right");
+    let mut cache = XdsBuildCache::default();
+    let before = translate(&ir, &XdsBuildOptions::default(), &mut cache).expect("the IR is right");
     apply(&mut ir, &Step::ChangeEndpoint { listener: 0, at: 3, host: 2 });
-    let after = translate(&ir, &Options::default(), &mut cache).expect("the IR is right");
+    let after = translate(&ir, &XdsBuildOptions::default(), &mut cache).expect("the IR is right");
     for kind in ResourceType::ALL {
         let changes = before.table.of(kind).changes(after.table.of(kind)).count();
         assert_eq!(changes, usize::from(kind == ResourceType::Endpoints), "{}", kind.label());

@@ -17,13 +17,13 @@ use gateway_agent::xds::ledger::{Ledger, NodeDelivery};
 use gateway_agent::xds::metrics::XdsMetrics;
 use gateway_agent::xds::service::{XdsOptions, XdsServer};
 use gateway_shared::xds::table::ResourceType::{Cluster, Endpoints, Listener, Route, Secret};
-use gateway_shared::xds::table::{Resource, ResourceType, Table};
+use gateway_shared::xds::table::{Resource, ResourceType, XdsResources};
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 use tonic::{Code, Streaming};
 
-struct Running {
+struct TestServer {
     cache: SnapshotCache,
     ledger: Ledger,
     registry: prometheus_client::registry::Registry,
@@ -32,11 +32,11 @@ struct Running {
     server: tokio::task::JoinHandle<()>,
 }
 
-async fn start() -> Running {
+async fn start() -> TestServer {
     start_with(XdsOptions { hold_limit: Duration::from_millis(700), ..XdsOptions::default() }).await
 }
 
-async fn start_with(options: XdsOptions) -> Running {
+async fn start_with(options: XdsOptions) -> TestServer {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let (cache, ledger) = (SnapshotCache::new(), Ledger::new());
@@ -46,26 +46,26 @@ async fn start_with(options: XdsOptions) -> Running {
     let (stop, stopped) = oneshot::channel::<()>();
     let server = tokio::spawn(async move { server.serve(listener, async { drop(stopped.await) }).await.unwrap() });
     let channel = Channel::from_shared(format!("http://{address}")).unwrap().connect().await.unwrap();
-    Running { cache, ledger, registry, channel, stop: Some(stop), server }
+    TestServer { cache, ledger, registry, channel, stop: Some(stop), server }
 }
 
-impl Running {
+impl TestServer {
     fn publish(&self, resources: &[(ResourceType, &str, &'static [u8])]) {
-        let mut table = Table::default();
+        let mut table = XdsResources::default();
         for (kind, name, body) in resources {
             table.of_mut(*kind).insert(Arc::new(Resource::new(*name, *body)));
         }
         self.cache.publish(&Arc::from("infra/edge"), Arc::new(table), SystemTime::now());
     }
 
-    async fn delta(&self) -> Delta {
+    async fn delta(&self) -> DeltaClient {
         let (requests, receiver) = mpsc::channel(8);
         let responses = AggregatedDiscoveryServiceClient::new(self.channel.clone())
             .delta_aggregated_resources(ReceiverStream::new(receiver))
             .await
             .unwrap()
             .into_inner();
-        Delta { requests, responses, introduced: false }
+        DeltaClient { requests, responses, has_sent_node: false }
     }
 
     /// The only proxy, once `done` holds for it.
@@ -80,30 +80,30 @@ impl Running {
     }
 }
 
-struct Delta {
+struct DeltaClient {
     requests: mpsc::Sender<DeltaDiscoveryRequest>,
     responses: Streaming<DeltaDiscoveryResponse>,
-    introduced: bool,
+    has_sent_node: bool,
 }
 
 fn node() -> Option<Node> {
     Some(Node { id: "proxy-1".into(), cluster: "infra/edge".into(), ..Node::default() })
 }
 
-impl Delta {
+impl DeltaClient {
     async fn send(&mut self, kind: ResourceType, request: DeltaDiscoveryRequest) {
-        let node = if self.introduced { None } else { node() };
-        self.introduced = true;
+        let node = if self.has_sent_node { None } else { node() };
+        self.has_sent_node = true;
         let request = DeltaDiscoveryRequest { type_url: kind.type_url().into(), node, ..request };
         self.requests.send(request).await.unwrap();
     }
 
-    async fn ask(&mut self, kind: ResourceType, names: &[&str]) {
+    async fn subscribe(&mut self, kind: ResourceType, names: &[&str]) {
         let resource_names_subscribe = names.iter().map(ToString::to_string).collect();
         self.send(kind, DeltaDiscoveryRequest { resource_names_subscribe, ..Default::default() }).await;
     }
 
-    async fn answer(&mut self, response: &DeltaDiscoveryResponse, error: Option<&str>) {
+    async fn ack_or_nack(&mut self, response: &DeltaDiscoveryResponse, error: Option<&str>) {
         let kind = ResourceType::from_type_url(&response.type_url).unwrap();
         let error_detail = error.map(|text| WireStatus { message: text.into(), ..Default::default() });
         let response_nonce = response.nonce.clone();
@@ -115,7 +115,7 @@ impl Delta {
         next.expect("no response came").unwrap().unwrap()
     }
 
-    async fn nothing_for(&mut self, time: Duration) {
+    async fn expect_silence(&mut self, time: Duration) {
         let next = tokio::time::timeout(time, self.responses.message()).await;
         assert!(next.is_err(), "{next:?}");
     }
@@ -130,28 +130,28 @@ fn line(response: &DeltaDiscoveryResponse) -> String {
 
 #[tokio::test]
 async fn a_proxy_waits_for_its_snapshot_and_is_in_the_ledger() {
-    let running = start().await;
-    let mut proxy = running.delta().await;
-    proxy.ask(Cluster, &[]).await;
-    proxy.nothing_for(Duration::from_millis(100)).await;
-    assert_eq!(running.proxy(|_| true).await.snapshot, None);
-    running.publish(&[(Cluster, "a", b"1"), (Listener, "l", b"1")]);
+    let xds_server = start().await;
+    let mut proxy = xds_server.delta().await;
+    proxy.subscribe(Cluster, &[]).await;
+    proxy.expect_silence(Duration::from_millis(100)).await;
+    assert_eq!(xds_server.proxy(|_| true).await.snapshot, None);
+    xds_server.publish(&[(Cluster, "a", b"1"), (Listener, "l", b"1")]);
     let clusters = proxy.next().await;
     assert_eq!(line(&clusters), "cluster +a");
     let resource = clusters.resources.first().unwrap();
     assert_eq!(resource.version, Resource::new("a", &b"1"[..]).version_info());
     assert_eq!(resource.resource.as_ref().unwrap().value, b"1");
-    proxy.answer(&clusters, None).await;
-    proxy.ask(Listener, &[]).await;
+    proxy.ack_or_nack(&clusters, None).await;
+    proxy.subscribe(Listener, &[]).await;
     assert_eq!(line(&proxy.next().await), "listener +l");
-    let page = running.proxy(|node| node.types.get(&Cluster).is_some_and(|it| it.acknowledged.is_some())).await;
-    assert_eq!(page.snapshot, running.cache.get("infra/edge").map(|it| it.version.clone()));
-    assert_eq!(page.types.get(&Cluster).unwrap().subscribed, 1);
-    assert!(page.types.get(&Listener).unwrap().sent.is_some());
+    let entry = xds_server.proxy(|node| node.types.get(&Cluster).is_some_and(|it| it.acknowledged.is_some())).await;
+    assert_eq!(entry.snapshot, xds_server.cache.get("infra/edge").map(|it| it.version.clone()));
+    assert_eq!(entry.types.get(&Cluster).unwrap().subscribed, 1);
+    assert!(entry.types.get(&Listener).unwrap().sent.is_some());
 
     drop(proxy);
     for _ in 0..200 {
-        if running.ledger.read().is_empty() {
+        if xds_server.ledger.read().is_empty() {
             return;
         }
         tokio::time::sleep(Duration::from_millis(10)).await;
@@ -160,45 +160,45 @@ async fn a_proxy_waits_for_its_snapshot_and_is_in_the_ledger() {
 }
 
 #[tokio::test]
-async fn a_rejection_is_counted_and_kept_with_its_text() {
-    let running = start().await;
-    running.publish(&[(Route, "r", b"1")]);
-    let mut proxy = running.delta().await;
-    proxy.ask(Route, &["r"]).await;
+async fn nack_is_counted_and_recorded_with_its_message() {
+    let xds_server = start().await;
+    xds_server.publish(&[(Route, "r", b"1")]);
+    let mut proxy = xds_server.delta().await;
+    proxy.subscribe(Route, &["r"]).await;
     let first = proxy.next().await;
-    proxy.answer(&first, Some("missing closing ): a(")).await;
-    let page = running.proxy(|node| node.types.get(&Route).is_some_and(|it| it.rejected.is_some())).await;
-    let rejection = page.types.get(&Route).unwrap().rejected.clone().unwrap();
+    proxy.ack_or_nack(&first, Some("missing closing ): a(")).await;
+    let entry = xds_server.proxy(|node| node.types.get(&Route).is_some_and(|it| it.rejected.is_some())).await;
+    let rejection = entry.types.get(&Route).unwrap().rejected.clone().unwrap();
     assert_eq!(rejection.text, "missing closing ): a(");
     assert_eq!(rejection.resources.iter().map(|it| &*it.name).collect::<Vec<_>>(), ["r"]);
-    proxy.nothing_for(Duration::from_millis(100)).await;
+    proxy.expect_silence(Duration::from_millis(100)).await;
     let mut text = String::new();
-    prometheus_client::encoding::text::encode(&mut text, &running.registry).unwrap();
+    prometheus_client::encoding::text::encode(&mut text, &xds_server.registry).unwrap();
     let url = Route.type_url();
     assert!(text.contains(&format!("xds_nack_total{{nodeID=\"proxy-1\",typeURL=\"{url}\"}} 1")), "{text}");
 
-    running.publish(&[(Route, "r", b"2")]);
+    xds_server.publish(&[(Route, "r", b"2")]);
     let second = proxy.next().await;
-    proxy.answer(&second, None).await;
-    running.proxy(|node| node.types.get(&Route).is_some_and(|it| it.rejected.is_none())).await;
+    proxy.ack_or_nack(&second, None).await;
+    xds_server.proxy(|node| node.types.get(&Route).is_some_and(|it| it.rejected.is_none())).await;
 }
 
 #[tokio::test]
-async fn a_route_waits_for_its_cluster_but_not_for_ever() {
-    let running = start().await;
-    running.publish(&[(Route, "r", b"1")]);
-    let mut proxy = running.delta().await;
-    proxy.ask(Cluster, &[]).await;
+async fn route_is_held_for_an_unacked_cluster_until_the_hold_limit() {
+    let xds_server = start().await;
+    xds_server.publish(&[(Route, "r", b"1")]);
+    let mut proxy = xds_server.delta().await;
+    proxy.subscribe(Cluster, &[]).await;
     let clusters = proxy.next().await;
-    proxy.answer(&clusters, None).await;
-    proxy.ask(Route, &["r"]).await;
+    proxy.ack_or_nack(&clusters, None).await;
+    proxy.subscribe(Route, &["r"]).await;
     let routes = proxy.next().await;
-    proxy.answer(&routes, None).await;
-    running.publish(&[(Cluster, "b", b"1"), (Route, "r", b"\x0a\x01b")]);
+    proxy.ack_or_nack(&routes, None).await;
+    xds_server.publish(&[(Cluster, "b", b"1"), (Route, "r", b"\x0a\x01b")]);
     assert_eq!(line(&proxy.next().await), "cluster +b");
-    proxy.nothing_for(Duration::from_millis(200)).await;
-    let page = running.proxy(|node| node.types.get(&Route).is_some_and(|it| !it.held.is_empty())).await;
-    let held = page.types.get(&Route).unwrap().held.first().unwrap().clone();
+    proxy.expect_silence(Duration::from_millis(200)).await;
+    let entry = xds_server.proxy(|node| node.types.get(&Route).is_some_and(|it| !it.held.is_empty())).await;
+    let held = entry.types.get(&Route).unwrap().held.first().unwrap().clone();
     assert_eq!((&*held.name, held.because.as_str()), ("r", "cluster b is not acknowledged yet"));
     // The limit of this server is short; time alone lets the route go.
     assert_eq!(line(&proxy.next().await), "route configuration +r");
@@ -206,9 +206,9 @@ async fn a_route_waits_for_its_cluster_but_not_for_ever() {
 
 #[tokio::test]
 async fn a_reconnecting_proxy_is_sent_only_what_it_lacks() {
-    let running = start().await;
-    running.publish(&[(Cluster, "a", b"1"), (Cluster, "b", b"2")]);
-    let mut proxy = running.delta().await;
+    let xds_server = start().await;
+    xds_server.publish(&[(Cluster, "a", b"1"), (Cluster, "b", b"2")]);
+    let mut proxy = xds_server.delta().await;
     let versions = BTreeMap::from([("a", &b"1"[..]), ("b", b"old")]);
     let initial_resource_versions =
         versions.into_iter().map(|(name, body)| (name.to_owned(), Resource::new(name, body).version_info())).collect();
@@ -219,9 +219,9 @@ async fn a_reconnecting_proxy_is_sent_only_what_it_lacks() {
 /// The first request for endpoints is read when the changed cluster is already on its way.
 #[tokio::test]
 async fn a_reconnecting_proxy_is_sent_the_endpoints_of_changed_clusters() {
-    let running = start().await;
-    running.publish(&[(Cluster, "a", b"\x0a\x01a\x12\x01n"), (Endpoints, "a", b"1")]);
-    let mut proxy = running.delta().await;
+    let xds_server = start().await;
+    xds_server.publish(&[(Cluster, "a", b"\x0a\x01a\x12\x01n"), (Endpoints, "a", b"1")]);
+    let mut proxy = xds_server.delta().await;
     let has = |name: &str, body: &'static [u8]| DeltaDiscoveryRequest {
         initial_resource_versions: BTreeMap::from([(name.to_owned(), Resource::new(name, body).version_info())])
             .into_iter()
@@ -237,18 +237,18 @@ async fn a_reconnecting_proxy_is_sent_the_endpoints_of_changed_clusters() {
 
 /// A proxy is asked to connect again at a quiet moment; one that owes an answer has a little longer.
 #[tokio::test]
-async fn old_streams_end() {
+async fn xds_stream_ends_at_max_connection_age_with_grace_if_unacked() {
     let age = Duration::from_millis(300);
     let options = XdsOptions { max_connection_age: age, max_connection_age_grace: age * 3, ..XdsOptions::default() };
-    let running = start_with(options).await;
-    running.publish(&[(Cluster, "a", b"1")]);
+    let xds_server = start_with(options).await;
+    xds_server.publish(&[(Cluster, "a", b"1")]);
     for answers in [true, false] {
-        let mut proxy = running.delta().await;
+        let mut proxy = xds_server.delta().await;
         let start = std::time::Instant::now();
-        proxy.ask(Cluster, &[]).await;
+        proxy.subscribe(Cluster, &[]).await;
         let clusters = proxy.next().await;
         if answers {
-            proxy.answer(&clusters, None).await;
+            proxy.ack_or_nack(&clusters, None).await;
         }
         let end = tokio::time::timeout(Duration::from_secs(10), proxy.responses.message()).await;
         assert!(matches!(end, Ok(Ok(None))), "it ends well: {end:?}");
@@ -258,38 +258,38 @@ async fn old_streams_end() {
 }
 
 #[tokio::test]
-async fn a_removed_key_empties_its_proxies() {
-    let running = start().await;
-    running.publish(&[(Listener, "l", b"1")]);
-    let mut proxy = running.delta().await;
-    proxy.ask(Listener, &[]).await;
+async fn removing_a_fleet_removes_the_listeners_of_its_proxies() {
+    let xds_server = start().await;
+    xds_server.publish(&[(Listener, "l", b"1")]);
+    let mut proxy = xds_server.delta().await;
+    proxy.subscribe(Listener, &[]).await;
     let listeners = proxy.next().await;
-    proxy.answer(&listeners, None).await;
-    running.cache.remove("infra/edge", SystemTime::now());
+    proxy.ack_or_nack(&listeners, None).await;
+    xds_server.cache.remove("infra/edge", SystemTime::now());
     assert_eq!(line(&proxy.next().await), "listener -l");
 }
 
 #[tokio::test]
-async fn a_stream_without_node_id_is_refused_alone() {
-    let running = start().await;
-    running.publish(&[(Cluster, "a", b"1")]);
-    let mut good = running.delta().await;
-    good.ask(Cluster, &[]).await;
+async fn stream_without_node_id_is_rejected_and_others_keep_working() {
+    let xds_server = start().await;
+    xds_server.publish(&[(Cluster, "a", b"1")]);
+    let mut good = xds_server.delta().await;
+    good.subscribe(Cluster, &[]).await;
     good.next().await;
-    let mut bad = running.delta().await;
-    bad.introduced = true;
-    bad.ask(Cluster, &[]).await;
+    let mut bad = xds_server.delta().await;
+    bad.has_sent_node = true;
+    bad.subscribe(Cluster, &[]).await;
     let status = bad.responses.message().await.unwrap_err();
     assert_eq!(status.code(), Code::InvalidArgument);
     assert!(status.message().contains("node.id"), "{status:?}");
-    running.publish(&[(Cluster, "a", b"2")]);
+    xds_server.publish(&[(Cluster, "a", b"2")]);
     assert_eq!(line(&good.next().await), "cluster +a");
 }
 
 #[tokio::test]
-async fn sotw_on_ads_and_on_a_single_type_service() {
-    let running = start().await;
-    running.publish(&[(Cluster, "a", b"1"), (Secret, "s", b"1")]);
+async fn sotw_works_on_ads_and_sds_and_sds_rejects_other_types() {
+    let xds_server = start().await;
+    xds_server.publish(&[(Cluster, "a", b"1"), (Secret, "s", b"1")]);
     let request = |kind: ResourceType, names: &[&str]| DiscoveryRequest {
         node: node(),
         type_url: kind.type_url().into(),
@@ -299,7 +299,7 @@ async fn sotw_on_ads_and_on_a_single_type_service() {
     let names = |response: &DiscoveryResponse| response.resources.len();
 
     let (requests, receiver) = mpsc::channel(8);
-    let mut ads = AggregatedDiscoveryServiceClient::new(running.channel.clone())
+    let mut ads = AggregatedDiscoveryServiceClient::new(xds_server.channel.clone())
         .stream_aggregated_resources(ReceiverStream::new(receiver))
         .await
         .unwrap()
@@ -309,7 +309,7 @@ async fn sotw_on_ads_and_on_a_single_type_service() {
     assert_eq!((response.type_url.as_str(), names(&response)), (Cluster.type_url(), 1));
 
     let (requests, receiver) = mpsc::channel(8);
-    let mut sds = SecretDiscoveryServiceClient::new(running.channel.clone())
+    let mut sds = SecretDiscoveryServiceClient::new(xds_server.channel.clone())
         .stream_secrets(ReceiverStream::new(receiver))
         .await
         .unwrap()
@@ -323,14 +323,14 @@ async fn sotw_on_ads_and_on_a_single_type_service() {
 
 #[tokio::test]
 async fn a_stopping_server_ends_its_streams() {
-    let mut running = start().await;
-    running.publish(&[(Cluster, "a", b"1")]);
-    let mut proxy = running.delta().await;
-    proxy.ask(Cluster, &[]).await;
+    let mut xds_server = start().await;
+    xds_server.publish(&[(Cluster, "a", b"1")]);
+    let mut proxy = xds_server.delta().await;
+    proxy.subscribe(Cluster, &[]).await;
     proxy.next().await;
-    drop(running.stop.take());
+    drop(xds_server.stop.take());
     assert_eq!(proxy.responses.message().await.unwrap_err().code(), Code::Unavailable);
     drop(proxy);
-    drop(running.channel);
-    tokio::time::timeout(Duration::from_secs(5), running.server).await.unwrap().unwrap();
+    drop(xds_server.channel);
+    tokio::time::timeout(Duration::from_secs(5), xds_server.server).await.unwrap().unwrap();
 }

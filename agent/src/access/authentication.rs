@@ -13,21 +13,21 @@ use tonic::metadata::MetadataMap;
 use tonic::{Extensions, Status};
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
-use super::authorization::{Right, Rights};
+use super::authorization::{Authorizer, RbacPermission};
 use super::caller::Caller;
 use crate::tls::connection::Peer;
 
 /// The path of our service account token, with which an agent authenticates to other agents.
-pub const TOKEN: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
+pub const SERVICE_ACCOUNT_TOKEN_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
 
 /// How long a TokenReview result is cached.
-const REMEMBERED: Duration = Duration::from_secs(10);
+const CACHE_TTL: Duration = Duration::from_secs(10);
 
 /// The maximum number of cached results. When the cache is full, other tokens are reviewed on every request.
-const REMEMBERED_AT_MOST: usize = 1024;
+const CACHE_CAPACITY: usize = 1024;
 
 /// The timeout of a TokenReview.
-const REVIEW_LIMIT: Duration = Duration::from_secs(5);
+const REVIEW_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The group of all authenticated users.
 const AUTHENTICATED: &str = "system:authenticated";
@@ -36,28 +36,28 @@ const AUTHENTICATED: &str = "system:authenticated";
 const UNAUTHENTICATED: &str = "system:unauthenticated";
 
 /// The user name prefix of service accounts.
-const ACCOUNT: &str = "system:serviceaccount:";
+const SERVICE_ACCOUNT_PREFIX: &str = "system:serviceaccount:";
 
 /// The API server's impersonation headers: the user, and one per group.
 const IMPERSONATE: (&str, &str) = ("impersonate-user", "impersonate-group");
 
 /// Authenticates callers.
 #[derive(Clone)]
-pub struct Callers {
+pub struct Authenticator {
     client: Client,
-    remembered: Arc<Mutex<HashMap<String, (Instant, Caller)>>>,
+    cached: Arc<Mutex<HashMap<String, (Instant, Caller)>>>,
 }
 
-impl std::fmt::Debug for Callers {
+impl std::fmt::Debug for Authenticator {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Callers").finish_non_exhaustive()
     }
 }
 
-impl Callers {
+impl Authenticator {
     /// Reviews tokens with the API server of `client`.
     pub fn new(client: Client) -> Self {
-        Self { client, remembered: Arc::default() }
+        Self { client, cached: Arc::default() }
     }
 
     /// The user who sent a request, or the user they impersonate.
@@ -68,7 +68,7 @@ impl Callers {
         &self,
         metadata: &MetadataMap,
         extensions: &Extensions,
-        rights: &Rights,
+        authorizer: &Authorizer,
     ) -> Result<Caller, Status> {
         let certificate = extensions.get::<Peer>().and_then(|peer| peer.certificate.as_ref());
         let caller = match (certificate, token(metadata)) {
@@ -80,55 +80,55 @@ impl Callers {
                 ));
             }
         };
-        let Some((acted, needed)) = acts_as(metadata)? else { return Ok(caller) };
-        for right in needed {
-            if !rights.has(&caller, &right).await? {
-                return Err(Status::permission_denied(format!("{} is not allowed to {right}", caller.user)));
+        let Some((impersonated, needed)) = impersonation(metadata)? else { return Ok(caller) };
+        for permission in needed {
+            if !authorizer.is_allowed(&caller, &permission).await? {
+                return Err(Status::permission_denied(format!("{} is not allowed to {permission}", caller.user)));
             }
         }
-        Ok(acted)
+        Ok(impersonated)
     }
 
     async fn by_token(&self, token: &str) -> Result<Caller, Status> {
-        if let Some(caller) = self.remembered(token) {
+        if let Some(caller) = self.cached(token) {
             return Ok(caller);
         }
         let spec = TokenReviewSpec { token: Some(token.to_owned()), audiences: None };
         let review = TokenReview { metadata: ObjectMeta::default(), spec, status: None };
         let reviews: Api<TokenReview> = Api::all(self.client.clone());
         let params = PostParams::default();
-        let unknown = |why: String| {
+        let unavailable = |why: String| {
             Status::unavailable(format!(
                 "can't verify your token: the TokenReview request to the API server failed: {why}"
             ))
         };
-        let answer = match tokio::time::timeout(REVIEW_LIMIT, reviews.create(&params, &review)).await {
-            Ok(answer) => answer.map_err(|error| unknown(error.to_string()))?,
-            Err(_) => return Err(unknown(format!("timed out after {} s", REVIEW_LIMIT.as_secs()))),
+        let response = match tokio::time::timeout(REVIEW_TIMEOUT, reviews.create(&params, &review)).await {
+            Ok(response) => response.map_err(|error| unavailable(error.to_string()))?,
+            Err(_) => return Err(unavailable(format!("timed out after {} s", REVIEW_TIMEOUT.as_secs()))),
         };
-        let caller = reviewed(answer.status).map_err(Status::unauthenticated)?;
-        let mut remembered = self.remembered.lock().unwrap_or_else(PoisonError::into_inner);
-        remembered.retain(|_, (at, _)| at.elapsed() < REMEMBERED);
-        if remembered.len() < REMEMBERED_AT_MOST {
-            remembered.insert(token.to_owned(), (Instant::now(), caller.clone()));
+        let caller = caller_from_review(response.status).map_err(Status::unauthenticated)?;
+        let mut cache = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
+        cache.retain(|_, (at, _)| at.elapsed() < CACHE_TTL);
+        if cache.len() < CACHE_CAPACITY {
+            cache.insert(token.to_owned(), (Instant::now(), caller.clone()));
         }
         Ok(caller)
     }
 
     /// The agent's own identity; `None` without a service account token, or when the TokenReview fails.
-    pub async fn ourselves(&self) -> Option<Caller> {
-        let token = tokio::fs::read_to_string(TOKEN).await.ok()?;
+    pub async fn own_identity(&self) -> Option<Caller> {
+        let token = tokio::fs::read_to_string(SERVICE_ACCOUNT_TOKEN_PATH).await.ok()?;
         self.by_token(token.trim()).await.ok()
     }
 
-    fn remembered(&self, token: &str) -> Option<Caller> {
-        let remembered = self.remembered.lock().unwrap_or_else(PoisonError::into_inner);
-        remembered.get(token).filter(|(at, _)| at.elapsed() < REMEMBERED).map(|(_, caller)| caller.clone())
+    fn cached(&self, token: &str) -> Option<Caller> {
+        let remembered = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
+        remembered.get(token).filter(|(at, _)| at.elapsed() < CACHE_TTL).map(|(_, caller)| caller.clone())
     }
 }
 
 /// The user that a TokenReview returned.
-fn reviewed(status: Option<TokenReviewStatus>) -> Result<Caller, String> {
+fn caller_from_review(status: Option<TokenReviewStatus>) -> Result<Caller, String> {
     let TokenReviewStatus { authenticated, error, user, audiences: _ } = status.unwrap_or_default();
     if let Some(error) = error.filter(|error| !error.is_empty()) {
         return Err(format!("the API server rejected your token: {error}"));
@@ -167,7 +167,7 @@ fn token(metadata: &MetadataMap) -> Option<&str> {
 
 /// The user that a caller impersonates, and the permissions that requires. Follows the API server's rules for `kubectl
 /// --as`.
-fn acts_as(metadata: &MetadataMap) -> Result<Option<(Caller, Vec<Right>)>, Status> {
+fn impersonation(metadata: &MetadataMap) -> Result<Option<(Caller, Vec<RbacPermission>)>, Status> {
     let unreadable = || Status::invalid_argument("the user or group to impersonate is not valid text");
     let read = |header: &str| {
         let values = metadata.get_all(header).iter();
@@ -181,19 +181,19 @@ fn acts_as(metadata: &MetadataMap) -> Result<Option<(Caller, Vec<Right>)>, Statu
             Err(Status::invalid_argument("impersonating a group requires a user to impersonate"))
         };
     };
-    let right = |resource: &'static str, namespace: &str, name: &str| Right {
+    let permission = |resource: &'static str, namespace: &str, name: &str| RbacPermission {
         verb: "impersonate",
         group: "".into(),
         resource: resource.into(),
         namespace: namespace.to_owned(),
         name: name.to_owned(),
     };
-    let account = user.strip_prefix(ACCOUNT).and_then(|account| account.split_once(':'));
+    let account = user.strip_prefix(SERVICE_ACCOUNT_PREFIX).and_then(|account| account.split_once(':'));
     let mut needed = vec![match account {
-        Some((namespace, name)) => right("serviceaccounts", namespace, name),
-        None => right("users", "", &user),
+        Some((namespace, name)) => permission("serviceaccounts", namespace, name),
+        None => permission("users", "", &user),
     }];
-    needed.extend(groups.iter().map(|group| right("groups", "", group)));
+    needed.extend(groups.iter().map(|group| permission("groups", "", group)));
     let mut all = groups;
     if let (Some((namespace, _)), true) = (account, all.is_empty()) {
         all.extend(["system:serviceaccounts".to_owned(), format!("system:serviceaccounts:{namespace}")]);
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn a_certificate_says_user_and_groups() {
+    fn client_certificate_subject_gives_user_and_groups() {
         let admin =
             certificate(&[(DnType::OrganizationName, "system:masters"), (DnType::CommonName, "kubernetes-admin")]);
         let caller = by_certificate(&admin).unwrap();
@@ -232,17 +232,17 @@ mod tests {
     }
 
     #[test]
-    fn a_token_counts_only_when_the_api_server_says_so() {
+    fn token_is_accepted_only_if_review_is_authenticated_without_error() {
         let known = UserInfo { username: Some("eve".into()), ..UserInfo::default() };
         let status = |authenticated, error: Option<&str>| {
             let error = error.map(str::to_owned);
             Some(TokenReviewStatus { authenticated, error, user: Some(known.clone()), audiences: None })
         };
-        assert_eq!(reviewed(status(Some(true), None)).unwrap().user, "eve");
-        assert!(reviewed(status(Some(false), None)).is_err());
-        assert!(reviewed(status(None, None)).is_err());
-        assert!(reviewed(status(Some(true), Some("expired"))).unwrap_err().contains("expired"));
-        assert!(reviewed(None).is_err());
+        assert_eq!(caller_from_review(status(Some(true), None)).unwrap().user, "eve");
+        assert!(caller_from_review(status(Some(false), None)).is_err());
+        assert!(caller_from_review(status(None, None)).is_err());
+        assert!(caller_from_review(status(Some(true), Some("expired"))).unwrap_err().contains("expired"));
+        assert!(caller_from_review(None).is_err());
     }
 
     fn metadata(headers: &[(&'static str, &str)]) -> MetadataMap {
@@ -254,9 +254,9 @@ mod tests {
     }
 
     #[test]
-    fn acting_as_others_needs_a_right_for_each_of_them() {
-        assert_eq!(acts_as(&metadata(&[])).unwrap(), None);
-        let (caller, needed) = acts_as(&metadata(&[
+    fn impersonation_needs_permission_for_the_user_and_each_group() {
+        assert_eq!(impersonation(&metadata(&[])).unwrap(), None);
+        let (caller, needed) = impersonation(&metadata(&[
             ("impersonate-user", "eve"),
             ("impersonate-group", "shop"),
             ("impersonate-group", "bank"),
@@ -264,12 +264,13 @@ mod tests {
         .unwrap()
         .unwrap();
         assert_eq!((caller.user.as_str(), caller.groups.len()), ("eve", 3));
-        let told: Vec<String> = needed.iter().map(|right| format!("{} {}", right.resource, right.name)).collect();
-        assert_eq!(told, ["users eve", "groups shop", "groups bank"]);
+        let permissions: Vec<String> =
+            needed.iter().map(|permission| format!("{} {}", permission.resource, permission.name)).collect();
+        assert_eq!(permissions, ["users eve", "groups shop", "groups bank"]);
         let (account, needed) =
-            acts_as(&metadata(&[("impersonate-user", "system:serviceaccount:shop:deployer")])).unwrap().unwrap();
+            impersonation(&metadata(&[("impersonate-user", "system:serviceaccount:shop:deployer")])).unwrap().unwrap();
         assert!(account.groups.contains(&"system:serviceaccounts:shop".to_owned()));
         assert_eq!((&*needed[0].resource, needed[0].namespace.as_str()), ("serviceaccounts", "shop"));
-        assert!(acts_as(&metadata(&[("impersonate-group", "system:masters")])).is_err());
+        assert!(impersonation(&metadata(&[("impersonate-group", "system:masters")])).is_err());
     }
 }

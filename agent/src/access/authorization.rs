@@ -12,7 +12,7 @@ use gateway_shared::api::envoy_gateway::extension::GroupVersionKind;
 use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::api::raw_object::of_extension_key;
-use gateway_shared::reports::question::Kind;
+use gateway_shared::reports::question::ExplainKind;
 use k8s_openapi::api::authorization::v1::{ResourceAttributes, SubjectAccessReview, SubjectAccessReviewSpec};
 use kube::api::{ObjectMeta, PostParams};
 use kube::{Api, Client};
@@ -21,17 +21,17 @@ use tonic::Status;
 use super::caller::Caller;
 
 /// How long a result is cached, and so how long a revoked permission can still work.
-const REMEMBERED: Duration = Duration::from_secs(5);
+const CACHE_TTL: Duration = Duration::from_secs(5);
 
 /// The maximum number of cached results. When the cache is full, other permissions are reviewed on every request.
-const REMEMBERED_AT_MOST: usize = 16_384;
+const CACHE_CAPACITY: usize = 16_384;
 
 /// The timeout of a SubjectAccessReview.
-const REVIEW_LIMIT: Duration = Duration::from_secs(5);
+const REVIEW_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// An RBAC permission: a verb on objects of one resource.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Right {
+pub struct RbacPermission {
     /// `get`, `list`, `update`, `impersonate`.
     pub verb: &'static str,
     /// The API group; empty for the core.
@@ -44,14 +44,14 @@ pub struct Right {
     pub name: String,
 }
 
-impl Right {
+impl RbacPermission {
     /// To read one object.
-    pub fn get(kind: Kind, namespace: &str, name: &str) -> Self {
-        Self::to("get", kind.row(), namespace, name)
+    pub fn get(kind: ExplainKind, namespace: &str, name: &str) -> Self {
+        Self::on_object("get", kind.row(), namespace, name)
     }
 
     /// `verb` on one object of any kind or, if `name` is empty, on all objects in the namespace.
-    pub fn to(verb: &'static str, kind: ObjectKind, namespace: &str, name: &str) -> Self {
+    pub fn on_object(verb: &'static str, kind: ObjectKind, namespace: &str, name: &str) -> Self {
         let key = ObjectKey::new(namespace, name);
         let (group, resource, name) = match of_extension_key(&key).filter(|_| kind == ObjectKind::Extension) {
             Some((group, kind, name)) => {
@@ -65,18 +65,18 @@ impl Right {
 
     /// To read all objects of the same resource, in one namespace or (where it is empty) in all.
     #[must_use]
-    pub fn of_all(&self, namespace: &str) -> Self {
+    pub fn list_in(&self, namespace: &str) -> Self {
         let (group, resource) = (self.group.clone(), self.resource.clone());
         Self { verb: "list", group, resource, namespace: namespace.to_owned(), name: String::new() }
     }
 
     /// To change one object.
-    pub fn update(kind: Kind, namespace: &str, name: &str) -> Self {
+    pub fn update(kind: ExplainKind, namespace: &str, name: &str) -> Self {
         Self { verb: "update", ..Self::get(kind, namespace, name) }
     }
 
     /// To read all objects of a kind, in one namespace or (where it is empty) in all.
-    pub fn list(kind: Kind, namespace: &str) -> Self {
+    pub fn list(kind: ExplainKind, namespace: &str) -> Self {
         Self::list_of((kind.group(), kind.plural()), namespace)
     }
 
@@ -87,12 +87,12 @@ impl Right {
     }
 
     /// To list all Secrets of the cluster. Seeing the full xDS configuration is equivalent to that.
-    pub fn every_secret() -> Self {
+    pub fn list_all_secrets() -> Self {
         Self::list_of(("", "secrets"), "")
     }
 }
 
-impl fmt::Display for Right {
+impl fmt::Display for RbacPermission {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { verb, group, resource, namespace, name } = self;
         write!(f, "{verb} {resource}")?;
@@ -111,83 +111,83 @@ impl fmt::Display for Right {
 }
 
 /// A pending access review. `Err` is the reason why the review failed.
-pub type Answer = Pin<Box<dyn Future<Output = Result<bool, String>> + Send>>;
+pub type PendingReview = Pin<Box<dyn Future<Output = Result<bool, String>> + Send>>;
 
 /// Reviews whether a caller has a right.
-pub type Review = dyn Fn(Caller, Right) -> Answer + Send + Sync;
+pub type AccessReviewer = dyn Fn(Caller, RbacPermission) -> PendingReview + Send + Sync;
 
 /// Cached review results, each with the time of its review.
-type Remembered = HashMap<(Caller, Right), (Instant, bool)>;
+type ReviewCache = HashMap<(Caller, RbacPermission), (Instant, bool)>;
 
 /// A caching authorizer.
 #[derive(Clone)]
-pub struct Rights {
-    review: Arc<Review>,
-    remembered: Arc<Mutex<Remembered>>,
+pub struct Authorizer {
+    review: Arc<AccessReviewer>,
+    cached: Arc<Mutex<ReviewCache>>,
 }
 
-impl fmt::Debug for Rights {
+impl fmt::Debug for Authorizer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Rights").finish_non_exhaustive()
     }
 }
 
-impl Rights {
+impl Authorizer {
     /// Authorizes with `review`.
-    pub fn new(review: Arc<Review>) -> Self {
-        Self { review, remembered: Arc::default() }
+    pub fn new(review: Arc<AccessReviewer>) -> Self {
+        Self { review, cached: Arc::default() }
     }
 
     /// Authorizes with the API server of `client`.
     pub fn by_api_server(client: Client) -> Self {
-        Self::new(Arc::new(move |caller, right| {
+        Self::new(Arc::new(move |caller, permission| {
             let client = client.clone();
             Box::pin(async move {
                 let reviews: Api<SubjectAccessReview> = Api::all(client);
-                let (params, review) = (PostParams::default(), question(caller, right));
-                match tokio::time::timeout(REVIEW_LIMIT, reviews.create(&params, &review)).await {
+                let (params, review) = (PostParams::default(), access_review(caller, permission));
+                match tokio::time::timeout(REVIEW_TIMEOUT, reviews.create(&params, &review)).await {
                     Ok(Ok(answer)) => Ok(answer.status.is_some_and(|status| status.allowed)),
                     Ok(Err(error)) => Err(error.to_string()),
-                    Err(_) => Err(format!("timed out after {} s", REVIEW_LIMIT.as_secs())),
+                    Err(_) => Err(format!("timed out after {} s", REVIEW_TIMEOUT.as_secs())),
                 }
             })
         }))
     }
 
-    /// Whether `caller` has `right`.
+    /// Whether `caller` has `permission`.
     ///
     /// # Errors
     /// `UNAVAILABLE` when the access review fails.
-    pub async fn has(&self, caller: &Caller, right: &Right) -> Result<bool, Status> {
-        let key = (caller.clone(), right.clone());
-        if let Some(answer) = self.remembered(&key) {
-            return Ok(answer);
+    pub async fn is_allowed(&self, caller: &Caller, permission: &RbacPermission) -> Result<bool, Status> {
+        let key = (caller.clone(), permission.clone());
+        if let Some(is_allowed) = self.cached(&key) {
+            return Ok(is_allowed);
         }
-        let answer = (self.review)(caller.clone(), right.clone()).await.map_err(|why| {
+        let is_allowed = (self.review)(caller.clone(), permission.clone()).await.map_err(|why| {
             Status::unavailable(format!(
                 "can't check your RBAC permissions: the SubjectAccessReview request to the API server failed: {why}"
             ))
         })?;
-        let mut remembered = self.remembered.lock().unwrap_or_else(PoisonError::into_inner);
-        if remembered.len() >= REMEMBERED_AT_MOST {
-            remembered.retain(|_, (at, _)| at.elapsed() < REMEMBERED);
+        let mut cache = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
+        if cache.len() >= CACHE_CAPACITY {
+            cache.retain(|_, (at, _)| at.elapsed() < CACHE_TTL);
         }
-        if remembered.len() < REMEMBERED_AT_MOST {
-            remembered.insert(key, (Instant::now(), answer));
+        if cache.len() < CACHE_CAPACITY {
+            cache.insert(key, (Instant::now(), is_allowed));
         }
-        Ok(answer)
+        Ok(is_allowed)
     }
 
-    fn remembered(&self, key: &(Caller, Right)) -> Option<bool> {
-        let remembered = self.remembered.lock().unwrap_or_else(PoisonError::into_inner);
-        remembered.get(key).filter(|(at, _)| at.elapsed() < REMEMBERED).map(|(_, answer)| *answer)
+    fn cached(&self, key: &(Caller, RbacPermission)) -> Option<bool> {
+        let remembered = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
+        remembered.get(key).filter(|(at, _)| at.elapsed() < CACHE_TTL).map(|(_, answer)| *answer)
     }
 }
 
-/// The SubjectAccessReview for `caller` and `right`.
-fn question(caller: Caller, right: Right) -> SubjectAccessReview {
+/// The SubjectAccessReview for `caller` and `permission`.
+fn access_review(caller: Caller, permission: RbacPermission) -> SubjectAccessReview {
     let Caller { user, uid, groups, extra } = caller;
-    let Right { verb, group, resource, namespace, name } = right;
+    let RbacPermission { verb, group, resource, namespace, name } = permission;
     let some = |text: String| (!text.is_empty()).then_some(text);
     let extra: BTreeMap<String, Vec<String>> = extra.into_iter().collect();
     SubjectAccessReview {
@@ -223,50 +223,56 @@ mod tests {
     }
 
     #[test]
-    fn rights_are_told_as_people_say_them() {
-        let told = |right: Right| right.to_string();
-        let route = Right::get(Kind::Route(RouteKind::Http), "shop", "checkout");
-        assert_eq!(told(route), "get httproutes.gateway.networking.k8s.io checkout in namespace shop");
-        let all = Right::list(Kind::Route(RouteKind::Http), "");
-        assert_eq!(told(all), "list httproutes.gateway.networking.k8s.io in all namespaces");
-        let of_extension = Right::get(EXTENSION, "shop", "WidgetPolicy.example.com/x");
-        assert_eq!(told(of_extension.clone()), "get widgetpolicies.example.com x in namespace shop");
-        assert_eq!(told(of_extension.of_all("")), "list widgetpolicies.example.com in all namespaces");
-        let class = Right::get(Kind::GatewayClass, "", "eg");
-        assert_eq!(told(class), "get gatewayclasses.gateway.networking.k8s.io eg");
+    fn permission_displays_verb_resource_name_and_namespace() {
+        let display = |permission: RbacPermission| permission.to_string();
+        let route = RbacPermission::get(ExplainKind::Route(RouteKind::Http), "shop", "checkout");
+        assert_eq!(display(route), "get httproutes.gateway.networking.k8s.io checkout in namespace shop");
+        let all = RbacPermission::list(ExplainKind::Route(RouteKind::Http), "");
+        assert_eq!(display(all), "list httproutes.gateway.networking.k8s.io in all namespaces");
+        let of_extension = RbacPermission::get(EXTENSION, "shop", "WidgetPolicy.example.com/x");
+        assert_eq!(display(of_extension.clone()), "get widgetpolicies.example.com x in namespace shop");
+        assert_eq!(display(of_extension.list_in("")), "list widgetpolicies.example.com in all namespaces");
+        let class = RbacPermission::get(ExplainKind::GatewayClass, "", "eg");
+        assert_eq!(display(class), "get gatewayclasses.gateway.networking.k8s.io eg");
     }
 
     #[test]
-    fn the_api_server_is_asked_about_the_caller_and_the_object() {
+    fn access_review_carries_caller_and_resource_attributes() {
         let caller = Caller { uid: "7".into(), extra: vec![("scopes".into(), vec!["a".into()])], ..eve() };
-        let spec = question(caller, Right::get(Kind::Route(RouteKind::Http), "shop", "checkout")).spec;
+        let spec =
+            access_review(caller, RbacPermission::get(ExplainKind::Route(RouteKind::Http), "shop", "checkout")).spec;
         assert_eq!((spec.user.as_deref(), spec.uid.as_deref()), (Some("eve"), Some("7")));
         assert_eq!(spec.extra.unwrap()["scopes"], ["a"]);
-        let asked = spec.resource_attributes.unwrap();
-        assert_eq!(asked.resource.as_deref(), Some("httproutes"));
-        assert_eq!((asked.namespace.as_deref(), asked.name.as_deref()), (Some("shop"), Some("checkout")));
+        let attributes = spec.resource_attributes.unwrap();
+        assert_eq!(attributes.resource.as_deref(), Some("httproutes"));
+        assert_eq!((attributes.namespace.as_deref(), attributes.name.as_deref()), (Some("shop"), Some("checkout")));
     }
 
     #[tokio::test]
-    async fn an_answer_counts_for_one_caller_and_one_right_only() {
-        let review = |caller: Caller, right: Right| -> Answer {
+    async fn cached_review_applies_only_to_same_caller_and_permission() {
+        let review = |caller: Caller, permission: RbacPermission| -> PendingReview {
             Box::pin(async move {
-                match right.namespace.as_str() {
+                match permission.namespace.as_str() {
                     "broken" => Err("connection refused".to_owned()),
                     namespace => Ok(caller.user == "eve" && namespace == "shop"),
                 }
             })
         };
-        let rights = Rights::new(Arc::new(review));
+        let authorizer = Authorizer::new(Arc::new(review));
         let mallory = Caller { user: "mallory".into(), ..eve() };
-        let (own, other) =
-            (Right::list(Kind::Route(RouteKind::Http), "shop"), Right::list(Kind::Route(RouteKind::Http), "bank"));
+        let (own, other) = (
+            RbacPermission::list(ExplainKind::Route(RouteKind::Http), "shop"),
+            RbacPermission::list(ExplainKind::Route(RouteKind::Http), "bank"),
+        );
         for _ in 0..2 {
-            assert!(rights.has(&eve(), &own).await.unwrap());
-            assert!(!rights.has(&eve(), &other).await.unwrap());
-            assert!(!rights.has(&mallory, &own).await.unwrap());
+            assert!(authorizer.is_allowed(&eve(), &own).await.unwrap());
+            assert!(!authorizer.is_allowed(&eve(), &other).await.unwrap());
+            assert!(!authorizer.is_allowed(&mallory, &own).await.unwrap());
         }
-        let unknown = rights.has(&eve(), &Right::list(Kind::Route(RouteKind::Http), "broken")).await.unwrap_err();
+        let unknown = authorizer
+            .is_allowed(&eve(), &RbacPermission::list(ExplainKind::Route(RouteKind::Http), "broken"))
+            .await
+            .unwrap_err();
         assert_eq!(unknown.code(), tonic::Code::Unavailable);
     }
 }

@@ -8,7 +8,7 @@ use kube::{Api, Client};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use crate::tls::material::{Peers, certificates};
+use crate::tls::material::{ClientCertPolicy, certificates};
 
 /// The namespace and name of the ConfigMap with the CA.
 const CONFIG_MAP: (&str, &str) = ("kube-system", "extension-apiserver-authentication");
@@ -17,29 +17,29 @@ const CONFIG_MAP: (&str, &str) = ("kube-system", "extension-apiserver-authentica
 const KEY: &str = "client-ca-file";
 
 /// The poll interval.
-const LOOK_EVERY: Duration = Duration::from_mins(1);
+const POLL_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Polls the CA until `stop`. No client certificates are requested until it has been read, which RBAC may forbid.
 pub fn follow(
     client: Client,
     stop: CancellationToken,
-) -> (watch::Receiver<Peers>, impl Future<Output = ()> + Send + 'static) {
-    let (known, peers) = watch::channel(Peers::Anyone);
+) -> (watch::Receiver<ClientCertPolicy>, impl Future<Output = ()> + Send + 'static) {
+    let (sender, policy) = watch::channel(ClientCertPolicy::NotRequested);
     let follow = async move {
         let maps: Api<ConfigMap> = Api::namespaced(client, CONFIG_MAP.0);
-        let mut said = false;
+        let mut is_logged = false;
         loop {
-            match maps.get(CONFIG_MAP.1).await.map_err(told).and_then(read) {
-                Ok(peers) => {
-                    known.send_if_modified(|before| {
-                        let differs = *before != peers;
-                        *before = peers;
+            match maps.get(CONFIG_MAP.1).await.map_err(error_message).and_then(client_cert_policy) {
+                Ok(policy) => {
+                    sender.send_if_modified(|before| {
+                        let differs = *before != policy;
+                        *before = policy;
                         differs
                     });
-                    said = false;
+                    is_logged = false;
                 }
-                Err(why) if !said => {
-                    said = true;
+                Err(why) if !is_logged => {
+                    is_logged = true;
                     tracing::info!(
                         "can't authenticate `kubectl gateway` users by client certificate: can't use the ConfigMap \
                          {}/{}: {why}",
@@ -51,21 +51,21 @@ pub fn follow(
             }
             tokio::select! {
                 () = stop.cancelled() => return,
-                () = tokio::time::sleep(LOOK_EVERY) => {}
+                () = tokio::time::sleep(POLL_INTERVAL) => {}
             }
         }
     };
-    (peers, follow)
+    (policy, follow)
 }
 
-fn told(error: kube::Error) -> String {
+fn error_message(error: kube::Error) -> String {
     match error {
         kube::Error::Api(status) => status.message.clone(),
         other => other.to_string(),
     }
 }
 
-fn read(map: ConfigMap) -> Result<Peers, String> {
+fn client_cert_policy(map: ConfigMap) -> Result<ClientCertPolicy, String> {
     let text = map.data.unwrap_or_default().remove(KEY).ok_or_else(|| format!("key {KEY} is missing"))?;
-    Ok(Peers::MayBeKnownTo(Arc::new(certificates(text.as_bytes()).map_err(|why| format!("{KEY}: {why}"))?)))
+    Ok(ClientCertPolicy::Optional(Arc::new(certificates(text.as_bytes()).map_err(|why| format!("{KEY}: {why}"))?)))
 }

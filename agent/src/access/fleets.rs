@@ -5,21 +5,21 @@ use std::sync::Arc;
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::reports::proxies::{ProxyList, ProxyState};
-use gateway_shared::reports::question::Kind;
+use gateway_shared::reports::question::ExplainKind;
 use tonic::Status;
 
-use super::Visitor;
-use super::authorization::Right;
+use super::Requester;
+use super::authorization::RbacPermission;
 
-/// The `fleets` that serve a Gateway that `visitor` may read.
+/// The `fleets` that serve a Gateway that `requester` may read.
 ///
 /// # Errors
 /// `UNAVAILABLE` when the access review fails.
-pub async fn readable(fleets: Vec<(Arc<str>, Vec<ObjectKey>)>, visitor: &Visitor) -> Result<Vec<Arc<str>>, Status> {
+pub async fn readable(fleets: Vec<(Arc<str>, Vec<ObjectKey>)>, requester: &Requester) -> Result<Vec<Arc<str>>, Status> {
     let mut readable = Vec::new();
     for (ir_key, gateways) in fleets {
         for gateway in gateways {
-            if visitor.may(&Right::get(Kind::Gateway, &gateway.namespace, &gateway.name)).await? {
+            if requester.may(&RbacPermission::get(ExplainKind::Gateway, &gateway.namespace, &gateway.name)).await? {
                 readable.push(ir_key);
                 break;
             }
@@ -28,27 +28,27 @@ pub async fn readable(fleets: Vec<(Arc<str>, Vec<ObjectKey>)>, visitor: &Visitor
     Ok(readable)
 }
 
-/// Redacts from `list` the names of objects that `visitor` may not read. Notes that proxies may be omitted, unless the
+/// Redacts from `list` the names of objects that `requester` may not read. Notes that proxies may be omitted, unless the
 /// request `named` a Gateway.
 ///
 /// # Errors
 /// `UNAVAILABLE` when the access review fails.
-pub async fn covered(mut list: ProxyList, named: bool, visitor: &Visitor) -> Result<ProxyList, Status> {
-    if matches!(visitor, Visitor::Anybody { .. }) {
+pub async fn redact(mut list: ProxyList, named: bool, requester: &Requester) -> Result<ProxyList, Status> {
+    if matches!(requester, Requester::Anonymous { .. }) {
         return Ok(list);
     }
     for proxy in &mut list.items {
         let mut gateways = Vec::new();
         for gateway in std::mem::take(&mut proxy.gateways) {
             let (namespace, name) = gateway.split_once('/').unwrap_or_default();
-            if visitor.may(&Right::get(Kind::Gateway, namespace, name)).await? {
+            if requester.may(&RbacPermission::get(ExplainKind::Gateway, namespace, name)).await? {
                 gateways.push(gateway);
             }
         }
         proxy.gateways = gateways;
         for served in &mut proxy.types {
             let Some(blame) = &served.blame else { continue };
-            if !visitor.may_get(blame).await? {
+            if !requester.may_get(blame).await? {
                 let hidden = match served.state {
                     ProxyState::Rejecting => "rejected; details require permission to get the object that caused it",
                     _ => "waiting; details require permission to get the object that caused it",
@@ -60,7 +60,7 @@ pub async fn covered(mut list: ProxyList, named: bool, visitor: &Visitor) -> Res
             }
         }
     }
-    if !named && !visitor.may(&Right::list(Kind::Gateway, "")).await? {
+    if !named && !requester.may(&RbacPermission::list(ExplainKind::Gateway, "")).await? {
         list.hidden.push("proxies of Gateways that you are not allowed to get".to_owned());
     }
     Ok(list)
@@ -72,17 +72,18 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::access::authorization::{Answer, Rights};
+    use crate::access::authorization::{Authorizer, PendingReview};
     use crate::access::caller::Caller;
 
     /// What one who may do what `allowed` says is told of a proxy that rejects a route of `bank`.
-    async fn told(allowed: &'static [&'static str]) -> String {
-        let review = move |_: Caller, right: Right| -> Answer {
-            Box::pin(async move { Ok(allowed.contains(&right.to_string().as_str())) })
+    async fn visible_proxies(allowed: &'static [&'static str]) -> String {
+        let review = move |_: Caller, permission: RbacPermission| -> PendingReview {
+            Box::pin(async move { Ok(allowed.contains(&permission.to_string().as_str())) })
         };
-        let visitor = Visitor::Known { caller: Caller::default(), rights: Rights::new(Arc::new(review)) };
+        let requester =
+            Requester::Authenticated { caller: Caller::default(), rights: Authorizer::new(Arc::new(review)) };
         let gateways = vec![ObjectKey::new("infra", "edge"), ObjectKey::new("bank", "vault")];
-        if readable(vec![("eg".into(), gateways)], &visitor).await.unwrap().is_empty() {
+        if readable(vec![("eg".into(), gateways)], &requester).await.unwrap().is_empty() {
             return "nothing".to_owned();
         }
         let blame = json!({"kind": "HTTPRoute", "namespace": "bank", "name": "vault"});
@@ -94,14 +95,14 @@ mod tests {
                 {"name": "cluster", "resources": 1, "state": "warming", "wants": "1",
                 "why": "httproute/bank/vault/rule/0 waits for endpoints", "blame": blame}],
         }]});
-        let list = covered(serde_json::from_value(list).unwrap(), false, &visitor).await.unwrap();
+        let list = redact(serde_json::from_value(list).unwrap(), false, &requester).await.unwrap();
         serde_json::to_string(&list).unwrap()
     }
 
     #[tokio::test]
-    async fn who_may_read_a_gateway_sees_its_proxies_and_nobody_elses_words() {
-        assert_eq!(told(&[]).await, "nothing");
-        let own = told(&["get gateways.gateway.networking.k8s.io edge in namespace infra"]).await;
+    async fn proxy_list_hides_gateways_and_nack_details_caller_cannot_get() {
+        assert_eq!(visible_proxies(&[]).await, "nothing");
+        let own = visible_proxies(&["get gateways.gateway.networking.k8s.io edge in namespace infra"]).await;
         assert!(own.contains("infra/edge") && own.contains("envoy-1") && own.contains("not allowed to get"), "{own}");
         assert!(own.contains("waiting; details require"), "{own}");
         assert!(!own.contains("vault") && !own.contains("secret("), "{own}");

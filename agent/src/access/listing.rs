@@ -5,116 +5,122 @@ use gateway_shared::api::envoy_gateway::extension::GroupVersionKind;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::reports::extension_kind::EXTENSION;
 use gateway_shared::reports::filter::Filter;
-use gateway_shared::reports::question::Kind;
-use gateway_shared::reports::report::Subject;
+use gateway_shared::reports::question::ExplainKind;
+use gateway_shared::reports::report::ReportedObject;
 use gateway_shared::reports::status::StatusList;
 use tonic::Status;
 
-use super::Visitor;
-use super::authorization::Right;
+use super::Requester;
+use super::authorization::RbacPermission;
 
-/// The `objects` that `visitor` may read. All of them already match `filter`.
+/// The `objects` that `requester` may read. All of them already match `filter`.
 ///
 /// # Errors
 /// `UNAVAILABLE` when the access review fails.
 pub async fn readable(
-    objects: Vec<(Kind, ObjectKey)>,
+    objects: Vec<(ExplainKind, ObjectKey)>,
     filter: &Filter,
-    visitor: &Visitor,
-) -> Result<Vec<(Kind, ObjectKey)>, Status> {
-    if matches!(visitor, Visitor::Anybody { .. }) {
+    requester: &Requester,
+) -> Result<Vec<(ExplainKind, ObjectKey)>, Status> {
+    if matches!(requester, Requester::Anonymous { .. }) {
         return Ok(objects);
     }
     let mut readable = Vec::with_capacity(objects.len());
     for (kind, key) in objects {
-        if may_read(kind, &key.namespace, &key.name, filter, visitor).await? {
+        if may_read(kind, &key.namespace, &key.name, filter, requester).await? {
             readable.push((kind, key));
         }
     }
     Ok(readable)
 }
 
-/// Whether `visitor` may list an object that matches `filter`, or may get it if `filter` names it.
-async fn may_read(kind: Kind, namespace: &str, name: &str, filter: &Filter, visitor: &Visitor) -> Result<bool, Status> {
+/// Whether `requester` may list an object that matches `filter`, or may get it if `filter` names it.
+async fn may_read(
+    kind: ExplainKind,
+    namespace: &str,
+    name: &str,
+    filter: &Filter,
+    requester: &Requester,
+) -> Result<bool, Status> {
     let namespace = if kind.is_namespaced() { namespace } else { "" };
-    visitor.may_see(&Right::get(kind, namespace, name), is_named(filter, kind, name)).await
+    requester.may_see(&RbacPermission::get(kind, namespace, name), is_named(filter, kind, name)).await
 }
 
 /// A kind that a list may contain. All extension server kinds share one `Kind` and differ by name prefix.
-struct Listed {
-    kind: Kind,
+struct ListedKind {
+    kind: ExplainKind,
     prefix: String,
 }
 
-impl Listed {
+impl ListedKind {
     /// The built-in kinds, then `extensions`.
     fn all(extensions: &[GroupVersionKind]) -> impl Iterator<Item = Self> {
-        let ours = Kind::every().map(|kind| Self { kind, prefix: String::new() });
+        let ours = ExplainKind::every().map(|kind| Self { kind, prefix: String::new() });
         let prefix = |known: &GroupVersionKind| format!("{}.{}/", known.kind, known.group);
         ours.chain(extensions.iter().map(move |known| Self { kind: EXTENSION, prefix: prefix(known) }))
     }
 
     /// Whether a row of kind `kind` may be of this kind.
-    fn is_called(&self, kind: &str) -> bool {
+    fn matches_kind(&self, kind: &str) -> bool {
         let own = self.prefix.split_once('.').map_or(self.kind.kind(), |(kind, _)| kind);
         own == kind
     }
 
     /// The right to get the object `name`.
-    fn right(&self, namespace: &str, name: &str) -> Right {
-        Right::get(self.kind, namespace, &format!("{}{name}", self.prefix))
+    fn get_permission(&self, namespace: &str, name: &str) -> RbacPermission {
+        RbacPermission::get(self.kind, namespace, &format!("{}{name}", self.prefix))
     }
 }
 
-/// Removes the rows that `visitor` may not read from `list`, the result for `filter`, and adds a note about it.
+/// Removes the rows that `requester` may not read from `list`, the result for `filter`, and adds a note about it.
 /// `extensions` are the extension server kinds.
 ///
 /// # Errors
 /// `UNAVAILABLE` when the access review fails.
-pub async fn cut(
+pub async fn remove_unreadable(
     list: &mut StatusList,
     filter: &Filter,
     extensions: &[GroupVersionKind],
-    visitor: &Visitor,
+    requester: &Requester,
 ) -> Result<(), Status> {
-    if matches!(visitor, Visitor::Anybody { .. }) {
+    if matches!(requester, Requester::Anonymous { .. }) {
         return Ok(());
     }
-    let kinds: Vec<Listed> = Listed::all(extensions).collect();
+    let kinds: Vec<ListedKind> = ListedKind::all(extensions).collect();
     let mut kept = Vec::with_capacity(list.items.len());
     for row in std::mem::take(&mut list.items) {
-        let Subject { kind, namespace, name, .. } = &row.object;
+        let ReportedObject { kind, namespace, name, .. } = &row.object;
         // Two extension servers may have kinds of the same name. Then permission for both is required.
         let mut may = None;
-        for of in kinds.iter().filter(|of| of.is_called(kind)) {
+        for of in kinds.iter().filter(|of| of.matches_kind(kind)) {
             let name = format!("{}{name}", of.prefix);
-            may = Some(may != Some(false) && may_read(of.kind, namespace, &name, filter, visitor).await?);
+            may = Some(may != Some(false) && may_read(of.kind, namespace, &name, filter, requester).await?);
         }
         if may == Some(true) {
             kept.push(row);
         }
     }
     list.items = kept;
-    list.hidden.extend(left_out(filter, extensions, visitor).await?);
+    list.hidden.extend(omission_notes(filter, extensions, requester).await?);
     Ok(())
 }
 
-/// Describes what the result for `filter` may omit because `visitor` may not read it: one sentence per reason.
+/// Describes what the result for `filter` may omit because `requester` may not read it: one sentence per reason.
 ///
 /// # Errors
 /// `UNAVAILABLE` when the access review fails.
-pub async fn left_out(
+pub async fn omission_notes(
     filter: &Filter,
     extensions: &[GroupVersionKind],
-    visitor: &Visitor,
+    requester: &Requester,
 ) -> Result<Vec<String>, Status> {
-    if matches!(visitor, Visitor::Anybody { .. }) {
+    if matches!(requester, Requester::Anonymous { .. }) {
         return Ok(Vec::new());
     }
     // Kinds that are omitted for the same reason share a sentence.
     let mut missing: Vec<(Vec<String>, String)> = Vec::new();
-    for listed in Listed::all(extensions) {
-        let Some((what, why)) = hidden(filter, &listed, visitor).await? else { continue };
+    for listed in ListedKind::all(extensions) {
+        let Some((what, why)) = omission_for_kind(filter, &listed, requester).await? else { continue };
         match missing.iter_mut().find(|(_, reason)| *reason == why) {
             Some((all, _)) => all.push(what),
             None => missing.push((vec![what], why)),
@@ -123,13 +129,17 @@ pub async fn left_out(
     Ok(missing.into_iter().map(|(what, why)| what.join(", ") + &why).collect())
 }
 
-fn is_named(filter: &Filter, kind: Kind, name: &str) -> bool {
+fn is_named(filter: &Filter, kind: ExplainKind, name: &str) -> bool {
     filter.objects.iter().any(|(of, named)| *of == kind && named.as_deref() == Some(name))
 }
 
 /// Which objects of one kind may be omitted, if any, and why.
-async fn hidden(filter: &Filter, listed: &Listed, visitor: &Visitor) -> Result<Option<(String, String)>, Status> {
-    let Listed { kind, prefix } = listed;
+async fn omission_for_kind(
+    filter: &Filter,
+    listed: &ListedKind,
+    requester: &Requester,
+) -> Result<Option<(String, String)>, Status> {
+    let ListedKind { kind, prefix } = listed;
     let of_kind = filter.objects.iter().filter(|(of, _)| of == kind);
     let asked = of_kind.filter_map(|(_, name)| match name.as_deref() {
         Some(name) => name.strip_prefix(prefix.as_str()).map(|name| Some(name).filter(|name| !name.is_empty())),
@@ -139,21 +149,21 @@ async fn hidden(filter: &Filter, listed: &Listed, visitor: &Visitor) -> Result<O
     if asked.clone().next().is_none() && (!filter.objects.is_empty() || !kind.is_listed()) {
         return Ok(None);
     }
-    let all = listed.right("", "").of_all("");
-    if visitor.may(&all).await? {
+    let all = listed.get_permission("", "").list_in("");
+    if requester.may(&all).await? {
         return Ok(None);
     }
     let plural = all.resource.to_string();
     let namespace = filter.namespace.as_deref().filter(|_| kind.is_namespaced());
     if let Some(namespace) = namespace
-        && visitor.may(&all.of_all(namespace)).await?
+        && requester.may(&all.list_in(namespace)).await?
     {
         return Ok(None);
     }
     let named = names.filter(|names| !names.is_empty() && (namespace.is_some() || !kind.is_namespaced()));
     if let Some(names) = named {
         for name in names {
-            if !visitor.may(&listed.right(namespace.unwrap_or_default(), name)).await? {
+            if !requester.may(&listed.get_permission(namespace.unwrap_or_default(), name)).await? {
                 return Ok(Some((format!("{plural} {name}"), ": you are not allowed to get it".to_owned())));
             }
         }
@@ -171,35 +181,36 @@ async fn hidden(filter: &Filter, listed: &Listed, visitor: &Visitor) -> Result<O
 mod tests {
     use std::sync::Arc;
 
-    use gateway_shared::reports::status::{Row, State};
+    use gateway_shared::reports::status::{ObjectState, StatusRow};
     use gateway_shared::translate::decision::RouteKind;
 
     use super::*;
-    use crate::access::authorization::{Answer, Rights};
+    use crate::access::authorization::{Authorizer, PendingReview};
     use crate::access::caller::Caller;
 
     /// One who may do what `allowed` says, as `verb resource namespace/name`.
-    fn visitor(allowed: &'static [&'static str]) -> Visitor {
-        let review = move |_: Caller, right: Right| -> Answer {
-            let asked = format!("{} {} {}/{}", right.verb, right.resource, right.namespace, right.name);
+    fn requester_with(allowed: &'static [&'static str]) -> Requester {
+        let review = move |_: Caller, permission: RbacPermission| -> PendingReview {
+            let asked =
+                format!("{} {} {}/{}", permission.verb, permission.resource, permission.namespace, permission.name);
             Box::pin(async move { Ok(allowed.contains(&asked.as_str())) })
         };
-        Visitor::Known { caller: Caller::default(), rights: Rights::new(Arc::new(review)) }
+        Requester::Authenticated { caller: Caller::default(), rights: Authorizer::new(Arc::new(review)) }
     }
 
-    fn row(kind: &str, namespace: &str, name: &str) -> Row {
-        let object = Subject {
+    fn row(kind: &str, namespace: &str, name: &str) -> StatusRow {
+        let object = ReportedObject {
             kind: kind.into(),
             namespace: namespace.into(),
             name: name.into(),
             generation: None,
             origin: None,
         };
-        let state = State::Serving;
-        Row { object, parent: String::new(), state, layer: None, why: String::new(), code: None }
+        let state = ObjectState::Serving;
+        StatusRow { object, parent: String::new(), state, layer: None, why: String::new(), code: None }
     }
 
-    async fn seen(allowed: &'static [&'static str], filter: Filter) -> String {
+    async fn visible_rows(allowed: &'static [&'static str], filter: Filter) -> String {
         let items = vec![
             row("GatewayClass", "", "eg"),
             row("Gateway", "infra", "edge"),
@@ -210,7 +221,7 @@ mod tests {
         let mut list =
             StatusList { api_version: String::new(), kind: String::new(), items, hidden: Vec::new(), source: None };
         let known = GroupVersionKind { group: "example.com".into(), version: "v1".into(), kind: "Mark".into() };
-        cut(&mut list, &filter, &[known], &visitor(allowed)).await.unwrap();
+        remove_unreadable(&mut list, &filter, &[known], &requester_with(allowed)).await.unwrap();
         let names: Vec<&str> = list.items.iter().map(|row| row.object.name.as_str()).collect();
         // Other kinds may be missing for the same reason, which follows the last.
         let routes = list.hidden.iter().filter(|text| text.contains("httproutes"));
@@ -219,29 +230,29 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn one_sees_what_one_may_list_and_is_told_that_there_may_be_more() {
+    async fn status_list_has_only_listable_objects_and_notes_omissions() {
         let all = &["list gatewayclasses /", "list gateways /", "list httproutes /", "list marks /"];
-        assert_eq!(seen(all, Filter::default()).await, "eg edge checkout vault red | ");
+        assert_eq!(visible_rows(all, Filter::default()).await, "eg edge checkout vault red | ");
         let own = "checkout | in namespaces where you are not allowed to list them";
-        assert_eq!(seen(&["list httproutes shop/"], Filter::default()).await, own);
+        assert_eq!(visible_rows(&["list httproutes shop/"], Filter::default()).await, own);
         let shop = || Filter { namespace: Some("shop".into()), ..Filter::default() };
-        assert_eq!(seen(&["list httproutes shop/"], shop()).await, "checkout | ");
-        assert_eq!(seen(&[], shop()).await, " | in namespace shop: you are not allowed to list them");
+        assert_eq!(visible_rows(&["list httproutes shop/"], shop()).await, "checkout | ");
+        assert_eq!(visible_rows(&[], shop()).await, " | in namespace shop: you are not allowed to list them");
     }
 
     #[tokio::test]
-    async fn what_is_asked_for_by_name_needs_the_right_to_get_it() {
+    async fn object_requested_by_name_needs_get_permission() {
         let named = |name: &str| Filter {
             namespace: Some("shop".into()),
-            objects: vec![(Kind::Route(RouteKind::Http), Some(name.into()))],
+            objects: vec![(ExplainKind::Route(RouteKind::Http), Some(name.into()))],
             ..Filter::default()
         };
-        assert_eq!(seen(&["get httproutes shop/checkout"], named("checkout")).await, "checkout | ");
-        let absent = seen(&["get httproutes shop/checkout"], named("other")).await;
+        assert_eq!(visible_rows(&["get httproutes shop/checkout"], named("checkout")).await, "checkout | ");
+        let absent = visible_rows(&["get httproutes shop/checkout"], named("other")).await;
         assert_eq!(absent, " | other: you are not allowed to get it", "whether it exists or not");
         let objects = vec![(EXTENSION, Some("Mark.example.com/red".into()))];
         let of_extension = || Filter { objects: objects.clone(), ..named("") };
-        assert_eq!(seen(&["get marks shop/red"], of_extension()).await, "red | ");
-        assert_eq!(seen(&["get marks shop/blue"], of_extension()).await, " | ");
+        assert_eq!(visible_rows(&["get marks shop/red"], of_extension()).await, "red | ");
+        assert_eq!(visible_rows(&["get marks shop/blue"], of_extension()).await, " | ");
     }
 }

@@ -17,13 +17,13 @@ pub mod tracing;
 pub mod tunnel;
 
 use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::reports::report::Subject;
+use gateway_shared::reports::report::ReportedObject;
 use kube::Client;
 use tonic::metadata::MetadataMap;
 use tonic::{Extensions, Status};
 
-use self::authentication::Callers;
-use self::authorization::{Right, Rights};
+use self::authentication::Authenticator;
+use self::authorization::{Authorizer, RbacPermission};
 use self::caller::Caller;
 
 /// The API's access control.
@@ -37,70 +37,70 @@ pub enum Access {
     /// Callers must authenticate as Kubernetes users and be allowed to read the requested objects.
     Checked {
         /// Authentication.
-        callers: Callers,
+        callers: Authenticator,
         /// Authorization.
-        rights: Rights,
+        rights: Authorizer,
     },
 }
 
 /// The sender of a request.
 #[derive(Clone, Debug)]
-pub enum Visitor {
+pub enum Requester {
     /// Any caller, when authentication is off.
-    Anybody {
+    Anonymous {
         /// Whether they may see private keys.
         keys: bool,
     },
     /// An authenticated user.
-    Known {
+    Authenticated {
         /// Their identity.
         caller: Caller,
         /// Checks their permissions.
-        rights: Rights,
+        rights: Authorizer,
     },
 }
 
 impl Access {
     /// Authenticates and authorizes with the API server of `client`.
     pub fn checked(client: &Client) -> Self {
-        Self::Checked { callers: Callers::new(client.clone()), rights: Rights::by_api_server(client.clone()) }
+        Self::Checked { callers: Authenticator::new(client.clone()), rights: Authorizer::by_api_server(client.clone()) }
     }
 
     /// The sender of a request.
     ///
     /// # Errors
     /// `UNAUTHENTICATED` without valid credentials, `PERMISSION_DENIED` when an impersonation isn't allowed.
-    pub async fn visitor(&self, metadata: &MetadataMap, extensions: &Extensions) -> Result<Visitor, Status> {
+    pub async fn authenticate(&self, metadata: &MetadataMap, extensions: &Extensions) -> Result<Requester, Status> {
         match self {
-            Self::Open { keys } => Ok(Visitor::Anybody { keys: *keys }),
-            Self::Checked { callers, rights } => {
-                let caller = callers.identify(metadata, extensions, rights).await?;
-                Ok(Visitor::Known { caller, rights: rights.clone() })
+            Self::Open { keys } => Ok(Requester::Anonymous { keys: *keys }),
+            Self::Checked { callers: authenticator, rights: authorizer } => {
+                let caller = authenticator.identify(metadata, extensions, authorizer).await?;
+                Ok(Requester::Authenticated { caller, rights: authorizer.clone() })
             }
         }
     }
 
-    /// Whether `visitor` is an agent of this control plane, that is, uses our service account.
-    pub async fn is_agent(&self, visitor: &Visitor) -> bool {
-        match (self, visitor) {
+    /// Whether `requester` is an agent of this control plane, that is, uses our service account.
+    pub async fn is_agent(&self, requester: &Requester) -> bool {
+        match (self, requester) {
             (Self::Open { .. }, _) => true,
-            (Self::Checked { .. }, Visitor::Anybody { .. }) => false,
-            (Self::Checked { callers, .. }, Visitor::Known { caller, .. }) => {
-                callers.ourselves().await.is_some_and(|ourselves| ourselves.user == caller.user)
+            (Self::Checked { .. }, Requester::Anonymous { .. }) => false,
+            (Self::Checked { callers: authenticator, .. }, Requester::Authenticated { caller, .. }) => {
+                authenticator.own_identity().await.is_some_and(|ourselves| ourselves.user == caller.user)
             }
         }
     }
 }
 
-impl Visitor {
-    /// Whether they have `right`.
+impl Requester {
+    /// Whether they have `permission`.
     ///
     /// # Errors
     /// `UNAVAILABLE` when the access review fails (fails closed).
-    pub async fn may(&self, right: &Right) -> Result<bool, Status> {
+    pub async fn may(&self, permission: &RbacPermission) -> Result<bool, Status> {
         match self {
-            Self::Anybody { keys } => Ok(*keys || *right != Right::every_secret()),
-            Self::Known { caller, rights } => rights.has(caller, right).await,
+            Self::Anonymous { keys } => Ok(*keys || *permission != RbacPermission::list_all_secrets()),
+            Self::Authenticated { caller, rights: authorizer } => authorizer.is_allowed(caller, permission).await,
         }
     }
 
@@ -108,9 +108,9 @@ impl Visitor {
     ///
     /// # Errors
     /// `UNAVAILABLE` when the access review fails.
-    pub async fn may_get(&self, object: &Subject) -> Result<bool, Status> {
+    pub async fn may_get(&self, object: &ReportedObject) -> Result<bool, Status> {
         let Some(kind) = ObjectKind::named(&object.kind) else { return Ok(false) };
-        self.may(&Right::to("get", kind, &object.namespace, &object.name)).await
+        self.may(&RbacPermission::on_object("get", kind, &object.namespace, &object.name)).await
     }
 
     /// Whether an object may appear in a list for them: they may list it, or their request names it (`is_named`) and
@@ -118,24 +118,24 @@ impl Visitor {
     ///
     /// # Errors
     /// `UNAVAILABLE` when the access review fails.
-    pub async fn may_see(&self, get: &Right, is_named: bool) -> Result<bool, Status> {
-        Ok(self.may(&get.of_all("")).await?
-            || (!get.namespace.is_empty() && self.may(&get.of_all(&get.namespace)).await?)
+    pub async fn may_see(&self, get: &RbacPermission, is_named: bool) -> Result<bool, Status> {
+        Ok(self.may(&get.list_in("")).await?
+            || (!get.namespace.is_empty() && self.may(&get.list_in(&get.namespace)).await?)
             || (is_named && self.may(get).await?))
     }
 
-    /// Requires `right`.
+    /// Requires `permission`.
     ///
     /// # Errors
     /// `PERMISSION_DENIED`, naming the user and the missing permission.
-    pub async fn needs(&self, right: &Right) -> Result<(), Status> {
-        if self.may(right).await? {
+    pub async fn require(&self, permission: &RbacPermission) -> Result<(), Status> {
+        if self.may(permission).await? {
             return Ok(());
         }
         let name = match self {
-            Self::Anybody { keys: _ } => "an unauthenticated client",
-            Self::Known { caller, rights: _ } => caller.user.as_str(),
+            Self::Anonymous { keys: _ } => "an unauthenticated client",
+            Self::Authenticated { caller, rights: _ } => caller.user.as_str(),
         };
-        Err(Status::permission_denied(format!("{name} is not allowed to {right}")))
+        Err(Status::permission_denied(format!("{name} is not allowed to {permission}")))
     }
 }

@@ -4,52 +4,53 @@ use std::collections::BTreeSet;
 
 use gateway_shared::api::kinds::{Capability, ObjectKind};
 use gateway_shared::reports::extension_kind::EXTENSION;
-use gateway_shared::reports::facts::nameable::Nameable;
-use gateway_shared::reports::question::{Kind, Question};
+use gateway_shared::reports::facts::nameable::VisibleObjects;
+use gateway_shared::reports::question::{ExplainKind, ExplainQuery};
 use gateway_shared::translate::decision::RouteKind;
 use tonic::Status;
 
-use super::Visitor;
-use super::authorization::Right;
+use super::Requester;
+use super::authorization::RbacPermission;
 
 /// The objects that the responses to `questions` may name.
 ///
 /// # Errors
 /// `UNAVAILABLE` when the access review fails.
-pub async fn nameable(visitor: &Visitor, questions: &[Question]) -> Result<Nameable, Status> {
-    if matches!(visitor, Visitor::Anybody { .. }) {
-        return Ok(Nameable::Everything);
+pub async fn nameable(requester: &Requester, questions: &[ExplainQuery]) -> Result<VisibleObjects, Status> {
+    if matches!(requester, Requester::Anonymous { .. }) {
+        return Ok(VisibleObjects::Everything);
     }
     // Objects of extension server kinds are never suggested, because permission for one such kind doesn't cover the
     // others. The response names the Routes that refer to the object instead.
     let kinds = questions.iter().map(|question| match question.kind {
-        EXTENSION => Kind::Route(RouteKind::Grpc),
+        EXTENSION => ExplainKind::Route(RouteKind::Grpc),
         kind => kind,
     });
     // The response for a referenced object names the objects that refer to it.
-    let is_used = questions.iter().any(|question| matches!(question.kind, Kind::Used(_)));
-    let users = Kind::every().filter(|kind| is_used && *kind != EXTENSION);
+    let is_used = questions.iter().any(|question| matches!(question.kind, ExplainKind::Used(_)));
+    let users = ExplainKind::every().filter(|kind| is_used && *kind != EXTENSION);
     // Every response names the policies that apply, and the response for a policy names the Routes it applies to.
-    let is_policy = questions.iter().any(|question| matches!(question.kind, Kind::Raw(_)));
-    let policies = Kind::all()
-        .filter(|kind| matches!(kind, Kind::Raw(_)) && *kind != EXTENSION || is_policy && kind.route().is_some());
+    let is_policy = questions.iter().any(|question| matches!(question.kind, ExplainKind::Raw(_)));
+    let policies = ExplainKind::all().filter(|kind| {
+        matches!(kind, ExplainKind::Raw(_)) && *kind != EXTENSION || is_policy && kind.route().is_some()
+    });
     let asked = kinds.chain(users).chain(policies).map(|kind| (kind.group(), kind.plural()));
     let suggested = ObjectKind::with(Capability::Suggested).map(|kind| (kind.names().group, kind.names().plural));
     let resources: BTreeSet<_> = suggested.chain(asked).collect();
     let namespaces: BTreeSet<&str> = questions.iter().map(|question| &*question.key.namespace).collect();
     let mut allowed = BTreeSet::new();
     for resource in resources {
-        if visitor.may(&Right::list_of(resource, "")).await? {
+        if requester.may(&RbacPermission::list_of(resource, "")).await? {
             allowed.insert((resource.1, None));
             continue;
         }
         for namespace in namespaces.iter().filter(|namespace| !namespace.is_empty()) {
-            if visitor.may(&Right::list_of(resource, namespace)).await? {
+            if requester.may(&RbacPermission::list_of(resource, namespace)).await? {
                 allowed.insert((resource.1, Some((*namespace).to_owned())));
             }
         }
     }
-    Ok(Nameable::Only(allowed))
+    Ok(VisibleObjects::Only(allowed))
 }
 
 #[cfg(test)]
@@ -59,25 +60,29 @@ mod tests {
     use gateway_shared::api::kubernetes::metadata::ObjectKey;
 
     use super::*;
-    use crate::access::authorization::{Answer, Rights};
+    use crate::access::authorization::{Authorizer, PendingReview};
     use crate::access::caller::Caller;
 
     /// What one who may do what `allowed` says is told of when they ask about an HTTPRoute of `shop`.
-    async fn of(allowed: &'static [&'static str]) -> Nameable {
-        let review = move |_: Caller, right: Right| -> Answer {
-            Box::pin(async move { Ok(allowed.contains(&right.to_string().as_str())) })
+    async fn nameable_with(allowed: &'static [&'static str]) -> VisibleObjects {
+        let review = move |_: Caller, permission: RbacPermission| -> PendingReview {
+            Box::pin(async move { Ok(allowed.contains(&permission.to_string().as_str())) })
         };
-        let visitor = Visitor::Known { caller: Caller::default(), rights: Rights::new(Arc::new(review)) };
-        let question =
-            Question { kind: Kind::Route(RouteKind::Http), key: ObjectKey::new("shop", "checkout"), all: false };
-        nameable(&visitor, &[question]).await.unwrap()
+        let requester =
+            Requester::Authenticated { caller: Caller::default(), rights: Authorizer::new(Arc::new(review)) };
+        let question = ExplainQuery {
+            kind: ExplainKind::Route(RouteKind::Http),
+            key: ObjectKey::new("shop", "checkout"),
+            all: false,
+        };
+        nameable(&requester, &[question]).await.unwrap()
     }
 
     #[tokio::test]
-    async fn who_may_read_one_object_is_told_the_names_of_no_other() {
-        let nothing = of(&["get httproutes.gateway.networking.k8s.io checkout in namespace shop"]).await;
-        assert_eq!(nothing, Nameable::Only(BTreeSet::new()));
-        let own = of(&[
+    async fn suggestions_name_only_objects_caller_can_list() {
+        let nothing = nameable_with(&["get httproutes.gateway.networking.k8s.io checkout in namespace shop"]).await;
+        assert_eq!(nothing, VisibleObjects::Only(BTreeSet::new()));
+        let own = nameable_with(&[
             "list httproutes.gateway.networking.k8s.io in namespace shop",
             "list services in namespace shop",
             "list gateways.gateway.networking.k8s.io in all namespaces",
@@ -90,11 +95,15 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn with_an_object_of_an_extension_server_routes_are_named_and_no_other_object_of_any_server() {
-        let review = |_: Caller, right: Right| -> Answer { Box::pin(async move { Ok(right.verb == "list") }) };
-        let visitor = Visitor::Known { caller: Caller::default(), rights: Rights::new(Arc::new(review)) };
-        let question = Question { kind: EXTENSION, key: ObjectKey::new("shop", "Mark.example.com/red"), all: false };
-        let named = nameable(&visitor, &[question]).await.unwrap();
+    async fn extension_object_report_names_routes_but_no_extension_objects() {
+        let review = |_: Caller, permission: RbacPermission| -> PendingReview {
+            Box::pin(async move { Ok(permission.verb == "list") })
+        };
+        let requester =
+            Requester::Authenticated { caller: Caller::default(), rights: Authorizer::new(Arc::new(review)) };
+        let question =
+            ExplainQuery { kind: EXTENSION, key: ObjectKey::new("shop", "Mark.example.com/red"), all: false };
+        let named = nameable(&requester, &[question]).await.unwrap();
         assert!(named.allows("httproutes", "bank") && named.allows("grpcroutes", "bank"));
         assert!(!named.allows(EXTENSION.plural(), "shop"));
     }

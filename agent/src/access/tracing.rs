@@ -3,34 +3,34 @@
 
 use std::collections::BTreeMap;
 
-use gateway_shared::reports::question::Kind;
-use gateway_shared::reports::report::{Severity, Subject};
-use gateway_shared::trace::Unclear;
+use gateway_shared::reports::question::ExplainKind;
+use gateway_shared::reports::report::{ReportedObject, Severity};
+use gateway_shared::trace::AmbiguousGateway;
 use gateway_shared::trace::report::Trace;
 use gateway_shared::trace::request::Protocol;
 use tonic::Status;
 
-use super::Visitor;
-use super::authorization::Right;
+use super::Requester;
+use super::authorization::RbacPermission;
 
 /// Prefixes of the headers that proxies trust from each other.
-const BELIEVED: [&str; 2] = ["x-forwarded-", "x-envoy-"];
+const TRUSTED_HEADER_PREFIXES: [&str; 2] = ["x-forwarded-", "x-envoy-"];
 
-/// Redacts from `trace` the names of objects that `visitor` may not read. Reading a Route is enough to see its Gateway,
+/// Redacts from `trace` the names of objects that `requester` may not read. Reading a Route is enough to see its Gateway,
 /// since the Route names it.
 ///
 /// # Errors
 /// `UNAVAILABLE` when the access review fails.
-pub async fn covered(mut trace: Trace, visitor: &Visitor) -> Result<Trace, Status> {
-    if matches!(visitor, Visitor::Anybody { .. }) {
+pub async fn redact(mut trace: Trace, requester: &Requester) -> Result<Trace, Status> {
+    if matches!(requester, Requester::Anonymous { .. }) {
         return Ok(trace);
     }
-    let mut known: BTreeMap<Subject, bool> = BTreeMap::new();
+    let mut known: BTreeMap<ReportedObject, bool> = BTreeMap::new();
     for route in &mut trace.considered {
         let Some(object) = &route.object else { continue };
         let may = match known.get(object) {
             Some(may) => *may,
-            None => visitor.may_get(object).await?,
+            None => requester.may_get(object).await?,
         };
         known.insert(object.clone(), may);
         if !may {
@@ -40,7 +40,7 @@ pub async fn covered(mut trace: Trace, visitor: &Visitor) -> Result<Trace, Statu
     }
     for filter in &mut trace.filters {
         if let Some(policy) = &filter.policy
-            && !visitor.may_get(policy).await?
+            && !requester.may_get(policy).await?
         {
             filter.policy = None;
         }
@@ -49,7 +49,7 @@ pub async fn covered(mut trace: Trace, visitor: &Visitor) -> Result<Trace, Statu
         }
     }
     if let Some(gateway) = &trace.gateway
-        && !visitor.may_get(gateway).await?
+        && !requester.may_get(gateway).await?
     {
         if trace.listener_findings.iter().any(|finding| finding.severity == Severity::Error) {
             trace.cause = trace.cause.map(|_| "details require permission to get the Gateway".to_owned());
@@ -59,7 +59,7 @@ pub async fn covered(mut trace: Trace, visitor: &Visitor) -> Result<Trace, Statu
     }
     let sees_winner = trace.winner().is_some_and(|route| route.object.is_some());
     let sees_gateway = match &trace.gateway {
-        Some(gateway) => sees_winner || visitor.may_get(gateway).await?,
+        Some(gateway) => sees_winner || requester.may_get(gateway).await?,
         None => true,
     };
     if !sees_gateway {
@@ -84,7 +84,7 @@ pub async fn covered(mut trace: Trace, visitor: &Visitor) -> Result<Trace, Statu
     for observed in &mut trace.live {
         let Some(log) = &observed.log else { continue };
         let sees = match &log.object {
-            Some(object) => visitor.may_get(object).await?,
+            Some(object) => requester.may_get(object).await?,
             None => log.cluster.is_none(),
         };
         if !sees {
@@ -96,7 +96,7 @@ pub async fn covered(mut trace: Trace, visitor: &Visitor) -> Result<Trace, Statu
     Ok(trace)
 }
 
-/// Requires that `visitor` may have the agent send this request.
+/// Requires that `requester` may have the agent send this request.
 ///
 /// A read-only request requires `get` on the matching Route, or on the Gateway if no Route matches. The visitor sees
 /// the outcome, not the content of the response. A TCP or TLS probe sends no data, and is read-only too. Other methods,
@@ -105,8 +105,8 @@ pub async fn covered(mut trace: Trace, visitor: &Visitor) -> Result<Trace, Statu
 ///
 /// # Errors
 /// `PERMISSION_DENIED` with the missing permission, `UNAVAILABLE` when the access review fails.
-pub async fn may_send(trace: &Trace, visitor: &Visitor) -> Result<(), Status> {
-    if matches!(visitor, Visitor::Anybody { .. }) {
+pub async fn may_send(trace: &Trace, requester: &Requester) -> Result<(), Status> {
+    if matches!(requester, Requester::Anonymous { .. }) {
         return Ok(());
     }
     let reads = match trace.request.protocol {
@@ -117,33 +117,41 @@ pub async fn may_send(trace: &Trace, visitor: &Visitor) -> Result<(), Status> {
         Protocol::Tcp => true,
         Protocol::Udp => false,
     };
-    let believed = |(name, _): &(String, String)| {
-        BELIEVED.iter().any(|prefix| name.starts_with(prefix)) || matches!(name.as_str(), "forwarded" | "x-real-ip")
+    let is_trusted_header = |(name, _): &(String, String)| {
+        TRUSTED_HEADER_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+            || matches!(name.as_str(), "forwarded" | "x-real-ip")
     };
-    let needed = if reads && !trace.request.headers.iter().any(believed) { Right::get } else { Right::update };
+    let needed = if reads && !trace.request.headers.iter().any(is_trusted_header) {
+        RbacPermission::get
+    } else {
+        RbacPermission::update
+    };
     // A Route that might match is treated as a match.
     let routes = trace.considered.iter().filter(|route| route.taken || route.unsure).map(|route| route.object.as_ref());
     let gateway = trace.winner().is_none().then_some(trace.gateway.as_ref());
     for object in routes.chain(gateway) {
-        let known = object.and_then(|object| Some((object, Kind::parse(&object.kind)?)));
+        let known = object.and_then(|object| Some((object, ExplainKind::parse(&object.kind)?)));
         let Some((object, kind)) = known else {
             return Err(Status::permission_denied(
                 "the request was not sent: no Route or Gateway was found to check your permissions against",
             ));
         };
-        visitor.needs(&needed(kind, &object.namespace, &object.name)).await?;
+        requester.require(&needed(kind, &object.namespace, &object.name)).await?;
     }
     Ok(())
 }
 
-/// The error for a request that could go to several Gateways. It names those that `visitor` may get.
+/// The error for a request that could go to several Gateways. It names those that `requester` may get.
 ///
 /// # Errors
 /// `UNAVAILABLE` when the access review fails.
-pub async fn unclear(Unclear(gateways): &Unclear, visitor: &Visitor) -> Result<Status, Status> {
+pub async fn ambiguous_gateway_error(
+    AmbiguousGateway(gateways): &AmbiguousGateway,
+    requester: &Requester,
+) -> Result<Status, Status> {
     let mut names = Vec::new();
     for gateway in gateways {
-        if visitor.may(&Right::get(Kind::Gateway, &gateway.namespace, &gateway.name)).await? {
+        if requester.may(&RbacPermission::get(ExplainKind::Gateway, &gateway.namespace, &gateway.name)).await? {
             names.push(gateway.to_string());
         }
     }
@@ -159,19 +167,19 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::access::authorization::{Answer, Rights};
+    use crate::access::authorization::{Authorizer, PendingReview};
     use crate::access::caller::Caller;
 
     /// One who may do what `allowed` says.
-    fn visitor(allowed: &'static [&'static str]) -> Visitor {
-        let review = move |_: Caller, right: Right| -> Answer {
-            Box::pin(async move { Ok(allowed.contains(&right.to_string().as_str())) })
+    fn requester_with(allowed: &'static [&'static str]) -> Requester {
+        let review = move |_: Caller, permission: RbacPermission| -> PendingReview {
+            Box::pin(async move { Ok(allowed.contains(&permission.to_string().as_str())) })
         };
-        Visitor::Known { caller: Caller::default(), rights: Rights::new(Arc::new(review)) }
+        Requester::Authenticated { caller: Caller::default(), rights: Authorizer::new(Arc::new(review)) }
     }
 
     /// A request that `shop/cart` takes, and `bank/vault` doesn't.
-    fn request() -> Trace {
+    fn sample_trace() -> Trace {
         let object = |kind, namespace, name| json!({"kind": kind, "namespace": namespace, "name": name});
         let route = |object, matches, taken| json!({"object": object, "rule": 0, "matches": matches, "taken": taken, "fits": taken});
         let trace = json!({
@@ -192,16 +200,16 @@ mod tests {
     }
 
     /// What one who may do what `allowed` says is told of it.
-    async fn told(allowed: &'static [&'static str]) -> String {
-        serde_json::to_string(&covered(request(), &visitor(allowed)).await.unwrap()).unwrap()
+    async fn redacted_json(allowed: &'static [&'static str]) -> String {
+        serde_json::to_string(&redact(sample_trace(), &requester_with(allowed)).await.unwrap()).unwrap()
     }
 
     #[tokio::test]
-    async fn who_may_read_a_route_has_nothing_changed_through_it() {
+    async fn unsafe_method_or_forwarded_header_needs_update_on_the_route() {
         const GET: &str = "get httproutes.gateway.networking.k8s.io cart in namespace shop";
         const UPDATE: &str = "update httproutes.gateway.networking.k8s.io cart in namespace shop";
-        let (reader, owner, nobody) = (visitor(&[GET]), visitor(&[GET, UPDATE]), visitor(&[]));
-        let mut trace = request();
+        let (reader, owner, nobody) = (requester_with(&[GET]), requester_with(&[GET, UPDATE]), requester_with(&[]));
+        let mut trace = sample_trace();
         assert!(may_send(&trace, &reader).await.is_ok() && may_send(&trace, &nobody).await.is_err());
         trace.request.headers = vec![("x-forwarded-for".to_owned(), "10.0.0.1".to_owned())];
         assert!(may_send(&trace, &reader).await.is_err() && may_send(&trace, &owner).await.is_ok());
@@ -218,7 +226,7 @@ mod tests {
         const GET: &str = "get tcproutes.gateway.networking.k8s.io cart in namespace shop";
         const UPDATE: &str = "update tcproutes.gateway.networking.k8s.io cart in namespace shop";
         const GATEWAY: &str = "get gateways.gateway.networking.k8s.io edge in namespace infra";
-        let mut trace = request();
+        let mut trace = sample_trace();
         trace.considered.last_mut().unwrap().object.as_mut().unwrap().kind = "TCPRoute".to_owned();
         for (protocol, proxy_header, wanted) in [
             (Protocol::Tcp, false, [false, true, true]),
@@ -229,7 +237,7 @@ mod tests {
             (trace.request.protocol, trace.request.proxy_header) = (protocol, proxy_header);
             let mut allowed = Vec::new();
             for permissions in [&[GATEWAY][..], &[GET], &[GET, UPDATE]] {
-                allowed.push(may_send(&trace, &visitor(permissions)).await.is_ok());
+                allowed.push(may_send(&trace, &requester_with(permissions)).await.is_ok());
             }
             assert_eq!(allowed, wanted, "{protocol:?} {proxy_header}");
         }
@@ -238,7 +246,7 @@ mod tests {
     #[tokio::test]
     async fn findings_and_policy_details_need_permission_to_get_their_object() {
         const CART: &str = "get httproutes.gateway.networking.k8s.io cart in namespace shop";
-        let mut trace = request();
+        let mut trace = sample_trace();
         let object = json!({"kind": "SecurityPolicy", "namespace": "infra", "name": "rules"});
         let finding = |cause| {
             let finding =
@@ -249,32 +257,32 @@ mod tests {
         let filter = json!({"filter": "rbac", "does": "denies", "policy": object, "details": ["of the policy"]});
         trace.filters = vec![serde_json::from_value(filter).unwrap()];
         for (allowed, wanted) in [(&[CART][..], [true, false, false]), (&[], [false; 3])] {
-            let told = serde_json::to_string(&covered(trace.clone(), &visitor(allowed)).await.unwrap()).unwrap();
+            let json = serde_json::to_string(&redact(trace.clone(), &requester_with(allowed)).await.unwrap()).unwrap();
             assert_eq!(
-                ["of the rule", "of the listener", "of the policy"].map(|it| told.contains(it)),
+                ["of the rule", "of the listener", "of the policy"].map(|it| json.contains(it)),
                 wanted,
-                "{told}"
+                "{json}"
             );
         }
     }
 
     #[tokio::test]
-    async fn what_a_proxy_logged_of_another_route_is_covered() {
+    async fn access_log_entry_of_unreadable_route_is_redacted() {
         const CART: &str = "get httproutes.gateway.networking.k8s.io cart in namespace shop";
-        let mut trace = request();
+        let mut trace = sample_trace();
         let log =
             json!({"object": {"kind": "HTTPRoute", "namespace": "bank", "name": "vault"}, "endpoint": "10.0.0.9:1"});
         let observed = json!({"proxy": "p", "log": log, "differences": ["HTTPRoute bank/vault took it"]});
         trace.live = vec![serde_json::from_value(observed).unwrap()];
-        let told = serde_json::to_string(&covered(trace, &visitor(&[CART])).await.unwrap()).unwrap();
-        assert!(!told.contains("vault") && !told.contains("10.0.0.9") && told.contains("another Route"), "{told}");
+        let json = serde_json::to_string(&redact(trace, &requester_with(&[CART])).await.unwrap()).unwrap();
+        assert!(!json.contains("vault") && !json.contains("10.0.0.9") && json.contains("another Route"), "{json}");
     }
 
     #[tokio::test]
-    async fn who_may_read_one_route_learns_of_no_other() {
-        let own = told(&["get httproutes.gateway.networking.k8s.io cart in namespace shop"]).await;
+    async fn trace_hides_routes_caller_cannot_get() {
+        let own = redacted_json(&["get httproutes.gateway.networking.k8s.io cart in namespace shop"]).await;
         assert!(own.contains("shop/cart") && own.contains("edge") && !own.contains("vault") && !own.contains("secret"));
-        let none = told(&[]).await;
+        let none = redacted_json(&[]).await;
         assert!(!none.contains("cart") && !none.contains("edge") && !none.contains("vault"), "{none}");
     }
 }

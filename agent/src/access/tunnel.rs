@@ -21,9 +21,9 @@ use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::tls::connection::Connection;
+use crate::tls::connection::TlsConnection;
 use crate::tls::incoming::handshake;
-use crate::tls::material::Current;
+use crate::tls::material::ServerConfigWatch;
 
 /// The protocol an HTTP connection is upgraded to.
 pub const PROTOCOL: &str = "gateway-agent";
@@ -37,13 +37,13 @@ pub trait Bidirectional: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Bidirectional for S {}
 
 /// A connection to the API, direct or tunneled.
-pub type ApiConnection = Connection<Box<dyn Bidirectional>>;
+pub type ApiConnection = TlsConnection<Box<dyn Bidirectional>>;
 
 /// Accepts a direct or tunneled TLS connection on `stream`.
 ///
 /// # Errors
 /// Why the upgrade or the handshake failed.
-pub async fn open(stream: TcpStream, address: SocketAddr, current: Current) -> Result<ApiConnection, String> {
+pub async fn open(stream: TcpStream, address: SocketAddr, current: ServerConfigWatch) -> Result<ApiConnection, String> {
     let mut first = [0];
     let inner: Box<dyn Bidirectional> = match stream.peek(&mut first).await {
         Ok(1) if first == [TLS_HANDSHAKE] => Box::new(stream),
@@ -64,7 +64,7 @@ async fn upgraded(stream: TcpStream) -> Result<Upgraded, String> {
             let sender = sender.lock().unwrap_or_else(PoisonError::into_inner).take()?;
             sender.send(upgrade).ok()
         });
-        std::future::ready(Ok::<_, Infallible>(answer(taken.is_some())))
+        std::future::ready(Ok::<_, Infallible>(upgrade_response(taken.is_some())))
     });
     let connection = hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service);
     // The task ends on upgrade, when the connection closes, or when this future is dropped.
@@ -81,7 +81,7 @@ fn wants_tunnel(headers: &HeaderMap) -> bool {
     has(UPGRADE, PROTOCOL) && has(CONNECTION, "upgrade")
 }
 
-fn answer(tunnel: bool) -> Response<Full<Bytes>> {
+fn upgrade_response(tunnel: bool) -> Response<Full<Bytes>> {
     let text = if tunnel { "" } else { "This port serves the API for `kubectl gateway`\n" };
     let mut answer = Response::new(Full::new(Bytes::from_static(text.as_bytes())));
     if tunnel {
@@ -99,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_tunnel_has_to_be_asked_for_by_name() {
+    fn tunnel_needs_upgrade_header_with_the_agent_protocol() {
         let headers = |upgrade: &'static str, connection: &'static str| {
             let mut headers = HeaderMap::new();
             headers.insert(UPGRADE, upgrade.parse().unwrap());

@@ -13,7 +13,7 @@ use tokio_rustls::rustls::crypto::ring;
 const VALID_FOR: Duration = Duration::from_hours(24 * 365 * 5);
 
 /// How far certificates are backdated, to allow for clock skew.
-const VALID_BEFORE: Duration = Duration::from_hours(24);
+const BACKDATE_BY: Duration = Duration::from_hours(24);
 
 /// The OID of the `serialNumber` attribute, which distinguishes CAs of the same name.
 const SERIAL_NUMBER: &[u64] = &[2, 5, 4, 5];
@@ -23,7 +23,7 @@ pub const SERVICE: &str = CONTROL_PLANE;
 
 /// The component that a certificate is issued to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Holder {
+pub enum CertificateOwner {
     /// The control plane.
     Server,
     /// The proxies.
@@ -32,7 +32,7 @@ pub enum Holder {
     RateLimit,
 }
 
-impl Holder {
+impl CertificateOwner {
     /// All holders, starting with the server, which the others trust.
     pub const ALL: [Self; 3] = [Self::Server, Self::Proxy, Self::RateLimit];
 
@@ -55,7 +55,7 @@ impl Holder {
 
 /// Where the control plane is.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Place {
+pub struct ControlPlaneLocation {
     /// The namespace of the control plane.
     pub namespace: String,
     /// The cluster's DNS domain.
@@ -64,18 +64,18 @@ pub struct Place {
     pub local: bool,
 }
 
-impl Place {
+impl ControlPlaneLocation {
     /// The DNS names of `holder`.
-    pub fn names(&self, holder: Holder) -> Vec<String> {
+    pub fn names(&self, holder: CertificateOwner) -> Vec<String> {
         let Self { namespace, dns_domain, local } = self;
         let mut names = match holder {
-            Holder::Server => vec![
+            CertificateOwner::Server => vec![
                 SERVICE.to_owned(),
                 format!("{SERVICE}.{namespace}"),
                 format!("{SERVICE}.{namespace}.svc"),
                 format!("{SERVICE}.{namespace}.svc.{dns_domain}"),
             ],
-            Holder::Proxy | Holder::RateLimit => vec![format!("*.{namespace}")],
+            CertificateOwner::Proxy | CertificateOwner::RateLimit => vec![format!("*.{namespace}")],
         };
         if *local {
             names.push("localhost".to_owned());
@@ -86,14 +86,14 @@ impl Place {
 
 /// A certificate and its key, in PEM.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Pair {
+pub struct CertificatePair {
     /// The certificate.
     pub certificate: String,
     /// The key.
     pub key: String,
 }
 
-impl std::fmt::Debug for Pair {
+impl std::fmt::Debug for CertificatePair {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Pair").field("certificate", &self.certificate).finish_non_exhaustive()
     }
@@ -103,13 +103,13 @@ impl std::fmt::Debug for Pair {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GeneratedCertificates {
     /// The CA certificate, in PEM.
-    pub authority: String,
+    pub ca_certificate: String,
     /// The certificate of the control plane.
-    pub server: Pair,
+    pub server: CertificatePair,
     /// The certificate of proxies.
-    pub proxy: Pair,
+    pub proxy: CertificatePair,
     /// The certificate of the rate limit service.
-    pub rate_limit: Pair,
+    pub rate_limit: CertificatePair,
 }
 
 impl GeneratedCertificates {
@@ -117,23 +117,23 @@ impl GeneratedCertificates {
     ///
     /// # Errors
     /// When a name is invalid in a certificate, or the random number generator fails.
-    pub fn make(place: &Place, now: SystemTime) -> anyhow::Result<Self> {
-        let authority = authority(now)?;
+    pub fn generate(place: &ControlPlaneLocation, now: SystemTime) -> anyhow::Result<Self> {
+        let authority = generate_ca(now)?;
         let pair = |holder| pair(place, holder, now, &authority.issuer);
         Ok(Self {
-            server: pair(Holder::Server)?,
-            proxy: pair(Holder::Proxy)?,
-            rate_limit: pair(Holder::RateLimit)?,
-            authority: authority.certificate,
+            server: pair(CertificateOwner::Server)?,
+            proxy: pair(CertificateOwner::Proxy)?,
+            rate_limit: pair(CertificateOwner::RateLimit)?,
+            ca_certificate: authority.certificate,
         })
     }
 
     /// The certificate and key of `holder`.
-    pub const fn pair(&self, holder: Holder) -> &Pair {
+    pub const fn pair(&self, holder: CertificateOwner) -> &CertificatePair {
         match holder {
-            Holder::Server => &self.server,
-            Holder::Proxy => &self.proxy,
-            Holder::RateLimit => &self.rate_limit,
+            CertificateOwner::Server => &self.server,
+            CertificateOwner::Proxy => &self.proxy,
+            CertificateOwner::RateLimit => &self.rate_limit,
         }
     }
 }
@@ -148,12 +148,12 @@ pub fn random_secret() -> anyhow::Result<Vec<u8>> {
     Ok(secret)
 }
 
-struct Authority {
+struct GeneratedCa {
     certificate: String,
     issuer: Issuer<'static, KeyPair>,
 }
 
-fn authority(now: SystemTime) -> anyhow::Result<Authority> {
+fn generate_ca(now: SystemTime) -> anyhow::Result<GeneratedCa> {
     let (serial, shown) = serial()?;
     let mut params = params(SERVICE, now)?;
     params.distinguished_name.push(DnType::CustomDnType(SERIAL_NUMBER.to_vec()), shown);
@@ -163,10 +163,15 @@ fn authority(now: SystemTime) -> anyhow::Result<Authority> {
         vec![KeyUsagePurpose::DigitalSignature, KeyUsagePurpose::KeyEncipherment, KeyUsagePurpose::KeyCertSign];
     let key = KeyPair::generate()?;
     let certificate = params.self_signed(&key)?.pem();
-    Ok(Authority { certificate, issuer: Issuer::new(params, key) })
+    Ok(GeneratedCa { certificate, issuer: Issuer::new(params, key) })
 }
 
-fn pair(place: &Place, holder: Holder, now: SystemTime, issuer: &Issuer<'_, KeyPair>) -> anyhow::Result<Pair> {
+fn pair(
+    place: &ControlPlaneLocation,
+    holder: CertificateOwner,
+    now: SystemTime,
+    issuer: &Issuer<'_, KeyPair>,
+) -> anyhow::Result<CertificatePair> {
     let mut params = params(holder.common_name(), now)?;
     params.subject_alt_names = CertificateParams::new(place.names(holder))?.subject_alt_names;
     params.serial_number = Some(serial()?.0);
@@ -179,7 +184,7 @@ fn pair(place: &Place, holder: Holder, now: SystemTime, issuer: &Issuer<'_, KeyP
     ];
     let key = KeyPair::generate()?;
     let certificate = params.signed_by(&key, issuer)?.pem();
-    Ok(Pair { certificate, key: key.serialize_pem() })
+    Ok(CertificatePair { certificate, key: key.serialize_pem() })
 }
 
 /// The parameters common to all certificates.
@@ -187,7 +192,7 @@ fn params(common_name: &str, now: SystemTime) -> anyhow::Result<CertificateParam
     let now = now.duration_since(SystemTime::UNIX_EPOCH)?;
     let epoch = date_time_ymd(1970, 1, 1);
     let mut params = CertificateParams::default();
-    params.not_before = epoch + now.saturating_sub(VALID_BEFORE);
+    params.not_before = epoch + now.saturating_sub(BACKDATE_BY);
     params.not_after = epoch + now + VALID_FOR;
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, common_name);

@@ -2,27 +2,27 @@
 
 use std::path::PathBuf;
 
-use super::authority::{Holder, random_secret};
-use super::plan::Existing;
+use super::authority::{CertificateOwner, random_secret};
+use super::plan::ExistingCertificates;
 use crate::program::private_files::replace;
-use crate::tls::material::Material;
+use crate::tls::material::TlsFiles;
 
 /// The folder of the secret for OIDC, and its file.
 const OIDC: (&str, &str) = ("envoy-oidc-hmac", "hmac-secret");
 
 /// A folder of certificates.
 #[derive(Clone, Debug)]
-pub struct Folder {
+pub struct CertificateFolder {
     /// The folder, such as `~/.config/envoy-gateway/certs`.
     pub path: PathBuf,
 }
 
-impl Folder {
+impl CertificateFolder {
     /// The existing certificates. Unreadable files count as missing.
-    pub fn read(&self) -> Existing {
-        let read = |holder: Holder| Some((holder, Material::read(&self.path.join(holder.secret())).ok()?));
-        Existing {
-            certificates: Holder::ALL.into_iter().filter_map(read).collect(),
+    pub fn read(&self) -> ExistingCertificates {
+        let read = |holder: CertificateOwner| Some((holder, TlsFiles::read(&self.path.join(holder.secret())).ok()?));
+        ExistingCertificates {
+            certificates: CertificateOwner::ALL.into_iter().filter_map(read).collect(),
             oidc: self.path.join(OIDC.0).join(OIDC.1).exists(),
         }
     }
@@ -31,8 +31,8 @@ impl Folder {
     ///
     /// # Errors
     /// When a file can't be written.
-    pub fn write(&self, holder: Holder, material: &Material) -> anyhow::Result<()> {
-        let Material { certificate, key, authorities } = material;
+    pub fn write(&self, holder: CertificateOwner, material: &TlsFiles) -> anyhow::Result<()> {
+        let TlsFiles { certificate, key, authorities } = material;
         let folder = self.path.join(holder.secret());
         replace(&folder, "ca.crt", authorities)?;
         replace(&folder, "tls.key", key)?;
@@ -59,16 +59,16 @@ mod tests {
     use std::time::SystemTime;
 
     use super::*;
-    use crate::certificates::authority::{GeneratedCertificates, Place};
+    use crate::certificates::authority::{ControlPlaneLocation, GeneratedCertificates};
     use crate::certificates::plan::plan;
 
     #[test]
-    fn what_is_written_is_read_again_and_nobody_else_may_read_it() {
+    fn certificates_round_trip_and_key_file_has_mode_0600() {
         let directory = tempfile::tempdir().unwrap();
-        let folder = Folder { path: directory.path().join("certs") };
-        assert_eq!(folder.read(), Existing::default());
-        let place = Place { namespace: "eg".into(), dns_domain: "cluster.local".into(), local: true };
-        let fresh = GeneratedCertificates::make(&place, SystemTime::now()).unwrap();
+        let folder = CertificateFolder { path: directory.path().join("certs") };
+        assert_eq!(folder.read(), ExistingCertificates::default());
+        let place = ControlPlaneLocation { namespace: "eg".into(), dns_domain: "cluster.local".into(), local: true };
+        let fresh = GeneratedCertificates::generate(&place, SystemTime::now()).unwrap();
         let plan = plan(&folder.read(), &fresh, false, SystemTime::now());
         for (holder, material) in &plan.steps[0].writes {
             folder.write(*holder, material).unwrap();

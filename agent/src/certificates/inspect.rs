@@ -10,11 +10,11 @@ use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::sign::CertifiedKey;
 use x509_parser::prelude::{FromDer as _, GeneralName, X509Certificate};
 
-use super::authority::{Holder, SERVICE};
-use crate::tls::material::{Material, certificates};
+use super::authority::{CertificateOwner, SERVICE};
+use crate::tls::material::{TlsFiles, certificates};
 
 /// A certificate that expires within this time counts as expiring soon.
-pub const NEAR: Duration = Duration::from_hours(24 * 30);
+pub const EXPIRY_WARNING: Duration = Duration::from_hours(24 * 30);
 
 /// A certificate that can be used.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,35 +22,38 @@ pub struct ValidCertificate {
     /// The CAs in its `ca.crt` that signed it, in PEM.
     pub issuers: Vec<String>,
     /// When it expires.
-    pub ends: SystemTime,
+    pub expires_at: SystemTime,
 }
 
 /// Validates the stored certificate, key and CAs of `holder`.
 ///
 /// # Errors
 /// Why they can't be used.
-pub fn inspect(material: &Material, holder: Holder, now: SystemTime) -> Result<ValidCertificate, String> {
-    let Material { certificate, key, authorities } = material;
+pub fn inspect(material: &TlsFiles, holder: CertificateOwner, now: SystemTime) -> Result<ValidCertificate, String> {
+    let TlsFiles { certificate, key, authorities } = material;
     let chain = certificates(certificate).map_err(|why| format!("tls.crt: {why}"))?;
-    let Some((leaf, between)) = chain.split_first() else { return Err("tls.crt is empty".to_owned()) };
+    let Some((leaf, intermediates)) = chain.split_first() else { return Err("tls.crt is empty".to_owned()) };
     let (_, parsed) = X509Certificate::from_der(leaf).map_err(|error| format!("tls.crt: {error}"))?;
-    let ends = moment(parsed.validity().not_after.timestamp());
-    if ends <= now {
-        return Err(format!("tls.crt expired {} ago", days(now, ends)));
+    let expires_at = from_unix_seconds(parsed.validity().not_after.timestamp());
+    if expires_at <= now {
+        return Err(format!("tls.crt expired {} ago", days(now, expires_at)));
     }
-    if holder == Holder::Server && !dns_names(&parsed).any(|name| name == SERVICE) {
+    if holder == CertificateOwner::Server && !dns_names(&parsed).any(|name| name == SERVICE) {
         return Err(format!("tls.crt is not valid for {SERVICE}, the DNS name that proxies verify"));
     }
     let key = PrivateKeyDer::from_pem_slice(key).map_err(|error| format!("tls.key: {error}"))?;
     CertifiedKey::from_der(chain.clone(), key, &ring::default_provider())
         .map_err(|error| format!("tls.key does not match tls.crt: {error}"))?;
     let trusted = certificates(authorities).map_err(|why| format!("ca.crt: {why}"))?;
-    let issuers: Vec<String> =
-        trusted.iter().filter(|authority| signed(authority, leaf, between, now)).map(|it| to_pem(it)).collect();
+    let issuers: Vec<String> = trusted
+        .iter()
+        .filter(|authority| chains_to(authority, leaf, intermediates, now))
+        .map(|it| to_pem(it))
+        .collect();
     if issuers.is_empty() {
         return Err("tls.crt is not signed by any CA in ca.crt".to_owned());
     }
-    Ok(ValidCertificate { issuers, ends })
+    Ok(ValidCertificate { issuers, expires_at })
 }
 
 /// The whole days between two times, as text such as "3 days".
@@ -60,10 +63,10 @@ pub fn days(later: SystemTime, earlier: SystemTime) -> String {
 }
 
 /// Whether `leaf` chains to `authority`.
-fn signed(
+fn chains_to(
     authority: &CertificateDer<'static>,
     leaf: &CertificateDer<'_>,
-    between: &[CertificateDer<'_>],
+    intermediates: &[CertificateDer<'_>],
     now: SystemTime,
 ) -> bool {
     let mut roots = RootCertStore::empty();
@@ -75,7 +78,7 @@ fn signed(
         return false;
     };
     let now = UnixTime::since_unix_epoch(now.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default());
-    verifier.verify_client_cert(leaf, between, now).is_ok()
+    verifier.verify_client_cert(leaf, intermediates, now).is_ok()
 }
 
 fn dns_names<'a>(certificate: &'a X509Certificate<'a>) -> impl Iterator<Item = &'a str> {
@@ -86,7 +89,7 @@ fn dns_names<'a>(certificate: &'a X509Certificate<'a>) -> impl Iterator<Item = &
     })
 }
 
-fn moment(seconds: i64) -> SystemTime {
+fn from_unix_seconds(seconds: i64) -> SystemTime {
     SystemTime::UNIX_EPOCH + Duration::from_secs(u64::try_from(seconds).unwrap_or_default())
 }
 

@@ -15,18 +15,18 @@ use std::time::SystemTime;
 
 use anyhow::{Context as _, ensure};
 
-use self::authority::{GeneratedCertificates, Holder, Place};
-use self::folder::Folder;
-use self::plan::{Existing, Finding, Plan, State, Step};
-use self::secrets::{Cluster, Webhook};
+use self::authority::{CertificateOwner, ControlPlaneLocation, GeneratedCertificates};
+use self::folder::CertificateFolder;
+use self::plan::{CertgenPlan, CertgenStep, CertificateFinding, CertificateState, ExistingCertificates};
+use self::secrets::{CertificateSecrets, WebhookPatch};
 use crate::cluster::ClusterSettings;
 use crate::program::args::Certgen;
-use crate::program::settings::Surroundings;
+use crate::program::settings::ProcessEnvironment;
 
 /// Where certificates are kept.
-enum Store {
-    Cluster(Cluster),
-    Folder(Folder),
+enum CertificateStore {
+    Cluster(CertificateSecrets),
+    Folder(CertificateFolder),
 }
 
 /// Generates missing certificates, replaces existing ones with `--overwrite`, and reports problems with the rest.
@@ -34,9 +34,9 @@ enum Store {
 /// # Errors
 /// When a read or write fails, or an unusable certificate is left in place. In the latter case everything else has been
 /// written.
-pub async fn run(asked: &Certgen, surroundings: &Surroundings) -> anyhow::Result<()> {
-    let Certgen { local, config_home, overwrite, disable_topology_injector, settle } = asked;
-    let place = Place {
+pub async fn run(args: &Certgen, surroundings: &ProcessEnvironment) -> anyhow::Result<()> {
+    let Certgen { local, config_home, overwrite, disable_topology_injector, settle } = args;
+    let place = ControlPlaneLocation {
         namespace: surroundings
             .namespace
             .clone()
@@ -45,70 +45,76 @@ pub async fn run(asked: &Certgen, surroundings: &Surroundings) -> anyhow::Result
         local: *local,
     };
     let store = if *local {
-        Store::Folder(Folder { path: config_home_of(config_home.as_ref(), surroundings)?.join("certs") })
+        CertificateStore::Folder(CertificateFolder {
+            path: config_home_of(config_home.as_ref(), surroundings)?.join("certs"),
+        })
     } else {
-        Store::Cluster(Cluster { client: ClusterSettings::client().await?, namespace: place.namespace.clone() })
+        CertificateStore::Cluster(CertificateSecrets {
+            client: ClusterSettings::client().await?,
+            namespace: place.namespace.clone(),
+        })
     };
     let now = SystemTime::now();
-    let Plan { steps, make_oidc, findings } =
-        plan::plan(&store.read().await?, &GeneratedCertificates::make(&place, now)?, *overwrite, now);
-    for Finding { holder, state, text } in &findings {
-        let sign = if *state == State::Good { "·" } else { "‼" };
-        say(&format!("{sign} {}: {text}", store.name(*holder)));
+    let CertgenPlan { steps, make_oidc, findings } =
+        plan::plan(&store.read().await?, &GeneratedCertificates::generate(&place, now)?, *overwrite, now);
+    for CertificateFinding { holder, state, text } in &findings {
+        let sign = if *state == CertificateState::Good { "·" } else { "‼" };
+        print_line(&format!("{sign} {}: {text}", store.name(*holder)));
     }
     if make_oidc {
         store.write_oidc().await?;
-        say("✓ OIDC HMAC secret created");
+        print_line("✓ OIDC HMAC secret created");
     }
     let pauses = steps.len().saturating_sub(1);
-    for (position, Step { what, writes }) in steps.into_iter().enumerate() {
+    for (position, CertgenStep { message, writes }) in steps.into_iter().enumerate() {
         for (holder, material) in writes {
             store.write(holder, &material).await?;
         }
-        store.tell_others(*disable_topology_injector).await?;
-        say(&format!("✓ {what}"));
+        store.publish_ca(*disable_topology_injector).await?;
+        print_line(&format!("✓ {message}"));
         if position < pauses {
-            say(&format!("… waiting {} s for the change to propagate", settle.as_secs()));
+            print_line(&format!("… waiting {} s for the change to propagate", settle.as_secs()));
             tokio::time::sleep(*settle).await;
         }
     }
     // Even if nothing was written now: the ConfigMap or the webhook may have lost the CA since an earlier run.
-    store.tell_others(*disable_topology_injector).await?;
-    let unusable = findings.iter().filter(|finding| finding.state == State::Unusable);
+    store.publish_ca(*disable_topology_injector).await?;
+    let unusable = findings.iter().filter(|finding| finding.state == CertificateState::Unusable);
     let unusable: Vec<_> =
         unusable.map(|finding| format!("{}: {}", store.name(finding.holder), finding.text)).collect();
     ensure!(unusable.is_empty(), "{}", unusable.join("; "));
     Ok(())
 }
 
-fn say(line: &str) {
+fn print_line(line: &str) {
     println!("{line}");
 }
 
 /// The key for OIDC cookies of a standalone agent: the one from `certgen --local`, else one that is generated once in the
 /// state directory.
 pub fn standalone_oidc_key(state: Option<&std::path::Path>) -> Option<Vec<u8>> {
-    let of_certgen = config_home_of(None, &Surroundings::of_process()).map(|home| Folder { path: home.join("certs") });
+    let of_certgen = config_home_of(None, &ProcessEnvironment::of_process())
+        .map(|home| CertificateFolder { path: home.join("certs") });
     of_certgen.ok().and_then(|folder| folder.read_oidc()).or_else(|| {
-        let own = Folder { path: state?.to_owned() };
+        let own = CertificateFolder { path: state?.to_owned() };
         own.read_oidc().or_else(|| own.write_oidc().ok().and_then(|()| own.read_oidc()))
     })
 }
 
-fn config_home_of(told: Option<&PathBuf>, surroundings: &Surroundings) -> anyhow::Result<PathBuf> {
+fn config_home_of(flag: Option<&PathBuf>, surroundings: &ProcessEnvironment) -> anyhow::Result<PathBuf> {
     let home = || surroundings.home.as_ref().map(|home| home.join(".config/envoy-gateway"));
-    told.cloned().or_else(home).context("HOME is not set: pass a directory with --config-home")
+    flag.cloned().or_else(home).context("HOME is not set: pass a directory with --config-home")
 }
 
-impl Store {
-    async fn read(&self) -> anyhow::Result<Existing> {
+impl CertificateStore {
+    async fn read(&self) -> anyhow::Result<ExistingCertificates> {
         match self {
             Self::Cluster(cluster) => cluster.read().await,
             Self::Folder(folder) => Ok(folder.read()),
         }
     }
 
-    async fn write(&self, holder: Holder, material: &crate::tls::material::Material) -> anyhow::Result<()> {
+    async fn write(&self, holder: CertificateOwner, material: &crate::tls::material::TlsFiles) -> anyhow::Result<()> {
         match self {
             Self::Cluster(cluster) => cluster.write(holder, material).await,
             Self::Folder(folder) => folder.write(holder, material),
@@ -123,21 +129,21 @@ impl Store {
     }
 
     /// Publishes the CA for clients that don't read the Secrets: in a ConfigMap and in the webhook configuration.
-    async fn tell_others(&self, but_not_the_webhook: bool) -> anyhow::Result<()> {
+    async fn publish_ca(&self, skip_webhook: bool) -> anyhow::Result<()> {
         let Self::Cluster(cluster) = self else { return Ok(()) };
-        match cluster.publish_authority().await {
-            Ok(true) => say(&format!("✓ CA certificate published in the ConfigMap {}", secrets::AUTHORITY_CONFIG_MAP)),
+        match cluster.publish_ca().await {
+            Ok(true) => print_line(&format!("✓ CA certificate published in the ConfigMap {}", secrets::CA_CONFIG_MAP)),
             Ok(false) => {}
             // Envoys don't need the ConfigMap, so missing RBAC for it must not block their certificates.
-            Err(error) => say(&format!("‼ {error:#}; `kubectl gateway` can't verify the agent's certificate")),
+            Err(error) => print_line(&format!("‼ {error:#}; `kubectl gateway` can't verify the agent's certificate")),
         }
-        if !but_not_the_webhook && cluster.patch_webhook().await? == Webhook::Patched {
-            say("✓ CA bundle of the topology webhook updated");
+        if !skip_webhook && cluster.patch_webhook().await? == WebhookPatch::Patched {
+            print_line("✓ CA bundle of the topology webhook updated");
         }
         Ok(())
     }
 
-    fn name(&self, holder: Holder) -> String {
+    fn name(&self, holder: CertificateOwner) -> String {
         match self {
             Self::Cluster(cluster) => format!("Secret {}/{}", cluster.namespace, holder.secret()),
             Self::Folder(folder) => folder.path.join(holder.secret()).display().to_string(),
@@ -152,7 +158,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn what_nobody_can_use_is_an_error_after_the_rest_was_made() {
+    async fn certgen_creates_missing_certificates_then_fails_on_invalid_one() {
         let directory = tempfile::tempdir().unwrap();
         let asked = |overwrite| Certgen {
             local: true,
@@ -161,7 +167,7 @@ mod tests {
             disable_topology_injector: true,
             settle: Duration::ZERO,
         };
-        let surroundings = Surroundings::default();
+        let surroundings = ProcessEnvironment::default();
         run(&asked(false), &surroundings).await.unwrap();
         let certs = directory.path().join("certs");
         std::fs::write(certs.join("envoy/tls.key"), "none").unwrap();

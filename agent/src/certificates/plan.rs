@@ -7,132 +7,150 @@
 use std::collections::BTreeMap;
 use std::time::SystemTime;
 
-use super::authority::{GeneratedCertificates, Holder, Pair};
-use super::inspect::{NEAR, ValidCertificate, days, inspect};
-use crate::tls::material::Material;
+use super::authority::{CertificateOwner, CertificatePair, GeneratedCertificates};
+use super::inspect::{EXPIRY_WARNING, ValidCertificate, days, inspect};
+use crate::tls::material::TlsFiles;
 
 /// The certificates and secret that already exist.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Existing {
+pub struct ExistingCertificates {
     /// The certificates, by holder.
-    pub certificates: BTreeMap<Holder, Material>,
+    pub certificates: BTreeMap<CertificateOwner, TlsFiles>,
     /// Whether there is a secret for OIDC.
     pub oidc: bool,
 }
 
 /// What to do.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Plan {
+pub struct CertgenPlan {
     /// The steps. All pods must have loaded one step's files before the next step starts.
-    pub steps: Vec<Step>,
+    pub steps: Vec<CertgenStep>,
     /// Whether the secret for OIDC has to be made, in the first step.
     pub make_oidc: bool,
     /// Findings about the existing certificates.
-    pub findings: Vec<Finding>,
+    pub findings: Vec<CertificateFinding>,
 }
 
 /// The writes of one step.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Step {
+pub struct CertgenStep {
     /// Its progress message.
-    pub what: &'static str,
+    pub message: &'static str,
     /// The certificates to write, by holder.
-    pub writes: BTreeMap<Holder, Material>,
+    pub writes: BTreeMap<CertificateOwner, TlsFiles>,
 }
 
 /// A finding about an existing certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Finding {
+pub struct CertificateFinding {
     /// Whose certificate it is about.
-    pub holder: Holder,
+    pub holder: CertificateOwner,
     /// How bad it is.
-    pub state: State,
+    pub state: CertificateState,
     /// The message.
     pub text: String,
 }
 
 /// The state of a certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum State {
+pub enum CertificateState {
     /// Valid, or being replaced.
     Good,
     /// It expires soon.
-    Near,
+    ExpiresSoon,
     /// Unusable, and left in place.
     Unusable,
 }
 
 /// Plans the writes. With `overwrite`, valid certificates are replaced too.
-pub fn plan(existing: &Existing, fresh: &GeneratedCertificates, overwrite: bool, now: SystemTime) -> Plan {
-    let mut sound: BTreeMap<Holder, ValidCertificate> = BTreeMap::new();
+pub fn plan(
+    existing: &ExistingCertificates,
+    fresh: &GeneratedCertificates,
+    overwrite: bool,
+    now: SystemTime,
+) -> CertgenPlan {
+    let mut valid: BTreeMap<CertificateOwner, ValidCertificate> = BTreeMap::new();
     let mut create = Vec::new();
     let mut findings = Vec::new();
-    for holder in Holder::ALL {
+    for holder in CertificateOwner::ALL {
         match existing.certificates.get(&holder).map(|material| inspect(material, holder, now)) {
             None => create.push(holder),
             Some(Ok(found)) => {
-                findings.push(verdict(holder, &found, overwrite, now));
-                sound.insert(holder, found);
+                findings.push(expiry_finding(holder, &found, overwrite, now));
+                valid.insert(holder, found);
             }
             Some(Err(text)) if overwrite => {
-                findings.push(Finding { holder, state: State::Good, text: format!("{text}; replacing it") });
+                findings.push(CertificateFinding {
+                    holder,
+                    state: CertificateState::Good,
+                    text: format!("{text}; replacing it"),
+                });
                 create.push(holder);
             }
-            Some(Err(text)) => findings.push(Finding {
+            Some(Err(text)) => findings.push(CertificateFinding {
                 holder,
-                state: State::Unusable,
+                state: CertificateState::Unusable,
                 text: format!("{text}; not changed: replace it with --overwrite"),
             }),
         }
     }
-    let steps = steps(existing, fresh, &sound, &create, overwrite);
-    Plan { steps, make_oidc: !existing.oidc, findings }
+    let steps = steps(existing, fresh, &valid, &create, overwrite);
+    CertgenPlan { steps, make_oidc: !existing.oidc, findings }
 }
 
-fn verdict(holder: Holder, found: &ValidCertificate, overwrite: bool, now: SystemTime) -> Finding {
-    let rest = days(found.ends, now);
-    let near = found.ends <= now + NEAR;
+fn expiry_finding(
+    holder: CertificateOwner,
+    found: &ValidCertificate,
+    overwrite: bool,
+    now: SystemTime,
+) -> CertificateFinding {
+    let rest = days(found.expires_at, now);
+    let near = found.expires_at <= now + EXPIRY_WARNING;
     let text = match (overwrite, near) {
         (true, _) => format!("valid for {rest}; replacing it"),
         (false, false) => format!("kept, valid for {rest}"),
         (false, true) => format!("kept, but expires in {rest}: replace it with --overwrite"),
     };
-    Finding { holder, state: if near && !overwrite { State::Near } else { State::Good }, text }
+    CertificateFinding {
+        holder,
+        state: if near && !overwrite { CertificateState::ExpiresSoon } else { CertificateState::Good },
+        text,
+    }
 }
 
 fn steps(
-    existing: &Existing,
+    existing: &ExistingCertificates,
     fresh: &GeneratedCertificates,
-    sound: &BTreeMap<Holder, ValidCertificate>,
-    create: &[Holder],
+    valid: &BTreeMap<CertificateOwner, ValidCertificate>,
+    create: &[CertificateOwner],
     overwrite: bool,
-) -> Vec<Step> {
+) -> Vec<CertgenStep> {
     let mut steps = Vec::new();
-    if create.is_empty() && (sound.is_empty() || !overwrite) {
+    if create.is_empty() && (valid.is_empty() || !overwrite) {
         return steps;
     }
-    let all = || create.iter().copied().chain(sound.keys().copied());
-    let both = bundle(fresh, sound);
+    let all = || create.iter().copied().chain(valid.keys().copied());
+    let both = bundle(fresh, valid);
     let created = create.iter().map(|holder| (*holder, signed_by(fresh, *holder, &both)));
-    let taught = sound.keys().filter_map(|holder| {
+    let with_new_ca = valid.keys().filter_map(|holder| {
         let kept = existing.certificates.get(holder)?;
-        Some((*holder, Material { authorities: both.clone().into_bytes(), ..kept.clone() }))
+        Some((*holder, TlsFiles { authorities: both.clone().into_bytes(), ..kept.clone() }))
     });
-    let what = if sound.is_empty() { "certificates created" } else { "new CA trusted alongside the old CA" };
-    steps.push(Step { what, writes: created.chain(taught).collect() });
-    if overwrite && !sound.is_empty() {
-        let replaced = sound.keys().map(|holder| (*holder, signed_by(fresh, *holder, &both)));
-        steps.push(Step { what: "certificates replaced", writes: replaced.collect() });
-        let alone = all().map(|holder| (holder, signed_by(fresh, holder, &fresh.authority)));
-        steps.push(Step { what: "old CA removed", writes: alone.collect() });
+    let message = if valid.is_empty() { "certificates created" } else { "new CA trusted alongside the old CA" };
+    steps.push(CertgenStep { message, writes: created.chain(with_new_ca).collect() });
+    if overwrite && !valid.is_empty() {
+        let replaced = valid.keys().map(|holder| (*holder, signed_by(fresh, *holder, &both)));
+        steps.push(CertgenStep { message: "certificates replaced", writes: replaced.collect() });
+        let alone = all().map(|holder| (holder, signed_by(fresh, holder, &fresh.ca_certificate)));
+        steps.push(CertgenStep { message: "old CA removed", writes: alone.collect() });
     }
     steps
 }
 
 /// A bundle of the new CA and the CAs that signed the certificates in use.
-fn bundle(fresh: &GeneratedCertificates, sound: &BTreeMap<Holder, ValidCertificate>) -> String {
-    let mut authorities = vec![fresh.authority.as_str()];
-    for issuer in sound.values().flat_map(|sound| &sound.issuers) {
+fn bundle(fresh: &GeneratedCertificates, valid: &BTreeMap<CertificateOwner, ValidCertificate>) -> String {
+    let mut authorities = vec![fresh.ca_certificate.as_str()];
+    for issuer in valid.values().flat_map(|valid| &valid.issuers) {
         if !authorities.contains(&issuer.as_str()) {
             authorities.push(issuer);
         }
@@ -140,9 +158,9 @@ fn bundle(fresh: &GeneratedCertificates, sound: &BTreeMap<Holder, ValidCertifica
     authorities.concat()
 }
 
-fn signed_by(fresh: &GeneratedCertificates, holder: Holder, authorities: &str) -> Material {
-    let Pair { certificate, key } = fresh.pair(holder);
-    Material {
+fn signed_by(fresh: &GeneratedCertificates, holder: CertificateOwner, authorities: &str) -> TlsFiles {
+    let CertificatePair { certificate, key } = fresh.pair(holder);
+    TlsFiles {
         certificate: certificate.clone().into_bytes(),
         key: key.clone().into_bytes(),
         authorities: authorities.as_bytes().to_vec(),
@@ -154,7 +172,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::certificates::authority::Place;
+    use crate::certificates::authority::ControlPlaneLocation;
 
     /// Now, in whole seconds as certificates count.
     fn now() -> SystemTime {
@@ -163,45 +181,45 @@ mod tests {
     }
 
     fn fresh(now: SystemTime) -> GeneratedCertificates {
-        let place =
-            Place { namespace: "envoy-gateway-system".into(), dns_domain: "cluster.local".into(), local: false };
-        GeneratedCertificates::make(&place, now).unwrap()
+        let place = ControlPlaneLocation {
+            namespace: "envoy-gateway-system".into(),
+            dns_domain: "cluster.local".into(),
+            local: false,
+        };
+        GeneratedCertificates::generate(&place, now).unwrap()
     }
 
-    fn apply(existing: &mut Existing, step: &Step) {
+    fn apply(existing: &mut ExistingCertificates, step: &CertgenStep) {
         existing.certificates.extend(step.writes.clone());
     }
 
     /// Who trusts whom: a holder accepts every certificate signed by an authority of its bundle.
-    fn trusts(who: &Material, whom: &Material, now: SystemTime) -> bool {
-        let crossed = Material { authorities: who.authorities.clone(), ..whom.clone() };
-        inspect(&crossed, Holder::Proxy, now).is_ok()
+    fn trusts(who: &TlsFiles, whom: &TlsFiles, now: SystemTime) -> bool {
+        let crossed = TlsFiles { authorities: who.authorities.clone(), ..whom.clone() };
+        inspect(&crossed, CertificateOwner::Proxy, now).is_ok()
     }
 
     #[test]
-    fn nothing_there_is_one_step_and_then_nothing_is_left_to_do() {
+    fn first_run_creates_all_in_one_step_and_second_run_keeps_them() {
         let now = now();
         let made = fresh(now);
-        let mut existing = Existing::default();
+        let mut existing = ExistingCertificates::default();
         let first = plan(&existing, &made, false, now);
         assert_eq!((first.steps.len(), first.make_oidc), (1, true));
         apply(&mut existing, &first.steps[0]);
         existing.oidc = true;
         let again = plan(&existing, &fresh(now), false, now);
         assert_eq!((again.steps.len(), again.make_oidc), (0, false));
-        assert!(
-            again
-                .findings
-                .iter()
-                .all(|finding| finding.state == State::Good && finding.text.contains("kept, valid for 1825 days"))
-        );
+        assert!(again.findings.iter().all(
+            |finding| finding.state == CertificateState::Good && finding.text.contains("kept, valid for 1825 days")
+        ));
     }
 
     #[test]
-    fn while_all_is_replaced_everybody_trusts_everybody_whoever_is_ahead() {
+    fn rotation_keeps_mutual_trust_between_consecutive_steps() {
         let now = now();
         let (old, new) = (fresh(now), fresh(now));
-        let mut existing = Existing::default();
+        let mut existing = ExistingCertificates::default();
         let step = plan(&existing, &old, false, now).steps.remove(0);
         apply(&mut existing, &step);
         let rotation = plan(&existing, &new, true, now);
@@ -212,73 +230,83 @@ mod tests {
             // The kubelet may have handed the step on to any of them.
             for (holder, ahead) in &existing.certificates {
                 for (other, behind) in before.certificates.iter().filter(|(other, _)| *other != holder) {
-                    assert!(trusts(ahead, behind, now), "{}: {holder:?} refuses {other:?}", step.what);
-                    assert!(trusts(behind, ahead, now), "{}: {other:?} refuses {holder:?}", step.what);
+                    assert!(trusts(ahead, behind, now), "{}: {holder:?} refuses {other:?}", step.message);
+                    assert!(trusts(behind, ahead, now), "{}: {other:?} refuses {holder:?}", step.message);
                 }
             }
         }
-        let proxy = &existing.certificates[&Holder::Proxy];
-        assert_eq!(proxy.authorities, new.authority.as_bytes(), "the old authority is forgotten");
+        let proxy = &existing.certificates[&CertificateOwner::Proxy];
+        assert_eq!(proxy.authorities, new.ca_certificate.as_bytes(), "the old authority is forgotten");
         assert_eq!(proxy.certificate, new.proxy.certificate.as_bytes());
     }
 
     #[test]
-    fn a_rotation_that_broke_off_is_taken_up_by_another() {
+    fn rotation_after_interrupted_one_drops_the_unused_ca() {
         let now = now();
         let (old, broken_off, new) = (fresh(now), fresh(now), fresh(now));
-        let mut existing = Existing::default();
+        let mut existing = ExistingCertificates::default();
         let step = plan(&existing, &old, false, now).steps.remove(0);
         apply(&mut existing, &step);
         let step = plan(&existing, &broken_off, true, now).steps.remove(0);
         apply(&mut existing, &step);
         let again = plan(&existing, &new, true, now);
-        let bundle = String::from_utf8(again.steps[0].writes[&Holder::Server].authorities.clone()).unwrap();
-        assert!(bundle.contains(&new.authority) && bundle.contains(&old.authority));
-        assert!(!bundle.contains(&broken_off.authority), "nothing it signed is in use");
+        let bundle = String::from_utf8(again.steps[0].writes[&CertificateOwner::Server].authorities.clone()).unwrap();
+        assert!(bundle.contains(&new.ca_certificate) && bundle.contains(&old.ca_certificate));
+        assert!(!bundle.contains(&broken_off.ca_certificate), "nothing it signed is in use");
     }
 
     #[test]
-    fn one_that_is_missing_is_made_and_made_known_to_the_others() {
+    fn missing_certificate_is_created_and_trusted_by_the_others() {
         let now = now();
-        let mut existing = Existing::default();
+        let mut existing = ExistingCertificates::default();
         let step = plan(&existing, &fresh(now), false, now).steps.remove(0);
         apply(&mut existing, &step);
-        existing.certificates.remove(&Holder::RateLimit);
-        let server = existing.certificates[&Holder::Server].certificate.clone();
+        existing.certificates.remove(&CertificateOwner::RateLimit);
+        let server = existing.certificates[&CertificateOwner::Server].certificate.clone();
         let repaired = plan(&existing, &fresh(now), false, now);
         assert_eq!(repaired.steps.len(), 1);
         apply(&mut existing, &repaired.steps[0]);
-        let (limit, kept) = (&existing.certificates[&Holder::RateLimit], &existing.certificates[&Holder::Server]);
+        let (limit, kept) =
+            (&existing.certificates[&CertificateOwner::RateLimit], &existing.certificates[&CertificateOwner::Server]);
         assert!(trusts(limit, kept, now) && trusts(kept, limit, now));
         assert_eq!(kept.certificate, server);
     }
 
     #[test]
-    fn what_is_wrong_or_ends_soon_is_said_and_left_alone_unless_told_otherwise() {
+    fn invalid_or_expiring_certificate_is_reported_and_kept_without_overwrite() {
         let now = now();
-        let mut existing = Existing { oidc: true, ..Existing::default() };
+        let mut existing = ExistingCertificates { oidc: true, ..ExistingCertificates::default() };
         let step = plan(&existing, &fresh(now), false, now).steps.remove(0);
         apply(&mut existing, &step);
         let soon = now + Duration::from_hours(24 * (365 * 5 - 10));
         let near = plan(&existing, &fresh(now), false, soon);
         assert!(
             near.steps.is_empty()
-                && near.findings.iter().all(|it| it.state == State::Near && it.text.contains("expires in 10 days"))
+                && near
+                    .findings
+                    .iter()
+                    .all(|it| it.state == CertificateState::ExpiresSoon && it.text.contains("expires in 10 days"))
         );
-        let other = existing.certificates[&Holder::RateLimit].key.clone();
-        existing.certificates.get_mut(&Holder::Proxy).unwrap().key = other;
+        let other = existing.certificates[&CertificateOwner::RateLimit].key.clone();
+        existing.certificates.get_mut(&CertificateOwner::Proxy).unwrap().key = other;
         let wrong = plan(&existing, &fresh(now), false, now);
-        let finding = wrong.findings.iter().find(|it| it.holder == Holder::Proxy).unwrap();
+        let finding = wrong.findings.iter().find(|it| it.holder == CertificateOwner::Proxy).unwrap();
         assert!(
-            finding.state == State::Unusable && finding.text.contains("tls.key does not match tls.crt"),
+            finding.state == CertificateState::Unusable && finding.text.contains("tls.key does not match tls.crt"),
             "{finding:?}"
         );
         assert!(wrong.steps.is_empty());
         let told = plan(&existing, &fresh(now), true, now);
-        assert!(told.steps[0].writes[&Holder::Proxy].certificate != existing.certificates[&Holder::Proxy].certificate);
+        assert!(
+            told.steps[0].writes[&CertificateOwner::Proxy].certificate
+                != existing.certificates[&CertificateOwner::Proxy].certificate
+        );
         let expired = plan(&existing, &fresh(now), false, now + Duration::from_hours(24 * 365 * 6));
         assert!(
-            expired.findings.iter().all(|it| it.state == State::Unusable && it.text.contains("tls.crt expired 36")),
+            expired
+                .findings
+                .iter()
+                .all(|it| it.state == CertificateState::Unusable && it.text.contains("tls.crt expired 36")),
             "{expired:?}"
         );
     }

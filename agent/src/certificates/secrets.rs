@@ -11,26 +11,26 @@ use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use kube::api::{ObjectMeta, PostParams};
 use kube::{Api, Client, ResourceExt as _};
 
-use super::authority::{Holder, random_secret};
-use super::plan::Existing;
-use crate::tls::material::Material;
+use super::authority::{CertificateOwner, random_secret};
+use super::plan::ExistingCertificates;
+use crate::tls::material::TlsFiles;
 
 /// The Secret that signs OIDC's cookies.
 const OIDC_SECRET: &str = OIDC_HMAC_SECRET;
 /// Its key.
 const OIDC_KEY: &str = "hmac-secret";
 /// The ConfigMap with our CA, with which `kubectl gateway` verifies the agent.
-pub const AUTHORITY_CONFIG_MAP: &str = "envoy-gateway-ca";
+pub const CA_CONFIG_MAP: &str = "envoy-gateway-ca";
 /// The key of the CA bundle, in Secrets and in the ConfigMap.
-pub const AUTHORITY_KEY: &str = "ca.crt";
+pub const CA_KEY: &str = "ca.crt";
 /// The prefix of the webhook configuration's name; the namespace follows.
 const WEBHOOK: &str = "envoy-gateway-topology-injector";
 /// The maximum number of attempts for a write that hits conflicts.
-const TRIES: usize = 5;
+const MAX_ATTEMPTS: usize = 5;
 
 /// The namespace of a control plane.
 #[derive(Clone)]
-pub struct Cluster {
+pub struct CertificateSecrets {
     /// The API server.
     pub client: Client,
     /// The namespace.
@@ -39,7 +39,7 @@ pub struct Cluster {
 
 /// The result of patching the webhook's `caBundle`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Webhook {
+pub enum WebhookPatch {
     /// There is none.
     Absent,
     /// It already had our CA.
@@ -48,14 +48,14 @@ pub enum Webhook {
     Patched,
 }
 
-impl Cluster {
+impl CertificateSecrets {
     /// Reads the existing Secrets.
     ///
     /// # Errors
     /// When a request to the API server fails.
-    pub async fn read(&self) -> anyhow::Result<Existing> {
-        let mut existing = Existing::default();
-        for holder in Holder::ALL {
+    pub async fn read(&self) -> anyhow::Result<ExistingCertificates> {
+        let mut existing = ExistingCertificates::default();
+        for holder in CertificateOwner::ALL {
             if let Some(secret) = self.secret(holder.secret()).await? {
                 existing.certificates.insert(holder, material(&secret));
             }
@@ -68,9 +68,9 @@ impl Cluster {
     ///
     /// # Errors
     /// When the API server rejects the write, or every attempt conflicts.
-    pub async fn write(&self, holder: Holder, material: &Material) -> anyhow::Result<()> {
-        let Material { certificate, key, authorities } = material;
-        let data = [("tls.crt", certificate), ("tls.key", key), (AUTHORITY_KEY, authorities)];
+    pub async fn write(&self, holder: CertificateOwner, material: &TlsFiles) -> anyhow::Result<()> {
+        let TlsFiles { certificate, key, authorities } = material;
+        let data = [("tls.crt", certificate), ("tls.key", key), (CA_KEY, authorities)];
         let data = data.map(|(name, value)| (name.to_owned(), ByteString(value.clone())));
         self.put(holder.secret(), "kubernetes.io/tls", data.into()).await
     }
@@ -89,22 +89,22 @@ impl Cluster {
     ///
     /// # Errors
     /// When the API server rejects the write, or every attempt conflicts.
-    pub async fn publish_authority(&self) -> anyhow::Result<bool> {
-        let Some(authorities) = self.authorities().await? else { return Ok(false) };
+    pub async fn publish_ca(&self) -> anyhow::Result<bool> {
+        let Some(authorities) = self.ca_bundle().await? else { return Ok(false) };
         let text = String::from_utf8(authorities).context("ca.crt in the Secret envoy-gateway is not valid UTF-8")?;
-        let data = BTreeMap::from([(AUTHORITY_KEY.to_owned(), text)]);
+        let data = BTreeMap::from([(CA_KEY.to_owned(), text)]);
         let maps: Api<ConfigMap> = Api::namespaced(self.client.clone(), &self.namespace);
-        let what = || format!("can't write the ConfigMap {}/{AUTHORITY_CONFIG_MAP}", self.namespace);
-        for _ in 0..TRIES {
-            let written = match maps.get_opt(AUTHORITY_CONFIG_MAP).await.with_context(what)? {
+        let context = || format!("can't write the ConfigMap {}/{CA_CONFIG_MAP}", self.namespace);
+        for _ in 0..MAX_ATTEMPTS {
+            let written = match maps.get_opt(CA_CONFIG_MAP).await.with_context(context)? {
                 Some(map) if map.data.as_ref() == Some(&data) => return Ok(false),
                 Some(map) => {
                     let map = ConfigMap { data: Some(data.clone()), ..map };
-                    maps.replace(AUTHORITY_CONFIG_MAP, &PostParams::default(), &map).await
+                    maps.replace(CA_CONFIG_MAP, &PostParams::default(), &map).await
                 }
                 None => {
                     let map = ConfigMap {
-                        metadata: self.metadata(AUTHORITY_CONFIG_MAP),
+                        metadata: self.metadata(CA_CONFIG_MAP),
                         data: Some(data.clone()),
                         ..ConfigMap::default()
                     };
@@ -113,25 +113,25 @@ impl Cluster {
             };
             match written {
                 Err(kube::Error::Api(status)) if status.code == 409 => {}
-                other => return other.map(|_| true).with_context(what),
+                other => return other.map(|_| true).with_context(context),
             }
         }
-        anyhow::bail!("{}: too many conflicting updates", what())
+        anyhow::bail!("{}: too many conflicting updates", context())
     }
 
     /// Sets the topology webhook's `caBundle` to our CA, so that the API server trusts it.
     ///
     /// # Errors
     /// When the API server rejects the write, or every attempt conflicts.
-    pub async fn patch_webhook(&self) -> anyhow::Result<Webhook> {
+    pub async fn patch_webhook(&self) -> anyhow::Result<WebhookPatch> {
         let name = format!("{WEBHOOK}.{}", self.namespace);
-        let what = || format!("can't update the CA bundle of the MutatingWebhookConfiguration {name}");
+        let context = || format!("can't update the CA bundle of the MutatingWebhookConfiguration {name}");
         let webhooks: Api<MutatingWebhookConfiguration> = Api::all(self.client.clone());
-        for _ in 0..TRIES {
-            let Some(mut found) = webhooks.get_opt(&name).await.with_context(what)? else {
-                return Ok(Webhook::Absent);
+        for _ in 0..MAX_ATTEMPTS {
+            let Some(mut found) = webhooks.get_opt(&name).await.with_context(context)? else {
+                return Ok(WebhookPatch::Absent);
             };
-            let Some(authorities) = self.authorities().await? else { return Ok(Webhook::Unchanged) };
+            let Some(authorities) = self.ca_bundle().await? else { return Ok(WebhookPatch::Unchanged) };
             let authorities = ByteString(authorities);
             let mut changed = false;
             for webhook in found.webhooks.iter_mut().flatten() {
@@ -141,19 +141,19 @@ impl Cluster {
                 }
             }
             if !changed {
-                return Ok(Webhook::Unchanged);
+                return Ok(WebhookPatch::Unchanged);
             }
             match webhooks.replace(&name, &PostParams::default(), &found).await {
                 Err(kube::Error::Api(status)) if status.code == 409 => {}
-                other => return other.map(|_| Webhook::Patched).with_context(what),
+                other => return other.map(|_| WebhookPatch::Patched).with_context(context),
             }
         }
-        anyhow::bail!("{}: too many conflicting updates", what())
+        anyhow::bail!("{}: too many conflicting updates", context())
     }
 
     /// `ca.crt` of the control plane's Secret.
-    async fn authorities(&self) -> anyhow::Result<Option<Vec<u8>>> {
-        let secret = self.secret(Holder::Server.secret()).await?;
+    async fn ca_bundle(&self) -> anyhow::Result<Option<Vec<u8>>> {
+        let secret = self.secret(CertificateOwner::Server.secret()).await?;
         Ok(secret.map(|secret| material(&secret).authorities).filter(|authorities| !authorities.is_empty()))
     }
 
@@ -163,8 +163,8 @@ impl Cluster {
 
     /// Creates a Secret, or replaces the `data` of the existing one. Metadata that others added is kept.
     async fn put(&self, name: &str, kind: &str, data: BTreeMap<String, ByteString>) -> anyhow::Result<()> {
-        let what = || format!("can't write the Secret {}/{name}", self.namespace);
-        for _ in 0..TRIES {
+        let context = || format!("can't write the Secret {}/{name}", self.namespace);
+        for _ in 0..MAX_ATTEMPTS {
             let written = match self.secret(name).await? {
                 Some(mut secret) => {
                     secret.labels_mut().extend(labels());
@@ -183,10 +183,10 @@ impl Cluster {
             };
             match written {
                 Err(kube::Error::Api(status)) if status.code == 409 => {}
-                other => return other.map(drop).with_context(what),
+                other => return other.map(drop).with_context(context),
             }
         }
-        anyhow::bail!("{}: too many conflicting updates", what())
+        anyhow::bail!("{}: too many conflicting updates", context())
     }
 
     fn secrets(&self) -> Api<Secret> {
@@ -209,10 +209,10 @@ fn labels() -> BTreeMap<String, String> {
 }
 
 /// A Secret's data as certificate files; missing keys are empty.
-fn material(secret: &Secret) -> Material {
+fn material(secret: &Secret) -> TlsFiles {
     let value = |key: &str| {
         let data = secret.data.as_ref().and_then(|data| data.get(key));
         data.map(|bytes| bytes.0.clone()).unwrap_or_default()
     };
-    Material { certificate: value("tls.crt"), key: value("tls.key"), authorities: value(AUTHORITY_KEY) }
+    TlsFiles { certificate: value("tls.crt"), key: value("tls.key"), authorities: value(CA_KEY) }
 }

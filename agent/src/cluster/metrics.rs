@@ -16,14 +16,14 @@ use crate::metrics::Metrics;
 const BUCKETS: [f64; 12] = [0.005, 0.025, 0.1, 0.25, 0.5, 1.0, 2.0, 4.0, 8.0, 15.0, 30.0, 60.0];
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Outcome {
+struct ResultLabels {
     code: String,
     host: String,
     method: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Verb {
+struct VerbLabels {
     host: String,
     verb: String,
 }
@@ -32,8 +32,8 @@ struct Verb {
 #[derive(Clone, Debug)]
 pub(super) struct ClientMetrics {
     host: String,
-    requests: Family<Outcome, Counter>,
-    seconds: Family<Verb, Histogram>,
+    requests: Family<ResultLabels, Counter>,
+    seconds: Family<VerbLabels, Histogram>,
 }
 
 impl ClientMetrics {
@@ -56,26 +56,26 @@ impl ClientMetrics {
     }
 
     /// `service`, with its requests measured.
-    pub(super) fn around<S>(&self, service: S) -> Measured<S> {
-        Measured { service, metrics: self.clone() }
+    pub(super) fn wrap<S>(&self, service: S) -> MeasuredService<S> {
+        MeasuredService { service, metrics: self.clone() }
     }
 
     /// Records a request; `status` is `None` if it got no response.
     fn record(&self, method: &Method, status: Option<StatusCode>, took: Duration) {
         let code = status.as_ref().map_or("<error>", StatusCode::as_str).to_owned();
-        self.requests.get_or_create(&Outcome { code, host: self.host.clone(), method: method.to_string() }).inc();
-        let verb = Verb { host: self.host.clone(), verb: method.to_string() };
+        self.requests.get_or_create(&ResultLabels { code, host: self.host.clone(), method: method.to_string() }).inc();
+        let verb = VerbLabels { host: self.host.clone(), verb: method.to_string() };
         self.seconds.get_or_create(&verb).observe(took.as_secs_f64());
     }
 }
 
 /// An HTTP service whose requests are measured.
-pub(super) struct Measured<S> {
+pub(super) struct MeasuredService<S> {
     service: S,
     metrics: ClientMetrics,
 }
 
-impl<S, In, Out> Service<Request<In>> for Measured<S>
+impl<S, In, Out> Service<Request<In>> for MeasuredService<S>
 where
     S: Service<Request<In>, Response = Response<Out>>,
     S::Future: Send + 'static,

@@ -19,9 +19,9 @@ use tower::layer::layer_fn;
 use tower::util::MapFutureLayer;
 
 use crate::cluster::metrics::ClientMetrics;
-use crate::cluster::watching::LONGEST_SILENCE;
-use crate::events::Events;
-use crate::evidence::rate_limits::RateLimits;
+use crate::cluster::watching::READ_TIMEOUT;
+use crate::events::EventWriter;
+use crate::evidence::rate_limits::RateLimitStatus;
 use crate::infra::kube::Reconciler;
 use crate::infra::remote::status::{RemoteStatus, with_results};
 use crate::leader::{self, Election};
@@ -29,7 +29,7 @@ use crate::metrics::Metrics;
 use crate::program::tasks::Tasks;
 use crate::provider::kube::{StatusCache, WatchSettings};
 use crate::status_writer::StatusWriter;
-use crate::translation::Latest;
+use crate::translation::LatestTranslation;
 use crate::xds::ledger::Ledger;
 
 mod metrics;
@@ -40,10 +40,10 @@ const LEASE: &str = "5b9825d2.gateway.envoyproxy.io";
 
 /// The connect timeout for the API server. It is short so that a recovered server is noticed within seconds, even if an
 /// attempt hangs.
-const CONNECT: Duration = Duration::from_secs(3);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The timeout for the API server's response headers.
-const ANSWER: Duration = Duration::from_secs(30);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The settings of an agent in a cluster.
 #[derive(Clone, Debug, PartialEq)]
@@ -64,28 +64,28 @@ pub struct ClusterSettings {
 
 /// Handles to the running in-cluster components.
 #[derive(Clone)]
-pub struct Cluster {
+pub struct ClusterHandles {
     /// The API server.
     pub client: Client,
     /// Whether we lead.
-    pub leads: watch::Receiver<bool>,
+    pub is_leader: watch::Receiver<bool>,
     /// The observed state of running fleets; `None` until all kinds of their objects have been listed once.
     pub live: watch::Receiver<Option<Arc<LiveFleets>>>,
     /// What the watches record about objects, besides the input of translation.
-    pub seen: StatusCache,
+    pub status_cache: StatusCache,
 }
 
 /// The inputs of the components that act on the latest translation.
 #[derive(Clone, Debug)]
-pub struct Feed {
+pub struct ClusterInputs {
     /// The translation's configuration.
     pub config: Arc<Config>,
     /// The latest translation.
-    pub latest: Latest,
+    pub latest: LatestTranslation,
     /// What was delivered to proxies.
     pub ledger: Ledger,
     /// The state of the rate limit service; `None` if there is none.
-    pub rate_limits: Option<RateLimits>,
+    pub rate_limits: Option<RateLimitStatus>,
     /// The results of the remote infrastructure provider; `None` if the agent runs the proxies.
     pub remote: Option<RemoteStatus>,
 }
@@ -107,7 +107,7 @@ impl ClusterSettings {
         let config = kube::Config::infer().await.context(
             "no Kubernetes API server is configured: run in a pod with a service account, or set KUBECONFIG",
         )?;
-        connect(config, ANSWER, metrics).context("can't create the Kubernetes client")
+        connect(config, RESPONSE_TIMEOUT, metrics).context("can't create the Kubernetes client")
     }
 
     /// Starts the components that write to the cluster: leader election, Events, the fleet reconciler and the status
@@ -115,27 +115,27 @@ impl ClusterSettings {
     pub fn start(
         &self,
         client: Client,
-        feed: Feed,
+        feed: ClusterInputs,
         metrics: &Metrics,
         tasks: &Tasks,
         stop: &CancellationToken,
-    ) -> Cluster {
-        let leads = leader::start(client.clone(), self.election(), metrics, tasks, stop.clone());
-        let Feed { config, latest, ledger, rate_limits, remote } = feed;
-        let events = Events {
+    ) -> ClusterHandles {
+        let is_leader = leader::start(client.clone(), self.election(), metrics, tasks, stop.clone());
+        let ClusterInputs { config, latest, ledger, rate_limits, remote } = feed;
+        let events = EventWriter {
             client: client.clone(),
             controller: config.controller_name.clone(),
             pod: self.pod.clone(),
-            leads: leads.clone(),
+            is_leader: is_leader.clone(),
             latest: latest.clone(),
             ledger,
             rate_limits,
         };
-        tasks.essential("telling Events", events.run(stop.clone()));
+        tasks.spawn_essential("telling Events", events.run(stop.clone()));
         let reconciler = Reconciler {
             client: client.clone(),
             settings: self.infra(),
-            leads: leads.clone(),
+            is_leader: is_leader.clone(),
             latest: latest.clone(),
             metrics: metrics.clone(),
         };
@@ -144,18 +144,18 @@ impl ClusterSettings {
             Some(remote) => with_results(live, remote, tasks),
             None => live,
         };
-        let seen = StatusCache::default();
+        let status_cache = StatusCache::default();
         let writer = StatusWriter {
             client: client.clone(),
-            leads: leads.clone(),
+            is_leader: is_leader.clone(),
             config,
             latest,
             live: live.clone(),
-            seen: seen.clone(),
+            status_cache: status_cache.clone(),
             metrics: metrics.clone(),
         };
-        tasks.essential("status writer", writer.run(stop.clone()));
-        Cluster { client, leads, live, seen }
+        tasks.spawn_essential("status writer", writer.run(stop.clone()));
+        ClusterHandles { client, is_leader, live, status_cache }
     }
 
     /// What is watched.
@@ -164,8 +164,8 @@ impl ClusterSettings {
     }
 
     /// The settings for rendering fleet objects.
-    pub fn infra(&self) -> infra::settings::Settings {
-        infra::settings::Settings {
+    pub fn infra(&self) -> infra::settings::InfraSettings {
+        infra::settings::InfraSettings {
             file: Arc::clone(&self.file),
             controller_namespace: self.controller_namespace.clone(),
             dns_domain: self.dns_domain.clone(),
@@ -205,10 +205,11 @@ impl ClusterSettings {
 
     /// How the leader is chosen. The defaults are those of Envoy Gateway.
     fn election(&self) -> Election {
-        let said = self.file.leader_election().cloned().unwrap_or_default();
-        let LeaderElection { lease_duration, renew_deadline, retry_period, disable } = said;
-        let seconds = |said: Option<duration::Duration>, default| {
-            said.and_then(|said| u64::try_from(said.as_nanos()).ok())
+        let configured = self.file.leader_election().cloned().unwrap_or_default();
+        let LeaderElection { lease_duration, renew_deadline, retry_period, disable } = configured;
+        let seconds = |configured: Option<duration::Duration>, default| {
+            configured
+                .and_then(|configured| u64::try_from(configured.as_nanos()).ok())
                 .filter(|nanos| *nanos > 0)
                 .map_or(Duration::from_secs(default), Duration::from_nanos)
         };
@@ -227,19 +228,19 @@ impl ClusterSettings {
 /// A client with a timeout on every request, since the API server may vanish without closing the connection. It never
 /// retries: callers choose their own backoff and error reporting.
 fn connect(mut config: kube::Config, limit: Duration, metrics: &Metrics) -> kube::Result<Client> {
-    config.connect_timeout = Some(CONNECT);
-    config.read_timeout = Some(LONGEST_SILENCE);
+    config.connect_timeout = Some(CONNECT_TIMEOUT);
+    config.read_timeout = Some(READ_TIMEOUT);
     config.reset_reader_on_write = true;
     config.default_retry = false;
-    let limited = MapFutureLayer::new(move |answer| within(limit, answer));
+    let limited = MapFutureLayer::new(move |response| with_timeout(limit, response));
     let requests = ClientMetrics::new(metrics, &config.cluster_url);
-    let measured = layer_fn(move |service| requests.around(service));
+    let measured = layer_fn(move |service| requests.wrap(service));
     Ok(ClientBuilder::try_from(config)?.with_layer(&limited).with_layer(&measured).build())
 }
 
-async fn within<T>(limit: Duration, answer: impl Future<Output = Result<T, BoxError>>) -> Result<T, BoxError> {
-    let answer = tokio::time::timeout(limit, answer).await;
-    answer.unwrap_or_else(|_| Err(format!("no response within {} s", limit.as_secs_f32()).into()))
+async fn with_timeout<T>(limit: Duration, response: impl Future<Output = Result<T, BoxError>>) -> Result<T, BoxError> {
+    let response = tokio::time::timeout(limit, response).await;
+    response.unwrap_or_else(|_| Err(format!("no response within {} s", limit.as_secs_f32()).into()))
 }
 
 #[cfg(test)]
@@ -249,7 +250,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn an_api_server_that_takes_a_request_and_says_nothing_is_no_longer_waited_for() {
+    async fn request_to_unresponsive_api_server_times_out_and_is_counted() {
         let mute = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}", mute.local_addr().unwrap()).parse().unwrap();
         let metrics = Metrics::default();
@@ -263,7 +264,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_refusal_is_told_at_once_to_whoever_asked() {
+    async fn api_server_503_is_returned_without_retry_and_is_counted() {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let (host, metrics) = (listener.local_addr().unwrap(), Metrics::default());
         let url = format!("http://{host}").parse().unwrap();

@@ -16,13 +16,13 @@ use crate::program::waiting::Backoff;
 /// The timeout of one watch request, in seconds. A connection that died silently is noticed 5 seconds after it.
 const WATCH_SECONDS: u32 = 120;
 /// The read timeout of a connection. It exceeds the watch timeout, since a watch is idle while nothing changes.
-pub(crate) const LONGEST_SILENCE: Duration = Duration::from_secs(150);
+pub(crate) const READ_TIMEOUT: Duration = Duration::from_secs(150);
 /// The initial backoff.
-const FIRST_RETRY: Duration = Duration::from_millis(100);
+const INITIAL_BACKOFF: Duration = Duration::from_millis(100);
 /// The maximum backoff, and so how soon a recovered API server is noticed.
-const LAST_RETRY: Duration = Duration::from_secs(2);
+const MAX_BACKOFF: Duration = Duration::from_secs(2);
 /// The backoff resets after this long without a failure.
-const FORGET: Duration = Duration::from_secs(10);
+const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(10);
 
 /// The default watch configuration, without selectors. Callers add their own.
 pub(crate) fn config() -> watcher::Config {
@@ -37,26 +37,26 @@ pub(crate) fn follow<K>(
 where
     K: Resource + Clone + DeserializeOwned + Debug + Send + 'static,
 {
-    StreamBackoff::new(watcher(api, config), Retries::default())
+    StreamBackoff::new(watcher(api, config), RetryBackoff::default())
 }
 
 /// The retry backoff of a watch.
 #[derive(Debug)]
-pub(crate) struct Retries {
+pub(crate) struct RetryBackoff {
     backoff: Backoff,
     failed: Option<Instant>,
 }
 
-impl Default for Retries {
+impl Default for RetryBackoff {
     fn default() -> Self {
-        Self { backoff: Backoff::new(FIRST_RETRY, LAST_RETRY), failed: None }
+        Self { backoff: Backoff::new(INITIAL_BACKOFF, MAX_BACKOFF), failed: None }
     }
 }
 
-impl Retries {
+impl RetryBackoff {
     /// How long to wait after a failure at `now`.
     pub(crate) fn wait(&mut self, now: Instant) -> Duration {
-        if self.failed.is_none_or(|failed| now.duration_since(failed) > FORGET) {
+        if self.failed.is_none_or(|failed| now.duration_since(failed) > BACKOFF_RESET_AFTER) {
             self.backoff.reset();
         }
         self.failed = Some(now);
@@ -64,7 +64,7 @@ impl Retries {
     }
 }
 
-impl Iterator for Retries {
+impl Iterator for RetryBackoff {
     type Item = Duration;
 
     fn next(&mut self) -> Option<Duration> {
@@ -72,7 +72,7 @@ impl Iterator for Retries {
     }
 }
 
-impl WatchBackoff for Retries {
+impl WatchBackoff for RetryBackoff {
     /// Does nothing: only time resets the backoff. The start of a list counts as a success here, although no request
     /// has been sent yet.
     fn reset(&mut self) {}
@@ -91,14 +91,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_server_that_comes_back_after_an_outage_is_noticed_within_three_seconds() {
-        let (mut retries, mut now) = (Retries::default(), Instant::now());
+    fn watch_backoff_stays_within_three_seconds_and_resets_when_idle() {
+        let (mut retries, mut now) = (RetryBackoff::default(), Instant::now());
         for _ in 0..100 {
             let wait = retries.wait(now);
-            assert!(wait <= LAST_RETRY + LAST_RETRY / 2, "{wait:?}");
+            assert!(wait <= MAX_BACKOFF + MAX_BACKOFF / 2, "{wait:?}");
             now += wait;
         }
-        let wait = retries.wait(now + 2 * FORGET);
-        assert!(wait <= FIRST_RETRY + FIRST_RETRY / 2, "{wait:?}");
+        let wait = retries.wait(now + 2 * BACKOFF_RESET_AFTER);
+        assert!(wait <= INITIAL_BACKOFF + INITIAL_BACKOFF / 2, "{wait:?}");
     }
 }

@@ -11,8 +11,8 @@ use serde::de::DeserializeOwned;
 use tonic::metadata::MetadataMap;
 use tonic::{Code, Extensions, Request, Status};
 
-use super::frame::{Tab, frame};
-use crate::access::Visitor;
+use super::frame::{Tab, layout};
+use crate::access::Requester;
 use crate::query_service::explain_service::ExplainService;
 
 /// The caller who requests a page.
@@ -37,26 +37,26 @@ impl FromRequestParts<ExplainService> for PageClient {
 
 impl PageClient {
     /// Authenticates the caller, for pages that need more than API responses.
-    pub(super) async fn visitor(&self) -> Result<Visitor, Status> {
-        self.service.access.visitor(&self.metadata, &self.extensions).await
+    pub(super) async fn authenticate(&self) -> Result<Requester, Status> {
+        self.service.access.authenticate(&self.metadata, &self.extensions).await
     }
 
-    /// Wraps `question` in an API request with the caller's credentials.
-    pub(super) fn asks<T>(&self, question: T) -> Request<T> {
-        Request::from_parts(self.metadata.clone(), self.extensions.clone(), question)
+    /// Wraps `message` in an API request with the caller's credentials.
+    pub(super) fn request<T>(&self, message: T) -> Request<T> {
+        Request::from_parts(self.metadata.clone(), self.extensions.clone(), message)
     }
 }
 
 /// An error, rendered as a page.
-pub(super) struct Refused(Status);
+pub(super) struct ErrorPage(Status);
 
-impl From<Status> for Refused {
+impl From<Status> for ErrorPage {
     fn from(status: Status) -> Self {
         Self(status)
     }
 }
 
-impl IntoResponse for Refused {
+impl IntoResponse for ErrorPage {
     fn into_response(self) -> Response {
         let (code, title) = match self.0.code() {
             Code::InvalidArgument => (StatusCode::BAD_REQUEST, "Invalid request"),
@@ -66,13 +66,13 @@ impl IntoResponse for Refused {
             Code::Unavailable => (StatusCode::SERVICE_UNAVAILABLE, "Temporarily unavailable"),
             _ => (StatusCode::INTERNAL_SERVER_ERROR, "Internal error"),
         };
-        let page = frame(title, Tab::None, &html! { h1 { (title) } p { (self.0.message()) } });
+        let page = layout(title, Tab::None, &html! { h1 { (title) } p { (self.0.message()) } });
         (code, page).into_response()
     }
 }
 
 /// Parses a JSON document from an API response.
-pub(super) fn read<T: DeserializeOwned>(document: &[u8]) -> Result<T, Refused> {
+pub(super) fn read<T: DeserializeOwned>(document: &[u8]) -> Result<T, ErrorPage> {
     let unread = |error| Status::internal(format!("can't parse the API response: {error}"));
     Ok(serde_json::from_slice(document).map_err(unread)?)
 }

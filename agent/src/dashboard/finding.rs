@@ -2,29 +2,29 @@
 
 use axum::extract::Query;
 use axum::response::Html;
-use gateway_shared::reports::findings::{CATALOGUE, Definition};
+use gateway_shared::reports::findings::{CATALOGUE, FindingType};
 use maud::html;
 use serde::Deserialize;
 use tonic::Status;
 
-use super::api_client::Refused;
-use super::frame::{Tab, frame};
+use super::api_client::ErrorPage;
+use super::frame::{Tab, layout};
 use super::object::with_code;
 
 /// Which entry.
 #[derive(Debug, Deserialize)]
-pub(super) struct Wanted {
+pub(super) struct FindingQuery {
     code: String,
 }
 
-pub(super) async fn page(Query(Wanted { code }): Query<Wanted>) -> Result<Html<String>, Refused> {
+pub(super) async fn page(Query(FindingQuery { code }): Query<FindingQuery>) -> Result<Html<String>, ErrorPage> {
     let found = CATALOGUE.iter().find(|definition| definition.code() == code);
-    let Definition { number: _, severity: _, title, cause, fix } =
+    let FindingType { number: _, severity: _, title, cause, fix } =
         found.ok_or_else(|| Status::not_found(format!("unknown finding code {code}")))?;
     let content = html! {
         h1 { (title) " " span.kind { (code) } }
         p { (with_code(cause)) }
         dl.fix { div { dt { "fix" } dd { (with_code(fix)) } } }
     };
-    Ok(frame(title, Tab::None, &content))
+    Ok(layout(title, Tab::None, &content))
 }

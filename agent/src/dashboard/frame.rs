@@ -2,9 +2,9 @@
 
 use axum::response::Html;
 use form_urlencoded::Serializer;
-use gateway_shared::reports::question::Kind;
-use gateway_shared::reports::report::{LayerName, Subject};
-use gateway_shared::reports::status::State;
+use gateway_shared::reports::question::ExplainKind;
+use gateway_shared::reports::report::{LayerName, ReportedObject};
+use gateway_shared::reports::status::ObjectState;
 use maud::{DOCTYPE, Markup, html};
 
 /// The tabs of the navigation bar.
@@ -27,7 +27,7 @@ const TABS: [(Tab, &str, &str); 5] = [
 ];
 
 /// The page called `title` with this content.
-pub(super) fn frame(title: &str, tab: Tab, content: &Markup) -> Html<String> {
+pub(super) fn layout(title: &str, tab: Tab, content: &Markup) -> Html<String> {
     let page = html! {
         (DOCTYPE)
         html lang="en" {
@@ -71,24 +71,24 @@ pub(super) fn link(page: &str, parameters: &[(&str, &str)]) -> String {
 }
 
 /// The URL of an object's page; `None` for kinds that can't be explained, such as a Service or a file.
-pub(super) fn to_object(object: &Subject) -> Option<String> {
-    let Subject { kind, namespace, name, generation: _, origin: _ } = object;
-    Kind::parse(kind)?;
+pub(super) fn object_url(object: &ReportedObject) -> Option<String> {
+    let ReportedObject { kind, namespace, name, generation: _, origin: _ } = object;
+    ExplainKind::parse(kind)?;
     Some(link("object", &[("kind", kind), ("namespace", namespace), ("name", name)]))
 }
 
 /// An object's name, linked to its page.
-pub(super) fn named(object: &Subject) -> Markup {
-    html! { @if let Some(to) = to_object(object) { a href=(to) { (object) } } @else { (object) } }
+pub(super) fn object_link(object: &ReportedObject) -> Markup {
+    html! { @if let Some(to) = object_url(object) { a href=(to) { (object) } } @else { (object) } }
 }
 
 /// A state: its symbol, its word, its colour.
-pub(super) fn state(state: State, layer: Option<LayerName>) -> Markup {
-    mark(state.name(), state.sign(), state.word(layer))
+pub(super) fn state(state: ObjectState, layer: Option<LayerName>) -> Markup {
+    badge(state.name(), state.sign(), state.word(layer))
 }
 
 /// A symbol with its word in the colour of `class`.
-pub(super) fn mark(class: &str, sign: &str, word: &str) -> Markup {
+pub(super) fn badge(class: &str, sign: &str, word: &str) -> Markup {
     html! { span class={ "state " (class) } { span aria-hidden="true" { (sign) } " " (word) } }
 }
 
@@ -98,7 +98,7 @@ pub(super) fn code(code: &str) -> Markup {
 }
 
 /// A note about what is hidden because the user may not read it.
-pub(super) fn hidden(what: &[String]) -> Markup {
+pub(super) fn hidden_note(what: &[String]) -> Markup {
     html! {
         @if !what.is_empty() {
             details.hidden { summary { "Some objects are hidden by your RBAC permissions" } ul { @for what in what { li { (what) } } } }

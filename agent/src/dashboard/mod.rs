@@ -24,12 +24,12 @@ use axum::{Extension, Router};
 use gateway_shared::reports::graph::picture::STYLE;
 use tonic::Status;
 
-use self::api_client::Refused;
-use self::recorder::Recorder;
+use self::api_client::ErrorPage;
+use self::recorder::TrafficRecorder;
 use crate::query_service::explain_service::ExplainService;
 
 /// Security headers for every response: no third-party resources, no inline scripts, no caching, no framing.
-const PROTECTION: [(HeaderName, &str); 7] = [
+const SECURITY_HEADERS: [(HeaderName, &str); 7] = [
     (
         header::CONTENT_SECURITY_POLICY,
         "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src 'self'; form-action 'self'; \
@@ -56,10 +56,10 @@ pub fn pages(service: ExplainService) -> Router {
         .route("/style.css", get(|| async { file("text/css", [include_str!("style.css"), STYLE].concat()) }))
         .route("/script.js", get(|| async { file("text/javascript", include_str!("script.js").to_owned()) }))
         .route("/icon.svg", get(|| async { file("image/svg+xml", include_str!("icon.svg").to_owned()) }))
-        .fallback(async || Refused::from(Status::not_found("page not found")))
+        .fallback(async || ErrorPage::from(Status::not_found("page not found")))
         .with_state(service)
-        .layer(Extension(Recorder::default()))
-        .layer(axum::middleware::map_response(protected));
+        .layer(Extension(TrafficRecorder::default()))
+        .layer(axum::middleware::map_response(add_security_headers));
     Router::new().nest("/dashboard/", pages)
 }
 
@@ -67,9 +67,9 @@ fn file(kind: &'static str, text: String) -> ([(HeaderName, &'static str); 1], S
     ([(header::CONTENT_TYPE, kind)], text)
 }
 
-async fn protected(mut answer: Response) -> Response {
-    for (name, value) in PROTECTION {
-        answer.headers_mut().insert(name, HeaderValue::from_static(value));
+async fn add_security_headers(mut response: Response) -> Response {
+    for (name, value) in SECURITY_HEADERS {
+        response.headers_mut().insert(name, HeaderValue::from_static(value));
     }
-    answer
+    response
 }

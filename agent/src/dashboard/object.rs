@@ -6,19 +6,19 @@ use gateway_shared::proto::v1::agent_server::Agent as _;
 use gateway_shared::proto::v1::{ExplainRequest, GraphRequest, Target};
 use gateway_shared::reports::graph::Graph;
 use gateway_shared::reports::report::{
-    Became, EffectivePolicy, Fact, Finding, Layer, Report, Severity, Subject, Verdict,
+    EffectivePolicy, Fact, Finding, GeneratedNames, Layer, Report, ReportedObject, Severity, Verdict,
 };
 use maud::{Markup, html};
 use serde::Deserialize;
 use tonic::Status;
 
-use super::api_client::{PageClient, Refused, read};
-use super::frame::{Tab, code, frame, mark, named, to_object};
-use super::picture::{SHOWN, figure};
+use super::api_client::{ErrorPage, PageClient, read};
+use super::frame::{Tab, badge, code, layout, object_link, object_url};
+use super::picture::{NODES_PER_TIER, figure};
 
 /// Which object.
 #[derive(Debug, Deserialize)]
-pub(super) struct Wanted {
+pub(super) struct ObjectQuery {
     kind: String,
     #[serde(default)]
     namespace: String,
@@ -28,18 +28,18 @@ pub(super) struct Wanted {
     all: bool,
 }
 
-pub(super) async fn page(asker: PageClient, Query(wanted): Query<Wanted>) -> Result<Html<String>, Refused> {
-    let Wanted { kind, namespace, name, all } = wanted;
+pub(super) async fn page(client: PageClient, Query(wanted): Query<ObjectQuery>) -> Result<Html<String>, ErrorPage> {
+    let ObjectQuery { kind, namespace, name, all } = wanted;
     let target = Target { kind, namespace: namespace.clone(), name: Some(name) };
     let question = ExplainRequest { targets: vec![target.clone()], all, check_freshness: false };
-    let answer = asker.service.explain(asker.asks(question)).await?.into_inner();
+    let answer = client.service.explain(client.request(question)).await?.into_inner();
     let report = answer.reports.first().ok_or_else(|| Status::internal("the API response has no report"))?;
     let report: Report = read(report)?;
     let namespace = (!namespace.is_empty()).then_some(namespace);
-    let question = GraphRequest { targets: vec![target], namespace, limit: SHOWN, selector: String::new() };
-    let answer = asker.service.graph(asker.asks(question)).await?.into_inner();
+    let question = GraphRequest { targets: vec![target], namespace, limit: NODES_PER_TIER, selector: String::new() };
+    let answer = client.service.graph(client.request(question)).await?.into_inner();
     let graph: Graph = read(&answer.graph)?;
-    Ok(frame(&report.object.key(), Tab::Objects, &content(&report, &graph)))
+    Ok(layout(&report.object.key(), Tab::Objects, &content(&report, &graph)))
 }
 
 fn content(report: &Report, graph: &Graph) -> Markup {
@@ -47,7 +47,7 @@ fn content(report: &Report, graph: &Graph) -> Markup {
     let known = [object.generation.map(|generation| format!("generation {generation}")), object.origin.clone()];
     html! {
         h1 { (object.key()) " " span.kind { (object.kind) } }
-        p.lead { (verdict_in_words(*verdict)) @for known in known.into_iter().flatten() { " · " span.faint { (known) } } }
+        p.lead { (verdict_badge(*verdict)) @for known in known.into_iter().flatten() { " · " span.faint { (known) } } }
         ol.layers { @for one in layers { (layer(one, report)) } }
         @if !policies.is_empty() {
             section { h2 { "Effective policies" } @for one in policies { (policy(one)) } }
@@ -61,11 +61,11 @@ fn content(report: &Report, graph: &Graph) -> Markup {
     }
 }
 
-fn verdict_in_words(verdict: Verdict) -> Markup {
+fn verdict_badge(verdict: Verdict) -> Markup {
     match verdict {
-        Verdict::Yes => mark("serving", "✓", "all layers are healthy"),
-        Verdict::No => mark("broken", "✗", "not serving correctly"),
-        Verdict::Unknown | Verdict::NotReached => mark("unknown", "?", "serving state unknown"),
+        Verdict::Yes => badge("serving", "✓", "all layers are healthy"),
+        Verdict::No => badge("broken", "✗", "not serving correctly"),
+        Verdict::Unknown | Verdict::NotReached => badge("unknown", "?", "serving state unknown"),
     }
 }
 
@@ -83,7 +83,7 @@ fn layer(layer: &Layer, report: &Report) -> Markup {
         li.layer {
             h2 { span class={ "state " (class) } { span aria-hidden="true" { (sign) } " " (name.label()) span.unseen { ": " (word) } } }
             @if *verdict == Verdict::NotReached {
-                p.faint { "not reached. " a href={ (to_object(&report.object).unwrap_or_default()) "&all=true" } { "Check the remaining layers" } }
+                p.faint { "not reached. " a href={ (object_url(&report.object).unwrap_or_default()) "&all=true" } { "Check the remaining layers" } }
             } @else {
                 p { (summary) }
             }
@@ -94,7 +94,7 @@ fn layer(layer: &Layer, report: &Report) -> Markup {
     }
 }
 
-fn finding(finding: &Finding, of: &Subject) -> Markup {
+fn finding(finding: &Finding, of: &ReportedObject) -> Markup {
     let Finding { code: known, severity: _, object, path, cause, evidence, fix, docs: _ } = finding;
     let is_elsewhere = (&object.kind, object.key()) != (&of.kind, of.key());
     html! {
@@ -104,7 +104,7 @@ fn finding(finding: &Finding, of: &Subject) -> Markup {
             @if path.is_some() || is_elsewhere {
                 dl { div { dt { "where" } dd {
                     @if let Some(path) = path { code { (path) } }
-                    @if is_elsewhere { " of " (named(object)) }
+                    @if is_elsewhere { " of " (object_link(object)) }
                     @if let Some(origin) = &object.origin { " (" (origin) ")" }
                 } } }
             }
@@ -128,11 +128,11 @@ fn facts(facts: &[Fact]) -> Markup {
 fn policy(effective: &EffectivePolicy) -> Markup {
     let EffectivePolicy { policy, covers, merged_with, overrides, settings } = effective;
     html! {
-        h3 { (named(policy)) }
+        h3 { (object_link(policy)) }
         dl {
             div { dt { "applies to" } dd { (covers.join(", ")) } }
-            @if let Some(above) = merged_with { div { dt { "merged with" } dd { (named(above)) } } }
-            @for other in overrides { div { dt { "overrides" } dd { (named(other)) } } }
+            @if let Some(above) = merged_with { div { dt { "merged with" } dd { (object_link(above)) } } }
+            @for other in overrides { div { dt { "overrides" } dd { (object_link(other)) } } }
             @if let Some(settings) = settings { div { dt { "settings" } dd { code { (settings) } } } }
         }
     }
@@ -148,8 +148,8 @@ pub(super) fn with_code(text: &str) -> Markup {
 }
 
 /// An object's Envoy resource names in one fleet.
-fn names(became: &Became) -> Markup {
-    let Became { fleet, listeners, route_configurations, virtual_hosts, clusters } = became;
+fn names(became: &GeneratedNames) -> Markup {
+    let GeneratedNames { fleet, listeners, route_configurations, virtual_hosts, clusters } = became;
     let kinds =
         [("listener", listeners), ("routes", route_configurations), ("host", virtual_hosts), ("cluster", clusters)];
     html! {

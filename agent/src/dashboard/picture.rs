@@ -11,23 +11,23 @@ use gateway_shared::reports::graph::{Graph, Node, Tier};
 use maud::{Markup, PreEscaped, html};
 use serde::Deserialize;
 
-use super::api_client::{PageClient, Refused, read};
-use super::frame::{Tab, code, frame, hidden, state, to_object};
+use super::api_client::{ErrorPage, PageClient, read};
+use super::frame::{Tab, code, hidden_note, layout, object_url, state};
 
 /// How many nodes of each tier are shown individually.
-pub(super) const SHOWN: u32 = 30;
+pub(super) const NODES_PER_TIER: u32 = 30;
 
 /// What the picture is of.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Wanted {
+pub(super) struct GraphQuery {
     namespace: String,
 }
 
-pub(super) async fn page(asker: PageClient, Query(wanted): Query<Wanted>) -> Result<Html<String>, Refused> {
+pub(super) async fn page(client: PageClient, Query(wanted): Query<GraphQuery>) -> Result<Html<String>, ErrorPage> {
     let namespace = Some(wanted.namespace.trim().to_owned()).filter(|namespace| !namespace.is_empty());
-    let question = GraphRequest { targets: Vec::new(), namespace, limit: SHOWN, selector: String::new() };
-    let answer = asker.service.graph(asker.asks(question)).await?.into_inner();
+    let question = GraphRequest { targets: Vec::new(), namespace, limit: NODES_PER_TIER, selector: String::new() };
+    let answer = client.service.graph(client.request(question)).await?.into_inner();
     let graph: Graph = read(&answer.graph)?;
     let counted = graph.nodes.iter().any(|node| node.stands_for.is_some());
     let content = html! {
@@ -36,26 +36,26 @@ pub(super) async fn page(asker: PageClient, Query(wanted): Query<Wanted>) -> Res
             label { span { "Namespace" } input type="search" name="namespace" value=(wanted.namespace) placeholder="all namespaces"; }
             button { "Show" }
         }
-        (hidden(&graph.hidden))
-        @if counted { p.faint { "Showing up to " (SHOWN) " objects of each kind, most severe first. The rest are counted. Open an object to see its own graph." } }
+        (hidden_note(&graph.hidden))
+        @if counted { p.faint { "Showing up to " (NODES_PER_TIER) " objects of each kind, most severe first. The rest are counted. Open an object to see its own graph." } }
         @if graph.nodes.is_empty() { p.nothing { "No objects yet." } } @else { (figure(&graph)) }
     };
-    Ok(frame("Graph", Tab::Picture, &content))
+    Ok(layout("Graph", Tab::Picture, &content))
 }
 
 /// Links nodes to the pages of their objects.
-struct ToObjects;
+struct ObjectPageLinks;
 
-impl NodeLinks for ToObjects {
+impl NodeLinks for ObjectPageLinks {
     fn to(&self, node: &Node) -> Option<String> {
-        node.object.as_ref().and_then(to_object)
+        node.object.as_ref().and_then(object_url)
     }
 }
 
 /// The graph for both wide and narrow windows; only one of the two is displayed.
 pub(super) fn figure(graph: &Graph) -> Markup {
     html! {
-        div.picture { (PreEscaped(inline(graph, &ToObjects))) }
+        div.picture { (PreEscaped(inline(graph, &ObjectPageLinks))) }
         div.outline { (outline(graph)) }
     }
 }
@@ -78,7 +78,7 @@ fn list<'g>(nodes: &[&'g Node], below: &BTreeMap<&str, Vec<&'g Node>>, seen: &mu
         @if !fresh.is_empty() {
             ul { @for node in fresh { li {
                 (state(node.state, node.layer)) " "
-                @if let Some(to) = ToObjects.to(node) { a href=(to) { (node.name) } } @else { (node.name) }
+                @if let Some(to) = ObjectPageLinks.to(node) { a href=(to) { (node.name) } } @else { (node.name) }
                 " " span.kind { @if node.tier == Tier::Listener { "listener " } (node.detail) }
                 @if !node.why.is_empty() { " " span.faint { (node.why) } }
                 @if let Some(found) = &node.code { " " (code(found)) }

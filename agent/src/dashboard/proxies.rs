@@ -3,27 +3,27 @@
 use axum::response::Html;
 use gateway_shared::proto::v1::ProxiesRequest;
 use gateway_shared::proto::v1::agent_server::Agent as _;
-use gateway_shared::reports::proxies::{Proxy, ProxyList, ProxyState, ServedType};
+use gateway_shared::reports::proxies::{ProxyList, ProxyRow, ProxyState, ServedType};
 use gateway_shared::reports::words::age;
 use maud::{Markup, html};
 
-use super::api_client::{PageClient, Refused, read};
-use super::frame::{Tab, frame, hidden, mark, named};
+use super::api_client::{ErrorPage, PageClient, read};
+use super::frame::{Tab, badge, hidden_note, layout, object_link};
 
-pub(super) async fn page(asker: PageClient) -> Result<Html<String>, Refused> {
-    let answer = asker.service.proxies(asker.asks(ProxiesRequest::default())).await?.into_inner();
+pub(super) async fn page(client: PageClient) -> Result<Html<String>, ErrorPage> {
+    let answer = client.service.proxies(client.request(ProxiesRequest::default())).await?.into_inner();
     let list: ProxyList = read(&answer.list)?;
     let content = html! {
         h1 { "Proxies" }
-        (hidden(&list.hidden))
+        (hidden_note(&list.hidden))
         @if list.items.is_empty() { p.nothing { "No proxies, because there are no Gateways." } }
-        @for fleet in list.items.chunk_by(|one, next| one.gateways == next.gateways) { (of_fleet(fleet)) }
+        @for fleet in list.items.chunk_by(|one, next| one.gateways == next.gateways) { (fleet_table(fleet)) }
     };
-    Ok(frame("Proxies", Tab::Proxies, &content))
+    Ok(layout("Proxies", Tab::Proxies, &content))
 }
 
 /// The proxies of one fleet: a line each, and a column for each type.
-fn of_fleet(proxies: &[Proxy]) -> Markup {
+fn fleet_table(proxies: &[ProxyRow]) -> Markup {
     let gateways = proxies.first().map(|proxy| proxy.gateways.join(", ")).unwrap_or_default();
     let mut types: Vec<&str> = Vec::new();
     for served in proxies.iter().flat_map(|proxy| &proxy.types) {
@@ -31,7 +31,7 @@ fn of_fleet(proxies: &[Proxy]) -> Markup {
             types.push(&served.name);
         }
     }
-    let told: Vec<(&Proxy, &ServedType)> = proxies
+    let told: Vec<(&ProxyRow, &ServedType)> = proxies
         .iter()
         .flat_map(|proxy| proxy.types.iter().map(move |served| (proxy, served)))
         .filter(|(_, served)| !served.why.is_empty())
@@ -48,13 +48,13 @@ fn of_fleet(proxies: &[Proxy]) -> Markup {
                 } }
                 tbody role="rowgroup" { @for proxy in proxies { (line(proxy, &types)) } }
             }
-            @for (proxy, served) in told { (trouble(proxy, served)) }
+            @for (proxy, served) in told { (problem_details(proxy, served)) }
         }
     }
 }
 
-fn line(proxy: &Proxy, types: &[&str]) -> Markup {
-    let Proxy { gateways: _, name, envoy, agent, connected_seconds, state, why, types: served } = proxy;
+fn line(proxy: &ProxyRow, types: &[&str]) -> Markup {
+    let ProxyRow { gateways: _, name, envoy, agent, connected_seconds, state, why, types: served } = proxy;
     html! {
         tr role="row" {
             th scope="row" role="rowheader" {
@@ -63,7 +63,7 @@ fn line(proxy: &Proxy, types: &[&str]) -> Markup {
                 @if !name.is_empty() { " " span.kind { "for " (age(*connected_seconds)) } }
                 @if !agent.is_empty() { " " span.kind { "at " (agent) } }
             }
-            td role="cell" { (in_state(*state)) @if served.is_empty() && !why.is_empty() { " " (why) } }
+            td role="cell" { (state_badge(*state)) @if served.is_empty() && !why.is_empty() { " " (why) } }
             @for name in types {
                 td role="cell" data-label=(name) {
                     @if let Some(served) = served.iter().find(|served| served.name == *name) { (cell(served)) }
@@ -77,19 +77,19 @@ fn cell(served: &ServedType) -> Markup {
     let ServedType { name: _, resources, state, has, wants, acknowledged_seconds, .. } = served;
     let versions = format!("current version: {}, expected version: {wants}", has.as_deref().unwrap_or("none"));
     html! {
-        span title=(versions) { (in_state(*state)) }
+        span title=(versions) { (state_badge(*state)) }
         " " span.faint { (resources) @if let Some(seconds) = acknowledged_seconds { " · " (age(*seconds)) } }
     }
 }
 
 /// What one type waits for, or why it was rejected.
-fn trouble(proxy: &Proxy, served: &ServedType) -> Markup {
+fn problem_details(proxy: &ProxyRow, served: &ServedType) -> Markup {
     let ServedType { name, state: _, why, blame, effect, risk, .. } = served;
     html! {
         div.finding {
             p.cause { (proxy.name) ", " (name) ": " (why) }
             dl {
-                @if let Some(object) = blame { div { dt { "object" } dd { (named(object)) } } }
+                @if let Some(object) = blame { div { dt { "object" } dd { (object_link(object)) } } }
                 @if !effect.is_empty() { div { dt { "effect" } dd { (effect) } } }
                 @if !risk.is_empty() { div { dt { "risk" } dd { (risk) } } }
             }
@@ -97,7 +97,7 @@ fn trouble(proxy: &Proxy, served: &ServedType) -> Markup {
     }
 }
 
-fn in_state(state: ProxyState) -> Markup {
+fn state_badge(state: ProxyState) -> Markup {
     let (class, sign, word) = match state {
         ProxyState::Missing => ("broken", "✗", "missing"),
         ProxyState::Rejecting => ("broken", "✗", "rejecting"),
@@ -106,5 +106,5 @@ fn in_state(state: ProxyState) -> Markup {
         ProxyState::Unknown => ("unknown", "?", "unknown"),
         ProxyState::Current => ("serving", "✓", "current"),
     };
-    mark(class, sign, word)
+    badge(class, sign, word)
 }

@@ -5,62 +5,63 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use gateway_shared::inspect::traffic::{Sample, Traffic};
-use gateway_shared::reports::facts::concern::{self, Concern};
+use gateway_shared::reports::facts::concern::{self, EvidenceScope};
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::evidence::traffic::{Counting, counted};
-use crate::query_service::explain_service::{ExplainService, about};
+use crate::evidence::traffic::{TrafficSampler, traffic_filter};
+use crate::query_service::explain_service::{ExplainService, with_explain_context};
 
 /// How long one step is, and how many are kept: a quarter of an hour.
 const STEP: Duration = Duration::from_secs(10);
 const STEPS: usize = 90;
 
 /// How long polling continues after the last page view.
-const PATIENCE: Duration = Duration::from_mins(5);
+const IDLE_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// Polls proxy stats while the traffic page is being viewed.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Recorder(Arc<Mutex<Recording>>);
+pub(super) struct TrafficRecorder(Arc<Mutex<Recording>>);
 
 #[derive(Debug, Default)]
 struct Recording {
     steps: VecDeque<Arc<Traffic>>,
-    looked: Option<Instant>,
+    last_viewed: Option<Instant>,
     /// The polling task, aborted when the pages are dropped.
-    counting: Option<AbortOnDropHandle<()>>,
+    poller: Option<AbortOnDropHandle<()>>,
 }
 
-impl Recorder {
+impl TrafficRecorder {
     /// The recorded steps, oldest first. The first view starts the recording and gets none.
-    pub(super) fn look(&self, service: &ExplainService) -> Vec<Arc<Traffic>> {
+    pub(super) fn view(&self, service: &ExplainService) -> Vec<Arc<Traffic>> {
         let mut recording = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        recording.looked = Some(Instant::now());
-        if recording.counting.as_ref().is_none_or(AbortOnDropHandle::is_finished) {
+        recording.last_viewed = Some(Instant::now());
+        if recording.poller.as_ref().is_none_or(AbortOnDropHandle::is_finished) {
             recording.steps.clear();
-            let count = count(Arc::downgrade(&self.0), service.clone());
-            recording.counting = Some(AbortOnDropHandle::new(tokio::spawn(count)));
+            let count = poll_traffic(Arc::downgrade(&self.0), service.clone());
+            recording.poller = Some(AbortOnDropHandle::new(tokio::spawn(count)));
         }
         recording.steps.iter().cloned().collect()
     }
 }
 
 /// Records one step per interval, until the page hasn't been viewed for a while.
-async fn count(recording: std::sync::Weak<Mutex<Recording>>, service: ExplainService) {
-    let mut counting = Counting::default();
+async fn poll_traffic(recording: std::sync::Weak<Mutex<Recording>>, service: ExplainService) {
+    let mut counting = TrafficSampler::default();
     let mut last: Option<Sample> = None;
     let mut ticks = tokio::time::interval(STEP);
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
         let Ok(translated) = service.translated().await else { continue };
-        let concern: Concern =
-            about(&translated, |facts| concern::of_objects(facts, concern::objects(facts, &counted())));
+        let concern: EvidenceScope = with_explain_context(&translated, |context| {
+            concern::of_objects(context, concern::objects(context, &traffic_filter()))
+        });
         let sample = service.evidence.count(&translated.outcome, &concern, &mut counting).await;
         let step = last.as_ref().map(|last| Arc::new(Traffic::between(last, &sample)));
         last = Some(sample);
         let Some(recording) = recording.upgrade() else { return };
         let mut recording = recording.lock().unwrap_or_else(PoisonError::into_inner);
-        if recording.looked.is_none_or(|looked| looked.elapsed() > PATIENCE) {
+        if recording.last_viewed.is_none_or(|looked| looked.elapsed() > IDLE_TIMEOUT) {
             return;
         }
         recording.steps.extend(step);

@@ -4,13 +4,13 @@ use axum::body::Bytes;
 use axum::response::Html;
 use gateway_shared::proto::v1::TraceRequest;
 use gateway_shared::proto::v1::agent_server::Agent as _;
-use gateway_shared::trace::report::{Backend, Considered, Rating, Trace};
+use gateway_shared::trace::report::{Rating, RouteCandidate, Trace, TracedBackend};
 use gateway_shared::trace::request::Request;
 use maud::{Markup, html};
 use tonic::Status;
 
-use super::api_client::{PageClient, Refused, read};
-use super::frame::{Tab, code, frame, mark, named};
+use super::api_client::{ErrorPage, PageClient, read};
+use super::frame::{Tab, badge, code, layout, object_link};
 use super::object::with_code;
 
 const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
@@ -18,14 +18,14 @@ const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OP
 /// The form's input. It is sent in the body, not the URL: headers may hold secrets, and browsers keep URLs in their
 /// history.
 #[derive(Debug, Default)]
-struct Typed {
+struct TraceForm {
     method: String,
     url: String,
     headers: String,
     gateway: String,
 }
 
-impl Typed {
+impl TraceForm {
     fn read(body: &[u8]) -> Self {
         let mut typed = Self::default();
         for (name, value) in form_urlencoded::parse(body) {
@@ -42,32 +42,32 @@ impl Typed {
 }
 
 pub(super) async fn empty() -> Html<String> {
-    frame("Trace", Tab::Trace, &form(&Typed::default(), None))
+    layout("Trace", Tab::Trace, &form(&TraceForm::default(), None))
 }
 
-pub(super) async fn page(asker: PageClient, body: Bytes) -> Result<Html<String>, Refused> {
-    let typed = Typed::read(&body);
-    let content = match follow(&asker, &typed).await {
-        Ok(trace) => html! { (form(&typed, None)) (found(&trace)) },
+pub(super) async fn page(client: PageClient, body: Bytes) -> Result<Html<String>, ErrorPage> {
+    let typed = TraceForm::read(&body);
+    let content = match run_trace(&client, &typed).await {
+        Ok(trace) => html! { (form(&typed, None)) (trace_result(&trace)) },
         // Validation errors are shown in the form.
         Err(status) if status.code() == tonic::Code::InvalidArgument => form(&typed, Some(status.message())),
         Err(status) => return Err(status.into()),
     };
-    Ok(frame("Trace", Tab::Trace, &content))
+    Ok(layout("Trace", Tab::Trace, &content))
 }
 
-async fn follow(asker: &PageClient, typed: &Typed) -> Result<Trace, Status> {
-    let Typed { method, url, headers, gateway } = typed;
+async fn run_trace(client: &PageClient, typed: &TraceForm) -> Result<Trace, Status> {
+    let TraceForm { method, url, headers, gateway } = typed;
     let headers: Vec<String> = headers.lines().filter(|line| !line.trim().is_empty()).map(str::to_owned).collect();
     let request = Request::parse(method, url.trim(), &headers, None).map_err(Status::invalid_argument)?;
     let request = serde_json::to_vec(&request).map_err(|error| Status::invalid_argument(error.to_string()))?;
     let question = TraceRequest { request, gateway: gateway.trim().to_owned() };
-    let answer = asker.service.trace(asker.asks(question)).await?.into_inner();
+    let answer = client.service.trace(client.request(question)).await?.into_inner();
     read(&answer.trace).map_err(|_| Status::internal("can't parse the API response"))
 }
 
-fn form(typed: &Typed, wrong: Option<&str>) -> Markup {
-    let Typed { method: chosen, url, headers, gateway } = typed;
+fn form(typed: &TraceForm, wrong: Option<&str>) -> Markup {
+    let TraceForm { method: chosen, url, headers, gateway } = typed;
     html! {
         h1 { "Trace a request" }
         form.trace method="post" action="trace" {
@@ -89,8 +89,8 @@ fn form(typed: &Typed, wrong: Option<&str>) -> Markup {
     }
 }
 
-fn found(trace: &Trace) -> Markup {
-    let at = trace.gateway.as_ref().map(named);
+fn trace_result(trace: &Trace) -> Markup {
+    let at = trace.gateway.as_ref().map(object_link);
     let shown = trace.considered.iter().filter(|it| trace.winner().is_none() || it.taken || it.fits || it.unsure);
     let (class, sign) = match trace.rating() {
         Rating::Success => ("serving", "✓"),
@@ -102,7 +102,7 @@ fn found(trace: &Trace) -> Markup {
     html! {
         section.found aria-labelledby="answer" {
             h2 #answer {
-                (mark(class, sign, &trace.conditional_answer()))
+                (badge(class, sign, &trace.conditional_answer()))
             }
             @if let Some(why) = &trace.unknown { p.cause { "Not confirmed, because " (why) } }
             @if let Some(cause) = trace.cause.as_ref().filter(|cause| **cause != trace.answer.text) { p.cause { (cause) } }
@@ -116,7 +116,7 @@ fn found(trace: &Trace) -> Markup {
                 } }
                 @for requirement in &trace.requires { div { dt { "requires" } dd { (with_code(&requirement.text)) } } }
                 @if let Some(host) = &trace.host { div { dt { "host" } dd { (host) } } }
-                @for route in shown.take(10) { div { dt { "route" } dd { (considered(route)) } } }
+                @for route in shown.take(10) { div { dt { "route" } dd { (considered_route(route)) } } }
                 @if let Some(client) = &trace.client { div { dt { "client" } dd { (client) } } }
                 @for filter in &trace.filters { div { dt { "filter" } dd { @if filter.unsure { "? " } (filter.does) @for detail in &filter.details { "; " (with_code(detail)) } } } }
                 @for change in &trace.changes { div { dt { "change" } dd { (change) } } }
@@ -127,24 +127,24 @@ fn found(trace: &Trace) -> Markup {
     }
 }
 
-fn considered(route: &Considered) -> Markup {
-    let Considered { object, rule, matches, taken, fits: _, unsure, why } = route;
+fn considered_route(route: &RouteCandidate) -> Markup {
+    let RouteCandidate { object, rule, matches, taken, fits: _, unsure, why } = route;
     html! {
-        @if *taken { (mark("serving", "✓", "selected")) ": " } @else if *unsure { (mark("unknown", "?", "may match")) ": " }
-        @if let Some(object) = object { (named(object)) } @else { "a Route you are not allowed to read" }
+        @if *taken { (badge("serving", "✓", "selected")) ": " } @else if *unsure { (badge("unknown", "?", "may match")) ": " }
+        @if let Some(object) = object { (object_link(object)) } @else { "a Route you are not allowed to read" }
         @if let Some(rule) = rule { ", rule " (rule) }
         ": " (matches)
         @if !why.is_empty() { " " span.faint { "(" (why) ")" } }
     }
 }
 
-fn backend(backend: &Backend, of: usize) -> Markup {
-    let Backend { name, cluster: _, percent, endpoints, trouble, panic_mode: _, notes } = backend;
+fn backend(backend: &TracedBackend, of: usize) -> Markup {
+    let TracedBackend { name, cluster: _, percent, endpoints, trouble, panic_mode: _, notes } = backend;
     html! {
         @if of > 1 { (percent) " % to " }
         (name)
         @if !endpoints.is_empty() { " " span.faint { "→ " (endpoints.iter().take(5).cloned().collect::<Vec<_>>().join(", ")) } }
-        @if let Some(trouble) = trouble { " " (mark("broken", "✗", trouble)) }
-        @for note in notes { " " (mark("warning", "‼", note)) }
+        @if let Some(trouble) = trouble { " " (badge("broken", "✗", trouble)) }
+        @for note in notes { " " (badge("warning", "‼", note)) }
     }
 }

@@ -6,81 +6,84 @@ use std::sync::Arc;
 
 use axum::Extension;
 use axum::response::Html;
-use gateway_shared::inspect::traffic::{Flow, Place, Silent, Traffic, Unit, share};
+use gateway_shared::inspect::traffic::{Flow, Traffic, TrafficPoint, Unit, UnresponsiveProxy, share};
 use gateway_shared::proto::v1::StatusRequest;
 use gateway_shared::proto::v1::agent_server::Agent as _;
-use gateway_shared::reports::report::Subject;
+use gateway_shared::reports::report::ReportedObject;
 use gateway_shared::reports::status::StatusList;
 use gateway_shared::reports::words::age;
 use maud::{Markup, PreEscaped, html};
 
-use super::api_client::{PageClient, Refused, read};
-use super::frame::{Tab, frame, hidden, mark, named, state};
-use super::recorder::Recorder;
+use super::api_client::{ErrorPage, PageClient, read};
+use super::frame::{Tab, badge, hidden_note, layout, object_link, state};
+use super::recorder::TrafficRecorder;
 use crate::access::{inspection, listing};
-use crate::evidence::traffic::counted;
+use crate::evidence::traffic::traffic_filter;
 
 /// The size of a chart.
 const WIDTH: usize = 180;
 const HEIGHT: u64 = 24;
 
 /// The traffic of one place, as a time series.
-struct Course<'t> {
+struct TimeSeries<'t> {
     unit: Unit,
     steps: Vec<Option<&'t Flow>>,
 }
 
-pub(super) async fn page(asker: PageClient, Extension(recorder): Extension<Recorder>) -> Result<Html<String>, Refused> {
-    let visitor = asker.visitor().await?;
-    let steps = recorder.look(&asker.service);
-    let objects: BTreeSet<&Subject> =
+pub(super) async fn page(
+    client: PageClient,
+    Extension(recorder): Extension<TrafficRecorder>,
+) -> Result<Html<String>, ErrorPage> {
+    let requester = client.authenticate().await?;
+    let steps = recorder.view(&client.service);
+    let objects: BTreeSet<&ReportedObject> =
         steps.iter().flat_map(|step| step.flows()).map(|flow| &flow.place.object).collect();
     let mut seen = BTreeSet::new();
     for object in objects {
-        if inspection::sees(&visitor, object, None).await? {
+        if inspection::may_see_object(&requester, object, None).await? {
             seen.insert(object);
         }
     }
-    let left_out = listing::left_out(&counted(), &[], &visitor).await?;
-    let answer = asker.service.status(asker.asks(StatusRequest::default())).await?.into_inner();
+    let left_out = listing::omission_notes(&traffic_filter(), &[], &requester).await?;
+    let answer = client.service.status(client.request(StatusRequest::default())).await?.into_inner();
     let list: StatusList = read(&answer.list)?;
     // The verdict is that of now, so it belongs to the last step.
     let mut judged = steps.clone();
-    judged.last_mut().into_iter().for_each(|step| Arc::make_mut(step).judge(&list.items));
+    judged.last_mut().into_iter().for_each(|step| Arc::make_mut(step).add_states(&list.items));
     let with_problem = judged.last().into_iter().flat_map(|step| step.flows()).filter(|flow| flow.state.is_some());
     seen.extend(with_problem.map(|flow| &flow.place.object));
-    Ok(frame("Traffic", Tab::Traffic, &content(&judged, &seen, &left_out)))
+    Ok(layout("Traffic", Tab::Traffic, &content(&judged, &seen, &left_out)))
 }
 
-fn content(steps: &[Arc<Traffic>], seen: &BTreeSet<&Subject>, left_out: &[String]) -> Markup {
+fn content(steps: &[Arc<Traffic>], seen: &BTreeSet<&ReportedObject>, left_out: &[String]) -> Markup {
     let seconds = steps.iter().map(|step| step.milliseconds).sum::<u64>() / 1000;
     // Unresponsive proxies may belong to any Gateway, so they are only listed if nothing is hidden from the user.
-    let unknown: Vec<&Silent> =
+    let unknown: Vec<&UnresponsiveProxy> =
         steps.last().filter(|_| left_out.is_empty()).map(|step| step.unknown.iter().collect()).unwrap_or_default();
     html! {
         h1 { "Traffic" }
-        (hidden(left_out))
+        (hidden_note(left_out))
         @if steps.is_empty() {
             p.nothing { "Traffic is recorded while this page is open. The first data appears in a few seconds." }
         } @else {
             p.faint { "Last " (age(seconds)) ", most errors first." }
-            (table("Gateways", &courses(steps, seen, |traffic| &traffic.gateways)))
-            (table("Routes", &courses(steps, seen, |traffic| &traffic.routes)))
+            (table("Gateways", &time_series(steps, seen, |traffic| &traffic.gateways)))
+            (table("Routes", &time_series(steps, seen, |traffic| &traffic.routes)))
         }
-        @for Silent { proxy, why } in unknown { p { (mark("unknown", "?", proxy)) " " (why) } }
+        @for UnresponsiveProxy { proxy, why } in unknown { p { (badge("unknown", "?", proxy)) " " (why) } }
     }
 }
 
 /// The time series of each place whose object is in `seen`, most errors first.
-fn courses<'t>(
+fn time_series<'t>(
     steps: &'t [Arc<Traffic>],
-    seen: &BTreeSet<&Subject>,
+    seen: &BTreeSet<&ReportedObject>,
     flows: fn(&Traffic) -> &Vec<Flow>,
-) -> Vec<(&'t Place, Course<'t>)> {
-    let mut courses: BTreeMap<&Place, Course<'_>> = BTreeMap::new();
+) -> Vec<(&'t TrafficPoint, TimeSeries<'t>)> {
+    let mut courses: BTreeMap<&TrafficPoint, TimeSeries<'_>> = BTreeMap::new();
     for (index, step) in steps.iter().enumerate() {
         for flow in flows(step).iter().filter(|flow| seen.contains(&flow.place.object)) {
-            let empty = || Course { unit: flow.unit, steps: vec![None; steps.len()] };
+            let empty = || TimeSeries { unit: flow.unit, steps: vec![None; steps.len()] };
             if let Some(place) = courses.entry(&flow.place).or_insert_with(empty).steps.get_mut(index) {
                 *place = Some(flow);
             }
@@ -91,13 +94,13 @@ fn courses<'t>(
     courses
 }
 
-impl Course<'_> {
+impl TimeSeries<'_> {
     fn sum(&self, what: fn(&Flow) -> u64) -> u64 {
         self.steps.iter().flatten().map(|flow| what(flow)).sum()
     }
 }
 
-fn table(name: &str, courses: &[(&Place, Course<'_>)]) -> Markup {
+fn table(name: &str, courses: &[(&TrafficPoint, TimeSeries<'_>)]) -> Markup {
     html! {
         @if !courses.is_empty() {
             table.traffic role="table" {
@@ -113,7 +116,7 @@ fn table(name: &str, courses: &[(&Place, Course<'_>)]) -> Markup {
     }
 }
 
-fn line(place: &Place, course: &Course<'_>) -> Markup {
+fn line(place: &TrafficPoint, course: &TimeSeries<'_>) -> Markup {
     let now = course.steps.last().copied().flatten();
     let latency = course.steps.iter().rev().flatten().find_map(|flow| flow.latency);
     let (count, errors) = (course.sum(|flow| flow.count), course.sum(|flow| flow.errors));
@@ -124,7 +127,7 @@ fn line(place: &Place, course: &Course<'_>) -> Markup {
     };
     html! {
         tr role="row" {
-            th scope="row" role="rowheader" { (named(&place.object)) @if let Some(port) = &place.port { ", port " (port) } }
+            th scope="row" role="rowheader" { (object_link(&place.object)) @if let Some(port) = &place.port { ", port " (port) } }
             td role="cell" title=[now.and_then(|flow| flow.why.as_ref())] { @if let Some(it) = now.and_then(|flow| flow.state) { (state(it, None)) } }
             td role="cell" data-label="rate" { (now.map_or(0.0, |flow| flow.per_second)) " " span.faint { (unit) "/s" } }
             td role="cell" data-label="errors" {
@@ -138,7 +141,7 @@ fn line(place: &Place, course: &Course<'_>) -> Markup {
 }
 
 /// A bar chart with one bar per step: successes, with errors stacked on top.
-fn chart(course: &Course<'_>, words: &str) -> String {
+fn chart(course: &TimeSeries<'_>, words: &str) -> String {
     let highest = course.steps.iter().flatten().map(|flow| flow.count).max().unwrap_or_default().max(1);
     let height = |count: u64| (count.saturating_mul(HEIGHT)).div_ceil(highest).min(HEIGHT);
     let width = (WIDTH / course.steps.len().max(18)).max(2);

@@ -8,14 +8,14 @@ use gateway_shared::api::gateway_api::gateway::Gateway;
 use gateway_shared::api::kinds::{KindNames, ObjectKind};
 use gateway_shared::api::kubernetes::metadata::{Object, ObjectKey};
 use gateway_shared::api::raw_object::{RawId, of_extension_key};
-use gateway_shared::pipeline::Outcome;
-use gateway_shared::reports::facts::Facts;
+use gateway_shared::pipeline::PipelineOutput;
+use gateway_shared::reports::facts::ExplainContext;
 use gateway_shared::reports::facts::evidence::RateLimitFacts;
-use gateway_shared::reports::facts::provenance::has_counted;
+use gateway_shared::reports::facts::provenance::configures_global_rate_limit;
 use gateway_shared::reports::facts::sources::Sources;
 use gateway_shared::reports::layers::nack::culprit;
 use gateway_shared::translate::status::places::PolicyAncestors;
-use gateway_shared::translate::status::unenforced::not_done;
+use gateway_shared::translate::status::unenforced::unenforced_policies;
 use gateway_shared::xds::table::ResourceType;
 use k8s_openapi::api::core::v1::ObjectReference;
 
@@ -24,16 +24,16 @@ use crate::xds::ledger::NodeDelivery;
 /// The longest note of an Event, in bytes (the API's limit is 1024).
 const NOTE_LIMIT: usize = 1000;
 /// How often an Event is repeated while its problem lasts. Events are kept for an hour.
-const AGAIN: Duration = Duration::from_mins(50);
+const REPEAT_INTERVAL: Duration = Duration::from_mins(50);
 /// How long a resolved complaint is remembered, so that a flapping one isn't reported each time.
-const REMEMBERED: Duration = Duration::from_mins(10);
+const RESOLVED_RETENTION: Duration = Duration::from_mins(10);
 /// The maximum number of complaints reported in one [`WINDOW`].
-const AT_MOST: usize = 20;
+const EVENTS_PER_WINDOW: usize = 20;
 const WINDOW: Duration = Duration::from_mins(1);
 
 /// A problem to report as an Event.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Complaint {
+pub(super) enum EventCause {
     /// A proxy rejected what it was sent.
     Rejected {
         ir_key: Arc<str>,
@@ -50,7 +50,7 @@ pub(super) enum Complaint {
         text: Arc<str>,
     },
     /// An object isn't enforced as written.
-    NotDone {
+    NotEnforced {
         object: RawId,
         /// Which part of it isn't.
         text: Arc<str>,
@@ -58,30 +58,34 @@ pub(super) enum Complaint {
 }
 
 /// The complaints that depend only on the translation. Only the leader reports them.
-pub(super) fn of_objects(outcome: &Outcome) -> BTreeSet<Complaint> {
-    let found = not_done(&outcome.resources, &outcome.translation).into_iter();
-    found.map(|(object, text)| Complaint::NotDone { object, text: text.into() }).collect()
+pub(super) fn of_objects(outcome: &PipelineOutput) -> BTreeSet<EventCause> {
+    let found = unenforced_policies(&outcome.resources, &outcome.translation).into_iter();
+    found.map(|(object, text)| EventCause::NotEnforced { object, text: text.into() }).collect()
 }
 
 /// Complaints for our policies whose global rate limits aren't enforced, because no rate limit service is connected.
-pub(super) fn uncounted(outcome: &Outcome, facts: &RateLimitFacts) -> BTreeSet<Complaint> {
+pub(super) fn unenforced_rate_limits(outcome: &PipelineOutput, facts: &RateLimitFacts) -> BTreeSet<EventCause> {
     let consequence = if facts.fail_closed { "fail with status 500" } else { "are not rate limited" };
     let text: Arc<str> =
         format!("spec.rateLimit.global: no rate limit service is connected, so requests {consequence}").into();
     let places = PolicyAncestors { resources: &outcome.resources, translation: &outcome.translation };
     let written = outcome.resources.raw_objects().iter();
-    let limiting = written.filter(|object| has_counted(object) && !places.of(object).is_empty());
-    limiting.map(|object| Complaint::NotDone { object: object.id.clone(), text: Arc::clone(&text) }).collect()
+    let limiting = written.filter(|object| configures_global_rate_limit(object) && !places.of(object).is_empty());
+    limiting.map(|object| EventCause::NotEnforced { object: object.id.clone(), text: Arc::clone(&text) }).collect()
 }
 
 /// Complaints about rejected and held back configuration. The latter are the same on every replica, so only the leader
-/// (`leads`) reports them.
-pub(super) fn complaints(nodes: &[NodeDelivery], outcome: &Outcome, leads: bool) -> BTreeSet<Complaint> {
+/// (`is_leader`) reports them.
+pub(super) fn delivery_problems(
+    nodes: &[NodeDelivery],
+    outcome: &PipelineOutput,
+    is_leader: bool,
+) -> BTreeSet<EventCause> {
     let mut complaints = BTreeSet::new();
     for node in nodes {
         for (kind, delivery) in &node.types {
             let Some(rejection) = &delivery.rejected else { continue };
-            let complaint = |resource, text: &str| Complaint::Rejected {
+            let complaint = |resource, text: &str| EventCause::Rejected {
                 ir_key: Arc::clone(&node.node.ir_key),
                 kind: *kind,
                 resource,
@@ -94,9 +98,9 @@ pub(super) fn complaints(nodes: &[NodeDelivery], outcome: &Outcome, leads: bool)
             complaints.extend(each.map(|it| complaint(Some(Arc::clone(&it.name)), &it.text)));
         }
     }
-    for (key, snapshot) in outcome.snapshots.iter().filter(|_| leads) {
-        if let Some(text) = snapshot.why_older() {
-            complaints.insert(Complaint::HeldBack { ir_key: Arc::clone(key), text: text.into() });
+    for (key, snapshot) in outcome.snapshots.iter().filter(|_| is_leader) {
+        if let Some(text) = snapshot.stale_reason() {
+            complaints.insert(EventCause::HeldBack { ir_key: Arc::clone(key), text: text.into() });
         }
     }
     complaints
@@ -104,16 +108,16 @@ pub(super) fn complaints(nodes: &[NodeDelivery], outcome: &Outcome, leads: bool)
 
 /// An Event to emit on one object.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Notice {
-    pub(super) on: ObjectReference,
+pub(super) struct PendingEvent {
+    pub(super) regarding: ObjectReference,
     pub(super) reason: &'static str,
     pub(super) note: String,
 }
 
-impl Complaint {
+impl EventCause {
     /// The Events for this complaint: on the object that caused it, if that can be proven, else on the fleet's
     /// Gateways.
-    pub(super) fn notices(&self, outcome: &Outcome) -> Vec<Notice> {
+    pub(super) fn events(&self, outcome: &PipelineOutput) -> Vec<PendingEvent> {
         let (ir_key, reason, note) = match self {
             Self::Rejected { ir_key, kind, resource, text } => {
                 let what = match resource {
@@ -130,41 +134,41 @@ impl Complaint {
                     format!("The new configuration can't be served; still serving the previous configuration: {text}");
                 (ir_key, "ConfigurationHeldBack", note)
             }
-            Self::NotDone { object, text } => {
+            Self::NotEnforced { object, text } => {
                 let found = outcome.resources.raw_objects().with_id(object);
                 let uid = found.and_then(|found| found.metadata.uid.as_deref());
-                let mut on = reference(object.kind.names(), &object.key, uid);
+                let mut regarding = reference(object.kind.names(), &object.key, uid);
                 if let Some((_, kind, name)) = of_extension_key(&object.key) {
                     // An object of an extension server kind carries its own API version and kind.
                     let version = found.and_then(|found| found.spec.get("apiVersion")?.as_str());
-                    on.api_version = version.map(str::to_owned);
-                    (on.kind, on.name) = (Some(kind.to_owned()), Some(name.to_owned()));
+                    regarding.api_version = version.map(str::to_owned);
+                    (regarding.kind, regarding.name) = (Some(kind.to_owned()), Some(name.to_owned()));
                 }
-                return vec![Notice { on, reason: "NotEnforced", note: within_limit(text.to_string()) }];
+                return vec![PendingEvent { regarding, reason: "NotEnforced", note: truncate_note(text.to_string()) }];
             }
         };
-        let note = within_limit(note);
+        let note = truncate_note(note);
         let cause = match self {
             Self::Rejected { text, .. } => cause(outcome, ir_key, text),
-            Self::HeldBack { .. } | Self::NotDone { .. } => None,
+            Self::HeldBack { .. } | Self::NotEnforced { .. } => None,
         };
-        let on = cause.map_or_else(|| gateways(outcome, ir_key), |cause| vec![cause]);
-        on.into_iter().map(|on| Notice { on, reason, note: note.clone() }).collect()
+        let regarding = cause.map_or_else(|| gateways(outcome, ir_key), |cause| vec![cause]);
+        regarding.into_iter().map(|regarding| PendingEvent { regarding, reason, note: note.clone() }).collect()
     }
 }
 
 /// The object that Envoy's error message is proven to quote.
-fn cause(outcome: &Outcome, ir_key: &str, text: &str) -> Option<ObjectReference> {
+fn cause(outcome: &PipelineOutput, ir_key: &str, text: &str) -> Option<ObjectReference> {
     let sources = Sources::default();
-    let facts = Facts::new(outcome, &sources, None);
-    let culprit = culprit(&facts, ir_key, text).filter(|culprit| culprit.proven)?;
+    let context = ExplainContext::new(outcome, &sources, None);
+    let culprit = culprit(&context, ir_key, text).filter(|culprit| culprit.proven)?;
     let kind = ObjectKind::named(&culprit.object.kind)?.names();
     let key = ObjectKey::new(&culprit.object.namespace, &culprit.object.name);
     let uid = outcome.resources.metadata(kind.kind, &key).and_then(|metadata| metadata.uid.as_deref());
     Some(reference(kind, &key, uid))
 }
 
-fn gateways(outcome: &Outcome, ir_key: &str) -> Vec<ObjectReference> {
+fn gateways(outcome: &PipelineOutput, ir_key: &str) -> Vec<ObjectReference> {
     let fleet = outcome.translation.fleets.get(ir_key);
     let gateways = fleet.into_iter().flat_map(|fleet| &fleet.gateways).map(|context| &context.gateway);
     gateways.map(|gateway| reference(Gateway::ROW.names(), &gateway.key(), gateway.metadata.uid.as_deref())).collect()
@@ -181,7 +185,7 @@ fn reference(of: KindNames, key: &ObjectKey, uid: Option<&str>) -> ObjectReferen
     }
 }
 
-fn within_limit(mut note: String) -> String {
+fn truncate_note(mut note: String) -> String {
     if note.len() > NOTE_LIMIT {
         let end = (0..=NOTE_LIMIT).rev().find(|end| note.is_char_boundary(*end)).unwrap_or(0);
         note.truncate(end);
@@ -194,32 +198,32 @@ fn within_limit(mut note: String) -> String {
 #[derive(Debug, Default)]
 pub(super) struct EventThrottle {
     /// When each complaint was last reported, and when it was last observed.
-    said: BTreeMap<Complaint, (Instant, Instant)>,
+    reported: BTreeMap<EventCause, (Instant, Instant)>,
     window: Option<(Instant, usize)>,
 }
 
 impl EventThrottle {
     /// The `complaints` that are due to be reported at `now`. Those over the rate limit are left for a later call.
-    pub(super) fn fresh(&mut self, complaints: BTreeSet<Complaint>, now: Instant) -> Vec<Complaint> {
+    pub(super) fn take_due(&mut self, complaints: BTreeSet<EventCause>, now: Instant) -> Vec<EventCause> {
         let mut fresh = Vec::new();
         for complaint in complaints {
-            if let Some((said, last)) = self.said.get_mut(&complaint)
-                && now.duration_since(*said) < AGAIN
+            if let Some((reported_at, last)) = self.reported.get_mut(&complaint)
+                && now.duration_since(*reported_at) < REPEAT_INTERVAL
             {
                 *last = now;
-            } else if self.may_speak(now) {
-                self.said.insert(complaint.clone(), (now, now));
+            } else if self.within_rate_limit(now) {
+                self.reported.insert(complaint.clone(), (now, now));
                 fresh.push(complaint);
             }
         }
-        self.said.retain(|_, (_, last)| now.duration_since(*last) < REMEMBERED);
+        self.reported.retain(|_, (_, last)| now.duration_since(*last) < RESOLVED_RETENTION);
         fresh
     }
 
-    fn may_speak(&mut self, now: Instant) -> bool {
+    fn within_rate_limit(&mut self, now: Instant) -> bool {
         let (start, count) = self.window.filter(|(start, _)| now.duration_since(*start) < WINDOW).unwrap_or((now, 0));
         self.window = Some((start, count + 1));
-        count < AT_MOST
+        count < EVENTS_PER_WINDOW
     }
 }
 
@@ -231,16 +235,16 @@ mod tests {
 
     use super::*;
 
-    fn complaint(text: &str) -> Complaint {
-        Complaint::HeldBack { ir_key: "infra/edge".into(), text: text.into() }
+    fn held_back(text: &str) -> EventCause {
+        EventCause::HeldBack { ir_key: "infra/edge".into(), text: text.into() }
     }
 
-    fn all(texts: &[&str]) -> BTreeSet<Complaint> {
-        texts.iter().map(|text| complaint(text)).collect()
+    fn all(texts: &[&str]) -> BTreeSet<EventCause> {
+        texts.iter().map(|text| held_back(text)).collect()
     }
 
     #[test]
-    fn a_policy_that_closes_its_routes_is_told_so() {
+    fn policy_that_fails_closed_gets_a_not_enforced_event() {
         const MANIFESTS: &str = "\
 apiVersion: gateway.networking.k8s.io/v1
 kind: GatewayClass
@@ -273,49 +277,49 @@ spec:
 ";
         let resources = decode::manifests("test", MANIFESTS).objects.into_iter().map(|found| found.object).collect();
         let outcome = pipeline::run(&resources, &Config::default(), &mut pipeline::Cache::default());
-        let notices: Vec<Notice> = of_objects(&outcome).iter().flat_map(|it| it.notices(&outcome)).collect();
-        let [Notice { on, reason, note }] = notices.as_slice() else { panic!("{notices:?}") };
-        assert_eq!((on.kind.as_deref(), on.name.as_deref()), (Some("SecurityPolicy"), Some("keys")));
+        let notices: Vec<PendingEvent> = of_objects(&outcome).iter().flat_map(|it| it.events(&outcome)).collect();
+        let [PendingEvent { regarding, reason, note }] = notices.as_slice() else { panic!("{notices:?}") };
+        assert_eq!((regarding.kind.as_deref(), regarding.name.as_deref()), (Some("SecurityPolicy"), Some("keys")));
         assert_eq!(*reason, "NotEnforced");
-        let told =
+        let expected =
             "spec.apiKeyAuth.credentialRefs[0]: there is no Secret shop/partners; create it or correct the reference";
-        assert_eq!(note, told);
+        assert_eq!(note, expected);
     }
 
     #[test]
-    fn what_goes_on_is_said_once_an_hour() {
+    fn lasting_problem_is_repeated_every_50_minutes() {
         let (mut said, start) = (EventThrottle::default(), Instant::now());
-        assert_eq!(said.fresh(all(&["a"]), start), [complaint("a")]);
+        assert_eq!(said.take_due(all(&["a"]), start), [held_back("a")]);
         let mut times = 0;
         for minute in 1..=100 {
-            times += said.fresh(all(&["a"]), start + Duration::from_mins(minute)).len();
+            times += said.take_due(all(&["a"]), start + Duration::from_mins(minute)).len();
         }
         assert_eq!(times, 2);
     }
 
     #[test]
-    fn what_comes_and_goes_is_not_said_each_time_and_what_comes_back_late_is() {
+    fn recurring_problem_is_reported_again_only_after_ten_minutes_away() {
         let (mut said, start) = (EventThrottle::default(), Instant::now());
-        said.fresh(all(&["a"]), start);
-        said.fresh(all(&[]), start + Duration::from_mins(1));
-        assert!(said.fresh(all(&["a"]), start + Duration::from_mins(2)).is_empty());
-        said.fresh(all(&[]), start + Duration::from_mins(13));
-        assert_eq!(said.fresh(all(&["a"]), start + Duration::from_mins(14)).len(), 1);
+        said.take_due(all(&["a"]), start);
+        said.take_due(all(&[]), start + Duration::from_mins(1));
+        assert!(said.take_due(all(&["a"]), start + Duration::from_mins(2)).is_empty());
+        said.take_due(all(&[]), start + Duration::from_mins(13));
+        assert_eq!(said.take_due(all(&["a"]), start + Duration::from_mins(14)).len(), 1);
     }
 
     #[test]
-    fn of_too_much_the_rest_is_said_later() {
+    fn events_over_the_rate_limit_wait_for_the_next_window() {
         let (mut said, start) = (EventThrottle::default(), Instant::now());
         let many: Vec<String> = (0..30).map(|n| n.to_string()).collect();
-        let many: BTreeSet<Complaint> = many.iter().map(|text| complaint(text)).collect();
-        assert_eq!(said.fresh(many.clone(), start).len(), AT_MOST);
-        assert_eq!(said.fresh(many.clone(), start + WINDOW / 2).len(), 0);
-        assert_eq!(said.fresh(many, start + WINDOW).len(), 10);
+        let many: BTreeSet<EventCause> = many.iter().map(|text| held_back(text)).collect();
+        assert_eq!(said.take_due(many.clone(), start).len(), EVENTS_PER_WINDOW);
+        assert_eq!(said.take_due(many.clone(), start + WINDOW / 2).len(), 0);
+        assert_eq!(said.take_due(many, start + WINDOW).len(), 10);
     }
 
     #[test]
     fn a_long_note_is_cut_between_characters() {
-        assert_eq!(within_limit("ü".repeat(600)), format!("{}…", "ü".repeat(500)));
-        assert_eq!(within_limit("short".to_owned()), "short");
+        assert_eq!(truncate_note("ü".repeat(600)), format!("{}…", "ü".repeat(500)));
+        assert_eq!(truncate_note("short".to_owned()), "short");
     }
 }

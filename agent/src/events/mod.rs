@@ -7,17 +7,17 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use gateway_shared::reports::facts::evidence::Known;
+use gateway_shared::reports::facts::evidence::MaybeKnown;
 use kube::Client;
 use kube::runtime::events::{Event, EventType, Recorder, Reporter};
 use tokio::sync::watch::Receiver;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
-use crate::evidence::rate_limits::RateLimits;
-use crate::translation::{Latest, Translated};
+use crate::evidence::rate_limits::RateLimitStatus;
+use crate::translation::{LatestTranslation, PublishedTranslation};
 use crate::xds::ledger::Ledger;
-use complaint::{Complaint, EventThrottle, Notice, complaints};
+use complaint::{EventCause, EventThrottle, PendingEvent, delivery_problems};
 
 /// How often to check for new complaints.
 const PERIOD: Duration = Duration::from_secs(2);
@@ -27,7 +27,7 @@ const SERVICE_PERIOD: Duration = Duration::from_secs(15);
 const ACTION: &str = "Configure";
 
 /// The Event writer and its inputs.
-pub struct Events {
+pub struct EventWriter {
     /// The API server.
     pub client: Client,
     /// The `controllerName` of our classes.
@@ -35,48 +35,49 @@ pub struct Events {
     /// The name of our pod.
     pub pod: String,
     /// Whether we lead.
-    pub leads: Receiver<bool>,
+    pub is_leader: Receiver<bool>,
     /// The latest translation.
-    pub latest: Latest,
+    pub latest: LatestTranslation,
     /// What was delivered to proxies.
     pub ledger: Ledger,
     /// The state of the rate limit service; `None` if there is none.
-    pub rate_limits: Option<RateLimits>,
+    pub rate_limits: Option<RateLimitStatus>,
 }
 
-impl Events {
+impl EventWriter {
     /// Writes Events until `stop`.
     pub async fn run(self, stop: CancellationToken) {
-        let Self { client, controller, pod, leads, latest, ledger, rate_limits } = self;
+        let Self { client, controller, pod, is_leader, latest, ledger, rate_limits } = self;
         let recorder = Recorder::new(client, Reporter { controller, instance: Some(pod) });
-        let mut said = EventThrottle::default();
+        let mut throttle = EventThrottle::default();
         let mut failed = false;
-        let mut of_objects: Option<(Arc<Translated>, BTreeSet<Complaint>)> = None;
-        let (mut uncounted, mut asked) = (None, Instant::now());
+        let mut of_objects: Option<(Arc<PublishedTranslation>, BTreeSet<EventCause>)> = None;
+        let (mut uncounted, mut last_checked) = (None, Instant::now());
         while stop.run_until_cancelled(tokio::time::sleep(PERIOD)).await.is_some() {
             let Some(translated) = latest.borrow().clone() else { continue };
-            let leads = *leads.borrow();
-            let mut complaints = complaints(&ledger.read(), &translated.outcome, leads);
-            if leads {
+            let is_leader = *is_leader.borrow();
+            let mut complaints = delivery_problems(&ledger.read(), &translated.outcome, is_leader);
+            if is_leader {
                 if of_objects.as_ref().is_none_or(|(seen, _)| !Arc::ptr_eq(seen, &translated)) {
                     let looked_at = Arc::clone(&translated);
                     let found = tokio::task::spawn_blocking(move || complaint::of_objects(&looked_at.outcome)).await;
                     of_objects = Some((Arc::clone(&translated), found.unwrap_or_default()));
                 }
                 complaints.extend(of_objects.iter().flat_map(|(_, found)| found.iter().cloned()));
-                if let Some(rate_limits) = rate_limits.as_ref().filter(|_| asked.elapsed() > SERVICE_PERIOD) {
-                    uncounted = Some(rate_limits.facts().await).filter(|facts| facts.connected == Known::Is(0));
-                    asked = Instant::now();
+                if let Some(rate_limits) = rate_limits.as_ref().filter(|_| last_checked.elapsed() > SERVICE_PERIOD) {
+                    uncounted = Some(rate_limits.facts().await).filter(|facts| facts.connected == MaybeKnown::Is(0));
+                    last_checked = Instant::now();
                 }
-                let uncounted = uncounted.iter().flat_map(|facts| complaint::uncounted(&translated.outcome, facts));
+                let uncounted =
+                    uncounted.iter().flat_map(|facts| complaint::unenforced_rate_limits(&translated.outcome, facts));
                 complaints.extend(uncounted);
             }
-            for complaint in said.fresh(complaints, Instant::now()) {
+            for complaint in throttle.take_due(complaints, Instant::now()) {
                 let outcome = Arc::clone(&translated.outcome);
                 // Finding the object that caused it scans every route.
-                let notices = tokio::task::spawn_blocking(move || complaint.notices(&outcome)).await;
+                let notices = tokio::task::spawn_blocking(move || complaint.events(&outcome)).await;
                 for notice in notices.unwrap_or_default() {
-                    say(&recorder, notice, &mut failed).await;
+                    publish_event(&recorder, notice, &mut failed).await;
                 }
             }
         }
@@ -84,9 +85,9 @@ impl Events {
 }
 
 /// Writes one Event. Of consecutive failures, only the first is logged.
-async fn say(recorder: &Recorder, notice: Notice, failed: &mut bool) {
-    let Notice { on, reason, note } = notice;
-    info!(kind = on.kind, namespace = on.namespace, name = on.name, reason, "{note}");
+async fn publish_event(recorder: &Recorder, notice: PendingEvent, failed: &mut bool) {
+    let PendingEvent { regarding, reason, note } = notice;
+    info!(kind = regarding.kind, namespace = regarding.namespace, name = regarding.name, reason, "{note}");
     let event = Event {
         type_: EventType::Warning,
         reason: reason.to_owned(),
@@ -94,7 +95,7 @@ async fn say(recorder: &Recorder, notice: Notice, failed: &mut bool) {
         action: ACTION.to_owned(),
         secondary: None,
     };
-    let written = recorder.publish(&event, &on).await;
+    let written = recorder.publish(&event, &regarding).await;
     if let Err(error) = &written
         && !*failed
     {

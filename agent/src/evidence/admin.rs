@@ -14,48 +14,48 @@ use serde::de::DeserializeOwned;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 /// The maximum size of a response, in bytes.
-const BYTES: usize = 64 * 1024 * 1024;
+const MAX_RESPONSE_BYTES: usize = 64 * 1024 * 1024;
 
 /// The maximum size of a streamed response. Clusters with two endpoints take about 3 kB each.
-const STREAMED_BYTES: usize = 2 * BYTES;
+const STREAMED_BYTES: usize = 2 * MAX_RESPONSE_BYTES;
 
 /// The maximum number of resources to request by name, since the names must fit into the request. Above it, all
 /// resources are requested.
-pub(super) const BY_NAME: usize = 50;
+pub(super) const MAX_NAMES_PER_QUERY: usize = 50;
 
 /// A port-forward that ends when this is dropped.
-pub(super) struct Forwarding(Portforwarder);
+pub(super) struct PortForward(Portforwarder);
 
-impl Forwarding {
+impl PortForward {
     /// Ends `forwarder` when it is dropped.
     pub(super) const fn new(forwarder: Portforwarder) -> Self {
         Self(forwarder)
     }
 }
 
-impl Drop for Forwarding {
+impl Drop for PortForward {
     fn drop(&mut self) {
         self.0.abort();
     }
 }
 
 /// An open connection to an admin interface.
-pub(super) struct Admin {
+pub(super) struct AdminConnection {
     sender: SendRequest<Empty<Bytes>>,
     /// Keeps the port-forward alive as long as the connection.
-    _forwarding: Option<Forwarding>,
+    _forwarding: Option<PortForward>,
 }
 
-impl Admin {
+impl AdminConnection {
     /// Opens an HTTP connection to the Envoy at the other end of `stream`.
     ///
     /// # Errors
     /// Why the handshake failed.
     pub(super) async fn open<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
         stream: S,
-        forwarding: Option<Forwarding>,
+        forwarding: Option<PortForward>,
     ) -> Result<Self, String> {
-        let (sender, connection) = handshake(TokioIo::new(stream)).await.map_err(|error| broke_off(&error))?;
+        let (sender, connection) = handshake(TokioIo::new(stream)).await.map_err(|error| connection_error(&error))?;
         // It ends when the sender is dropped.
         tokio::spawn(connection);
         Ok(Self { sender, _forwarding: forwarding })
@@ -70,9 +70,9 @@ impl Admin {
         // Envoy doesn't know a kind of resource until it has created the first, such as routes while it starts.
         let is_empty = response.status() == StatusCode::NOT_FOUND && path.starts_with("/config_dump?resource=");
         let body = if is_empty {
-            whole(response.into_body()).await.map(|_| Bytes::from_static(b"{}"))?
+            read_body(response.into_body()).await.map(|_| Bytes::from_static(b"{}"))?
         } else {
-            whole(successful(response, path).await?).await?
+            read_body(successful(response, path).await?).await?
         };
         serde_json::from_slice(&body).map_err(|error| format!("invalid JSON from {path}: {error}"))
     }
@@ -100,7 +100,7 @@ impl Admin {
     /// # Errors
     /// When the request fails, or Envoy rejects it.
     pub(super) async fn post(&mut self, path: &str) -> Result<String, String> {
-        Ok(String::from_utf8_lossy(&whole(self.request(Method::POST, path).await?).await?).into_owned())
+        Ok(String::from_utf8_lossy(&read_body(self.request(Method::POST, path).await?).await?).into_owned())
     }
 
     async fn request(&mut self, method: Method, path: &str) -> Result<Incoming, String> {
@@ -108,10 +108,10 @@ impl Admin {
     }
 
     async fn send(&mut self, method: Method, path: &str) -> Result<Response<Incoming>, String> {
-        self.sender.ready().await.map_err(|error| broke_off(&error))?;
+        self.sender.ready().await.map_err(|error| connection_error(&error))?;
         let request = Request::builder().method(method).uri(path).header(HOST, "localhost").body(Empty::new());
         let request = request.map_err(|error| error.to_string())?;
-        self.sender.send_request(request).await.map_err(|error| broke_off(&error))
+        self.sender.send_request(request).await.map_err(|error| connection_error(&error))
     }
 }
 
@@ -119,18 +119,18 @@ impl Admin {
 async fn successful(response: Response<Incoming>, path: &str) -> Result<Incoming, String> {
     let status = response.status();
     if status != StatusCode::OK {
-        let body = whole(response.into_body()).await?;
-        let said = String::from_utf8_lossy(&body);
-        return Err(format!("status {status} for {path}: {}", said.lines().next().unwrap_or_default()));
+        let body = read_body(response.into_body()).await?;
+        let text = String::from_utf8_lossy(&body);
+        return Err(format!("status {status} for {path}: {}", text.lines().next().unwrap_or_default()));
     }
     Ok(response.into_body())
 }
 
-async fn whole(body: Incoming) -> Result<Bytes, String> {
-    Ok(Limited::new(body, BYTES).collect().await.map_err(|error| error.to_string())?.to_bytes())
+async fn read_body(body: Incoming) -> Result<Bytes, String> {
+    Ok(Limited::new(body, MAX_RESPONSE_BYTES).collect().await.map_err(|error| error.to_string())?.to_bytes())
 }
 
-fn broke_off(error: &hyper::Error) -> String {
+fn connection_error(error: &hyper::Error) -> String {
     format!("the connection failed: {error}")
 }
 

@@ -3,37 +3,39 @@
 use std::time::SystemTime;
 
 use futures::StreamExt as _;
-use gateway_shared::pipeline::Outcome;
-use gateway_shared::reports::facts::Facts;
+use gateway_shared::pipeline::PipelineOutput;
+use gateway_shared::reports::facts::ExplainContext;
 use gateway_shared::reports::facts::counters::ScriptError;
-use gateway_shared::reports::facts::evidence::{Known, LiveEvidence, ProxyFacts};
+use gateway_shared::reports::facts::evidence::{LiveEvidence, MaybeKnown, ProxyFacts};
 use gateway_shared::reports::facts::sources::Sources;
 use gateway_shared::reports::traffic::probes;
 
 use super::EvidenceSources;
-use super::logs::LogFile;
-use super::proxy::Proxy;
+use super::logs::ProxyLogReader;
+use super::proxy::ReachableProxy;
 use crate::request_log::probe;
 use crate::translation::journal::milliseconds;
 
 /// How many lines of a local Envoy's log are searched.
-const LINES: usize = 2_000;
+const SEARCHED_LOG_LINES: usize = 2_000;
 /// The most errors whose ages are kept.
-const ERRORS: usize = 256;
+const MAX_SCRIPT_ERRORS: usize = 256;
 /// The most characters that are kept of a script's error.
-const MESSAGE: usize = 200;
+const MAX_MESSAGE_CHARS: usize = 200;
 
 impl EvidenceSources {
     /// `live`, with the evidence for the causes of its failures.
-    pub(super) async fn with_causes(&self, outcome: &Outcome, mut live: LiveEvidence) -> LiveEvidence {
+    pub(super) async fn with_causes(&self, outcome: &PipelineOutput, mut live: LiveEvidence) -> LiveEvidence {
         let (Some(log), Some(requests)) = (&self.request_log, &live.requests) else { return live };
         let mut has_failures = requests.values().any(|it| !it.others.is_empty());
-        let wanted = probes::wanted(&Facts::new(outcome, &Sources::default(), Some(&live)));
+        let wanted = probes::endpoints_to_probe(&ExplainContext::new(outcome, &Sources::default(), Some(&live)));
         live.probes = probe::all(wanted, self.host.is_some()).await;
         for (ir_key, fleet) in &mut live.fleets {
-            let Known::Is(proxies) = &mut fleet.proxies else { continue };
+            let MaybeKnown::Is(proxies) = &mut fleet.proxies else { continue };
             let failing = proxies.iter_mut().find_map(|ProxyFacts { node, admin, .. }| match admin {
-                Some(Known::Is(admin)) if admin.counters.scripts.values().any(|it| it.is_recent && it.errors > 0) => {
+                Some(MaybeKnown::Is(admin))
+                    if admin.counters.scripts.values().any(|it| it.is_recent && it.errors > 0) =>
+                {
                     Some((node, admin))
                 }
                 _ => None,
@@ -43,7 +45,7 @@ impl EvidenceSources {
             let reachable = self.reachable(outcome, ir_key).await.unwrap_or_default();
             if let Some((name, proxy)) = reachable.into_iter().find(|(name, _)| name == node) {
                 let (lines, now) = (last_lines(name, proxy).await, SystemTime::now());
-                let errors = lines.iter().rev().filter_map(|line| script_error(line, now)).take(ERRORS);
+                let errors = lines.iter().rev().filter_map(|line| script_error(line, now)).take(MAX_SCRIPT_ERRORS);
                 admin.counters.script_error = errors.reduce(|mut latest, earlier| {
                     latest.ages.extend(earlier.ages);
                     latest
@@ -58,13 +60,13 @@ impl EvidenceSources {
 }
 
 /// The end of a proxy's log; empty if it can't be read.
-async fn last_lines(name: String, proxy: Proxy<'_>) -> Vec<String> {
+async fn last_lines(name: String, proxy: ReachableProxy<'_>) -> Vec<String> {
     match proxy {
-        Proxy::Here { admin, log } => {
-            let lines = Box::pin(LogFile::new(name, admin, log).read(LINES, false)).next().await;
+        ReachableProxy::Local { admin, log } => {
+            let lines = Box::pin(ProxyLogReader::new(name, admin, log).read(SEARCHED_LOG_LINES, false)).next().await;
             lines.and_then(Result::ok).map(|it| it.lines).unwrap_or_default()
         }
-        Proxy::Pod { pods, pod } => {
+        ReachableProxy::Pod { pods, pod } => {
             pods.last_lines(&pod).await.unwrap_or_default().lines().map(str::to_owned).collect()
         }
     }
@@ -74,7 +76,7 @@ async fn last_lines(name: String, proxy: Proxy<'_>) -> Vec<String> {
 fn script_error(line: &str, now: SystemTime) -> Option<ScriptError> {
     let (head, rest) = line.split_once("script log: [string \"")?;
     let (number, message) = rest.split_once("\"]:")?.1.split_once(": ")?;
-    let (message, age) = (message.chars().take(MESSAGE).collect(), least_age(head, now).unwrap_or_default());
+    let (message, age) = (message.chars().take(MAX_MESSAGE_CHARS).collect(), least_age(head, now).unwrap_or_default());
     Some(ScriptError { line: number.parse().ok()?, message, ages: vec![age] })
 }
 

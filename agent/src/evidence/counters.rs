@@ -5,12 +5,12 @@
 use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, Instant};
 
-use gateway_shared::inspect::admin::clusters::Statuses;
-use gateway_shared::reports::facts::counters::{Counters, Growth, Period};
-use gateway_shared::reports::facts::requests::{RUN, WINDOW_SECONDS};
+use gateway_shared::inspect::admin::clusters::ClusterStatuses;
+use gateway_shared::reports::facts::counters::{CounterPeriod, Counters, LastIncrease};
+use gateway_shared::reports::facts::requests::{MIN_STREAK, WINDOW_SECONDS};
 use rustc_hash::FxBuildHasher;
 
-use super::admin::Admin;
+use super::admin::AdminConnection;
 
 /// Asks for the counters that have been used, as text.
 const PATH: &str = "/stats?usedonly&type=Counters&filter=(gateway_agent%5C.logs_(written|dropped)|proxy_proto%5C..*(not_found_disallowed|error)\
@@ -18,16 +18,16 @@ const PATH: &str = "/stats?usedonly&type=Counters&filter=(gateway_agent%5C.logs_
 
 const WINDOW: Duration = Duration::from_secs(WINDOW_SECONDS);
 /// How long previous values are kept.
-const REMEMBERED: Duration = Duration::from_secs(60 * 60);
+const RETENTION: Duration = Duration::from_secs(60 * 60);
 /// The most values that are kept of each kind, over all proxies. Beyond it, all are forgotten.
-const REMEMBERED_AT_MOST: usize = 100_000;
+const MAX_ENTRIES: usize = 100_000;
 
 /// Attempts, errors and replies.
 type Counts = [u64; 3];
 
 /// What a group of counters is about.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-enum Group {
+enum CounterGroup {
     LogEntries,
     /// By stat prefix.
     Scripts(String),
@@ -38,14 +38,14 @@ enum Group {
 
 /// The counters of one Envoy, since it started.
 #[derive(Debug, Default)]
-pub(super) struct Totals {
-    groups: BTreeMap<Group, Counts>,
+pub(super) struct CounterTotals {
+    groups: BTreeMap<CounterGroup, Counts>,
     missing_proxy_headers: u64,
 }
 
-impl Totals {
+impl CounterTotals {
     /// Fetches them.
-    pub(super) async fn fetch(admin: &mut Admin) -> Result<Self, String> {
+    pub(super) async fn fetch(admin: &mut AdminConnection) -> Result<Self, String> {
         let mut totals = Self::default();
         admin.lines(PATH, |line| totals.read(line).unwrap_or_default()).await?;
         Ok(totals)
@@ -55,22 +55,23 @@ impl Totals {
     fn read(&mut self, line: &str) -> Option<()> {
         let (name, value) = line.rsplit_once(": ")?;
         let (value, (owner, counter)): (u64, _) = (value.parse().ok()?, name.rsplit_once('.')?);
-        let scripts = || Some(Group::Scripts(owner.strip_prefix("http.")?.split_once(".lua")?.0.to_owned()));
-        let datagrams = || Some(Group::Datagrams(owner.strip_prefix("cluster.")?.strip_suffix(".udp")?.to_owned()));
+        let scripts = || Some(CounterGroup::Scripts(owner.strip_prefix("http.")?.split_once(".lua")?.0.to_owned()));
+        let datagrams =
+            || Some(CounterGroup::Datagrams(owner.strip_prefix("cluster.")?.strip_suffix(".udp")?.to_owned()));
         let (group, counts) = match counter {
             _ if name.contains("proxy_proto.") && datagrams().is_none() => {
                 self.missing_proxy_headers += value;
                 return Some(());
             }
-            "logs_written" => (Group::LogEntries, [value, 0, 0]),
-            "logs_dropped" => (Group::LogEntries, [value, value, 0]),
+            "logs_written" => (CounterGroup::LogEntries, [value, 0, 0]),
+            "logs_dropped" => (CounterGroup::LogEntries, [value, value, 0]),
             "executions" => (scripts()?, [value, 0, 0]),
             "errors" => (scripts()?, [0, value, 0]),
             "sess_tx_datagrams" => (datagrams()?, [value, 0, 0]),
             "sess_tx_errors" => (datagrams()?, [value, value, 0]),
             "sess_rx_errors" => (datagrams()?, [0, value, 0]),
             "sess_rx_datagrams" => (datagrams()?, [0, 0, value]),
-            "downstream_sess_no_route" => (Group::DeniedDatagrams, [value, value, 0]),
+            "downstream_sess_no_route" => (CounterGroup::DeniedDatagrams, [value, value, 0]),
             _ => return None,
         };
         let sum = self.groups.entry(group).or_default();
@@ -85,7 +86,7 @@ fn combined([a, b, c]: Counts, [x, y, z]: Counts, with: fn(u64, u64) -> u64) -> 
 
 /// The previous values of counters.
 #[derive(Debug, Default)]
-pub(super) struct Memory {
+pub(super) struct CounterHistory {
     periods: HashMap<u64, SeenPeriod>,
     successes: HashMap<u64, SeenGrowth>,
 }
@@ -119,25 +120,31 @@ pub(super) fn is_mixed(counters: &Counters) -> bool {
     periods.any(|it| it.is_recent && it.errors > 0 && it.errors < it.attempts)
 }
 
-impl Memory {
+impl CounterHistory {
     /// The counters of the proxy `node`, compared with their previous values.
-    pub(super) fn compare(&mut self, node: &str, totals: &Totals, statuses: &Statuses, now: Instant) -> Counters {
-        self.periods.retain(|_, it| it.at + REMEMBERED > now);
-        self.successes.retain(|_, it| it.at + REMEMBERED > now);
-        if self.periods.len().max(self.successes.len()) > REMEMBERED_AT_MOST {
+    pub(super) fn compare(
+        &mut self,
+        node: &str,
+        totals: &CounterTotals,
+        statuses: &ClusterStatuses,
+        now: Instant,
+    ) -> Counters {
+        self.periods.retain(|_, it| it.at + RETENTION > now);
+        self.successes.retain(|_, it| it.at + RETENTION > now);
+        if self.periods.len().max(self.successes.len()) > MAX_ENTRIES {
             *self = Self::default();
         }
         let mut counters = Counters { missing_proxy_headers: totals.missing_proxy_headers, ..Counters::default() };
         for (group, totals) in &totals.groups {
             let addresses: Vec<&str> =
-                if let Group::Datagrams(name) = group { statuses.addresses(name).collect() } else { Vec::new() };
+                if let CounterGroup::Datagrams(name) = group { statuses.addresses(name).collect() } else { Vec::new() };
             let period =
                 self.period(hash((node, group)), *totals, (!addresses.is_empty()).then(|| hash(addresses)), now);
             match group {
-                Group::LogEntries => counters.log_entries = period,
-                Group::Scripts(prefix) => drop(counters.scripts.insert(prefix.clone(), period)),
-                Group::Datagrams(cluster) => drop(counters.datagrams.insert(cluster.clone(), period)),
-                Group::DeniedDatagrams => counters.denied_datagrams = period,
+                CounterGroup::LogEntries => counters.log_entries = period,
+                CounterGroup::Scripts(prefix) => drop(counters.scripts.insert(prefix.clone(), period)),
+                CounterGroup::Datagrams(cluster) => drop(counters.datagrams.insert(cluster.clone(), period)),
+                CounterGroup::DeniedDatagrams => counters.denied_datagrams = period,
             }
         }
         for (cluster, total) in statuses.successes().filter(|(_, total)| *total > 0) {
@@ -146,7 +153,7 @@ impl Memory {
         counters
     }
 
-    fn period(&mut self, key: u64, totals: Counts, endpoints: Option<u64>, now: Instant) -> Period {
+    fn period(&mut self, key: u64, totals: Counts, endpoints: Option<u64>, now: Instant) -> CounterPeriod {
         // A restarted Envoy resets its counters.
         let earlier = self.periods.get(&key).filter(|it| it.totals.iter().zip(totals).all(|(old, new)| *old <= new));
         let endpoints = endpoints.or_else(|| earlier.map(|it| it.endpoints)).unwrap_or_default();
@@ -156,9 +163,11 @@ impl Memory {
                 let new @ [attempts, errors, replies] = combined(totals, it.totals, u64::saturating_sub);
                 let (old @ [old_attempts, old_errors, _], seen) = it.period;
                 let is_same = it.endpoints == endpoints || it.endpoints == 0;
-                let is_clean = errors == 0 && (attempts >= RUN as u64 || replies > 0 || old_errors * 2 >= old_attempts);
-                let is_new =
-                    is_clean || (errors >= RUN as u64 && replies == 0) || seen.is_none_or(|at| at + WINDOW < now);
+                let is_clean =
+                    errors == 0 && (attempts >= MIN_STREAK as u64 || replies > 0 || old_errors * 2 >= old_attempts);
+                let is_new = is_clean
+                    || (errors >= MIN_STREAK as u64 && replies == 0)
+                    || seen.is_none_or(|at| at + WINDOW < now);
                 let is_short = it.at + 2 * WINDOW > now;
                 match new {
                     [0, 0, 0] => ((old, seen.filter(|_| is_same)), it.is_short),
@@ -176,7 +185,7 @@ impl Memory {
         };
         self.periods.insert(key, SeenPeriod { at: now, totals, endpoints, period, is_short });
         let ([attempts, errors, replies], seen) = period;
-        Period {
+        CounterPeriod {
             attempts: attempts.max(errors),
             errors,
             replies,
@@ -185,7 +194,7 @@ impl Memory {
         }
     }
 
-    fn growth(&mut self, key: u64, total: u64, now: Instant) -> Growth {
+    fn growth(&mut self, key: u64, total: u64, now: Instant) -> LastIncrease {
         let grew_between = match self.successes.get(&key) {
             Some(it) if it.total == total => it.grew_between,
             Some(it) if it.total < total => (Some(it.at), now),
@@ -193,7 +202,7 @@ impl Memory {
         };
         self.successes.insert(key, SeenGrowth { at: now, total, grew_between });
         let age = |time: Instant| u64::try_from(now.saturating_duration_since(time).as_millis()).unwrap_or(u64::MAX);
-        Growth { at_least: age(grew_between.1), at_most: grew_between.0.map(age) }
+        LastIncrease { at_least: age(grew_between.1), at_most: grew_between.0.map(age) }
     }
 }
 
@@ -202,8 +211,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_period_follows_an_outage_a_silence_and_a_recovery() {
-        let (mut memory, start) = (Memory::default(), Instant::now());
+    fn counter_period_tracks_outage_idle_time_and_recovery() {
+        let (mut memory, start) = (CounterHistory::default(), Instant::now());
         let mut after = |seconds, totals| {
             let period = memory.period(1, totals, Some(7), start + Duration::from_secs(seconds));
             ([period.attempts, period.errors, period.replies], period.is_recent)
@@ -216,7 +225,7 @@ mod tests {
 
     #[test]
     fn errors_at_replaced_endpoints_are_not_recent() {
-        let (mut memory, now) = (Memory::default(), Instant::now());
+        let (mut memory, now) = (CounterHistory::default(), Instant::now());
         assert!(memory.period(1, [9, 9, 0], Some(7), now).is_recent);
         assert!(!memory.period(1, [12, 12, 0], Some(8), now).is_recent);
     }

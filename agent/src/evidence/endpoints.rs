@@ -6,30 +6,30 @@ use std::collections::HashMap;
 use std::hash::{BuildHasher as _, RandomState};
 use std::time::{Duration, Instant};
 
-use gateway_shared::inspect::admin::clusters::Counts;
+use gateway_shared::inspect::admin::clusters::EndpointCounters;
 use gateway_shared::reports::facts::evidence::EndpointFailure;
 
 /// How long previous counters are kept. An endpoint that isn't queried for this long starts over.
-const REMEMBERED: Duration = Duration::from_secs(60 * 60);
+const RETENTION: Duration = Duration::from_secs(60 * 60);
 
 /// The maximum number of endpoints kept, over all proxies. Beyond it, the least recently seen are evicted.
-const REMEMBERED_AT_MOST: usize = 100_000;
+const MAX_ENTRIES: usize = 100_000;
 
 /// The previous counters of endpoints.
 #[derive(Debug, Default)]
-pub(super) struct Memory {
+pub(super) struct EndpointHistory {
     hasher: RandomState,
-    seen: HashMap<u64, Seen>,
+    samples: HashMap<u64, EndpointSample>,
     /// The previous values of other counters.
-    pub(super) counters: super::counters::Memory,
+    pub(super) counters: super::counters::CounterHistory,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Seen {
+struct EndpointSample {
     at: Instant,
-    counts: Counts,
+    counts: EndpointCounters,
     /// When the current run of connection failures began, and the failure count at that time.
-    refuses: Option<(Instant, u64)>,
+    refusing_since: Option<(Instant, u64)>,
     unsure: bool,
     /// The number of failed requests when the last one succeeded, as far as samples show.
     bad_before: u64,
@@ -37,25 +37,25 @@ struct Seen {
     is_mixed: bool,
 }
 
-impl Memory {
+impl EndpointHistory {
     /// Diagnoses the endpoint `address` of `cluster` from the counters of the proxy `node`.
-    pub(super) fn judge(
+    pub(super) fn diagnose(
         &mut self,
         (node, cluster, address): (&str, &str, &str),
-        counts: Counts,
+        counts: EndpointCounters,
         now: Instant,
     ) -> Option<EndpointFailure> {
         let key = self.hasher.hash_one((node, cluster, address));
         // A restarted Envoy resets its counters.
-        let earlier = self.seen.get(&key).filter(|it| {
-            it.counts.requests <= counts.requests && it.counts.refused <= counts.refused && it.at + REMEMBERED > now
+        let earlier = self.samples.get(&key).filter(|it| {
+            it.counts.requests <= counts.requests && it.counts.refused <= counts.refused && it.at + RETENTION > now
         });
-        let (refuses, unsure) = match earlier {
+        let (refusing_since, unsure) = match earlier {
             Some(it) => {
-                let since = it.refuses.unwrap_or((it.at, it.counts.refused));
+                let since = it.refusing_since.unwrap_or((it.at, it.counts.refused));
                 let nothing_went_well = counts.good == it.counts.good && counts.bad > it.counts.bad;
                 match (counts.requests > it.counts.requests, counts.refused > it.counts.refused) {
-                    (false, false) => (it.refuses, it.unsure && counts.open == 0),
+                    (false, false) => (it.refusing_since, it.unsure && counts.open == 0),
                     (false, true) => (Some(since), false),
                     // Requests on connections that broke, and no new connection after them.
                     (true, true) if counts.open == 0 && nothing_went_well => (Some(since), false),
@@ -72,11 +72,11 @@ impl Memory {
             _ => counts.bad,
         };
         let is_mixed = bad_before > earlier.map_or(0, |it| it.counts.bad);
-        self.seen.insert(key, Seen { at: now, counts, refuses, unsure, bad_before, is_mixed });
-        let Counts { refused, open: _, requests, good: _, bad } = counts;
+        self.samples.insert(key, EndpointSample { at: now, counts, refusing_since, unsure, bad_before, is_mixed });
+        let EndpointCounters { refused, open: _, requests, good: _, bad } = counts;
         if refused > 0 && requests == 0 {
             Some(EndpointFailure::Refuses { attempts: refused, seconds: None })
-        } else if let Some((since, before)) = refuses {
+        } else if let Some((since, before)) = refusing_since {
             let seconds = Some(now.saturating_duration_since(since).as_secs());
             Some(EndpointFailure::Refuses { attempts: refused.saturating_sub(before), seconds })
         } else if unsure {
@@ -86,18 +86,18 @@ impl Memory {
         }
     }
 
-    /// Whether the last sample of an endpoint, given as for [`Self::judge`], had new successes and new failures.
+    /// Whether the last sample of an endpoint, given as for [`Self::diagnose`], had new successes and new failures.
     pub(super) fn is_mixed(&self, endpoint: (&str, &str, &str)) -> bool {
-        self.seen.get(&self.hasher.hash_one(endpoint)).is_some_and(|it| it.is_mixed)
+        self.samples.get(&self.hasher.hash_one(endpoint)).is_some_and(|it| it.is_mixed)
     }
 
     /// Evicts expired entries, and the oldest ones over the limit.
-    pub(super) fn tidy(&mut self, now: Instant) {
-        self.seen.retain(|_, it| it.at + REMEMBERED > now);
-        let Some(last_gone) = self.seen.len().checked_sub(REMEMBERED_AT_MOST + 1) else { return };
-        let mut times: Vec<Instant> = self.seen.values().map(|it| it.at).collect();
+    pub(super) fn evict(&mut self, now: Instant) {
+        self.samples.retain(|_, it| it.at + RETENTION > now);
+        let Some(last_gone) = self.samples.len().checked_sub(MAX_ENTRIES + 1) else { return };
+        let mut times: Vec<Instant> = self.samples.values().map(|it| it.at).collect();
         let (_, &mut last_gone, _) = times.select_nth_unstable(last_gone);
-        self.seen.retain(|_, it| it.at > last_gone);
+        self.samples.retain(|_, it| it.at > last_gone);
     }
 }
 
@@ -106,25 +106,25 @@ mod tests {
     use super::*;
 
     struct Endpoint {
-        memory: Memory,
+        memory: EndpointHistory,
         now: Instant,
     }
 
     impl Endpoint {
         fn new() -> Self {
-            Self { memory: Memory::default(), now: Instant::now() }
+            Self { memory: EndpointHistory::default(), now: Instant::now() }
         }
 
         /// What is said some seconds later, with these counts: refused, open, requests, good.
         fn after(&mut self, seconds: u64, [refused, open, requests, good]: [u64; 4]) -> Option<EndpointFailure> {
             self.now += Duration::from_secs(seconds);
-            let counts = Counts { refused, open, requests, good, bad: requests - good };
-            self.memory.judge(("proxy", "cart", "10.0.0.1:80"), counts, self.now)
+            let counts = EndpointCounters { refused, open, requests, good, bad: requests - good };
+            self.memory.diagnose(("proxy", "cart", "10.0.0.1:80"), counts, self.now)
         }
     }
 
     #[test]
-    fn one_that_never_took_a_connection_is_dead() {
+    fn endpoint_with_only_connect_failures_is_refusing() {
         let mut endpoint = Endpoint::new();
         assert_eq!(endpoint.after(0, [0, 0, 0, 0]), None);
         assert_eq!(endpoint.after(5, [3, 0, 0, 0]), Some(EndpointFailure::Refuses { attempts: 3, seconds: None }));
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_died_is_dead_since_it_was_seen_alive() {
+    fn endpoint_is_refusing_since_its_last_healthy_sample() {
         let mut endpoint = Endpoint::new();
         assert_eq!(endpoint.after(0, [1, 2, 50, 50]), None);
         assert_eq!(
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn what_came_last_is_not_guessed() {
+    fn mixed_first_sample_is_inconclusive_until_the_next_change() {
         let mut endpoint = Endpoint::new();
         assert_eq!(endpoint.after(0, [2, 0, 9, 9]), Some(EndpointFailure::MayRefuse { attempts: 2 }));
         assert_eq!(endpoint.after(1, [2, 0, 9, 9]), Some(EndpointFailure::MayRefuse { attempts: 2 }));
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn requests_between_two_looks_hide_no_death() {
+    fn requests_between_samples_do_not_hide_a_refusing_endpoint() {
         let mut endpoint = Endpoint::new();
         assert_eq!(endpoint.after(0, [0, 1, 9, 9]), None);
         // One more was answered before it died.
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn an_envoy_that_started_anew_counts_anew() {
+    fn counter_reset_after_envoy_restart_clears_the_failure() {
         let mut endpoint = Endpoint::new();
         endpoint.after(0, [0, 1, 50, 50]);
         endpoint.after(1, [5, 0, 50, 50]);
@@ -184,20 +184,20 @@ mod tests {
     }
 
     #[test]
-    fn one_that_answers_nothing_well_is_told_apart() {
+    fn endpoint_with_only_failed_requests_is_failing_not_refusing() {
         assert_eq!(Endpoint::new().after(0, [0, 1, 12, 0]), Some(EndpointFailure::Fails { requests: 12 }));
     }
 
     #[test]
-    fn the_memory_is_bounded() {
-        let (mut memory, now) = (Memory::default(), Instant::now());
-        for index in 0..REMEMBERED_AT_MOST + 10 {
+    fn endpoint_history_evicts_excess_and_expired_entries() {
+        let (mut memory, now) = (EndpointHistory::default(), Instant::now());
+        for index in 0..MAX_ENTRIES + 10 {
             let at = now + Duration::from_nanos(u64::try_from(index).unwrap());
-            memory.judge(("proxy", "cart", &index.to_string()), Counts::default(), at);
+            memory.diagnose(("proxy", "cart", &index.to_string()), EndpointCounters::default(), at);
         }
-        memory.tidy(now);
-        assert_eq!(memory.seen.len(), REMEMBERED_AT_MOST);
-        memory.tidy(now + REMEMBERED * 2);
-        assert!(memory.seen.is_empty());
+        memory.evict(now);
+        assert_eq!(memory.samples.len(), MAX_ENTRIES);
+        memory.evict(now + RETENTION * 2);
+        assert!(memory.samples.is_empty());
     }
 }

@@ -7,30 +7,31 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
 use gateway_shared::inspect::admin::config_dump::{
-    Dump, LISTENERS, MADE, ROUTE_VERSIONS, ROUTES, ROUTES_BY_NAME, WARMING_CLUSTERS, facts, requests,
+    CLUSTER_UPDATE_TIMES, ConfigDump, LISTENERS, ROUTE_VERSIONS, ROUTES, ROUTES_BY_NAME, WARMING_CLUSTERS, admin_facts,
+    requests,
 };
-use gateway_shared::reports::facts::concern::Clusters;
+use gateway_shared::reports::facts::concern::ClusterSelection;
 use gateway_shared::reports::facts::evidence::{AdminFacts, EndpointFailure};
 use gateway_shared::reports::facts::requests::RuleId;
 use gateway_shared::xds::{plain_name, rate_limit_service};
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use super::admin::{Admin, BY_NAME, by_name};
+use super::admin::{AdminConnection, MAX_NAMES_PER_QUERY, by_name};
 use super::clusters;
-use super::counters::{self, Totals};
-use super::endpoints::Memory;
+use super::counters::{self, CounterTotals};
+use super::endpoints::EndpointHistory;
 use crate::translation::journal::milliseconds;
 
 /// The maximum number of Envoys queried at once, across all requests. It bounds the responses held in memory.
-pub(super) const AT_ONCE: usize = 4;
+pub(super) const MAX_CONCURRENT_QUERIES: usize = 4;
 
 /// How long to wait before sampling again when the counters are ambiguous.
-const SECOND_LOOK: Duration = Duration::from_millis(500);
+const RESAMPLE_DELAY: Duration = Duration::from_millis(500);
 
 /// What to query a proxy for.
 #[derive(Clone, Debug)]
-pub(super) struct Question {
-    pub(super) clusters: Clusters,
+pub(super) struct AdminQuery {
+    pub(super) clusters: ClusterSelection,
     /// The route configurations that it is served.
     pub(super) routes: Arc<[Arc<str>]>,
 }
@@ -39,66 +40,67 @@ pub(super) struct Question {
 ///
 /// # Errors
 /// Why a request to the admin interface failed.
-pub(super) async fn ask<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
+pub(super) async fn query_admin<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
     stream: S,
     node: &str,
-    question: &Question,
-    memory: &Mutex<Memory>,
+    question: &AdminQuery,
+    memory: &Mutex<EndpointHistory>,
 ) -> Result<AdminFacts, String> {
-    let Question { clusters, routes: served } = question;
-    let mut admin = Admin::open(stream, None).await?;
-    let (listeners, warming): (Dump, Dump) = (admin.json(LISTENERS).await?, admin.json(WARMING_CLUSTERS).await?);
+    let AdminQuery { clusters, routes: served } = question;
+    let mut admin = AdminConnection::open(stream, None).await?;
+    let (listeners, warming): (ConfigDump, ConfigDump) =
+        (admin.json(LISTENERS).await?, admin.json(WARMING_CLUSTERS).await?);
     let routes = loaded_routes(&mut admin, served).await?;
-    let mut made = Dump::default();
+    let mut made = ConfigDump::default();
     let statuses = match clusters {
-        Clusters::Named(names) => {
-            if (1..=BY_NAME).contains(&names.len()) {
-                let path = by_name(MADE, names.iter().map(String::as_str));
+        ClusterSelection::Named(names) => {
+            if (1..=MAX_NAMES_PER_QUERY).contains(&names.len()) {
+                let path = by_name(CLUSTER_UPDATE_TIMES, names.iter().map(String::as_str));
                 made = admin.json(&path).await?;
             }
             clusters::named(&mut admin, names).await?
         }
-        Clusters::All | Clusters::Unasked => clusters::all(&mut admin).await?,
+        ClusterSelection::All | ClusterSelection::Unasked => clusters::all(&mut admin).await?,
     };
-    let mut facts = AdminFacts { routes, ..facts(listeners, warming, &statuses) };
+    let mut facts = AdminFacts { routes, ..admin_facts(listeners, warming, &statuses) };
     let outdated: Vec<&str> =
         served.iter().filter(|name| !facts.routes.iter().any(|it| *it == ***name)).map(|it| plain_name(it)).collect();
     let older: Vec<&str> =
         facts.routes.iter().map(String::as_str).filter(|name| outdated.contains(&plain_name(name))).collect();
     if !older.is_empty() {
-        let older: Dump = admin.json(&by_name(ROUTES_BY_NAME, older.into_iter())).await?;
+        let older: ConfigDump = admin.json(&by_name(ROUTES_BY_NAME, older.into_iter())).await?;
         facts.older_routes = older.routes().collect();
     }
     facts.asked_at = milliseconds(SystemTime::now());
     facts.requests = requests(&statuses, made);
-    facts.ailing = clusters::ailing(&statuses, node, memory);
-    let compare = |totals: Totals| {
+    facts.ailing = clusters::failing_endpoints(&statuses, node, memory);
+    let compare = |totals: CounterTotals| {
         let mut memory = memory.lock().unwrap_or_else(PoisonError::into_inner);
         memory.counters.compare(node, &totals, &statuses, Instant::now())
     };
-    facts.counters = compare(Totals::fetch(&mut admin).await?);
+    facts.counters = compare(CounterTotals::fetch(&mut admin).await?);
     let unsure = facts.ailing.iter().filter(|it| matches!(it.what, EndpointFailure::MayRefuse { .. }));
     // Requests that bypass a failing rate limit service succeed, so only its counters show the failure.
     let limiter = Some(rate_limit_service::CLUSTER).filter(|name| clusters::is_mixed(&statuses, node, name, memory));
     // Likewise, retries hide an endpoint that has begun to fail.
-    let asked = if let Clusters::Named(names) = clusters { Some(names) } else { None };
+    let asked = if let ClusterSelection::Named(names) = clusters { Some(names) } else { None };
     let retried = asked.into_iter().flatten().map(String::as_str).filter(|name| {
         RuleId::parse(name).is_some()
             && statuses.addresses(name).count() > 1
             && clusters::is_mixed(&statuses, node, name, memory)
     });
     let unsure = limiter.into_iter().chain(retried).chain(unsure.map(|it| it.cluster.as_str()));
-    let unsure: BTreeSet<String> = unsure.map(str::to_owned).take(BY_NAME).collect();
+    let unsure: BTreeSet<String> = unsure.map(str::to_owned).take(MAX_NAMES_PER_QUERY).collect();
     let is_mixed = counters::is_mixed(&facts.counters);
     if is_mixed || !unsure.is_empty() {
         // If there is traffic, a second sample shortly after settles it.
-        tokio::time::sleep(SECOND_LOOK).await;
+        tokio::time::sleep(RESAMPLE_DELAY).await;
     }
     if is_mixed {
-        facts.counters = compare(Totals::fetch(&mut admin).await?);
+        facts.counters = compare(CounterTotals::fetch(&mut admin).await?);
     }
     if !unsure.is_empty() {
-        let again = clusters::ailing(&clusters::named(&mut admin, &unsure).await?, node, memory);
+        let again = clusters::failing_endpoints(&clusters::named(&mut admin, &unsure).await?, node, memory);
         facts.ailing.retain(|it| !unsure.contains(&it.cluster));
         facts.ailing.extend(again);
     }
@@ -107,33 +109,36 @@ pub(super) async fn ask<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
 }
 
 /// The names of the route configurations that Envoy has loaded. Returns just `served` if it has all of those.
-async fn loaded_routes(admin: &mut Admin, served: &[Arc<str>]) -> Result<Vec<String>, String> {
-    if (1..=BY_NAME).contains(&served.len()) {
+async fn loaded_routes(admin: &mut AdminConnection, served: &[Arc<str>]) -> Result<Vec<String>, String> {
+    if (1..=MAX_NAMES_PER_QUERY).contains(&served.len()) {
         let path = by_name(ROUTE_VERSIONS, served.iter().map(AsRef::as_ref));
-        if admin.json::<Dump>(&path).await.is_ok_and(|found| found.count() == served.len()) {
+        if admin.json::<ConfigDump>(&path).await.is_ok_and(|found| found.count() == served.len()) {
             return Ok(served.iter().map(ToString::to_string).collect());
         }
     }
-    let all: Dump = admin.json(ROUTES).await?;
+    let all: ConfigDump = admin.json(ROUTES).await?;
     Ok(all.route_configurations())
 }
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::reports::facts::evidence::{EndpointCount, Requests};
+    use gateway_shared::reports::facts::evidence::{ClusterRequestCount, EndpointCount};
     use serde_json::{Value, json};
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
     use super::*;
 
     #[test]
-    fn names_are_meant_literally() {
+    fn admin_name_filter_escapes_regex_characters() {
         let path = by_name("/clusters?filter=", ["httproute/shop/a.b/rule/0", "x"].into_iter());
         assert_eq!(path, "/clusters?filter=%5E(httproute/shop/a%5C%2Eb/rule/0|x)%24");
     }
 
     /// Serves these answers on one connection, and returns what was asked.
-    async fn asked(clusters: &Clusters, answers: Vec<Value>) -> (Result<AdminFacts, String>, Vec<String>) {
+    async fn query_mock_envoy(
+        clusters: &ClusterSelection,
+        answers: Vec<Value>,
+    ) -> (Result<AdminFacts, String>, Vec<String>) {
         let (ours, mut envoy) = tokio::io::duplex(4096);
         let served = tokio::spawn(async move {
             let (mut seen, mut buffer) = (Vec::new(), vec![0; 8192]);
@@ -149,13 +154,13 @@ mod tests {
             }
             seen
         });
-        let question = Question { clusters: clusters.clone(), routes: Arc::from([Arc::from("infra/edge/http~2")]) };
-        let facts = ask(ours, "proxy", &question, &Mutex::default()).await;
+        let question = AdminQuery { clusters: clusters.clone(), routes: Arc::from([Arc::from("infra/edge/http~2")]) };
+        let facts = query_admin(ours, "proxy", &question, &Mutex::default()).await;
         (facts, served.await.unwrap())
     }
 
     #[tokio::test]
-    async fn names_and_counts_are_asked_for_over_one_connection() {
+    async fn admin_query_gets_names_and_counters_over_one_connection() {
         let named = |field: &str, name: &str| json!({ "configs": [{ field: { "name": name } }] });
         let cart = |refused: &str| {
             let fields = [
@@ -182,8 +187,8 @@ mod tests {
             json!("http.http-80.lua.errors: 3\nhttp.http-80.lua.executions: 3\n"),
             cart("5"),
         ];
-        let clusters = Clusters::Named(["cart".to_owned()].into());
-        let (facts, asked) = asked(&clusters, answers).await;
+        let clusters = ClusterSelection::Named(["cart".to_owned()].into());
+        let (facts, asked) = query_mock_envoy(&clusters, answers).await;
         let facts = facts.unwrap();
         assert_eq!((facts.active_listeners, facts.warming_listeners), (vec!["http".into()], ["https".into()].into()));
         assert_eq!((facts.warming_clusters, facts.routes), (["slow".into()].into(), vec!["infra/edge/http~1".into()]));
@@ -194,7 +199,7 @@ mod tests {
         let dead = facts.ailing.first().unwrap();
         assert!(matches!(dead.what, EndpointFailure::Refuses { attempts: 3, seconds: Some(_) }), "{dead:?}");
         assert_eq!(dead.address, "10.0.0.1:80");
-        assert_eq!(facts.requests.get("cart"), Some(&Requests { since: 1_769_860_805_123, sent: 7 }));
+        assert_eq!(facts.requests.get("cart"), Some(&ClusterRequestCount { since: 1_769_860_805_123, sent: 7 }));
         assert_eq!(asked.iter().filter(|path| path.contains("mask=")).count(), 6, "{asked:?}");
         assert_eq!(asked.iter().filter(|path| path.ends_with("?filter=%5E(cart)%24")).count(), 2, "{asked:?}");
     }

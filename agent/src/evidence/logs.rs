@@ -8,28 +8,28 @@ use std::time::Duration;
 
 use futures::{Stream, StreamExt as _, stream};
 use gateway_shared::names::{OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE};
-use gateway_shared::pipeline::Outcome;
+use gateway_shared::pipeline::PipelineOutput;
 use gateway_shared::proto::v1::{LogLines, Pods};
 use tokio::io::{AsyncReadExt as _, AsyncSeekExt as _};
 
 use super::EvidenceSources;
-use super::proxy::Proxy;
+use super::proxy::ReachableProxy;
 use crate::infra::admin_client::{AdminAddress, AdminClient};
 
 /// The poll interval of a log. Each poll flushes Envoy's logs, which it otherwise buffers for ten seconds.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The timeout of a flush request.
-const FLUSH_LIMIT: Duration = Duration::from_secs(1);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long to wait after a flush for the lines to reach the file.
-const WRITTEN: Duration = Duration::from_millis(200);
+const FLUSH_DELAY: Duration = Duration::from_millis(200);
 
 /// The most that is read of a log at once, in bytes.
-const BYTES: u64 = 16 * 1024 * 1024;
+const MAX_READ_BYTES: u64 = 16 * 1024 * 1024;
 
 /// The log of a proxy on this host, and how far it has been read.
-pub struct LogFile {
+pub struct ProxyLogReader {
     proxy: String,
     admin: AdminClient,
     path: PathBuf,
@@ -38,7 +38,7 @@ pub struct LogFile {
 
 impl EvidenceSources {
     /// The pods of a fleet; `None` where its proxies run on this host.
-    pub fn pods_of(&self, outcome: &Outcome, ir_key: &str) -> Option<Pods> {
+    pub fn pods_of(&self, outcome: &PipelineOutput, ir_key: &str) -> Option<Pods> {
         let namespace = self.pods.as_ref()?.namespace_of(outcome, ir_key)?;
         let (_, infra) = outcome.translation.infra().find(|(key, _)| ***key == *ir_key)?;
         let labels: &BTreeMap<String, String> = &infra.proxy.as_ref()?.metadata.as_ref()?.labels;
@@ -51,26 +51,26 @@ impl EvidenceSources {
     ///
     /// # Errors
     /// Why there are none.
-    pub async fn log_files(&self, outcome: &Outcome, ir_key: &Arc<str>) -> Result<Vec<LogFile>, String> {
+    pub async fn log_files(&self, outcome: &PipelineOutput, ir_key: &Arc<str>) -> Result<Vec<ProxyLogReader>, String> {
         let proxies = self.reachable(outcome, ir_key).await?.into_iter();
         let files = proxies.filter_map(|(proxy, way)| match way {
-            Proxy::Here { admin, log } => Some(LogFile::new(proxy, admin, log)),
-            Proxy::Pod { .. } => None,
+            ReachableProxy::Local { admin, log } => Some(ProxyLogReader::new(proxy, admin, log)),
+            ReachableProxy::Pod { .. } => None,
         });
         Ok(files.collect())
     }
 }
 
-impl LogFile {
+impl ProxyLogReader {
     pub(super) fn new(proxy: String, admin: AdminAddress, path: PathBuf) -> Self {
-        Self { proxy, admin: AdminClient::new(admin, FLUSH_LIMIT), path, position: 0 }
+        Self { proxy, admin: AdminClient::new(admin, FLUSH_TIMEOUT), path, position: 0 }
     }
 
     /// Streams the last `tail` lines and, with `follow`, new lines as they are written.
     pub fn read(self, tail: usize, follow: bool) -> impl Stream<Item = Result<LogLines, String>> + Send {
         let first = stream::once(async move {
             let mut file = self;
-            let mut lines = file.more().await;
+            let mut lines = file.read_new_lines().await;
             if let Ok(lines) = &mut lines {
                 lines.lines.drain(..lines.lines.len().saturating_sub(tail));
             }
@@ -78,8 +78,8 @@ impl LogFile {
         });
         first.flat_map(move |(file, lines)| {
             let later = stream::unfold(file, |mut file| async move {
-                tokio::time::sleep(LOOK_EVERY).await;
-                let lines = file.more().await;
+                tokio::time::sleep(POLL_INTERVAL).await;
+                let lines = file.read_new_lines().await;
                 Some((lines, file))
             });
             let later = later.filter(|lines| {
@@ -91,19 +91,20 @@ impl LogFile {
     }
 
     /// The complete lines written since the last read.
-    async fn more(&mut self) -> Result<LogLines, String> {
+    async fn read_new_lines(&mut self) -> Result<LogLines, String> {
         // If the flush fails, a later read gets the buffered lines.
         if self.admin.post("/reopen_logs").await.is_ok() {
-            tokio::time::sleep(WRITTEN).await;
+            tokio::time::sleep(FLUSH_DELAY).await;
         }
         let read = async {
             let mut file = tokio::fs::File::open(&self.path).await?;
             let length = file.metadata().await?.len();
             // A file that has shrunk was rotated, so read from the start.
-            let from = if length < self.position { 0 } else { self.position }.max(length.saturating_sub(BYTES));
+            let from =
+                if length < self.position { 0 } else { self.position }.max(length.saturating_sub(MAX_READ_BYTES));
             file.seek(std::io::SeekFrom::Start(from)).await?;
             let mut bytes = Vec::new();
-            file.take(BYTES).read_to_end(&mut bytes).await?;
+            file.take(MAX_READ_BYTES).read_to_end(&mut bytes).await?;
             let whole = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
             bytes.truncate(whole);
             self.position = from + whole as u64;
@@ -122,12 +123,12 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn the_last_lines_come_first_and_then_whole_ones() {
+    async fn log_reader_sends_the_tail_then_only_complete_lines() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("envoy.log");
         std::fs::write(&path, "a\nb\nc\nhalf").unwrap();
         let nowhere = AdminAddress::Socket(folder.path().join("admin.sock"));
-        let log = LogFile::new("edge".to_owned(), nowhere, path.clone());
+        let log = ProxyLogReader::new("edge".to_owned(), nowhere, path.clone());
         let mut lines = Box::pin(log.read(2, true));
         assert_eq!(lines.next().await.unwrap().unwrap().lines, ["b", "c"]);
         let mut file = std::fs::File::options().append(true).open(&path).unwrap();

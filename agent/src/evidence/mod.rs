@@ -21,24 +21,24 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime};
 
-use gateway_shared::pipeline::{self, Outcome};
-use gateway_shared::reports::facts::concern::{Clusters, Concern};
+use gateway_shared::pipeline::{self, PipelineOutput};
+use gateway_shared::reports::facts::concern::{ClusterSelection, EvidenceScope};
 use gateway_shared::reports::facts::evidence::{
-    AdminFacts, Delivery, FleetEvidence, Held, InfraFacts, Known, LiveEvidence, ProxyFacts, RejectedResource,
-    Rejection, ResponseTiming, SnapshotFacts,
+    AdminFacts, Delivery, FleetEvidence, InfraFacts, LiveEvidence, MaybeKnown, PendingUpdate, ProxyFacts,
+    ProxyRejection, RejectedResource, ResponseTiming, SnapshotFacts,
 };
 use gateway_shared::reports::facts::requests::{RecentRequests, RequestScope};
 use gateway_shared::xds::table::ResourceType;
 use tokio::sync::{Semaphore, watch};
 
-use self::endpoints::Memory;
-use self::envoy::{AT_ONCE, Question};
-use self::peers::{OfFleet, Peers, Told};
-use self::pods::{Pods, ReadyPods};
-use self::rate_limits::RateLimits;
+use self::endpoints::EndpointHistory;
+use self::envoy::{AdminQuery, MAX_CONCURRENT_QUERIES};
+use self::peers::{FleetProxy, PeerResponses, Peers};
+use self::pods::{ProxyPods, ReadyPods};
+use self::rate_limits::RateLimitStatus;
 use crate::infra::host::lease::Phase;
 use crate::infra::host::{FleetStatus, HostStatus};
-use crate::infra::remote::status::{RemoteStatus, Results, UNCONFIRMED};
+use crate::infra::remote::status::{RemoteResults, RemoteStatus, UNCONFIRMED};
 use crate::request_log::store::RequestLog;
 use crate::translation::journal::milliseconds;
 use crate::xds::cache::SnapshotCache;
@@ -49,8 +49,8 @@ const ADMIN_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// How long proxies may take to reconnect after the agent restarts: the backoff in their bootstrap on this host,
 /// elsewhere Envoy's default maximum of 30 seconds, plus a moment to connect.
-const BACK_ON_THIS_HOST: Duration = Duration::from_secs(5);
-const BACK_IN_A_CLUSTER: Duration = Duration::from_secs(32);
+const STANDALONE_RECONNECT_TIME: Duration = Duration::from_secs(5);
+const CLUSTER_RECONNECT_TIME: Duration = Duration::from_secs(32);
 
 /// The sources of live evidence.
 #[derive(Clone, Debug)]
@@ -62,27 +62,27 @@ pub struct EvidenceSources {
     /// The Envoys on this host; `None` when the agent doesn't run them.
     host: Option<watch::Receiver<HostStatus>>,
     /// The proxy pods; `None` outside a cluster.
-    pods: Option<Pods>,
+    pods: Option<ProxyPods>,
     /// The results of the remote infrastructure provider, if one runs the proxies.
     remote: Option<RemoteStatus>,
     /// The other agents of our control plane, where there may be any.
     peers: Option<Peers>,
     /// The state of the rate limit service; `None` if there is none.
-    rate_limits: Option<RateLimits>,
+    rate_limits: Option<RateLimitStatus>,
     /// The recent requests; `None` if proxies don't report them.
     pub request_log: Option<RequestLog>,
     /// The agent's pod name; empty outside a cluster.
     name: String,
     /// The previous endpoint counters of Envoys on this host.
-    memory: Arc<Mutex<Memory>>,
-    room: Arc<Semaphore>,
+    endpoint_history: Arc<Mutex<EndpointHistory>>,
+    permits: Arc<Semaphore>,
     started: Instant,
 }
 
 impl EvidenceSources {
     /// The sources of an agent that starts now, without access to a cluster.
     pub fn new(cache: SnapshotCache, ledger: Ledger, host: Option<watch::Receiver<HostStatus>>) -> Self {
-        let room = Arc::new(Semaphore::new(AT_ONCE));
+        let permits = Arc::new(Semaphore::new(MAX_CONCURRENT_QUERIES));
         Self {
             cache,
             ledger,
@@ -93,15 +93,15 @@ impl EvidenceSources {
             rate_limits: None,
             request_log: None,
             name: String::new(),
-            memory: Arc::default(),
-            room,
+            endpoint_history: Arc::default(),
+            permits,
             started: Instant::now(),
         }
     }
 
     /// Adds the sources in a cluster, for the agent whose pod is `name`.
     #[must_use]
-    pub fn in_cluster(self, name: String, pods: Pods, peers: Option<Peers>) -> Self {
+    pub fn in_cluster(self, name: String, pods: ProxyPods, peers: Option<Peers>) -> Self {
         Self { pods: Some(pods), peers, name, ..self }
     }
 
@@ -113,7 +113,7 @@ impl EvidenceSources {
 
     /// Adds the state of the rate limit service.
     #[must_use]
-    pub fn with_rate_limits(self, rate_limits: Option<RateLimits>) -> Self {
+    pub fn with_rate_limits(self, rate_limits: Option<RateLimitStatus>) -> Self {
         Self { rate_limits, ..self }
     }
 
@@ -133,11 +133,11 @@ impl EvidenceSources {
         let Some(log) = &self.request_log else { return (None, Vec::new()) };
         let of_peers = async {
             match self.peers.as_ref().filter(|_| !scope.fleets.is_empty()) {
-                Some(peers) => peers.now(Some(scope)).await,
-                None => Told::default(),
+                Some(peers) => peers.query_all(Some(scope)).await,
+                None => PeerResponses::default(),
             }
         };
-        let (mut all, Told { requests, gaps, .. }) = tokio::join!(log.settled(scope), of_peers);
+        let (mut all, PeerResponses { requests, gaps, .. }) = tokio::join!(log.read_after_flush(scope), of_peers);
         requests.into_iter().for_each(|(id, requests)| all.entry(id).or_default().merge(requests));
         (Some(all), gaps)
     }
@@ -148,21 +148,25 @@ impl EvidenceSources {
     }
 
     /// The proxies that are connected to us.
-    pub fn connected(&self) -> Vec<OfFleet> {
+    pub fn connected(&self) -> Vec<FleetProxy> {
         let now = SystemTime::now();
-        self.ledger.read().iter().map(|node| (Arc::clone(&node.node.ir_key), proxy(node, &self.name, now))).collect()
+        self.ledger
+            .read()
+            .iter()
+            .map(|node| (Arc::clone(&node.node.ir_key), proxy_facts(node, &self.name, now)))
+            .collect()
     }
 
     /// The proxies connected to any agent. Other agents are only queried if `concern` has a fleet.
-    async fn proxies(&self, concern: &Concern) -> Vec<OfFleet> {
+    async fn proxies(&self, concern: &EvidenceScope) -> Vec<FleetProxy> {
         self.proxies_and_gaps(concern).await.0
     }
 
     /// Like `proxies`, with a sentence for each agent whose proxies are missing.
-    async fn proxies_and_gaps(&self, concern: &Concern) -> (Vec<OfFleet>, Vec<String>) {
-        let Told { mut proxies, gaps, .. } = match self.peers.as_ref().filter(|_| !concern.is_empty()) {
-            Some(peers) => peers.now(None).await,
-            None => Told::default(),
+    async fn proxies_and_gaps(&self, concern: &EvidenceScope) -> (Vec<FleetProxy>, Vec<String>) {
+        let PeerResponses { mut proxies, gaps, .. } = match self.peers.as_ref().filter(|_| !concern.is_empty()) {
+            Some(peers) => peers.query_all(None).await,
+            None => PeerResponses::default(),
         };
         proxies.extend(self.connected());
         // A proxy that has just switched agents is reported by both. Its newer stream is the one that it uses.
@@ -173,7 +177,12 @@ impl EvidenceSources {
 
     /// Gathers evidence on the fleets in `concern`. Queries their Envoys concurrently, and only for what `concern`
     /// names. Recent requests are gathered for `scope`.
-    pub async fn gather(&self, outcome: &Outcome, concern: &Concern, scope: &RequestScope) -> LiveEvidence {
+    pub async fn gather(
+        &self,
+        outcome: &PipelineOutput,
+        concern: &EvidenceScope,
+        scope: &RequestScope,
+    ) -> LiveEvidence {
         let rate_limits = async {
             match &self.rate_limits {
                 Some(known) => Some(known.facts().await),
@@ -188,7 +197,7 @@ impl EvidenceSources {
     }
 
     /// The evidence on each fleet in `concern`.
-    async fn fleets(&self, outcome: &Outcome, concern: &Concern) -> BTreeMap<Arc<str>, FleetEvidence> {
+    async fn fleets(&self, outcome: &PipelineOutput, concern: &EvidenceScope) -> BTreeMap<Arc<str>, FleetEvidence> {
         let host = self.host.as_ref().map(|host| host.borrow().clone());
         let ready = async {
             match &self.pods {
@@ -205,38 +214,41 @@ impl EvidenceSources {
                 let mut found: Vec<ProxyFacts> = of_fleet.collect();
                 let connected = found.len();
                 let routes = snapshot.table.of(ResourceType::Route).iter().map(|it| Arc::clone(&it.name)).collect();
-                let question = Question { clusters: clusters.clone(), routes };
+                let question = AdminQuery { clusters: clusters.clone(), routes };
                 let (infra, uncounted) = match (&self.remote, &self.pods) {
                     // The number of remote proxies is unknown, so any agent may have more.
                     (Some(remote), _) => {
                         (remote_infra(key, remote.borrow().as_deref(), &mut found), gaps.first().cloned())
                     }
                     (None, Some(pods)) => {
-                        let mut said = pods.ask(outcome, key, &found, &question).await;
-                        found.iter_mut().for_each(|proxy| proxy.admin = said.remove(&proxy.node));
-                        let infra = pods.infra_of(outcome, key);
+                        let mut admin_facts = pods.query_fleet(outcome, key, &found, &question).await;
+                        found.iter_mut().for_each(|proxy| proxy.admin = admin_facts.remove(&proxy.node));
+                        let infra = pods.infra_with_remedy(outcome, key);
                         found.extend(pods::not_connected(ready, &infra, &found));
                         let uncounted = match &infra {
-                            Known::Unknown(why) if ready.is_none() && connected > 0 => Some(why.clone()),
+                            MaybeKnown::Unknown(why) if ready.is_none() && connected > 0 => Some(why.clone()),
                             _ => none_connected(connected, found.len(), gaps),
                         };
                         (infra, uncounted)
                     }
                     (None, None) => {
-                        let said = match host {
-                            Some(host) if *clusters != Clusters::Unasked => self.ask_host(host, key, &question).await,
+                        let admin_facts = match host {
+                            Some(host) if *clusters != ClusterSelection::Unasked => {
+                                self.query_local_envoy(host, key, &question).await
+                            }
                             _ => None,
                         };
-                        let unknown = || Known::unknown("the agent does not manage this proxy, so it can't query it");
+                        let unknown =
+                            || MaybeKnown::unknown("the agent does not manage this proxy, so it can't query it");
                         found.iter_mut().for_each(|proxy| {
-                            proxy.admin = Some(said.clone().unwrap_or_else(unknown));
+                            proxy.admin = Some(admin_facts.clone().unwrap_or_else(unknown));
                         });
-                        found.extend(said.iter().filter(|_| connected == 0).map(one_not_connected));
-                        (infra(key, host), None)
+                        found.extend(admin_facts.iter().filter(|_| connected == 0).map(disconnected_local_envoy));
+                        (host_infra(key, host), None)
                     }
                 };
-                let why = self.awaited(connected, &infra).or(uncounted);
-                let proxies = why.map_or(Known::Is(found), Known::Unknown);
+                let why = self.reconnect_note(connected, &infra).or(uncounted);
+                let proxies = why.map_or(MaybeKnown::Is(found), MaybeKnown::Unknown);
                 (Arc::clone(key), FleetEvidence { snapshot: self.snapshot(key, snapshot), proxies, infra })
             }
         });
@@ -244,28 +256,37 @@ impl EvidenceSources {
     }
 
     /// Why having no connected proxy is inconclusive: the agent has just started, and proxies are still reconnecting.
-    fn awaited(&self, here: usize, infra: &Known<InfraFacts>) -> Option<String> {
-        let back = if self.pods.is_some() || self.remote.is_some() { BACK_IN_A_CLUSTER } else { BACK_ON_THIS_HOST };
-        awaited(here, infra, self.started.elapsed(), back)
+    fn reconnect_note(&self, connected: usize, infra: &MaybeKnown<InfraFacts>) -> Option<String> {
+        let reconnect_time = if self.pods.is_some() || self.remote.is_some() {
+            CLUSTER_RECONNECT_TIME
+        } else {
+            STANDALONE_RECONNECT_TIME
+        };
+        awaited(connected, infra, self.started.elapsed(), reconnect_time)
     }
 
     /// Queries an Envoy of the fleet on this host: the ready one, or else any with an admin address.
-    async fn ask_host(&self, host: &HostStatus, key: &str, question: &Question) -> Option<Known<AdminFacts>> {
+    async fn query_local_envoy(
+        &self,
+        host: &HostStatus,
+        key: &str,
+        question: &AdminQuery,
+    ) -> Option<MaybeKnown<AdminFacts>> {
         let fleet = host.fleets.get(key)?;
         let instances = || fleet.values().filter(|instance| instance.state.admin.is_some());
         let instance = instances().find(|instance| instance.ready).or_else(|| instances().next());
         let Some(address) = instance.and_then(|instance| instance.state.admin.as_ref()) else {
-            return Some(Known::unknown("Envoy is not running yet"));
+            return Some(MaybeKnown::unknown("Envoy is not running yet"));
         };
         let asked = async {
-            let _room = self.room.acquire().await;
+            let _room = self.permits.acquire().await;
             let stream = address.connect().await.map_err(|error| error.to_string())?;
-            envoy::ask(stream, key, question, &self.memory).await
+            envoy::query_admin(stream, key, question, &self.endpoint_history).await
         };
         let facts = match tokio::time::timeout(ADMIN_TIMEOUT, asked).await {
-            Ok(Ok(facts)) => Known::Is(facts),
-            Ok(Err(why)) => Known::unknown(format!("can't query Envoy's admin interface at {address}: {why}")),
-            Err(_) => Known::unknown(format!(
+            Ok(Ok(facts)) => MaybeKnown::Is(facts),
+            Ok(Err(why)) => MaybeKnown::unknown(format!("can't query Envoy's admin interface at {address}: {why}")),
+            Err(_) => MaybeKnown::unknown(format!(
                 "Envoy's admin interface at {address} did not respond within {} s",
                 ADMIN_TIMEOUT.as_secs()
             )),
@@ -273,16 +294,16 @@ impl EvidenceSources {
         Some(facts)
     }
 
-    fn snapshot(&self, key: &str, made: &pipeline::Snapshot) -> Known<SnapshotFacts> {
+    fn snapshot(&self, key: &str, made: &pipeline::Snapshot) -> MaybeKnown<SnapshotFacts> {
         let Some(served) = self.cache.get(key) else {
-            return Known::unknown("the snapshot is not in the cache yet");
+            return MaybeKnown::unknown("the snapshot is not in the cache yet");
         };
-        Known::Is(SnapshotFacts { table: (*served.table).clone(), held_back: made.why_older() })
+        MaybeKnown::Is(SnapshotFacts { table: (*served.table).clone(), held_back: made.stale_reason() })
     }
 }
 
 /// The ledger's facts about a proxy that is connected to the agent named `agent`.
-fn proxy(delivery: &NodeDelivery, agent: &str, now: SystemTime) -> ProxyFacts {
+fn proxy_facts(delivery: &NodeDelivery, agent: &str, now: SystemTime) -> ProxyFacts {
     let NodeDelivery { node, connected_since, delta: _, snapshot: _, types } = delivery;
     ProxyFacts {
         node: node.id.to_string(),
@@ -291,7 +312,7 @@ fn proxy(delivery: &NodeDelivery, agent: &str, now: SystemTime) -> ProxyFacts {
         connected: true,
         connected_seconds: seconds_since(*connected_since, now),
         connected_at: milliseconds(*connected_since),
-        deliveries: types.iter().map(|(kind, delivery)| one_delivery(*kind, delivery, now)).collect(),
+        deliveries: types.iter().map(|(kind, delivery)| delivery_facts(*kind, delivery, now)).collect(),
         unsettled: types.iter().filter(|(_, delivery)| delivery.is_unsettled).map(|(kind, _)| *kind).collect(),
         detached: None,
         admin: None,
@@ -302,12 +323,17 @@ fn seconds_since(then: SystemTime, now: SystemTime) -> u64 {
     now.duration_since(then).map(|age| age.as_secs()).unwrap_or_default()
 }
 
-/// Explains why no proxy is connected yet, when the agent has been up for `running` and proxies take up to `back` to
+/// Explains why no proxy is connected yet, when the agent has been up for `running` and proxies take up to `reconnect_time` to
 /// reconnect. `None` if one is connected, or none can be.
-fn awaited(here: usize, infra: &Known<InfraFacts>, running: Duration, back: Duration) -> Option<String> {
-    let nobody_can = matches!(infra, Known::Is(InfraFacts { trouble: Some(_), ready: 0, .. }));
-    (here == 0 && running < back && !nobody_can).then(|| {
-        let more = back.saturating_sub(running).as_secs().max(1);
+fn awaited(
+    connected: usize,
+    infra: &MaybeKnown<InfraFacts>,
+    running: Duration,
+    reconnect_time: Duration,
+) -> Option<String> {
+    let nobody_can = matches!(infra, MaybeKnown::Is(InfraFacts { trouble: Some(_), ready: 0, .. }));
+    (connected == 0 && running < reconnect_time && !nobody_can).then(|| {
+        let more = reconnect_time.saturating_sub(running).as_secs().max(1);
         format!(
             "the agent started {} s ago and its proxies should reconnect within {more} s: try again then",
             running.as_secs()
@@ -328,18 +354,18 @@ fn none_connected(connected: usize, ready: usize, gaps: &[String]) -> Option<Str
 }
 
 /// An Envoy that runs on this host and isn't connected.
-fn one_not_connected(admin: &Known<AdminFacts>) -> ProxyFacts {
+fn disconnected_local_envoy(admin: &MaybeKnown<AdminFacts>) -> ProxyFacts {
     let node = "the local Envoy".to_owned();
     ProxyFacts { node, admin: Some(admin.clone()), ..ProxyFacts::default() }
 }
 
-fn one_delivery(kind: ResourceType, delivery: &TypeDelivery, now: SystemTime) -> Delivery {
+fn delivery_facts(kind: ResourceType, delivery: &TypeDelivery, now: SystemTime) -> Delivery {
     Delivery {
         kind,
         sent: delivery.sent.as_ref().map(|sent| sent.version.clone()),
         acked: delivery.acknowledged.as_ref().map(|acknowledged| acknowledged.version.clone()),
         acked_seconds: delivery.acknowledged.as_ref().map(|acknowledged| seconds_since(acknowledged.at, now)),
-        rejected: delivery.rejected.as_ref().map(|rejected| Rejection {
+        rejected: delivery.rejected.as_ref().map(|rejected| ProxyRejection {
             version: rejected.version.clone(),
             error: rejected.text.clone(),
             seconds_ago: seconds_since(rejected.at, now),
@@ -352,10 +378,10 @@ fn one_delivery(kind: ResourceType, delivery: &TypeDelivery, now: SystemTime) ->
         held: delivery
             .held
             .iter()
-            .map(|held| Held { name: held.name.to_string(), because: held.because.clone() })
+            .map(|held| PendingUpdate { name: held.name.to_string(), because: held.because.clone() })
             .collect(),
         passages: delivery
-            .passages
+            .timings
             .iter()
             .map(|it| ResponseTiming {
                 version: it.version.clone(),
@@ -366,9 +392,9 @@ fn one_delivery(kind: ResourceType, delivery: &TypeDelivery, now: SystemTime) ->
     }
 }
 
-fn infra(key: &str, host: Option<&HostStatus>) -> Known<InfraFacts> {
+fn host_infra(key: &str, host: Option<&HostStatus>) -> MaybeKnown<InfraFacts> {
     let Some(host) = host else {
-        return Known::unknown("the agent does not manage these proxies");
+        return MaybeKnown::unknown("the agent does not manage these proxies");
     };
     let nothing = FleetStatus::new();
     let fleet = host.fleets.get(key).unwrap_or(&nothing);
@@ -376,7 +402,7 @@ fn infra(key: &str, host: Option<&HostStatus>) -> Known<InfraFacts> {
         let failing = fleet.values().find(|instance| instance.state.phase == Phase::BackingOff);
         failing.and_then(|instance| instance.state.last_exit.clone())
     });
-    Known::Is(InfraFacts {
+    MaybeKnown::Is(InfraFacts {
         wanted: 1,
         ready: fleet.values().filter(|instance| instance.ready).count().min(1),
         behind_service: false,
@@ -387,10 +413,10 @@ fn infra(key: &str, host: Option<&HostStatus>) -> Known<InfraFacts> {
 }
 
 /// The state of a fleet that a remote provider runs. The agent can't query its `proxies`, and notes the reason on each.
-fn remote_infra(key: &str, results: Option<&Results>, proxies: &mut [ProxyFacts]) -> Known<InfraFacts> {
+fn remote_infra(key: &str, results: Option<&RemoteResults>, proxies: &mut [ProxyFacts]) -> MaybeKnown<InfraFacts> {
     let why = match results.map(|results| results.get(key)) {
         Some(Some(Err(error))) if proxies.is_empty() => {
-            return Known::Is(InfraFacts { wanted: 1, trouble: Some(error.clone()), ..InfraFacts::default() });
+            return MaybeKnown::Is(InfraFacts { wanted: 1, trouble: Some(error.clone()), ..InfraFacts::default() });
         }
         Some(Some(Err(error))) => error.as_str(),
         Some(Some(Ok(()))) => "a remote infrastructure provider manages this proxy, so the agent can't query it",
@@ -400,8 +426,8 @@ fn remote_infra(key: &str, results: Option<&Results>, proxies: &mut [ProxyFacts]
              condition"
         }
     };
-    proxies.iter_mut().for_each(|proxy| proxy.admin = Some(Known::unknown(why)));
-    Known::unknown(why)
+    proxies.iter_mut().for_each(|proxy| proxy.admin = Some(MaybeKnown::unknown(why)));
+    MaybeKnown::unknown(why)
 }
 
 #[cfg(test)]
@@ -409,7 +435,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn proxies_of_another_replica_are_unknown_and_not_absent() {
+    fn ready_proxies_are_unknown_if_a_replica_does_not_respond() {
         let why = none_connected(0, 2, &["agent replica b did not respond within 2 s".to_owned()]).unwrap();
         assert!(why.contains("2 proxies are ready and none is connected") && why.contains("replica b"), "{why}");
         assert_eq!(none_connected(1, 2, &[]), None);
@@ -417,14 +443,19 @@ mod tests {
     }
 
     #[test]
-    fn proxies_are_on_their_way_back_when_the_agent_has_just_started() {
+    fn missing_proxies_count_as_reconnecting_just_after_agent_start() {
         let infra = |ready, trouble: Option<&str>| {
-            Known::Is(InfraFacts { wanted: 1, ready, trouble: trouble.map(str::to_owned), ..InfraFacts::default() })
+            MaybeKnown::Is(InfraFacts {
+                wanted: 1,
+                ready,
+                trouble: trouble.map(str::to_owned),
+                ..InfraFacts::default()
+            })
         };
         let after = |seconds, here, infra| awaited(here, &infra, Duration::from_secs(seconds), Duration::from_secs(32));
         let said = after(3, 0, infra(1, None)).unwrap();
         assert!(said.contains("started 3 s ago") && said.contains("within 29 s"), "{said}");
-        assert!(after(3, 0, Known::unknown("?")).is_some());
+        assert!(after(3, 0, MaybeKnown::unknown("?")).is_some());
         assert_eq!(after(3, 1, infra(1, None)), None);
         assert_eq!(after(40, 0, infra(1, None)), None);
         assert_eq!(after(3, 0, infra(0, Some("port 80 is taken"))), None);

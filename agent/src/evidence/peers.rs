@@ -22,25 +22,25 @@ use tokio_rustls::rustls::pki_types::ServerName;
 use tonic::Request;
 use tonic::transport::Endpoint;
 
-use crate::access::authentication::TOKEN;
+use crate::access::authentication::SERVICE_ACCOUNT_TOKEN_PATH;
 use crate::certificates::authority::SERVICE;
 use crate::tls::client::{Trust, authorities, client};
-use crate::tls::material::Material;
+use crate::tls::material::TlsFiles;
 
 /// The timeout for another agent. It is short because a user is waiting.
-const ANSWER_LIMIT: Duration = Duration::from_secs(2);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long the responses are cached.
-const REMEMBERED: Duration = Duration::from_secs(1);
+const CACHE_TTL: Duration = Duration::from_secs(1);
 
 /// A fleet's key and one of its proxies.
-pub type OfFleet = (Arc<str>, ProxyFacts);
+pub type FleetProxy = (Arc<str>, ProxyFacts);
 
 /// The merged responses of the other agents.
 #[derive(Clone, Debug, Default)]
-pub struct Told {
+pub struct PeerResponses {
     /// The proxies that are connected to them.
-    pub proxies: Vec<OfFleet>,
+    pub proxies: Vec<FleetProxy>,
     /// How many rate limit services are connected to them.
     pub rate_limit_services: usize,
     /// Their recent requests, if those were asked for.
@@ -51,7 +51,7 @@ pub struct Told {
     pub(super) gaps: Vec<String>,
 }
 
-impl Told {
+impl PeerResponses {
     fn missing(why: String) -> Self {
         Self { gaps: vec![why], ..Self::default() }
     }
@@ -76,7 +76,7 @@ struct Replica {
 }
 
 /// The cached responses, and when they were fetched.
-type Answer = (Instant, Told);
+type CachedResponses = (Instant, PeerResponses);
 
 /// A client for the other agents of this control plane.
 #[derive(Clone)]
@@ -86,7 +86,7 @@ pub struct Peers {
     /// The name of our own pod.
     pod: String,
     certificates: PathBuf,
-    remembered: Arc<Mutex<Option<Answer>>>,
+    cache: Arc<Mutex<Option<CachedResponses>>>,
 }
 
 impl std::fmt::Debug for Peers {
@@ -98,54 +98,56 @@ impl std::fmt::Debug for Peers {
 impl Peers {
     /// The agents in `namespace` other than `pod`, which is this one. They are verified with the CA in `certificates`.
     pub fn new(client: Client, namespace: String, pod: String, certificates: PathBuf) -> Self {
-        Self { client, namespace, pod, certificates, remembered: Arc::default() }
+        Self { client, namespace, pod, certificates, cache: Arc::default() }
     }
 
     /// The proxies and rate limit services connected to the other agents. An agent that doesn't respond is left out,
     /// and its proxies stay unknown.
-    pub async fn told(&self) -> Told {
-        let remembered = self.remembered.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        if let Some((_, known)) = remembered.filter(|(at, _)| at.elapsed() < REMEMBERED) {
+    pub async fn responses(&self) -> PeerResponses {
+        let cached = self.cache.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        if let Some((_, known)) = cached.filter(|(at, _)| at.elapsed() < CACHE_TTL) {
             return known;
         }
-        let found = self.now(None).await;
-        *self.remembered.lock().unwrap_or_else(PoisonError::into_inner) = Some((Instant::now(), found.clone()));
+        let found = self.query_all(None).await;
+        *self.cache.lock().unwrap_or_else(PoisonError::into_inner) = Some((Instant::now(), found.clone()));
         found
     }
 
     /// Like `told`, and with the recent requests of `scope`. It isn't cached: a verdict has to see the last ACK and the
     /// last request.
-    pub(super) async fn now(&self, scope: Option<&RequestScope>) -> Told {
-        let why = match tokio::time::timeout(ANSWER_LIMIT, self.replicas()).await {
+    pub(super) async fn query_all(&self, scope: Option<&RequestScope>) -> PeerResponses {
+        let why = match tokio::time::timeout(QUERY_TIMEOUT, self.replicas()).await {
             Ok(Ok(replicas)) => {
-                let each = join_all(replicas.iter().map(|replica| self.ask(replica, scope))).await;
-                return each.into_iter().fold(Told { is_complete: true, ..Told::default() }, Told::merged);
+                let each = join_all(replicas.iter().map(|replica| self.query_replica(replica, scope))).await;
+                return each
+                    .into_iter()
+                    .fold(PeerResponses { is_complete: true, ..PeerResponses::default() }, PeerResponses::merged);
             }
             Ok(Err(error)) => error.to_string(),
-            Err(_) => format!("the API server did not respond within {} s", ANSWER_LIMIT.as_secs()),
+            Err(_) => format!("the API server did not respond within {} s", QUERY_TIMEOUT.as_secs()),
         };
         tracing::warn!(error = why, "can't discover the other agent replicas");
-        Told::missing(format!("the agent can't list its other replicas: {why}"))
+        PeerResponses::missing(format!("the agent can't list its other replicas: {why}"))
     }
 
     async fn replicas(&self) -> Result<Vec<Replica>, kube::Error> {
         let slices: Api<EndpointSlice> = Api::namespaced(self.client.clone(), &self.namespace);
         let slices = slices.list(&ListParams::default().labels(&format!("{SERVICE_NAME_LABEL}={SERVICE}"))).await?;
-        Ok(others(&slices.items, &self.pod))
+        Ok(other_replicas(&slices.items, &self.pod))
     }
 
-    async fn ask(&self, Replica { name, address }: &Replica, scope: Option<&RequestScope>) -> Told {
-        let why = match tokio::time::timeout(ANSWER_LIMIT, self.connected(address, scope)).await {
-            Ok(Ok(told)) => return told,
+    async fn query_replica(&self, Replica { name, address }: &Replica, scope: Option<&RequestScope>) -> PeerResponses {
+        let why = match tokio::time::timeout(QUERY_TIMEOUT, self.connected(address, scope)).await {
+            Ok(Ok(responses)) => return responses,
             Ok(Err(error)) => format!("can't be queried: {error:#}"),
-            Err(_) => format!("did not respond within {} s", ANSWER_LIMIT.as_secs()),
+            Err(_) => format!("did not respond within {} s", QUERY_TIMEOUT.as_secs()),
         };
         tracing::warn!(address, error = why, "can't query another agent replica for its proxies");
-        Told::missing(format!("agent replica {name} {why}"))
+        PeerResponses::missing(format!("agent replica {name} {why}"))
     }
 
-    async fn connected(&self, address: &str, scope: Option<&RequestScope>) -> anyhow::Result<Told> {
-        let trusted = authorities(&Material::read(&self.certificates)?.authorities);
+    async fn connected(&self, address: &str, scope: Option<&RequestScope>) -> anyhow::Result<PeerResponses> {
+        let trusted = authorities(&TlsFiles::read(&self.certificates)?.authorities);
         let tls = trusted.and_then(|trusted| client(Trust::Authorities(trusted), None, &[b"h2"]));
         let tls = TlsConnector::from(Arc::new(tls.map_err(anyhow::Error::msg)?));
         let tcp = TcpStream::connect((address, API_PORT)).await?;
@@ -157,13 +159,13 @@ impl Peers {
         let channel = Endpoint::from_static("http://envoy-gateway").connect_with_connector(connector).await?;
         let requests_of = scope.map(serde_json::to_vec).transpose()?.unwrap_or_default();
         let mut request = Request::new(ConnectedRequest { requests_of });
-        let token = tokio::fs::read_to_string(TOKEN).await?;
+        let token = tokio::fs::read_to_string(SERVICE_ACCOUNT_TOKEN_PATH).await?;
         request.metadata_mut().insert("authorization", format!("Bearer {}", token.trim()).parse()?);
         let answer =
             AgentClient::new(channel).max_decoding_message_size(64 << 20).connected(request).await?.into_inner();
         let ConnectedResponse { proxies, rate_limit_services, requests } = answer;
         let read = proxies.into_iter().map(|proxy| Ok((proxy.ir_key.into(), serde_json::from_slice(&proxy.facts)?)));
-        Ok(Told {
+        Ok(PeerResponses {
             proxies: read.collect::<anyhow::Result<_>>()?,
             rate_limit_services: usize::try_from(rate_limit_services)?,
             // An agent without a request log sends none.
@@ -175,7 +177,7 @@ impl Peers {
 }
 
 /// The ready replicas, except for the pod `own`. A dual-stack Service lists each of them twice.
-fn others(slices: &[EndpointSlice], own: &str) -> Vec<Replica> {
+fn other_replicas(slices: &[EndpointSlice], own: &str) -> Vec<Replica> {
     let endpoints = slices.iter().flat_map(|slice| &slice.endpoints);
     let ready = endpoints.filter(|it| it.conditions.as_ref().and_then(|conditions| conditions.ready) != Some(false));
     let replicas = ready.filter_map(|endpoint| {
@@ -196,14 +198,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_others_are_ready_and_not_us() {
+    fn peer_list_has_each_other_ready_replica_once() {
         let endpoint = |pod: &str, address: &str, ready: bool| json!({"addresses": [address], "conditions": {"ready": ready}, "targetRef": {"kind": "Pod", "name": pod}});
         let slice = json!({"addressType": "IPv4", "endpoints": [
             endpoint("a", "10.0.0.1", true), endpoint("b", "10.0.0.2", true), endpoint("c", "10.0.0.3", false),
             endpoint("b", "fd00::2", true),
         ]});
         assert_eq!(
-            others(&[serde_json::from_value(slice).unwrap()], "a"),
+            other_replicas(&[serde_json::from_value(slice).unwrap()], "a"),
             [Replica { name: "b".into(), address: "10.0.0.2".into() }]
         );
     }

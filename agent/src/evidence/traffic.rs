@@ -8,55 +8,60 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use futures::future::join_all;
-use gateway_shared::inspect::behind::{EnvoyStats, Names};
-use gateway_shared::inspect::traffic::{Counted, Counts, Place, Sample, Series};
-use gateway_shared::pipeline::Outcome;
-use gateway_shared::reports::facts::Facts;
-use gateway_shared::reports::facts::concern::{Clusters, Concern};
+use gateway_shared::inspect::behind::{ClusterStatNames, EnvoyStats};
+use gateway_shared::inspect::traffic::{Counts, ProxySample, Sample, Series, TrafficPoint};
+use gateway_shared::pipeline::PipelineOutput;
+use gateway_shared::reports::facts::ExplainContext;
+use gateway_shared::reports::facts::concern::{ClusterSelection, EvidenceScope};
 use gateway_shared::reports::facts::requests::{RequestScope, RuleId};
 use gateway_shared::reports::facts::sources::Sources;
 use gateway_shared::reports::filter::Filter;
-use gateway_shared::reports::question::Kind;
-use gateway_shared::reports::report::Subject;
+use gateway_shared::reports::question::ExplainKind;
+use gateway_shared::reports::report::ReportedObject;
 use gateway_shared::translate::decision::RouteKind;
 use serde::Deserialize;
 
 use super::EvidenceSources;
-use super::admin::{Admin, BY_NAME, any_of};
+use super::admin::{AdminConnection, MAX_NAMES_PER_QUERY, any_of};
 use super::clusters;
-use super::proxy::Proxy;
+use super::proxy::ReachableProxy;
 use crate::translation::journal::milliseconds;
 use crate::xds::cache::Snapshot;
 
 /// The timeout for all stats of one proxy.
-const ANSWER_LIMIT: Duration = Duration::from_secs(4);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Asks for statistics that were used, with the bins of histograms.
 const STATISTICS: &str = "/stats?format=json&usedonly&histogram_buckets=detailed&filter=";
 
 /// The cluster stats to fetch: requests, connections (for TLS and TCP routes) and datagrams.
-const OF_CLUSTER: &str =
+const CLUSTER_STATS: &str =
     "(upstream_rq_(completed|4xx|5xx|time)|upstream_cx_(total|connect_fail)|udp%5C.sess_tx_(datagrams|errors))";
 /// The listener stats to fetch.
-const OF_LISTENER: &str = "http%5C.https%3F-[0-9]%2B%5C.downstream_rq_(completed|4xx|5xx|time)";
+const LISTENER_STATS: &str = "http%5C.https%3F-[0-9]%2B%5C.downstream_rq_(completed|4xx|5xx|time)";
 
 /// State kept between samples: open admin connections, and the cluster names of each fleet.
 #[derive(Default)]
-pub struct Counting {
+pub struct TrafficSampler {
     /// By fleet and proxy: the Envoys of this host all have one name until they connect.
-    open: HashMap<(Arc<str>, String), Admin>,
-    names: HashMap<Arc<str>, (String, Arc<Names>)>,
+    open: HashMap<(Arc<str>, String), AdminConnection>,
+    names: HashMap<Arc<str>, (String, Arc<ClusterStatNames>)>,
 }
 
 /// The objects that traffic is counted for.
-pub fn counted() -> Filter {
-    let kinds = RouteKind::ALL.into_iter().map(Kind::Route).chain([Kind::Gateway]);
+pub fn traffic_filter() -> Filter {
+    let kinds = RouteKind::ALL.into_iter().map(ExplainKind::Route).chain([ExplainKind::Gateway]);
     Filter { objects: kinds.map(|kind| (kind, None)).collect(), ..Filter::default() }
 }
 
 impl EvidenceSources {
     /// The current counters of all proxies of the fleets in `concern`, for the clusters it names.
-    pub async fn count(&self, outcome: &Outcome, concern: &Concern, counting: &mut Counting) -> Sample {
+    pub async fn count(
+        &self,
+        outcome: &PipelineOutput,
+        concern: &EvidenceScope,
+        counting: &mut TrafficSampler,
+    ) -> Sample {
         let mut sample = Sample::default();
         for (ir_key, clusters) in concern {
             let Some(snapshot) = self.cache.get(ir_key) else { continue };
@@ -64,10 +69,10 @@ impl EvidenceSources {
             let proxies = match self.reachable(outcome, ir_key).await {
                 Ok(proxies) => proxies,
                 Err(why) => {
-                    sample.proxies.push(Counted {
+                    sample.proxies.push(ProxySample {
                         proxy: ir_key.to_string(),
                         unknown: Some(why),
-                        ..Counted::default()
+                        ..ProxySample::default()
                     });
                     continue;
                 }
@@ -76,25 +81,25 @@ impl EvidenceSources {
                 let open = counting.open.remove(&(Arc::clone(ir_key), name.clone()));
                 let (snapshot, names) = (&snapshot, &names);
                 async move {
-                    let _room = self.room.acquire().await;
-                    let asked = ask(&proxy, open, clusters, snapshot, names);
-                    let figures = tokio::time::timeout(ANSWER_LIMIT, asked)
+                    let _room = self.permits.acquire().await;
+                    let asked = fetch_stats(&proxy, open, clusters, snapshot, names);
+                    let figures = tokio::time::timeout(QUERY_TIMEOUT, asked)
                         .await
-                        .unwrap_or_else(|_| Err(format!("Envoy did not respond within {} s", ANSWER_LIMIT.as_secs())));
+                        .unwrap_or_else(|_| Err(format!("Envoy did not respond within {} s", QUERY_TIMEOUT.as_secs())));
                     (name, milliseconds(SystemTime::now()), figures)
                 }
             });
             let sources = Sources::default();
             let answers = join_all(asked).await;
-            let facts = Facts::new(outcome, &sources, None);
+            let context = ExplainContext::new(outcome, &sources, None);
             for (proxy, at, answer) in answers {
-                let counted = Counted { proxy: proxy.clone(), at, ..Counted::default() };
+                let counted = ProxySample { proxy: proxy.clone(), at, ..ProxySample::default() };
                 sample.proxies.push(match answer {
                     Ok((admin, figures)) => {
                         counting.open.insert((Arc::clone(ir_key), proxy), admin);
-                        Counted { series: names.series(&facts, ir_key, &snapshot.table, &figures), ..counted }
+                        ProxySample { series: names.series(&context, ir_key, &snapshot.table, &figures), ..counted }
                     }
-                    Err(why) => Counted { unknown: Some(why), ..counted },
+                    Err(why) => ProxySample { unknown: Some(why), ..counted },
                 });
             }
         }
@@ -104,7 +109,7 @@ impl EvidenceSources {
 
     /// What only the request log shows of each Route: the requests that filters rejected, which Envoy counts by listener,
     /// and the gRPC errors and cut streams, which it counts as successes.
-    async fn rejected(&self, outcome: &Outcome, concern: &Concern) -> Option<Counted> {
+    async fn rejected(&self, outcome: &PipelineOutput, concern: &EvidenceScope) -> Option<ProxySample> {
         let scope = RequestScope { fleets: concern.keys().cloned().collect(), routes: None };
         let mut routes = BTreeMap::<_, Counts>::new();
         for (id, requests) in self
@@ -114,7 +119,7 @@ impl EvidenceSources {
             .filter(|(_, requests)| requests.rejected + requests.failed_below_400 > 0)
         {
             let is_meant = match concern.get(&id.ir_key) {
-                Some(Clusters::Named(names)) => names.iter().any(|name| RuleId::prefix(name) == &*id.rule),
+                Some(ClusterSelection::Named(names)) => names.iter().any(|name| RuleId::prefix(name) == &*id.rule),
                 _ => true,
             };
             if let Some((route, _)) = RuleId::parse(&id.rule).filter(|_| is_meant) {
@@ -123,40 +128,40 @@ impl EvidenceSources {
             }
         }
         let sources = Sources::default();
-        let facts = Facts::new(outcome, &sources, None);
+        let context = ExplainContext::new(outcome, &sources, None);
         let series = routes.into_iter().map(|(route, counts)| Series {
-            place: Place {
-                object: Subject { generation: None, ..facts.subject(route.kind.kind(), &route.key) },
+            place: TrafficPoint {
+                object: ReportedObject { generation: None, ..context.subject(route.kind.kind(), &route.key) },
                 port: None,
             },
             route: None,
             counts,
         });
-        Some(Counted { proxy: "request log".to_owned(), series: series.collect(), ..Counted::default() })
+        Some(ProxySample { proxy: "request log".to_owned(), series: series.collect(), ..ProxySample::default() })
     }
 }
 
-impl Counting {
-    fn names_of(&mut self, snapshot: &Snapshot) -> Arc<Names> {
+impl TrafficSampler {
+    fn names_of(&mut self, snapshot: &Snapshot) -> Arc<ClusterStatNames> {
         let known = self.names.get(&snapshot.ir_key).filter(|(version, _)| *version == snapshot.version);
         if let Some((_, names)) = known {
             return Arc::clone(names);
         }
-        let names = Arc::new(Names::of(&snapshot.table));
+        let names = Arc::new(ClusterStatNames::of(&snapshot.table));
         self.names.insert(Arc::clone(&snapshot.ir_key), (snapshot.version.clone(), Arc::clone(&names)));
         names
     }
 }
 
 /// Fetches the stats of one proxy, reusing the connection `open` if there is one.
-async fn ask(
-    proxy: &Proxy<'_>,
-    open: Option<Admin>,
-    clusters: &Clusters,
+async fn fetch_stats(
+    proxy: &ReachableProxy<'_>,
+    open: Option<AdminConnection>,
+    clusters: &ClusterSelection,
     snapshot: &Snapshot,
-    names: &Names,
-) -> Result<(Admin, EnvoyStats), String> {
-    let path = question(clusters, names.chosen);
+    names: &ClusterStatNames,
+) -> Result<(AdminConnection, EnvoyStats), String> {
+    let path = stats_path(clusters, names.chosen);
     let first = match open {
         // If the connection has closed meanwhile, reconnect below.
         Some(mut admin) => admin.json::<Statistics>(&path).await.ok().map(|statistics| (admin, statistics)),
@@ -179,17 +184,17 @@ async fn ask(
 }
 
 /// The `/stats` path for `clusters`. When it requests all clusters, it includes listeners.
-fn question(clusters: &Clusters, chosen: bool) -> String {
+fn stats_path(clusters: &ClusterSelection, chosen: bool) -> String {
     match clusters {
-        Clusters::Named(names) if names.len() <= BY_NAME && !chosen => {
+        ClusterSelection::Named(names) if names.len() <= MAX_NAMES_PER_QUERY && !chosen => {
             let names = any_of(names.iter().map(String::as_str));
-            format!("{STATISTICS}%5Ecluster%5C.({names})%5C.{OF_CLUSTER}%24")
+            format!("{STATISTICS}%5Ecluster%5C.({names})%5C.{CLUSTER_STATS}%24")
         }
-        Clusters::Named(_) | Clusters::All | Clusters::Unasked => {
+        ClusterSelection::Named(_) | ClusterSelection::All | ClusterSelection::Unasked => {
             // Our names have no dot after the last slash. Without that restriction, every stat would also match again
             // under `external`.
             let any = if chosen { ".%2B" } else { ".*/[^/.]%2B" };
-            format!("{STATISTICS}%5E(cluster%5C.{any}%5C.{OF_CLUSTER}|{OF_LISTENER})%24")
+            format!("{STATISTICS}%5E(cluster%5C.{any}%5C.{CLUSTER_STATS}|{LISTENER_STATS})%24")
         }
     }
 }
@@ -234,7 +239,7 @@ impl Statistics {
     fn figures(self) -> EnvoyStats {
         let mut figures = EnvoyStats::default();
         for Statistic { name, value, histograms } in self.stats {
-            if let Some((counts, what)) = place(&mut figures, &name) {
+            if let Some((counts, what)) = counts_for_stat(&mut figures, &name) {
                 match what {
                     "completed" | "total" | "datagrams" => counts.total = value,
                     "4xx" => counts.refused = value,
@@ -243,7 +248,7 @@ impl Statistics {
                 }
             }
             for Histogram { name, totals } in histograms.details {
-                if let Some((counts, _)) = place(&mut figures, &name) {
+                if let Some((counts, _)) = counts_for_stat(&mut figures, &name) {
                     for Bin { lower_bound, count } in totals {
                         // Whole milliseconds, as Envoy measures them.
                         *counts.times.entry(lower_bound as u64).or_default() += count;
@@ -256,8 +261,8 @@ impl Statistics {
 }
 
 /// The counts of the cluster or listener that the stat `name` belongs to, and the last word of the name.
-fn place<'f, 'n>(figures: &'f mut EnvoyStats, name: &'n str) -> Option<(&'f mut Counts, &'n str)> {
-    let (whose, what) = name.rsplit_once('.')?;
+fn counts_for_stat<'f, 'n>(figures: &'f mut EnvoyStats, name: &'n str) -> Option<(&'f mut Counts, &'n str)> {
+    let (owner, what) = name.rsplit_once('.')?;
     let places = if what.starts_with("downstream_rq_") {
         &mut figures.listeners
     } else if what.starts_with("upstream_rq_") {
@@ -267,9 +272,9 @@ fn place<'f, 'n>(figures: &'f mut EnvoyStats, name: &'n str) -> Option<(&'f mut 
     } else {
         &mut figures.datagrams
     };
-    let whose = whose.strip_prefix("cluster.").or_else(|| whose.strip_prefix("http."))?;
-    let whose = whose.strip_suffix(".udp").unwrap_or(whose);
-    Some((places.entry(whose.to_owned()).or_default(), what.rsplit('_').next()?))
+    let owner = owner.strip_prefix("cluster.").or_else(|| owner.strip_prefix("http."))?;
+    let owner = owner.strip_suffix(".udp").unwrap_or(owner);
+    Some((places.entry(owner.to_owned()).or_default(), what.rsplit('_').next()?))
 }
 
 #[cfg(test)]
@@ -279,7 +284,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn statistics_are_read_by_whose_they_are() {
+    fn envoy_stats_are_grouped_by_cluster_and_listener() {
         let statistics = json!({"stats": [
             {"name": "cluster.httproute/shop/a.b/rule/0.upstream_rq_completed", "value": 9},
             {"name": "cluster.httproute/shop/a.b/rule/0.upstream_rq_5xx", "value": 2},
@@ -300,10 +305,10 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_asked_about_is_asked_for() {
-        let one = question(&Clusters::Named(["httproute/shop/a.b/rule/0".to_owned()].into()), false);
+    fn stats_filter_covers_only_the_named_clusters() {
+        let one = stats_path(&ClusterSelection::Named(["httproute/shop/a.b/rule/0".to_owned()].into()), false);
         assert!(one.contains("filter=%5Ecluster%5C.(httproute/shop/a%5C%2Eb/rule/0)%5C.(upstream_rq_"), "{one}");
         assert!(!one.contains("downstream"), "{one}");
-        assert!(question(&Clusters::All, false).contains("downstream"));
+        assert!(stats_path(&ClusterSelection::All, false).contains("downstream"));
     }
 }

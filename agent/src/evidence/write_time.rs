@@ -5,26 +5,26 @@ use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::pipeline::Outcome;
+use gateway_shared::pipeline::PipelineOutput;
 use gateway_shared::reading::read;
-use gateway_shared::reports::facts::sources::Identity;
-use gateway_shared::reports::facts::stale::Observed;
-use gateway_shared::reports::question::Kind;
+use gateway_shared::reports::facts::sources::KindAndKey;
+use gateway_shared::reports::facts::stale::ObservedGenerations;
+use gateway_shared::reports::question::ExplainKind;
 use gateway_shared::translate::status::object::{HeldFleets, Statuses};
-use gateway_shared::translate::status::subjects::{Subject, SubjectKind};
+use gateway_shared::translate::status::subjects::{StatusSubject, StatusSubjectKind};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ManagedFieldsEntry;
 use kube::core::DynamicObject;
 use kube::{Api, Client};
 
-use crate::provider::Loaded;
+use crate::provider::LoadedObjects;
 use crate::provider::kube::{StatusCache, api_resource};
 use crate::translation::journal::{Journal, milliseconds};
 
 /// The timeout for the API server. It is short because the write time is optional in a response.
-const ANSWER_LIMIT: Duration = Duration::from_secs(2);
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long a status may lag behind a change before it counts as stale.
-const WRITING: Duration = Duration::from_secs(5);
+const STATUS_LAG_LIMIT: Duration = Duration::from_secs(5);
 
 /// The source of objects' write times.
 #[derive(Clone)]
@@ -54,31 +54,33 @@ impl WriteTimeSource {
     /// with its `observedGeneration`.
     pub fn stale(
         &self,
-        outcome: &Outcome,
+        outcome: &PipelineOutput,
         journal: &Journal,
-        objects: &[(Kind, ObjectKey)],
-    ) -> BTreeMap<Identity, Option<i64>> {
+        objects: &[(ExplainKind, ObjectKey)],
+    ) -> BTreeMap<KindAndKey, Option<i64>> {
         let Self::Cluster { client: _, seen } = self else { return BTreeMap::new() };
-        let Outcome { resources, config, translation, snapshots: _ } = outcome;
-        let (held, served) = (HeldFleets::new(), outcome.served());
+        let PipelineOutput { resources, config, translation, snapshots: _ } = outcome;
+        let (held, served) = (HeldFleets::new(), outcome.xds_build_report());
         let statuses = Statuses { resources, config, translation, live: None, held: &held, served: &served };
-        let settled = milliseconds(SystemTime::now() - WRITING);
-        let stale = |(kind, key): &(Kind, ObjectKey)| {
+        let settled = milliseconds(SystemTime::now() - STATUS_LAG_LIMIT);
+        let stale = |(kind, key): &(ExplainKind, ObjectKey)| {
             let generation = Some(resources.metadata(kind.kind(), key)?.generation);
             let observed = seen.get(kind.kind(), key)?.observed_by(&config.controller_name);
-            if observed >= generation || journal.of(*kind, key, &[]).1.first().is_some_and(|last| last.seen > settled) {
+            if observed >= generation
+                || journal.history(*kind, key, &[]).1.first().is_some_and(|last| last.seen > settled)
+            {
                 return None;
             }
             // We write no status for objects that aren't ours.
-            let ours = statuses.of(&Subject::new(SubjectKind::named(kind.kind())?, key.clone()))?;
-            let is_owed = read::<Observed>(&ours).ok()?.by(&config.controller_name) == generation;
+            let ours = statuses.of(&StatusSubject::new(StatusSubjectKind::named(kind.kind())?, key.clone()))?;
+            let is_owed = read::<ObservedGenerations>(&ours).ok()?.by(&config.controller_name) == generation;
             is_owed.then(|| ((kind.kind().to_owned(), key.clone()), observed))
         };
         objects.iter().filter_map(stale).collect()
     }
 
     /// When what `loaded` holds under this key was written, in milliseconds since 1970, if that can be found out.
-    pub async fn written(&self, loaded: &Loaded, kind: Kind, key: &ObjectKey) -> Option<u64> {
+    pub async fn write_time(&self, loaded: &LoadedObjects, kind: ExplainKind, key: &ObjectKey) -> Option<u64> {
         match self {
             Self::Files => {
                 let origin = loaded.origins.get(&(kind.kind(), key.clone()))?;
@@ -93,15 +95,15 @@ impl WriteTimeSource {
                 } else {
                     Api::all_with(client.clone(), &resource)
                 };
-                let object = tokio::time::timeout(ANSWER_LIMIT, api.get_metadata(&key.name)).await.ok()?.ok()?;
-                last(&object.metadata.managed_fields.unwrap_or_default())
+                let object = tokio::time::timeout(LOOKUP_TIMEOUT, api.get_metadata(&key.name)).await.ok()?.ok()?;
+                last_write_time(&object.metadata.managed_fields.unwrap_or_default())
             }
         }
     }
 }
 
 /// The time of the last write that wasn't to a subresource such as the status.
-fn last(entries: &[ManagedFieldsEntry]) -> Option<u64> {
+fn last_write_time(entries: &[ManagedFieldsEntry]) -> Option<u64> {
     let authors = entries.iter().filter(|entry| entry.subresource.as_deref().unwrap_or_default().is_empty());
     let latest = authors.filter_map(|entry| entry.time.as_ref()).map(|time| time.0.as_millisecond()).max();
     latest.and_then(|milliseconds| u64::try_from(milliseconds).ok())
@@ -114,13 +116,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_status_is_no_change_of_its_author() {
+    fn write_time_ignores_status_subresource_updates() {
         let entries = json!([
             {"manager": "kubectl", "time": "2026-01-31T12:00:00Z"},
             {"manager": "kubectl", "time": "2026-01-31T12:00:05Z"},
             {"manager": "envoy-gateway", "subresource": "status", "time": "2026-01-31T12:00:09Z"},
         ]);
         let entries: Vec<ManagedFieldsEntry> = serde_json::from_value(entries).unwrap();
-        assert_eq!(last(&entries), Some(1_769_860_805_000));
+        assert_eq!(last_write_time(&entries), Some(1_769_860_805_000));
     }
 }

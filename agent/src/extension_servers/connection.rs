@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context as _, anyhow};
 use bytes::{Buf as _, BufMut as _, Bytes};
 use gateway_shared::api::kubernetes::secret::Secret;
-use gateway_shared::extension_server::{Answer, Question, method};
+use gateway_shared::extension_server::{HookRequest, HookResponse, method};
 use gateway_shared::resources::Resources;
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -23,31 +23,31 @@ use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status};
 
-use super::settings::{Address, Retry, Server, Tls};
-use crate::tls::client::{Identity, Trust, authorities, cause, client};
+use super::settings::{RetrySettings, ServerAddress, ServerSettings, ServerTls};
+use crate::tls::client::{ClientIdentity, Trust, authorities, client, root_cause};
 
 /// The gRPC service that extension servers implement.
 const SERVICE: &str = "envoygateway.extension.EnvoyGatewayExtension";
 /// The default timeout of one attempt.
-const TIME_LIMIT: Duration = Duration::from_secs(10);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The connect timeout.
-const CONNECT: Duration = Duration::from_secs(3);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The TLS Secrets of a connection, if it uses TLS.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct TlsSecrets {
     /// The Secret with the CA, if it exists.
-    authority: Option<Arc<Secret>>,
+    ca: Option<Arc<Secret>>,
     /// `Some` if a client certificate is configured: its Secret, if that exists.
     identity: Option<Option<Arc<Secret>>>,
 }
 
 impl TlsSecrets {
     /// The Secrets of `server` among `resources`.
-    pub(crate) fn of(server: &Server, resources: &Resources) -> Self {
+    pub(crate) fn of(server: &ServerSettings, resources: &Resources) -> Self {
         let secret = |key| resources.secrets().get(key).cloned();
-        server.tls.as_ref().map_or_else(Self::default, |Tls { authority, identity }| Self {
-            authority: secret(authority),
+        server.tls.as_ref().map_or_else(Self::default, |ServerTls { ca, identity }| Self {
+            ca: secret(ca),
             identity: identity.as_ref().map(secret),
         })
     }
@@ -55,46 +55,46 @@ impl TlsSecrets {
 
 /// A connection that is opened on first use, and reopened when it breaks.
 #[derive(Clone, Debug)]
-pub(crate) struct Connection {
+pub(crate) struct GrpcClient {
     channel: Channel,
-    retry: Retry,
+    retry: RetrySettings,
     /// The timeout of one attempt, unless there is a `timeout` for all.
     time_limit: Duration,
     timeout: Option<Duration>,
-    longest_answer: usize,
-    longest_question: usize,
+    max_response_bytes: usize,
+    max_request_bytes: usize,
 }
 
 /// A bidirectional byte stream.
 trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
-impl Connection {
+impl GrpcClient {
     /// A connection to `server`.
     ///
     /// # Errors
     /// When its TLS Secrets can't be used.
-    pub(crate) fn new(server: &Server, proofs: &TlsSecrets) -> anyhow::Result<Self> {
-        let Server { name: _, address, tls, retry, timeout, longest_answer, longest_question } = server;
-        let tls = tls.as_ref().map(|_| ours(proofs)).transpose()?;
+    pub(crate) fn new(server: &ServerSettings, proofs: &TlsSecrets) -> anyhow::Result<Self> {
+        let ServerSettings { name: _, address, tls, retry, timeout, max_response_bytes, max_request_bytes } = server;
+        let tls = tls.as_ref().map(|_| tls_config(proofs)).transpose()?;
         let origin = match address {
-            Address::Tcp(host, port) if host.contains(':') => format!("http://[{host}]:{port}"),
-            Address::Tcp(host, port) => format!("http://{host}:{port}"),
-            Address::Unix(_) => "http://localhost".to_owned(),
+            ServerAddress::Tcp(host, port) if host.contains(':') => format!("http://[{host}]:{port}"),
+            ServerAddress::Tcp(host, port) => format!("http://{host}:{port}"),
+            ServerAddress::Unix(_) => "http://localhost".to_owned(),
         };
         let address = address.clone();
         let connect = move |_: Uri| {
             let (address, tls) = (address.clone(), tls.clone());
-            async move { connected(&address, tls).await.map(TokioIo::new) }
+            async move { open_stream(&address, tls).await.map(TokioIo::new) }
         };
-        let endpoint = Endpoint::from_shared(origin)?.connect_timeout(CONNECT);
+        let endpoint = Endpoint::from_shared(origin)?.connect_timeout(CONNECT_TIMEOUT);
         Ok(Self {
             channel: endpoint.connect_with_connector_lazy(tower::service_fn(connect)),
             retry: retry.clone(),
-            time_limit: TIME_LIMIT,
+            time_limit: ATTEMPT_TIMEOUT,
             timeout: *timeout,
-            longest_answer: *longest_answer,
-            longest_question: *longest_question,
+            max_response_bytes: *max_response_bytes,
+            max_request_bytes: *max_request_bytes,
         })
     }
 
@@ -104,10 +104,10 @@ impl Connection {
     }
 
     /// Calls the hook of an extension server.
-    pub(super) async fn ask(&self, question: &Question) -> Answer {
+    pub(super) async fn call_hook(&self, question: &HookRequest) -> HookResponse {
         match self.call(SERVICE, method(question.hook), question.request.clone()).await {
-            Ok(response) => Answer::Given(response),
-            Err(status) => Answer::Failed { error: in_words(&status, "hook") },
+            Ok(response) => HookResponse::Given(response),
+            Err(status) => HookResponse::Failed { error: error_message(&status, "hook") },
         }
     }
 
@@ -116,50 +116,50 @@ impl Connection {
         let path = PathAndQuery::try_from(format!("/{service}/{method}"))
             .map_err(|error| Status::internal(error.to_string()))?;
         match self.timeout {
-            Some(timeout) => within(timeout, self.attempts(path, request, timeout)).await,
+            Some(timeout) => with_timeout(timeout, self.attempts(path, request, timeout)).await,
             None => self.attempts(path, request, self.time_limit).await,
         }
     }
 
     async fn attempts(&self, path: PathAndQuery, request: Bytes, time_limit: Duration) -> Result<Bytes, Status> {
-        let mut pause = self.retry.first_pause;
+        let mut pause = self.retry.initial_backoff;
         let mut attempt = 1;
         loop {
-            let status = match within(time_limit, self.call_once(path.clone(), request.clone())).await {
+            let status = match with_timeout(time_limit, self.call_once(path.clone(), request.clone())).await {
                 Ok(response) => return Ok(response),
                 Err(status) => status,
             };
-            if attempt >= self.retry.attempts || !self.retry.after.contains(&status.code()) {
+            if attempt >= self.retry.attempts || !self.retry.retryable_codes.contains(&status.code()) {
                 return Err(status);
             }
             tokio::time::sleep(pause).await;
-            pause = pause.mul_f64(self.retry.multiplier.clamp(1.0, 100.0)).min(self.retry.longest_pause);
+            pause = pause.mul_f64(self.retry.multiplier.clamp(1.0, 100.0)).min(self.retry.max_backoff);
             attempt += 1;
         }
     }
 
     async fn call_once(&self, path: PathAndQuery, request: Bytes) -> Result<Bytes, Status> {
         let mut client = Grpc::new(self.channel.clone())
-            .max_decoding_message_size(self.longest_answer)
-            .max_encoding_message_size(self.longest_question);
-        client.ready().await.map_err(|error| Status::unavailable(cause(&error)))?;
+            .max_decoding_message_size(self.max_response_bytes)
+            .max_encoding_message_size(self.max_request_bytes);
+        client.ready().await.map_err(|error| Status::unavailable(root_cause(&error)))?;
         Ok(client.unary(Request::new(request), path, RawCodec).await?.into_inner())
     }
 }
 
-async fn within(limit: Duration, call: impl Future<Output = Result<Bytes, Status>>) -> Result<Bytes, Status> {
+async fn with_timeout(limit: Duration, call: impl Future<Output = Result<Bytes, Status>>) -> Result<Bytes, Status> {
     let late = |_| Err(Status::deadline_exceeded(format!("no response within {} s", limit.as_secs_f32())));
     tokio::time::timeout(limit, call).await.unwrap_or_else(late)
 }
 
-async fn connected(address: &Address, tls: Option<Arc<ClientConfig>>) -> io::Result<Pin<Box<dyn Stream>>> {
+async fn open_stream(address: &ServerAddress, tls: Option<Arc<ClientConfig>>) -> io::Result<Pin<Box<dyn Stream>>> {
     let (stream, host): (Pin<Box<dyn Stream>>, _) = match address {
-        Address::Tcp(host, port) => {
+        ServerAddress::Tcp(host, port) => {
             let stream = TcpStream::connect((host.as_str(), *port)).await?;
             stream.set_nodelay(true)?;
             (Box::pin(stream), host.as_str())
         }
-        Address::Unix(path) => (Box::pin(UnixStream::connect(path).await?), "localhost"),
+        ServerAddress::Unix(path) => (Box::pin(UnixStream::connect(path).await?), "localhost"),
     };
     let Some(tls) = tls else { return Ok(stream) };
     let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
@@ -173,17 +173,16 @@ fn value<'s>(secret: Option<&'s Secret>, reference: &str, key: &str) -> anyhow::
 }
 
 /// The client TLS configuration.
-fn ours(proofs: &TlsSecrets) -> anyhow::Result<Arc<ClientConfig>> {
+fn tls_config(proofs: &TlsSecrets) -> anyhow::Result<Arc<ClientConfig>> {
     const AUTHORITY: &str = "certificateRef";
     const IDENTITY: &str = "clientCertificateRef";
     let unusable = |reference| move |why: String| anyhow!("the Secret in service.tls.{reference} is invalid: {why}");
-    let trusted =
-        authorities(value(proofs.authority.as_deref(), AUTHORITY, "tls.crt")?).map_err(unusable(AUTHORITY))?;
+    let trusted = authorities(value(proofs.ca.as_deref(), AUTHORITY, "tls.crt")?).map_err(unusable(AUTHORITY))?;
     let identity = match &proofs.identity {
         None => None,
         Some(secret) => {
             let value = |key| value(secret.as_deref(), IDENTITY, key);
-            Some(Identity { certificate: value("tls.crt")?, key: value("tls.key")? })
+            Some(ClientIdentity { certificate: value("tls.crt")?, key: value("tls.key")? })
         }
     };
     Ok(Arc::new(client(Trust::Authorities(trusted), identity, &[b"h2"]).map_err(unusable(IDENTITY))?))
@@ -191,8 +190,8 @@ fn ours(proofs: &TlsSecrets) -> anyhow::Result<Arc<ClientConfig>> {
 
 /// The error message for a failed call: the root cause, since the wrapping errors don't help to fix it. `called`
 /// names what the server may lack, such as `hook`.
-pub(crate) fn in_words(status: &Status, called: &str) -> String {
-    let message = std::error::Error::source(status).map_or_else(|| status.message().to_owned(), cause);
+pub(crate) fn error_message(status: &Status, called: &str) -> String {
+    let message = std::error::Error::source(status).map_or_else(|| status.message().to_owned(), root_cause);
     match status.code() {
         Code::Unavailable | Code::DeadlineExceeded => message,
         Code::Unimplemented => format!("the server does not implement this {called} ({message})"),

@@ -10,53 +10,53 @@ use std::time::{Duration, Instant};
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use gateway_shared::extension_server::{Answer, Answers, Question, QuestionId};
+use gateway_shared::extension_server::{HookRequest, HookRequestId, HookResponse, HookResponses};
 use gateway_shared::resources::Resources;
-use gateway_shared::xds::unfit;
+use gateway_shared::xds::hook_response_error;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
-use crate::program::waiting::{Backoff, about, changed, sleep_until};
-use crate::translation::Latest;
-use connection::{Connection, TlsSecrets};
-use settings::Server;
+use crate::program::waiting::{Backoff, changed, sleep_until, with_jitter};
+use crate::translation::LatestTranslation;
+use connection::{GrpcClient, TlsSecrets};
+use settings::ServerSettings;
 
 /// The initial backoff after a failed call.
-const FIRST_RETRY: Duration = Duration::from_secs(1);
+const INITIAL_BACKOFF: Duration = Duration::from_secs(1);
 /// The maximum backoff.
-const LAST_RETRY: Duration = Duration::from_secs(30);
+const MAX_BACKOFF: Duration = Duration::from_secs(30);
 /// How long until a response is refreshed. A server may respond differently after an upgrade.
-const FRESH: Duration = Duration::from_mins(5);
+const REFRESH_INTERVAL: Duration = Duration::from_mins(5);
 /// The maximum number of concurrent calls to one server.
-const AT_ONCE: usize = 8;
+const MAX_CONCURRENT_CALLS: usize = 8;
 /// How long responses are batched, so that thousands of them don't each trigger a translation.
-const GATHER: Duration = Duration::from_millis(50);
+const BATCH_DELAY: Duration = Duration::from_millis(50);
 
 /// The state of one request.
 #[derive(Debug)]
-struct Known {
-    question: Arc<Question>,
-    answer: Option<Arc<Answer>>,
+struct HookCall {
+    question: Arc<HookRequest>,
+    answer: Option<Arc<HookResponse>>,
     backoff: Backoff,
     /// When to call next; `None` while a call is in flight.
     due: Option<Instant>,
 }
 
-impl Known {
-    const fn new(question: Arc<Question>, now: Instant) -> Self {
-        Self { question, answer: None, backoff: Backoff::new(FIRST_RETRY, LAST_RETRY), due: Some(now) }
+impl HookCall {
+    const fn new(question: Arc<HookRequest>, now: Instant) -> Self {
+        Self { question, answer: None, backoff: Backoff::new(INITIAL_BACKOFF, MAX_BACKOFF), due: Some(now) }
     }
 
     /// Records a call's result, and returns whether the cached answer changed. A failure never replaces a successful
     /// response.
-    fn heard(&mut self, answer: Answer, now: Instant) -> bool {
-        let is_given = matches!(answer, Answer::Given(_));
-        self.due = Some(now + if is_given { about(FRESH) } else { self.backoff.next_delay() });
+    fn record(&mut self, answer: HookResponse, now: Instant) -> bool {
+        let is_given = matches!(answer, HookResponse::Given(_));
+        self.due = Some(now + if is_given { with_jitter(REFRESH_INTERVAL) } else { self.backoff.next_delay() });
         if is_given {
             self.backoff.reset();
         }
-        let was_given = matches!(self.answer.as_deref(), Some(Answer::Given(_)));
+        let was_given = matches!(self.answer.as_deref(), Some(HookResponse::Given(_)));
         let is_news = (is_given || !was_given) && self.answer.as_deref() != Some(&answer);
         if is_news {
             self.answer = Some(Arc::new(answer));
@@ -67,46 +67,48 @@ impl Known {
 
 /// The client-side state of one server.
 struct ServerState {
-    server: Server,
-    proofs: Option<TlsSecrets>,
-    connection: Result<Connection, String>,
+    server: ServerSettings,
+    tls_secrets: Option<TlsSecrets>,
+    connection: Result<GrpcClient, String>,
     /// The number of calls in flight.
-    busy: usize,
+    in_flight: usize,
     /// Whether the last call failed.
-    ails: bool,
+    is_failing: bool,
 }
 
 impl ServerState {
-    const fn new(server: Server) -> Self {
-        Self { server, proofs: None, connection: Err(String::new()), busy: 0, ails: false }
+    const fn new(server: ServerSettings) -> Self {
+        Self { server, tls_secrets: None, connection: Err(String::new()), in_flight: 0, is_failing: false }
     }
 
     /// Recreates the connection if its TLS Secrets have changed.
-    fn look(&mut self, resources: &Resources) {
+    fn refresh_connection(&mut self, resources: &Resources) {
         let proofs = TlsSecrets::of(&self.server, resources);
-        if self.proofs.as_ref() != Some(&proofs) {
-            self.connection = Connection::new(&self.server, &proofs).map_err(|error| format!("{error:#}"));
-            self.proofs = Some(proofs);
+        if self.tls_secrets.as_ref() != Some(&proofs) {
+            self.connection = GrpcClient::new(&self.server, &proofs).map_err(|error| format!("{error:#}"));
+            self.tls_secrets = Some(proofs);
         }
     }
 
     /// Records whether the server is failing, and logs when that changes.
-    fn fares(&mut self, answer: &Answer) {
+    fn record_health(&mut self, answer: &HookResponse) {
         let server = &*self.server.name;
         match answer {
-            Answer::Given(_) if self.ails => info!(server, "extension server recovered"),
-            Answer::Failed { error } if !self.ails => warn!(server, error, "extension server request failed"),
-            Answer::Given(_) | Answer::Failed { .. } => {}
+            HookResponse::Given(_) if self.is_failing => info!(server, "extension server recovered"),
+            HookResponse::Failed { error } if !self.is_failing => {
+                warn!(server, error, "extension server request failed")
+            }
+            HookResponse::Given(_) | HookResponse::Failed { .. } => {}
         }
-        self.ails = matches!(answer, Answer::Failed { .. });
+        self.is_failing = matches!(answer, HookResponse::Failed { .. });
     }
 }
 
 /// Calls the extension servers until `stop`.
 pub async fn run(
-    servers: Vec<Server>,
-    mut latest: Latest,
-    answers: watch::Sender<Arc<Answers>>,
+    servers: Vec<ServerSettings>,
+    mut latest: LatestTranslation,
+    answers: watch::Sender<Arc<HookResponses>>,
     stop: CancellationToken,
 ) {
     if servers.is_empty() {
@@ -114,49 +116,52 @@ pub async fn run(
     }
     let mut servers: BTreeMap<Arc<str>, ServerState> =
         servers.into_iter().map(|server| (Arc::clone(&server.name), ServerState::new(server))).collect();
-    let mut known: BTreeMap<QuestionId, Known> = BTreeMap::new();
-    let mut asked = FuturesUnordered::new();
-    let mut news_since: Option<Instant> = None;
+    let mut known: BTreeMap<HookRequestId, HookCall> = BTreeMap::new();
+    let mut in_flight = FuturesUnordered::new();
+    let mut changed_since: Option<Instant> = None;
     let mut is_new = true;
     loop {
         let now = Instant::now();
         if std::mem::take(&mut is_new) {
             let translated = latest.borrow_and_update().clone();
             if let Some(translated) = translated {
-                servers.values_mut().for_each(|server| server.look(&translated.outcome.resources));
-                take_questions(&translated.outcome.snapshots, &mut known, now);
+                servers.values_mut().for_each(|server| server.refresh_connection(&translated.outcome.resources));
+                sync_requests(&translated.outcome.snapshots, &mut known, now);
             }
         }
         for (id, known) in known.iter_mut().filter(|(_, known)| known.due.is_some_and(|due| due <= now)) {
-            let Some(server) = servers.get_mut(&known.question.server).filter(|it| it.busy < AT_ONCE) else { continue };
+            let Some(server) = servers.get_mut(&known.question.server).filter(|it| it.in_flight < MAX_CONCURRENT_CALLS)
+            else {
+                continue;
+            };
             known.due = None;
-            server.busy += 1;
+            server.in_flight += 1;
             let (id, question, connection) = (*id, Arc::clone(&known.question), server.connection.clone());
-            asked.push(async move { (id, Arc::clone(&question), answer(connection, question).await) });
+            in_flight.push(async move { (id, Arc::clone(&question), call_server(connection, question).await) });
         }
         let is_complete = known.values().all(|known| known.answer.is_some());
-        let publish_at = news_since.map(|since| if is_complete { now } else { since + GATHER });
+        let publish_at = changed_since.map(|since| if is_complete { now } else { since + BATCH_DELAY });
         if publish_at.is_some_and(|at| at <= now) {
             let given = known.iter().filter_map(|(id, known)| Some((*id, Arc::clone(known.answer.as_ref()?))));
             answers.send_replace(Arc::new(given.collect()));
-            news_since = None;
+            changed_since = None;
         }
         // A call to a busy server starts when another call to it completes.
-        let is_free = |name: &Arc<str>| servers.get(name).is_some_and(|server| server.busy < AT_ONCE);
+        let is_free = |name: &Arc<str>| servers.get(name).is_some_and(|server| server.in_flight < MAX_CONCURRENT_CALLS);
         let due = known.values().filter(|known| is_free(&known.question.server)).filter_map(|known| known.due);
-        let next = due.chain(publish_at.filter(|_| news_since.is_some())).min();
+        let next = due.chain(publish_at.filter(|_| changed_since.is_some())).min();
         tokio::select! {
             () = stop.cancelled() => return,
             () = changed(&mut latest) => is_new = true,
             () = sleep_until(next) => {}
-            Some((id, question, answer)) = asked.next() => {
+            Some((id, question, answer)) = in_flight.next() => {
                 if let Some(server) = servers.get_mut(&question.server) {
-                    server.busy = server.busy.saturating_sub(1);
-                    server.fares(&answer);
+                    server.in_flight = server.in_flight.saturating_sub(1);
+                    server.record_health(&answer);
                 }
                 let now = Instant::now();
-                if known.get_mut(&id).is_some_and(|known| known.heard(answer, now)) {
-                    news_since.get_or_insert(now);
+                if known.get_mut(&id).is_some_and(|known| known.record(answer, now)) {
+                    changed_since.get_or_insert(now);
                 }
             }
         }
@@ -165,28 +170,28 @@ pub async fn run(
 
 /// Calls a server. A response that can't be served counts as a failure: the call is retried soon, and the previous
 /// response is kept.
-async fn answer(connection: Result<Connection, String>, question: Arc<Question>) -> Answer {
+async fn call_server(connection: Result<GrpcClient, String>, question: Arc<HookRequest>) -> HookResponse {
     let answer = match connection {
-        Ok(connection) => connection.ask(&question).await,
-        Err(error) => return Answer::Failed { error },
+        Ok(connection) => connection.call_hook(&question).await,
+        Err(error) => return HookResponse::Failed { error },
     };
-    let judged = tokio::task::spawn_blocking(move || match unfit(question.hook, &answer) {
-        Some(error) => Answer::Failed { error },
+    let judged = tokio::task::spawn_blocking(move || match hook_response_error(question.hook, &answer) {
+        Some(error) => HookResponse::Failed { error },
         None => answer,
     });
-    judged.await.unwrap_or_else(|broken| Answer::Failed { error: broken.to_string() })
+    judged.await.unwrap_or_else(|broken| HookResponse::Failed { error: broken.to_string() })
 }
 
 /// Adds the requests of `snapshots` to `known`, and drops those that are no longer needed.
-fn take_questions(
+fn sync_requests(
     snapshots: &BTreeMap<Arc<str>, gateway_shared::pipeline::Snapshot>,
-    known: &mut BTreeMap<QuestionId, Known>,
+    known: &mut BTreeMap<HookRequestId, HookCall>,
     now: Instant,
 ) {
     let mut wanted = BTreeSet::new();
     for (id, question) in snapshots.values().flat_map(|snapshot| snapshot.questions.iter()) {
         wanted.insert(*id);
-        known.entry(*id).or_insert_with(|| Known::new(Arc::clone(question), now));
+        known.entry(*id).or_insert_with(|| HookCall::new(Arc::clone(question), now));
     }
     known.retain(|id, _| wanted.contains(id));
 }
@@ -199,20 +204,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_stays_while_its_server_is_down() {
+    fn cached_hook_response_survives_a_failed_call() {
         let now = Instant::now();
-        let question = Question {
+        let question = HookRequest {
             server: "a".into(),
             hook: XdsTranslatorHook::Route,
             about: "a route".into(),
             request: Bytes::new(),
         };
-        let mut known = Known::new(Arc::new(question), now);
-        let failed = || Answer::Failed { error: "connection refused".to_owned() };
-        let given = |text: &'static str| Answer::Given(Bytes::from_static(text.as_bytes()));
-        assert!(known.heard(failed(), now) && !known.heard(failed(), now));
-        assert!(known.heard(given("x"), now) && !known.heard(failed(), now) && !known.heard(given("x"), now));
+        let mut known = HookCall::new(Arc::new(question), now);
+        let failed = || HookResponse::Failed { error: "connection refused".to_owned() };
+        let given = |text: &'static str| HookResponse::Given(Bytes::from_static(text.as_bytes()));
+        assert!(known.record(failed(), now) && !known.record(failed(), now));
+        assert!(known.record(given("x"), now) && !known.record(failed(), now) && !known.record(given("x"), now));
         assert_eq!(known.answer.as_deref(), Some(&given("x")));
-        assert!(known.heard(given("y"), now), "a newer server says something else");
+        assert!(known.record(given("y"), now), "a newer server says something else");
     }
 }

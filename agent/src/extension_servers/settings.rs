@@ -23,26 +23,26 @@ const MESSAGE_LIMIT: usize = 4 * 1024 * 1024;
 
 /// One server.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Server {
+pub struct ServerSettings {
     /// Its name, by which requests refer to it.
     pub name: Arc<str>,
     /// Where it is.
-    pub address: Address,
+    pub address: ServerAddress,
     /// Set where the connection is encrypted.
-    pub tls: Option<Tls>,
+    pub tls: Option<ServerTls>,
     /// Its retry policy.
-    pub retry: Retry,
+    pub retry: RetrySettings,
     /// The timeout of a call with all its attempts, if one is configured.
     pub timeout: Option<Duration>,
     /// The maximum response size, in bytes.
-    pub longest_answer: usize,
+    pub max_response_bytes: usize,
     /// The maximum request size, in bytes; unlimited by default.
-    pub longest_question: usize,
+    pub max_request_bytes: usize,
 }
 
 /// Where a server is.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Address {
+pub enum ServerAddress {
     /// A name or IP address, and a port.
     Tcp(String, u16),
     /// A socket of this host.
@@ -51,29 +51,29 @@ pub enum Address {
 
 /// The Secrets of a connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Tls {
+pub struct ServerTls {
     /// The Secret whose `tls.crt` is the CA of the server's certificate.
-    pub authority: ObjectKey,
+    pub ca: ObjectKey,
     /// The Secret with our client certificate.
     pub identity: Option<ObjectKey>,
 }
 
 /// The retry policy for calls.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Retry {
+pub struct RetrySettings {
     /// The maximum number of attempts.
     pub attempts: u32,
     /// The initial backoff.
-    pub first_pause: Duration,
+    pub initial_backoff: Duration,
     /// The maximum backoff.
-    pub longest_pause: Duration,
+    pub max_backoff: Duration,
     /// The backoff multiplier.
     pub multiplier: f64,
     /// The status codes that are retried.
-    pub after: Vec<Code>,
+    pub retryable_codes: Vec<Code>,
 }
 
-impl Server {
+impl ServerSettings {
     /// All servers that `file` names; Secrets without a namespace are in `namespace`.
     ///
     /// # Errors
@@ -84,28 +84,28 @@ impl Server {
             "extensionManager and extensionManagers are both set: list all servers in extensionManagers"
         );
         let mut names = BTreeSet::new();
-        let servers = file.extension_managers().iter().enumerate().map(|(index, said)| {
+        let servers = file.extension_managers().iter().enumerate().map(|(index, configured)| {
             let field = if file.extension_managers.is_empty() {
                 "extensionManager".to_owned()
             } else {
-                let name = said.name.as_deref().unwrap_or_default();
+                let name = configured.name.as_deref().unwrap_or_default();
                 ensure!(!name.is_empty(), "extensionManagers[{index}].name is missing");
                 ensure!(names.insert(name), "extensionManagers[{index}].name: duplicate name {name}");
                 format!("extensionManagers[{index}]")
             };
-            Self::new(said, namespace).context(field)
+            Self::new(configured, namespace).context(field)
         });
         servers.collect()
     }
 
-    fn new(said: &ExtensionManager, namespace: &str) -> anyhow::Result<Self> {
-        let hooks = said.hooks.as_ref().and_then(|hooks| hooks.xds_translator.as_ref());
+    fn new(configured: &ExtensionManager, namespace: &str) -> anyhow::Result<Self> {
+        let hooks = configured.hooks.as_ref().and_then(|hooks| hooks.xds_translator.as_ref());
         ensure!(
             hooks.is_some_and(|hooks| !hooks.pre.is_empty() || !hooks.post.is_empty()),
             "hooks.xdsTranslator.post is missing: list the hooks that the server implements"
         );
-        let service = said.service.as_ref().context("service is missing: set the server's address")?;
-        let limit = match &said.max_message_size {
+        let service = configured.service.as_ref().context("service is missing: set the server's address")?;
+        let limit = match &configured.max_message_size {
             None => None,
             Some(size) => {
                 let bytes = size.value().and_then(|bytes| usize::try_from(bytes).ok()).filter(|bytes| *bytes > 0);
@@ -113,9 +113,9 @@ impl Server {
             }
         };
         Ok(Self {
-            longest_answer: limit.unwrap_or(MESSAGE_LIMIT),
-            longest_question: limit.unwrap_or(usize::MAX),
-            ..Self::of_service(&ExtensionServer::from(said).name, service, namespace)?
+            max_response_bytes: limit.unwrap_or(MESSAGE_LIMIT),
+            max_request_bytes: limit.unwrap_or(usize::MAX),
+            ..Self::of_service(&ExtensionServer::from(configured).name, service, namespace)?
         })
     }
 
@@ -123,32 +123,32 @@ impl Server {
     pub(crate) fn of_service(name: &str, service: &ExtensionService, namespace: &str) -> anyhow::Result<Self> {
         let plain = Self::plain(name, address(service).context("service")?)?;
         Ok(Self {
-            tls: service.tls.as_ref().map(|tls| Tls::new(tls, namespace)).transpose().context("service.tls")?,
-            retry: Retry::new(service.retry.as_ref()).context("service.retry")?,
+            tls: service.tls.as_ref().map(|tls| ServerTls::new(tls, namespace)).transpose().context("service.tls")?,
+            retry: RetrySettings::new(service.retry.as_ref()).context("service.retry")?,
             timeout: positive(service.timeout, "service.timeout")?,
             ..plain
         })
     }
 
     /// A server without TLS, with the default retries and message limits.
-    pub(crate) fn plain(name: &str, address: Address) -> anyhow::Result<Self> {
+    pub(crate) fn plain(name: &str, address: ServerAddress) -> anyhow::Result<Self> {
         Ok(Self {
             name: name.into(),
             address,
             tls: None,
-            retry: Retry::new(None)?,
+            retry: RetrySettings::new(None)?,
             timeout: None,
-            longest_answer: MESSAGE_LIMIT,
-            longest_question: usize::MAX,
+            max_response_bytes: MESSAGE_LIMIT,
+            max_request_bytes: usize::MAX,
         })
     }
 }
 
-fn address(service: &ExtensionService) -> anyhow::Result<Address> {
+fn address(service: &ExtensionService) -> anyhow::Result<ServerAddress> {
     let ExtensionService { hostname, fqdn, ip, unix, zone: _, host, port, tls: _, timeout: _, retry: _ } = service;
     let tcp = |host: &str, port: i32| {
         let port = u16::try_from(port).ok().filter(|port| *port > 0);
-        Ok(Address::Tcp(
+        Ok(ServerAddress::Tcp(
             host.to_owned(),
             port.with_context(|| format!("the port of {host} must be between 1 and 65535"))?,
         ))
@@ -156,15 +156,15 @@ fn address(service: &ExtensionService) -> anyhow::Result<Address> {
     match (fqdn, ip, unix, hostname.as_ref().or(host.as_ref())) {
         (Some(fqdn), ..) => tcp(&fqdn.hostname, fqdn.port),
         (_, Some(ip), ..) => tcp(&ip.address, ip.port),
-        (_, _, Some(unix), _) => Ok(Address::Unix(unix.path.clone().into())),
+        (_, _, Some(unix), _) => Ok(ServerAddress::Unix(unix.path.clone().into())),
         (_, _, _, Some(host)) => tcp(host, port.unwrap_or(80)),
         _ => bail!("no address: set fqdn, ip or unix"),
     }
 }
 
-impl Tls {
-    fn new(said: &ExtensionTls, namespace: &str) -> anyhow::Result<Self> {
-        let ExtensionTls { certificate_ref, client_certificate_ref } = said;
+impl ServerTls {
+    fn new(configured: &ExtensionTls, namespace: &str) -> anyhow::Result<Self> {
+        let ExtensionTls { certificate_ref, client_certificate_ref } = configured;
         let secret = |reference: &SecretObjectReference| {
             let SecretObjectReference { group, kind, name, namespace: own } = reference;
             let is_secret =
@@ -174,14 +174,14 @@ impl Tls {
             Ok(ObjectKey::new(own.unwrap_or(namespace), name))
         };
         Ok(Self {
-            authority: secret(certificate_ref).context("certificateRef")?,
+            ca: secret(certificate_ref).context("certificateRef")?,
             identity: client_certificate_ref.as_ref().map(secret).transpose().context("clientCertificateRef")?,
         })
     }
 }
 
-impl Retry {
-    fn new(said: Option<&ExtensionServiceRetry>) -> anyhow::Result<Self> {
+impl RetrySettings {
+    fn new(configured: Option<&ExtensionServiceRetry>) -> anyhow::Result<Self> {
         let nothing = ExtensionServiceRetry::default();
         let ExtensionServiceRetry {
             max_attempts,
@@ -189,15 +189,17 @@ impl Retry {
             max_backoff,
             backoff_multiplier,
             retryable_status_codes,
-        } = said.unwrap_or(&nothing);
-        let pause = |said: Option<duration::Duration>, default: Duration| {
-            said.and_then(|said| u64::try_from(said.as_nanos()).ok()).map_or(default, Duration::from_nanos)
+        } = configured.unwrap_or(&nothing);
+        let pause = |configured: Option<duration::Duration>, default: Duration| {
+            configured
+                .and_then(|configured| u64::try_from(configured.as_nanos()).ok())
+                .map_or(default, Duration::from_nanos)
         };
         let multiplier = backoff_multiplier.as_ref().map_or(2.0, |part| {
             f64::from(part.numerator) / f64::from(part.denominator.filter(|it| *it > 0).unwrap_or(100))
         });
         let codes = retryable_status_codes.iter().map(|name| {
-            let code = (1..=16).map(Code::from_i32).find(|code| spelt(*code) == *name);
+            let code = (1..=16).map(Code::from_i32).find(|code| code_name(*code) == *name);
             code.with_context(|| {
                 format!("RetryableStatusCodes: {name} is not a gRPC status code; use a name such as UNAVAILABLE")
             })
@@ -205,16 +207,16 @@ impl Retry {
         let codes: Vec<Code> = codes.collect::<anyhow::Result<_>>()?;
         Ok(Self {
             attempts: max_attempts.map_or(4, |most| u32::try_from(most).unwrap_or(1)).max(1),
-            first_pause: pause(*initial_backoff, Duration::from_millis(100)),
-            longest_pause: pause(*max_backoff, Duration::from_secs(1)),
+            initial_backoff: pause(*initial_backoff, Duration::from_millis(100)),
+            max_backoff: pause(*max_backoff, Duration::from_secs(1)),
             multiplier,
-            after: if codes.is_empty() { vec![Code::Unavailable] } else { codes },
+            retryable_codes: if codes.is_empty() { vec![Code::Unavailable] } else { codes },
         })
     }
 }
 
 /// A status as the configuration spells it: `DEADLINE_EXCEEDED`.
-fn spelt(code: Code) -> String {
+fn code_name(code: Code) -> String {
     let mut spelt = String::new();
     for (index, letter) in format!("{code:?}").char_indices() {
         if index > 0 && letter.is_ascii_uppercase() {
@@ -231,12 +233,12 @@ mod tests {
 
     use super::*;
 
-    fn read(file: &Value) -> anyhow::Result<Vec<Server>> {
-        Server::all(&serde_json::from_value(file.clone()).unwrap(), "gw")
+    fn read(file: &Value) -> anyhow::Result<Vec<ServerSettings>> {
+        ServerSettings::all(&serde_json::from_value(file.clone()).unwrap(), "gw")
     }
 
     #[test]
-    fn a_server_is_asked_as_it_is_written() {
+    fn extension_server_settings_are_read_from_the_configuration() {
         let hooks = json!({"xdsTranslator": {"post": ["Route"]}});
         let servers = read(&json!({"extensionManager": {"hooks": hooks, "maxMessageSize": "8M", "service": {
             "fqdn": {"hostname": "a.example.com", "port": 5005}, "timeout": "3s",
@@ -244,26 +246,27 @@ mod tests {
             "retry": {"maxAttempts": 2, "initialBackoff": "5ms", "RetryableStatusCodes": ["DEADLINE_EXCEEDED", "CANCELLED"]},
         }}}));
         let servers = servers.unwrap();
-        let [Server { name, address, tls, retry, timeout, longest_answer, longest_question }] = servers.as_slice()
+        let [ServerSettings { name, address, tls, retry, timeout, max_response_bytes, max_request_bytes }] =
+            servers.as_slice()
         else {
             panic!()
         };
-        assert_eq!((&**name, address), ("extension", &Address::Tcp("a.example.com".into(), 5005)));
-        let secrets = Tls { authority: ObjectKey::new("gw", "ca"), identity: Some(ObjectKey::new("x", "own")) };
+        assert_eq!((&**name, address), ("extension", &ServerAddress::Tcp("a.example.com".into(), 5005)));
+        let secrets = ServerTls { ca: ObjectKey::new("gw", "ca"), identity: Some(ObjectKey::new("x", "own")) };
         assert_eq!(tls, &Some(secrets));
-        assert_eq!((*longest_answer, *longest_question), (8_000_000, 8_000_000));
-        let wanted = Retry {
+        assert_eq!((*max_response_bytes, *max_request_bytes), (8_000_000, 8_000_000));
+        let wanted = RetrySettings {
             attempts: 2,
-            first_pause: Duration::from_millis(5),
-            longest_pause: Duration::from_secs(1),
+            initial_backoff: Duration::from_millis(5),
+            max_backoff: Duration::from_secs(1),
             multiplier: 2.0,
-            after: vec![Code::DeadlineExceeded, Code::Cancelled],
+            retryable_codes: vec![Code::DeadlineExceeded, Code::Cancelled],
         };
         assert_eq!((retry, *timeout), (&wanted, Some(Duration::from_secs(3))));
     }
 
     #[test]
-    fn what_can_t_be_asked_is_said_with_its_field() {
+    fn invalid_extension_server_setting_is_reported_with_its_field() {
         let hooks = json!({"xdsTranslator": {"post": ["Route"]}});
         let unix = json!({"unix": {"path": "/run/x"}});
         for (file, words) in [

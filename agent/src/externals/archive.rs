@@ -7,7 +7,7 @@ use flate2::bufread::GzDecoder;
 use tar::Archive;
 
 /// The header of a module: the Wasm magic number, and the version that proxies run.
-const MODULE: &[u8] = b"\0asm\x01\0\0\0";
+const WASM_HEADER: &[u8] = b"\0asm\x01\0\0\0";
 const GZIP: &[u8] = &[0x1f, 0x8b];
 /// The offset and value of tar's magic number.
 const TAR: (usize, &[u8]) = (257, b"ustar");
@@ -19,7 +19,7 @@ const PLUGIN: &str = "plugin.wasm";
 
 /// Which file of a tar archive is the module.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum File {
+pub(super) enum ArchiveMember {
     /// The only one, or the first.
     First,
     /// `plugin.wasm`.
@@ -30,14 +30,25 @@ pub(super) enum File {
 ///
 /// # Errors
 /// Why no module could be extracted.
-pub(super) fn unpack(packed: impl Read, file: File, out: &mut impl io::Write, limit: u64) -> Result<(), String> {
+pub(super) fn unpack(
+    packed: impl Read,
+    file: ArchiveMember,
+    out: &mut impl io::Write,
+    limit: u64,
+) -> Result<(), String> {
     open(&mut BufReader::with_capacity(1024, packed), file, out, limit, DEPTH)
 }
 
-fn open(packed: &mut dyn BufRead, file: File, out: &mut dyn io::Write, limit: u64, depth: usize) -> Result<(), String> {
+fn open(
+    packed: &mut dyn BufRead,
+    file: ArchiveMember,
+    out: &mut dyn io::Write,
+    limit: u64,
+    depth: usize,
+) -> Result<(), String> {
     let broken = |error: io::Error| format!("can't unpack the download: {error}");
     let (start, mut rest) = peek(packed).map_err(broken)?;
-    if start.starts_with(MODULE) {
+    if start.starts_with(WASM_HEADER) {
         let copied = io::copy(&mut rest.take(limit.saturating_add(1)), out).map_err(broken)?;
         return if copied > limit {
             Err(format!("the module is larger than {} MiB", limit / 1024 / 1024))
@@ -58,16 +69,16 @@ fn open(packed: &mut dyn BufRead, file: File, out: &mut dyn io::Write, limit: u6
             let mut entry = entry.map_err(broken)?;
             let path = entry.path().map_err(broken)?;
             let is_it = match file {
-                File::First => entry.header().entry_type().is_file(),
-                File::Plugin => path.file_name() == Path::new(PLUGIN).file_name(),
+                ArchiveMember::First => entry.header().entry_type().is_file(),
+                ArchiveMember::Plugin => path.file_name() == Path::new(PLUGIN).file_name(),
             };
             if is_it {
-                return open(&mut BufReader::with_capacity(1024, &mut entry), File::First, out, limit, depth);
+                return open(&mut BufReader::with_capacity(1024, &mut entry), ArchiveMember::First, out, limit, depth);
             }
         }
         return Err(match file {
-            File::First => "the archive contains no file".to_owned(),
-            File::Plugin => format!("the image has no file {PLUGIN}"),
+            ArchiveMember::First => "the archive contains no file".to_owned(),
+            ArchiveMember::Plugin => format!("the image has no file {PLUGIN}"),
         });
     }
     Err("the download is not a Wasm module".to_owned())
@@ -96,7 +107,7 @@ mod tests {
     const MIB: u64 = 1024 * 1024;
 
     fn module() -> Vec<u8> {
-        [MODULE, b"and more"].concat()
+        [WASM_HEADER, b"and more"].concat()
     }
 
     fn gzip(content: &[u8]) -> Vec<u8> {
@@ -116,31 +127,31 @@ mod tests {
         folder.into_inner().unwrap()
     }
 
-    fn unpacked(packed: &[u8], file: File) -> Result<Vec<u8>, String> {
+    fn unpacked(packed: &[u8], file: ArchiveMember) -> Result<Vec<u8>, String> {
         let mut out = Vec::new();
         unpack(packed, file, &mut out, MIB).map(|()| out)
     }
 
     #[test]
-    fn a_module_is_found_however_it_is_packed() {
+    fn wasm_module_is_extracted_from_gzip_tar_or_both() {
         for packed in [module(), gzip(&module()), tar(&[("a", &module())]), gzip(&tar(&[("a", &gzip(&module()))]))] {
-            assert_eq!(unpacked(&packed, File::First), Ok(module()));
+            assert_eq!(unpacked(&packed, ArchiveMember::First), Ok(module()));
         }
         let image = gzip(&tar(&[("a", b"other"), ("./plugin.wasm", &module())]));
-        assert_eq!(unpacked(&image, File::Plugin), Ok(module()));
+        assert_eq!(unpacked(&image, ArchiveMember::Plugin), Ok(module()));
     }
 
     #[test]
-    fn what_is_no_module_or_too_large_is_refused() {
-        let bomb = gzip(&[MODULE, &vec![0; 2 * 1024 * 1024]].concat());
+    fn invalid_oversized_or_deeply_nested_download_is_rejected() {
+        let bomb = gzip(&[WASM_HEADER, &vec![0; 2 * 1024 * 1024]].concat());
         let deep = (0..5).fold(module(), |inside, _| gzip(&inside));
         for (packed, file, wanted) in [
-            (b"<html>".to_vec(), File::First, "not a Wasm module"),
-            (Vec::new(), File::First, "not a Wasm module"),
-            (gzip(&tar(&[("a.wasm", &module())])), File::Plugin, "no file plugin.wasm"),
-            (bomb, File::First, "larger than 1 MiB"),
-            (deep, File::First, "too many nested archives"),
-            (gzip(&module())[..12].to_vec(), File::First, "can't unpack"),
+            (b"<html>".to_vec(), ArchiveMember::First, "not a Wasm module"),
+            (Vec::new(), ArchiveMember::First, "not a Wasm module"),
+            (gzip(&tar(&[("a.wasm", &module())])), ArchiveMember::Plugin, "no file plugin.wasm"),
+            (bomb, ArchiveMember::First, "larger than 1 MiB"),
+            (deep, ArchiveMember::First, "too many nested archives"),
+            (gzip(&module())[..12].to_vec(), ArchiveMember::First, "can't unpack"),
         ] {
             let wrong = unpacked(&packed, file).unwrap_err();
             assert!(wrong.contains(wanted), "{wrong}, not {wanted}");
@@ -149,15 +160,15 @@ mod tests {
 
     proptest! {
         #[test]
-        fn whatever_is_packed_nothing_breaks(
+        fn corrupt_wasm_archive_yields_error_or_module(
             mut packed in prop::sample::select(vec![gzip(&tar(&[("plugin.wasm", &module())])), tar(&[("plugin.wasm", &module())])]),
             changes: Vec<(prop::sample::Index, u8)>,
         ) {
             for (at, byte) in changes {
                 *at.get_mut(&mut packed) = byte;
             }
-            let found = unpacked(&packed, File::Plugin);
-            prop_assert!(found.is_err() || found.unwrap().starts_with(MODULE));
+            let found = unpacked(&packed, ArchiveMember::Plugin);
+            prop_assert!(found.is_err() || found.unwrap().starts_with(WASM_HEADER));
         }
     }
 }

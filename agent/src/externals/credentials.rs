@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
 
-use super::Failure;
+use super::FetchError;
 
 /// The registry of images whose name has none.
 pub(super) const DOCKER_HUB: &str = "index.docker.io";
@@ -35,7 +35,7 @@ impl fmt::Debug for Credentials {
 }
 
 #[derive(Deserialize)]
-struct Config {
+struct DockerConfig {
     #[serde(default)]
     auths: BTreeMap<String, Auth>,
 }
@@ -51,9 +51,9 @@ struct Auth {
 }
 
 /// The credentials for `registry`; `None` if the Secret has none, in which case the pull is anonymous.
-pub(super) fn at(registry: &str, secret: &[u8]) -> Result<Option<Credentials>, Failure> {
-    let wrong = |words: &str| Failure::Permanent(format!("the pull secret {words}"));
-    let config: Config = serde_json::from_slice(secret).map_err(|_| wrong("has no valid .dockerconfigjson"))?;
+pub(super) fn for_registry(registry: &str, secret: &[u8]) -> Result<Option<Credentials>, FetchError> {
+    let wrong = |words: &str| FetchError::Permanent(format!("the pull secret {words}"));
+    let config: DockerConfig = serde_json::from_slice(secret).map_err(|_| wrong("has no valid .dockerconfigjson"))?;
     // An exact key takes precedence over keys that name the host in a URL.
     let mut found = config.auths.iter().filter(|(key, _)| host(key) == registry);
     let Some((_, auth)) = config.auths.get_key_value(registry).or_else(|| found.next()) else { return Ok(None) };
@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_login_of_a_registry_is_found_under_its_name_or_url() {
+    fn pull_secret_credentials_are_found_by_host_or_url() {
         let secret = br#"{"auths": {
             "a.com": {"auth": "bWU6aHVzaA=="},
             "https://b.com/v2/": {"username": "me", "password": "hush"},
@@ -98,12 +98,12 @@ mod tests {
             "c.com": {"identitytoken": "i"},
             "d.com": {"auth": "***"}
         }}"#;
-        let header = |registry| at(registry, secret).map(|login| login.map(|login| login.0));
+        let header = |registry| for_registry(registry, secret).map(|login| login.map(|login| login.0));
         assert_eq!(header("a.com"), Ok(Some("Basic bWU6aHVzaA==".to_owned())));
         assert_eq!(header("b.com"), header("a.com"));
         assert_eq!(header("index.docker.io"), Ok(Some("Bearer t".to_owned())));
         assert_eq!(header("other.com"), Ok(None));
-        assert!(header("c.com").is_err() && header("d.com").is_err() && at("a.com", b"null").is_err());
-        assert_eq!(format!("{:?}", at("a.com", secret).unwrap().unwrap()), "[redacted]");
+        assert!(header("c.com").is_err() && header("d.com").is_err() && for_registry("a.com", b"null").is_err());
+        assert_eq!(format!("{:?}", for_registry("a.com", secret).unwrap().unwrap()), "[redacted]");
     }
 }

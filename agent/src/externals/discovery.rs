@@ -4,21 +4,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use gateway_shared::resources::externals::{Answer, Endpoints, Externals, Wanted};
+use gateway_shared::resources::externals::{Externals, FetchRequests, FetchResult, OidcEndpoints};
 use gateway_shared::resources::questions::Issuer;
 use hyper::{HeaderMap, Uri};
 
-use super::http::{Http, Named, document, expect_ok};
-use super::reach::Limits;
-use super::{Failure, Question};
+use super::http::{CustomCas, FetchClient, document, expect_ok};
+use super::reach::FetchLimits;
+use super::{FetchError, FetchRequest};
 
 /// The timeout of a discovery request.
-const TIME_LIMIT: Duration = Duration::from_secs(5);
+const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(5);
 
-impl Question for Issuer {
-    type Found = Endpoints;
+impl FetchRequest for Issuer {
+    type Found = OidcEndpoints;
     const KIND: &'static str = "oidc";
-    const AT_ONCE: usize = 8;
+    const MAX_CONCURRENT: usize = 8;
 
     fn url(&self) -> &str {
         &self.url
@@ -28,25 +28,25 @@ impl Question for Issuer {
         Self::replaces(self, before)
     }
 
-    fn among(wanted: &Wanted) -> &BTreeSet<Arc<Self>> {
+    fn requests_in(wanted: &FetchRequests) -> &BTreeSet<Arc<Self>> {
         &wanted.issuers
     }
 
-    fn told(externals: &mut Externals) -> &mut BTreeMap<Arc<Self>, Answer<Endpoints>> {
+    fn results_in(externals: &mut Externals) -> &mut BTreeMap<Arc<Self>, FetchResult<OidcEndpoints>> {
         &mut externals.issuers
     }
 }
 
 /// Fetches an issuer's endpoints from its discovery document.
-pub(super) async fn ask(issuer: &Issuer, limits: &Limits) -> Result<Endpoints, Failure> {
-    let late = |_| Failure::Transient(format!("no response within {} s", TIME_LIMIT.as_secs()));
-    tokio::time::timeout(TIME_LIMIT, fetch(issuer, limits)).await.map_err(late)?
+pub(super) async fn discover(issuer: &Issuer, limits: &FetchLimits) -> Result<OidcEndpoints, FetchError> {
+    let late = |_| FetchError::Transient(format!("no response within {} s", DISCOVERY_TIMEOUT.as_secs()));
+    tokio::time::timeout(DISCOVERY_TIMEOUT, fetch(issuer, limits)).await.map_err(late)?
 }
 
-async fn fetch(issuer: &Issuer, limits: &Limits) -> Result<Endpoints, Failure> {
+async fn fetch(issuer: &Issuer, limits: &FetchLimits) -> Result<OidcEndpoints, FetchError> {
     let url = format!("{}/.well-known/openid-configuration", issuer.url.trim_end_matches('/'));
-    let uri: Uri = url.parse().map_err(|error| Failure::Permanent(format!("invalid URL: {error}")))?;
-    let http = Http::new(uri.host().unwrap_or_default(), Named::Instead(&issuer.authorities), limits)?;
+    let uri: Uri = url.parse().map_err(|error| FetchError::Permanent(format!("invalid URL: {error}")))?;
+    let http = FetchClient::new(uri.host().unwrap_or_default(), CustomCas::ReplaceSystem(&issuer.authorities), limits)?;
     let response = http.get(uri, HeaderMap::new(), None).await?;
     expect_ok(&response)?;
     endpoints(&document(response).await?)
@@ -56,12 +56,12 @@ async fn fetch(issuer: &Issuer, limits: &Limits) -> Result<Endpoints, Failure> {
 ///
 /// # Errors
 /// When it is invalid, or lacks a required endpoint.
-pub fn endpoints(document: &[u8]) -> Result<Endpoints, Failure> {
-    match serde_json::from_slice::<Endpoints>(document) {
+pub fn endpoints(document: &[u8]) -> Result<OidcEndpoints, FetchError> {
+    match serde_json::from_slice::<OidcEndpoints>(document) {
         Ok(endpoints) if !endpoints.authorization_endpoint.is_empty() && !endpoints.token_endpoint.is_empty() => {
             Ok(endpoints)
         }
-        _ => Err(Failure::Permanent(
+        _ => Err(FetchError::Permanent(
             "the response is not an OpenID configuration with authorization_endpoint and token_endpoint".to_owned(),
         )),
     }
@@ -75,17 +75,17 @@ mod tests {
     use tokio::net::TcpListener;
 
     use super::*;
-    use crate::externals::reach::Reach;
+    use crate::externals::reach::AllowedAddresses;
 
-    static LIMITS: Limits = Limits {
-        named: Reach::Anywhere,
-        redirects: Reach::Public,
+    static LIMITS: FetchLimits = FetchLimits {
+        named: AllowedAddresses::Anywhere,
+        redirects: AllowedAddresses::Public,
         insecure_registries: Vec::new(),
         proxies: HttpProxies::NONE,
     };
 
     /// What is made of one answer.
-    async fn made_of(answer: &'static str) -> (Result<Endpoints, Failure>, String) {
+    async fn discover_with_response(answer: &'static str) -> (Result<OidcEndpoints, FetchError>, String) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}/realm/", listener.local_addr().unwrap());
         let server = tokio::spawn(async move {
@@ -95,25 +95,25 @@ mod tests {
             stream.write_all(answer.as_bytes()).await.unwrap();
             String::from_utf8_lossy(&asked[..length]).lines().next().unwrap_or_default().to_owned()
         });
-        let made = ask(&Issuer { url: url.into(), authorities: "".into() }, &LIMITS).await;
+        let made = discover(&Issuer { url: url.into(), authorities: "".into() }, &LIMITS).await;
         (made, server.await.unwrap())
     }
 
     #[tokio::test]
-    async fn an_issuer_says_where_its_endpoints_are() {
-        let (made, asked) = made_of(
+    async fn oidc_discovery_reads_endpoints_from_the_well_known_url() {
+        let (made, asked) = discover_with_response(
             "HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n{\"issuer\": \"x\", \"authorization_endpoint\": \"https://a/auth\", \
              \"token_endpoint\": \"https://a/token\"}",
         )
         .await;
         assert_eq!(asked, "GET /realm/.well-known/openid-configuration HTTP/1.1");
-        let Endpoints { authorization_endpoint, token_endpoint, end_session_endpoint } = made.unwrap();
+        let OidcEndpoints { authorization_endpoint, token_endpoint, end_session_endpoint } = made.unwrap();
         assert_eq!((&*authorization_endpoint, &*token_endpoint), ("https://a/auth", "https://a/token"));
         assert_eq!(end_session_endpoint, None);
     }
 
     #[tokio::test]
-    async fn anything_else_is_a_failure_that_tells_nothing_of_it() {
+    async fn failed_oidc_discovery_reports_the_cause_without_the_body() {
         for (answer, wanted) in [
             (
                 "HTTP/1.1 302 Found\r\nlocation: http://10.0.0.1/\r\ncontent-length: 0\r\n\r\n",
@@ -125,15 +125,15 @@ mod tests {
                 "the response is not an OpenID configuration with authorization_endpoint and token_endpoint",
             ),
         ] {
-            assert_eq!(made_of(answer).await.0, Err(Failure::Permanent(wanted.to_owned())));
+            assert_eq!(discover_with_response(answer).await.0, Err(FetchError::Permanent(wanted.to_owned())));
         }
         let unreachable = Issuer { url: "http://127.0.0.1:1".into(), authorities: "".into() };
-        assert!(matches!(ask(&unreachable, &LIMITS).await, Err(Failure::Transient(_))));
+        assert!(matches!(discover(&unreachable, &LIMITS).await, Err(FetchError::Transient(_))));
     }
 
     proptest! {
         #[test]
-        fn whatever_an_issuer_answers_is_an_answer_or_a_failure(bytes: Vec<u8>, url in ".{0,40}") {
+        fn arbitrary_discovery_document_yields_endpoints_or_error(bytes: Vec<u8>, url in ".{0,40}") {
             if let Ok(found) = endpoints(&bytes) {
                 prop_assert!(!found.token_endpoint.is_empty());
             }

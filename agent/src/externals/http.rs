@@ -18,35 +18,35 @@ use ring::digest::{Context, SHA256};
 use tokio::io::AsyncWriteExt as _;
 use tokio_rustls::rustls::{self, ClientConfig, RootCertStore};
 
-use super::Failure;
+use super::FetchError;
 use super::proxy::{self, CONNECT_TIMEOUT, secured};
-use super::reach::{Limits, Reach, Resolver, check};
-use crate::tls::client::{Trust, authorities, cause, client};
+use super::reach::{AllowedAddresses, FetchLimits, Resolver, check};
+use crate::tls::client::{Trust, authorities, client, root_cause};
 
 /// Our `User-Agent`. Some firewalls block requests without one.
-const AGENT: &str = concat!("gateway-agent/", env!("CARGO_PKG_VERSION"));
+const AGENT_NAME: &str = concat!("gateway-agent/", env!("CARGO_PKG_VERSION"));
 /// The maximum number of redirects for one request.
-const REDIRECTS: usize = 10;
+const MAX_REDIRECTS: usize = 10;
 /// The most that is read of a document, in bytes.
 const DOCUMENT_LIMIT: usize = 1024 * 1024;
 
 /// The CAs (PEM) that a policy names, if any.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Named<'p> {
+pub(super) enum CustomCas<'p> {
     /// Trusted instead of the system's CAs.
-    Instead(&'p str),
+    ReplaceSystem(&'p str),
     /// Trusted in addition to the system's CAs.
-    Besides(&'p str),
+    AddToSystem(&'p str),
 }
 
 /// A client for what one policy refers to.
 #[derive(Clone, Debug)]
-pub(super) struct Http {
+pub(super) struct FetchClient {
     tls: ClientConfig,
     /// The host that the policy names. Other hosts are only reached by redirect.
     host: String,
-    named: Reach,
-    redirects: Reach,
+    named: AllowedAddresses,
+    redirects: AllowedAddresses,
     proxies: HttpProxies,
     /// The address that `host` first answered from.
     peer: OnceLock<IpAddr>,
@@ -54,19 +54,19 @@ pub(super) struct Http {
 
 /// The rules for a request to a registry.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct OfRegistry {
+pub(super) struct RegistryRules {
     /// Where the request may be sent in plain text.
-    pub(super) plain_text: Reach,
+    pub(super) plain_text: AllowedAddresses,
     /// Whether the caller checks the content's digest, so that it may come from another host in plain text.
     pub(super) is_verified: bool,
 }
 
-impl Http {
+impl FetchClient {
     /// A client for `host`, as written in a URL.
-    pub(super) fn new(host: &str, authorities: Named<'_>, limits: &Limits) -> Result<Self, Failure> {
-        let wrong = |error| Failure::Permanent(format!("the configured CA certificates are invalid: {error}"));
-        let tls = trusting(authorities).map_err(wrong)?;
-        let Limits { named, redirects, insecure_registries: _, proxies } = limits.clone();
+    pub(super) fn new(host: &str, authorities: CustomCas<'_>, limits: &FetchLimits) -> Result<Self, FetchError> {
+        let wrong = |error| FetchError::Permanent(format!("the configured CA certificates are invalid: {error}"));
+        let tls = tls_config(authorities).map_err(wrong)?;
+        let FetchLimits { named, redirects, insecure_registries: _, proxies } = limits.clone();
         Ok(Self { tls, host: host.to_owned(), named, redirects, proxies, peer: OnceLock::new() })
     }
 
@@ -77,14 +77,15 @@ impl Http {
         &self,
         mut uri: Uri,
         mut headers: HeaderMap,
-        registry: Option<OfRegistry>,
-    ) -> Result<Response<Incoming>, Failure> {
-        headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
+        registry: Option<RegistryRules>,
+    ) -> Result<Response<Incoming>, FetchError> {
+        headers.insert(USER_AGENT, HeaderValue::from_static(AGENT_NAME));
         let is_verified = registry.is_some_and(|registry| registry.is_verified);
-        let mut plain_text = registry.map_or(Reach::Anywhere, |registry| registry.plain_text);
-        for _ in 0..=REDIRECTS {
-            let by_scheme = if uri.scheme_str() == Some("http") { plain_text } else { Reach::Anywhere };
-            let response = self.ask(&uri, &headers, &[self.reach_of(&uri, registry.is_some()), by_scheme]).await?;
+        let mut plain_text = registry.map_or(AllowedAddresses::Anywhere, |registry| registry.plain_text);
+        for _ in 0..=MAX_REDIRECTS {
+            let by_scheme = if uri.scheme_str() == Some("http") { plain_text } else { AllowedAddresses::Anywhere };
+            let response =
+                self.send(&uri, &headers, &[self.allowed_addresses(&uri, registry.is_some()), by_scheme]).await?;
             if !response.status().is_redirection() {
                 return Ok(response);
             }
@@ -93,34 +94,41 @@ impl Http {
             if (next.scheme(), next.authority()) != (uri.scheme(), uri.authority()) {
                 headers.remove(AUTHORIZATION);
                 if is_verified {
-                    plain_text = Reach::Anywhere;
+                    plain_text = AllowedAddresses::Anywhere;
                 }
             }
             uri = next;
         }
-        Err(Failure::Permanent(format!("the server redirects more than {REDIRECTS} times")))
+        Err(FetchError::Permanent(format!("the server redirects more than {MAX_REDIRECTS} times")))
     }
 
     /// A private registry usually has its storage and token service at other private addresses.
-    fn reach_of(&self, uri: &Uri, is_registry: bool) -> Reach {
+    fn allowed_addresses(&self, uri: &Uri, is_registry: bool) -> AllowedAddresses {
         match self.peer.get() {
             _ if uri.host() == Some(&*self.host) => self.named,
-            Some(peer) if is_registry && self.redirects == Reach::Public => Reach::beside(*peer),
+            Some(peer) if is_registry && self.redirects == AllowedAddresses::Public => {
+                AllowedAddresses::for_registry_at(*peer)
+            }
             _ => self.redirects,
         }
     }
 
-    async fn ask(&self, uri: &Uri, headers: &HeaderMap, reaches: &[Reach]) -> Result<Response<Incoming>, Failure> {
+    async fn send(
+        &self,
+        uri: &Uri,
+        headers: &HeaderMap,
+        reaches: &[AllowedAddresses],
+    ) -> Result<Response<Incoming>, FetchError> {
         let (scheme, host) = (uri.scheme_str().unwrap_or_default(), uri.host().unwrap_or_default());
         // An IP literal bypasses the resolver, so it is checked here.
         let literal = host.trim_matches(['[', ']']).parse::<IpAddr>().ok();
-        literal.map_or(Ok(()), |ip| check(reaches, ip)).map_err(Failure::Permanent)?;
+        literal.map_or(Ok(()), |ip| check(reaches, ip)).map_err(FetchError::Permanent)?;
         let mut request = Request::new(Empty::<Bytes>::new());
         (*request.method_mut(), *request.uri_mut(), *request.headers_mut()) =
             (Method::GET, uri.clone(), headers.clone());
         if let Some(proxy) = self.proxies.select(scheme, host, uri.port_u16()) {
             if literal.is_none() {
-                check_proxied(host, reaches).await.map_err(Failure::Permanent)?;
+                check_proxied(host, reaches).await.map_err(FetchError::Permanent)?;
             }
             return proxy::send(proxy, &self.tls, request).await;
         }
@@ -128,7 +136,7 @@ impl Http {
         connector.enforce_http(false);
         connector.set_connect_timeout(Some(CONNECT_TIMEOUT));
         let client = Client::builder(TokioExecutor::new()).build(secured(connector, &self.tls));
-        let response = client.request(request).await.map_err(|error| Failure::Transient(cause(&error)))?;
+        let response = client.request(request).await.map_err(|error| FetchError::Transient(root_cause(&error)))?;
         if let Some(info) = response.extensions().get::<HttpInfo>().filter(|_| host == self.host) {
             self.peer.get_or_init(|| info.remote_addr().ip());
         }
@@ -137,10 +145,10 @@ impl Http {
 }
 
 /// Checks a name that a proxy will resolve. A name that only the proxy can resolve is taken as public.
-async fn check_proxied(host: &str, reaches: &[Reach]) -> Result<(), String> {
+async fn check_proxied(host: &str, reaches: &[AllowedAddresses]) -> Result<(), String> {
     match tokio::time::timeout(Duration::from_secs(2), tokio::net::lookup_host((host, 0))).await {
         Ok(Ok(mut found)) => found.try_for_each(|address| check(reaches, address.ip())),
-        _ if reaches.iter().any(|reach| matches!(reach, Reach::Private | Reach::Loopback)) => {
+        _ if reaches.iter().any(|reach| matches!(reach, AllowedAddresses::Private | AllowedAddresses::Loopback)) => {
             Err(format!("{host} doesn't serve HTTPS; add the registry to the agent's --insecure-registry"))
         }
         _ => Ok(()),
@@ -148,7 +156,7 @@ async fn check_proxied(host: &str, reaches: &[Reach]) -> Result<(), String> {
 }
 
 /// The target of a redirect from `uri`. Only content that is verified by its digest may leave TLS.
-fn redirected(uri: &Uri, location: &str, is_verified: bool) -> Result<Uri, Failure> {
+fn redirected(uri: &Uri, location: &str, is_verified: bool) -> Result<Uri, FetchError> {
     let (scheme, authority) = (uri.scheme_str().unwrap_or_default(), uri.authority().map_or("", |it| it.as_str()));
     let whole = match location {
         path if path.starts_with("//") => format!("{scheme}:{path}"),
@@ -156,20 +164,20 @@ fn redirected(uri: &Uri, location: &str, is_verified: bool) -> Result<Uri, Failu
         whole => whole.to_owned(),
     };
     let next = whole.parse::<Uri>().ok().filter(|next| matches!(next.scheme_str(), Some("http" | "https")));
-    let next = next.ok_or_else(|| Failure::Permanent("the server redirects to an invalid URL".to_owned()))?;
+    let next = next.ok_or_else(|| FetchError::Permanent("the server redirects to an invalid URL".to_owned()))?;
     if (scheme, next.scheme_str()) == ("https", Some("http")) && !is_verified {
-        return Err(Failure::Permanent("the server redirects from https to http".to_owned()));
+        return Err(FetchError::Permanent("the server redirects from https to http".to_owned()));
     }
     Ok(next)
 }
 
 /// Whether the server replied to a TLS handshake in plaintext.
-pub(super) fn speaks_plain_text(failure: &Failure) -> bool {
-    matches!(failure, Failure::Transient(words) if words.contains(&rustls::Error::InvalidMessage(rustls::InvalidMessage::InvalidContentType).to_string()))
+pub(super) fn speaks_plain_text(failure: &FetchError) -> bool {
+    matches!(failure, FetchError::Transient(words) if words.contains(&rustls::Error::InvalidMessage(rustls::InvalidMessage::InvalidContentType).to_string()))
 }
 
 /// Fails unless the status is 200.
-pub(super) fn expect_ok(response: &Response<Incoming>) -> Result<(), Failure> {
+pub(super) fn expect_ok(response: &Response<Incoming>) -> Result<(), FetchError> {
     let status = response.status();
     let words = || format!("the server responded with status {}", status.as_u16());
     match status {
@@ -177,11 +185,11 @@ pub(super) fn expect_ok(response: &Response<Incoming>) -> Result<(), Failure> {
         StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE
             if let Some(wait) = retry_after(response.headers()) =>
         {
-            Err(Failure::Throttled(words(), wait))
+            Err(FetchError::Throttled(words(), wait))
         }
-        StatusCode::REQUEST_TIMEOUT | StatusCode::TOO_MANY_REQUESTS => Err(Failure::Transient(words())),
-        status if status.is_server_error() => Err(Failure::Transient(words())),
-        _ => Err(Failure::Permanent(words())),
+        StatusCode::REQUEST_TIMEOUT | StatusCode::TOO_MANY_REQUESTS => Err(FetchError::Transient(words())),
+        status if status.is_server_error() => Err(FetchError::Transient(words())),
+        _ => Err(FetchError::Permanent(words())),
     }
 }
 
@@ -193,16 +201,16 @@ fn retry_after(headers: &HeaderMap) -> Option<Duration> {
 }
 
 /// Reads a small response body into memory, up to the size limit.
-pub(super) async fn document(response: Response<Incoming>) -> Result<Bytes, Failure> {
+pub(super) async fn document(response: Response<Incoming>) -> Result<Bytes, FetchError> {
     let body = Limited::new(response.into_body(), DOCUMENT_LIMIT).collect().await;
-    body.map(|body| body.to_bytes()).map_err(|error| Failure::Transient(format!("can't read the response: {error}")))
+    body.map(|body| body.to_bytes()).map_err(|error| FetchError::Transient(format!("can't read the response: {error}")))
 }
 
 /// Writes a body of at most `limit` bytes to a file, and returns its SHA-256.
-pub(super) async fn save(response: Response<Incoming>, file: std::fs::File, limit: u64) -> Result<String, Failure> {
-    let too_large = || Failure::Permanent(format!("the download is larger than {} MiB", limit / 1024 / 1024));
+pub(super) async fn save(response: Response<Incoming>, file: std::fs::File, limit: u64) -> Result<String, FetchError> {
+    let too_large = || FetchError::Permanent(format!("the download is larger than {} MiB", limit / 1024 / 1024));
     let cant_write =
-        |error: io::Error| Failure::Transient(format!("the agent can't write the download to disk: {error}"));
+        |error: io::Error| FetchError::Transient(format!("the agent can't write the download to disk: {error}"));
     let (mut body, mut file) = (response.into_body(), tokio::fs::File::from_std(file));
     // If the declared length is too large, fail without reading the body.
     if body.size_hint().lower() > limit {
@@ -210,7 +218,7 @@ pub(super) async fn save(response: Response<Incoming>, file: std::fs::File, limi
     }
     let (mut digest, mut length) = (Context::new(&SHA256), 0_u64);
     while let Some(frame) = body.frame().await {
-        let frame = frame.map_err(|error| Failure::Transient(format!("can't read the response: {error}")))?;
+        let frame = frame.map_err(|error| FetchError::Transient(format!("can't read the response: {error}")))?;
         let Ok(data) = frame.into_data() else { continue };
         length = length.saturating_add(data.len().try_into().unwrap_or(u64::MAX));
         if length > limit {
@@ -228,10 +236,10 @@ pub(super) fn hexadecimal(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-fn trusting(named: Named<'_>) -> Result<ClientConfig, String> {
-    let (Named::Instead(pem) | Named::Besides(pem)) = named;
+fn tls_config(named: CustomCas<'_>) -> Result<ClientConfig, String> {
+    let (CustomCas::ReplaceSystem(pem) | CustomCas::AddToSystem(pem)) = named;
     let mut trusted = if pem.is_empty() { RootCertStore::empty() } else { authorities(pem.as_bytes())? };
-    if pem.is_empty() || matches!(named, Named::Besides(_)) {
+    if pem.is_empty() || matches!(named, CustomCas::AddToSystem(_)) {
         trusted.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
     }
     client(Trust::Authorities(trusted), None, &[])
@@ -242,7 +250,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_redirect_leads_to_a_url_and_never_out_of_tls() {
+    fn redirect_is_resolved_and_leaves_https_only_for_verified_content() {
         let to = |from: &'static str, location| {
             redirected(&Uri::from_static(from), location, false).map(|uri| uri.to_string())
         };
@@ -252,7 +260,7 @@ mod tests {
         for (from, location) in
             [("https://a.com/", "http://a.com/"), ("http://a.com/", "file:///x"), ("http://a.com/", "")]
         {
-            assert!(matches!(to(from, location), Err(Failure::Permanent(_))), "{location}");
+            assert!(matches!(to(from, location), Err(FetchError::Permanent(_))), "{location}");
         }
         assert!(redirected(&Uri::from_static("https://a.com/"), "http://b.com/", true).is_ok());
     }

@@ -1,33 +1,33 @@
 //! Finds an image in a registry, and its layer with the Wasm module. The protocol follows the OCI Distribution
 //! Specification, the image formats the Wasm Image Specification.
 
-use gateway_shared::resources::questions::{IMAGE, Login};
+use gateway_shared::resources::questions::{OCI_SCHEME, RegistryCredentials};
 use hyper::body::Incoming;
 use hyper::header::{ACCEPT, AUTHORIZATION, HeaderMap, HeaderValue, WWW_AUTHENTICATE};
 use hyper::{Response, StatusCode, Uri};
 use ring::digest::{SHA256, digest};
 use serde::Deserialize;
 
-use super::Failure;
+use super::FetchError;
 use super::credentials::{self, Credentials, DOCKER_HUB};
-use super::http::{Http, Named, OfRegistry, document, expect_ok, hexadecimal, speaks_plain_text};
-use super::reach::{Limits, Reach};
+use super::http::{CustomCas, FetchClient, RegistryRules, document, expect_ok, hexadecimal, speaks_plain_text};
+use super::reach::{AllowedAddresses, FetchLimits};
 
 const DOCKER_MANIFEST: &str = "application/vnd.docker.distribution.manifest.v2+json";
 /// The accepted manifest media types, including multi-platform indexes.
-const MANIFESTS: &str = "application/vnd.oci.image.manifest.v1+json, application/vnd.oci.image.index.v1+json, \
+const MANIFEST_MEDIA_TYPES: &str = "application/vnd.oci.image.manifest.v1+json, application/vnd.oci.image.index.v1+json, \
                          application/vnd.docker.distribution.manifest.v2+json, \
                          application/vnd.docker.distribution.manifest.list.v2+json";
 
 /// Layers that are the module itself.
-const MODULES: [&str; 2] = ["application/vnd.module.wasm.content.layer.v1+wasm", "application/wasm"];
+const MODULE_MEDIA_TYPES: [&str; 2] = ["application/vnd.module.wasm.content.layer.v1+wasm", "application/wasm"];
 /// Layers that are tar archives, with the module in a file.
-const FOLDERS: [&str; 2] =
+const TAR_MEDIA_TYPES: [&str; 2] =
     ["application/vnd.oci.image.layer.v1.tar+gzip", "application/vnd.docker.image.rootfs.diff.tar.gzip"];
 
 /// A parsed image reference.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Name {
+struct ImageReference {
     registry: String,
     repository: String,
     /// A tag or digest.
@@ -61,7 +61,7 @@ struct Platform {
 /// An image that was found.
 #[derive(Debug)]
 pub(super) struct Image {
-    registry: Registry,
+    registry: RegistryClient,
     /// The SHA-256 of its manifest, and that of the index it was found in.
     pub(super) digests: Vec<String>,
     layer: Descriptor,
@@ -69,52 +69,55 @@ pub(super) struct Image {
 
 /// The registry client for one image.
 #[derive(Debug)]
-struct Registry {
-    http: Http,
-    name: Name,
+struct RegistryClient {
+    http: FetchClient,
+    name: ImageReference,
     scheme: &'static str,
     /// Where it may be spoken to in plain text.
-    plain_text: Reach,
+    plain_text: AllowedAddresses,
     login: Option<Credentials>,
     /// The credentials sent with requests, once the registry has challenged for them.
-    shown: Option<Credentials>,
+    authorization: Option<Credentials>,
 }
 
 /// Finds the image at `url` and reads its manifest. `is_pinned` says whether the caller checks the image's digest.
 pub(super) async fn find(
     url: &str,
     is_pinned: bool,
-    login: Option<&Login>,
+    login: Option<&RegistryCredentials>,
     authorities: &str,
-    limits: &Limits,
-) -> Result<Image, Failure> {
-    let name = name(url).ok_or_else(|| Failure::Permanent("invalid image reference".to_owned()))?;
-    let login = login.map(|Login(secret)| credentials::at(&name.registry, secret)).transpose()?.flatten();
+    limits: &FetchLimits,
+) -> Result<Image, FetchError> {
+    let name = parse_reference(url).ok_or_else(|| FetchError::Permanent("invalid image reference".to_owned()))?;
+    let login = login
+        .map(|RegistryCredentials(secret)| credentials::for_registry(&name.registry, secret))
+        .transpose()?
+        .flatten();
     let host = name.registry.parse::<Uri>().ok().and_then(|uri| uri.host().map(str::to_owned));
-    let http = Http::new(&host.unwrap_or_default(), Named::Besides(authorities), limits)?;
+    let http = FetchClient::new(&host.unwrap_or_default(), CustomCas::AddToSystem(authorities), limits)?;
     let plain_text = plain_text(&name, is_pinned, login.is_some(), limits);
-    let mut registry = Registry { http, name, scheme: "https", plain_text, login, shown: None };
+    let mut registry = RegistryClient { http, name, scheme: "https", plain_text, login, authorization: None };
     let version = registry.name.version.clone();
     let (mut digest, mut manifest) = registry.manifest(&version).await?;
     let mut digests = Vec::new();
-    if let Some(of_platform) = of_platform(&manifest.manifests) {
+    if let Some(of_platform) = select_platform(&manifest.manifests) {
         digests.push(digest);
         (digest, manifest) = registry.manifest(&of_platform.digest).await?;
     }
     digests.insert(0, digest);
-    let layer = layer(manifest).map_err(Failure::Permanent)?;
+    let layer = layer(manifest).map_err(FetchError::Permanent)?;
     Ok(Image { registry, digests, layer })
 }
 
 /// Where the registry of `name` may be spoken to in plain text. An attacker on the path can force that fallback, and
 /// could then replace an image that isn't pinned, or read the login.
-fn plain_text(name: &Name, is_pinned: bool, has_login: bool, limits: &Limits) -> Reach {
+fn plain_text(name: &ImageReference, is_pinned: bool, has_login: bool, limits: &FetchLimits) -> AllowedAddresses {
     if limits.insecure_registries.contains(&name.registry) {
-        Reach::Anywhere
+        AllowedAddresses::Anywhere
     } else if (is_pinned || name.version.starts_with("sha256:")) && !has_login {
-        Reach::Private
+        AllowedAddresses::Private
     } else {
-        Reach::Loopback
+        AllowedAddresses::Loopback
     }
 }
 
@@ -125,7 +128,7 @@ impl Image {
     }
 
     /// The content of the layer with the module.
-    pub(super) async fn content(&mut self) -> Result<Response<Incoming>, Failure> {
+    pub(super) async fn content(&mut self) -> Result<Response<Incoming>, FetchError> {
         successful(self.registry.get("blobs", &self.layer.digest).await?).await
     }
 
@@ -135,59 +138,63 @@ impl Image {
     }
 
     /// Whether the layer is a tar archive with the module in a file.
-    pub(super) fn is_folder(&self) -> bool {
-        FOLDERS.contains(&self.layer.media_type.as_str())
+    pub(super) fn is_tar(&self) -> bool {
+        TAR_MEDIA_TYPES.contains(&self.layer.media_type.as_str())
     }
 }
 
-impl Registry {
+impl RegistryClient {
     /// A manifest with its SHA-256, by tag or digest.
-    async fn manifest(&mut self, version: &str) -> Result<(String, Manifest), Failure> {
+    async fn manifest(&mut self, version: &str) -> Result<(String, Manifest), FetchError> {
         let response = successful(self.get("manifests", version).await?).await?;
         let text = document(response).await?;
         let digest = hexadecimal(digest(&SHA256, &text).as_ref());
         if version.strip_prefix("sha256:").is_some_and(|wanted| wanted != digest) {
-            return Err(Failure::Permanent("the registry returned an image that does not match the digest".to_owned()));
+            return Err(FetchError::Permanent(
+                "the registry returned an image that does not match the digest".to_owned(),
+            ));
         }
         let manifest = serde_json::from_slice(&text);
         Ok((
             digest,
-            manifest.map_err(|_| Failure::Permanent("the registry returned an invalid image manifest".to_owned()))?,
+            manifest
+                .map_err(|_| FetchError::Permanent("the registry returned an invalid image manifest".to_owned()))?,
         ))
     }
 
     /// Fetches a manifest or blob of the image. The first request also discovers the registry's scheme and
     /// authentication.
-    async fn get(&mut self, what: &str, version: &str) -> Result<Response<Incoming>, Failure> {
-        let mut response = self.ask(what, version).await;
+    async fn get(&mut self, what: &str, version: &str) -> Result<Response<Incoming>, FetchError> {
+        let mut response = self.send(what, version).await;
         if self.scheme == "https" && response.as_ref().is_err_and(speaks_plain_text) {
             self.scheme = "http";
-            response = self.ask(what, version).await;
+            response = self.send(what, version).await;
         }
         let response = response?;
         if response.status() != StatusCode::UNAUTHORIZED {
             return Ok(response);
         }
         let challenge = response.headers().get(WWW_AUTHENTICATE).and_then(|it| it.to_str().ok()).unwrap_or_default();
-        self.shown = match token_url(challenge, &self.name.repository) {
+        self.authorization = match token_url(challenge, &self.name.repository) {
             Some(realm) => Some(self.token(&realm).await?),
             None => self.login.clone(),
         };
-        if self.shown.is_some() { self.ask(what, version).await } else { Ok(response) }
+        if self.authorization.is_some() { self.send(what, version).await } else { Ok(response) }
     }
 
-    async fn ask(&self, what: &str, version: &str) -> Result<Response<Incoming>, Failure> {
-        let Name { registry, repository, version: _ } = &self.name;
+    async fn send(&self, what: &str, version: &str) -> Result<Response<Incoming>, FetchError> {
+        let ImageReference { registry, repository, version: _ } = &self.name;
         let uri = url(&format!("{}://{registry}/v2/{repository}/{what}/{version}", self.scheme))?;
-        let mut headers = authorized(self.shown.as_ref())?;
-        headers.insert(ACCEPT, HeaderValue::from_static(if what == "manifests" { MANIFESTS } else { "*/*" }));
+        let mut headers = authorized(self.authorization.as_ref())?;
+        headers
+            .insert(ACCEPT, HeaderValue::from_static(if what == "manifests" { MANIFEST_MEDIA_TYPES } else { "*/*" }));
         self.http
-            .get(uri, headers, Some(OfRegistry { plain_text: self.plain_text, is_verified: what == "blobs" }))
+            .get(uri, headers, Some(RegistryRules { plain_text: self.plain_text, is_verified: what == "blobs" }))
             .await
     }
 
     /// Fetches a token for this image from the registry's token service at `realm`.
-    async fn token(&self, realm: &str) -> Result<Credentials, Failure> {
+    async fn token(&self, realm: &str) -> Result<Credentials, FetchError> {
         /// A service may send either field, or both.
         #[derive(Default, Deserialize)]
         #[serde(default)]
@@ -195,21 +202,23 @@ impl Registry {
             token: Option<String>,
             access_token: Option<String>,
         }
-        let rules = OfRegistry { plain_text: self.plain_text, is_verified: false };
+        let rules = RegistryRules { plain_text: self.plain_text, is_verified: false };
         let response = self.http.get(url(realm)?, authorized(self.login.as_ref())?, Some(rules)).await?;
         let response = successful(response).await.map_err(|failure| match failure {
-            Failure::Permanent(words) => Failure::Permanent(format!("registry authentication failed: {words}")),
+            FetchError::Permanent(words) => FetchError::Permanent(format!("registry authentication failed: {words}")),
             passing => passing,
         })?;
         let Token { token, access_token } = serde_json::from_slice(&document(response).await?).unwrap_or_default();
         let token = token.into_iter().chain(access_token).find(|token| !token.is_empty());
-        Ok(Credentials::token(&token.ok_or_else(|| Failure::Permanent("the registry returned no token".to_owned()))?))
+        Ok(Credentials::token(
+            &token.ok_or_else(|| FetchError::Permanent("the registry returned no token".to_owned()))?,
+        ))
     }
 }
 
 /// Fails unless the status is 200. The registry's error is quoted only if it has the specification's format, so that
 /// nothing of other servers reaches a status.
-async fn successful(response: Response<Incoming>) -> Result<Response<Incoming>, Failure> {
+async fn successful(response: Response<Incoming>) -> Result<Response<Incoming>, FetchError> {
     /// The longest quote, in characters.
     const LONGEST: usize = 200;
     #[derive(Deserialize)]
@@ -229,24 +238,25 @@ async fn successful(response: Response<Incoming>) -> Result<Response<Incoming>, 
     Err(failure.reworded(|words| format!("{words} ({quote})")))
 }
 
-fn url(text: &str) -> Result<Uri, Failure> {
-    text.parse().map_err(|_| Failure::Permanent("invalid registry or token URL".to_owned()))
+fn url(text: &str) -> Result<Uri, FetchError> {
+    text.parse().map_err(|_| FetchError::Permanent("invalid registry or token URL".to_owned()))
 }
 
-fn authorized(credentials: Option<&Credentials>) -> Result<HeaderMap, Failure> {
+fn authorized(credentials: Option<&Credentials>) -> Result<HeaderMap, FetchError> {
     let mut headers = HeaderMap::new();
     if let Some(credentials) = credentials {
         let value = HeaderValue::from_str(credentials.header());
-        let value = value
-            .map_err(|_| Failure::Permanent("the registry credentials are not a valid HTTP header value".to_owned()))?;
+        let value = value.map_err(|_| {
+            FetchError::Permanent("the registry credentials are not a valid HTTP header value".to_owned())
+        })?;
         headers.insert(AUTHORIZATION, value);
     }
     Ok(headers)
 }
 
 /// The parts of a URL such as `oci://example.com:5000/filters/guard:v1`.
-fn name(url: &str) -> Option<Name> {
-    let name = url.strip_prefix(IMAGE)?;
+fn parse_reference(url: &str) -> Option<ImageReference> {
+    let name = url.strip_prefix(OCI_SCHEME)?;
     let (name, version) = match name.split_once('@') {
         // With a digest, the tag is ignored.
         Some((name, digest)) => {
@@ -269,7 +279,7 @@ fn name(url: &str) -> Option<Name> {
             && !text.contains("..")
     };
     let all_plain = [registry, &repository, version].into_iter().all(is_plain);
-    all_plain.then(|| Name { registry: registry.to_owned(), repository, version: version.to_owned() })
+    all_plain.then(|| ImageReference { registry: registry.to_owned(), repository, version: version.to_owned() })
 }
 
 /// The URL of a pull token for `repository`, from a challenge such as `Bearer realm="https://…",service="…"`.
@@ -298,7 +308,7 @@ fn escaped(text: &str) -> String {
 }
 
 /// Picks one image from a multi-platform index. Any will do, since a module runs on all platforms.
-fn of_platform(manifests: &[Descriptor]) -> Option<&Descriptor> {
+fn select_platform(manifests: &[Descriptor]) -> Option<&Descriptor> {
     let usual = Platform { os: "linux".to_owned(), architecture: "amd64".to_owned() };
     // Provenance attestations have the platform `unknown`.
     let mut images = manifests.iter().filter(|it| it.platform.os != "unknown");
@@ -309,17 +319,17 @@ fn of_platform(manifests: &[Descriptor]) -> Option<&Descriptor> {
 fn layer(manifest: Manifest) -> Result<Descriptor, String> {
     let Manifest { media_type, mut layers, manifests: _ } = manifest;
     let is_docker = media_type.as_deref() == Some(DOCKER_MANIFEST);
-    let module = layers.iter().position(|layer| !is_docker && MODULES.contains(&layer.media_type.as_str()));
+    let module = layers.iter().position(|layer| !is_docker && MODULE_MEDIA_TYPES.contains(&layer.media_type.as_str()));
     let last = layers.len().checked_sub(1).ok_or("the image has no layers")?;
     let layer = layers.swap_remove(module.unwrap_or(last));
     if !layer.digest.starts_with("sha256:") {
         return Err("the image has a layer without a SHA-256 digest".to_owned());
     }
-    if module.is_none() && !FOLDERS.contains(&layer.media_type.as_str()) {
+    if module.is_none() && !TAR_MEDIA_TYPES.contains(&layer.media_type.as_str()) {
         return Err(format!(
             "the image has no Wasm module: its last layer has type {:?}; expected a layer of type {}, or the file \
              plugin.wasm in the last layer",
-            layer.media_type, MODULES[0]
+            layer.media_type, MODULE_MEDIA_TYPES[0]
         ));
     }
     Ok(layer)
@@ -333,14 +343,16 @@ mod tests {
 
     #[test]
     fn plain_text_needs_loopback_a_pinned_public_image_or_the_admins_consent() {
-        let limits = Limits {
+        let limits = FetchLimits {
             proxies: gateway_shared::values::http_proxy::HttpProxies::NONE,
-            named: Reach::Anywhere,
-            redirects: Reach::Public,
+            named: AllowedAddresses::Anywhere,
+            redirects: AllowedAddresses::Public,
             insecure_registries: vec!["lab:5000".to_owned()],
         };
         let allows = |url: &str, is_pinned, has_login, address: &str| {
-            plain_text(&name(url).unwrap(), is_pinned, has_login, &limits).check(address.parse().unwrap()).is_ok()
+            plain_text(&parse_reference(url).unwrap(), is_pinned, has_login, &limits)
+                .check(address.parse().unwrap())
+                .is_ok()
         };
         let image = "oci://registry.shop:5000/guard:v1";
         assert!(allows(image, false, true, "127.0.0.1"));
@@ -352,7 +364,7 @@ mod tests {
     }
 
     #[test]
-    fn an_image_has_a_registry_a_repository_and_a_version() {
+    fn image_url_is_parsed_into_registry_repository_and_version() {
         for (url, wanted) in [
             ("oci://a.com/b/c:v1", Some("a.com b/c v1")),
             ("oci://a.com:5000/b:v1", Some("a.com:5000 b v1")),
@@ -367,13 +379,13 @@ mod tests {
             ("oci://a.com/../../admin:v1", None),
             ("https://a.com/b:v1", None),
         ] {
-            let found = name(url).map(|it| format!("{} {} {}", it.registry, it.repository, it.version));
+            let found = parse_reference(url).map(|it| format!("{} {} {}", it.registry, it.repository, it.version));
             assert_eq!(found.as_deref(), wanted, "{url}");
         }
     }
 
     #[test]
-    fn a_challenge_says_where_tokens_are() {
+    fn bearer_challenge_gives_the_token_url() {
         let url = |challenge| token_url(challenge, "a/b");
         assert_eq!(
             url(r#"Bearer realm="https://auth.docker.io/token",service="registry docker",scope="x""#).unwrap(),
@@ -383,31 +395,31 @@ mod tests {
         assert_eq!((url(r#"Basic realm="x""#), url("Bearer"), url("Bearer realm=")), (None, None, None));
     }
 
-    fn chosen(manifest: &str) -> Result<String, String> {
+    fn module_layer_digest(manifest: &str) -> Result<String, String> {
         layer(serde_json::from_str(manifest).unwrap()).map(|layer| layer.digest)
     }
 
     #[test]
-    fn the_module_is_a_layer_or_in_the_last_one() {
+    fn module_layer_is_the_wasm_layer_or_else_the_last_tar() {
         let artifact = r#"{"layers": [
             {"mediaType": "application/vnd.module.wasm.content.layer.v1+wasm", "digest": "sha256:1"},
             {"mediaType": "application/vnd.module.wasm.config.v1+json", "digest": "sha256:2"}]}"#;
-        assert_eq!(chosen(artifact).unwrap(), "sha256:1");
+        assert_eq!(module_layer_digest(artifact).unwrap(), "sha256:1");
         let compat = r#"{"layers": [
             {"mediaType": "application/vnd.oci.image.layer.v1.tar+gzip", "digest": "sha256:1"},
             {"mediaType": "application/vnd.oci.image.layer.v1.tar+gzip", "digest": "sha256:2"}]}"#;
-        assert_eq!(chosen(compat).unwrap(), "sha256:2");
+        assert_eq!(module_layer_digest(compat).unwrap(), "sha256:2");
         assert!(
-            chosen(r#"{"layers": [{"mediaType": "text/plain", "digest": "sha256:1"}]}"#)
+            module_layer_digest(r#"{"layers": [{"mediaType": "text/plain", "digest": "sha256:1"}]}"#)
                 .unwrap_err()
                 .contains("text/plain")
         );
-        assert!(chosen(r#"{"layers": [{"mediaType": "application/wasm", "digest": "md5:1"}]}"#).is_err());
-        assert!(chosen("{}").is_err());
+        assert!(module_layer_digest(r#"{"layers": [{"mediaType": "application/wasm", "digest": "md5:1"}]}"#).is_err());
+        assert!(module_layer_digest("{}").is_err());
     }
 
     #[test]
-    fn of_several_platforms_the_usual_one_is_taken_or_else_the_first() {
+    fn image_index_prefers_linux_amd64_then_the_first_known_platform() {
         let of = |platforms: &[(&str, &str)]| {
             let manifests: Vec<_> = platforms
                 .iter()
@@ -417,7 +429,7 @@ mod tests {
                     ..Descriptor::default()
                 })
                 .collect();
-            of_platform(&manifests).map(|it| it.digest.clone())
+            select_platform(&manifests).map(|it| it.digest.clone())
         };
         assert_eq!(of(&[("linux", "arm64"), ("linux", "amd64")]).unwrap(), "linux/amd64");
         assert_eq!(of(&[("unknown", "unknown"), ("wasi", "wasm")]).unwrap(), "wasi/wasm");
@@ -426,13 +438,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn whatever_a_registry_says_nothing_breaks(text in ".*", bytes: Vec<u8>, kinds: Vec<prop::sample::Index>) {
-            let _ = (token_url(&text, "a"), token_url(&format!("Bearer {text}"), "a"), credentials::at("a.com", &bytes));
-            if let Some(name) = name(&format!("oci://{text}")) {
+        fn arbitrary_registry_input_is_parsed_without_panic(text in ".*", bytes: Vec<u8>, kinds: Vec<prop::sample::Index>) {
+            let _ = (token_url(&text, "a"), token_url(&format!("Bearer {text}"), "a"), credentials::for_registry("a.com", &bytes));
+            if let Some(name) = parse_reference(&format!("oci://{text}")) {
                 let leads = url(&format!("https://{}/v2/{}/blobs/{}", name.registry, name.repository, name.version));
                 prop_assert!(leads.is_ok());
             }
-            let types = [MODULES.as_slice(), FOLDERS.as_slice(), &["", "text/plain"]].concat();
+            let types = [MODULE_MEDIA_TYPES.as_slice(), TAR_MEDIA_TYPES.as_slice(), &["", "text/plain"]].concat();
             let layers: Vec<_> = kinds
                 .iter()
                 .map(|kind| serde_json::json!({"mediaType": kind.get(&types), "digest": format!("sha256:{text}")}))
@@ -447,7 +459,7 @@ mod tests {
     #[test]
     fn official_images_of_docker_hub_are_in_library() {
         for url in ["oci://guard:v1", "oci://docker.io/guard:v1", "oci://index.docker.io/library/guard:v1"] {
-            let Name { registry, repository, version: _ } = name(url).unwrap();
+            let ImageReference { registry, repository, version: _ } = parse_reference(url).unwrap();
             assert_eq!((&*registry, &*repository), (DOCKER_HUB, "library/guard"), "{url}");
         }
     }

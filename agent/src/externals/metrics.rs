@@ -7,22 +7,22 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Hit {
+struct HitLabels {
     hit: &'static str,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Status {
+struct DownloadLabels {
     status: &'static str,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Kind {
+struct KindLabels {
     kind: &'static str,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Outcome {
+struct ResultLabels {
     kind: &'static str,
     status: &'static str,
 }
@@ -30,10 +30,10 @@ struct Outcome {
 /// The metrics. Clones share their values.
 #[derive(Clone, Debug, Default)]
 pub struct ExternalsMetrics {
-    asked: Family<Outcome, Counter>,
-    failing: Family<Kind, Gauge>,
-    look_ups: Family<Hit, Counter>,
-    fetches: Family<Status, Counter>,
+    requests: Family<ResultLabels, Counter>,
+    failing: Family<KindLabels, Gauge>,
+    look_ups: Family<HitLabels, Counter>,
+    fetches: Family<DownloadLabels, Counter>,
     modules: Gauge,
 }
 
@@ -44,7 +44,7 @@ impl ExternalsMetrics {
         registry.register(
             "gateway_external_questions",
             "OIDC discovery requests and Wasm module fetches, by result",
-            metrics.asked.clone(),
+            metrics.requests.clone(),
         );
         registry.register(
             "gateway_external_questions_failing",
@@ -56,26 +56,26 @@ impl ExternalsMetrics {
         registry.register("wasm_cache_entries", "Wasm modules on disk", metrics.modules.clone());
         // These series start at 0, so that `increase` sees their first event.
         for (hit, status) in [("true", status(true)), ("false", status(false))] {
-            drop(metrics.look_ups.get_or_create(&Hit { hit }));
-            drop(metrics.fetches.get_or_create(&Status { status }));
+            drop(metrics.look_ups.get_or_create(&HitLabels { hit }));
+            drop(metrics.fetches.get_or_create(&DownloadLabels { status }));
         }
         metrics
     }
 
-    pub(super) fn asked(&self, kind: &'static str, went_well: bool) {
-        self.asked.get_or_create(&Outcome { kind, status: status(went_well) }).inc();
+    pub(super) fn requests(&self, kind: &'static str, succeeded: bool) {
+        self.requests.get_or_create(&ResultLabels { kind, status: status(succeeded) }).inc();
     }
 
     pub(super) fn failing(&self, kind: &'static str, count: usize) {
-        self.failing.get_or_create(&Kind { kind }).set(number(count));
+        self.failing.get_or_create(&KindLabels { kind }).set(number(count));
     }
 
     pub(super) fn looked_up(&self, is_there: bool) {
-        self.look_ups.get_or_create(&Hit { hit: if is_there { "true" } else { "false" } }).inc();
+        self.look_ups.get_or_create(&HitLabels { hit: if is_there { "true" } else { "false" } }).inc();
     }
 
-    pub(super) fn fetched(&self, went_well: bool) {
-        self.fetches.get_or_create(&Status { status: status(went_well) }).inc();
+    pub(super) fn fetched(&self, succeeded: bool) {
+        self.fetches.get_or_create(&DownloadLabels { status: status(succeeded) }).inc();
     }
 
     pub(super) fn modules(&self, count: usize) {
@@ -83,8 +83,8 @@ impl ExternalsMetrics {
     }
 }
 
-const fn status(went_well: bool) -> &'static str {
-    if went_well { "success" } else { "failure" }
+const fn status(succeeded: bool) -> &'static str {
+    if succeeded { "success" } else { "failure" }
 }
 
 fn number(count: usize) -> i64 {

@@ -21,47 +21,47 @@ use std::time::{Duration, Instant};
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use gateway_shared::resources::externals::{Answer, Externals, Wanted};
+use gateway_shared::resources::externals::{Externals, FetchRequests, FetchResult};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
 use self::metrics::ExternalsMetrics;
-use crate::program::waiting::{Backoff, about, changed, sleep_until};
+use crate::program::waiting::{Backoff, changed, sleep_until, with_jitter};
 
 /// The initial backoff after a failed fetch.
-const FIRST_RETRY: Duration = Duration::from_secs(1);
+const INITIAL_BACKOFF: Duration = Duration::from_secs(1);
 /// The maximum backoff.
-const LAST_RETRY: Duration = Duration::from_mins(5);
+const MAX_BACKOFF: Duration = Duration::from_mins(5);
 /// The longest `Retry-After` that is honored.
 const LONGEST_RETRY_AFTER: Duration = Duration::from_hours(1);
 /// How long until a good result is refreshed.
-const FRESH: Duration = Duration::from_mins(30);
+const REFRESH_INTERVAL: Duration = Duration::from_mins(30);
 /// After this many consecutive transient failures, a result inherited from a replaced request is dropped.
-const PATIENCE: u32 = 3;
+const INHERITED_FAILURE_LIMIT: u32 = 3;
 
 /// A request for external data.
-pub trait Question: Ord + Send + Sync + 'static {
+pub trait FetchRequest: Ord + Send + Sync + 'static {
     /// The result of a successful fetch.
     type Found: PartialEq + Send + Sync;
     /// The name of its kind in logs and metrics. It is also the field for its results in a file.
     const KIND: &'static str;
     /// The maximum number of concurrent fetches.
-    const AT_ONCE: usize;
+    const MAX_CONCURRENT: usize;
 
     /// The URL to fetch.
     fn url(&self) -> &str;
     /// Whether this request replaces `before`, whose result is used until this one has its own.
     fn replaces(&self, before: &Self) -> bool;
     /// The requests of this kind in `wanted`.
-    fn among(wanted: &Wanted) -> &BTreeSet<Arc<Self>>;
+    fn requests_in(wanted: &FetchRequests) -> &BTreeSet<Arc<Self>>;
     /// The results of this kind in `externals`.
-    fn told(externals: &mut Externals) -> &mut BTreeMap<Arc<Self>, Answer<Self::Found>>;
+    fn results_in(externals: &mut Externals) -> &mut BTreeMap<Arc<Self>, FetchResult<Self::Found>>;
 }
 
 /// Why a fetch failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Failure {
+pub enum FetchError {
     /// A transient failure: a retry may succeed.
     Transient(String),
     /// The server asks not to be asked again for this long (`Retry-After`).
@@ -70,7 +70,7 @@ pub enum Failure {
     Permanent(String),
 }
 
-impl Failure {
+impl FetchError {
     /// The same failure with another message.
     fn reworded(self, reword: impl FnOnce(String) -> String) -> Self {
         match self {
@@ -81,7 +81,7 @@ impl Failure {
     }
 }
 
-impl fmt::Display for Failure {
+impl fmt::Display for FetchError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (Self::Transient(words) | Self::Throttled(words, _) | Self::Permanent(words)) = self;
         f.write_str(words)
@@ -90,8 +90,8 @@ impl fmt::Display for Failure {
 
 /// The state of one request.
 #[derive(Debug)]
-struct Known<T> {
-    answer: Option<Answer<T>>,
+struct FetchState<T> {
+    answer: Option<FetchResult<T>>,
     /// Whether `answer` is inherited from the request that this one replaced.
     is_inherited: bool,
     failures: u32,
@@ -100,39 +100,39 @@ struct Known<T> {
     due: Option<Instant>,
 }
 
-impl<T> Known<T> {
+impl<T> FetchState<T> {
     /// A new request, which inherits the result `before` from the one it replaces.
-    const fn new(before: Option<Answer<T>>, now: Instant) -> Self {
+    const fn new(before: Option<FetchResult<T>>, now: Instant) -> Self {
         let is_inherited = before.is_some();
         Self {
             answer: before,
             is_inherited,
             failures: 0,
-            backoff: Backoff::new(FIRST_RETRY, LAST_RETRY),
+            backoff: Backoff::new(INITIAL_BACKOFF, MAX_BACKOFF),
             due: Some(now),
         }
     }
 
     /// Records the result of a fetch, and schedules the next one.
-    fn heard(&mut self, answer: Result<T, Failure>, now: Instant) {
+    fn record(&mut self, answer: Result<T, FetchError>, now: Instant) {
         match answer {
             Ok(found) => {
                 self.backoff.reset();
                 (self.is_inherited, self.failures) = (false, 0);
-                self.due = Some(now + about(FRESH));
+                self.due = Some(now + with_jitter(REFRESH_INTERVAL));
                 self.answer = Some(Ok(Arc::new(found)));
             }
             Err(failure) => {
                 self.failures = self.failures.saturating_add(1);
-                let asked = if let Failure::Throttled(_, wait) = failure {
+                let retry_after = if let FetchError::Throttled(_, wait) = failure {
                     wait.min(LONGEST_RETRY_AFTER)
                 } else {
                     Duration::ZERO
                 };
-                self.due = Some(now + about(self.backoff.next_delay()).max(asked));
+                self.due = Some(now + with_jitter(self.backoff.next_delay()).max(retry_after));
                 let stays = match &self.answer {
                     Some(Ok(_)) if self.is_inherited => {
-                        !matches!(failure, Failure::Permanent(_)) && self.failures < PATIENCE
+                        !matches!(failure, FetchError::Permanent(_)) && self.failures < INHERITED_FAILURE_LIMIT
                     }
                     Some(Ok(_)) => true,
                     _ => false,
@@ -151,42 +151,42 @@ impl<T> Known<T> {
 }
 
 /// Fetches what translation requests, using `ask`, until `stop`.
-pub async fn run<Q: Question, F: Future<Output = Result<Q::Found, Failure>> + Send>(
-    mut wanted: watch::Receiver<Arc<Wanted>>,
+pub async fn run<Q: FetchRequest, F: Future<Output = Result<Q::Found, FetchError>> + Send>(
+    mut wanted: watch::Receiver<Arc<FetchRequests>>,
     answers: watch::Sender<Arc<Externals>>,
     ask: impl Fn(Arc<Q>) -> F + Send,
     metrics: ExternalsMetrics,
     stop: CancellationToken,
 ) {
-    let mut known: BTreeMap<Arc<Q>, Known<Q::Found>> = BTreeMap::new();
-    let mut asked = FuturesUnordered::new();
+    let mut known: BTreeMap<Arc<Q>, FetchState<Q::Found>> = BTreeMap::new();
+    let mut in_flight = FuturesUnordered::new();
     loop {
         let now = Instant::now();
-        follow(&mut known, Q::among(&wanted.borrow_and_update()), now);
+        sync_requests(&mut known, Q::requests_in(&wanted.borrow_and_update()), now);
         for (question, known) in &mut known {
-            if asked.len() < Q::AT_ONCE && known.due.is_some_and(|due| due <= now) {
+            if in_flight.len() < Q::MAX_CONCURRENT && known.due.is_some_and(|due| due <= now) {
                 known.due = None;
                 let answer = ask(Arc::clone(question));
                 let question = Arc::clone(question);
-                asked.push(async move { (answer.await, question) });
+                in_flight.push(async move { (answer.await, question) });
             }
         }
         publish(&known, &answers);
         metrics.failing(Q::KIND, known.values().filter(|known| known.failures > 0).count());
         // At the concurrency limit, the next fetch starts when another one completes.
-        let next = known.values().filter_map(|known| known.due).min().filter(|_| asked.len() < Q::AT_ONCE);
+        let next = known.values().filter_map(|known| known.due).min().filter(|_| in_flight.len() < Q::MAX_CONCURRENT);
         tokio::select! {
             () = stop.cancelled() => return,
             () = changed(&mut wanted) => {}
             () = sleep_until(next) => {}
-            Some((answer, question)) = asked.next() => {
-                metrics.asked(Q::KIND, answer.is_ok());
+            Some((answer, question)) = in_flight.next() => {
+                metrics.requests(Q::KIND, answer.is_ok());
                 // The result is dropped if the request is no longer wanted.
                 if let Some(known) = known.get_mut(&question) {
                     let error = answer.as_ref().err().map(ToString::to_string);
                     let was_good = known.is_good() && !known.is_inherited;
-                    known.heard(answer, Instant::now());
-                    tell::<Q>(&question, error, was_good, known);
+                    known.record(answer, Instant::now());
+                    log_result::<Q>(&question, error, was_good, known);
                 }
             }
         }
@@ -194,11 +194,15 @@ pub async fn run<Q: Question, F: Future<Output = Result<Q::Found, Failure>> + Se
 }
 
 /// Syncs `known` with `wanted`: drops obsolete requests and adds new ones.
-fn follow<Q: Question>(known: &mut BTreeMap<Arc<Q>, Known<Q::Found>>, wanted: &BTreeSet<Arc<Q>>, now: Instant) {
+fn sync_requests<Q: FetchRequest>(
+    known: &mut BTreeMap<Arc<Q>, FetchState<Q::Found>>,
+    wanted: &BTreeSet<Arc<Q>>,
+    now: Instant,
+) {
     let with_answer = |question: &Arc<Q>| {
         let mut before = known.iter().filter(|(before, _)| question.replaces(before));
         let answer = before.find_map(|(_, known)| known.answer.clone().filter(Result::is_ok));
-        (Arc::clone(question), Known::new(answer, now))
+        (Arc::clone(question), FetchState::new(answer, now))
     };
     let new: Vec<_> = wanted.iter().filter(|question| !known.contains_key(*question)).map(with_answer).collect();
     known.retain(|question, _| wanted.contains(question));
@@ -206,7 +210,7 @@ fn follow<Q: Question>(known: &mut BTreeMap<Arc<Q>, Known<Q::Found>>, wanted: &B
 }
 
 /// Logs the result of a fetch: every failure, but a success only if there was no good result before.
-fn tell<Q: Question>(question: &Q, error: Option<String>, was_good: bool, known: &Known<Q::Found>) {
+fn log_result<Q: FetchRequest>(question: &Q, error: Option<String>, was_good: bool, known: &FetchState<Q::Found>) {
     let (kind, url) = (Q::KIND, question.url());
     let Some(error) = error else {
         if !was_good {
@@ -224,15 +228,15 @@ fn tell<Q: Question>(question: &Q, error: Option<String>, was_good: bool, known:
 }
 
 /// Publishes the current results, if they have changed.
-fn publish<Q: Question>(known: &BTreeMap<Arc<Q>, Known<Q::Found>>, answers: &watch::Sender<Arc<Externals>>) {
+fn publish<Q: FetchRequest>(known: &BTreeMap<Arc<Q>, FetchState<Q::Found>>, answers: &watch::Sender<Arc<Externals>>) {
     let found = known.iter().filter_map(|(question, known)| Some((Arc::clone(question), known.answer.clone()?)));
     let newer: BTreeMap<_, _> = found.collect();
     answers.send_if_modified(|current| {
         let mut next = Externals::clone(current);
-        let told = Q::told(&mut next);
-        let differs = *told != newer;
+        let results = Q::results_in(&mut next);
+        let differs = *results != newer;
         if differs {
-            *told = newer;
+            *results = newer;
             *current = Arc::new(next);
         }
         differs
@@ -249,19 +253,19 @@ mod tests {
         Arc::new(Issuer { url: url.into(), authorities: authorities.into() })
     }
 
-    fn passing() -> Failure {
-        Failure::Transient("no route to host".to_owned())
+    fn transient_error() -> FetchError {
+        FetchError::Transient("no route to host".to_owned())
     }
 
     #[test]
-    fn a_good_answer_stays_while_its_source_is_down() {
+    fn last_good_fetch_result_survives_failures() {
         let now = Instant::now();
-        let mut known = Known::new(None, now);
-        known.heard(Err(passing()), now);
+        let mut known = FetchState::new(None, now);
+        known.record(Err(transient_error()), now);
         assert_eq!(known.answer, Some(Err("no route to host".into())));
-        known.heard(Ok(1), now);
+        known.record(Ok(1), now);
         for failures in 1..5 {
-            known.heard(Err(Failure::Permanent("gone".to_owned())), now);
+            known.record(Err(FetchError::Permanent("gone".to_owned())), now);
             assert_eq!((&known.answer, known.failures), (&Some(Ok(Arc::new(1))), failures));
         }
         let wait = known.due.unwrap() - now;
@@ -269,28 +273,28 @@ mod tests {
     }
 
     #[test]
-    fn a_question_that_replaces_another_has_its_answer_until_its_own_is_clear() {
+    fn inherited_result_is_dropped_on_permanent_or_third_failure() {
         let now = Instant::now();
-        let asked = |failures: &[Failure]| {
-            let mut known = BTreeMap::from([(issuer("a", "old"), Known::new(None, now))]);
-            known.get_mut(&issuer("a", "old")).unwrap().heard(Ok(Default::default()), now);
-            follow(&mut known, &[issuer("a", "new"), issuer("b", "")].into(), now);
+        let asked = |failures: &[FetchError]| {
+            let mut known = BTreeMap::from([(issuer("a", "old"), FetchState::new(None, now))]);
+            known.get_mut(&issuer("a", "old")).unwrap().record(Ok(Default::default()), now);
+            sync_requests(&mut known, &[issuer("a", "new"), issuer("b", "")].into(), now);
             assert!(known[&issuer("b", "")].answer.is_none() && known.len() == 2);
             let mut known = known.remove(&issuer("a", "new")).unwrap();
-            failures.iter().for_each(|failure| known.heard(Err(failure.clone()), now));
+            failures.iter().for_each(|failure| known.record(Err(failure.clone()), now));
             known.is_good()
         };
         assert!(asked(&[]));
-        assert!(asked(&[passing(), passing()]));
-        assert!(!asked(&[passing(), passing(), passing()]));
-        assert!(!asked(&[Failure::Permanent("403".to_owned())]));
+        assert!(asked(&[transient_error(), transient_error()]));
+        assert!(!asked(&[transient_error(), transient_error(), transient_error()]));
+        assert!(!asked(&[FetchError::Permanent("403".to_owned())]));
     }
 
     #[test]
     fn retry_after_postpones_the_next_fetch() {
         let (now, wait) = (Instant::now(), Duration::from_secs(90));
-        let mut known = Known::<()>::new(None, now);
-        known.heard(Err(Failure::Throttled("429".to_owned(), wait)), now);
+        let mut known = FetchState::<()>::new(None, now);
+        known.record(Err(FetchError::Throttled("429".to_owned(), wait)), now);
         assert_eq!(known.due, Some(now + wait));
     }
 }

@@ -16,8 +16,8 @@ use hyper_util::rt::TokioExecutor;
 use tokio_rustls::rustls::ClientConfig;
 use tower::ServiceExt as _;
 
-use super::Failure;
-use crate::tls::client::cause;
+use super::FetchError;
+use crate::tls::client::root_cause;
 
 /// How long connecting may take.
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -32,13 +32,19 @@ pub(super) async fn send(
     url: &str,
     tls: &ClientConfig,
     mut request: Request<Empty<Bytes>>,
-) -> Result<Response<Incoming>, Failure> {
+) -> Result<Response<Incoming>, FetchError> {
     let proxy = Matcher::builder().all(url).build().intercept(request.uri());
     let Some(proxy) = proxy.filter(|proxy| matches!(proxy.uri().scheme_str(), Some("http" | "https"))) else {
-        return Err(Failure::Permanent("the agent's HTTPS_PROXY or HTTP_PROXY is not an http or https URL".to_owned()));
+        return Err(FetchError::Permanent(
+            "the agent's HTTPS_PROXY or HTTP_PROXY is not an http or https URL".to_owned(),
+        ));
     };
     let failed = |error: &(dyn std::error::Error + 'static)| {
-        Failure::Transient(format!("{} (through the proxy {})", cause(error), proxy.uri().host().unwrap_or_default()))
+        FetchError::Transient(format!(
+            "{} (through the proxy {})",
+            root_cause(error),
+            proxy.uri().host().unwrap_or_default()
+        ))
     };
     let mut connector = HttpConnector::new();
     connector.enforce_http(false);
@@ -72,7 +78,7 @@ mod tests {
     use crate::tls::client::{Trust, client};
 
     #[tokio::test]
-    async fn the_proxy_gets_the_target_and_the_login() {
+    async fn http_proxy_gets_the_target_and_basic_credentials() {
         let tls = client(Trust::Authorities(RootCertStore::empty()), None, &[]).unwrap();
         for (url, first_line) in [
             ("https://issuer.example/a", "connect issuer.example:443 "),

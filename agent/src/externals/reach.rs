@@ -13,11 +13,11 @@ use tower::Service;
 
 /// Where the agent may fetch from.
 #[derive(Clone, Debug)]
-pub(super) struct Limits {
+pub(super) struct FetchLimits {
     /// For the host that a policy names.
-    pub(super) named: Reach,
+    pub(super) named: AllowedAddresses,
     /// For other hosts, which are reached by redirect.
-    pub(super) redirects: Reach,
+    pub(super) redirects: AllowedAddresses,
     /// The registries, as `host` or `host:port`, that may be spoken to in plain text.
     pub(super) insecure_registries: Vec<String>,
     /// The HTTP proxies that requests go through.
@@ -26,7 +26,7 @@ pub(super) struct Limits {
 
 /// Which addresses a request may go to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Reach {
+pub(super) enum AllowedAddresses {
     /// Any.
     Anywhere,
     /// Public internet addresses.
@@ -41,9 +41,9 @@ pub(super) enum Reach {
     Loopback,
 }
 
-impl Reach {
+impl AllowedAddresses {
     /// Where a registry at `ip` may send the agent for blobs and tokens: no closer to the agent than it is itself.
-    pub(super) fn beside(ip: IpAddr) -> Self {
+    pub(super) fn for_registry_at(ip: IpAddr) -> Self {
         match (is_public(ip), is_loopback(ip)) {
             (true, _) => Self::Public,
             (false, false) => Self::Remote,
@@ -83,7 +83,7 @@ impl Reach {
 ///
 /// # Errors
 /// Why it isn't.
-pub(super) fn check(reaches: &[Reach], ip: IpAddr) -> Result<(), String> {
+pub(super) fn check(reaches: &[AllowedAddresses], ip: IpAddr) -> Result<(), String> {
     reaches.iter().try_for_each(|reach| reach.check(ip))
 }
 
@@ -132,11 +132,11 @@ fn is_public_v6(ip: Ipv6Addr) -> bool {
 #[derive(Clone, Debug)]
 pub(super) struct Resolver {
     system: GaiResolver,
-    reaches: Vec<Reach>,
+    reaches: Vec<AllowedAddresses>,
 }
 
 impl Resolver {
-    pub(super) fn new(reaches: &[Reach]) -> Self {
+    pub(super) fn new(reaches: &[AllowedAddresses]) -> Self {
         Self { system: GaiResolver::new(), reaches: reaches.to_vec() }
     }
 }
@@ -166,14 +166,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn in_a_cluster_a_policy_names_neither_the_agents_pod_nor_a_metadata_service() {
-        let allows = |address: &str| Reach::Remote.check(address.parse().unwrap()).is_ok();
+    fn remote_addresses_exclude_loopback_and_cloud_metadata() {
+        let allows = |address: &str| AllowedAddresses::Remote.check(address.parse().unwrap()).is_ok();
         assert_eq!(["127.0.0.1", "0.0.0.0", "::ffff:127.0.0.1", "169.254.169.254"].map(allows), [false; 4]);
         assert_eq!(["10.96.0.7", "93.184.216.34"].map(allows), [true; 2]);
     }
 
     #[test]
-    fn what_belongs_to_no_host_of_the_internet_is_private() {
+    fn special_purpose_ip_ranges_are_not_public() {
         for (ip, public) in [
             ("8.8.8.8", true),
             ("172.32.0.1", true),

@@ -15,10 +15,10 @@ use tokio_util::io::ReaderStream;
 use tokio_util::sync::CancellationToken;
 use tracing::{error, warn};
 
-use super::store::Store;
+use super::store::ModuleStore;
 use crate::program::tasks::Tasks;
-use crate::tls::http::Encrypted;
-use crate::tls::material::{MaterialError, Peers, keep_fresh};
+use crate::tls::http::TlsListener;
+use crate::tls::material::{ClientCertPolicy, TlsFilesError, load_and_watch};
 
 /// The server's name in error messages.
 const SERVER: &str = "the Wasm module server";
@@ -28,26 +28,25 @@ const SERVER: &str = "the Wasm module server";
 /// # Errors
 /// When the certificates can't be used as they are now.
 pub(super) fn serve(
-    store: Store,
+    store: ModuleStore,
     listener: TcpListener,
     certificates: Option<PathBuf>,
     tasks: &Tasks,
     stop: &CancellationToken,
-) -> Result<(), MaterialError> {
+) -> Result<(), TlsFilesError> {
     let router = Router::new().route("/{file}", get(module)).with_state(store);
     let ended = stop.clone().cancelled_owned();
     let Some(certificates) = certificates else {
-        tasks.essential(
-            SERVER,
-            async move { report(axum::serve(listener, router).with_graceful_shutdown(ended).await) },
-        );
+        tasks.spawn_essential(SERVER, async move {
+            report(axum::serve(listener, router).with_graceful_shutdown(ended).await)
+        });
         return Ok(());
     };
-    let (current, refresh) = keep_fresh(certificates, watch::channel(Peers::OfOurAuthority).1, stop.clone())?;
-    tasks.essential("certificate reloader", refresh);
+    let (current, refresh) = load_and_watch(certificates, watch::channel(ClientCertPolicy::Required).1, stop.clone())?;
+    tasks.spawn_essential("certificate reloader", refresh);
     let stop = stop.clone();
-    tasks.essential(SERVER, async move {
-        report(match Encrypted::new(listener, current, &stop) {
+    tasks.spawn_essential(SERVER, async move {
+        report(match TlsListener::new(listener, current, &stop) {
             Ok(encrypted) => axum::serve(encrypted, router).with_graceful_shutdown(ended).await,
             Err(error) => Err(error),
         });
@@ -61,7 +60,7 @@ fn report(served: std::io::Result<()>) {
     }
 }
 
-async fn module(State(store): State<Store>, Path(file): Path<String>) -> Response {
+async fn module(State(store): State<ModuleStore>, Path(file): Path<String>) -> Response {
     let sha256 =
         file.strip_suffix(".wasm").filter(|name| name.len() == 64 && name.bytes().all(|it| it.is_ascii_hexdigit()));
     let Some(sha256) = sha256 else { return StatusCode::NOT_FOUND.into_response() };

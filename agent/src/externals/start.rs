@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use gateway_shared::config::MODULE_PORT;
-use gateway_shared::resources::externals::{Externals, Wanted};
+use gateway_shared::resources::externals::{Externals, FetchRequests};
 use gateway_shared::resources::questions::{Issuer, ModuleSource};
 use gateway_shared::values::http_proxy::HttpProxies;
 use tokio::net::TcpListener;
@@ -14,10 +14,10 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::metrics::ExternalsMetrics;
-use super::modules::Fetcher;
-use super::reach::{Limits, Reach};
-use super::store::Store;
-use super::{Failure, discovery, run, server};
+use super::modules::ModuleFetcher;
+use super::reach::{AllowedAddresses, FetchLimits};
+use super::store::ModuleStore;
+use super::{FetchError, discovery, run, server};
 use crate::metrics::Metrics;
 use crate::program::sockets;
 use crate::program::tasks::Tasks;
@@ -65,38 +65,42 @@ impl ExternalsSettings {
 pub fn start(
     settings: &ExternalsSettings,
     (listener, certificates): (TcpListener, Option<PathBuf>),
-    wanted: &watch::Receiver<Arc<Wanted>>,
+    wanted: &watch::Receiver<Arc<FetchRequests>>,
     metrics: &Metrics,
     tasks: &Tasks,
     stop: &CancellationToken,
 ) -> anyhow::Result<watch::Receiver<Arc<Externals>>> {
     let ExternalsSettings { modules, address: _, allow_private_redirects, in_cluster, insecure_registries } = settings;
     let metrics = metrics.with_registry(ExternalsMetrics::new);
-    let limits = Limits {
-        named: if *in_cluster && !allow_private_redirects { Reach::Remote } else { Reach::Anywhere },
-        redirects: if *allow_private_redirects { Reach::Anywhere } else { Reach::Public },
+    let limits = FetchLimits {
+        named: if *in_cluster && !allow_private_redirects {
+            AllowedAddresses::Remote
+        } else {
+            AllowedAddresses::Anywhere
+        },
+        redirects: if *allow_private_redirects { AllowedAddresses::Anywhere } else { AllowedAddresses::Public },
         insecure_registries: insecure_registries.clone(),
         proxies: HttpProxies::from_variables(|name| std::env::var(name).ok()),
     };
-    let (tell, answers) = watch::channel(Arc::default());
+    let (sender, answers) = watch::channel(Arc::default());
 
     let of_issuers = limits.clone();
     let ask = move |issuer: Arc<Issuer>| {
         let limits = of_issuers.clone();
-        async move { discovery::ask(&issuer, &limits).await }
+        async move { discovery::discover(&issuer, &limits).await }
     };
-    let asking = run(wanted.clone(), tell.clone(), ask, metrics.clone(), stop.clone());
-    tasks.essential("OIDC discovery", asking);
+    let asking = run(wanted.clone(), sender.clone(), ask, metrics.clone(), stop.clone());
+    tasks.spawn_essential("OIDC discovery", asking);
 
     let folder = modules.as_deref().context("HOME is not set: pass a directory with --state-dir");
-    let fetcher = match folder.and_then(Store::open) {
+    let fetcher = match folder.and_then(ModuleStore::open) {
         Ok(store) => {
             metrics.modules(store.count());
             server::serve(store.clone(), listener, certificates, tasks, stop)?;
-            Ok(Fetcher { store, limits, metrics: metrics.clone() })
+            Ok(ModuleFetcher { store, limits, metrics: metrics.clone() })
         }
         // Only Wasm fetches fail; the rest of the agent keeps working.
-        Err(error) => Err(Failure::Permanent(format!("the agent has no directory for Wasm modules: {error:#}"))),
+        Err(error) => Err(FetchError::Permanent(format!("the agent has no directory for Wasm modules: {error:#}"))),
     };
     let fetcher = Arc::new(fetcher);
     let fetch = move |source: Arc<ModuleSource>| {
@@ -108,6 +112,6 @@ pub fn start(
             }
         }
     };
-    tasks.essential("Wasm module downloader", run(wanted.clone(), tell, fetch, metrics, stop.clone()));
+    tasks.spawn_essential("Wasm module downloader", run(wanted.clone(), sender, fetch, metrics, stop.clone()));
     Ok(answers)
 }

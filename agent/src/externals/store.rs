@@ -15,42 +15,42 @@ use super::http::hexadecimal;
 use crate::program::private_files::{private_folder, replace};
 
 /// The maximum total size of the modules, in bytes, as in Envoy Gateway.
-const ROOM: u64 = 1024 * 1024 * 1024;
+const CAPACITY: u64 = 1024 * 1024 * 1024;
 /// A module used within this time isn't evicted. Needed modules are looked up, and so touched, every half hour.
 const IN_USE: Duration = Duration::from_hours(1);
 
 /// An index entry that is unused for this long is removed.
-const REMEMBERED: Duration = Duration::from_hours(30 * 24);
+const INDEX_RETENTION: Duration = Duration::from_hours(30 * 24);
 
 /// The subfolder of the index.
-const ANSWERS: &str = "answers";
+const INDEX_FOLDER: &str = "answers";
 
 /// A folder of modules. Several agents may use the same one.
 #[derive(Clone, Debug)]
-pub(super) struct Store {
+pub(super) struct ModuleStore {
     folder: PathBuf,
-    room: u64,
+    capacity: u64,
 }
 
 /// A cached module.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Kept {
+pub(super) struct CachedModule {
     /// Its SHA-256.
     pub(super) sha256: String,
     /// The SHA-256 of the image it came from.
     pub(super) image_sha256: Option<String>,
 }
 
-impl Store {
+impl ModuleStore {
     /// Opens the store in `folder`, creating the folder if it is missing.
     ///
     /// # Errors
     /// When the folder can't be created or read.
     pub(super) fn open(folder: &Path) -> anyhow::Result<Self> {
-        private_folder(&folder.join(ANSWERS))?;
+        private_folder(&folder.join(INDEX_FOLDER))?;
         private_folder(folder)?;
-        let store = Self { folder: folder.to_owned(), room: ROOM };
-        store.forget_answers()?;
+        let store = Self { folder: folder.to_owned(), capacity: CAPACITY };
+        store.prune_index()?;
         Ok(store)
     }
 
@@ -59,30 +59,30 @@ impl Store {
         self.folder.join(format!("{sha256}.wasm"))
     }
 
-    /// The module for `question`, if it is still cached. Marks it as used.
-    pub(super) fn find(&self, question: &str) -> Option<Kept> {
-        let answer = self.folder.join(ANSWERS).join(question);
-        let kept: Kept = serde_json::from_slice(&fs::read(&answer).ok()?).ok()?;
-        for file in [self.file(&kept.sha256), answer] {
+    /// The module for `key`, if it is still cached. Marks it as used.
+    pub(super) fn find(&self, key: &str) -> Option<CachedModule> {
+        let answer = self.folder.join(INDEX_FOLDER).join(key);
+        let cached: CachedModule = serde_json::from_slice(&fs::read(&answer).ok()?).ok()?;
+        for file in [self.file(&cached.sha256), answer] {
             // If its modification time can't be set, it may be evicted earlier but is still usable.
             let _ = File::options().append(true).open(file).ok()?.set_modified(SystemTime::now());
         }
-        Some(kept)
+        Some(cached)
     }
 
-    /// Records in the index that `kept` is the module for `question`.
+    /// Records in the index that `cached` is the module for `key`.
     ///
     /// # Errors
     /// When it can't be written.
-    pub(super) fn remember(&self, question: &str, kept: &Kept) -> anyhow::Result<()> {
-        replace(&self.folder.join(ANSWERS), question, &serde_json::to_vec(kept)?)
+    pub(super) fn index(&self, key: &str, cached: &CachedModule) -> anyhow::Result<()> {
+        replace(&self.folder.join(INDEX_FOLDER), key, &serde_json::to_vec(cached)?)
     }
 
     /// A temporary file for a download in progress. It is deleted on drop.
     ///
     /// # Errors
     /// When it can't be created.
-    pub(super) fn begin(&self) -> io::Result<NamedTempFile> {
+    pub(super) fn temporary_file(&self) -> io::Result<NamedTempFile> {
         NamedTempFile::new_in(&self.folder)
     }
 
@@ -90,13 +90,13 @@ impl Store {
     ///
     /// # Errors
     /// When there is no room for it, or it can't be written.
-    pub(super) fn keep(&self, mut module: NamedTempFile) -> io::Result<String> {
+    pub(super) fn insert(&self, mut module: NamedTempFile) -> io::Result<String> {
         module.flush()?;
         let mut digest = Digest(Context::new(&SHA256));
         let length = io::copy(&mut module.reopen()?, &mut digest)?;
         let sha256 = hexadecimal(digest.0.finish().as_ref());
         self.make_room(length)?;
-        self.forget_answers()?;
+        self.prune_index()?;
         module.persist(self.file(&sha256))?;
         Ok(sha256)
     }
@@ -120,11 +120,11 @@ impl Store {
         Ok(found)
     }
 
-    fn forget_answers(&self) -> io::Result<()> {
-        for entry in fs::read_dir(self.folder.join(ANSWERS))? {
+    fn prune_index(&self) -> io::Result<()> {
+        for entry in fs::read_dir(self.folder.join(INDEX_FOLDER))? {
             let entry = entry?;
             let needed = entry.metadata().and_then(|metadata| metadata.modified());
-            if needed.is_ok_and(|needed| needed.elapsed().is_ok_and(|ago| ago > REMEMBERED)) {
+            if needed.is_ok_and(|needed| needed.elapsed().is_ok_and(|ago| ago > INDEX_RETENTION)) {
                 // Another agent may have done so already.
                 let _ = fs::remove_file(entry.path());
             }
@@ -138,7 +138,7 @@ impl Store {
         let mut taken: u64 = modules.iter().map(|(_, length, _)| length).sum();
         let now = SystemTime::now();
         for (needed, of_module, path) in modules {
-            if taken.saturating_add(length) <= self.room {
+            if taken.saturating_add(length) <= self.capacity {
                 return Ok(());
             }
             if now.duration_since(needed).is_ok_and(|ago| ago > IN_USE) {
@@ -146,13 +146,13 @@ impl Store {
                 taken = taken.saturating_sub(of_module);
             }
         }
-        if taken.saturating_add(length) <= self.room {
+        if taken.saturating_add(length) <= self.capacity {
             return Ok(());
         }
         Err(io::Error::other(format!(
             "the Wasm cache is full: modules in use take {} of {} MiB",
             taken >> 20,
-            self.room >> 20
+            self.capacity >> 20
         )))
     }
 }
@@ -175,30 +175,30 @@ impl io::Write for Digest {
 mod tests {
     use super::*;
 
-    fn keep(store: &Store, content: &str) -> io::Result<String> {
-        let mut module = store.begin()?;
+    fn keep(store: &ModuleStore, content: &str) -> io::Result<String> {
+        let mut module = store.temporary_file()?;
         module.write_all(content.as_bytes())?;
-        store.keep(module)
+        store.insert(module)
     }
 
     #[test]
-    fn a_module_is_found_by_its_question_as_long_as_it_is_there() {
+    fn cached_module_is_found_by_key_until_its_file_is_removed() {
         let folder = tempfile::tempdir().unwrap();
-        let store = Store::open(folder.path()).unwrap();
+        let store = ModuleStore::open(folder.path()).unwrap();
         let sha256 = keep(&store, "abc").unwrap();
         assert_eq!(sha256, "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad");
-        let kept = Kept { sha256: sha256.clone(), image_sha256: None };
+        let cached = CachedModule { sha256: sha256.clone(), image_sha256: None };
         assert_eq!(store.find("q"), None);
-        store.remember("q", &kept).unwrap();
-        assert_eq!(Store::open(folder.path()).unwrap().find("q"), Some(kept));
+        store.index("q", &cached).unwrap();
+        assert_eq!(ModuleStore::open(folder.path()).unwrap().find("q"), Some(cached));
         fs::remove_file(store.file(&sha256)).unwrap();
         assert_eq!((store.find("q"), store.count()), (None, 0));
     }
 
     #[test]
-    fn room_is_made_of_what_nobody_needs_and_nothing_else() {
+    fn full_module_cache_evicts_only_unused_modules() {
         let folder = tempfile::tempdir().unwrap();
-        let store = Store { room: 8, ..Store::open(folder.path()).unwrap() };
+        let store = ModuleStore { capacity: 8, ..ModuleStore::open(folder.path()).unwrap() };
         let (old, new) = (keep(&store, "old!").unwrap(), keep(&store, "new!").unwrap());
         assert!(keep(&store, "more").unwrap_err().to_string().contains("modules in use"));
         let long_ago = SystemTime::now() - 2 * IN_USE;

@@ -18,7 +18,7 @@ use tokio_util::either::Either;
 use crate::program::private_files;
 
 /// The maximum size of a response body, in bytes. A configuration of 20,000 routes is about 60 MB of JSON.
-const ANSWER_LIMIT: usize = 256 * 1024 * 1024;
+const MAX_RESPONSE_BYTES: usize = 256 * 1024 * 1024;
 
 /// Where one Envoy's admin interface listens: `127.0.0.1:19000`, or the path of a socket.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -156,7 +156,7 @@ impl AdminClient {
     async fn request(&self, method: Method, path: &str) -> Result<(StatusCode, Bytes), AdminError> {
         let request = format!("{method} {path}");
         match tokio::time::timeout(self.time_limit, self.exchange(method, path)).await {
-            Ok(Ok(answer)) => Ok(answer),
+            Ok(Ok(response)) => Ok(response),
             Ok(Err(cause)) => Err(AdminError::Unreachable {
                 address: self.address.clone(),
                 request,
@@ -178,7 +178,7 @@ impl AdminClient {
         let exchange = async {
             let response = sender.send_request(request).await?;
             let status = response.status();
-            let body = Limited::new(response.into_body(), ANSWER_LIMIT).collect().await?.to_bytes();
+            let body = Limited::new(response.into_body(), MAX_RESPONSE_BYTES).collect().await?.to_bytes();
             // Dropping the sender ends the connection.
             drop(sender);
             Ok((status, body))

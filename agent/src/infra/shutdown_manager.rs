@@ -31,9 +31,9 @@ const ADMIN: [SocketAddr; 2] = [
     SocketAddr::new(IpAddr::V6(Ipv6Addr::LOCALHOST), 19_000),
 ];
 /// How long Envoy may take to answer.
-const ANSWER_LIMIT: Duration = Duration::from_secs(5);
+const ADMIN_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often to check whether the drain is over.
-const PACE: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The file that marks the drain as over, and the directories it may be in: which is writable depends on the image.
 const READY_FILE: &str = "shutdown-ready";
 const FOLDERS: [&str; 2] = ["/tmp", "/dev/shm"];
@@ -82,14 +82,14 @@ pub fn manage(args: &ManagerArgs) -> anyhow::Result<()> {
         let timeout = args.ready_timeout;
         let router =
             Router::new().route("/healthz", get(|| async {})).route("/shutdown/ready", get(move || ready(timeout)));
-        say(&format!("shutdown manager listening on port {PORT}"));
+        log_line(&format!("shutdown manager listening on port {PORT}"));
         axum::serve(listener, router)
             .with_graceful_shutdown(async move {
                 tokio::select! {
                     _ = terminate.recv() => {}
                     _ = interrupt.recv() => {}
                 }
-                say("received a stop signal: finishing open requests");
+                log_line("received a stop signal: finishing open requests");
             })
             .await?;
         Ok(())
@@ -103,7 +103,7 @@ pub fn manage(args: &ManagerArgs) -> anyhow::Result<()> {
 pub fn shut_down(args: &ShutdownArgs) -> anyhow::Result<()> {
     runtime()?.block_on(async {
         let open = TcpStream::connect(&ADMIN[..]).await.and_then(|stream| stream.peer_addr());
-        drain(args, AdminClient::new(AdminAddress::Port(open.unwrap_or(ADMIN[0])), ANSWER_LIMIT)).await;
+        drain(args, AdminClient::new(AdminAddress::Port(open.unwrap_or(ADMIN[0])), ADMIN_TIMEOUT)).await;
         mark_ready()
     })
 }
@@ -121,17 +121,17 @@ async fn listen() -> anyhow::Result<TcpListener> {
 
 /// Answers once the drain is over.
 async fn ready(timeout: Duration) -> StatusCode {
-    say("Envoy is terminating: waiting for its connections to drain");
+    log_line("Envoy is terminating: waiting for its connections to drain");
     let waited = tokio::time::timeout(timeout, async {
         while !ready_files().any(|file| file.exists()) {
-            sleep(PACE).await;
+            sleep(POLL_INTERVAL).await;
         }
     });
     if waited.await.is_ok() {
-        say("drain complete: Envoy can stop");
+        log_line("drain complete: Envoy can stop");
         StatusCode::OK
     } else {
-        say("timed out waiting for the drain: Envoy stops anyway");
+        log_line("timed out waiting for the drain: Envoy stops anyway");
         StatusCode::INTERNAL_SERVER_ERROR
     }
 }
@@ -156,7 +156,7 @@ struct Drain<'a> {
 
 /// What to do next about a drain.
 #[derive(Debug, PartialEq, Eq)]
-enum Next {
+enum DrainStep {
     /// Make health checks fail; Envoy drains its listeners then too.
     FailHealthChecks,
     /// Check again later.
@@ -167,23 +167,27 @@ enum Next {
 
 impl Drain<'_> {
     /// The next step at `elapsed` after the start. `connections` is the number open, `None` if Envoy doesn't report it.
-    fn next(&mut self, elapsed: Duration, connections: Option<u64>) -> Next {
+    fn next(&mut self, elapsed: Duration, connections: Option<u64>) -> DrainStep {
         let args = self.args;
         if !self.failing && elapsed >= args.health_check_failure_delay {
             self.failing = true;
-            return Next::FailHealthChecks;
+            return DrainStep::FailHealthChecks;
         }
         if elapsed > args.drain_timeout {
-            return Next::Done("drain timeout reached with connections still open");
+            return DrainStep::Done("drain timeout reached with connections still open");
         }
         let few = connections.is_some_and(|open| open <= args.exit_at_connections);
-        if few && elapsed > args.min_drain_duration { Next::Done("connections are drained") } else { Next::Wait }
+        if few && elapsed > args.min_drain_duration {
+            DrainStep::Done("connections are drained")
+        } else {
+            DrainStep::Wait
+        }
     }
 }
 
 async fn drain(args: &ShutdownArgs, envoy: AdminClient) {
     let started = Instant::now();
-    say(&format!(
+    log_line(&format!(
         "draining for at least {} s and at most {} s",
         args.min_drain_duration.as_secs(),
         args.drain_timeout.as_secs()
@@ -192,21 +196,21 @@ async fn drain(args: &ShutdownArgs, envoy: AdminClient) {
         post(&envoy, "/drain_listeners?graceful&skip_exit").await;
     }
     let mut drain = Drain { args, failing: false };
-    let mut said = String::new();
+    let mut last_message = String::new();
     loop {
         let (open, words) = match connections(&envoy).await {
             Ok(Some(open)) => (Some(open), format!("{open} connections are open")),
             Ok(None) => (None, "Envoy has no listener yet".to_owned()),
             Err(words) => (None, words),
         };
-        if words != said {
-            say(&words);
-            said = words;
+        if words != last_message {
+            log_line(&words);
+            last_message = words;
         }
         match drain.next(started.elapsed(), open) {
-            Next::FailHealthChecks => post(&envoy, "/healthcheck/fail").await,
-            Next::Wait => sleep(PACE).await,
-            Next::Done(why) => return say(why),
+            DrainStep::FailHealthChecks => post(&envoy, "/healthcheck/fail").await,
+            DrainStep::Wait => sleep(POLL_INTERVAL).await,
+            DrainStep::Done(why) => return log_line(why),
         }
     }
 }
@@ -214,8 +218,8 @@ async fn drain(args: &ShutdownArgs, envoy: AdminClient) {
 async fn post(envoy: &AdminClient, path: &str) {
     match envoy.post(path).await {
         Ok((StatusCode::OK, _)) => {}
-        Ok((status, _)) => say(&format!("Envoy responded to {path} with {status}")),
-        Err(error) => say(&error.to_string()),
+        Ok((status, _)) => log_line(&format!("Envoy responded to {path} with {status}")),
+        Err(error) => log_line(&error.to_string()),
     }
 }
 
@@ -240,7 +244,7 @@ fn client_connections(stats: &Value) -> Option<u64> {
 }
 
 /// Logs a message. A hook's output is discarded, so a hook writes to the manager's stdout instead.
-fn say(words: &str) {
+fn log_line(words: &str) {
     let of_a_hook = std::env::var_os("KUBERNETES_SERVICE_HOST").is_some() && std::process::id() != 1;
     let manager = of_a_hook.then(|| std::fs::File::options().append(true).open("/proc/1/fd/1").ok()).flatten();
     // There is nowhere to report a failed write.
@@ -266,28 +270,28 @@ mod tests {
     }
 
     #[test]
-    fn it_drains_for_the_least_time_and_until_few_connections_are_open() {
+    fn drain_lasts_the_minimum_time_and_until_few_connections_or_timeout() {
         let args = args(0);
         let mut drain = Drain { args: &args, failing: false };
-        assert_eq!(drain.next(Duration::ZERO, Some(0)), Next::FailHealthChecks);
-        assert_eq!(drain.next(SECOND, Some(0)), Next::Wait);
-        assert_eq!(drain.next(SECOND * 11, Some(3)), Next::Wait);
-        assert_eq!(drain.next(SECOND * 11, None), Next::Wait);
-        assert_eq!(drain.next(SECOND * 12, Some(2)), Next::Done("connections are drained"));
-        assert!(matches!(drain.next(SECOND * 61, Some(9)), Next::Done(_)));
+        assert_eq!(drain.next(Duration::ZERO, Some(0)), DrainStep::FailHealthChecks);
+        assert_eq!(drain.next(SECOND, Some(0)), DrainStep::Wait);
+        assert_eq!(drain.next(SECOND * 11, Some(3)), DrainStep::Wait);
+        assert_eq!(drain.next(SECOND * 11, None), DrainStep::Wait);
+        assert_eq!(drain.next(SECOND * 12, Some(2)), DrainStep::Done("connections are drained"));
+        assert!(matches!(drain.next(SECOND * 61, Some(9)), DrainStep::Done(_)));
     }
 
     #[test]
-    fn health_checks_may_fail_later() {
+    fn health_checks_fail_only_after_the_configured_delay() {
         let args = args(5);
         let mut drain = Drain { args: &args, failing: false };
-        assert_eq!(drain.next(SECOND, Some(0)), Next::Wait);
-        assert_eq!(drain.next(SECOND * 5, Some(0)), Next::FailHealthChecks);
-        assert_eq!(drain.next(SECOND * 5, Some(0)), Next::Wait);
+        assert_eq!(drain.next(SECOND, Some(0)), DrainStep::Wait);
+        assert_eq!(drain.next(SECOND * 5, Some(0)), DrainStep::FailHealthChecks);
+        assert_eq!(drain.next(SECOND * 5, Some(0)), DrainStep::Wait);
     }
 
     #[test]
-    fn only_connections_of_clients_count() {
+    fn connection_count_excludes_admin_probe_and_worker_stats() {
         let stats = serde_json::json!({"stats": [
             {"name": "listener.0.0.0.0_10080.downstream_cx_active", "value": 3},
             {"name": "listener.[__]_10443.downstream_cx_active", "value": 4},

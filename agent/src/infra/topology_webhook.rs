@@ -29,8 +29,8 @@ use tokio_util::task::TaskTracker;
 
 use crate::metrics::Metrics;
 use crate::program::sockets;
-use crate::tls::http::Encrypted;
-use crate::tls::material::{Peers, keep_fresh};
+use crate::tls::http::TlsListener;
+use crate::tls::material::{ClientCertPolicy, load_and_watch};
 
 /// The port it listens on, as in the webhook configuration.
 const PORT: u16 = 9443;
@@ -41,7 +41,7 @@ const ZONE: &str = "topology.kubernetes.io/zone";
 
 /// The metric labels for the result of one Binding.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Event {
+struct ResultLabels {
     status: &'static str,
 }
 
@@ -49,7 +49,7 @@ struct Event {
 #[derive(Clone)]
 pub struct TopologyWebhook {
     client: Client,
-    events: Family<Event, Counter>,
+    events: Family<ResultLabels, Counter>,
 }
 
 impl TopologyWebhook {
@@ -79,38 +79,39 @@ impl TopologyWebhook {
             .await
             .with_context(|| format!("can't listen on port {PORT}"))?;
         // The API server presents no client certificate, and neither requests nor responses hold secrets.
-        let (current, refresh) = keep_fresh(certificates, watch::channel(Peers::Anyone).1, stop.clone())?;
+        let (current, refresh) =
+            load_and_watch(certificates, watch::channel(ClientCertPolicy::NotRequested).1, stop.clone())?;
         tasks.spawn(refresh);
         let router = Router::new().route(PATH, post(inject)).with_state(self);
-        let encrypted = Encrypted::new(listener, current, &stop)?;
+        let encrypted = TlsListener::new(listener, current, &stop)?;
         axum::serve(encrypted, router).with_graceful_shutdown(stop.cancelled_owned()).await?;
         Ok(())
     }
 
     /// The zone of the Binding's target node, if the pod is a proxy; otherwise the reason to skip it.
-    async fn zone(&self, request: &AdmissionRequest<DynamicObject>) -> Result<String, Skipped> {
-        let binding = request.object.as_ref().ok_or(Skipped::NoAction)?;
+    async fn zone(&self, request: &AdmissionRequest<DynamicObject>) -> Result<String, SkipReason> {
+        let binding = request.object.as_ref().ok_or(SkipReason::NoAction)?;
         let node = binding.data.pointer("/target/name").and_then(Value::as_str).filter(|node| !node.is_empty());
-        let (Some(node), Some(namespace)) = (node, &request.namespace) else { return Err(Skipped::NoAction) };
+        let (Some(node), Some(namespace)) = (node, &request.namespace) else { return Err(SkipReason::NoAction) };
         let failed = |what: &str, error: &kube::Error| {
             tracing::warn!(pod = request.name, node, %error, "can't set a proxy's zone: can't get {what}");
-            Skipped::Failed
+            SkipReason::Failed
         };
         let pods = Api::<Pod>::namespaced(self.client.clone(), namespace);
         let pod = pods.get_metadata(&request.name).await.map_err(|error| failed("its pod", &error))?;
         let label = |name: &str| pod.metadata.labels.as_ref()?.get(name).map(String::as_str);
         if !is_proxy(label) {
-            return Err(Skipped::NoAction);
+            return Err(SkipReason::NoAction);
         }
         let nodes = Api::<Node>::all(self.client.clone());
         let node = nodes.get_metadata(node).await.map_err(|error| failed("its node", &error))?;
-        node.metadata.labels.and_then(|mut labels| labels.remove(ZONE)).ok_or(Skipped::NoAction)
+        node.metadata.labels.and_then(|mut labels| labels.remove(ZONE)).ok_or(SkipReason::NoAction)
     }
 }
 
 /// Why nothing is injected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Skipped {
+enum SkipReason {
     /// There is nothing to do.
     NoAction,
     /// Something could not be looked up.
@@ -130,10 +131,10 @@ async fn inject(State(webhook): State<TopologyWebhook>, body: Bytes) -> Result<i
             response = response.with_patch(patch).map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
             "success"
         }
-        Err(Skipped::NoAction) => "no_action",
-        Err(Skipped::Failed) => "failure",
+        Err(SkipReason::NoAction) => "no_action",
+        Err(SkipReason::Failed) => "failure",
     };
-    webhook.events.get_or_create(&Event { status }).inc();
+    webhook.events.get_or_create(&ResultLabels { status }).inc();
     let answer = serde_json::to_vec(&response.into_review()).map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
     Ok(([(header::CONTENT_TYPE, "application/json")], answer))
 }
@@ -160,7 +161,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn annotations_that_are_there_stay() {
+    fn zone_patch_keeps_existing_annotations() {
         assert_eq!(
             patch(true, "a"),
             json!([{"op": "add", "path": "/metadata/annotations/topology.kubernetes.io~1zone", "value": "\"a\""}])
@@ -172,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn only_proxies_are_told() {
+    fn pod_is_a_proxy_only_with_fleet_and_owner_labels() {
         let pod = |owner: &'static str| {
             move |name: &str| match name {
                 "app.kubernetes.io/component" => Some("proxy"),

@@ -12,7 +12,7 @@ use k8s_openapi::jiff::Timestamp;
 
 /// The election record in a Lease.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Record {
+pub(super) struct LeaseRecord {
     /// Who holds it; empty when it was given back.
     pub(super) holder: String,
     /// For how long it is good, in seconds.
@@ -25,7 +25,7 @@ pub(super) struct Record {
     pub(super) transitions: i32,
 }
 
-impl Record {
+impl LeaseRecord {
     /// Reads the record from `spec`. The fields for coordinated leader election, a different protocol, are ignored.
     pub(super) fn read(spec: &LeaseSpec) -> Self {
         let LeaseSpec {
@@ -63,11 +63,11 @@ impl Record {
 
 /// What is to be done.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Step {
+pub(super) enum LeaseAction {
     /// There is no Lease: make it.
-    Create(Record),
+    Create(LeaseRecord),
     /// The lease is ours, released or expired: write this, unless the Lease has changed since it was read.
-    Update(Record),
+    Update(LeaseRecord),
     /// Somebody else holds it.
     Wait,
 }
@@ -77,61 +77,61 @@ pub(super) enum Step {
 pub(super) struct Elector {
     identity: String,
     seconds: i32,
-    seen: Option<(Record, Instant)>,
+    observed: Option<(LeaseRecord, Instant)>,
 }
 
 impl Elector {
     /// A candidate that hasn't observed the Lease yet.
     pub(super) fn new(identity: &str, duration: Duration) -> Self {
         let seconds = i32::try_from(duration.as_secs()).unwrap_or(i32::MAX).max(1);
-        Self { identity: identity.to_owned(), seconds, seen: None }
+        Self { identity: identity.to_owned(), seconds, observed: None }
     }
 
     /// Whether the lease was ours when we last looked.
     pub(super) fn holds(&self) -> bool {
-        self.seen.as_ref().is_some_and(|(record, _)| record.holder == self.identity)
+        self.observed.as_ref().is_some_and(|(record, _)| record.holder == self.identity)
     }
 
     /// Who held it when we last looked.
     pub(super) fn holder(&self) -> Option<&str> {
-        self.seen.as_ref().map(|(record, _)| record.holder.as_str()).filter(|holder| !holder.is_empty())
+        self.observed.as_ref().map(|(record, _)| record.holder.as_str()).filter(|holder| !holder.is_empty())
     }
 
     /// The next step for the Lease that was `found` at `now`. `wall` is the wall-clock time.
-    pub(super) fn next(&mut self, found: Option<Record>, now: Instant, wall: Timestamp) -> Step {
+    pub(super) fn next(&mut self, found: Option<LeaseRecord>, now: Instant, wall: Timestamp) -> LeaseAction {
         let Some(found) = found else {
-            self.seen = None;
-            return Step::Create(self.claim(wall, wall, 0));
+            self.observed = None;
+            return LeaseAction::Create(self.claim(wall, wall, 0));
         };
-        if self.seen.as_ref().is_none_or(|(seen, _)| *seen != found) {
-            self.seen = Some((found.clone(), now));
+        if self.observed.as_ref().is_none_or(|(seen, _)| *seen != found) {
+            self.observed = Some((found.clone(), now));
         }
-        let since = self.seen.as_ref().map_or(now, |(_, since)| *since);
+        let since = self.observed.as_ref().map_or(now, |(_, since)| *since);
         let good_for = Duration::from_secs(u64::try_from(found.seconds).unwrap_or(0));
         if found.holder == self.identity {
-            Step::Update(self.claim(found.acquired.unwrap_or(wall), wall, found.transitions))
+            LeaseAction::Update(self.claim(found.acquired.unwrap_or(wall), wall, found.transitions))
         } else if found.holder.is_empty() || now.duration_since(since) >= good_for {
-            Step::Update(self.claim(wall, wall, found.transitions.saturating_add(1)))
+            LeaseAction::Update(self.claim(wall, wall, found.transitions.saturating_add(1)))
         } else {
-            Step::Wait
+            LeaseAction::Wait
         }
     }
 
     /// The record that renews the lease without reading it first; `None` when it isn't ours.
-    pub(super) fn renewal(&self, wall: Timestamp) -> Option<Record> {
-        let (record, _) = self.seen.as_ref().filter(|_| self.holds())?;
+    pub(super) fn renewal(&self, wall: Timestamp) -> Option<LeaseRecord> {
+        let (record, _) = self.observed.as_ref().filter(|_| self.holds())?;
         Some(self.claim(record.acquired.unwrap_or(wall), wall, record.transitions))
     }
 
     /// Notes that `record` was written at `now`.
-    pub(super) fn wrote(&mut self, record: Record, now: Instant) {
-        self.seen = Some((record, now));
+    pub(super) fn wrote(&mut self, record: LeaseRecord, now: Instant) {
+        self.observed = Some((record, now));
     }
 
     /// The record that releases the lease; `None` when it isn't ours.
-    pub(super) fn release(&self, wall: Timestamp) -> Option<Record> {
-        let (record, _) = self.seen.as_ref().filter(|_| self.holds())?;
-        Some(Record {
+    pub(super) fn release(&self, wall: Timestamp) -> Option<LeaseRecord> {
+        let (record, _) = self.observed.as_ref().filter(|_| self.holds())?;
+        Some(LeaseRecord {
             holder: String::new(),
             seconds: 1,
             acquired: Some(wall),
@@ -140,8 +140,8 @@ impl Elector {
         })
     }
 
-    fn claim(&self, acquired: Timestamp, renewed: Timestamp, transitions: i32) -> Record {
-        Record {
+    fn claim(&self, acquired: Timestamp, renewed: Timestamp, transitions: i32) -> LeaseRecord {
+        LeaseRecord {
             holder: self.identity.clone(),
             seconds: self.seconds,
             acquired: Some(acquired),
@@ -161,8 +161,8 @@ mod tests {
         Timestamp::from_second(1_700_000_000 + second).unwrap()
     }
 
-    fn record(holder: &str, renewed: i64, transitions: i32) -> Record {
-        Record {
+    fn record(holder: &str, renewed: i64, transitions: i32) -> LeaseRecord {
+        LeaseRecord {
             holder: holder.to_owned(),
             seconds: 15,
             acquired: Some(wall(0)),
@@ -172,9 +172,9 @@ mod tests {
     }
 
     #[test]
-    fn the_first_one_makes_the_lease() {
+    fn missing_lease_is_created_and_held_once_written() {
         let mut elector = Elector::new("a", DURATION);
-        let Step::Create(made) = elector.next(None, Instant::now(), wall(0)) else { panic!("not made") };
+        let LeaseAction::Create(made) = elector.next(None, Instant::now(), wall(0)) else { panic!("not made") };
         assert_eq!(made, record("a", 0, 0));
         assert!(!elector.holds(), "nothing was written yet");
         elector.wrote(made, Instant::now());
@@ -186,39 +186,39 @@ mod tests {
         let (mut elector, start) = (Elector::new("b", DURATION), Instant::now());
         let after = |seconds| start + Duration::from_secs(seconds);
         // Its holder's clock is hours behind: that says nothing.
-        assert_eq!(elector.next(Some(record("a", -9_999, 3)), start, wall(0)), Step::Wait);
-        assert_eq!(elector.next(Some(record("a", -9_999, 3)), after(14), wall(14)), Step::Wait);
+        assert_eq!(elector.next(Some(record("a", -9_999, 3)), start, wall(0)), LeaseAction::Wait);
+        assert_eq!(elector.next(Some(record("a", -9_999, 3)), after(14), wall(14)), LeaseAction::Wait);
         // It is alive.
-        assert_eq!(elector.next(Some(record("a", -9_990, 3)), after(14), wall(14)), Step::Wait);
-        assert_eq!(elector.next(Some(record("a", -9_990, 3)), after(28), wall(28)), Step::Wait);
-        let taken = Record { acquired: Some(wall(29)), ..record("b", 29, 4) };
-        assert_eq!(elector.next(Some(record("a", -9_990, 3)), after(29), wall(29)), Step::Update(taken));
+        assert_eq!(elector.next(Some(record("a", -9_990, 3)), after(14), wall(14)), LeaseAction::Wait);
+        assert_eq!(elector.next(Some(record("a", -9_990, 3)), after(28), wall(28)), LeaseAction::Wait);
+        let taken = LeaseRecord { acquired: Some(wall(29)), ..record("b", 29, 4) };
+        assert_eq!(elector.next(Some(record("a", -9_990, 3)), after(29), wall(29)), LeaseAction::Update(taken));
     }
 
     #[test]
-    fn the_duration_that_counts_is_the_holders() {
+    fn lease_expiry_uses_the_duration_in_the_holders_record() {
         let (mut elector, start) = (Elector::new("b", DURATION), Instant::now());
-        let long = Record { seconds: 60, ..record("a", 0, 0) };
-        assert_eq!(elector.next(Some(long.clone()), start, wall(0)), Step::Wait);
-        assert_eq!(elector.next(Some(long), start + Duration::from_secs(59), wall(59)), Step::Wait);
+        let long = LeaseRecord { seconds: 60, ..record("a", 0, 0) };
+        assert_eq!(elector.next(Some(long.clone()), start, wall(0)), LeaseAction::Wait);
+        assert_eq!(elector.next(Some(long), start + Duration::from_secs(59), wall(59)), LeaseAction::Wait);
     }
 
     #[test]
-    fn a_lease_that_was_given_back_is_taken_at_once() {
+    fn released_lease_is_acquired_at_once() {
         let mut elector = Elector::new("b", DURATION);
-        let Step::Update(taken) = elector.next(Some(record("", 0, 1)), Instant::now(), wall(5)) else {
+        let LeaseAction::Update(taken) = elector.next(Some(record("", 0, 1)), Instant::now(), wall(5)) else {
             panic!("not taken")
         };
         assert_eq!((taken.holder.as_str(), taken.transitions), ("b", 2));
     }
 
     #[test]
-    fn the_holder_keeps_what_it_has() {
+    fn holder_renews_its_lease_without_a_transition() {
         let mut elector = Elector::new("a", DURATION);
         assert_eq!(elector.renewal(wall(1)), None);
         assert_eq!(
             elector.next(Some(record("a", 0, 7)), Instant::now(), wall(9)),
-            Step::Update(record("a", 9, 7)),
+            LeaseAction::Update(record("a", 9, 7)),
             "a container that starts again in its pod goes on"
         );
         elector.wrote(record("a", 9, 7), Instant::now());
@@ -226,17 +226,17 @@ mod tests {
     }
 
     #[test]
-    fn whoever_finds_another_holder_leads_no_more() {
+    fn leader_steps_down_when_it_reads_another_holder() {
         let mut elector = Elector::new("a", DURATION);
         elector.wrote(record("a", 0, 0), Instant::now());
-        assert_eq!(elector.next(Some(record("b", 1, 1)), Instant::now(), wall(1)), Step::Wait);
+        assert_eq!(elector.next(Some(record("b", 1, 1)), Instant::now(), wall(1)), LeaseAction::Wait);
         assert!(!elector.holds());
         assert_eq!((elector.renewal(wall(2)), elector.release(wall(2))), (None, None));
         assert_eq!(elector.holder(), Some("b"));
     }
 
     #[test]
-    fn giving_back_leaves_nobody_as_holder() {
+    fn release_clears_the_holder() {
         let mut elector = Elector::new("a", DURATION);
         elector.wrote(record("a", 0, 4), Instant::now());
         let given = elector.release(wall(3)).unwrap();
@@ -244,8 +244,8 @@ mod tests {
     }
 
     #[test]
-    fn a_record_survives_being_written() {
+    fn lease_record_round_trips_through_lease_spec() {
         let written = record("a", 3, 2);
-        assert_eq!(Record::read(&written.spec()), written);
+        assert_eq!(LeaseRecord::read(&written.spec()), written);
     }
 }

@@ -18,7 +18,7 @@ use tracing::{debug, info, warn};
 
 use crate::metrics::Metrics;
 use crate::program::tasks::Tasks;
-use elector::{Elector, Record, Step};
+use elector::{Elector, LeaseAction, LeaseRecord};
 
 /// How long giving the lease back may take.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -43,7 +43,7 @@ pub struct Election {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Named {
+struct NameLabels {
     name: String,
 }
 
@@ -55,23 +55,23 @@ pub fn start(
     tasks: &Tasks,
     stop: CancellationToken,
 ) -> Receiver<bool> {
-    let (leads, receiver) = channel(false);
-    let status = Family::<Named, Gauge<i64, AtomicI64>>::default();
+    let (is_leader, receiver) = channel(false);
+    let status = Family::<NameLabels, Gauge<i64, AtomicI64>>::default();
     metrics.with_registry(|registry| {
         let help = "Whether this replica is the leader: 1 if it is, 0 if not";
         registry.register("leader_election_master_status", help, status.clone());
     });
-    let gauge = status.get_or_create_owned(&Named { name: election.lease.clone() });
+    let gauge = status.get_or_create_owned(&NameLabels { name: election.lease.clone() });
     gauge.set(0);
-    let voice = LeaderStatus { leads, gauge };
+    let leader_status = LeaderStatus { is_leader, gauge };
     // Essential, because if this task died, the replica would consider itself the leader forever.
-    tasks.essential("leader election", async move {
+    tasks.spawn_essential("leader election", async move {
         if election.disabled {
-            voice.say(true);
+            leader_status.set(true);
             stop.cancelled().await;
-            voice.say(false);
+            leader_status.set(false);
         } else {
-            Candidate::new(client, election, voice).run(&stop).await;
+            Candidate::new(client, election, leader_status).run(&stop).await;
         }
     });
     receiver
@@ -79,14 +79,14 @@ pub fn start(
 
 /// Publishes whether we lead, to a channel and a gauge.
 struct LeaderStatus {
-    leads: Sender<bool>,
+    is_leader: Sender<bool>,
     gauge: Gauge<i64, AtomicI64>,
 }
 
 impl LeaderStatus {
-    fn say(&self, leads: bool) {
-        self.gauge.set(i64::from(leads));
-        self.leads.send_replace(leads);
+    fn set(&self, is_leader: bool) {
+        self.gauge.set(i64::from(is_leader));
+        self.is_leader.send_replace(is_leader);
     }
 }
 
@@ -98,19 +98,19 @@ struct Candidate {
     /// The Lease as we last read or wrote it.
     lease: Option<Lease>,
     /// The last error, so that it is logged only once.
-    trouble: Option<String>,
-    voice: LeaderStatus,
+    last_error: Option<String>,
+    status: LeaderStatus,
 }
 
 impl Candidate {
-    fn new(client: Client, election: Election, voice: LeaderStatus) -> Self {
+    fn new(client: Client, election: Election, status: LeaderStatus) -> Self {
         Self {
             leases: Api::namespaced(client, &election.namespace),
             elector: Elector::new(&election.identity, election.lease_duration),
             election,
             lease: None,
-            trouble: None,
-            voice,
+            last_error: None,
+            status,
         }
     }
 
@@ -118,9 +118,9 @@ impl Candidate {
     async fn run(mut self, stop: &CancellationToken) {
         while stop.run_until_cancelled(self.acquire()).await.is_some() {
             info!(lease = self.election.lease, identity = self.election.identity, "this replica is the leader");
-            self.voice.say(true);
-            let kept = stop.run_until_cancelled(self.keep()).await;
-            self.voice.say(false);
+            self.status.set(true);
+            let kept = stop.run_until_cancelled(self.renew_until_lost()).await;
+            self.status.set(false);
             if kept.is_none() {
                 break;
             }
@@ -130,7 +130,7 @@ impl Candidate {
 
     /// Returns when the lease is ours.
     async fn acquire(&mut self) {
-        let mut told = None;
+        let mut logged_holder = None;
         loop {
             let attempt = tokio::time::timeout(self.election.renew_deadline, self.attempt()).await;
             self.report(attempt.unwrap_or_else(|_| Err("no response from the API server".to_owned())));
@@ -138,20 +138,20 @@ impl Candidate {
                 return;
             }
             let holder = self.elector.holder().map(str::to_owned);
-            if told != holder {
+            if logged_holder != holder {
                 info!(
                     lease = self.election.lease,
                     ?holder,
                     "another replica is the leader; this replica serves xDS but does not write"
                 );
-                told = holder;
+                logged_holder = holder;
             }
             tokio::time::sleep(with_jitter(self.election.retry_period)).await;
         }
     }
 
     /// Returns when the lease is lost: somebody else has it, or it couldn't be renewed for too long.
-    async fn keep(&mut self) {
+    async fn renew_until_lost(&mut self) {
         let mut renewed = Instant::now();
         loop {
             let deadline = renewed + self.election.renew_deadline;
@@ -189,15 +189,15 @@ impl Candidate {
             return Ok(());
         }
         self.lease = self.leases.get_opt(&self.election.lease).await.map_err(|error| error.to_string())?;
-        let found = self.lease.as_ref().map(|lease| lease.spec.as_ref().map(Record::read).unwrap_or_default());
+        let found = self.lease.as_ref().map(|lease| lease.spec.as_ref().map(LeaseRecord::read).unwrap_or_default());
         match (self.elector.next(found, Instant::now(), Timestamp::now()), self.lease.clone()) {
-            (Step::Wait, _) => Ok(()),
-            (Step::Create(record), _) => self.create(record).await,
-            (Step::Update(record), lease) => self.write(lease.unwrap_or_default(), record).await.map(|_| ()),
+            (LeaseAction::Wait, _) => Ok(()),
+            (LeaseAction::Create(record), _) => self.create(record).await,
+            (LeaseAction::Update(record), lease) => self.write(lease.unwrap_or_default(), record).await.map(|_| ()),
         }
     }
 
-    async fn create(&mut self, record: Record) -> Result<(), String> {
+    async fn create(&mut self, record: LeaseRecord) -> Result<(), String> {
         let metadata = ObjectMeta { name: Some(self.election.lease.clone()), ..ObjectMeta::default() };
         let lease = Lease { metadata, spec: Some(record.spec()) };
         match self.leases.create(&PostParams::default(), &lease).await {
@@ -213,15 +213,16 @@ impl Candidate {
     }
 
     /// Writes `record` into `lease`. Returns `false` if the Lease has changed or been deleted since it was read.
-    async fn write(&mut self, lease: Lease, record: Record) -> Result<bool, String> {
+    async fn write(&mut self, lease: Lease, record: LeaseRecord) -> Result<bool, String> {
         let Lease { metadata, spec } = lease;
-        let said = spec.unwrap_or_default();
-        let spec = LeaseSpec { strategy: said.strategy, preferred_holder: said.preferred_holder, ..record.spec() };
+        let current = spec.unwrap_or_default();
+        let spec =
+            LeaseSpec { strategy: current.strategy, preferred_holder: current.preferred_holder, ..record.spec() };
         let lease = Lease { metadata, spec: Some(spec) };
         match self.leases.replace(&self.election.lease, &PostParams::default(), &lease).await {
             Ok(written) => {
                 // Use the record as stored: the API server keeps times only to the microsecond.
-                let record = written.spec.as_ref().map_or(record, Record::read);
+                let record = written.spec.as_ref().map_or(record, LeaseRecord::read);
                 self.lease = Some(written);
                 self.elector.wrote(record, Instant::now());
                 Ok(true)
@@ -233,14 +234,14 @@ impl Candidate {
 
     /// Releases the lease, so that other replicas needn't wait for it to expire.
     async fn release(&mut self) {
-        match tokio::time::timeout(RELEASE_TIMEOUT, self.give_back()).await {
+        match tokio::time::timeout(RELEASE_TIMEOUT, self.write_release()).await {
             Ok(Ok(true)) => info!(lease = self.election.lease, "released the Lease"),
             Ok(Ok(false)) => {}
             given => debug!(?given, "can't release the Lease; another replica acquires it when it expires"),
         }
     }
 
-    async fn give_back(&mut self) -> Result<bool, String> {
+    async fn write_release(&mut self) -> Result<bool, String> {
         let (Some(record), Some(lease)) = (self.elector.release(Timestamp::now()), self.lease.clone()) else {
             return Ok(false);
         };
@@ -249,7 +250,7 @@ impl Candidate {
         }
         // A renewal may have been in flight when we were stopped.
         let lease = self.leases.get(&self.election.lease).await.map_err(|error| error.to_string())?;
-        let found = lease.spec.as_ref().map(Record::read);
+        let found = lease.spec.as_ref().map(LeaseRecord::read);
         self.elector.next(found, Instant::now(), Timestamp::now());
         match self.elector.release(Timestamp::now()) {
             Some(record) => self.write(lease, record).await,
@@ -259,16 +260,16 @@ impl Candidate {
 
     /// Logs each new error once, and the recovery.
     fn report(&mut self, result: Result<(), String>) {
-        let trouble = result.err();
-        if trouble != self.trouble {
-            match &trouble {
+        let last_error = result.err();
+        if last_error != self.last_error {
+            match &last_error {
                 Some(error) => warn!(
                     lease = format!("{}/{}", self.election.namespace, self.election.lease),
                     error, "can't read or update the leader election Lease; retrying"
                 ),
                 None => info!(lease = self.election.lease, "the leader election Lease is accessible again"),
             }
-            self.trouble = trouble;
+            self.last_error = last_error;
         }
     }
 }

@@ -13,53 +13,55 @@ use tokio_util::sync::CancellationToken;
 use tracing::info;
 
 use super::host::count_envoys;
-use super::listeners::{Listeners, reached_from_here};
+use super::listeners::{Listeners, local_address_of};
 use super::older_proxies;
 use crate::access::Access;
-use crate::admin::{self, Admin};
-use crate::cluster::{Cluster, ClusterSettings, Feed};
+use crate::admin::{self, AdminState};
+use crate::cluster::{ClusterHandles, ClusterInputs, ClusterSettings};
 use crate::evidence::EvidenceSources;
 use crate::evidence::peers::Peers;
-use crate::evidence::pods::Pods;
-use crate::evidence::rate_limits::RateLimits;
+use crate::evidence::pods::ProxyPods;
+use crate::evidence::rate_limits::RateLimitStatus;
 use crate::evidence::write_time::WriteTimeSource;
 use crate::infra::host::Host;
-use crate::infra::host::ports::Ports;
+use crate::infra::host::ports::PortOwners;
 use crate::infra::remote;
-use crate::infra::remote::status::{RemoteStatus, Results};
+use crate::infra::remote::status::{RemoteResults, RemoteStatus};
 use crate::infra::topology_webhook::TopologyWebhook;
 use crate::metrics::Metrics;
 use crate::program::logging::LogLevel;
 use crate::program::private_files;
 use crate::program::settings::Settings;
 use crate::program::tasks::Tasks;
-use crate::provider::file::{Memory, Scans};
-use crate::provider::{self, Loaded};
+use crate::provider::file::{LastValidFiles, ScanRequests};
+use crate::provider::{self, LoadedObjects};
 use crate::query_service::explain_service::ExplainService;
-use crate::query_service::freshness::Freshness;
-use crate::query_service::preview::Previews;
+use crate::query_service::freshness::FreshnessCheck;
+use crate::query_service::preview::Previewer;
 use crate::rate_limit::start::start as start_rate_limit;
 use crate::request_log::store::RequestLog;
 use crate::translation::journal::Journal;
 use crate::translation::quarantine_store::QuarantineStore;
-use crate::translation::{self, Latest, Questions, Readers, Refusals, attribution};
-use crate::xds::authentication::{self, Authentication};
+use crate::translation::{
+    self, ExternalChannels, LatestTranslation, QuarantineInputs, TranslationOutputs, attribution,
+};
+use crate::xds::authentication::{self, ProxyAuthenticator};
 use crate::xds::cache::SnapshotCache;
 use crate::xds::ledger::Ledger;
 use crate::xds::metrics::XdsMetrics;
 use crate::xds::service::{XdsOptions, XdsServer};
-use crate::xds::tls::{self, Proxies, Transport};
+use crate::xds::tls::{self, ProxyCredentials, Transport};
 use crate::{extension_servers, externals, query_service, telemetry};
 
 /// How many verdicts on rejected objects can queue for the next translation. Any others are found again after it.
-const VERDICTS_AT_ONCE: usize = 16;
+const VERDICT_QUEUE: usize = 16;
 
 /// The last valid content of the watched files, kept in the state directory.
 const LAST_READ: &str = "last-read";
 
 /// What the components share.
 pub(super) struct Components<'s> {
-    pub(super) latest: Latest,
+    pub(super) latest: LatestTranslation,
     pub(super) snapshots: SnapshotCache,
     pub(super) ledger: Ledger,
     pub(super) tasks: Tasks,
@@ -69,7 +71,7 @@ pub(super) struct Components<'s> {
     client: Option<Client>,
     metrics: Metrics,
     request_log: Option<RequestLog>,
-    scans: Scans,
+    scans: ScanRequests,
 }
 
 impl<'s> Components<'s> {
@@ -88,7 +90,7 @@ impl<'s> Components<'s> {
             Some(_) => Some(ClusterSettings::measured_client(&measured).await?),
             None => None,
         };
-        let module_server = Some(reached_from_here(modules.local_addr()?)).filter(|_| settings.certificates.is_none());
+        let module_server = Some(local_address_of(modules.local_addr()?)).filter(|_| settings.certificates.is_none());
         let (stop, (translated, latest)) = (CancellationToken::new(), watch::channel(None));
         // If the start fails, the tasks that already run must end: after a reload, the process continues.
         let failed = stop.clone().drop_guard();
@@ -114,26 +116,26 @@ impl<'s> Components<'s> {
             config: Arc::new(Config { module_server, request_log, oidc_hmac_key, ..translation }),
             client,
             metrics: measured,
-            scans: Scans::default(),
+            scans: ScanRequests::default(),
         };
-        let readers = Readers {
+        let outputs = TranslationOutputs {
             snapshots: this.snapshots.clone(),
             latest: translated,
             cache: translation::SharedCache::default(),
             journal,
             metrics: this.metrics.clone(),
             xds_metrics: this.metrics.with_registry(XdsMetrics::new),
-            ports: settings.host.as_ref().map(|host| Arc::new(Mutex::new(Ports::read(host.state_dir.clone())))),
+            ports: settings.host.as_ref().map(|host| Arc::new(Mutex::new(PortOwners::read(host.state_dir.clone())))),
             tracer: telemetry::start(&settings.telemetry, &this.metrics, &this.tasks, &this.stop)?,
         };
 
-        this.serve_xds(xds, &readers.xds_metrics)?;
+        this.serve_xds(xds, &outputs.xds_metrics)?;
         let peers = this.peers();
         let rate_limits = this.serve_rate_limits(rate_limit, guard_program, peers.clone())?;
         this.serve_admin(admin, metrics, health, log_level);
         if let Some(host) = host {
             let counting = count_envoys(host.status(), this.metrics.clone(), this.stop.clone());
-            this.tasks.essential("Envoy process monitor", counting);
+            this.tasks.spawn_essential("Envoy process monitor", counting);
         }
         let (results, remote) = watch::channel(None);
         let remote = settings.remote.is_some().then_some(remote);
@@ -143,9 +145,9 @@ impl<'s> Components<'s> {
             .evidence_sources(cluster.as_ref(), host, remote, peers)
             .with_rate_limits(rate_limits)
             .with_request_log(this.request_log.clone());
-        this.serve_api(api, evidence, cluster.as_ref(), &readers)?;
+        this.serve_api(api, evidence, cluster.as_ref(), &outputs)?;
         this.serve_topology_webhook();
-        this.start_translation(modules, cluster.as_ref(), readers)?;
+        this.start_translation(modules, cluster.as_ref(), outputs)?;
         info!(
             xds = addresses.xds.map_or_else(|| this.socket(HOST_XDS_SOCKET).display().to_string(), |it| it.to_string()),
             api = addresses.api.map_or_else(|| this.socket(HOST_API_SOCKET).display().to_string(), |it| it.to_string()),
@@ -165,7 +167,8 @@ impl<'s> Components<'s> {
     fn serve_xds(&self, listener: Option<TcpListener>, metrics: &XdsMetrics) -> anyhow::Result<()> {
         let Self { settings, tasks, stop, .. } = self;
         let by_token = settings.translation.gateway_namespace_mode;
-        let proxies = if by_token { Proxies::SendTokens } else { Proxies::ShowCertificates };
+        let proxies =
+            if by_token { ProxyCredentials::ServiceAccountToken } else { ProxyCredentials::ClientCertificate };
         let transport = settings
             .certificates
             .clone()
@@ -182,14 +185,14 @@ impl<'s> Components<'s> {
 
     fn xds_options(&self, transport: &Transport) -> XdsOptions {
         let (settings, defaults) = (self.settings, XdsOptions::default());
-        let by_token = transport.proxies() == Some(Proxies::SendTokens);
+        let by_token = transport.proxies() == Some(ProxyCredentials::ServiceAccountToken);
         let authentication = self.client.clone().filter(|_| by_token).map(|client| {
             let latest = self.latest.clone();
             let fleets = move |key: &str| {
                 let translated = latest.borrow().clone()?;
                 authentication::account(&translated.outcome.translation, key)
             };
-            Authentication::by_api_server(client, authentication::audience(&settings.translation), Arc::new(fleets))
+            ProxyAuthenticator::by_api_server(client, authentication::audience(&settings.translation), Arc::new(fleets))
         });
         XdsOptions {
             max_receive_bytes: settings.xds_max_receive_bytes.unwrap_or(defaults.max_receive_bytes),
@@ -215,11 +218,11 @@ impl<'s> Components<'s> {
         listener: Option<TcpListener>,
         guard_program: &Path,
         peers: Option<Peers>,
-    ) -> anyhow::Result<Option<RateLimits>> {
+    ) -> anyhow::Result<Option<RateLimitStatus>> {
         let Self { settings, latest, tasks, stop, .. } = self;
         let (Some(listener), Some(rate_limit)) = (listener, &settings.rate_limit) else { return Ok(None) };
         let connections = start_rate_limit(settings, listener, latest, guard_program, tasks, stop)?;
-        Ok(Some(RateLimits { connections, fail_closed: rate_limit.service.fail_closed, peers }))
+        Ok(Some(RateLimitStatus { connections, fail_closed: rate_limit.service.fail_closed, peers }))
     }
 
     fn serve_admin(
@@ -233,7 +236,7 @@ impl<'s> Components<'s> {
         let latest = self.latest.clone();
         let readiness =
             Arc::new(move || latest.borrow().is_none().then(|| "the first translation has not finished".to_owned()));
-        let admin = Admin { metrics: self.metrics.clone(), log_level: log_level.clone(), readiness };
+        let admin = AdminState { metrics: self.metrics.clone(), log_level: log_level.clone(), readiness };
         if let Some(listener) = metrics {
             tasks.spawn(admin::serve_metrics(listener, admin.clone(), stop.clone()));
         }
@@ -243,23 +246,34 @@ impl<'s> Components<'s> {
         tasks.spawn(admin::serve(listener, admin, stop.clone()));
     }
 
-    fn start_cluster(&self, rate_limits: Option<RateLimits>, remote: Option<RemoteStatus>) -> Option<Cluster> {
+    fn start_cluster(
+        &self,
+        rate_limits: Option<RateLimitStatus>,
+        remote: Option<RemoteStatus>,
+    ) -> Option<ClusterHandles> {
         let (config, latest, ledger) = (Arc::clone(&self.config), self.latest.clone(), self.ledger.clone());
-        let feed = Feed { config, latest, ledger, rate_limits, remote };
+        let feed = ClusterInputs { config, latest, ledger, rate_limits, remote };
         Some(self.settings.cluster.as_ref()?.start(self.client.clone()?, feed, &self.metrics, &self.tasks, &self.stop))
     }
 
-    fn start_remote_infrastructure(&self, cluster: Option<&Cluster>, results: watch::Sender<Option<Arc<Results>>>) {
+    fn start_remote_infrastructure(
+        &self,
+        cluster: Option<&ClusterHandles>,
+        results: watch::Sender<Option<Arc<RemoteResults>>>,
+    ) {
         let Some(settings) = self.settings.remote.clone() else { return };
         // Without a cluster there is no election.
-        let leads = cluster.map_or_else(|| watch::channel(true).1, |cluster| cluster.leads.clone());
-        self.tasks.endless("remote infrastructure client", remote::run(settings, self.latest.clone(), leads, results));
+        let is_leader = cluster.map_or_else(|| watch::channel(true).1, |cluster| cluster.is_leader.clone());
+        self.tasks.spawn_endless(
+            "remote infrastructure client",
+            remote::run(settings, self.latest.clone(), is_leader, results),
+        );
     }
 
     /// The sources of live evidence about translations.
     fn evidence_sources(
         &self,
-        cluster: Option<&Cluster>,
+        cluster: Option<&ClusterHandles>,
         host: Option<&Host>,
         remote: Option<RemoteStatus>,
         peers: Option<Peers>,
@@ -269,33 +283,34 @@ impl<'s> Components<'s> {
             let pod = self.settings.cluster.as_ref().map(|ours| ours.pod.clone());
             return evidence.with_remote_provider(pod.unwrap_or_default(), remote, peers);
         }
-        let (Some(Cluster { client, live, .. }), Some(ours)) = (cluster, &self.settings.cluster) else {
+        let (Some(ClusterHandles { client, live, .. }), Some(ours)) = (cluster, &self.settings.cluster) else {
             return evidence;
         };
         let namespace = (!self.config.gateway_namespace_mode).then(|| self.config.controller_namespace.clone());
-        evidence.in_cluster(ours.pod.clone(), Pods::new(client.clone(), live.clone(), namespace), peers)
+        evidence.in_cluster(ours.pod.clone(), ProxyPods::new(client.clone(), live.clone(), namespace), peers)
     }
 
     fn serve_api(
         &self,
         listener: Option<TcpListener>,
         evidence: EvidenceSources,
-        cluster: Option<&Cluster>,
-        readers: &Readers,
+        cluster: Option<&ClusterHandles>,
+        outputs: &TranslationOutputs,
     ) -> anyhow::Result<()> {
         let Self { settings, config, client, tasks, stop, .. } = self;
         let service = ExplainService {
             latest: self.latest.clone(),
             evidence,
-            journal: readers.journal.clone(),
-            previews: Previews::new(Arc::clone(config), readers.cache.clone(), client.clone()),
-            authors: cluster.map_or(WriteTimeSource::Files, |Cluster { client, seen, .. }| WriteTimeSource::Cluster {
-                client: client.clone(),
-                seen: seen.clone(),
+            journal: outputs.journal.clone(),
+            previews: Previewer::new(Arc::clone(config), outputs.cache.clone(), client.clone()),
+            write_times: cluster.map_or(WriteTimeSource::Files, |ClusterHandles { client, status_cache, .. }| {
+                WriteTimeSource::Cluster { client: client.clone(), seen: status_cache.clone() }
             }),
             freshness: cluster.map_or_else(
-                || Freshness::Files(self.scans.clone()),
-                |Cluster { client, seen, .. }| Freshness::Cluster(client.clone(), seen.clone()),
+                || FreshnessCheck::Files(self.scans.clone()),
+                |ClusterHandles { client, status_cache, .. }| {
+                    FreshnessCheck::Cluster(client.clone(), status_cache.clone())
+                },
             ),
             configuration: Arc::clone(&settings.file),
             extensions: config.extension_kinds().into(),
@@ -329,40 +344,42 @@ impl<'s> Components<'s> {
     fn start_translation(
         &self,
         modules: TcpListener,
-        cluster: Option<&Cluster>,
-        readers: Readers,
+        cluster: Option<&ClusterHandles>,
+        outputs: TranslationOutputs,
     ) -> anyhow::Result<()> {
         let Self { settings, latest, tasks, stop, .. } = self;
         let objects = self.start_provider(cluster);
         translation::metrics::register(&self.metrics, objects.clone(), latest);
-        let (tell, wanted) = watch::channel(Arc::default());
+        let (wanted_sender, wanted) = watch::channel(Arc::default());
         let module_server = (modules, settings.certificates.clone());
         let answers = externals::start::start(&settings.externals, module_server, &wanted, &self.metrics, tasks, stop)?;
-        let (said, servers) = watch::channel(Arc::default());
-        let asking = extension_servers::run(settings.extension_servers.clone(), latest.clone(), said, stop.clone());
-        tasks.essential("extension server client", asking);
-        let (judge, verdicts) = mpsc::channel(VERDICTS_AT_ONCE);
-        let attributing = attribution::run(latest.clone(), self.ledger.clone(), judge, stop.clone());
-        tasks.essential("NACK attribution", attributing);
+        let (hook_sender, servers) = watch::channel(Arc::default());
+        let asking =
+            extension_servers::run(settings.extension_servers.clone(), latest.clone(), hook_sender, stop.clone());
+        tasks.spawn_essential("extension server client", asking);
+        let (verdict_sender, verdicts) = mpsc::channel(VERDICT_QUEUE);
+        let attributing = attribution::run(latest.clone(), self.ledger.clone(), verdict_sender, stop.clone());
+        tasks.spawn_essential("NACK attribution", attributing);
         let (tracked, older_proxies) = watch::channel(Arc::default());
-        tasks.endless("Envoy version tracker", older_proxies::run(self.ledger.clone(), self.peers(), tracked));
-        let questions = Questions { wanted: tell, answers, servers, older_proxies };
-        let refusals = Refusals { verdicts, remembered: self.quarantine_store().start(tasks) };
+        tasks.spawn_endless("Envoy version tracker", older_proxies::run(self.ledger.clone(), self.peers(), tracked));
+        let questions = ExternalChannels { wanted: wanted_sender, answers, servers, older_proxies };
+        let refusals = QuarantineInputs { verdicts, remembered: self.quarantine_store().start(tasks) };
         let translating =
-            translation::run(objects, questions, refusals, Arc::clone(&self.config), readers, stop.clone());
-        tasks.essential("translation", translating);
+            translation::run(objects, questions, refusals, Arc::clone(&self.config), outputs, stop.clone());
+        tasks.spawn_essential("translation", translating);
         Ok(())
     }
 
     /// Watches the cluster or the files.
-    fn start_provider(&self, cluster: Option<&Cluster>) -> watch::Receiver<Option<Arc<Loaded>>> {
+    fn start_provider(&self, cluster: Option<&ClusterHandles>) -> watch::Receiver<Option<Arc<LoadedObjects>>> {
         let Self { settings, tasks, stop, .. } = self;
-        if let (Some(settings), Some(Cluster { client, seen, .. })) = (&settings.cluster, cluster) {
-            return provider::kube::start(client.clone(), settings.watch(), seen.clone(), tasks, stop.clone());
+        if let (Some(settings), Some(ClusterHandles { client, status_cache, .. })) = (&settings.cluster, cluster) {
+            return provider::kube::start(client.clone(), settings.watch(), status_cache.clone(), tasks, stop.clone());
         }
-        let memory = settings.host.as_ref().map(|host| Memory::new(host.state_dir.join(LAST_READ))).unwrap_or_default();
-        let (known, scans) = (self.config.extension_kinds(), self.scans.clone());
-        provider::file::start(settings.files.clone(), known, memory, scans, tasks, stop.clone())
+        let memory =
+            settings.host.as_ref().map(|host| LastValidFiles::new(host.state_dir.join(LAST_READ))).unwrap_or_default();
+        let (extension_kinds, scans) = (self.config.extension_kinds(), self.scans.clone());
+        provider::file::start(settings.files.clone(), extension_kinds, memory, scans, tasks, stop.clone())
     }
 
     /// Where objects that proxies rejected are persisted for the next agent.

@@ -13,15 +13,15 @@ use tokio_util::sync::CancellationToken;
 use tracing::warn;
 
 use crate::infra::host::plan::plan;
-use crate::infra::host::{Desired, Host, HostConfig, HostStatus, envoy_binary};
+use crate::infra::host::{DesiredFleets, Host, HostConfig, HostStatus, envoy_binary};
 use crate::metrics::Metrics;
 use crate::program::settings::HostSettings;
-use crate::translation::Translated;
+use crate::translation::PublishedTranslation;
 
 pub(super) fn start(settings: &HostSettings, guard_program: PathBuf) -> anyhow::Result<Host> {
     let HostSettings { state_dir, envoy_binary, grace, drain_timeout: _ } = settings;
     let envoy = envoy_binary::find(envoy_binary.as_deref(), std::env::var_os("PATH").as_deref())?;
-    if !gateway_shared::reports::proxies::is_made_for(&envoy.version) {
+    if !gateway_shared::reports::proxies::is_supported_envoy(&envoy.version) {
         warn!(
             version = envoy.version,
             "the configuration is generated for Envoy {ENVOY_VERSION}; this Envoy version may reject parts of it"
@@ -49,8 +49,12 @@ pub(super) async fn count_envoys(mut status: watch::Receiver<HostStatus>, metric
 }
 
 /// The Envoys that should run for a translation.
-pub(super) fn desired(translated: &Translated, xds: Option<SocketAddr>, drain_timeout: Duration) -> Desired {
-    let Translated { outcome, loaded, at: _, trace: _ } = translated;
+pub(super) fn desired(
+    translated: &PublishedTranslation,
+    xds: Option<SocketAddr>,
+    drain_timeout: Duration,
+) -> DesiredFleets {
+    let PublishedTranslation { outcome, loaded, at: _, trace: _ } = translated;
     // Only the binary counts here: the proxies that it replaces must not change a bootstrap.
     let envoy = outcome.config.host_envoy.unwrap_or(EnvoyVersion::DEFAULT);
     let conventions = Conventions::new(outcome.config.behavior, envoy);
@@ -59,7 +63,7 @@ pub(super) fn desired(translated: &Translated, xds: Option<SocketAddr>, drain_ti
     for (key, infra) in outcome.translation.infra() {
         match &infra.proxy {
             // A fleet whose IR is invalid, or that has no listener yet, is left as it is.
-            Some(fleet) if !fleet.listeners.is_empty() && !outcome.translation.keeps(key) => {
+            Some(fleet) if !fleet.listeners.is_empty() && !outcome.translation.keeps_current_config(key) => {
                 let (proxy, left_out) = plan(fleet, conventions, xds, drain_timeout);
                 for what in left_out {
                     warn!(ir_key = %key, "{what}");
@@ -69,7 +73,7 @@ pub(super) fn desired(translated: &Translated, xds: Option<SocketAddr>, drain_ti
             _ => drop(unknown.insert(key.to_string())),
         }
     }
-    Desired { proxies, unknown, complete: loaded.complete }
+    DesiredFleets { proxies, unknown, complete: loaded.complete }
 }
 
 #[cfg(test)]
@@ -101,13 +105,13 @@ mod tests {
         ];
         let resources = objects.into_iter().collect();
         let outcome = pipeline::run(&resources, &Config::default(), &mut pipeline::Cache::default());
-        let translated = Translated {
+        let translated = PublishedTranslation {
             outcome: Arc::new(outcome),
             loaded: Arc::default(),
             at: std::time::Instant::now(),
             trace: Default::default(),
         };
-        let Desired { proxies, unknown, .. } = desired(&translated, None, Duration::ZERO);
+        let DesiredFleets { proxies, unknown, .. } = desired(&translated, None, Duration::ZERO);
         assert!(proxies.is_empty());
         assert_eq!(unknown, ["eg".to_owned(), "n/g".to_owned()].into(), "merged or not");
     }

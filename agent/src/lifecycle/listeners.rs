@@ -10,7 +10,7 @@ use crate::program::sockets;
 
 /// The agent's bound addresses, including ports that the OS assigned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Addresses {
+pub struct BoundAddresses {
     /// The xDS server; `None` where it has a socket instead.
     pub xds: Option<SocketAddr>,
     /// The API for the plugin; `None` where it has a socket instead.
@@ -46,10 +46,10 @@ impl Listeners {
         })
     }
 
-    pub(super) fn addresses(&self) -> std::io::Result<Addresses> {
+    pub(super) fn addresses(&self) -> std::io::Result<BoundAddresses> {
         let of = |listener: &Option<TcpListener>| listener.as_ref().map(TcpListener::local_addr).transpose();
         let admin = self.admin.local_addr()?;
-        Ok(Addresses { xds: of(&self.xds)?, api: of(&self.api)?, admin, metrics: of(&self.metrics)? })
+        Ok(BoundAddresses { xds: of(&self.xds)?, api: of(&self.api)?, admin, metrics: of(&self.metrics)? })
     }
 }
 
@@ -65,7 +65,7 @@ async fn optional(address: Option<SocketAddr>, what: &str, flag: &str) -> anyhow
 }
 
 /// The address at which Envoys on this host reach a server bound to `address`.
-pub(super) fn reached_from_here(address: SocketAddr) -> SocketAddr {
+pub(super) fn local_address_of(address: SocketAddr) -> SocketAddr {
     let ip = if address.ip().is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { address.ip() };
     SocketAddr::new(ip, address.port())
 }

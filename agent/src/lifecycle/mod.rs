@@ -13,22 +13,22 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::{error, info, warn};
 
 use self::components::Components;
-pub use self::listeners::Addresses;
+pub use self::listeners::BoundAddresses;
 use self::listeners::Listeners;
 use crate::infra::host::{Host, HostStatus};
 use crate::program::logging::LogLevel;
 use crate::program::settings::Settings;
 use crate::program::tasks::Tasks;
-use crate::translation::Latest;
+use crate::translation::LatestTranslation;
 use crate::xds::cache::SnapshotCache;
 use crate::xds::ledger::Ledger;
 
 /// A running agent. Dropped without [`Agent::shut_down`] it stops serving and leaves its Envoys to their guards.
 pub struct Agent {
     /// Where it serves.
-    pub addresses: Addresses,
+    pub addresses: BoundAddresses,
     /// The latest translation.
-    pub latest: Latest,
+    pub latest: LatestTranslation,
     /// The snapshots served to proxies.
     pub snapshots: SnapshotCache,
     /// What was delivered to the proxies.
@@ -81,16 +81,16 @@ impl Agent {
     }
 
     /// Reconciles this host's Envoys with each translation. Returns the reason when an essential task fails.
-    pub async fn broken(&self) -> String {
+    pub async fn run_until_failure(&self) -> String {
         tokio::select! {
-            why = self.tasks.broken() => why,
+            why = self.tasks.failure() => why,
             // `keep_host` ends when the translation task does, which is an essential task.
-            () = self.keep_host() => self.tasks.broken().await,
+            () = self.reconcile_host() => self.tasks.failure().await,
         }
     }
 
     /// Hands every translation on to the host until the future is dropped.
-    async fn keep_host(&self) {
+    async fn reconcile_host(&self) {
         let mut latest = self.latest.clone();
         latest.mark_changed();
         while latest.changed().await.is_ok() {
@@ -108,7 +108,7 @@ impl Agent {
     ///
     /// # Errors
     /// When the restart with the previous settings fails too.
-    pub async fn renewed(mut self, newer: Settings, guard_program: PathBuf) -> anyhow::Result<Self> {
+    pub async fn reload(mut self, newer: Settings, guard_program: PathBuf) -> anyhow::Result<Self> {
         if newer.log_level != self.settings.log_level
             && let Err(error) = self.log_level.set(&newer.log_level)
         {
@@ -128,7 +128,7 @@ impl Agent {
             differences.join(", ")
         );
         let (before, log_level) = (self.settings.clone(), self.log_level.clone());
-        self.leave().await;
+        self.detach().await;
         match Self::start(newer, guard_program.clone(), log_level.clone()).await {
             Ok(agent) => Ok(agent),
             Err(error) => {
@@ -139,12 +139,12 @@ impl Agent {
     }
 
     /// Stops serving, and leaves its Envoys running for the next agent.
-    pub async fn leave(self) {
+    pub async fn detach(self) {
         let Self { host, tasks, stop, .. } = self;
         if let Some(host) = host {
-            host.leave().await;
+            host.detach().await;
         }
-        end(&tasks, &stop).await;
+        stop_tasks(&tasks, &stop).await;
     }
 
     /// Drains and stops every Envoy, then stops serving.
@@ -154,11 +154,11 @@ impl Agent {
             // The xDS server keeps running meanwhile: losing it would only make a draining Envoy log about it.
             host.shut_down().await;
         }
-        end(&tasks, &stop).await;
+        stop_tasks(&tasks, &stop).await;
     }
 }
 
-async fn end(tasks: &Tasks, stop: &CancellationToken) {
+async fn stop_tasks(tasks: &Tasks, stop: &CancellationToken) {
     stop.cancel();
     tasks.close();
     if tokio::time::timeout(Duration::from_secs(5), tasks.wait()).await.is_err() {

@@ -9,8 +9,8 @@ use gateway_shared::api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_shared::resources::envoy_versions::OlderProxies;
 use tokio::sync::watch;
 
-use crate::evidence::peers::{Peers, Told};
-use crate::program::waiting::{about, changed, sleep_until};
+use crate::evidence::peers::{PeerResponses, Peers};
+use crate::program::waiting::{changed, sleep_until, with_jitter};
 use crate::xds::ledger::Ledger;
 
 /// How often the other replicas are queried.
@@ -38,8 +38,8 @@ impl Sightings {
     }
 }
 
-/// Keeps `tell` current. It changes only when the oldest version of a fleet does.
-pub(super) async fn run(ledger: Ledger, peers: Option<Peers>, tell: watch::Sender<Arc<OlderProxies>>) {
+/// Keeps `sender` current. It changes only when the oldest version of a fleet does.
+pub(super) async fn run(ledger: Ledger, peers: Option<Peers>, sender: watch::Sender<Arc<OlderProxies>>) {
     // A proxy that moves to another replica is found there by the next query.
     let linger = if peers.is_some() { LINGER + POLL } else { LINGER };
     let (found, mut elsewhere) = watch::channel(Vec::new());
@@ -48,8 +48,8 @@ pub(super) async fn run(ledger: Ledger, peers: Option<Peers>, tell: watch::Sende
         loop {
             let (now, remote) = (Instant::now(), elsewhere.borrow_and_update().clone());
             let older = sightings.update(ledger.older_envoys().into_iter().chain(remote), now + linger, now);
-            if **tell.borrow() != older {
-                tell.send_replace(Arc::new(older));
+            if **sender.borrow() != older {
+                sender.send_replace(Arc::new(older));
             }
             tokio::select! {
                 () = ledger.older_connected() => {}
@@ -65,7 +65,7 @@ pub(super) async fn run(ledger: Ledger, peers: Option<Peers>, tell: watch::Sende
 async fn poll(peers: Option<Peers>, found: watch::Sender<Vec<Sighting>>) {
     let Some(peers) = peers else { return };
     loop {
-        let Told { proxies, is_complete, .. } = peers.told().await;
+        let PeerResponses { proxies, is_complete, .. } = peers.responses().await;
         let versions =
             proxies.into_iter().filter_map(|(key, proxy)| Some((key, EnvoyVersion::parse(proxy.envoy.as_deref()?)?)));
         let mut older: Vec<Sighting> = versions.filter(|(_, version)| *version < EnvoyVersion::DEFAULT).collect();
@@ -76,7 +76,7 @@ async fn poll(peers: Option<Peers>, found: watch::Sender<Vec<Sighting>>) {
         older.sort_unstable();
         older.dedup();
         found.send_replace(older);
-        tokio::time::sleep(about(POLL)).await;
+        tokio::time::sleep(with_jitter(POLL)).await;
     }
 }
 
@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_proxy_counts_until_it_has_been_away_for_a_while() {
+    fn older_proxy_counts_until_five_seconds_after_disconnect() {
         let (mut sightings, start) = (Sightings::default(), Instant::now());
         let old: Sighting = ("infra/edge".into(), EnvoyVersion::OLDEST);
         let mut counts_at = |seconds, is_connected: bool| {

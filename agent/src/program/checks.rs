@@ -11,7 +11,7 @@ use gateway_shared::api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_shared::api::kinds::{Capability, ObjectKind};
 use gateway_shared::config::Config;
 use gateway_shared::diagnostic::Diagnostic;
-use gateway_shared::resources::decode::Finding;
+use gateway_shared::resources::decode::ManifestFinding;
 use gateway_shared::translate::fleets::envoy_proxy;
 
 /// Validates that a duration of the configuration, if set, is greater than zero.
@@ -43,7 +43,7 @@ pub(crate) fn debounce(file: &EnvoyGateway) -> anyhow::Result<Option<Batching>> 
 ///
 /// # Errors
 /// When a setting is invalid, and `behavior` doesn't allow it.
-pub(super) fn warnings(name: &str, file: &EnvoyGateway, config: &Config) -> anyhow::Result<Vec<Finding>> {
+pub(super) fn warnings(name: &str, file: &EnvoyGateway, config: &Config) -> anyhow::Result<Vec<ManifestFinding>> {
     let of_proxy = |fault: Diagnostic| (fault.path.to_string().replacen("spec", "envoyProxy", 1), fault.message);
     let mut faults: Vec<(String, String)> = Vec::new();
     let mut warnings: Vec<(String, String)> = Vec::new();
@@ -78,7 +78,7 @@ pub(super) fn warnings(name: &str, file: &EnvoyGateway, config: &Config) -> anyh
         "{}",
         faults.iter().map(|(path, message)| format!("{path}: {message}")).collect::<Vec<_>>().join("; ")
     );
-    let finding = |(path, message)| Finding {
+    let finding = |(path, message)| ManifestFinding {
         file: name.to_owned(),
         line: 0,
         document: 0,

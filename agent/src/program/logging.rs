@@ -67,10 +67,10 @@ impl LogLevel {
 
 /// Silences the Kubernetes client, which logs every failed attempt, at various levels. The callers log the relevant
 /// errors once. A log level can still enable these modules by name.
-const SAID_ELSEWHERE: &str = "kube_client=off,kube_runtime=off";
+const SILENCED_LIBRARIES: &str = "kube_client=off,kube_runtime=off";
 
 fn parse(level: &str) -> Result<EnvFilter, String> {
-    EnvFilter::builder().parse(format!("{SAID_ELSEWHERE},{level}")).map_err(|_| {
+    EnvFilter::builder().parse(format!("{SILENCED_LIBRARIES},{level}")).map_err(|_| {
         format!(
             "`{level}` is not a log level: use error, warn, info, debug or trace, or per-module levels such as \
              info,gateway_agent::xds=debug"
@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_wrong_level_changes_nothing() {
+    fn invalid_log_filter_keeps_the_current_one() {
         let level = LogLevel::unconnected();
         assert_eq!(level.set("info,gateway_agent::xds=debug"), Ok(()));
         assert!(level.set("gateway=loud").is_err());

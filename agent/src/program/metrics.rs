@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime};
 use rustix::process::{Resource, getrlimit};
 use rustix::time::{ClockId, clock_gettime};
 
-use crate::metrics::{Metrics, Sample};
+use crate::metrics::{GaugeSample, Metrics};
 
 /// When the first agent of this process started, since the Unix epoch. A configuration reload doesn't change it.
 static STARTED: LazyLock<Duration> = LazyLock::new(|| SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default());
@@ -14,15 +14,15 @@ static STARTED: LazyLock<Duration> = LazyLock::new(|| SystemTime::UNIX_EPOCH.ela
 /// Registers the metrics. One that the operating system doesn't report has no series.
 pub(crate) fn register(metrics: &Metrics) {
     metrics.sample("gateway_agent_build_info", "Always 1, with the agent's version", || {
-        vec![Sample::new(1.0).with("version", env!("CARGO_PKG_VERSION"))]
+        vec![GaugeSample::new(1.0).with("version", env!("CARGO_PKG_VERSION"))]
     });
     metrics.sample_counter("process_cpu_seconds", "User and system CPU time, in seconds", || {
         Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).unwrap_or_default().as_secs_f64()
     });
     let started = STARTED.as_secs_f64();
-    metrics.sample("process_start_time_seconds", "Unix time of the start", move || vec![Sample::new(started)]);
+    metrics.sample("process_start_time_seconds", "Unix time of the start", move || vec![GaugeSample::new(started)]);
     let gauge = |name, help, read: fn() -> Option<f64>| {
-        metrics.sample(name, help, move || read().map(Sample::new).into_iter().collect());
+        metrics.sample(name, help, move || read().map(GaugeSample::new).into_iter().collect());
     };
     gauge("process_resident_memory_bytes", "Resident memory, in bytes", || memory("VmRSS:"));
     gauge("process_virtual_memory_bytes", "Virtual memory, in bytes", || memory("VmSize:"));

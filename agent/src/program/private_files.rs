@@ -46,7 +46,7 @@ pub(crate) fn replace(folder: &Path, name: &str, content: &[u8]) -> anyhow::Resu
 pub fn listen(path: &Path) -> anyhow::Result<UnixListener> {
     path.parent().map_or(Ok(()), private_folder)?;
     drop(std::fs::remove_file(path));
-    let bound = short(path).and_then(|(short, _folder)| UnixListener::bind(short));
+    let bound = short_socket_path(path).and_then(|(short, _folder)| UnixListener::bind(short));
     let listener = bound.with_context(|| format!("can't listen on the socket {}", path.display()))?;
     std::fs::set_permissions(path, Permissions::from_mode(0o600))?;
     Ok(listener)
@@ -57,13 +57,13 @@ pub fn listen(path: &Path) -> anyhow::Result<UnixListener> {
 /// # Errors
 /// When nothing listens there.
 pub async fn connect(path: &Path) -> io::Result<UnixStream> {
-    let (short, _folder) = short(path)?;
+    let (short, _folder) = short_socket_path(path)?;
     UnixStream::connect(short).await
 }
 
 /// A short path to the same socket, through a descriptor of its directory that must stay open: socket paths are limited
 /// to 107 bytes.
-fn short(path: &Path) -> io::Result<(PathBuf, File)> {
+fn short_socket_path(path: &Path) -> io::Result<(PathBuf, File)> {
     let (Some(folder), Some(name)) = (path.parent(), path.file_name()) else {
         return Err(io::Error::from(io::ErrorKind::InvalidFilename));
     };
@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn nobody_else_opens_a_socket_of_ours_and_its_name_may_be_long() {
+    async fn socket_is_private_and_works_with_a_long_path() {
         let directory = tempfile::tempdir().unwrap();
         let folder = directory.path().join("a-long-name-".repeat(10));
         let path = folder.join("xds.sock");

@@ -12,7 +12,7 @@ use tokio_util::task::TaskTracker;
 pub struct Tasks {
     all: TaskTracker,
     stop: CancellationToken,
-    broken: Arc<watch::Sender<Option<String>>>,
+    failure: Arc<watch::Sender<Option<String>>>,
 }
 
 impl Deref for Tasks {
@@ -26,13 +26,13 @@ impl Deref for Tasks {
 impl Tasks {
     /// An empty set of tasks, which all end when `stop` is cancelled.
     pub fn new(stop: CancellationToken) -> Self {
-        Self { all: TaskTracker::new(), stop, broken: Arc::new(watch::channel(None).0) }
+        Self { all: TaskTracker::new(), stop, failure: Arc::new(watch::channel(None).0) }
     }
 
     /// Spawns a task that must run as long as the agent: without it the agent would look healthy but do only part of
     /// its work.
-    pub fn essential(&self, what: &'static str, task: impl Future<Output = ()> + Send + 'static) {
-        let (stop, broken) = (self.stop.clone(), Arc::clone(&self.broken));
+    pub fn spawn_essential(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
+        let (stop, broken) = (self.stop.clone(), Arc::clone(&self.failure));
         let running = tokio::spawn(task);
         self.all.spawn(async move {
             let ended = running.await;
@@ -42,23 +42,23 @@ impl Tasks {
             let why = ended.map_or_else(|error| error.to_string(), |()| "it exited unexpectedly".to_owned());
             broken.send_if_modified(|first| {
                 let is_first = first.is_none();
-                first.get_or_insert_with(|| format!("task `{what}` failed: {why}"));
+                first.get_or_insert_with(|| format!("task `{name}` failed: {why}"));
                 is_first
             });
         });
     }
 
     /// Like `essential`, for a task that never returns: it is dropped when the agent stops.
-    pub fn endless(&self, what: &'static str, task: impl Future<Output = ()> + Send + 'static) {
+    pub fn spawn_endless(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
         let stop = self.stop.clone();
-        self.essential(what, async move {
+        self.spawn_essential(name, async move {
             stop.run_until_cancelled_owned(task).await;
         });
     }
 
     /// Resolves when an essential task ends early, with its name and the reason.
-    pub async fn broken(&self) -> String {
-        let mut broken = self.broken.subscribe();
+    pub async fn failure(&self) -> String {
+        let mut broken = self.failure.subscribe();
         match broken.wait_for(Option::is_some).await {
             Ok(why) => why.clone().unwrap_or_default(),
             // We hold the sender ourselves.
@@ -72,21 +72,21 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn an_essential_task_that_panics_or_ends_is_told_and_one_that_was_stopped_is_not() {
+    async fn essential_task_exit_is_a_failure_unless_the_agent_is_stopping() {
         let stop = CancellationToken::new();
         let tasks = Tasks::new(stop.clone());
-        tasks.essential("translation", async { panic!("a fault of ours") });
-        let why = tasks.broken().await;
+        tasks.spawn_essential("translation", async { panic!("a fault of ours") });
+        let why = tasks.failure().await;
         assert!(why.starts_with("task `translation` failed: ") && why.contains("a fault of ours"), "{why}");
         let tasks = Tasks::new(stop.clone());
-        tasks.essential("provider", async {});
-        assert_eq!(tasks.broken().await, "task `provider` failed: it exited unexpectedly");
+        tasks.spawn_essential("provider", async {});
+        assert_eq!(tasks.failure().await, "task `provider` failed: it exited unexpectedly");
 
         let tasks = Tasks::new(stop.clone());
-        tasks.essential("the leader", stop.clone().cancelled_owned());
+        tasks.spawn_essential("the leader", stop.clone().cancelled_owned());
         stop.cancel();
         tasks.close();
         tasks.wait().await;
-        assert_eq!(*tasks.broken.borrow(), None);
+        assert_eq!(*tasks.failure.borrow(), None);
     }
 }

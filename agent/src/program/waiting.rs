@@ -22,7 +22,7 @@ pub(crate) async fn sleep_until(at: Option<Instant>) {
 }
 
 /// `period` with up to 10% random jitter either way, so that timers started together don't fire together.
-pub(crate) fn about(period: Duration) -> Duration {
+pub(crate) fn with_jitter(period: Duration) -> Duration {
     let per_mille = u32::try_from(RandomState::new().hash_one(()) % 201).unwrap_or_default();
     period / 1000 * (900 + per_mille)
 }
@@ -59,14 +59,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn chance_moves_a_period_by_a_tenth_at_most() {
-        let periods: Vec<_> = (0..50).map(|_| about(Duration::from_secs(10)).as_millis()).collect();
+    fn jitter_varies_a_period_by_at_most_ten_percent() {
+        let periods: Vec<_> = (0..50).map(|_| with_jitter(Duration::from_secs(10)).as_millis()).collect();
         assert!(periods.iter().all(|it| (9_000..=11_000).contains(it)), "{periods:?}");
         assert!(periods.iter().any(|it| *it != periods[0]), "{periods:?}");
     }
 
     #[test]
-    fn it_doubles_up_to_its_limit_and_begins_again() {
+    fn backoff_doubles_up_to_its_limit_and_resets() {
         let mut backoff = Backoff::new(Duration::from_millis(200), Duration::from_millis(500));
         let delays: Vec<u128> = (0..4).map(|_| backoff.next_delay().as_millis()).collect();
         assert_eq!(delays, [200, 400, 500, 500]);

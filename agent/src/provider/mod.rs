@@ -7,11 +7,11 @@ use std::sync::Arc;
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::resources::Resources;
-use gateway_shared::resources::decode::Finding;
+use gateway_shared::resources::decode::ManifestFinding;
 use imbl::OrdMap;
 
 /// The kind and key that identify an object.
-pub type Identity = (&'static str, ObjectKey);
+pub type ObjectIdentity = (&'static str, ObjectKey);
 
 /// Where in a file an object is defined.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,15 +26,15 @@ pub struct Origin {
 
 /// A provider's current output.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Loaded {
+pub struct LoadedObjects {
     /// The objects.
     pub resources: Arc<Resources>,
     /// Where each object is defined, for objects from files.
-    pub origins: OrdMap<Identity, Origin>,
+    pub origins: OrdMap<ObjectIdentity, Origin>,
     /// The errors, by file. The objects these files held before, if any, stay in use.
-    pub errors: Arc<[Finding]>,
+    pub errors: Arc<[ManifestFinding]>,
     /// Warnings about input that was ignored.
-    pub warnings: Arc<[Finding]>,
+    pub warnings: Arc<[ManifestFinding]>,
     /// The objects an earlier agent last read, if they are known and this agent has just started.
     pub earlier: Option<Arc<Resources>>,
     /// Whether no object that the files once held can be missing. An agent that starts with a broken file can't know

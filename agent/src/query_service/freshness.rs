@@ -6,28 +6,28 @@ use std::time::Duration;
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::reports::facts::sources::Sources;
-use gateway_shared::reports::facts::{Facts, concern};
-use gateway_shared::reports::question::{Kind, Question};
+use gateway_shared::reports::facts::{ExplainContext, concern};
+use gateway_shared::reports::question::{ExplainKind, ExplainQuery};
 use gateway_shared::reports::resolve;
 use kube::Client;
 
-use crate::provider::file::Scans;
+use crate::provider::file::ScanRequests;
 use crate::provider::kube::{StatusCache, first_outdated};
-use crate::translation::{Latest, Translated};
+use crate::translation::{LatestTranslation, PublishedTranslation};
 
 /// How long a query waits for the files to be read, and then for their translation.
-const PATIENCE: Duration = Duration::from_secs(2);
+const SCAN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Where the current objects are.
 #[derive(Clone)]
-pub enum Freshness {
+pub enum FreshnessCheck {
     /// In files.
-    Files(Scans),
+    Files(ScanRequests),
     /// In the API server. The cache has the version in which each kind is watched.
     Cluster(Client, StatusCache),
 }
 
-impl std::fmt::Debug for Freshness {
+impl std::fmt::Debug for FreshnessCheck {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
             Self::Files(_) => "Files",
@@ -36,36 +36,38 @@ impl std::fmt::Debug for Freshness {
     }
 }
 
-impl Freshness {
+impl FreshnessCheck {
     /// Why the `latest` translation lacks a change that was made before this call; `None` if it and all later ones have
     /// them. In a cluster, that covers the objects of `questions`, and the Secrets and ConfigMaps that they refer to.
-    pub async fn behind(&self, latest: &Latest, questions: &[Question]) -> Option<String> {
+    pub async fn lag_reason(&self, latest: &LatestTranslation, questions: &[ExplainQuery]) -> Option<String> {
         match self {
-            Self::Files(scans) => of_files(scans, latest.clone()).await.err(),
-            Self::Cluster(client, seen) => {
+            Self::Files(scans) => await_file_translation(scans, latest.clone()).await.err(),
+            Self::Cluster(client, status_cache) => {
                 let Some(translated) = latest.borrow().clone() else {
                     return Some("the agent has not finished its first translation".to_owned());
                 };
                 let objects = in_use(&translated, questions).into_iter().map(|(kind, key)| (kind.row(), key));
-                first_outdated(client, seen, &translated.loaded.resources, objects.collect()).await
+                first_outdated(client, status_cache, &translated.loaded.resources, objects.collect()).await
             }
         }
     }
 }
 
-async fn of_files(scans: &Scans, mut latest: Latest) -> Result<(), String> {
-    let loaded = tokio::time::timeout(PATIENCE, scans.now()).await;
+async fn await_file_translation(scans: &ScanRequests, mut latest: LatestTranslation) -> Result<(), String> {
+    let loaded = tokio::time::timeout(SCAN_TIMEOUT, scans.scan()).await;
     let loaded = loaded.unwrap_or_else(|_| Err("the agent is still reading the files".to_owned()))?;
     let has_them =
-        |latest: &Option<Arc<Translated>>| latest.as_ref().is_some_and(|it| Arc::ptr_eq(&it.loaded, &loaded));
-    let is_translated = tokio::time::timeout(PATIENCE, latest.wait_for(has_them)).await.is_ok_and(|it| it.is_ok());
+        |latest: &Option<Arc<PublishedTranslation>>| latest.as_ref().is_some_and(|it| Arc::ptr_eq(&it.loaded, &loaded));
+    let is_translated = tokio::time::timeout(SCAN_TIMEOUT, latest.wait_for(has_them)).await.is_ok_and(|it| it.is_ok());
     if is_translated { Ok(()) } else { Err("the agent is still translating the files".to_owned()) }
 }
 
 /// The objects of `questions`, without Secrets, Services and the like that nothing uses: the agent may not read those.
-fn in_use(translated: &Translated, questions: &[Question]) -> Vec<(Kind, ObjectKey)> {
+fn in_use(translated: &PublishedTranslation, questions: &[ExplainQuery]) -> Vec<(ExplainKind, ObjectKey)> {
     let sources = Sources::default();
-    let facts = Facts::new(&translated.outcome, &sources, None);
-    let objects = questions.iter().map(|question| (question.kind, resolve(&facts, question.kind, &question.key)));
-    objects.filter(|object| object.0.is_listed() || !concern::of_objects(&facts, [object.clone()]).is_empty()).collect()
+    let context = ExplainContext::new(&translated.outcome, &sources, None);
+    let objects = questions.iter().map(|question| (question.kind, resolve(&context, question.kind, &question.key)));
+    objects
+        .filter(|object| object.0.is_listed() || !concern::of_objects(&context, [object.clone()]).is_empty())
+        .collect()
 }

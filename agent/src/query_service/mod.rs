@@ -21,16 +21,16 @@ use tonic::transport::server::TcpIncoming;
 
 use crate::access::{client_ca, tunnel};
 use crate::dashboard::pages;
-use crate::evidence::levels::Changes;
+use crate::evidence::levels::LogLevelOverrides;
 use crate::tls::incoming::incoming;
-use crate::tls::material::{MaterialError, Peers, keep_fresh};
+use crate::tls::material::{ClientCertPolicy, TlsFilesError, load_and_watch};
 use explain_service::ExplainService;
 use inspect_service::InspectService;
 
 /// Serves the agent's own user over a Unix socket until `stop`.
 pub fn serve_socket(service: ExplainService, listener: UnixListener, tasks: &TaskTracker, stop: &CancellationToken) {
     let (connections, ended) = (UnixListenerStream::new(listener), stop.clone().cancelled_owned());
-    let server = Server::builder().add_routes(answers(service, tasks, stop));
+    let server = Server::builder().add_routes(routes(service, tasks, stop));
     tasks.spawn(async move { report(server.serve_with_incoming_shutdown(connections, ended).await) });
 }
 
@@ -45,9 +45,9 @@ pub fn serve(
     client: Option<Client>,
     tasks: &TaskTracker,
     stop: &CancellationToken,
-) -> Result<(), MaterialError> {
+) -> Result<(), TlsFilesError> {
     let ended = stop.clone().cancelled_owned();
-    let server = Server::builder().add_routes(answers(service, tasks, stop));
+    let server = Server::builder().add_routes(routes(service, tasks, stop));
     let Some(directory) = certificates else {
         let connections = TcpIncoming::from(listener).with_nodelay(Some(true));
         tasks.spawn(async move { report(server.serve_with_incoming_shutdown(connections, ended).await) });
@@ -59,9 +59,9 @@ pub fn serve(
             tasks.spawn(follow);
             peers
         }
-        None => watch::channel(Peers::Anyone).1,
+        None => watch::channel(ClientCertPolicy::NotRequested).1,
     };
-    let (current, refresh) = keep_fresh(directory, peers, stop.clone())?;
+    let (current, refresh) = load_and_watch(directory, peers, stop.clone())?;
     tasks.spawn(refresh);
     let open = move |stream, address| tunnel::open(stream, address, current.clone());
     let connections = incoming(listener, open, || {}, stop.clone());
@@ -70,11 +70,11 @@ pub fn serve(
 }
 
 /// The API's routes: the gRPC services for `kubectl gateway`, and the dashboard pages that a browser gets through it.
-fn answers(service: ExplainService, tasks: &TaskTracker, stop: &CancellationToken) -> Routes {
-    let changes = Changes::new(tasks.clone(), stop.clone());
-    let inspect = InspectService { known: service.clone(), changes }.into_server();
-    let questions = Routes::new(service.clone().into_server()).add_service(inspect).into_axum_router();
-    questions.merge(pages(service)).into()
+fn routes(service: ExplainService, tasks: &TaskTracker, stop: &CancellationToken) -> Routes {
+    let overrides = LogLevelOverrides::new(tasks.clone(), stop.clone());
+    let inspect = InspectService { explain_service: service.clone(), overrides }.into_server();
+    let grpc = Routes::new(service.clone().into_server()).add_service(inspect).into_axum_router();
+    grpc.merge(pages(service)).into()
 }
 
 fn report(served: Result<(), tonic::transport::Error>) {

@@ -8,67 +8,67 @@ use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::config::Config;
 use gateway_shared::preview::preview_with;
 use gateway_shared::preview::report::Preview;
-use gateway_shared::reports::question::{Kind, Question};
+use gateway_shared::reports::question::{ExplainKind, ExplainQuery};
 use gateway_shared::resources::decode;
 use kube::Client;
 use serde_json::Value;
 use tokio::sync::Semaphore;
 use tonic::Status;
 
-use crate::access::{Visitor, previewing, suggestions};
+use crate::access::{Requester, previewing, suggestions};
 use crate::provider::kube::unread_secrets;
-use crate::translation::{SharedCache, Translated};
+use crate::translation::{PublishedTranslation, SharedCache};
 
 /// Makes previews, one at a time: each may translate everything anew.
 #[derive(Clone)]
-pub struct Previews {
+pub struct Previewer {
     config: Arc<Config>,
     cache: SharedCache,
     /// Fetches Secrets that no object refers to yet; `None` outside a cluster.
     client: Option<Client>,
-    room: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
 }
 
-impl fmt::Debug for Previews {
+impl fmt::Debug for Previewer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Previews").finish_non_exhaustive()
     }
 }
 
-impl Previews {
+impl Previewer {
     /// Previews of an agent that translates with `config` and `cache`.
     pub fn new(config: Arc<Config>, cache: SharedCache, client: Option<Client>) -> Self {
-        Self { config, cache, client, room: Arc::new(Semaphore::new(1)) }
+        Self { config, cache, client, permits: Arc::new(Semaphore::new(1)) }
     }
 
-    /// The effect of applying `objects` (each in JSON), redacted for `visitor`.
+    /// The effect of applying `objects` (each in JSON), redacted for `requester`.
     ///
     /// # Errors
     /// `INVALID_ARGUMENT` when one can't be decoded, `PERMISSION_DENIED` when the visitor may not apply one.
-    pub async fn make(
+    pub async fn preview(
         &self,
-        translated: &Translated,
+        translated: &PublishedTranslation,
         objects: &[Vec<u8>],
-        visitor: &Visitor,
+        requester: &Requester,
     ) -> Result<Preview, Status> {
         let objects = objects.iter().map(|object| read(object)).collect::<Result<Vec<_>, _>>()?;
-        previewing::may_apply(&objects, visitor).await?;
-        let questions = objects
-            .iter()
-            .filter_map(|object| Some(Question { kind: Kind::of(object.row())?, key: object.key(), all: true }));
-        let nameable = suggestions::nameable(visitor, &questions.collect::<Vec<_>>()).await?;
+        previewing::may_apply(&objects, requester).await?;
+        let questions = objects.iter().filter_map(|object| {
+            Some(ExplainQuery { kind: ExplainKind::of(object.row())?, key: object.key(), all: true })
+        });
+        let nameable = suggestions::nameable(requester, &questions.collect::<Vec<_>>()).await?;
         let mut before = translated.outcome.resources.clone();
         if let Some(client) = &self.client {
             unread_secrets(client, &objects, &before).await.into_iter().for_each(|secret| before.insert(secret));
         }
-        let _room = self.room.acquire().await.map_err(|_| Status::unavailable("the agent is stopping"))?;
+        let _room = self.permits.acquire().await.map_err(|_| Status::unavailable("the agent is stopping"))?;
         let (config, cache) = (Arc::clone(&self.config), self.cache.clone());
         let made =
             tokio::task::spawn_blocking(move || preview_with(cache.copy(), &before, &objects, &config, &nameable))
                 .await;
         let made =
             made.map_err(|broken| Status::internal(format!("internal error while handling the request: {broken}")))?;
-        previewing::covered(made, visitor).await
+        previewing::redact(made, requester).await
     }
 }
 

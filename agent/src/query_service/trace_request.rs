@@ -8,19 +8,19 @@ use gateway_shared::trace::request::Request;
 use tonic::Status;
 
 /// The maximum timeout for a request that is sent through a proxy.
-const PATIENCE: Duration = Duration::from_secs(60);
+const MAX_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Time reserved on top of that timeout for authorization, the rest of the response, and the access log.
-const AROUND: Duration = Duration::from_secs(4);
+const OVERHEAD: Duration = Duration::from_secs(4);
 
 /// A request to trace, and the Gateway it is for.
 #[derive(Clone)]
-pub(super) struct Wanted {
+pub(super) struct TraceQuery {
     pub(super) request: Request,
     pub(super) gateway: Option<ObjectKey>,
 }
 
-impl Wanted {
+impl TraceQuery {
     pub(super) fn read(TraceRequest { request, gateway }: TraceRequest) -> Result<Self, Status> {
         let request = serde_json::from_slice(&request)
             .map_err(|error| Status::invalid_argument(format!("can't parse the request: {error}")))?;
@@ -30,7 +30,7 @@ impl Wanted {
 }
 
 /// The timeout for the proxy's response, given an overall timeout of `milliseconds` (0 for none).
-pub(super) fn patience(milliseconds: u64) -> Duration {
-    let whole = if milliseconds == 0 { PATIENCE } else { Duration::from_millis(milliseconds) };
-    whole.saturating_sub(AROUND).clamp(Duration::from_secs(1), PATIENCE)
+pub(super) fn probe_timeout(milliseconds: u64) -> Duration {
+    let whole = if milliseconds == 0 { MAX_TIMEOUT } else { Duration::from_millis(milliseconds) };
+    whole.saturating_sub(OVERHEAD).clamp(Duration::from_secs(1), MAX_TIMEOUT)
 }

@@ -9,18 +9,18 @@ use tokio::sync::watch;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::program::waiting::changed;
-use crate::translation::Latest;
+use crate::translation::LatestTranslation;
 
 /// The limits to enforce. Equal configurations have equal versions on all agents.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Configuration {
+pub struct RateLimitConfiguration {
     /// Its version.
     pub version: String,
     /// A resource for each domain.
     pub domains: Vec<Any>,
 }
 
-impl Configuration {
+impl RateLimitConfiguration {
     /// The combined configuration of all fleets.
     pub fn of(translation: &Translation) -> Self {
         let domains = rate_limit_service::configurations(translation.xds.values().flat_map(|fleet| &fleet.http));
@@ -31,18 +31,18 @@ impl Configuration {
 }
 
 /// The current configuration, for the server; `None` until all objects have been loaded once.
-pub type Current = watch::Receiver<Option<Arc<Configuration>>>;
+pub type ConfigurationWatch = watch::Receiver<Option<Arc<RateLimitConfiguration>>>;
 
 /// Publishes the configuration whenever a translation changes it.
-pub async fn follow(mut latest: Latest, tell: watch::Sender<Option<Arc<Configuration>>>) {
+pub async fn follow(mut latest: LatestTranslation, sender: watch::Sender<Option<Arc<RateLimitConfiguration>>>) {
     latest.mark_changed();
     loop {
         changed(&mut latest).await;
         let translated = latest.borrow_and_update().clone();
         // An incomplete load would remove the limits of objects that haven't been read yet.
         let Some(translated) = translated.filter(|translated| translated.loaded.complete) else { continue };
-        let configuration = Configuration::of(&translated.outcome.translation);
-        tell.send_if_modified(|before| {
+        let configuration = RateLimitConfiguration::of(&translated.outcome.translation);
+        sender.send_if_modified(|before| {
             let differs = before.as_deref() != Some(&configuration);
             if differs {
                 *before = Some(Arc::new(configuration));

@@ -4,11 +4,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// How long a service may take to reconnect: its backoff is up to a minute.
-const BACK: Duration = Duration::from_secs(75);
+const RECONNECT_TIME: Duration = Duration::from_secs(75);
 
 /// The connected rate limit services.
 #[derive(Clone, Debug)]
-pub struct Connections {
+pub struct RateLimitConnections {
     state: Arc<Mutex<State>>,
 }
 
@@ -20,17 +20,17 @@ struct State {
     refused: Option<String>,
 }
 
-impl Default for Connections {
+impl Default for RateLimitConnections {
     fn default() -> Self {
         Self { state: Arc::new(Mutex::new(State { open: 0, last: Instant::now(), refused: None })) }
     }
 }
 
-impl Connections {
+impl RateLimitConnections {
     /// Counts one more connection, until the returned value is dropped.
-    pub fn opened(&self) -> Connection {
+    pub fn opened(&self) -> RateLimitConnection {
         self.state().open += 1;
-        Connection(self.clone())
+        RateLimitConnection(self.clone())
     }
 
     /// How many there are.
@@ -39,14 +39,14 @@ impl Connections {
     }
 
     /// The error message of a service that NACKed its latest configuration.
-    pub fn refused(&self) -> Option<String> {
+    pub fn last_nack(&self) -> Option<String> {
         self.state().refused.clone()
     }
 
     /// The remaining grace period in which having no connection is inconclusive: the agent has just started, or the
     /// service is reconnecting.
-    pub fn awaited(&self) -> Option<Duration> {
-        BACK.checked_sub(self.state().last.elapsed()).filter(|more| !more.is_zero())
+    pub fn reconnect_grace(&self) -> Option<Duration> {
+        RECONNECT_TIME.checked_sub(self.state().last.elapsed()).filter(|more| !more.is_zero())
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -56,16 +56,16 @@ impl Connections {
 
 /// One service that is connected.
 #[derive(Debug)]
-pub struct Connection(Connections);
+pub struct RateLimitConnection(RateLimitConnections);
 
-impl Connection {
+impl RateLimitConnection {
     /// Records an ACK (`None`), or a NACK with its message.
-    pub fn said(&self, refusal: Option<&str>) {
-        self.0.state().refused = refusal.map(str::to_owned);
+    pub fn record_reply(&self, nack: Option<&str>) {
+        self.0.state().refused = nack.map(str::to_owned);
     }
 }
 
-impl Drop for Connection {
+impl Drop for RateLimitConnection {
     fn drop(&mut self) {
         let mut state = self.0.state();
         state.open = state.open.saturating_sub(1);
@@ -78,14 +78,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn they_count_while_they_last() {
-        let connections = Connections::default();
-        assert!(connections.awaited().is_some(), "the agent has just started");
+    fn open_connections_are_counted_and_an_ack_clears_the_nack() {
+        let connections = RateLimitConnections::default();
+        assert!(connections.reconnect_grace().is_some(), "the agent has just started");
         let (first, second) = (connections.opened(), connections.opened());
-        second.said(Some("a domain comes twice"));
-        assert_eq!((connections.count(), connections.refused().as_deref()), (2, Some("a domain comes twice")));
-        first.said(None);
+        second.record_reply(Some("a domain comes twice"));
+        assert_eq!((connections.count(), connections.last_nack().as_deref()), (2, Some("a domain comes twice")));
+        first.record_reply(None);
         drop((first, second));
-        assert_eq!((connections.count(), connections.refused()), (0, None));
+        assert_eq!((connections.count(), connections.last_nack()), (0, None));
     }
 }

@@ -12,10 +12,10 @@ use gateway_shared::infra::rate_limit::{PORT, environment};
 use tokio::process::{Child, Command};
 use tracing::{info, warn};
 
-use super::secrets::FromSecrets;
+use super::secrets::RedisSecrets;
 use crate::infra::host::EXEC_MODE;
 use crate::program::waiting::{Backoff, changed};
-use crate::translation::{Latest, Translated};
+use crate::translation::{LatestTranslation, PublishedTranslation};
 
 /// The binary's name on PATH.
 const NAME: &str = "ratelimit";
@@ -39,11 +39,11 @@ pub fn find(named: Option<&Path>, search_path: Option<&OsStr>) -> anyhow::Result
 
 /// The service as it runs here.
 #[derive(Clone, Debug)]
-pub struct Program {
+pub struct RateLimitProcess {
     /// The program.
     pub path: PathBuf,
     /// The agent's own binary, which launches the service so that it exits with the agent.
-    pub ours: PathBuf,
+    pub agent_binary: PathBuf,
     /// Its section of the configuration file.
     pub service: EnvoyGatewayRateLimit,
     /// Where its limits are served.
@@ -56,9 +56,9 @@ pub struct Program {
     pub files: PathBuf,
 }
 
-impl Program {
+impl RateLimitProcess {
     /// Keeps the service running until the future is dropped, configured from the Secrets in `latest`.
-    pub async fn keep(self, mut latest: Latest) {
+    pub async fn supervise(self, mut latest: LatestTranslation) {
         let mut backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(30));
         loop {
             let secrets = self.secrets(&mut latest, None).await;
@@ -85,11 +85,13 @@ impl Program {
     }
 
     /// Waits until the Secrets exist and their values differ from `known`, and returns those values.
-    async fn secrets(&self, latest: &mut Latest, known: Option<&FromSecrets>) -> FromSecrets {
+    async fn secrets(&self, latest: &mut LatestTranslation, known: Option<&RedisSecrets>) -> RedisSecrets {
         let mut missed = None;
         loop {
             let translated = latest.borrow_and_update().clone();
-            let read = |it: Arc<Translated>| FromSecrets::read(&self.service, &it.outcome.resources, &self.namespace);
+            let read = |it: Arc<PublishedTranslation>| {
+                RedisSecrets::read(&self.service, &it.outcome.resources, &self.namespace)
+            };
             match translated.map(read) {
                 Some(Ok(found)) if known != Some(&found) => return found,
                 // A running service keeps its current values.
@@ -103,14 +105,14 @@ impl Program {
         }
     }
 
-    fn start(&self, secrets: &FromSecrets) -> anyhow::Result<Child> {
+    fn start(&self, secrets: &RedisSecrets) -> anyhow::Result<Child> {
         let log = std::fs::File::options().create(true).append(true).open(&self.log)?;
         let here = "127.0.0.1";
-        let child = Command::new(&self.ours)
+        let child = Command::new(&self.agent_binary)
             .arg(EXEC_MODE)
             .arg(std::process::id().to_string())
             .arg(&self.path)
-            .envs(environment::everywhere(&self.service, &self.control_plane.to_string()))
+            .envs(environment::common_variables(&self.service, &self.control_plane.to_string()))
             .envs(secrets.variables(&self.files)?)
             .envs([("GRPC_HOST", here), ("HOST", here), ("DEBUG_HOST", here)])
             // Nothing uses its health and debug ports here, so any free ports will do.

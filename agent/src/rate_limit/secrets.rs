@@ -6,7 +6,7 @@ use std::path::Path;
 use gateway_shared::api::envoy_gateway::rate_limit::{EnvoyGatewayRateLimit, RateLimitRedisSettings};
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::api::kubernetes::secret::Secret;
-use gateway_shared::infra::rate_limit::environment::said_of_redis;
+use gateway_shared::infra::rate_limit::environment::redis_variables;
 use gateway_shared::resources::Resources;
 
 use crate::program::private_files::replace;
@@ -18,12 +18,12 @@ const FILES: [(&str, &str); 3] =
 
 /// The values from the Secrets that the configuration file names.
 #[derive(Clone, Default, PartialEq)]
-pub(super) struct FromSecrets {
+pub(super) struct RedisSecrets {
     url: Option<String>,
     files: Vec<(&'static str, &'static str, Vec<u8>)>,
 }
 
-impl FromSecrets {
+impl RedisSecrets {
     /// Reads the values from the Secrets in `namespace`.
     ///
     /// # Errors
@@ -68,12 +68,12 @@ impl FromSecrets {
     /// When a file can't be written.
     pub(super) fn variables(&self, folder: &Path) -> anyhow::Result<Vec<(&'static str, String)>> {
         let Self { url, files } = self;
-        let mut said: Vec<_> = url.iter().flat_map(|url| said_of_redis(url)).collect();
+        let mut variables: Vec<_> = url.iter().flat_map(|url| redis_variables(url)).collect();
         for (name, variable, content) in files {
             replace(folder, name, content)?;
-            said.push((*variable, folder.join(name).display().to_string()));
+            variables.push((*variable, folder.join(name).display().to_string()));
         }
-        Ok(said)
+        Ok(variables)
     }
 }
 
@@ -84,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_and_certificates_are_found_or_said_to_be_missing() {
+    fn redis_url_and_certificate_are_read_from_secrets_or_reported_missing() {
         let text = "
 apiVersion: v1
 kind: Secret
@@ -94,7 +94,7 @@ stringData: {url: \"a:1,b:2\\n\", tls.crt: c, tls.key: k}
         let resources: Resources = decode::manifests("test", text).objects.into_iter().map(|it| it.object).collect();
         let read = |redis: serde_json::Value| {
             let service = serde_json::json!({"backend": {"type": "Redis", "redis": redis}});
-            FromSecrets::read(&serde_json::from_value(service).unwrap(), &resources, "ours")
+            RedisSecrets::read(&serde_json::from_value(service).unwrap(), &resources, "ours")
         };
         let url_ref = |key: &str| serde_json::json!({"urlRef": {"secretKeyRef": {"name": "redis", "key": key}}});
         let folder = tempfile::tempdir().unwrap();

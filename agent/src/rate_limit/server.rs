@@ -20,12 +20,12 @@ use tonic::transport::server::TcpIncoming;
 use tonic::{Request, Response, Status, Streaming};
 use tracing::{info, warn};
 
-use super::configuration::Current;
-use super::connections::{Connection, Connections};
+use super::configuration::ConfigurationWatch;
+use super::connections::{RateLimitConnection, RateLimitConnections};
 use crate::program::tasks::Tasks;
 use crate::program::waiting::changed;
 use crate::tls::incoming::{incoming, open};
-use crate::tls::material::{MaterialError, Peers, keep_fresh};
+use crate::tls::material::{ClientCertPolicy, TlsFilesError, load_and_watch};
 
 /// The server's name in error messages.
 const SERVER: &str = "the rate limit configuration server";
@@ -35,33 +35,31 @@ const SERVER: &str = "the rate limit configuration server";
 /// # Errors
 /// When the certificates can't be used as they are now.
 pub fn serve(
-    current: Current,
-    connections: Connections,
+    current: ConfigurationWatch,
+    connections: RateLimitConnections,
     listener: TcpListener,
     certificates: Option<PathBuf>,
     tasks: &Tasks,
     stop: &CancellationToken,
-) -> Result<(), MaterialError> {
+) -> Result<(), TlsFilesError> {
     let service = AggregatedDiscoveryServiceServer::new(Service { current, connections, stop: stop.clone() });
     let server = Server::builder().add_service(service);
     let ended = stop.clone().cancelled_owned();
     match certificates {
         None => {
             let connections = TcpIncoming::from(listener).with_nodelay(Some(true));
-            tasks.essential(
-                SERVER,
-                async move { report(server.serve_with_incoming_shutdown(connections, ended).await) },
-            );
+            tasks.spawn_essential(SERVER, async move {
+                report(server.serve_with_incoming_shutdown(connections, ended).await)
+            });
         }
         Some(certificates) => {
-            let peers = watch::channel(Peers::OfOurAuthority).1;
-            let (material, refresh) = keep_fresh(certificates, peers, stop.clone())?;
-            tasks.essential("certificate reloader", refresh);
+            let peers = watch::channel(ClientCertPolicy::Required).1;
+            let (material, refresh) = load_and_watch(certificates, peers, stop.clone())?;
+            tasks.spawn_essential("certificate reloader", refresh);
             let connections = incoming(listener, open(material), || {}, stop.clone());
-            tasks.essential(
-                SERVER,
-                async move { report(server.serve_with_incoming_shutdown(connections, ended).await) },
-            );
+            tasks.spawn_essential(SERVER, async move {
+                report(server.serve_with_incoming_shutdown(connections, ended).await)
+            });
         }
     }
     Ok(())
@@ -75,8 +73,8 @@ fn report(served: Result<(), tonic::transport::Error>) {
 
 #[derive(Clone, Debug)]
 struct Service {
-    current: Current,
-    connections: Connections,
+    current: ConfigurationWatch,
+    connections: RateLimitConnections,
     stop: CancellationToken,
 }
 
@@ -92,7 +90,7 @@ impl AggregatedDiscoveryService for Service {
         request: Request<Streaming<DiscoveryRequest>>,
     ) -> Result<Response<Self::StreamAggregatedResourcesStream>, Status> {
         let (sender, receiver) = mpsc::channel(1);
-        tokio::spawn(converse(request.into_inner(), self.clone(), sender));
+        tokio::spawn(serve_stream(request.into_inner(), self.clone(), sender));
         Ok(Response::new(Box::pin(ReceiverStream::new(receiver))))
     }
 
@@ -107,17 +105,17 @@ impl AggregatedDiscoveryService for Service {
 }
 
 /// Handles one stream: sends each new configuration once the client has subscribed, and records its ACKs and NACKs.
-async fn converse(
+async fn serve_stream(
     mut requests: Streaming<DiscoveryRequest>,
     service: Service,
-    answers: mpsc::Sender<Result<DiscoveryResponse, Status>>,
+    responses: mpsc::Sender<Result<DiscoveryResponse, Status>>,
 ) {
     let Service { mut current, connections, stop } = service;
-    let mut asker: Option<Connection> = None;
+    let mut connection: Option<RateLimitConnection> = None;
     let mut sent = String::new();
     loop {
         let configuration = current.borrow_and_update().clone();
-        if let Some(configuration) = configuration.filter(|it| asker.is_some() && it.version != sent) {
+        if let Some(configuration) = configuration.filter(|it| connection.is_some() && it.version != sent) {
             sent.clone_from(&configuration.version);
             let response = DiscoveryResponse {
                 version_info: sent.clone(),
@@ -126,7 +124,7 @@ async fn converse(
                 nonce: sent.clone(),
                 ..DiscoveryResponse::default()
             };
-            if answers.send(Ok(response)).await.is_err() {
+            if responses.send(Ok(response)).await.is_err() {
                 return;
             }
         }
@@ -139,15 +137,15 @@ async fn converse(
         if type_url != TYPE_URL {
             continue;
         }
-        let asker = asker.get_or_insert_with(|| connections.opened());
+        let connection = connection.get_or_insert_with(|| connections.opened());
         match error_detail {
             Some(error) => {
                 warn!(version = response_nonce, "the rate limit service rejected its configuration: {}", error.message);
-                asker.said(Some(&error.message));
+                connection.record_reply(Some(&error.message));
             }
             None if !response_nonce.is_empty() => {
                 info!(version = response_nonce, "the rate limit service accepted its configuration");
-                asker.said(None);
+                connection.record_reply(None);
             }
             None => {}
         }

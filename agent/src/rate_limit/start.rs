@@ -6,14 +6,14 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use super::connections::Connections;
-use super::program::{self, Program};
+use super::connections::RateLimitConnections;
+use super::program::{self, RateLimitProcess};
 use super::{RateLimitSettings, configuration, server};
 use crate::program::settings::Settings;
 use crate::program::tasks::Tasks;
-use crate::translation::Latest;
+use crate::translation::LatestTranslation;
 
-/// Serves the service's configuration, and runs the service if Envoys run on this host. `ours` is the agent's own
+/// Serves the service's configuration, and runs the service if Envoys run on this host. `agent_binary` is the agent's own
 /// binary. Returns the tracker of connected services.
 ///
 /// # Errors
@@ -21,28 +21,28 @@ use crate::translation::Latest;
 pub fn start(
     settings: &Settings,
     listener: TcpListener,
-    latest: &Latest,
-    ours: &Path,
+    latest: &LatestTranslation,
+    agent_binary: &Path,
     tasks: &Tasks,
     stop: &CancellationToken,
-) -> anyhow::Result<Connections> {
-    let connections = Connections::default();
+) -> anyhow::Result<RateLimitConnections> {
+    let connections = RateLimitConnections::default();
     let Some(RateLimitSettings { service, address: _, program }) = &settings.rate_limit else { return Ok(connections) };
     let control_plane = listener.local_addr()?;
-    let (tell, current) = watch::channel(None);
-    tasks.endless("rate limit configuration builder", configuration::follow(latest.clone(), tell));
+    let (sender, current) = watch::channel(None);
+    tasks.spawn_endless("rate limit configuration builder", configuration::follow(latest.clone(), sender));
     server::serve(current, connections.clone(), listener, settings.certificates.clone(), tasks, stop)?;
     if let Some(host) = &settings.host {
-        let running = Program {
+        let running = RateLimitProcess {
             path: program::find(program.as_deref(), std::env::var_os("PATH").as_deref())?,
-            ours: ours.to_owned(),
+            agent_binary: agent_binary.to_owned(),
             service: service.clone(),
             control_plane,
             log: host.state_dir.join("ratelimit.log"),
             namespace: settings.translation.controller_namespace.clone(),
             files: host.state_dir.join("ratelimit"),
         };
-        tasks.endless("rate limit service supervisor", running.keep(latest.clone()));
+        tasks.spawn_endless("rate limit service supervisor", running.supervise(latest.clone()));
     }
     Ok(connections)
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use gateway_shared::reports::certificate::{Certificate, certificate};
-use gateway_shared::reports::facts::requests::Probe;
+use gateway_shared::reports::facts::requests::EndpointProbe;
 use gateway_shared::reports::traffic::probes::HealthRequest;
 use gateway_shared::values::local_address::{is_loopback, is_metadata};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -17,13 +17,16 @@ use tokio_rustls::{TlsConnector, rustls};
 use crate::tls::client::{Trust, client};
 
 /// How long one attempt may take. A user is waiting.
-const LIMIT: Duration = Duration::from_millis(500);
+const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The connection preface of HTTP/2, and an empty SETTINGS frame.
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
 
 /// Probes `wanted`. It never connects to a cloud metadata address, nor to loopback if that isn't the proxies' own.
-pub async fn all(wanted: BTreeMap<String, Option<HealthRequest>>, shares_host: bool) -> BTreeMap<String, Probe> {
+pub async fn all(
+    wanted: BTreeMap<String, Option<HealthRequest>>,
+    shares_host: bool,
+) -> BTreeMap<String, EndpointProbe> {
     let probes = wanted.into_iter().filter_map(|(name, health)| {
         let address: SocketAddr = name.parse().ok()?;
         let is_allowed = !is_metadata(address.ip()) && (shares_host || !is_loopback(address.ip()));
@@ -32,15 +35,18 @@ pub async fn all(wanted: BTreeMap<String, Option<HealthRequest>>, shares_host: b
     futures::future::join_all(probes).await.into_iter().collect()
 }
 
-async fn probe(address: SocketAddr, health: Option<HealthRequest>) -> Probe {
+async fn probe(address: SocketAddr, health: Option<HealthRequest>) -> EndpointProbe {
     if let Some(health) = health {
-        return Probe { health: health_check(address, &health).await, ..Probe::default() };
+        return EndpointProbe { health: health_check(address, &health).await, ..EndpointProbe::default() };
     }
     let options = b"OPTIONS * HTTP/1.1\r\nhost: gateway-agent\r\nconnection: close\r\n\r\n";
-    let (tls, http2, http1) =
-        tokio::join!(timeout(LIMIT, handshake(address)), exchange(address, PREFACE), exchange(address, options));
+    let (tls, http2, http1) = tokio::join!(
+        timeout(PROBE_TIMEOUT, handshake(address)),
+        exchange(address, PREFACE),
+        exchange(address, options)
+    );
     let (certificate, wants_certificate) = tls.ok().flatten().unzip();
-    Probe {
+    EndpointProbe {
         certificate,
         wants_certificate: wants_certificate.unwrap_or_default(),
         // The fourth byte of a frame is its type.
@@ -78,16 +84,16 @@ async fn exchange(address: SocketAddr, request: &[u8]) -> Option<std::io::Result
         }
         Ok(response)
     };
-    timeout(LIMIT, exchange).await.ok()
+    timeout(PROBE_TIMEOUT, exchange).await.ok()
 }
 
 /// The certificate that the endpoint presents, and whether it requires one. It isn't verified, and nothing is sent over the connection.
 async fn handshake(address: SocketAddr) -> Option<(Certificate, bool)> {
-    let connector = TlsConnector::from(Arc::new(client(Trust::Anybody, None, &[]).ok()?));
+    let connector = TlsConnector::from(Arc::new(client(Trust::AnyCertificate, None, &[]).ok()?));
     let mut tls = connector.connect(address.ip().into(), TcpStream::connect(address).await.ok()?).await.ok()?;
     let certificate = certificate(tls.get_ref().1.peer_certificates()?.first()?)?;
     // With TLS 1.3 the alert comes after the client has finished the handshake.
-    let alert = timeout(LIMIT / 4, tls.read(&mut [0])).await.ok().and_then(Result::err);
+    let alert = timeout(PROBE_TIMEOUT / 4, tls.read(&mut [0])).await.ok().and_then(Result::err);
     let alert = alert.as_ref().and_then(|error| error.get_ref()?.downcast_ref());
     Some((certificate, matches!(alert, Some(rustls::Error::AlertReceived(_)))))
 }

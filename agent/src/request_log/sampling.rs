@@ -3,17 +3,17 @@
 
 use std::collections::VecDeque;
 
-use gateway_shared::xds::request_log::{Class, SAMPLE_ONE_IN};
+use gateway_shared::xds::request_log::{LogClass, SAMPLE_ONE_IN};
 use rustc_hash::FxHashSet;
 
 use super::window::{SLOTS, WINDOW, Window, slots};
 
 /// How long a sampled entry waits for its copy in the log, in milliseconds.
-const PATIENCE: u64 = 400;
+const SAMPLE_WAIT: u64 = 400;
 /// How long an entry of the log waits for its copy in the sample, at least.
-const REMEMBERED: u64 = 4_000;
+const LOG_RETENTION: u64 = 4_000;
 /// The most entries that wait, of each kind.
-const MOST: usize = 100_000;
+const MAX_WAITING: usize = 100_000;
 
 /// A rule's window ends with its last request, which may be one window ago.
 type LongWindow = Window<{ 2 * SLOTS + 1 }>;
@@ -22,76 +22,76 @@ type LongWindow = Window<{ 2 * SLOTS + 1 }>;
 #[derive(Debug, Default)]
 pub(super) struct Sampling {
     /// By class: the entries in the log, and the sampled ones that are missing from it.
-    counts: [(LongWindow, LongWindow); Class::ALL.len()],
+    counts: [(LongWindow, LongWindow); LogClass::ALL.len()],
     /// The fingerprints of the latest entries in the log, and of those before them.
     logged: [FxHashSet<u64>; 2],
     /// When `logged` was last rotated.
     rotated: u64,
     /// The sampled entries that wait.
-    waiting: VecDeque<Sampled>,
+    waiting: VecDeque<SampledEntry>,
     /// When an entry was last found missing.
     last_missing: Option<u64>,
 }
 
 #[derive(Debug)]
-struct Sampled {
+struct SampledEntry {
     fingerprint: u64,
-    class: Class,
+    class: LogClass,
     ended: u64,
     arrived: u64,
 }
 
 impl Sampling {
     /// Notes an entry of the log.
-    pub(super) fn logged(&mut self, fingerprint: u64, class: Class, ended: u64) {
+    pub(super) fn logged(&mut self, fingerprint: u64, class: LogClass, ended: u64) {
         self.counts.get_mut(class as usize).into_iter().for_each(|(logged, _)| logged.add(ended));
         let [latest, _] = &mut self.logged;
-        if latest.len() < MOST {
+        if latest.len() < MAX_WAITING {
             latest.insert(fingerprint);
         }
     }
 
     /// Notes an entry of the sample.
-    pub(super) fn sampled(&mut self, fingerprint: u64, class: Class, ended: u64, now: u64) {
-        if self.waiting.len() < MOST {
-            self.waiting.push_back(Sampled { fingerprint, class, ended, arrived: now });
+    pub(super) fn sampled(&mut self, fingerprint: u64, class: LogClass, ended: u64, now: u64) {
+        if self.waiting.len() < MAX_WAITING {
+            self.waiting.push_back(SampledEntry { fingerprint, class, ended, arrived: now });
         }
     }
 
     /// Decides about the sampled entries that have waited long enough.
     pub(super) fn settle(&mut self, now: u64) {
-        while let Some(entry) = self.waiting.pop_front_if(|it| it.arrived + PATIENCE <= now) {
+        while let Some(entry) = self.waiting.pop_front_if(|it| it.arrived + SAMPLE_WAIT <= now) {
             if self.logged.iter().all(|set| !set.contains(&entry.fingerprint)) {
                 self.counts.get_mut(entry.class as usize).into_iter().for_each(|(_, missing)| missing.add(entry.ended));
                 self.last_missing = self.last_missing.max(Some(entry.ended));
             }
         }
-        if self.rotated + REMEMBERED <= now {
+        if self.rotated + LOG_RETENTION <= now {
             let [latest, earlier] = &mut self.logged;
             (*earlier, self.rotated) = (std::mem::take(latest), now);
         }
     }
 
     /// `count` entries of `class` in one slot, with those that they stand for.
-    fn scaled(&self, count: u64, class: Class, slot: u64) -> u64 {
+    fn scaled(&self, count: u64, class: LogClass, slot: u64) -> u64 {
         let Some((logged, missing)) = self.counts.get(class as usize) else { return count };
         let unlogged = missing.count(slot) * u64::from(SAMPLE_ONE_IN);
         count + (count.saturating_mul(unlogged) / logged.count(slot).max(1))
     }
 
     /// The estimate for the entries in `window`, which ends at `end`.
-    pub(super) fn estimate(&self, window: &Window, class: Class, end: u64) -> u64 {
+    pub(super) fn estimate(&self, window: &Window, class: LogClass, end: u64) -> u64 {
         slots(end).map(|slot| self.scaled(window.count(slot), class, slot)).sum()
     }
 
     /// How many entries of `class` each logged one stands for in the window that ends at `end`, in thousandths.
-    pub(super) fn thousandths(&self, class: Class, end: u64) -> u64 {
+    pub(super) fn thousandths(&self, class: LogClass, end: u64) -> u64 {
         let Some((logged, missing)) = self.counts.get(class as usize) else { return 1000 };
         1000 + 1000 * missing.sum(end) * u64::from(SAMPLE_ONE_IN) / logged.sum(end).max(1)
     }
 
     /// [`Self::thousandths`] in whole entries, rounded up.
-    pub(super) fn factor(&self, class: Class, end: u64, now: u64) -> u64 {
+    pub(super) fn factor(&self, class: LogClass, end: u64, now: u64) -> u64 {
         // The counts of an older window are gone.
         let may_have_missed = end + WINDOW < now && self.last_missing.is_some_and(|time| time + WINDOW >= end);
         self.thousandths(class, end).div_ceil(1000).max(1 + u64::from(may_have_missed))
@@ -107,13 +107,13 @@ mod tests {
         let (mut sampling, mut window, at) = (Sampling::default(), Window::default(), 100_000);
         (0..1000)
             .step_by(SAMPLE_ONE_IN as usize)
-            .for_each(|request| sampling.sampled(request + 1, Class::Success, at, at));
+            .for_each(|request| sampling.sampled(request + 1, LogClass::Success, at, at));
         for request in (0..1000).step_by(step) {
-            sampling.logged(request, Class::Success, at);
+            sampling.logged(request, LogClass::Success, at);
             window.add(at);
         }
-        sampling.settle(at + PATIENCE);
-        (sampling.estimate(&window, Class::Success, at), sampling.factor(Class::Success, at, at))
+        sampling.settle(at + SAMPLE_WAIT);
+        (sampling.estimate(&window, LogClass::Success, at), sampling.factor(LogClass::Success, at, at))
     }
 
     #[test]

@@ -4,12 +4,12 @@
 use gateway_shared::proto::logs::logs_service_server::{LogsService, LogsServiceServer};
 use gateway_shared::proto::logs::{AnyValue, ExportLogsServiceRequest, ExportLogsServiceResponse, ResourceLogs};
 use gateway_shared::xds::request_log::{
-    CONNECTION_SAMPLE, CONNECTIONS, ConnectionLine, ERRORS, Line, OTHERS, REQUEST_SAMPLE, REQUESTS,
+    CONNECTION_SAMPLE, CONNECTIONS, ConnectionLine, ERRORS, OTHERS, REQUEST_SAMPLE, REQUESTS, RequestLogLine,
 };
 use tonic::{Request, Response, Status};
 
-use super::store::{Entry, RequestLog};
-use crate::xds::authentication::Authentication;
+use super::store::{LogEntry, RequestLog};
+use crate::xds::authentication::ProxyAuthenticator;
 use crate::xds::node::NodeIdentity;
 
 /// The largest batch, in bytes. Envoy sends one when it has 128 KiB.
@@ -17,14 +17,14 @@ const BATCH_BYTES: usize = 1 << 20;
 
 /// The service.
 #[derive(Debug)]
-pub struct Receiver {
+pub struct RequestLogService {
     log: RequestLog,
-    authentication: Option<Authentication>,
+    authentication: Option<ProxyAuthenticator>,
 }
 
 /// The server that fills `log`.
-pub fn server(log: RequestLog, authentication: Option<Authentication>) -> LogsServiceServer<Receiver> {
-    LogsServiceServer::new(Receiver { log, authentication }).max_decoding_message_size(BATCH_BYTES)
+pub fn server(log: RequestLog, authentication: Option<ProxyAuthenticator>) -> LogsServiceServer<RequestLogService> {
+    LogsServiceServer::new(RequestLogService { log, authentication }).max_decoding_message_size(BATCH_BYTES)
 }
 
 fn text(value: Option<&AnyValue>) -> Option<&str> {
@@ -32,21 +32,25 @@ fn text(value: Option<&AnyValue>) -> Option<&str> {
 }
 
 /// Parses an entry of the log `name`.
-fn entry<'t>(name: &str, text: &'t str) -> Option<Entry<'t>> {
+fn entry<'t>(name: &str, text: &'t str) -> Option<LogEntry<'t>> {
     match name {
-        _ if name == REQUESTS.name || name == REQUEST_SAMPLE.name => Line::parse_full(text).map(Entry::Request),
-        _ if name == CONNECTIONS.name || name == CONNECTION_SAMPLE.name => {
-            ConnectionLine::parse(text).map(Entry::Connection)
+        _ if name == REQUESTS.name || name == REQUEST_SAMPLE.name => {
+            RequestLogLine::parse_full(text).map(LogEntry::Request)
         }
-        _ if name == ERRORS.name => Line::parse(text).map(Entry::Request),
+        _ if name == CONNECTIONS.name || name == CONNECTION_SAMPLE.name => {
+            ConnectionLine::parse(text).map(LogEntry::Connection)
+        }
+        _ if name == ERRORS.name => RequestLogLine::parse(text).map(LogEntry::Request),
         // A response with a flag is also in the log of errors.
-        _ if name == OTHERS.name => Line::parse(text).filter(|line| line.flags.is_empty()).map(Entry::Request),
+        _ if name == OTHERS.name => {
+            RequestLogLine::parse(text).filter(|line| line.flags.is_empty()).map(LogEntry::Request)
+        }
         _ => None,
     }
 }
 
 #[tonic::async_trait]
-impl LogsService for Receiver {
+impl LogsService for RequestLogService {
     async fn export(
         &self,
         request: Request<ExportLogsServiceRequest>,

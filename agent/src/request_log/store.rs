@@ -5,35 +5,35 @@ use std::ops::Bound;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use gateway_shared::pipeline::Outcome;
+use gateway_shared::pipeline::PipelineOutput;
 use gateway_shared::reports::facts::requests::{ListenerId, RecentRequests, RequestScope, RuleId, RuleRequests};
 use gateway_shared::reports::traffic::cause::Cause;
 use gateway_shared::translate::decision::RouteFragment;
 use gateway_shared::translate::engine::assembly::RouteId;
-use gateway_shared::xds::request_log::{Class, ConnectionLine, Line, OTHERS, REQUESTS};
+use gateway_shared::xds::request_log::{ConnectionLine, LogClass, OTHERS, REQUESTS, RequestLogLine};
 use gateway_shared::xds::table::ResourceType;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::sampling::Sampling;
-use super::tally::{Event, Tally};
-use crate::translation::Latest;
+use super::tally::{FinishedRequest, Tally};
+use crate::translation::LatestTranslation;
 use crate::translation::journal::Journal;
 use crate::xds::node::NodeIdentity;
 
 /// For how long a rule or a proxy without requests is kept, in milliseconds.
-const KEPT: u64 = 10 * 60 * 1000;
+const IDLE_RETENTION: u64 = 10 * 60 * 1000;
 /// How often those are dropped, in milliseconds.
-const SWEEP: u64 = 10 * 1000;
+const SWEEP_INTERVAL: u64 = 10 * 1000;
 /// The time that a batch of lines may take from Envoy's buffer to the store.
 const TRANSIT: Duration = Duration::from_millis(40);
 /// The most filter chains of a fleet that are counted, whatever names a proxy sends.
-const CHAINS: usize = 10_000;
+const MAX_FILTER_CHAINS: usize = 10_000;
 
 /// One entry of a log.
 #[derive(Clone, Copy, Debug)]
-pub enum Entry<'l> {
+pub enum LogEntry<'l> {
     /// A request.
-    Request(Line<'l>),
+    Request(RequestLogLine<'l>),
     /// A connection.
     Connection(ConnectionLine<'l>),
 }
@@ -42,7 +42,7 @@ pub enum Entry<'l> {
 #[derive(Clone, Debug)]
 pub struct RequestLog {
     state: Arc<Mutex<State>>,
-    latest: Latest,
+    latest: LatestTranslation,
     /// The changes that may have caused failures.
     pub journal: Journal,
     started: Instant,
@@ -50,25 +50,25 @@ pub struct RequestLog {
 
 #[derive(Debug, Default)]
 struct State {
-    fleets: HashMap<Arc<str>, Fleet>,
+    fleets: HashMap<Arc<str>, FleetTraffic>,
     /// By proxy: what to add to its clock to get ours, and when that was last updated.
     clocks: HashMap<Arc<str>, (i64, u64)>,
     swept: u64,
 }
 
 #[derive(Debug, Default)]
-struct Fleet {
+struct FleetTraffic {
     /// By [`RuleId::rule`].
-    rules: BTreeMap<Arc<str>, Counted>,
+    rules: BTreeMap<Arc<str>, TrackedTally>,
     /// By [`ListenerId::name`], or by the empty name if Envoy doesn't log the listener.
-    listeners: BTreeMap<Arc<str>, Counted>,
+    listeners: BTreeMap<Arc<str>, TrackedTally>,
     sampling: Sampling,
 }
 
 #[derive(Debug)]
-struct Counted {
+struct TrackedTally {
     /// The configuration that served these requests.
-    basis: Basis,
+    basis: ServedBy,
     /// When `basis` was last compared with the latest translation.
     compared: u64,
     /// Requests that began earlier were served by another configuration.
@@ -79,7 +79,7 @@ struct Counted {
 }
 
 #[derive(Debug)]
-enum Basis {
+enum ServedBy {
     Route(Arc<RouteFragment>),
     /// The versions of the fleet's listeners, and of one more type: secrets for connections, and routes for requests.
     Versions(ResourceType, String),
@@ -87,39 +87,39 @@ enum Basis {
 
 /// The latest translation of one fleet.
 #[derive(Clone, Copy)]
-struct Current<'t> {
-    outcome: &'t Outcome,
+struct FleetTranslation<'t> {
+    outcome: &'t PipelineOutput,
     ir_key: &'t str,
     /// When it was published.
     changed: u64,
     now: u64,
 }
 
-impl Current<'_> {
+impl FleetTranslation<'_> {
     fn versions(&self, kind: ResourceType) -> String {
         let table = self.outcome.snapshots.get(self.ir_key).map(|snapshot| &snapshot.table);
         table.map(|it| it.of(ResourceType::Listener).version_info() + &it.of(kind).version_info()).unwrap_or_default()
     }
 }
 
-impl Counted {
-    fn new(basis: Basis, now: u64) -> Self {
+impl TrackedTally {
+    fn new(basis: ServedBy, now: u64) -> Self {
         Self { basis, compared: now, since: 0, restarted: None, tally: Tally::default() }
     }
 
     /// Restarts the count if the configuration has changed. Returns whether its Route still exists.
-    fn follow(&mut self, current: Current<'_>, sampling: &Sampling) -> bool {
+    fn sync_configuration(&mut self, current: FleetTranslation<'_>, sampling: &Sampling) -> bool {
         if self.compared > current.changed {
             return true;
         }
         let has_changed = match &mut self.basis {
-            Basis::Route(known) => {
+            ServedBy::Route(known) => {
                 let id = RouteId { kind: known.kind, key: known.key.clone() };
                 let Some(route) = current.outcome.translation.routes.get(&id) else { return false };
                 let known = std::mem::replace(known, Arc::clone(route));
                 !Arc::ptr_eq(&known, route) && known != *route
             }
-            Basis::Versions(kind, known) => {
+            ServedBy::Versions(kind, known) => {
                 let versions = current.versions(*kind);
                 std::mem::replace(known, versions.clone()) != versions
             }
@@ -134,43 +134,45 @@ impl Counted {
         true
     }
 
-    fn add(&mut self, current: Current<'_>, sampling: &Sampling, event: &Event<'_>) {
-        if self.follow(current, sampling) && event.at.saturating_sub(event.line.milliseconds) >= self.since {
+    fn add(&mut self, current: FleetTranslation<'_>, sampling: &Sampling, event: &FinishedRequest<'_>) {
+        if self.sync_configuration(current, sampling) && event.at.saturating_sub(event.line.milliseconds) >= self.since
+        {
             self.tally.add(event, sampling);
         }
     }
 }
 
-impl Fleet {
-    fn add_request(&mut self, current: Current<'_>, line: Line<'_>, at: u64) {
-        let event = Event { line, cause: Cause::of(&line), class: Class::of_request(&line), at };
+impl FleetTraffic {
+    fn add_request(&mut self, current: FleetTranslation<'_>, line: RequestLogLine<'_>, at: u64) {
+        let event = FinishedRequest { line, cause: Cause::of(&line), class: LogClass::of_request(&line), at };
         let listener = ListenerId { counts_connections: false, port: line.port, chain: line.chain };
         if !line.route.is_empty() {
             self.add_to_rule(current, RuleId::prefix(line.route), &event);
-            let line = Line { milliseconds: line.milliseconds, ..Line::default() };
-            self.add_to_listener(current, listener, &Event { line, cause: None, ..event });
+            let line = RequestLogLine { milliseconds: line.milliseconds, ..RequestLogLine::default() };
+            self.add_to_listener(current, listener, &FinishedRequest { line, cause: None, ..event });
         } else if !matches!(event.cause, None | Some(Cause::Cancelled)) {
             // Without a cause, it is a health check that a filter answers.
             self.add_to_listener(current, listener, &event);
         }
     }
 
-    fn add_connection(&mut self, current: Current<'_>, connection: &ConnectionLine<'_>, at: u64) {
+    fn add_connection(&mut self, current: FleetTranslation<'_>, connection: &ConnectionLine<'_>, at: u64) {
         let &ConnectionLine { port, chain, client, flags, milliseconds, cluster, endpoint, details, .. } = connection;
-        let line = Line { flags, milliseconds, route: chain, client, details, ..Line::default() };
-        let (class, cause) = (Class::of_connection(connection), Cause::at_listener(connection));
-        let event = Event { line: Line { reason: connection.downstream_reason, ..line }, cause, class, at };
+        let line = RequestLogLine { flags, milliseconds, route: chain, client, details, ..RequestLogLine::default() };
+        let (class, cause) = (LogClass::of_connection(connection), Cause::at_listener(connection));
+        let event =
+            FinishedRequest { line: RequestLogLine { reason: connection.downstream_reason, ..line }, cause, class, at };
         self.add_to_listener(current, ListenerId { counts_connections: true, port, chain }, &event);
         let route = RuleId::route(chain).filter(|route| !route.kind.is_http());
         let at_route = Cause::at_route(connection);
         if let Some(route) = route.filter(|_| cause.is_none() || at_route == Some(Cause::Denied)) {
-            let line = Line { cluster, endpoint, reason: connection.upstream_reason, ..line };
-            let event = Event { line, cause: at_route, class, at };
+            let line = RequestLogLine { cluster, endpoint, reason: connection.upstream_reason, ..line };
+            let event = FinishedRequest { line, cause: at_route, class, at };
             self.add_to_rule(current, &RuleId::of_route(route.kind.kind(), &route.key), &event);
         }
     }
 
-    fn add_to_rule(&mut self, current: Current<'_>, rule: &str, event: &Event<'_>) {
+    fn add_to_rule(&mut self, current: FleetTranslation<'_>, rule: &str, event: &FinishedRequest<'_>) {
         if !self.rules.contains_key(rule) {
             let route = RuleId::route(rule).and_then(|id| current.outcome.translation.routes.get(&id));
             let index = RuleId::parse(rule).map(|(_, index)| index);
@@ -179,16 +181,22 @@ impl Fleet {
                 None => !route.kind.is_http() && rule == RuleId::of_route(route.kind.kind(), &route.key),
             };
             let Some(route) = route.filter(has_rule) else { return };
-            self.rules.insert(rule.into(), Counted::new(Basis::Route(Arc::clone(route)), current.now));
+            self.rules.insert(rule.into(), TrackedTally::new(ServedBy::Route(Arc::clone(route)), current.now));
         }
         self.rules.get_mut(rule).into_iter().for_each(|counted| counted.add(current, &self.sampling, event));
     }
 
-    fn add_to_listener(&mut self, current: Current<'_>, listener: ListenerId<'_>, event: &Event<'_>) {
+    fn add_to_listener(
+        &mut self,
+        current: FleetTranslation<'_>,
+        listener: ListenerId<'_>,
+        event: &FinishedRequest<'_>,
+    ) {
         let name = if listener.port == 0 { String::new() } else { listener.name() };
-        if !self.listeners.contains_key(name.as_str()) && self.listeners.len() < CHAINS && name.len() < 1024 {
+        if !self.listeners.contains_key(name.as_str()) && self.listeners.len() < MAX_FILTER_CHAINS && name.len() < 1024
+        {
             let kind = if listener.counts_connections { ResourceType::Secret } else { ResourceType::Route };
-            let counted = Counted::new(Basis::Versions(kind, current.versions(kind)), current.now);
+            let counted = TrackedTally::new(ServedBy::Versions(kind, current.versions(kind)), current.now);
             self.listeners.insert(name.as_str().into(), counted);
         }
         let counted = self.listeners.get_mut(name.as_str());
@@ -196,14 +204,16 @@ impl Fleet {
     }
 
     /// Drops what has had no traffic for long, unless that ended with a failure, and the rules of deleted Routes.
-    fn sweep(&mut self, current: Current<'_>) {
-        let is_used = |counted: &Counted| counted.tally.last + KEPT > current.now;
+    fn sweep(&mut self, current: FleetTranslation<'_>) {
+        let is_used = |counted: &TrackedTally| counted.tally.last + IDLE_RETENTION > current.now;
         self.listeners.retain(|_, counted| is_used(counted));
-        self.rules.retain(|_, it| (is_used(it) || it.tally.ends_with_failure()) && it.follow(current, &self.sampling));
+        self.rules.retain(|_, it| {
+            (is_used(it) || it.tally.ends_with_failure()) && it.sync_configuration(current, &self.sampling)
+        });
     }
 }
 
-impl Entry<'_> {
+impl LogEntry<'_> {
     const fn milliseconds(&self) -> u64 {
         match self {
             Self::Request(line) => line.milliseconds,
@@ -211,34 +221,35 @@ impl Entry<'_> {
         }
     }
 
-    fn class(&self) -> Class {
+    fn class(&self) -> LogClass {
         match self {
-            Self::Request(line) => Class::of_request(line),
-            Self::Connection(line) => Class::of_connection(line),
+            Self::Request(line) => LogClass::of_request(line),
+            Self::Connection(line) => LogClass::of_connection(line),
         }
     }
 }
 
 impl RequestLog {
     /// An empty store for the Routes of `latest`.
-    pub fn new(latest: Latest, journal: Journal) -> Self {
+    pub fn new(latest: LatestTranslation, journal: Journal) -> Self {
         Self { state: Arc::default(), latest, journal, started: Instant::now() }
     }
 
     /// `time` on the store's clock, which leaves room for requests that began before the agent did.
     fn milliseconds(&self, time: Instant) -> u64 {
-        KEPT + u64::try_from(time.saturating_duration_since(self.started).as_millis()).unwrap_or_default()
+        IDLE_RETENTION + u64::try_from(time.saturating_duration_since(self.started).as_millis()).unwrap_or_default()
     }
 
     /// Counts a batch from one proxy. Each entry comes with its start, in nanoseconds on the proxy's clock. Entries of a
     /// random sample only show how complete the others are.
-    pub fn record(&self, node: &NodeIdentity, entries: &[(u64, Entry<'_>)], is_sample: bool) {
+    pub fn record(&self, node: &NodeIdentity, entries: &[(u64, LogEntry<'_>)], is_sample: bool) {
         let Some(translated) = self.latest.borrow().clone() else { return };
         let outcome = &*translated.outcome;
         let Some((ir_key, _)) = outcome.translation.fleets.get_key_value(&node.ir_key) else { return };
         let (now, changed) = (self.milliseconds(Instant::now()), self.milliseconds(translated.at));
-        let end =
-            |(start, entry): &(u64, Entry<'_>)| (start / 1_000_000).saturating_add(entry.milliseconds()).cast_signed();
+        let end = |(start, entry): &(u64, LogEntry<'_>)| {
+            (start / 1_000_000).saturating_add(entry.milliseconds()).cast_signed()
+        };
         let Some(newest) = entries.iter().map(end).max() else { return };
 
         let state = &mut *self.state.lock().unwrap_or_else(PoisonError::into_inner);
@@ -250,7 +261,7 @@ impl RequestLog {
         (*offset, *updated) = (if has_jumped { seen } else { offset.saturating_add_unsigned(drift).min(seen) }, now);
 
         let (fleet, current) =
-            (state.fleets.entry(Arc::clone(ir_key)).or_default(), Current { outcome, ir_key, changed, now });
+            (state.fleets.entry(Arc::clone(ir_key)).or_default(), FleetTranslation { outcome, ir_key, changed, now });
         for record @ (start, entry) in entries {
             let (at, class) = (u64::try_from(end(record).saturating_add(*offset)).unwrap_or_default(), entry.class());
             let fingerprint = xxh3_64_with_seed(node.id.as_bytes(), *start ^ class as u64);
@@ -260,22 +271,22 @@ impl RequestLog {
             }
             fleet.sampling.logged(fingerprint, class, at);
             match entry {
-                Entry::Request(line) => fleet.add_request(current, *line, at),
-                Entry::Connection(line) => fleet.add_connection(current, line, at),
+                LogEntry::Request(line) => fleet.add_request(current, *line, at),
+                LogEntry::Connection(line) => fleet.add_connection(current, line, at),
             }
         }
         fleet.sampling.settle(now);
-        if now > state.swept + SWEEP {
+        if now > state.swept + SWEEP_INTERVAL {
             state.swept = now;
-            state.clocks.retain(|_, (_, updated)| *updated + KEPT > now);
+            state.clocks.retain(|_, (_, updated)| *updated + IDLE_RETENTION > now);
             state.fleets.retain(|key, _| outcome.translation.fleets.contains_key(key));
-            state.fleets.iter_mut().for_each(|(ir_key, fleet)| fleet.sweep(Current { ir_key, ..current }));
+            state.fleets.iter_mut().for_each(|(ir_key, fleet)| fleet.sweep(FleetTranslation { ir_key, ..current }));
         }
     }
 
     /// The requests of `scope` that have ended by now. It waits for the entries that proxies still buffer.
-    pub async fn settled(&self, scope: &RequestScope) -> RecentRequests {
-        let asked = tokio::time::Instant::now();
+    pub async fn read_after_flush(&self, scope: &RequestScope) -> RecentRequests {
+        let started = tokio::time::Instant::now();
         if scope.fleets.is_empty() {
             return RecentRequests::new();
         }
@@ -283,8 +294,8 @@ impl RequestLog {
             self.state.lock().is_ok_and(|it| it.fleets.get(ir_key).is_some_and(|it| it.listeners.contains_key("")))
         };
         let delay = if scope.fleets.iter().any(is_unlimited) { OTHERS.delay } else { REQUESTS.delay };
-        tokio::time::sleep_until(asked + delay + TRANSIT).await;
-        self.read(scope, asked.into_std())
+        tokio::time::sleep_until(started + delay + TRANSIT).await;
+        self.read(scope, started.into_std())
     }
 
     /// The traffic of the Routes of `scope`, and of all listeners of its fleets, as of `time`.
@@ -294,11 +305,11 @@ impl RequestLog {
         let (now, changed) = (self.milliseconds(time), self.milliseconds(translated.at));
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         for ir_key in &scope.fleets {
-            let Some(Fleet { rules, listeners, sampling }) = state.fleets.get_mut(ir_key) else { continue };
+            let Some(FleetTraffic { rules, listeners, sampling }) = state.fleets.get_mut(ir_key) else { continue };
             sampling.settle(self.milliseconds(Instant::now()));
-            let current = Current { outcome: &translated.outcome, ir_key, changed, now };
-            let mut read = |(name, counted): (&Arc<str>, &mut Counted)| {
-                if counted.follow(current, sampling) {
+            let current = FleetTranslation { outcome: &translated.outcome, ir_key, changed, now };
+            let mut read = |(name, counted): (&Arc<str>, &mut TrackedTally)| {
+                if counted.sync_configuration(current, sampling) {
                     let id = RuleId { ir_key: Arc::clone(ir_key), rule: Arc::clone(name) };
                     let restarted = counted.restarted.map(|time| now.saturating_sub(time));
                     found.insert(id, RuleRequests { restarted, ..counted.tally.read(sampling, now) });
@@ -312,7 +323,7 @@ impl RequestLog {
             }
             // An entry shows that the fleet's proxies report their requests, even if none was for these Routes.
             let whole = found.entry(RuleId { ir_key: Arc::clone(ir_key), rule: Arc::default() }).or_default();
-            whole.sampling = sampling.factor(Class::Success, now, now);
+            whole.sampling = sampling.factor(LogClass::Success, now, now);
         }
         found
     }

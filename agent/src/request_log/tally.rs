@@ -5,21 +5,21 @@
 use std::collections::VecDeque;
 
 use gateway_shared::reports::facts::requests::{
-    Clients, EndpointAttempts, Health, Outcome, RUN, Responses, RuleRequests, Streak,
+    ClientSet, EndpointAttempts, MIN_STREAK, OutcomeGroup, RequestOutcome, RuleRequests, Streak, TrafficHealth,
 };
-use gateway_shared::reports::traffic::cause::{Cause, Effect};
-use gateway_shared::xds::request_log::{Class, Line};
+use gateway_shared::reports::traffic::cause::{Cause, CauseEffect};
+use gateway_shared::xds::request_log::{LogClass, RequestLogLine};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::sampling::Sampling;
 use super::window::{WINDOW, Window};
 
 /// The most outcomes that are kept of failures, and of the other requests that didn't succeed.
-const OUTCOMES: usize = 6;
+const MAX_OUTCOMES: usize = 6;
 /// The most failures whose times are kept.
-const FAILURES: usize = 32;
+const MAX_FAILURES: usize = 32;
 /// The most endpoints that are kept for an outcome.
-const ENDPOINTS: usize = 4;
+const MAX_ENDPOINTS: usize = 4;
 /// The most endpoints whose attempts are counted.
 const FAILING_ENDPOINTS: usize = 8;
 /// The most bytes that are kept of a field.
@@ -27,19 +27,19 @@ const FIELD_BYTES: usize = 256;
 
 /// One request or connection that has ended.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Event<'l> {
-    pub(super) line: Line<'l>,
+pub(super) struct FinishedRequest<'l> {
+    pub(super) line: RequestLogLine<'l>,
     /// Why it didn't succeed.
     pub(super) cause: Option<Cause>,
-    pub(super) class: Class,
+    pub(super) class: LogClass,
     pub(super) at: u64,
 }
 
 /// The requests with one outcome. `responses.first` and `responses.last` are times, not ages.
 #[derive(Clone, Debug)]
-struct Seen {
-    responses: Responses,
-    class: Class,
+struct OutcomeCount {
+    responses: OutcomeGroup,
+    class: LogClass,
     window: Window,
 }
 
@@ -56,8 +56,8 @@ struct Attempts {
 /// The requests of one rule or listener.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Tally {
-    succeeded: Vec<(Class, Window)>,
-    others: Vec<Seen>,
+    succeeded: Vec<(LogClass, Window)>,
+    others: Vec<OutcomeCount>,
     last_success: Option<u64>,
     /// The latest first.
     last_failures: VecDeque<u64>,
@@ -65,24 +65,24 @@ pub(super) struct Tally {
     failures_since_success: u64,
     /// `streak.last` is a time.
     streak: Streak,
-    clients: Clients,
+    clients: ClientSet,
     retried: Window,
     endpoints: Vec<Attempts>,
     /// In thousandths of a request, since a sampled entry stands for a fraction more.
     rejected: u64,
     failed_below_400: u64,
     /// An outage under an earlier configuration, until a request succeeds. Its times are not ages.
-    earlier_outage: Option<Responses>,
+    earlier_outage: Option<OutcomeGroup>,
     /// When the last request ended.
     pub(super) last: u64,
 }
 
-fn kept(field: &str) -> &str {
+fn truncated(field: &str) -> &str {
     field.get(..field.floor_char_boundary(FIELD_BYTES)).unwrap_or_default()
 }
 
-/// The bit of a client in [`Clients`]. All replicas hash alike, so their sets can be merged.
-fn bit(client: &str) -> u64 {
+/// The bit of a client in [`ClientSet`]. All replicas hash alike, so their sets can be merged.
+fn client_bit(client: &str) -> u64 {
     if client.is_empty() { 0 } else { 1 << (xxh3_64(client.as_bytes()) % u64::from(u64::BITS)) }
 }
 
@@ -105,10 +105,10 @@ impl Tally {
     }
 
     /// Counts an event. The entries of different worker threads arrive out of order.
-    pub(super) fn add(&mut self, event: &Event<'_>, sampling: &Sampling) {
-        let Event { line, cause, class, at } = event;
+    pub(super) fn add(&mut self, event: &FinishedRequest<'_>, sampling: &Sampling) {
+        let FinishedRequest { line, cause, class, at } = event;
         if self.last + WINDOW < *at {
-            self.clients = Clients::default();
+            self.clients = ClientSet::default();
         }
         self.last = self.last.max(*at);
         let effect = cause.map(Cause::effect);
@@ -120,7 +120,7 @@ impl Tally {
                 self.succeeded.push((*class, Window::default()));
             }
             self.succeeded.iter_mut().filter(|(known, _)| known == class).for_each(|(_, window)| window.add(*at));
-            self.clients.0 |= bit(line.client);
+            self.clients.0 |= client_bit(line.client);
             return;
         };
         // The external authorization and global rate limit filters add their denials to the cluster's statistics.
@@ -130,38 +130,38 @@ impl Tally {
         } else if (1..400).contains(&line.status) && cause.is_failure() && !line.endpoint.is_empty() {
             self.failed_below_400 += sampling.thousandths(*class, *at);
         }
-        let Some(Seen { responses, class: _, window }) = self.seen(event, cause) else { return };
+        let Some(OutcomeCount { responses, class: _, window }) = self.outcome_count(event, cause) else { return };
         window.add(*at);
         responses.last = responses.last.max(*at);
-        responses.clients.0 |= bit(line.client);
-        let endpoint = kept(line.endpoint);
+        responses.clients.0 |= client_bit(line.client);
+        let endpoint = truncated(line.endpoint);
         if !endpoint.is_empty() && !responses.endpoints.iter().any(|known| known == endpoint) {
             responses.endpoints.insert(0, endpoint.to_owned());
-            responses.endpoints.truncate(ENDPOINTS);
+            responses.endpoints.truncate(MAX_ENDPOINTS);
         }
     }
 
     /// Updates the runs of equal results. `effect` is `None` for a success.
-    fn note_order(&mut self, effect: Option<Effect>, at: u64) {
+    fn note_order(&mut self, effect: Option<CauseEffect>, at: u64) {
         let is_after_failures = self.last_failures.front().is_none_or(|failure| *failure <= at);
         match effect {
-            None | Some(Effect::Answer) => {
+            None | Some(CauseEffect::Answer) => {
                 self.last_success = self.last_success.max(Some(at));
                 self.earlier_outage = None;
                 if is_after_failures {
                     (self.successes_in_a_row, self.failures_since_success) = (self.successes_in_a_row + 1, 0);
                 }
             }
-            Some(Effect::Failure) => {
+            Some(CauseEffect::Failure) => {
                 self.last_failures.insert(self.last_failures.partition_point(|other| *other > at), at);
-                self.last_failures.truncate(FAILURES);
+                self.last_failures.truncate(MAX_FAILURES);
                 self.failures_since_success += u64::from(self.last_success <= Some(at));
                 if is_after_failures {
                     self.successes_in_a_row = u64::from(self.last_success > Some(at));
                 }
             }
-            Some(Effect::Refusal) => {}
-            Some(Effect::Neutral) => return,
+            Some(CauseEffect::Refusal) => {}
+            Some(CauseEffect::Neutral) => return,
         }
         let Streak { succeeded, length, last } = self.streak;
         if succeeded == effect.is_none() {
@@ -172,12 +172,16 @@ impl Tally {
     }
 
     /// Counts the last attempt of a request at its endpoint. Envoy's counters show the endpoints of earlier ones.
-    fn note_attempts(&mut self, Event { line, cause, class: _, at }: &Event<'_>, effect: Option<Effect>) {
-        let is_answered = matches!(effect, None | Some(Effect::Answer));
+    fn note_attempts(
+        &mut self,
+        FinishedRequest { line, cause, class: _, at }: &FinishedRequest<'_>,
+        effect: Option<CauseEffect>,
+    ) {
+        let is_answered = matches!(effect, None | Some(CauseEffect::Answer));
         if is_answered && line.attempts > 1 {
             self.retried.add(*at);
         }
-        let address = kept(line.endpoint);
+        let address = truncated(line.endpoint);
         if cause.is_some_and(|it| it.is_failure() && (it.is_of_backend() || line.has_flag("UT"))) && !address.is_empty()
         {
             self.endpoints.retain(|it| it.failed.sum(self.last) > 0);
@@ -193,38 +197,42 @@ impl Tally {
             attempts.succeeded.add(*at);
             attempts.successes_in_a_row += 1;
         }
-        self.endpoints.retain(|it| it.successes_in_a_row < RUN);
+        self.endpoints.retain(|it| it.successes_in_a_row < MIN_STREAK);
     }
 
     /// The entry for the outcome of `event`. When there are too many, it is counted with a similar one.
-    fn seen(&mut self, Event { line, cause: _, class, at }: &Event<'_>, cause: Cause) -> Option<&mut Seen> {
-        let [flags, details, reason, cluster] = [line.flags, line.details, line.reason, line.cluster].map(kept);
-        let outcome = Outcome::of(&Line { flags, details, reason, cluster, ..*line }, cause);
+    fn outcome_count(
+        &mut self,
+        FinishedRequest { line, cause: _, class, at }: &FinishedRequest<'_>,
+        cause: Cause,
+    ) -> Option<&mut OutcomeCount> {
+        let [flags, details, reason, cluster] = [line.flags, line.details, line.reason, line.cluster].map(truncated);
+        let outcome = RequestOutcome::of(&RequestLogLine { flags, details, reason, cluster, ..*line }, cause);
         self.others.retain(|seen| seen.window.sum(self.last) > 0);
         if let Some(index) = self.others.iter().position(|seen| seen.responses.outcome == outcome) {
             return self.others.get_mut(index);
         }
         let failed = cause.is_failure();
-        let alike = |seen: &Seen| seen.responses.failed == failed;
-        if self.others.iter().filter(|seen| alike(seen)).count() >= OUTCOMES {
+        let alike = |seen: &OutcomeCount| seen.responses.failed == failed;
+        if self.others.iter().filter(|seen| alike(seen)).count() >= MAX_OUTCOMES {
             let of = |is_it: &dyn Fn(Cause) -> bool| self.others.iter().rposition(|seen| is_it(seen.responses.cause()));
             // An outcome of another effect would change the verdict.
             if let Some(index) = of(&|other| other == cause).or_else(|| of(&|other| other.effect() == cause.effect())) {
                 return self.others.get_mut(index);
             }
         }
-        let route = kept(line.route).to_owned();
-        let responses = Responses { outcome, failed, route, first: *at, ..Responses::default() };
+        let route = truncated(line.route).to_owned();
+        let responses = OutcomeGroup { outcome, failed, route, first: *at, ..OutcomeGroup::default() };
         self.others.reserve_exact(1);
-        self.others.push(Seen { responses, class: *class, window: Window::default() });
+        self.others.push(OutcomeCount { responses, class: *class, window: Window::default() });
         self.others.last_mut()
     }
 
     /// The most frequent failure, if the last requests were an outage. Its times are not ages.
-    fn outage(&self, sampling: &Sampling, now: u64) -> Option<Responses> {
-        let counted = self.counted(sampling, now);
-        let is_sure = counted.sampling <= 1 || self.failures_since_success >= RUN as u64;
-        let is_outage = is_sure && RuleRequests { sampling: 1, ..counted }.health() == Health::Failing;
+    fn outage(&self, sampling: &Sampling, now: u64) -> Option<OutcomeGroup> {
+        let counted = self.window_counts(sampling, now);
+        let is_sure = counted.sampling <= 1 || self.failures_since_success >= MIN_STREAK as u64;
+        let is_outage = is_sure && RuleRequests { sampling: 1, ..counted }.health() == TrafficHealth::Failing;
         let failures = self.others.iter().filter(|seen| is_outage && seen.responses.failed);
         let worst = failures.max_by_key(|seen| seen.window.sum(self.last));
         worst.map(|seen| seen.responses.clone()).or_else(|| self.earlier_outage.clone())
@@ -232,7 +240,7 @@ impl Tally {
 
     /// The requests as of `now`.
     pub(super) fn read(&self, sampling: &Sampling, now: u64) -> RuleRequests {
-        let counted = self.counted(sampling, now);
+        let counted = self.window_counts(sampling, now);
         let is_recent = self.last + WINDOW > now;
         if is_recent && counted.failed() + counted.succeeded > 0 {
             return counted;
@@ -254,13 +262,14 @@ impl Tally {
     }
 
     /// The window that ends with the last request.
-    fn counted(&self, sampling: &Sampling, now: u64) -> RuleRequests {
+    fn window_counts(&self, sampling: &Sampling, now: u64) -> RuleRequests {
         let (end, ago) = (self.last, |time: u64| now.saturating_sub(time));
-        let estimate = |window: &Window, class: Class| sampling.estimate(window, class, end);
+        let estimate = |window: &Window, class: LogClass| sampling.estimate(window, class, end);
         let others = self.others.iter().map(|it| aged(&it.responses, estimate(&it.window, it.class), now));
         let classes = self.succeeded.iter().map(|(class, _)| *class).chain(self.others.iter().map(|it| it.class));
-        let is_connection = classes.into_iter().any(|it| matches!(it, Class::Connection | Class::FlaggedConnection));
-        let success = if is_connection { Class::Connection } else { Class::Success };
+        let is_connection =
+            classes.into_iter().any(|it| matches!(it, LogClass::Connection | LogClass::FlaggedConnection));
+        let success = if is_connection { LogClass::Connection } else { LogClass::Success };
         let endpoints = self.endpoints.iter().map(|it| EndpointAttempts {
             address: it.address.clone(),
             failed: it.failed.sum(end),
@@ -288,9 +297,9 @@ impl Tally {
 }
 
 /// `responses` with `count`, and with ages as of `now` for its times.
-fn aged(responses: &Responses, count: u64, now: u64) -> Responses {
+fn aged(responses: &OutcomeGroup, count: u64, now: u64) -> OutcomeGroup {
     let (first, last) = (now.saturating_sub(responses.first), now.saturating_sub(responses.last));
-    Responses { count, first, last, ..responses.clone() }
+    OutcomeGroup { count, first, last, ..responses.clone() }
 }
 
 #[cfg(test)]
@@ -298,8 +307,11 @@ mod tests {
     use super::*;
 
     fn add(tally: &mut Tally, text: &str, at: u64) {
-        let line = Line::parse(text).unwrap();
-        tally.add(&Event { line, cause: Cause::of(&line), class: Class::of_request(&line), at }, &Sampling::default());
+        let line = RequestLogLine::parse(text).unwrap();
+        tally.add(
+            &FinishedRequest { line, cause: Cause::of(&line), class: LogClass::of_request(&line), at },
+            &Sampling::default(),
+        );
     }
 
     fn read(tally: &Tally, now: u64) -> RuleRequests {
@@ -328,7 +340,7 @@ mod tests {
         (0..6).for_each(|index| add(&mut tally, BAD, 110_000 + index));
         for now in (111_000..150_000).step_by(1000) {
             let requests = read(&tally, now);
-            assert!(requests.health() != Health::Failing && requests.outage.is_none(), "at {now}");
+            assert!(requests.health() != TrafficHealth::Failing && requests.outage.is_none(), "at {now}");
         }
     }
 
@@ -339,16 +351,16 @@ mod tests {
         for index in 3000..7000 {
             let now = 100_000 + 10 * index;
             add(&mut tally, BAD, now);
-            assert!(index < 3020 || read(&tally, now).health() == Health::Failing, "after {index} requests");
+            assert!(index < 3020 || read(&tally, now).health() == TrafficHealth::Failing, "after {index} requests");
         }
     }
 
     #[test]
-    fn successes_that_arrive_late_keep_their_place() {
+    fn late_older_successes_do_not_end_an_outage() {
         let mut tally = Tally::default();
         (0..20).for_each(|index| add(&mut tally, BAD, 100_100 + index));
         (0..50).for_each(|index| add(&mut tally, GOOD, 100_000 + index));
-        assert_eq!(read(&tally, 100_200).health(), Health::Failing);
+        assert_eq!(read(&tally, 100_200).health(), TrafficHealth::Failing);
     }
 
     #[test]
@@ -358,10 +370,13 @@ mod tests {
             add(&mut tally, &format!("503 UF 1 r c 10.0.0.{index}:80 {index}{} -", "é".repeat(999)), 1000);
         }
         let requests = read(&tally, 1000);
-        assert_eq!((requests.others.len(), requests.failed()), (OUTCOMES, 100));
+        assert_eq!((requests.others.len(), requests.failed()), (MAX_OUTCOMES, 100));
         assert_eq!(requests.endpoints.len(), FAILING_ENDPOINTS);
         assert!(
-            requests.others.iter().all(|it| it.endpoints.len() <= ENDPOINTS && it.outcome.details.len() <= FIELD_BYTES)
+            requests
+                .others
+                .iter()
+                .all(|it| it.endpoints.len() <= MAX_ENDPOINTS && it.outcome.details.len() <= FIELD_BYTES)
         );
     }
 }

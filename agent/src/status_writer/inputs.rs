@@ -3,31 +3,35 @@
 use std::sync::Arc;
 
 use gateway_shared::config::Config;
-use gateway_shared::ir::served::Served;
+use gateway_shared::ir::served::XdsBuildReport;
 use gateway_shared::status::live::LiveFleets;
 use gateway_shared::translate::status::object::{HeldFleets, Statuses};
-use gateway_shared::translate::status::subjects::{Subject, SubjectKind};
+use gateway_shared::translate::status::subjects::{StatusSubject, StatusSubjectKind};
 
 use crate::telemetry::trace::Trace;
-use crate::translation::Translated;
+use crate::translation::PublishedTranslation;
 
 /// One translation, and the live status of fleets.
 #[derive(Clone)]
-pub(super) struct Inputs {
+pub(super) struct StatusInputs {
     pub(super) config: Arc<Config>,
-    pub(super) translated: Arc<Translated>,
+    pub(super) translated: Arc<PublishedTranslation>,
     /// `None` until it is known.
     pub(super) live: Option<Arc<LiveFleets>>,
     held: HeldFleets,
-    served: Served,
+    served: XdsBuildReport,
 }
 
-impl Inputs {
+impl StatusInputs {
     /// The inputs for the statuses of `translated`.
-    pub(super) fn new(config: Arc<Config>, translated: Arc<Translated>, live: Option<Arc<LiveFleets>>) -> Self {
+    pub(super) fn new(
+        config: Arc<Config>,
+        translated: Arc<PublishedTranslation>,
+        live: Option<Arc<LiveFleets>>,
+    ) -> Self {
         let snapshots = translated.outcome.snapshots.iter();
-        let held = snapshots.filter_map(|(key, snapshot)| Some((Arc::clone(key), snapshot.why_older()?)));
-        let served = translated.outcome.served();
+        let held = snapshots.filter_map(|(key, snapshot)| Some((Arc::clone(key), snapshot.stale_reason()?)));
+        let served = translated.outcome.xds_build_report();
         Self { held: held.collect(), served, config, translated: Arc::clone(&translated), live }
     }
 
@@ -45,10 +49,10 @@ impl Inputs {
     }
 
     /// Whether these inputs were made from the same values, compared by pointer.
-    pub(super) fn are(
+    pub(super) fn is_made_from(
         &self,
         config: &Arc<Config>,
-        translated: &Arc<Translated>,
+        translated: &Arc<PublishedTranslation>,
         live: Option<&Arc<LiveFleets>>,
     ) -> bool {
         let same_live = match (&self.live, live) {
@@ -60,8 +64,8 @@ impl Inputs {
 
     /// Whether an object's status can be computed yet. Gateways and GatewayClasses wait for the live status of fleets,
     /// so that a starting agent doesn't revert what another one wrote.
-    pub(super) fn can_speak_of(&self, subject: &Subject) -> bool {
-        self.live.is_some() || !matches!(subject.kind, SubjectKind::Gateway | SubjectKind::GatewayClass)
+    pub(super) fn can_compute(&self, subject: &StatusSubject) -> bool {
+        self.live.is_some() || !matches!(subject.kind, StatusSubjectKind::Gateway | StatusSubjectKind::GatewayClass)
     }
 
     /// The trace of the translation, if it is recorded and the translation has replaced that of `before`.
@@ -71,12 +75,12 @@ impl Inputs {
     }
 
     /// The objects whose status may have changed since `before`; all objects without it.
-    pub(super) fn to_look_at(&self, before: Option<&Self>) -> Vec<Subject> {
-        let mut subjects: Vec<Subject> = match before {
+    pub(super) fn changed_subjects(&self, before: Option<&Self>) -> Vec<StatusSubject> {
+        let mut subjects: Vec<StatusSubject> = match before {
             None => self.statuses().subjects(),
             Some(before) => self.statuses().changed_since(&before.statuses()).into_iter().collect(),
         };
-        subjects.retain(|subject| self.can_speak_of(subject));
+        subjects.retain(|subject| self.can_compute(subject));
         subjects
     }
 }

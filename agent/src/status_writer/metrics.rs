@@ -8,29 +8,29 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 
-use super::queue::Report;
+use super::queue::QueueStats;
 use crate::metrics::{Metrics, count};
 
 /// The labels of the queue, as Kubernetes controllers name them.
 const QUEUE: [(&str, &str); 2] = [("controller", "status"), ("name", "status")];
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Update {
+struct StatusUpdateLabels {
     kind: &'static str,
     status: &'static str,
     reason: &'static str,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct OfKind {
+struct KindLabels {
     kind: &'static str,
 }
 
 /// The result of one status update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Counted {
+pub(super) enum UpdateResult {
     /// It was written.
-    RawObject,
+    Written,
     /// It was already up to date.
     NoAction,
     /// The write conflicted; it is retried.
@@ -42,8 +42,8 @@ pub(super) enum Counted {
 /// The status update metrics. Clones share the same metrics.
 #[derive(Clone, Debug)]
 pub(super) struct StatusMetrics {
-    updates: Family<Update, Counter>,
-    seconds: Family<OfKind, Histogram>,
+    updates: Family<StatusUpdateLabels, Counter>,
+    seconds: Family<KindLabels, Histogram>,
     added: Counter,
     depth: Gauge,
     stale: Gauge,
@@ -76,18 +76,18 @@ impl StatusMetrics {
     }
 
     /// Counts one status update of an object of `kind`.
-    pub(super) fn count(&self, kind: &'static str, counted: Counted) {
+    pub(super) fn count(&self, kind: &'static str, counted: UpdateResult) {
         let (status, reason) = match counted {
-            Counted::RawObject => ("success", ""),
-            Counted::NoAction => ("no_action", ""),
-            Counted::Conflict => ("failure", "conflict"),
-            Counted::Error => ("failure", "error"),
+            UpdateResult::Written => ("success", ""),
+            UpdateResult::NoAction => ("no_action", ""),
+            UpdateResult::Conflict => ("failure", "conflict"),
+            UpdateResult::Error => ("failure", "error"),
         };
-        self.updates.get_or_create(&Update { kind, status, reason }).inc();
+        self.updates.get_or_create(&StatusUpdateLabels { kind, status, reason }).inc();
     }
 
     /// Records the state of the queue.
-    pub(super) fn queue(&self, Report { added, depth, failing }: Report) {
+    pub(super) fn queue(&self, QueueStats { added, depth, failing }: QueueStats) {
         self.added.inc_by(added);
         self.depth.set(count(depth));
         self.stale.set(count(failing));
@@ -95,6 +95,6 @@ impl StatusMetrics {
 
     /// Records the duration of one status update of an object of `kind`.
     pub(super) fn took(&self, kind: &'static str, took: Duration) {
-        self.seconds.get_or_create(&OfKind { kind }).observe(took.as_secs_f64());
+        self.seconds.get_or_create(&KindLabels { kind }).observe(took.as_secs_f64());
     }
 }

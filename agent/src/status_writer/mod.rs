@@ -16,7 +16,7 @@ use std::time::Instant;
 
 use gateway_shared::config::Config;
 use gateway_shared::status::live::LiveFleets;
-use gateway_shared::translate::status::subjects::{Subject, SubjectKind};
+use gateway_shared::translate::status::subjects::{StatusSubject, StatusSubjectKind};
 use kube::Client;
 use tokio::sync::watch::Receiver;
 use tokio::task::JoinSet;
@@ -26,15 +26,15 @@ use tracing::{error, info};
 use crate::metrics::Metrics;
 use crate::program::waiting::{changed, sleep_until};
 use crate::provider::kube::StatusCache;
-use crate::translation::Latest;
-use inputs::Inputs;
+use crate::translation::LatestTranslation;
+use inputs::StatusInputs;
 use metrics::StatusMetrics;
-use queue::{End, Queue, Report};
-use settle::Settler;
-use store::Store;
+use queue::{QueueStats, StatusQueue, WriteResult};
+use settle::StatusUpdater;
+use store::StatusClient;
 
 /// How many objects are worked on at once.
-const AT_ONCE: usize = 16;
+const MAX_CONCURRENT_WRITES: usize = 16;
 
 /// Everything a writer reads.
 #[derive(Clone)]
@@ -42,15 +42,15 @@ pub struct StatusWriter {
     /// The API server.
     pub client: Client,
     /// Whether this replica is the leader.
-    pub leads: Receiver<bool>,
+    pub is_leader: Receiver<bool>,
     /// The configuration that translation uses.
     pub config: Arc<Config>,
     /// The latest translation.
-    pub latest: Latest,
+    pub latest: LatestTranslation,
     /// The live status of fleets.
     pub live: Receiver<Option<Arc<LiveFleets>>>,
     /// The statuses objects have in the cluster, as our watches know them.
-    pub seen: StatusCache,
+    pub status_cache: StatusCache,
     /// The agent's metrics.
     pub metrics: Metrics,
 }
@@ -58,17 +58,17 @@ pub struct StatusWriter {
 impl StatusWriter {
     /// Writes until `stop`, as long as we lead.
     pub async fn run(mut self, stop: CancellationToken) {
-        let settler = Settler {
-            store: Store { client: self.client.clone(), seen: self.seen.clone() },
-            seen: self.seen.clone(),
+        let updater = StatusUpdater {
+            store: StatusClient { client: self.client.clone(), status_cache: self.status_cache.clone() },
+            status_cache: self.status_cache.clone(),
             metrics: StatusMetrics::new(&self.metrics),
-            echoes: Arc::default(),
+            own_writes: Arc::default(),
         };
         let writing = async {
-            while self.leads.wait_for(|leads| *leads).await.is_ok() {
+            while self.is_leader.wait_for(|is_leader| *is_leader).await.is_ok() {
                 info!("this replica started writing statuses");
-                self.lead(&settler).await;
-                settler.metrics.queue(Report::default());
+                self.write_while_leader(&updater).await;
+                updater.metrics.queue(QueueStats::default());
                 info!("this replica stopped writing statuses");
             }
         };
@@ -76,57 +76,57 @@ impl StatusWriter {
     }
 
     /// Writes until leadership is lost, then aborts the writes in flight.
-    async fn lead(&mut self, settler: &Settler) {
-        let mut queue = Queue::default();
-        let mut work: JoinSet<End> = JoinSet::new();
-        let mut at_work = HashMap::new();
-        let mut inputs: Option<Arc<Inputs>> = None;
+    async fn write_while_leader(&mut self, updater: &StatusUpdater) {
+        let mut queue = StatusQueue::default();
+        let mut work: JoinSet<WriteResult> = JoinSet::new();
+        let mut in_progress = HashMap::new();
+        let mut inputs: Option<Arc<StatusInputs>> = None;
         // The trace of the change that queued an object.
         let mut causes = HashMap::new();
-        let mut edited = self.seen.changes();
+        let mut edited = self.status_cache.changes();
         loop {
-            if !*self.leads.borrow_and_update() {
+            if !*self.is_leader.borrow_and_update() {
                 return;
             }
             if let Some(latest) = self.inputs(inputs.as_deref()) {
-                let subjects = latest.to_look_at(inputs.as_deref());
+                let subjects = latest.changed_subjects(inputs.as_deref());
                 if let Some(trace) = latest.trace_since(inputs.as_deref()) {
                     causes.extend(subjects.iter().map(|subject| (subject.clone(), trace.clone())));
                 }
-                subjects.into_iter().for_each(|subject| queue.push_anew(subject));
+                subjects.into_iter().for_each(|subject| queue.push_changed(subject));
                 inputs = Some(Arc::new(latest));
             }
             while let Some(inputs) = &inputs
-                && work.len() < AT_ONCE
+                && work.len() < MAX_CONCURRENT_WRITES
                 && let Some(subject) = queue.next(Instant::now())
             {
-                let (settler, inputs, object) = (settler.clone(), Arc::clone(inputs), subject.clone());
+                let (updater, inputs, object) = (updater.clone(), Arc::clone(inputs), subject.clone());
                 let trace = causes.remove(&subject).unwrap_or_default();
-                let task = work.spawn(async move { settler.settle(&object, &inputs, &trace).await });
-                at_work.insert(task.id(), subject);
+                let task = work.spawn(async move { updater.update(&object, &inputs, &trace).await });
+                in_progress.insert(task.id(), subject);
             }
-            settler.metrics.queue(queue.report());
+            updater.metrics.queue(queue.report());
             // While all workers are busy, wait for one to finish instead of for a timer.
-            let wake_at = queue.wake_at().filter(|_| work.len() < AT_ONCE);
+            let wake_at = queue.wake_at().filter(|_| work.len() < MAX_CONCURRENT_WRITES);
             tokio::select! {
-                () = changed(&mut self.leads) => {}
+                () = changed(&mut self.is_leader) => {}
                 () = changed(&mut self.latest) => {}
                 () = changed(&mut self.live) => {}
                 // Recheck every changed status, whoever changed it: a wrong one is repaired, a correct one costs only a
                 // comparison.
                 objects = edited.next() => objects
                     .into_iter()
-                    .filter_map(|(kind, key)| Some(Subject::new(SubjectKind::named(kind)?, key)))
-                    .filter(|subject| inputs.as_ref().is_some_and(|inputs| inputs.can_speak_of(subject)))
-                    .filter(|subject| !settler.is_echo(subject))
+                    .filter_map(|(kind, key)| Some(StatusSubject::new(StatusSubjectKind::named(kind)?, key)))
+                    .filter(|subject| inputs.as_ref().is_some_and(|inputs| inputs.can_compute(subject)))
+                    .filter(|subject| !updater.is_own_write(subject))
                     .for_each(|subject| queue.push(subject)),
                 Some(done) = work.join_next_with_id() => {
-                    let (task, end) = done.unwrap_or_else(|broken| {
+                    let (task, result) = done.unwrap_or_else(|broken| {
                         error!(%broken, "internal error while writing a status; retrying");
-                        (broken.id(), End::Failed)
+                        (broken.id(), WriteResult::Failed)
                     });
-                    if let Some(subject) = at_work.remove(&task) {
-                        queue.done(subject, end, Instant::now());
+                    if let Some(subject) = in_progress.remove(&task) {
+                        queue.done(subject, result, Instant::now());
                     }
                 }
                 () = sleep_until(wake_at) => {}
@@ -135,11 +135,11 @@ impl StatusWriter {
     }
 
     /// The current inputs, if they differ from `before`; `None` until the first translation.
-    fn inputs(&mut self, before: Option<&Inputs>) -> Option<Inputs> {
+    fn inputs(&mut self, before: Option<&StatusInputs>) -> Option<StatusInputs> {
         let translated = self.latest.borrow_and_update().clone()?;
         let live = self.live.borrow_and_update().clone();
         let config = Arc::clone(&self.config);
-        let same = before.is_some_and(|before| before.are(&config, &translated, live.as_ref()));
-        (!same).then(|| Inputs::new(config, translated, live))
+        let same = before.is_some_and(|before| before.is_made_from(&config, &translated, live.as_ref()));
+        (!same).then(|| StatusInputs::new(config, translated, live))
     }
 }

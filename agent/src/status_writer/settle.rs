@@ -7,13 +7,13 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use gateway_shared::api::kubernetes::metadata::{Object as _, Timestamp};
 use gateway_shared::status::merge::merge;
 use gateway_shared::translate::fleets::classes::FINALIZER;
-use gateway_shared::translate::status::subjects::{Subject, SubjectKind};
+use gateway_shared::translate::status::subjects::{StatusSubject, StatusSubjectKind};
 use tracing::{debug, warn};
 
-use super::inputs::Inputs;
-use super::metrics::{Counted, StatusMetrics};
-use super::queue::End;
-use super::store::{Refusal, Store, Stored};
+use super::inputs::StatusInputs;
+use super::metrics::{StatusMetrics, UpdateResult};
+use super::queue::WriteResult;
+use super::store::{StatusClient, StatusError, StoredObject};
 use crate::provider::kube::StatusCache;
 use crate::telemetry::trace::Trace;
 
@@ -22,39 +22,44 @@ const ATTEMPTS: usize = 5;
 
 /// The dependencies for updating an object's status.
 #[derive(Clone)]
-pub(super) struct Settler {
-    pub(super) store: Store,
-    pub(super) seen: StatusCache,
+pub(super) struct StatusUpdater {
+    pub(super) store: StatusClient,
+    pub(super) status_cache: StatusCache,
     pub(super) metrics: StatusMetrics,
     /// The `resourceVersion` of each of our writes, kept until the watch delivers it.
-    pub(super) echoes: Arc<Mutex<HashMap<Subject, String>>>,
+    pub(super) own_writes: Arc<Mutex<HashMap<StatusSubject, String>>>,
 }
 
-impl Settler {
+impl StatusUpdater {
     /// Whether the change that the watch delivered for an object is our own write.
-    pub(super) fn is_echo(&self, subject: &Subject) -> bool {
-        let Some(written) = self.echoes().remove(subject) else { return false };
-        let seen = self.seen.get(subject.kind.names().kind, &subject.key);
+    pub(super) fn is_own_write(&self, subject: &StatusSubject) -> bool {
+        let Some(written) = self.own_writes().remove(subject) else { return false };
+        let seen = self.status_cache.get(subject.kind.names().kind, &subject.key);
         seen.is_some_and(|seen| *seen.resource_version == *written)
     }
 
-    fn echoes(&self) -> MutexGuard<'_, HashMap<Subject, String>> {
-        self.echoes.lock().unwrap_or_else(PoisonError::into_inner)
+    fn own_writes(&self) -> MutexGuard<'_, HashMap<StatusSubject, String>> {
+        self.own_writes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Updates one object's status and finalizer to match `inputs`. A write is a span of `trace`.
-    pub(super) async fn settle(&self, subject: &Subject, inputs: &Arc<Inputs>, trace: &Trace) -> End {
+    pub(super) async fn update(
+        &self,
+        subject: &StatusSubject,
+        inputs: &Arc<StatusInputs>,
+        trace: &Trace,
+    ) -> WriteResult {
         let kind = subject.kind.names().kind;
         let started = std::time::Instant::now();
         let settled = match self.status(subject, inputs).await {
-            Ok(counted) => {
-                self.metrics.count(kind, counted);
-                self.finalizer(subject, inputs).await.map(|()| counted)
+            Ok(result) => {
+                self.metrics.count(kind, result);
+                self.finalizer(subject, inputs).await.map(|()| result)
             }
-            Err(refusal) => Err(refusal),
+            Err(failure) => Err(failure),
         };
         self.metrics.took(kind, started.elapsed());
-        if !matches!(settled, Ok(Counted::NoAction) | Err(Refusal::Gone)) {
+        if !matches!(settled, Ok(UpdateResult::NoAction) | Err(StatusError::Gone)) {
             let mut span = trace.span("status.write", started);
             span.text("gateway.object", subject);
             if settled.is_err() {
@@ -62,55 +67,55 @@ impl Settler {
             }
         }
         match settled {
-            Ok(Counted::RawObject) => End::RawObject,
+            Ok(UpdateResult::Written) => WriteResult::Written,
             // An object that is gone needs nothing more.
-            Ok(_) | Err(Refusal::Gone) => End::Settled,
-            Err(refusal) => {
-                self.metrics.count(kind, Counted::Error);
-                end_of(subject, refusal)
+            Ok(_) | Err(StatusError::Gone) => WriteResult::UpToDate,
+            Err(failure) => {
+                self.metrics.count(kind, UpdateResult::Error);
+                write_result(subject, failure)
             }
         }
     }
 
-    async fn status(&self, subject: &Subject, inputs: &Arc<Inputs>) -> Result<Counted, Refusal> {
-        let (kind, claim) = (subject.kind.names().kind, subject.kind.claim());
+    async fn status(&self, subject: &StatusSubject, inputs: &Arc<StatusInputs>) -> Result<UpdateResult, StatusError> {
+        let (kind, claim) = (subject.kind.names().kind, subject.kind.ownership());
         let controller = &inputs.config.controller_name;
-        let mut known = self.seen.get(kind, &subject.key).map(|seen| {
+        let mut known = self.status_cache.get(kind, &subject.key).map(|seen| {
             let status = seen.status();
             (String::from(seen.resource_version), status)
         });
         for _ in 0..ATTEMPTS {
-            let desired = inputs.statuses().said(subject);
+            let desired = inputs.statuses().desired_status(subject);
             if known.is_none() && desired.status.is_none() {
-                return Ok(Counted::NoAction);
+                return Ok(UpdateResult::NoAction);
             }
             // Our watches may be behind: only the API server knows that an object isn't there.
             let (version, current) = match known.take() {
                 Some(known) => known,
                 None => {
-                    let Stored { metadata, status } = self.store.read(subject).await?;
+                    let StoredObject { metadata, status } = self.store.read(subject).await?;
                     (metadata.resource_version, status)
                 }
             };
             let Some(status) = merge(claim, current.as_ref(), desired, controller, &now()) else {
-                return Ok(Counted::NoAction);
+                return Ok(UpdateResult::NoAction);
             };
             match self.store.write(subject, &version, &status).await {
                 Ok(version) => {
                     debug!(%subject, "status updated");
-                    self.echoes().insert(subject.clone(), version);
-                    return Ok(Counted::RawObject);
+                    self.own_writes().insert(subject.clone(), version);
+                    return Ok(UpdateResult::Written);
                 }
-                Err(Refusal::Conflict) => self.metrics.count(kind, Counted::Conflict),
-                Err(refusal) => return Err(refusal),
+                Err(StatusError::Conflict) => self.metrics.count(kind, UpdateResult::Conflict),
+                Err(failure) => return Err(failure),
             }
         }
-        Err(Refusal::Conflict)
+        Err(StatusError::Conflict)
     }
 
     /// Adds the finalizer to a GatewayClass while Gateways use it, and removes it when none does.
-    async fn finalizer(&self, subject: &Subject, inputs: &Arc<Inputs>) -> Result<(), Refusal> {
-        if subject.kind != SubjectKind::GatewayClass {
+    async fn finalizer(&self, subject: &StatusSubject, inputs: &Arc<StatusInputs>) -> Result<(), StatusError> {
+        if subject.kind != StatusSubjectKind::GatewayClass {
             return Ok(());
         }
         let outcome = &inputs.translated.outcome;
@@ -121,7 +126,7 @@ impl Settler {
             return Ok(());
         }
         for _ in 0..ATTEMPTS {
-            let Stored { metadata, status: _ } = self.store.read(subject).await?;
+            let StoredObject { metadata, status: _ } = self.store.read(subject).await?;
             let mut finalizers = metadata.finalizers;
             if has(&finalizers) == used || (used && metadata.deletion_timestamp.is_some()) {
                 return Ok(());
@@ -132,29 +137,29 @@ impl Settler {
                 finalizers.retain(|name| name != FINALIZER);
             }
             match self.store.write_finalizers(subject, &metadata.resource_version, &finalizers).await {
-                Err(Refusal::Conflict) => {}
+                Err(StatusError::Conflict) => {}
                 written => return written,
             }
         }
-        Err(Refusal::Conflict)
+        Err(StatusError::Conflict)
     }
 }
 
 /// Logs a failure and maps it to a result for the queue.
-fn end_of(subject: &Subject, refusal: Refusal) -> End {
-    match refusal {
-        Refusal::Gone => End::Settled,
-        Refusal::Conflict => {
+fn write_result(subject: &StatusSubject, failure: StatusError) -> WriteResult {
+    match failure {
+        StatusError::Gone => WriteResult::UpToDate,
+        StatusError::Conflict => {
             debug!(%subject, "status update keeps conflicting; retrying later");
-            End::Failed
+            WriteResult::Failed
         }
-        Refusal::Refused(error) => {
+        StatusError::Refused(error) => {
             warn!(%subject, error, "the API server rejected the status update; retrying later");
-            End::Failed
+            WriteResult::Failed
         }
-        Refusal::ServerTrouble(error) => {
+        StatusError::ServerUnavailable(error) => {
             debug!(%subject, error, "the API server is unavailable for the status update; retrying soon");
-            End::ServerTrouble
+            WriteResult::ServerUnavailable
         }
     }
 }

@@ -13,9 +13,9 @@ use tokio::time::{Instant, Interval, MissedTickBehavior};
 use tracing::{debug, info, warn};
 
 use super::settings::{Protocol, Sink};
-use crate::extension_servers::connection::{Connection, TlsSecrets, in_words};
-use crate::extension_servers::settings::{Address, Server};
-use crate::tls::client::cause;
+use crate::extension_servers::connection::{GrpcClient, TlsSecrets, error_message};
+use crate::extension_servers::settings::{ServerAddress, ServerSettings};
+use crate::tls::client::root_cause;
 
 /// The maximum size of an HTTP response, in bytes.
 const RESPONSE_LIMIT: usize = 64 * 1024;
@@ -44,7 +44,7 @@ impl Signal {
 }
 
 enum Transport {
-    Grpc(Connection),
+    Grpc(GrpcClient),
     Http(Box<Client<HttpConnector, Full<Bytes>>>, Uri),
 }
 
@@ -61,8 +61,8 @@ impl Collector {
     pub(super) fn new(sink: &Sink, signal: Signal) -> anyhow::Result<Self> {
         let transport = match sink.protocol {
             Protocol::Grpc => {
-                let server = Server::plain("collector", Address::Tcp(sink.host.clone(), sink.port))?;
-                Transport::Grpc(Connection::new(&server, &TlsSecrets::default())?.with_time_limit(sink.timeout))
+                let server = ServerSettings::plain("collector", ServerAddress::Tcp(sink.host.clone(), sink.port))?;
+                Transport::Grpc(GrpcClient::new(&server, &TlsSecrets::default())?.with_time_limit(sink.timeout))
             }
             Protocol::Http => {
                 let url = format!("http://{}/v1/{}", sink.authority(), signal.name()).parse()?;
@@ -97,7 +97,7 @@ impl Collector {
         let response = match &self.transport {
             Transport::Grpc(connection) => {
                 let response = connection.call(self.signal.grpc_service(), "Export", request).await;
-                response.map_err(|status| in_words(&status, "OTLP service"))?
+                response.map_err(|status| error_message(&status, "OTLP service"))?
             }
             Transport::Http(client, url) => post(client, url, request).await?,
         };
@@ -114,7 +114,7 @@ impl Collector {
 async fn post(client: &Client<HttpConnector, Full<Bytes>>, url: &Uri, body: Bytes) -> Result<Bytes, String> {
     let request = Request::post(url).header(CONTENT_TYPE, "application/x-protobuf").body(Full::new(body));
     let request = request.map_err(|error| error.to_string())?;
-    let response = client.request(request).await.map_err(|error| cause(&error))?;
+    let response = client.request(request).await.map_err(|error| root_cause(&error))?;
     if !response.status().is_success() {
         return Err(format!("POST {url} returned {}", response.status()));
     }

@@ -44,12 +44,12 @@ pub fn start(
     for sink in metric_sinks {
         let collector = Collector::new(sink, Signal::Metrics)?;
         let exporting = metrics::export(metrics.clone(), resource(), collector, stop.clone());
-        tasks.essential("OpenTelemetry metrics exporter", flushed(exporting, stop.clone()));
+        tasks.spawn_essential("OpenTelemetry metrics exporter", flushed(exporting, stop.clone()));
     }
     let Some(traces) = traces else { return Ok(Trace::default()) };
     let (trace, ended) = traces::tracer(traces.sampling_rate);
     let exporting = traces::export(ended, resource(), Collector::new(&traces.sink, Signal::Traces)?, stop.clone());
-    tasks.essential("OpenTelemetry traces exporter", flushed(exporting, stop.clone()));
+    tasks.spawn_essential("OpenTelemetry traces exporter", flushed(exporting, stop.clone()));
     Ok(trace)
 }
 

@@ -18,12 +18,12 @@ pub enum Trust {
     /// Certificates from these CAs that match the server name.
     Authorities(RootCertStore),
     /// Any certificate. It is only reported, not verified.
-    Anybody,
+    AnyCertificate,
 }
 
 /// A client certificate and its key, in PEM.
 #[derive(Clone, Copy, Debug)]
-pub struct Identity<'p> {
+pub struct ClientIdentity<'p> {
     /// The certificate, followed by its intermediates.
     pub certificate: &'p [u8],
     /// Its key.
@@ -34,22 +34,24 @@ pub struct Identity<'p> {
 ///
 /// # Errors
 /// Why the identity can't be used.
-pub fn client(trust: Trust, identity: Option<Identity<'_>>, protocols: &[&[u8]]) -> Result<ClientConfig, String> {
-    let in_words = |error: Error| error.to_string();
+pub fn client(trust: Trust, identity: Option<ClientIdentity<'_>>, protocols: &[&[u8]]) -> Result<ClientConfig, String> {
+    let message = |error: Error| error.to_string();
     let provider = Arc::new(ring::default_provider());
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider));
-    let builder = builder.with_safe_default_protocol_versions().map_err(in_words)?;
+    let builder = builder.with_safe_default_protocol_versions().map_err(message)?;
     let builder = match trust {
         Trust::Authorities(trusted) => builder.with_root_certificates(trusted),
-        Trust::Anybody => builder.dangerous().with_custom_certificate_verifier(Arc::new(Unjudged(provider))),
+        Trust::AnyCertificate => {
+            builder.dangerous().with_custom_certificate_verifier(Arc::new(AcceptAnyCertificate(provider)))
+        }
     };
     let mut config = match identity {
         None => builder.with_no_client_auth(),
-        Some(Identity { certificate, key }) => {
+        Some(ClientIdentity { certificate, key }) => {
             let chain = certificates(certificate)?;
             let key =
                 PrivateKeyDer::from_pem_slice(key).map_err(|error| format!("no PEM private key found ({error})"))?;
-            builder.with_client_auth_cert(chain, key).map_err(in_words)?
+            builder.with_client_auth_cert(chain, key).map_err(message)?
         }
     };
     config.alpn_protocols = protocols.iter().map(|protocol| protocol.to_vec()).collect();
@@ -69,23 +71,23 @@ pub fn authorities(pem: &[u8]) -> Result<RootCertStore, String> {
 }
 
 /// The root cause of a connection error, since the wrapping errors don't help to fix it.
-pub fn cause(error: &(dyn std::error::Error + 'static)) -> String {
+pub fn root_cause(error: &(dyn std::error::Error + 'static)) -> String {
     let mut innermost = error;
     while let Some(source) = innermost.source() {
         innermost = source;
     }
-    let said = innermost.to_string();
-    if said == Error::InvalidCertificate(CertificateError::UnknownIssuer).to_string() {
+    let message = innermost.to_string();
+    if message == Error::InvalidCertificate(CertificateError::UnknownIssuer).to_string() {
         return "the server's certificate is signed by an untrusted CA".to_owned();
     }
-    said
+    message
 }
 
 /// Accepts any certificate, as long as the server proves that it has the key.
 #[derive(Debug)]
-struct Unjudged(Arc<CryptoProvider>);
+struct AcceptAnyCertificate(Arc<CryptoProvider>);
 
-impl ServerCertVerifier for Unjudged {
+impl ServerCertVerifier for AcceptAnyCertificate {
     fn verify_server_cert(
         &self,
         _: &CertificateDer<'_>,

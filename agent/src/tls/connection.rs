@@ -12,7 +12,7 @@ use tonic::transport::server::Connected;
 
 /// An encrypted connection over any byte stream. gRPC handlers find its [`Peer`] in their request's extensions.
 #[derive(Debug)]
-pub struct Connection<S> {
+pub struct TlsConnection<S> {
     stream: TlsStream<S>,
     peer: Peer,
 }
@@ -26,7 +26,7 @@ pub struct Peer {
     pub certificate: Option<CertificateDer<'static>>,
 }
 
-impl<S> Connection<S> {
+impl<S> TlsConnection<S> {
     /// The connection of a finished handshake.
     pub fn new(stream: TlsStream<S>, address: SocketAddr) -> Self {
         let shown = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
@@ -35,7 +35,7 @@ impl<S> Connection<S> {
     }
 }
 
-impl<S> Connected for Connection<S> {
+impl<S> Connected for TlsConnection<S> {
     type ConnectInfo = Peer;
 
     fn connect_info(&self) -> Peer {
@@ -43,13 +43,13 @@ impl<S> Connected for Connection<S> {
     }
 }
 
-impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Connection<S> {
+impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for TlsConnection<S> {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.stream).poll_read(cx, buffer)
     }
 }
 
-impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Connection<S> {
+impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for TlsConnection<S> {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.stream).poll_write(cx, bytes)
     }

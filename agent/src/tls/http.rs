@@ -9,29 +9,29 @@ use tokio_stream::StreamExt as _;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 
-use super::connection::Connection;
+use super::connection::TlsConnection;
 use super::incoming::{incoming, open};
-use super::material::Current;
+use super::material::ServerConfigWatch;
 
 /// A listener that yields established TLS connections.
-pub struct Encrypted {
+pub struct TlsListener {
     address: SocketAddr,
-    connections: ReceiverStream<io::Result<Connection<TcpStream>>>,
+    connections: ReceiverStream<io::Result<TlsConnection<TcpStream>>>,
 }
 
-impl Encrypted {
+impl TlsListener {
     /// Accepts TLS connections on `listener` until `stop`.
     ///
     /// # Errors
     /// When it has no address.
-    pub fn new(listener: TcpListener, current: Current, stop: &CancellationToken) -> io::Result<Self> {
+    pub fn new(listener: TcpListener, current: ServerConfigWatch, stop: &CancellationToken) -> io::Result<Self> {
         let address = listener.local_addr()?;
         Ok(Self { address, connections: incoming(listener, open(current), || {}, stop.clone()) })
     }
 }
 
-impl Listener for Encrypted {
-    type Io = Connection<TcpStream>;
+impl Listener for TlsListener {
+    type Io = TlsConnection<TcpStream>;
     type Addr = SocketAddr;
 
     async fn accept(&mut self) -> (Self::Io, Self::Addr) {

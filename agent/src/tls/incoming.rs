@@ -16,18 +16,18 @@ use tokio_rustls::TlsAcceptor;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 
-use super::connection::Connection;
-use super::material::Current;
+use super::connection::TlsConnection;
+use super::material::ServerConfigWatch;
 
 /// How long opening a connection may take, its handshake included.
-const OPENING_LIMIT: Duration = Duration::from_secs(10);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The maximum number of pending handshakes. One more drops the oldest: legitimate peers take milliseconds, so this
 /// hits peers that send nothing.
-pub(super) const OPENINGS: usize = 256;
+pub(super) const MAX_PENDING_HANDSHAKES: usize = 256;
 
 /// The pause after `accept` fails, such as when file descriptors run out.
-const PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Accepts connections, runs `open` on each, and yields the results as a stream for a gRPC server. Calls `failed` for
 /// each that couldn't be opened.
@@ -41,9 +41,9 @@ where
     C: Send + 'static,
     F: Future<Output = Result<C, String>> + Send + 'static,
 {
-    let (ready, connections) = mpsc::channel(OPENINGS);
+    let (ready, connections) = mpsc::channel(MAX_PENDING_HANDSHAKES);
     tokio::spawn(async move {
-        let mut under_way: VecDeque<AbortHandle> = VecDeque::new();
+        let mut pending: VecDeque<AbortHandle> = VecDeque::new();
         loop {
             let accepted = tokio::select! {
                 () = stop.cancelled() => return,
@@ -55,23 +55,24 @@ where
                 Ok((stream, peer)) => (stream, SocketAddr::new(peer.ip().to_canonical(), peer.port())),
                 Err(error) => {
                     tracing::debug!(%error, "can't accept a connection");
-                    tokio::time::sleep(PAUSE).await;
+                    tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
                     continue;
                 }
             };
             // If `TCP_NODELAY` can't be set, small messages are only slightly delayed.
             let _ = stream.set_nodelay(true);
-            under_way.retain(|opening| !opening.is_finished());
-            if under_way.len() >= OPENINGS
-                && let Some(oldest) = under_way.pop_front()
+            pending.retain(|opening| !opening.is_finished());
+            if pending.len() >= MAX_PENDING_HANDSHAKES
+                && let Some(oldest) = pending.pop_front()
             {
                 oldest.abort();
                 failed();
             }
             let (opening, ready, failed) = (open(stream, address), ready.clone(), failed.clone());
             let task = tokio::spawn(async move {
-                let opened = tokio::time::timeout(OPENING_LIMIT, opening).await;
-                let opened = opened.unwrap_or_else(|_| Err(format!("timed out after {} s", OPENING_LIMIT.as_secs())));
+                let opened = tokio::time::timeout(HANDSHAKE_TIMEOUT, opening).await;
+                let opened =
+                    opened.unwrap_or_else(|_| Err(format!("timed out after {} s", HANDSHAKE_TIMEOUT.as_secs())));
                 match opened {
                     Ok(connection) => drop(ready.send(Ok(connection)).await),
                     Err(why) => {
@@ -80,14 +81,16 @@ where
                     }
                 }
             });
-            under_way.push_back(task.abort_handle());
+            pending.push_back(task.abort_handle());
         }
     });
     ReceiverStream::new(connections)
 }
 
 /// Opens connections with just a TLS handshake.
-pub fn open(current: Current) -> impl Fn(TcpStream, SocketAddr) -> HandshakeOf<TcpStream> + Clone + Send + 'static {
+pub fn open(
+    current: ServerConfigWatch,
+) -> impl Fn(TcpStream, SocketAddr) -> HandshakeOf<TcpStream> + Clone + Send + 'static {
     move |stream, address| {
         let current = current.clone();
         Box::pin(async move { handshake(stream, address, &current).await })
@@ -95,7 +98,7 @@ pub fn open(current: Current) -> impl Fn(TcpStream, SocketAddr) -> HandshakeOf<T
 }
 
 /// A handshake under way.
-pub type HandshakeOf<S> = Pin<Box<dyn Future<Output = Result<Connection<S>, String>> + Send>>;
+pub type HandshakeOf<S> = Pin<Box<dyn Future<Output = Result<TlsConnection<S>, String>> + Send>>;
 
 /// Performs the server side of a TLS handshake on `stream`.
 ///
@@ -104,9 +107,9 @@ pub type HandshakeOf<S> = Pin<Box<dyn Future<Output = Result<Connection<S>, Stri
 pub async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
     stream: S,
     address: SocketAddr,
-    current: &Current,
-) -> Result<Connection<S>, String> {
+    current: &ServerConfigWatch,
+) -> Result<TlsConnection<S>, String> {
     let acceptor = TlsAcceptor::from(Arc::clone(&current.borrow()));
     let stream = acceptor.accept(stream).await.map_err(|error| error.to_string())?;
-    Ok(Connection::new(stream, address))
+    Ok(TlsConnection::new(stream, address))
 }

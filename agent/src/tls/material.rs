@@ -15,18 +15,18 @@ use tokio_rustls::rustls::{RootCertStore, ServerConfig};
 use tokio_util::sync::CancellationToken;
 
 /// How often the files are looked at. The kubelet swaps all of them at once, minutes after the Secret changed.
-const LOOK_EVERY: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The ALPN protocols: HTTP/2 for gRPC, and HTTP/1.1 because the API server offers nothing else when it calls a
 /// webhook.
 const PROTOCOLS: [&[u8]; 2] = [b"h2", b"http/1.1"];
 
 /// The current server configuration. Each handshake uses the latest.
-pub type Current = watch::Receiver<Arc<ServerConfig>>;
+pub type ServerConfigWatch = watch::Receiver<Arc<ServerConfig>>;
 
 /// The files of one directory, as a Secret of type `kubernetes.io/tls` is mounted.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Material {
+pub struct TlsFiles {
     /// `tls.crt`: our certificate, followed by its intermediates.
     pub certificate: Vec<u8>,
     /// `tls.key`: its key.
@@ -37,18 +37,18 @@ pub struct Material {
 
 /// The client certificate policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Peers {
+pub enum ClientCertPolicy {
     /// No client certificate is requested. Callers authenticate in another way, or not at all.
-    Anyone,
+    NotRequested,
     /// A client certificate is required, signed by a CA in our `ca.crt`.
-    OfOurAuthority,
+    Required,
     /// A client certificate is optional. If there is one, it must be signed by one of these CAs.
-    MayBeKnownTo(Arc<Vec<CertificateDer<'static>>>),
+    Optional(Arc<Vec<CertificateDer<'static>>>),
 }
 
 /// Why TLS can't be served with some files.
 #[derive(Debug, thiserror::Error)]
-pub enum MaterialError {
+pub enum TlsFilesError {
     /// A file can't be read.
     #[error("can't read {}: {cause}", file.display())]
     Unreadable {
@@ -69,39 +69,39 @@ pub enum MaterialError {
     },
 }
 
-impl Material {
+impl TlsFiles {
     /// Reads the files of `directory`.
     ///
     /// # Errors
     /// When one can't be read.
-    pub fn read(directory: &Path) -> Result<Self, MaterialError> {
+    pub fn read(directory: &Path) -> Result<Self, TlsFilesError> {
         let file = |name: &str| {
             let file = directory.join(name);
-            std::fs::read(&file).map_err(|cause| MaterialError::Unreadable { file, cause })
+            std::fs::read(&file).map_err(|cause| TlsFilesError::Unreadable { file, cause })
         };
         Ok(Self { certificate: file("tls.crt")?, key: file("tls.key")?, authorities: file("ca.crt")? })
     }
 
-    /// The server configuration with this certificate and the client policy `peers`: TLS 1.3, HTTP/2 preferred.
+    /// The server configuration with this certificate and the client policy `policy`: TLS 1.3, HTTP/2 preferred.
     ///
     /// # Errors
     /// When a file's content is invalid, or the key doesn't match the certificate.
-    pub fn server(&self, directory: &Path, peers: &Peers) -> Result<ServerConfig, MaterialError> {
+    pub fn server(&self, directory: &Path, policy: &ClientCertPolicy) -> Result<ServerConfig, TlsFilesError> {
         let Self { certificate, key, authorities } = self;
-        let unusable = |file, why: String| MaterialError::Unusable { directory: directory.to_path_buf(), file, why };
+        let unusable = |file, why: String| TlsFilesError::Unusable { directory: directory.to_path_buf(), file, why };
         let chain = certificates(certificate).map_err(|why| unusable("tls.crt", why))?;
         let key = PrivateKeyDer::from_pem_slice(key)
             .map_err(|error| unusable("tls.key", format!("no PEM private key found ({error})")))?;
         let provider = Arc::new(ring::default_provider());
-        let verifier = match peers {
-            Peers::Anyone => WebPkiClientVerifier::no_client_auth(),
-            Peers::OfOurAuthority => {
+        let verifier = match policy {
+            ClientCertPolicy::NotRequested => WebPkiClientVerifier::no_client_auth(),
+            ClientCertPolicy::Required => {
                 let trusted = certificates(authorities).map_err(|why| unusable("ca.crt", why))?;
                 WebPkiClientVerifier::builder_with_provider(Arc::new(roots(&trusted)), Arc::clone(&provider))
                     .build()
                     .map_err(|error| unusable("ca.crt", error.to_string()))?
             }
-            Peers::MayBeKnownTo(trusted) => {
+            ClientCertPolicy::Optional(trusted) => {
                 WebPkiClientVerifier::builder_with_provider(Arc::new(roots(trusted)), Arc::clone(&provider))
                     .allow_unauthenticated()
                     .build()
@@ -149,46 +149,46 @@ fn roots(authorities: &[CertificateDer<'static>]) -> RootCertStore {
     roots
 }
 
-/// Loads the files of `directory` now. The returned future reloads them whenever they or `peers` change, until `stop`.
+/// Loads the files of `directory` now. The returned future reloads them whenever they or `policy` change, until `stop`.
 /// If new files are unusable, the previous configuration stays.
 ///
 /// # Errors
 /// When they can't be used now.
-pub fn keep_fresh(
+pub fn load_and_watch(
     directory: PathBuf,
-    peers: watch::Receiver<Peers>,
+    policy: watch::Receiver<ClientCertPolicy>,
     stop: CancellationToken,
-) -> Result<(Current, impl Future<Output = ()> + Send + 'static), MaterialError> {
-    keep_fresh_observed(directory, peers, stop, |_| {})
+) -> Result<(ServerConfigWatch, impl Future<Output = ()> + Send + 'static), TlsFilesError> {
+    load_and_watch_observed(directory, policy, stop, |_| {})
 }
 
-/// Like [`keep_fresh`]. Calls `observe` with the files whenever they take effect, and with `None` when a reload fails.
-pub(crate) fn keep_fresh_observed(
+/// Like [`load_and_watch`]. Calls `observe` with the files whenever they take effect, and with `None` when a reload fails.
+pub(crate) fn load_and_watch_observed(
     directory: PathBuf,
-    peers: watch::Receiver<Peers>,
+    policy: watch::Receiver<ClientCertPolicy>,
     stop: CancellationToken,
-    observe: impl Fn(Option<&Material>) + Send + 'static,
-) -> Result<(Current, impl Future<Output = ()> + Send + 'static), MaterialError> {
-    let asked = peers.borrow().clone();
-    let material = Material::read(&directory)?;
-    let (fresh, current) = watch::channel(Arc::new(material.server(&directory, &asked)?));
+    observe: impl Fn(Option<&TlsFiles>) + Send + 'static,
+) -> Result<(ServerConfigWatch, impl Future<Output = ()> + Send + 'static), TlsFilesError> {
+    let current_policy = policy.borrow().clone();
+    let material = TlsFiles::read(&directory)?;
+    let (fresh, current) = watch::channel(Arc::new(material.server(&directory, &current_policy)?));
     observe(Some(&material));
     let refresh = async move {
-        let mut used = (material, asked);
-        let mut said = String::new();
+        let mut used = (material, current_policy);
+        let mut last_error = String::new();
         loop {
             tokio::select! {
                 () = stop.cancelled() => return,
-                () = tokio::time::sleep(LOOK_EVERY) => {}
+                () = tokio::time::sleep(POLL_INTERVAL) => {}
             }
-            let (from, asked) = (directory.clone(), peers.borrow().clone());
-            let Ok(read) = tokio::task::spawn_blocking(move || Material::read(&from)).await else { continue };
+            let (from, current_policy) = (directory.clone(), policy.borrow().clone());
+            let Ok(read) = tokio::task::spawn_blocking(move || TlsFiles::read(&from)).await else { continue };
             let newer = match read {
-                Ok(material) if (&material, &asked) == (&used.0, &used.1) => {
-                    said.clear();
+                Ok(material) if (&material, &current_policy) == (&used.0, &used.1) => {
+                    last_error.clear();
                     continue;
                 }
-                Ok(material) => material.server(&directory, &asked).map(|config| (config, material)),
+                Ok(material) => material.server(&directory, &current_policy).map(|config| (config, material)),
                 Err(error) => Err(error),
             };
             observe(newer.as_ref().ok().map(|(_, material)| material));
@@ -196,12 +196,12 @@ pub(crate) fn keep_fresh_observed(
                 Ok((config, material)) => {
                     tracing::info!(directory = %directory.display(), "certificates reloaded");
                     fresh.send_replace(Arc::new(config));
-                    used = (material, asked);
-                    said.clear();
+                    used = (material, current_policy);
+                    last_error.clear();
                 }
-                Err(error) if error.to_string() != said => {
+                Err(error) if error.to_string() != last_error => {
                     tracing::warn!("{error}; still using the previous certificates");
-                    said = error.to_string();
+                    last_error = error.to_string();
                 }
                 Err(_) => {}
             }

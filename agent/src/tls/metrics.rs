@@ -6,10 +6,10 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
-use super::material::{Material, first_expiry};
+use super::material::{TlsFiles, first_expiry};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct File {
+struct FileLabels {
     file: &'static str,
 }
 
@@ -18,7 +18,7 @@ struct File {
 pub(crate) struct CertificateMetrics {
     reads: Counter,
     errors: Counter,
-    expiry: Family<File, Gauge>,
+    expiry: Family<FileLabels, Gauge>,
 }
 
 impl CertificateMetrics {
@@ -35,17 +35,17 @@ impl CertificateMetrics {
     }
 
     /// Records the files that took effect, or with `None` that the previous ones stay in use.
-    pub(crate) fn loaded(&self, material: Option<&Material>) {
+    pub(crate) fn loaded(&self, material: Option<&TlsFiles>) {
         self.reads.inc();
-        let Some(Material { certificate, key: _, authorities }) = material else {
+        let Some(TlsFiles { certificate, key: _, authorities }) = material else {
             self.errors.inc();
             return;
         };
         for (file, pem) in [("tls.crt", certificate), ("ca.crt", authorities)] {
             if let Some(expiry) = first_expiry(pem) {
-                self.expiry.get_or_create(&File { file }).set(expiry);
+                self.expiry.get_or_create(&FileLabels { file }).set(expiry);
             } else {
-                self.expiry.remove(&File { file });
+                self.expiry.remove(&FileLabels { file });
             }
         }
     }
@@ -68,7 +68,7 @@ mod tests {
         let metrics = Metrics::default();
         let certificates = metrics.with_registry(CertificateMetrics::new);
         let authorities = [until(2040), until(2031)].concat().into_bytes();
-        certificates.loaded(Some(&Material { certificate: until(2030).into_bytes(), key: Vec::new(), authorities }));
+        certificates.loaded(Some(&TlsFiles { certificate: until(2030).into_bytes(), key: Vec::new(), authorities }));
         certificates.loaded(None);
         let text = metrics.encode();
         for line in [

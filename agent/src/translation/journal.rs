@@ -9,21 +9,21 @@ use std::time::SystemTime;
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::reports::facts::requests::ObjectChange;
-use gateway_shared::reports::question::Kind;
+use gateway_shared::reports::question::ExplainKind;
 use gateway_shared::resources::Resources;
-use gateway_shared::trace::journey::Noted;
+use gateway_shared::trace::journey::RecordedChange;
 use gateway_shared::trace::serving::Publication;
-use gateway_shared::xds::table::{ResourceType, Table};
+use gateway_shared::xds::table::{ResourceType, XdsResources};
 use rustc_hash::FxHashMap;
 
 /// How many changes of one object are remembered.
-const CHANGES: usize = 3;
+const CHANGES_PER_OBJECT: usize = 3;
 
 /// How many snapshots of one fleet are remembered.
-const PUBLICATIONS: usize = 32;
+const PUBLICATIONS_PER_FLEET: usize = 32;
 
 /// How many objects are remembered; the least recently changed are evicted.
-const OBJECTS: usize = 10_000;
+const MAX_OBJECTS: usize = 10_000;
 
 /// For how long a change may explain a failure, in milliseconds, and how many such changes are reported.
 const RECENT: u64 = 60 * 60 * 1000;
@@ -31,21 +31,21 @@ const RECENT_CHANGES: usize = 1_000;
 
 /// The journal. Clones share their content.
 #[derive(Clone, Debug)]
-pub struct Journal(Arc<Mutex<Pages>>);
+pub struct Journal(Arc<Mutex<JournalState>>);
 
 #[derive(Debug)]
-struct Pages {
+struct JournalState {
     /// When recording began, in milliseconds since 1970.
     since: u64,
     /// The number of the current translation, which links an object's change to the snapshots it produced.
     translation: u64,
-    objects: FxHashMap<(Kind, ObjectKey), VecDeque<Change>>,
+    objects: FxHashMap<(ExplainKind, ObjectKey), VecDeque<JournalEntry>>,
     publications: BTreeMap<Arc<str>, VecDeque<(u64, Publication)>>,
 }
 
 /// One change of one object.
 #[derive(Clone, Copy, Debug)]
-struct Change {
+struct JournalEntry {
     generation: i64,
     removal: bool,
     seen: u64,
@@ -56,8 +56,9 @@ struct Change {
 impl Default for Journal {
     fn default() -> Self {
         let since = milliseconds(SystemTime::now());
-        let pages = Pages { since, translation: 0, objects: FxHashMap::default(), publications: BTreeMap::new() };
-        Self(Arc::new(Mutex::new(pages)))
+        let state =
+            JournalState { since, translation: 0, objects: FxHashMap::default(), publications: BTreeMap::new() };
+        Self(Arc::new(Mutex::new(state)))
     }
 }
 
@@ -65,73 +66,73 @@ impl Journal {
     /// Records the objects that differ between two translations; `seen` is when the newer ones arrived. The cost is
     /// proportional to the difference.
     pub fn changed(&self, old: &Resources, new: &Resources, seen: SystemTime, translated: SystemTime) {
-        self.with(|pages| {
-            pages.translation = pages.translation.saturating_add(1);
-            let change = Change {
+        self.with(|state| {
+            state.translation = state.translation.saturating_add(1);
+            let change = JournalEntry {
                 generation: 0,
                 removal: false,
                 seen: milliseconds(seen),
                 translated: milliseconds(translated),
-                translation: pages.translation,
+                translation: state.translation,
             };
             for (object, key) in old.changed_objects(new).chain(old.changed_policies(new)) {
-                if let Some(kind) = Kind::of(object) {
+                if let Some(kind) = ExplainKind::of(object) {
                     let generation = |of: &Resources| Some(of.metadata(kind.kind(), key)?.generation);
-                    pages.note(kind, key, generation(old), generation(new), change);
+                    state.note(kind, key, generation(old), generation(new), change);
                 }
             }
-            pages.forget();
+            state.evict();
         });
     }
 
     /// Notes that a fleet is served `new` from now on, and was served `old` before.
-    pub fn published(&self, ir_key: &Arc<str>, old: Option<&Table>, new: &Table, at: SystemTime) {
-        let nothing = Table::default();
+    pub fn published(&self, ir_key: &Arc<str>, old: Option<&XdsResources>, new: &XdsResources, at: SystemTime) {
+        let nothing = XdsResources::default();
         let old = old.unwrap_or(&nothing);
         let changed = ResourceType::ALL.into_iter().filter_map(|kind| {
             let version = new.of(kind).version_info();
             (old.of(kind).version_info() != version).then_some((kind, version))
         });
         let publication = Publication { at: milliseconds(at), version: new.version(), types: changed.collect() };
-        self.with(|pages| {
-            let translation = pages.translation;
-            let of_fleet = pages.publications.entry(Arc::clone(ir_key)).or_default();
+        self.with(|state| {
+            let translation = state.translation;
+            let of_fleet = state.publications.entry(Arc::clone(ir_key)).or_default();
             of_fleet.push_back((translation, publication));
-            if of_fleet.len() > PUBLICATIONS {
+            if of_fleet.len() > PUBLICATIONS_PER_FLEET {
                 of_fleet.pop_front();
             }
         });
     }
 
     /// Drops the snapshot history of a fleet that is gone.
-    pub fn gone(&self, ir_key: &str) {
-        self.with(|pages| drop(pages.publications.remove(ir_key)));
+    pub fn remove_fleet(&self, ir_key: &str) {
+        self.with(|state| drop(state.publications.remove(ir_key)));
     }
 
     /// When recording began, and the changes of one object that `fleets` serve, newest first.
-    pub fn of(&self, kind: Kind, key: &ObjectKey, fleets: &[Arc<str>]) -> (u64, Vec<Noted>) {
-        self.with(|pages| {
-            let changes = pages.objects.get(&(kind, key.clone())).into_iter().flatten().rev();
+    pub fn history(&self, kind: ExplainKind, key: &ObjectKey, fleets: &[Arc<str>]) -> (u64, Vec<RecordedChange>) {
+        self.with(|state| {
+            let changes = state.objects.get(&(kind, key.clone())).into_iter().flatten().rev();
             let noted = changes.map(|change| {
-                let Change { generation, removal, seen, translated, translation } = *change;
+                let JournalEntry { generation, removal, seen, translated, translation } = *change;
                 let publication = |ir_key: &Arc<str>| {
-                    let of_fleet = pages.publications.get(ir_key)?;
+                    let of_fleet = state.publications.get(ir_key)?;
                     let (_, publication) = of_fleet.iter().find(|(of, _)| *of == translation)?;
                     Some((Arc::clone(ir_key), publication.clone()))
                 };
                 let generation = Some(generation).filter(|generation| *generation > 0);
                 let publications = fleets.iter().filter_map(publication).collect();
-                Noted { generation, removal, written: None, seen, translated, publications }
+                RecordedChange { generation, removal, written: None, seen, translated, publications }
             });
-            (pages.since, noted.collect())
+            (state.since, noted.collect())
         })
     }
 
     /// The latest changes within the last hour, the newest first.
     pub fn recent_changes(&self, now: SystemTime) -> Vec<ObjectChange> {
         let now = milliseconds(now);
-        let mut recent: Vec<ObjectChange> = self.with(|pages| {
-            let all = pages
+        let mut recent: Vec<ObjectChange> = self.with(|state| {
+            let all = state
                 .objects
                 .iter()
                 .flat_map(|(id, changes)| changes.iter().map(move |it| (id, now.saturating_sub(it.translated))));
@@ -144,35 +145,35 @@ impl Journal {
         recent
     }
 
-    fn with<T>(&self, work: impl FnOnce(&mut Pages) -> T) -> T {
+    fn with<T>(&self, work: impl FnOnce(&mut JournalState) -> T) -> T {
         work(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
 
-impl Pages {
+impl JournalState {
     /// Records that an object's generation changed from `old` to `new`; `None` means the object doesn't exist.
-    fn note(&mut self, kind: Kind, key: &ObjectKey, old: Option<i64>, new: Option<i64>, change: Change) {
+    fn note(&mut self, kind: ExplainKind, key: &ObjectKey, old: Option<i64>, new: Option<i64>, change: JournalEntry) {
         // Changes to labels and annotations don't increase the generation.
         if old == new && new > Some(0) {
             return;
         }
         let changes = self.objects.entry((kind, key.clone())).or_default();
-        if changes.len() == CHANGES {
+        if changes.len() == CHANGES_PER_OBJECT {
             changes.pop_front();
         }
         let generation = new.or(old).unwrap_or_default();
-        changes.push_back(Change { generation, removal: new.is_none(), ..change });
+        changes.push_back(JournalEntry { generation, removal: new.is_none(), ..change });
     }
 
     /// Evicts the least recently changed objects when there are too many.
-    fn forget(&mut self) {
-        if self.objects.len() <= OBJECTS {
+    fn evict(&mut self) {
+        if self.objects.len() <= MAX_OBJECTS {
             return;
         }
-        let last = |changes: &VecDeque<Change>| changes.back().map_or(0, |change| change.translation);
+        let last = |changes: &VecDeque<JournalEntry>| changes.back().map_or(0, |change| change.translation);
         let mut ages: Vec<u64> = self.objects.values().map(last).collect();
         // A tenth of them at once, so that this isn't done for every change.
-        let (_, oldest, _) = ages.select_nth_unstable(OBJECTS / 10);
+        let (_, oldest, _) = ages.select_nth_unstable(MAX_OBJECTS / 10);
         let oldest = *oldest;
         self.objects.retain(|_, changes| last(changes) > oldest);
     }
@@ -209,11 +210,11 @@ mod tests {
     }
 
     #[test]
-    fn a_change_is_told_with_what_came_of_it() {
+    fn journal_keeps_three_changes_with_their_publications() {
         let (journal, fleet) = (Journal::default(), Arc::from("infra/edge"));
         let edge = |generation| gateways([("edge".to_owned(), generation)]);
         let key = ObjectKey::new("infra", "edge");
-        let mut table = Table::default();
+        let mut table = XdsResources::default();
         for generation in 1..=5_u64 {
             let now = i64::try_from(generation).unwrap();
             journal.changed(&edge(now - 1), &edge(now), at(generation * 100), at(generation * 100 + 5));
@@ -224,7 +225,7 @@ mod tests {
                 journal.published(&fleet, Some(&before), &table, at(generation * 100 + 6));
             }
         }
-        let (_, noted) = journal.of(Kind::Gateway, &key, std::slice::from_ref(&fleet));
+        let (_, noted) = journal.history(ExplainKind::Gateway, &key, std::slice::from_ref(&fleet));
         let generations: Vec<_> = noted.iter().map(|change| change.generation).collect();
         assert_eq!(generations, [Some(5), Some(4), Some(3)]);
         let of_fleet: Vec<_> = noted.iter().map(|change| change.publications.get(&fleet).map(|it| it.at)).collect();
@@ -245,17 +246,17 @@ mod tests {
             [AnyObject::from(serde_json::from_value::<Gateway>(labelled).unwrap())].into_iter().collect();
         let key = ObjectKey::new("infra", "edge");
         journal.changed(&edge, &labelled, at(1), at(2));
-        assert_eq!(journal.of(Kind::Gateway, &key, &[]).1, []);
+        assert_eq!(journal.history(ExplainKind::Gateway, &key, &[]).1, []);
         journal.changed(&labelled, &Resources::default(), at(3), at(4));
-        let (_, noted) = journal.of(Kind::Gateway, &key, &[]);
+        let (_, noted) = journal.history(ExplainKind::Gateway, &key, &[]);
         assert_eq!(noted.first().map(|change| (change.removal, change.generation)), Some((true, Some(2))));
     }
 
     #[test]
-    fn memory_is_bounded() {
+    fn journal_keeps_at_most_its_object_limit() {
         let journal = Journal::default();
-        let many = gateways((0..OBJECTS + 5000).map(|number| (format!("g{number}"), 1)));
+        let many = gateways((0..MAX_OBJECTS + 5000).map(|number| (format!("g{number}"), 1)));
         journal.changed(&Resources::default(), &many, at(1), at(2));
-        assert!(journal.with(|pages| pages.objects.len()) <= OBJECTS);
+        assert!(journal.with(|state| state.objects.len()) <= MAX_OBJECTS);
     }
 }

@@ -7,23 +7,23 @@ use gateway_shared::ir::xds::Xds;
 use gateway_shared::translate::fleets::fleet::Fleet;
 use tokio::sync::watch;
 
-use super::Latest;
-use crate::metrics::{Metrics, Sample};
-use crate::provider::Loaded;
+use super::LatestTranslation;
+use crate::metrics::{GaugeSample, Metrics};
+use crate::provider::LoadedObjects;
 use crate::tls::material::first_expiry;
 
 /// The reasons of a listener's `ResolvedRefs` condition for a certificate that is expired, missing or malformed.
 const INVALID_CERTIFICATE: [&str; 2] = ["InvalidCertificateRef", "PartiallyInvalidCertificateRef"];
 
 /// The certificate of a fleet's listeners that expires first.
-struct Soonest {
+struct EarliestExpiry {
     /// The listeners that it was found in. Certificates are parsed again only when these change.
     frame: Weak<Xds>,
     /// Its expiry in Unix seconds, and its Secret.
     found: Option<(i64, String)>,
 }
 
-impl Soonest {
+impl EarliestExpiry {
     fn of(frame: &Arc<Xds>) -> Self {
         let (http, tcp) = (frame.http.iter().map(|it| &it.tls), frame.tcp.iter().map(|it| &it.tls));
         let certificates = http.chain(tcp).flatten().flat_map(|tls| &tls.certificates);
@@ -33,7 +33,11 @@ impl Soonest {
 }
 
 /// Registers the metrics of the translation of `objects`.
-pub(crate) fn register(metrics: &Metrics, objects: watch::Receiver<Option<Arc<Loaded>>>, latest: &Latest) {
+pub(crate) fn register(
+    metrics: &Metrics,
+    objects: watch::Receiver<Option<Arc<LoadedObjects>>>,
+    latest: &LatestTranslation,
+) {
     let translated = latest.clone();
     metrics.sample_depth(move || {
         let Some(loaded) = objects.borrow().clone() else { return false };
@@ -53,28 +57,28 @@ pub(crate) fn register(metrics: &Metrics, objects: watch::Receiver<Option<Arc<Lo
     });
 }
 
-fn fleets(latest: &Latest) -> Vec<Arc<Fleet>> {
+fn fleets(latest: &LatestTranslation) -> Vec<Arc<Fleet>> {
     latest.borrow().iter().flat_map(|translated| translated.outcome.translation.fleets.values().cloned()).collect()
 }
 
 /// One series for each fleet that terminates TLS. `known` has the results of the previous scrape.
-fn expiries(fleets: &[Arc<Fleet>], known: &mut BTreeMap<Arc<str>, Soonest>) -> Vec<Sample> {
+fn expiries(fleets: &[Arc<Fleet>], known: &mut BTreeMap<Arc<str>, EarliestExpiry>) -> Vec<GaugeSample> {
     let mut before = std::mem::take(known);
     for fleet in fleets {
         let kept = before.remove(&fleet.ir_key).filter(|kept| kept.frame.as_ptr() == Arc::as_ptr(&fleet.frame));
-        known.insert(Arc::clone(&fleet.ir_key), kept.unwrap_or_else(|| Soonest::of(&fleet.frame)));
+        known.insert(Arc::clone(&fleet.ir_key), kept.unwrap_or_else(|| EarliestExpiry::of(&fleet.frame)));
     }
-    let sample = |(fleet, soonest): (&Arc<str>, &Soonest)| {
+    let sample = |(fleet, soonest): (&Arc<str>, &EarliestExpiry)| {
         let (expiry, secret) = soonest.found.as_ref()?;
-        Some(Sample::new(*expiry as f64).with("fleet", fleet).with("secret", secret))
+        Some(GaugeSample::new(*expiry as f64).with("fleet", fleet).with("secret", secret))
     };
     known.iter().filter_map(sample).collect()
 }
 
-fn with_invalid_certificate(fleet: &Fleet) -> Sample {
+fn with_invalid_certificate(fleet: &Fleet) -> GaugeSample {
     let listeners = fleet.gateways.iter().flat_map(|gateway| &gateway.listeners);
     let invalid = listeners.filter(|it| it.faults.iter().any(|fault| INVALID_CERTIFICATE.contains(&fault.reason)));
-    Sample::new(invalid.count() as f64).with("fleet", &fleet.ir_key)
+    GaugeSample::new(invalid.count() as f64).with("fleet", &fleet.ir_key)
 }
 
 #[cfg(test)]
@@ -85,7 +89,7 @@ mod tests {
     use gateway_shared::pipeline;
 
     use super::*;
-    use crate::translation::Translated;
+    use crate::translation::PublishedTranslation;
 
     #[test]
     fn the_depth_is_1_until_the_latest_objects_are_translated() {
@@ -98,11 +102,11 @@ mod tests {
             line.rsplit(' ').next().unwrap().parse::<f64>().unwrap()
         };
         assert_eq!(depth(), 0.0);
-        let loaded = Arc::new(Loaded::default());
+        let loaded = Arc::new(LoadedObjects::default());
         provide.send_replace(Some(Arc::clone(&loaded)));
         assert_eq!(depth(), 1.0);
         let outcome = Arc::new(pipeline::run(&loaded.resources, &Config::default(), &mut pipeline::Cache::default()));
-        publish.send_replace(Some(Arc::new(Translated {
+        publish.send_replace(Some(Arc::new(PublishedTranslation {
             outcome,
             loaded,
             at: Instant::now(),

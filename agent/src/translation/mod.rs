@@ -5,27 +5,27 @@ use std::time::{Duration, Instant, SystemTime};
 
 use gateway_shared::api::kubernetes::metadata::Timestamp;
 use gateway_shared::config::Config;
-use gateway_shared::extension_server::Answers;
-use gateway_shared::pipeline::{self, Outcome};
+use gateway_shared::extension_server::HookResponses;
+use gateway_shared::pipeline::{self, PipelineOutput};
 use gateway_shared::resources::Resources;
 use gateway_shared::resources::envoy_versions::OlderProxies;
-use gateway_shared::resources::externals::{Externals, Wanted};
+use gateway_shared::resources::externals::{Externals, FetchRequests};
 use gateway_shared::translate::translate::Translation;
-use gateway_shared::xds::table::{ResourceType, Table};
+use gateway_shared::xds::table::{ResourceType, XdsResources};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, error, info, warn};
 
-use crate::infra::host::ports::Ports;
+use crate::infra::host::ports::PortOwners;
 use crate::metrics::Metrics;
 use crate::program::waiting::changed;
-use crate::provider::Loaded;
+use crate::provider::LoadedObjects;
 use crate::telemetry::trace::Trace;
 use crate::translation::journal::Journal;
-use crate::translation::quarantine::{Quarantine, Verdict};
-use crate::translation::quarantine_store::Remembered;
+use crate::translation::quarantine::{NackVerdict, Quarantine};
+use crate::translation::quarantine_store::QuarantineChannels;
 use crate::translation::retention::RetainedProxies;
-use crate::xds::cache::{Published, SnapshotCache};
+use crate::xds::cache::{PublishResult, SnapshotCache};
 use crate::xds::metrics::XdsMetrics;
 
 pub mod attribution;
@@ -36,25 +36,25 @@ pub mod quarantine_store;
 pub(super) mod retention;
 
 /// The longest time between translations, in case the system clock is changed.
-const LONGEST: Duration = Duration::from_mins(10);
+const MAX_INTERVAL: Duration = Duration::from_mins(10);
 
 /// How long the first translation waits for external data. Until then proxies keep their configuration from another
 /// agent, instead of losing every route whose policy needs a look-up first.
-const FIRST_ANSWERS: Duration = Duration::from_secs(10);
+const FIRST_FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The longest cooldown after a translation.
-const LONGEST_REST: Duration = Duration::from_millis(100);
+const MAX_COOLDOWN: Duration = Duration::from_millis(100);
 
 /// The longest time that the next translation waits for proxies to apply the last one.
-const LONGEST_APPLY: Duration = Duration::from_millis(500);
+const APPLY_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// A translation and what it was made from.
 #[derive(Clone, Debug)]
-pub struct Translated {
+pub struct PublishedTranslation {
     /// Its result.
-    pub outcome: Arc<Outcome>,
+    pub outcome: Arc<PipelineOutput>,
     /// The provider's output that it was made from.
-    pub loaded: Arc<Loaded>,
+    pub loaded: Arc<LoadedObjects>,
     /// When it was published.
     pub at: Instant,
     /// The trace of the change, for the spans of the writes that it causes.
@@ -62,7 +62,7 @@ pub struct Translated {
 }
 
 /// A watch of the latest translation; `None` before the first.
-pub type Latest = watch::Receiver<Option<Arc<Translated>>>;
+pub type LatestTranslation = watch::Receiver<Option<Arc<PublishedTranslation>>>;
 
 /// The cache kept from one translation to the next. Previews start with a copy.
 #[derive(Clone, Debug, Default)]
@@ -74,7 +74,7 @@ impl SharedCache {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    fn translate(&self, resources: &Resources, config: &Config) -> Outcome {
+    fn translate(&self, resources: &Resources, config: &Config) -> PipelineOutput {
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         // A translation that panics leaves the cache empty.
         let mut cache = std::mem::take(&mut *kept);
@@ -86,11 +86,11 @@ impl SharedCache {
 
 /// The consumers of a translation.
 #[derive(Clone, Debug)]
-pub struct Readers {
+pub struct TranslationOutputs {
     /// The snapshots served to proxies.
     pub snapshots: SnapshotCache,
     /// The latest translation.
-    pub latest: watch::Sender<Option<Arc<Translated>>>,
+    pub latest: watch::Sender<Option<Arc<PublishedTranslation>>>,
     /// The cache for the next translation.
     pub cache: SharedCache,
     /// The change history.
@@ -100,27 +100,27 @@ pub struct Readers {
     /// The xDS metrics.
     pub xds_metrics: XdsMetrics,
     /// Which fleet owns which port, when all proxies are on one host.
-    pub ports: Option<Arc<Mutex<Ports>>>,
+    pub ports: Option<Arc<Mutex<PortOwners>>>,
     /// Starts the trace of each change.
     pub tracer: Trace,
 }
 
 /// The channels for requesting and receiving external data.
 #[derive(Debug)]
-pub struct Questions {
+pub struct ExternalChannels {
     /// The OIDC discovery documents and Wasm modules to fetch.
-    pub wanted: watch::Sender<Arc<Wanted>>,
+    pub wanted: watch::Sender<Arc<FetchRequests>>,
     /// The results of those fetches.
     pub answers: watch::Receiver<Arc<Externals>>,
     /// What extension servers answered.
-    pub servers: watch::Receiver<Arc<Answers>>,
+    pub servers: watch::Receiver<Arc<HookResponses>>,
     /// The versions of the connected proxies.
     pub older_proxies: watch::Receiver<Arc<OlderProxies>>,
 }
 
-impl Questions {
+impl ExternalChannels {
     /// Requests everything in `wanted`. Returns whether `answers` still lacks any of it.
-    fn ask(&self, wanted: &Wanted, answers: &Externals) -> bool {
+    fn request(&self, wanted: &FetchRequests, answers: &Externals) -> bool {
         self.wanted.send_if_modified(|asked| {
             let differs = **asked != *wanted;
             if differs {
@@ -128,41 +128,41 @@ impl Questions {
             }
             differs
         });
-        !answers.lacking(wanted).is_empty()
+        !answers.missing_urls(wanted).is_empty()
     }
 }
 
 /// The inputs of the quarantine.
 #[derive(Debug)]
-pub struct Refusals {
+pub struct QuarantineInputs {
     /// Verdicts from the proxies' current NACKs and ACKs.
-    pub verdicts: mpsc::Receiver<Verdict>,
+    pub verdicts: mpsc::Receiver<NackVerdict>,
     /// The persisted quarantine, shared with earlier and other agents.
-    pub remembered: Remembered,
+    pub remembered: QuarantineChannels,
 }
 
 /// Translates every new set of objects, and again when external data arrives or proxies reject an object, until `stop`.
 pub async fn run(
-    mut objects: watch::Receiver<Option<Arc<Loaded>>>,
-    mut questions: Questions,
-    Refusals { mut verdicts, remembered: Remembered { mut known, held } }: Refusals,
+    mut objects: watch::Receiver<Option<Arc<LoadedObjects>>>,
+    mut external: ExternalChannels,
+    QuarantineInputs { mut verdicts, remembered: QuarantineChannels { mut known, held } }: QuarantineInputs,
     config: Arc<Config>,
-    readers: Readers,
+    outputs: TranslationOutputs,
     stop: CancellationToken,
 ) {
-    let (mut held_up, mut quarantine) = (RetainedProxies::default(), Quarantine::default());
-    quarantine.recall(&known.borrow_and_update());
+    let (mut retained, mut quarantine) = (RetainedProxies::default(), Quarantine::default());
+    quarantine.restore(&known.borrow_and_update());
     let mut seen = SystemTime::now();
     let mut trigger = "objects";
-    let answered_by = Instant::now() + FIRST_ANSWERS;
+    let answered_by = Instant::now() + FIRST_FETCH_TIMEOUT;
     loop {
         let loaded = objects.borrow_and_update().clone();
         let configured = Arc::clone(&config);
-        let (mut holds_for, mut rest, mut replaced) = (LONGEST, Duration::ZERO, Vec::new());
+        let (mut holds_for, mut cooldown, mut replaced) = (MAX_INTERVAL, Duration::ZERO, Vec::new());
         if let Some(loaded) = loaded {
-            readers.metrics.loaded(loaded.resources.len(), loaded.errors.len(), loaded.warnings.len());
+            outputs.metrics.loaded(loaded.resources.len(), loaded.errors.len(), loaded.warnings.len());
             let started = Instant::now();
-            let mut change = readers.tracer.span("change", started);
+            let mut change = outputs.tracer.span("change", started);
             change.text("gateway.trigger", trigger);
             let trace = change.children();
             let mut translating = trace.span("translate", started);
@@ -172,46 +172,46 @@ pub async fn run(
             if let Some(now) = now {
                 resources.set_now(now);
             }
-            let answers = Arc::clone(&questions.answers.borrow_and_update());
+            let answers = Arc::clone(&external.answers.borrow_and_update());
             resources.set_externals(Arc::clone(&answers));
-            resources.set_answers(Arc::clone(&questions.servers.borrow_and_update()));
-            resources.set_older_proxies(Arc::clone(&questions.older_proxies.borrow_and_update()));
-            held_up.hold(&mut resources);
-            let as_taken = quarantine.mark(&mut resources, loaded.complete);
-            held.send_if_modified(|told| {
+            resources.set_hook_responses(Arc::clone(&external.servers.borrow_and_update()));
+            resources.set_older_proxies(Arc::clone(&external.older_proxies.borrow_and_update()));
+            retained.restore(&mut resources);
+            let rolled_back = quarantine.apply(&mut resources, loaded.complete);
+            held.send_if_modified(|current| {
                 let held = quarantine.held();
-                let differs = *told != held;
-                *told = held;
+                let differs = *current != held;
+                *current = held;
                 differs
             });
-            readers.metrics.quarantined(held.borrow().len());
-            let cache = readers.cache.clone();
+            outputs.metrics.quarantined(held.borrow().len());
+            let cache = outputs.cache.clone();
             match tokio::task::spawn_blocking(move || cache.translate(&resources, &configured)).await {
                 Ok(mut outcome) => {
                     translating.count("gateway.routes", outcome.translation.routes.len());
                     translating.count("gateway.fleets", outcome.snapshots.len());
                     drop(translating);
-                    for (key, why) in as_taken {
+                    for (key, why) in rolled_back {
                         if let Some(snapshot) = outcome.snapshots.get_mut(&key) {
                             snapshot.without = Some(why.into());
                         }
                     }
-                    let is_open = questions.ask(&outcome.translation.wanted, &answers);
-                    let patience = answered_by.saturating_duration_since(Instant::now());
-                    if is_open && readers.latest.borrow().is_none() && !patience.is_zero() {
+                    let is_open = external.request(&outcome.translation.wanted, &answers);
+                    let remaining = answered_by.saturating_duration_since(Instant::now());
+                    if is_open && outputs.latest.borrow().is_none() && !remaining.is_zero() {
                         debug!(
                             "the first translation is waiting for OIDC discovery, Wasm downloads or extension servers"
                         );
-                        holds_for = patience;
+                        holds_for = remaining;
                     } else {
-                        holds_for = holds_until(&outcome.translation, now);
-                        replaced = publish(outcome, loaded, seen, started, trace, &readers);
-                        rest = rest_after(started.elapsed());
+                        holds_for = valid_for(&outcome.translation, now);
+                        replaced = publish(outcome, loaded, seen, started, trace, &outputs);
+                        cooldown = cooldown_after(started.elapsed());
                     }
                 }
                 Err(broken) => {
                     // A bug of ours: the last good snapshots stay, and the next translation starts with an empty cache.
-                    readers.metrics.panicked();
+                    outputs.metrics.panicked();
                     translating.fail("translation panicked");
                     drop(translating);
                     error!(%broken, "translation panicked; still serving the previous snapshot");
@@ -224,45 +224,45 @@ pub async fn run(
             () = tokio::time::sleep(holds_for) => "timer",
             // If the provider ends, its own task reports that.
             () = changed(&mut objects) => "objects",
-            () = changed(&mut questions.answers) => "download",
-            () = changed(&mut questions.servers) => "extension-server",
-            () = changed(&mut questions.older_proxies) => "envoy-version",
+            () = changed(&mut external.answers) => "download",
+            () = changed(&mut external.servers) => "extension-server",
+            () = changed(&mut external.older_proxies) => "envoy-version",
             () = changed(&mut known) => {
-                quarantine.recall(&known.borrow_and_update());
+                quarantine.restore(&known.borrow_and_update());
                 "quarantine"
             }
             Some(verdict) = verdicts.recv() => {
                 match verdict {
-                    Verdict::Refused(accused) => quarantine.add(accused),
-                    Verdict::Taken => quarantine.go_on(),
+                    NackVerdict::Nacked(suspects) => quarantine.add(suspects),
+                    NackVerdict::Acked => quarantine.release_group(),
                 }
                 "quarantine"
             }
         };
         seen = SystemTime::now();
-        if stop.run_until_cancelled(pace(ended, rest, &replaced, &readers.snapshots)).await.is_none() {
+        if stop.run_until_cancelled(pace(ended, cooldown, &replaced, &outputs.snapshots)).await.is_none() {
             return;
         }
     }
 }
 
-/// Waits until `rest` has passed since the last translation `ended`, and a proxy of each fleet whose snapshot it
+/// Waits until `cooldown` has passed since the last translation `ended`, and a proxy of each fleet whose snapshot it
 /// `replaced` has applied it. Envoy would not read a newer snapshot any sooner, so a burst costs one translation per ACK.
-async fn pace(ended: tokio::time::Instant, rest: Duration, replaced: &[Arc<str>], snapshots: &SnapshotCache) {
-    if ended.elapsed() < rest {
-        tokio::time::sleep_until(ended + rest).await;
+async fn pace(ended: tokio::time::Instant, cooldown: Duration, replaced: &[Arc<str>], snapshots: &SnapshotCache) {
+    if ended.elapsed() < cooldown {
+        tokio::time::sleep_until(ended + cooldown).await;
     }
-    if ended.elapsed() < LONGEST_APPLY {
+    if ended.elapsed() < APPLY_TIMEOUT {
         let applied = futures::future::join_all(replaced.iter().map(|key| snapshots.applied(key)));
         // A proxy that doesn't reply must not hold up the others.
-        drop(tokio::time::timeout_at(ended + LONGEST_APPLY, applied).await);
+        drop(tokio::time::timeout_at(ended + APPLY_TIMEOUT, applied).await);
     }
 }
 
 /// The cooldown after a translation that took `took`. A change after a quiet period is translated at once. A stream of
 /// changes is batched, so that thousands of new objects don't cause thousands of full translations.
-fn rest_after(took: Duration) -> Duration {
-    took.saturating_mul(3).min(LONGEST_REST)
+fn cooldown_after(took: Duration) -> Duration {
+    took.saturating_mul(3).min(MAX_COOLDOWN)
 }
 
 /// The current time, for checking certificate validity.
@@ -272,30 +272,32 @@ fn now() -> Option<Timestamp> {
 }
 
 /// How long a translation made at `now` stays valid if nothing changes: until a certificate expires or becomes valid.
-fn holds_until(translation: &Translation, now: Option<Timestamp>) -> Duration {
+fn valid_for(translation: &Translation, now: Option<Timestamp>) -> Duration {
     let until = translation.fleets.values().filter_map(|fleet| fleet.holds_until).min();
     let seconds = until.zip(now).map(|(until, now)| until.saturating_sub(now.unix_seconds()).max(1));
-    seconds.and_then(|seconds| u64::try_from(seconds).ok()).map_or(LONGEST, |it| Duration::from_secs(it).min(LONGEST))
+    seconds
+        .and_then(|seconds| u64::try_from(seconds).ok())
+        .map_or(MAX_INTERVAL, |it| Duration::from_secs(it).min(MAX_INTERVAL))
 }
 
 /// Publishes an outcome whose objects arrived at `seen`. A fleet without a usable new snapshot keeps its current one.
 /// Returns the IR keys that got a new snapshot.
 fn publish(
-    mut outcome: Outcome,
-    loaded: Arc<Loaded>,
+    mut outcome: PipelineOutput,
+    loaded: Arc<LoadedObjects>,
     seen: SystemTime,
     started: Instant,
     trace: Trace,
-    readers: &Readers,
+    outputs: &TranslationOutputs,
 ) -> Vec<Arc<str>> {
     let now = SystemTime::now();
-    let before = readers.latest.borrow().clone();
+    let before = outputs.latest.borrow().clone();
     if let Some(before) = &before {
-        readers.journal.changed(&before.outcome.resources, &outcome.resources, seen, now);
+        outputs.journal.changed(&before.outcome.resources, &outcome.resources, seen, now);
     }
-    if let Some(ports) = &readers.ports {
+    if let Some(ports) = &outputs.ports {
         let mut ports = ports.lock().unwrap_or_else(PoisonError::into_inner);
-        ports.share_out(&mut outcome.snapshots, |key| outcome.translation.keeps(key));
+        ports.assign(&mut outcome.snapshots, |key| outcome.translation.keeps_current_config(key));
     }
     let mut problems = 0_usize;
     let mut held = 0_usize;
@@ -306,7 +308,7 @@ fn publish(
             held = held.saturating_add(1);
             let fault = reason.faults.first().map(ToString::to_string).unwrap_or_default();
             warn!(ir_key = %key, fault, "the new configuration is invalid; still serving the previous snapshot");
-            readers.xds_metrics.snapshot_created(false);
+            outputs.xds_metrics.snapshot_created(false);
             // The fault may quote the objects, so it stays in the log.
             let mut span = trace.span("xds.publish", Instant::now());
             span.text("gateway.fleet", key);
@@ -315,43 +317,43 @@ fn publish(
             continue;
         }
         // Don't serve a snapshot that extension servers have yet to process.
-        if outcome.translation.keeps(key) || !snapshot.open.is_empty() {
+        if outcome.translation.keeps_current_config(key) || !snapshot.open.is_empty() {
             continue;
         }
-        let (before, publishing) = (readers.snapshots.get(key), Instant::now());
-        match readers.snapshots.publish_for(Some(outcome.envoy_version(key)), key, Arc::clone(&snapshot.table), now) {
-            Published::Unchanged => {}
-            Published::Created | Published::Replaced => {
-                readers.journal.published(key, before.as_ref().map(|it| &*it.table), &snapshot.table, now);
+        let (before, publishing) = (outputs.snapshots.get(key), Instant::now());
+        match outputs.snapshots.publish_for(Some(outcome.envoy_version(key)), key, Arc::clone(&snapshot.table), now) {
+            PublishResult::Unchanged => {}
+            PublishResult::Created | PublishResult::Replaced => {
+                outputs.journal.published(key, before.as_ref().map(|it| &*it.table), &snapshot.table, now);
                 info!(ir_key = %key, version = snapshot.table.version(), "published a snapshot");
-                readers.xds_metrics.snapshot_created(true);
+                outputs.xds_metrics.snapshot_created(true);
                 trace_publication(&trace, key, &snapshot.table, publishing);
                 replaced.push(Arc::clone(key));
             }
         }
     }
-    for key in readers.snapshots.keys() {
+    for key in outputs.snapshots.keys() {
         if outcome.snapshots.contains_key(&key) {
             continue;
         }
-        if !outcome.translation.keeps(&key) {
+        if !outcome.translation.keeps_current_config(&key) {
             info!(ir_key = %key, "removed the snapshot: no Gateway needs it");
-            readers.snapshots.remove(&key, now);
-            readers.journal.gone(&key);
+            outputs.snapshots.remove(&key, now);
+            outputs.journal.remove_fleet(&key);
         } else if before.as_ref().is_some_and(|before| before.outcome.snapshots.contains_key(&key)) {
             warn!(ir_key = %key, "the GatewayClass is deleted or invalid; still serving the previous snapshot");
         }
     }
-    readers.xds_metrics.snapshots(outcome.snapshots.len());
-    readers.metrics.translated(started.elapsed(), problems, held);
+    outputs.xds_metrics.snapshots(outcome.snapshots.len());
+    outputs.metrics.translated(started.elapsed(), problems, held);
     debug!(took = ?started.elapsed(), "translated");
-    let translated = Translated { outcome: Arc::new(outcome), loaded, at: Instant::now(), trace };
-    readers.latest.send_replace(Some(Arc::new(translated)));
+    let translated = PublishedTranslation { outcome: Arc::new(outcome), loaded, at: Instant::now(), trace };
+    outputs.latest.send_replace(Some(Arc::new(translated)));
     replaced
 }
 
 /// Records the span of publishing `table` for the fleet `key`.
-fn trace_publication(trace: &Trace, key: &str, table: &Table, started: Instant) {
+fn trace_publication(trace: &Trace, key: &str, table: &XdsResources, started: Instant) {
     if !trace.is_recording() {
         return;
     }
@@ -377,7 +379,7 @@ mod tests {
     use super::*;
 
     /// A class that names an EnvoyProxy, one Gateway of it, and `more`.
-    fn outcome(more: Option<AnyObject>, cache: &mut pipeline::Cache) -> Outcome {
+    fn outcome(more: Option<AnyObject>, cache: &mut pipeline::Cache) -> PipelineOutput {
         let class = json!({"metadata": {"name": "eg"}, "spec": {
             "controllerName": CONTROLLER_NAME,
             "parametersRef": {"group": "gateway.envoyproxy.io", "kind": "EnvoyProxy", "name": "p", "namespace": "n"},
@@ -398,11 +400,11 @@ mod tests {
         serde_json::from_value::<EnvoyProxy>(json).unwrap().into()
     }
 
-    fn readers() -> Readers {
+    fn test_outputs() -> TranslationOutputs {
         let metrics = Metrics::default();
         let xds_metrics = metrics.with_registry(XdsMetrics::new);
         let (snapshots, latest) = (SnapshotCache::new(), watch::channel(None).0);
-        Readers {
+        TranslationOutputs {
             snapshots,
             latest,
             cache: SharedCache::default(),
@@ -417,27 +419,27 @@ mod tests {
     #[test]
     fn fleets_keep_their_snapshots_while_the_parameters_of_their_class_are_missing() {
         for (spec, key) in [(json!({"mergeGateways": true}), "eg"), (json!({}), "n/g")] {
-            let (readers, mut cache) = (readers(), pipeline::Cache::default());
+            let (outputs, mut cache) = (test_outputs(), pipeline::Cache::default());
             let published = |outcome| {
-                publish(outcome, Arc::default(), SystemTime::now(), Instant::now(), Trace::default(), &readers);
-                let keys = readers.snapshots.keys();
+                publish(outcome, Arc::default(), SystemTime::now(), Instant::now(), Trace::default(), &outputs);
+                let keys = outputs.snapshots.keys();
                 assert_eq!(keys.iter().map(|key| &**key).collect::<Vec<_>>(), [key]);
-                readers.snapshots.get(key).unwrap()
+                outputs.snapshots.get(key).unwrap()
             };
             let before = published(outcome(Some(parameters(spec)), &mut cache));
-            assert_ne!(Table::clone(&before.table), Table::default());
+            assert_ne!(XdsResources::clone(&before.table), XdsResources::default());
             let after = published(outcome(None, &mut cache));
             assert!(Arc::ptr_eq(&before, &after), "{key}");
         }
     }
 
     #[test]
-    fn a_fleet_of_which_nothing_was_ever_published_is_not_emptied() {
-        let readers = readers();
+    fn invalid_fleet_without_earlier_snapshot_gets_no_empty_one() {
+        let outputs = test_outputs();
         let publish =
-            |outcome| publish(outcome, Arc::default(), SystemTime::now(), Instant::now(), Trace::default(), &readers);
+            |outcome| publish(outcome, Arc::default(), SystemTime::now(), Instant::now(), Trace::default(), &outputs);
         publish(outcome(None, &mut pipeline::Cache::default()));
-        assert!(readers.snapshots.keys().is_empty());
+        assert!(outputs.snapshots.keys().is_empty());
 
         let mut held = outcome(Some(parameters(json!({}))), &mut pipeline::Cache::default());
         for snapshot in held.snapshots.values_mut() {
@@ -445,7 +447,7 @@ mod tests {
             snapshot.table = Arc::default();
         }
         publish(held);
-        assert!(readers.snapshots.keys().is_empty());
+        assert!(outputs.snapshots.keys().is_empty());
     }
 
     #[tokio::test]
@@ -457,19 +459,19 @@ mod tests {
         let _follower = snapshots.follow(&keys[0]);
         let started = Instant::now();
         paced().await;
-        assert!(started.elapsed() >= LONGEST_APPLY);
+        assert!(started.elapsed() >= APPLY_TIMEOUT);
         snapshots.get("a").unwrap().mark_applied();
         assert!(futures::FutureExt::now_or_never(paced()).is_some());
     }
 
     #[test]
-    fn a_short_translation_is_followed_by_a_short_rest_and_none_is_long() {
-        assert_eq!(rest_after(Duration::from_millis(1)), Duration::from_millis(3));
-        assert_eq!(rest_after(Duration::from_secs(1)), LONGEST_REST);
+    fn cooldown_is_three_times_the_translation_time_up_to_a_limit() {
+        assert_eq!(cooldown_after(Duration::from_millis(1)), Duration::from_millis(3));
+        assert_eq!(cooldown_after(Duration::from_secs(1)), MAX_COOLDOWN);
     }
 
     #[test]
-    fn a_translation_holds_until_the_first_certificate_ages() {
+    fn translation_is_valid_until_the_first_certificate_expiry() {
         let fleet = |until| Fleet {
             ir_key: "a".into(),
             class: "c".into(),
@@ -487,9 +489,9 @@ mod tests {
             ..Translation::default()
         };
         let now = Timestamp::from_unix_seconds(1000);
-        assert_eq!(holds_until(&of(&[None, Some(1070), Some(1030)]), now), Duration::from_secs(30));
-        assert_eq!(holds_until(&of(&[Some(990)]), now), Duration::from_secs(1));
-        assert_eq!(holds_until(&of(&[Some(999_999)]), now), LONGEST);
-        assert_eq!(holds_until(&of(&[None]), now), LONGEST);
+        assert_eq!(valid_for(&of(&[None, Some(1070), Some(1030)]), now), Duration::from_secs(30));
+        assert_eq!(valid_for(&of(&[Some(990)]), now), Duration::from_secs(1));
+        assert_eq!(valid_for(&of(&[Some(999_999)]), now), MAX_INTERVAL);
+        assert_eq!(valid_for(&of(&[None]), now), MAX_INTERVAL);
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::{ObjectKey, Refusal};
+use gateway_shared::api::kubernetes::metadata::{AdmissionError, ObjectKey};
 use gateway_shared::api::raw_object::RawKind;
 use gateway_shared::resources::Resources;
 use gateway_shared::translate::decision::RouteKind;
@@ -25,24 +25,24 @@ pub struct Suspect {
     /// Its content when it was rejected, without metadata and status.
     pub spec: Value,
     /// Its version in the last translation that proxies ACKed; `None` if it didn't exist then.
-    pub as_taken: Option<AnyObject>,
+    pub last_acked: Option<AnyObject>,
     /// The field, if known, and Envoy's error message.
-    pub refusal: Refusal,
+    pub refusal: AdmissionError,
 }
 
 /// What the proxies' NACKs and ACKs mean for the served objects.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Verdict {
+pub enum NackVerdict {
     /// At least one of these objects caused a NACK.
-    Refused(Vec<Suspect>),
+    Nacked(Vec<Suspect>),
     /// The current bisection step was ACKed: the withheld objects are tried next.
-    Taken,
+    Acked,
 }
 
 impl Suspect {
     /// Whether the object can be quarantined: it can be marked as rejected, or has an accepted version to fall back to.
-    pub(super) fn can_be_held_back(&self) -> bool {
-        can_be_marked(self.kind) || self.as_taken.is_some()
+    pub(super) fn can_be_quarantined(&self) -> bool {
+        can_be_marked(self.kind) || self.last_acked.is_some()
     }
 
     /// The object in `resources`, if it hasn't changed since it was rejected.
@@ -52,7 +52,7 @@ impl Suspect {
     }
 
     /// The message that the fleet is served the object's previous version, for kinds whose status can't report it.
-    fn why_as_taken(&self) -> String {
+    fn rollback_message(&self) -> String {
         let (kind, key, words) = (self.kind.names().kind, &self.key, &self.refusal.message);
         format!("still serving the previous version of {kind} {key}: {words}")
     }
@@ -68,38 +68,38 @@ pub(super) struct Quarantine {
 
 impl Quarantine {
     /// Quarantines a single object. Of several candidates it withholds half, to find the rejected one by bisection.
-    pub(super) fn add(&mut self, mut accused: Vec<Suspect>) {
-        match accused.pop() {
-            Some(only) if accused.is_empty() => self.hold(only),
+    pub(super) fn add(&mut self, mut suspects: Vec<Suspect>) {
+        match suspects.pop() {
+            Some(only) if suspects.is_empty() => self.hold(only),
             Some(last) => {
-                accused.push(last);
-                self.waiting.push(second_half(accused));
+                suspects.push(last);
+                self.waiting.push(second_half(suspects));
             }
             None => {}
         }
     }
 
     /// Releases the most recently withheld group.
-    pub(super) fn go_on(&mut self) {
+    pub(super) fn release_group(&mut self) {
         self.waiting.pop();
     }
 
     /// Quarantines an object. If it is rejected again while quarantined, it loses all its rules.
-    fn hold(&mut self, mut accused: Suspect) {
-        let Suspect { ir_key, kind, key, spec, as_taken: _, refusal } = &mut accused;
+    fn hold(&mut self, mut suspect: Suspect) {
+        let Suspect { ir_key, kind, key, spec, last_acked: _, refusal } = &mut suspect;
         let place = (*kind, key.clone());
         if self.held.get(&place).is_some_and(|held| held.spec == *spec) {
             "spec".clone_into(&mut refusal.path);
         }
-        let (kind, Refusal { path, message }) = (kind.names().kind, refusal);
+        let (kind, AdmissionError { path, message }) = (kind.names().kind, refusal);
         warn!(%ir_key, kind, %key, path, message, "Envoy rejected this object: it is quarantined until it changes");
-        self.held.insert(place, accused);
+        self.held.insert(place, suspect);
     }
 
     /// Adds the objects quarantined by other or earlier agents. Those that have changed since are released by `mark`.
-    pub(super) fn recall(&mut self, known: &[Suspect]) {
-        for accused in known {
-            self.held.entry((accused.kind, accused.key.clone())).or_insert_with(|| accused.clone());
+    pub(super) fn restore(&mut self, known: &[Suspect]) {
+        for suspect in known {
+            self.held.entry((suspect.kind, suspect.key.clone())).or_insert_with(|| suspect.clone());
         }
     }
 
@@ -111,32 +111,32 @@ impl Quarantine {
     /// Applies the quarantine to `resources`. Releases objects that have changed, or that are gone if `resources` is
     /// `complete`. Returns, by IR key, why a fleet is served the previous version of an object whose status can't
     /// report it.
-    pub(super) fn mark(&mut self, resources: &mut Resources, complete: bool) -> BTreeMap<Arc<str>, String> {
+    pub(super) fn apply(&mut self, resources: &mut Resources, complete: bool) -> BTreeMap<Arc<str>, String> {
         let mut why: BTreeMap<Arc<str>, String> = BTreeMap::new();
-        self.held.retain(|(kind, key), accused| {
+        self.held.retain(|(kind, key), suspect| {
             if !complete && resources.get(kind.names().kind, key).is_none() {
                 return true;
             }
-            let Some(object) = accused.unchanged(resources) else {
+            let Some(object) = suspect.unchanged(resources) else {
                 info!(kind = kind.names().kind, %key, "the object changed and is released from quarantine");
                 return false;
             };
-            match accused.as_taken.as_ref().filter(|_| !can_be_marked(*kind)) {
-                Some(as_taken) => {
-                    resources.insert(as_taken.clone());
-                    why.entry(Arc::clone(&accused.ir_key)).or_insert_with(|| accused.why_as_taken());
+            match suspect.last_acked.as_ref().filter(|_| !can_be_marked(*kind)) {
+                Some(last_acked) => {
+                    resources.insert(last_acked.clone());
+                    why.entry(Arc::clone(&suspect.ir_key)).or_insert_with(|| suspect.rollback_message());
                 }
-                None => resources.insert(marked(object, &accused.refusal)),
+                None => resources.insert(marked(object, &suspect.refusal)),
             }
             true
         });
         for group in &mut self.waiting {
-            group.retain(|accused| {
-                let Some(object) = accused.unchanged(resources) else { return false };
-                match &accused.as_taken {
+            group.retain(|suspect| {
+                let Some(object) = suspect.unchanged(resources) else { return false };
+                match &suspect.last_acked {
                     // Fail closed: omitting a policy or using its previous version could allow unauthorized access.
-                    _ if is_policy(accused.kind) => resources.insert(marked(object, &accused.refusal)),
-                    Some(as_taken) => resources.insert(as_taken.clone()),
+                    _ if is_policy(suspect.kind) => resources.insert(marked(object, &suspect.refusal)),
+                    Some(last_acked) => resources.insert(last_acked.clone()),
                     None => {
                         resources.remove(&object);
                     }
@@ -150,11 +150,11 @@ impl Quarantine {
 
 /// The half of the candidates to withhold until the others are ACKed. It excludes policies where possible, since their
 /// targets would fail closed meanwhile.
-fn second_half(mut accused: Vec<Suspect>) -> Vec<Suspect> {
-    accused.sort_by_key(|accused| !is_policy(accused.kind));
-    let policies = accused.iter().filter(|accused| is_policy(accused.kind)).count();
-    let half = if (1..accused.len()).contains(&policies) { policies } else { accused.len() / 2 };
-    accused.split_off(half)
+fn second_half(mut suspects: Vec<Suspect>) -> Vec<Suspect> {
+    suspects.sort_by_key(|suspects| !is_policy(suspects.kind));
+    let policies = suspects.iter().filter(|suspects| is_policy(suspects.kind)).count();
+    let half = if (1..suspects.len()).contains(&policies) { policies } else { suspects.len() / 2 };
+    suspects.split_off(half)
 }
 
 /// Whether translation can handle objects of a kind that are marked as rejected: it fails closed for what they cover,
@@ -176,7 +176,7 @@ pub(super) fn spec_of(object: &AnyObject) -> Option<Value> {
 }
 
 /// The object, marked as rejected by proxies.
-fn marked(mut object: AnyObject, refusal: &Refusal) -> AnyObject {
+fn marked(mut object: AnyObject, refusal: &AdmissionError) -> AnyObject {
     let refused = || Some(Box::new(refusal.clone()));
     match &mut object {
         AnyObject::HttpRoute(route) => Arc::make_mut(route).metadata.refused = refused(),
@@ -226,17 +226,17 @@ spec:
         decode::manifests("test", manifests).objects.into_iter().map(|found| found.object).collect()
     }
 
-    fn accused(resources: &Resources, path: &str) -> Suspect {
+    fn route_suspect(resources: &Resources, path: &str) -> Suspect {
         let key = ObjectKey::new("shop", "cart");
         let spec = resources.get("HTTPRoute", &key).and_then(|route| spec_of(&route)).unwrap();
-        let refusal = Refusal { path: path.to_owned(), message: "no".to_owned() };
-        Suspect { ir_key: "shop/edge".into(), kind: ObjectKind::HttpRoute, key, spec, as_taken: None, refusal }
+        let refusal = AdmissionError { path: path.to_owned(), message: "no".to_owned() };
+        Suspect { ir_key: "shop/edge".into(), kind: ObjectKind::HttpRoute, key, spec, last_acked: None, refusal }
     }
 
     /// For each route that is served: its prefix, and whether it answers 500.
     fn served(quarantine: &mut Quarantine, manifests: &str) -> Vec<(String, bool)> {
         let mut resources = resources(manifests);
-        quarantine.mark(&mut resources, true);
+        quarantine.apply(&mut resources, true);
         let outcome = pipeline::run(&resources, &Config::default(), &mut pipeline::Cache::default());
         let listener = outcome.translation.xds.get("shop/edge").and_then(|xds| xds.http.first()).unwrap();
         assert_eq!(outcome.snapshots.values().next().unwrap().table.of(ResourceType::Listener).iter().count(), 2);
@@ -248,18 +248,18 @@ spec:
     }
 
     #[test]
-    fn a_refused_rule_answers_500_until_its_route_changes() {
+    fn quarantined_rule_returns_500_until_its_route_changes() {
         let pair = |a, b| [("/a".to_owned(), a), ("/b".to_owned(), b)];
         let mut quarantine = Quarantine::default();
-        quarantine.add(vec![accused(&resources(MANIFESTS), "spec.rules[1].filters[0]")]);
+        quarantine.add(vec![route_suspect(&resources(MANIFESTS), "spec.rules[1].filters[0]")]);
         assert_eq!(served(&mut quarantine, MANIFESTS), pair(false, true));
         assert_eq!(served(&mut quarantine, MANIFESTS), pair(false, true), "it isn't tried again");
         assert_eq!(served(&mut quarantine, &MANIFESTS.replace("https", "http")), pair(false, false));
         assert_eq!(served(&mut quarantine, MANIFESTS), pair(false, false), "and is forgotten");
 
-        quarantine.add(vec![accused(&resources(MANIFESTS), "spec.rules[0].matches[0].path.value")]);
+        quarantine.add(vec![route_suspect(&resources(MANIFESTS), "spec.rules[0].matches[0].path.value")]);
         assert_eq!(served(&mut quarantine, MANIFESTS), [("/b".to_owned(), false)]);
-        quarantine.add(vec![accused(&resources(MANIFESTS), "")]);
+        quarantine.add(vec![route_suspect(&resources(MANIFESTS), "")]);
         assert_eq!(served(&mut quarantine, MANIFESTS), [], "it was refused once more");
     }
 }

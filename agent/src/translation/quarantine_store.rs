@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures::StreamExt as _;
 use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::{Object as _, ObjectKey, Refusal};
+use gateway_shared::api::kubernetes::metadata::{AdmissionError, Object as _, ObjectKey};
 use gateway_shared::api::kubernetes::secret::Secret;
 use gateway_shared::install::{MANAGED_BY, MANAGER, REFUSED_CONFIG_MAP};
 use gateway_shared::resources::decode;
@@ -32,7 +32,7 @@ use crate::program::waiting::changed;
 /// The file in the state directory.
 const FILE: &str = "refused.json";
 /// When a write that failed is tried again.
-const AGAIN: Duration = Duration::from_secs(10);
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Where the quarantine is persisted.
 #[derive(Default)]
@@ -48,7 +48,7 @@ pub enum QuarantineStore {
 
 /// The channels for loading and saving the quarantine.
 #[derive(Debug)]
-pub struct Remembered {
+pub struct QuarantineChannels {
     /// The objects quarantined by an earlier agent or another replica.
     pub known: watch::Receiver<Arc<[Suspect]>>,
     /// The objects quarantined by this agent.
@@ -58,7 +58,7 @@ pub struct Remembered {
 /// The persisted form of a quarantined object.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Record {
+struct QuarantineRecord {
     fleet: Arc<str>,
     kind: String,
     namespace: String,
@@ -75,39 +75,39 @@ struct Record {
 
 impl QuarantineStore {
     /// Starts persisting the quarantine, as one of `tasks`.
-    pub fn start(self, tasks: &Tasks) -> Remembered {
+    pub fn start(self, tasks: &Tasks) -> QuarantineChannels {
         let (held, ours) = watch::channel(Arc::default());
-        let (tell, known) = watch::channel(Arc::default());
+        let (sender, known) = watch::channel(Arc::default());
         match self {
             Self::Nowhere => {}
             Self::Folder(folder) => {
-                tell.send_replace(read_file(&folder));
-                tasks.endless("quarantine store", keep(folder, ours));
+                sender.send_replace(read_file(&folder));
+                tasks.spawn_endless("quarantine store", save_to_file(folder, ours));
             }
             Self::Cluster(client, namespace) => {
                 let maps = Api::namespaced(client, &namespace);
-                tasks.endless("quarantine store", share(maps, ours, tell));
+                tasks.spawn_endless("quarantine store", sync_config_map(maps, ours, sender));
             }
         }
-        Remembered { known, held }
+        QuarantineChannels { known, held }
     }
 }
 
 /// Loads the quarantine that an earlier agent saved in the folder.
 fn read_file(folder: &Path) -> Arc<[Suspect]> {
     let Ok(text) = std::fs::read(folder.join(FILE)) else { return Arc::default() };
-    let records: Vec<Record> = serde_json::from_slice(&text).unwrap_or_else(|error| {
+    let records: Vec<QuarantineRecord> = serde_json::from_slice(&text).unwrap_or_else(|error| {
         warn!(%error, "can't read {}: starting with an empty quarantine", folder.join(FILE).display());
         Vec::new()
     });
-    records.into_iter().filter_map(Record::accused).collect()
+    records.into_iter().filter_map(QuarantineRecord::into_suspect).collect()
 }
 
 /// Writes the quarantine to the file whenever it changes.
-async fn keep(folder: PathBuf, mut held: watch::Receiver<Arc<[Suspect]>>) {
+async fn save_to_file(folder: PathBuf, mut held: watch::Receiver<Arc<[Suspect]>>) {
     loop {
         changed(&mut held).await;
-        let records: Vec<Record> = held.borrow_and_update().iter().map(Record::of).collect();
+        let records: Vec<QuarantineRecord> = held.borrow_and_update().iter().map(QuarantineRecord::of).collect();
         let text = serde_json::to_vec(&records).map_err(anyhow::Error::from);
         if let Err(error) = text.and_then(|text| replace(&folder, FILE, &text)) {
             warn!(%error, "can't save the quarantine; a restarted agent has to detect rejected objects again");
@@ -116,29 +116,33 @@ async fn keep(folder: PathBuf, mut held: watch::Receiver<Arc<[Suspect]>>) {
 }
 
 /// Syncs the quarantine with other agents through the ConfigMap.
-async fn share(maps: Api<ConfigMap>, mut held: watch::Receiver<Arc<[Suspect]>>, tell: watch::Sender<Arc<[Suspect]>>) {
+async fn sync_config_map(
+    maps: Api<ConfigMap>,
+    mut held: watch::Receiver<Arc<[Suspect]>>,
+    sender: watch::Sender<Arc<[Suspect]>>,
+) {
     let named = watching::config().fields(&format!("metadata.name={REFUSED_CONFIG_MAP}"));
     let mut events = pin!(watching::follow(maps.clone(), named));
-    let mut told = BTreeMap::new();
+    let mut shared = BTreeMap::new();
     let mut is_behind = false;
     loop {
         tokio::select! {
             Some(event) = events.next() => {
                 match event {
-                    Ok(Event::Apply(map) | Event::InitApply(map)) => drop(tell.send_replace(read_map(map))),
+                    Ok(Event::Apply(map) | Event::InitApply(map)) => drop(sender.send_replace(read_map(map))),
                     Ok(Event::Init | Event::InitDone | Event::Delete(_)) => {}
                     Err(error) => debug!(%error, "can't watch the quarantine shared by the agent replicas"),
                 }
                 continue;
             }
             () = changed(&mut held) => {}
-            () = tokio::time::sleep(AGAIN), if is_behind => {}
+            () = tokio::time::sleep(RETRY_INTERVAL), if is_behind => {}
         }
         let now = entries(&held.borrow_and_update());
-        let written = write(&maps, &changes(&told, &now)).await;
+        let written = write(&maps, &changes(&shared, &now)).await;
         is_behind = written.is_err();
         match written {
-            Ok(()) => told = now,
+            Ok(()) => shared = now,
             Err(error) => warn!(%error, "can't share the quarantine with the other agent replicas yet"),
         }
     }
@@ -146,19 +150,20 @@ async fn share(maps: Api<ConfigMap>, mut held: watch::Receiver<Arc<[Suspect]>>, 
 
 /// The quarantined objects in the ConfigMap.
 fn read_map(map: ConfigMap) -> Arc<[Suspect]> {
-    let records = map.data.into_iter().flatten().filter_map(|(_, text)| serde_json::from_str::<Record>(&text).ok());
-    records.filter_map(Record::accused).collect()
+    let records =
+        map.data.into_iter().flatten().filter_map(|(_, text)| serde_json::from_str::<QuarantineRecord>(&text).ok());
+    records.filter_map(QuarantineRecord::into_suspect).collect()
 }
 
 /// The ConfigMap entries for the quarantined objects. Secrets are left out, since the ConfigMap's readers may not be
 /// allowed to read them.
 fn entries(held: &[Suspect]) -> BTreeMap<String, String> {
-    let entry = |accused: &Suspect| {
-        let kind = accused.kind.names().kind;
-        let name = format!("{kind}.{:016x}", xxh3_64(accused.key.to_string().as_bytes()));
-        Some((name, serde_json::to_string_pretty(&Record::of(accused)).ok()?))
+    let entry = |suspect: &Suspect| {
+        let kind = suspect.kind.names().kind;
+        let name = format!("{kind}.{:016x}", xxh3_64(suspect.key.to_string().as_bytes()));
+        Some((name, serde_json::to_string_pretty(&QuarantineRecord::of(suspect)).ok()?))
     };
-    held.iter().filter(|accused| accused.kind != Secret::ROW).filter_map(entry).collect()
+    held.iter().filter(|suspect| suspect.kind != Secret::ROW).filter_map(entry).collect()
 }
 
 /// The merge patch from `before` to `now`. It leaves other agents' entries alone.
@@ -189,9 +194,9 @@ async fn write(maps: &Api<ConfigMap>, changes: &BTreeMap<String, Option<String>>
     maps.create(&PostParams::default(), &map).await.map(drop)
 }
 
-impl Record {
-    fn of(accused: &Suspect) -> Self {
-        let Suspect { ir_key, kind, key, spec, as_taken, refusal: Refusal { path, message } } = accused;
+impl QuarantineRecord {
+    fn of(suspect: &Suspect) -> Self {
+        let Suspect { ir_key, kind, key, spec, last_acked, refusal: AdmissionError { path, message } } = suspect;
         Self {
             fleet: Arc::clone(ir_key),
             kind: kind.names().kind.to_owned(),
@@ -200,24 +205,24 @@ impl Record {
             field: path.clone(),
             message: message.clone(),
             spec: spec.clone(),
-            served_as: as_taken.as_ref().and_then(|object| object.manifest().ok()),
+            served_as: last_acked.as_ref().and_then(|object| object.manifest().ok()),
         }
     }
 
     /// The quarantine entry, if this agent can decode the object and hold it back.
-    fn accused(self) -> Option<Suspect> {
+    fn into_suspect(self) -> Option<Suspect> {
         let Self { fleet, kind, namespace, name, field, message, spec, served_as } = self;
         let kind = ObjectKind::named(&kind)?;
-        let as_taken = served_as.map(|manifest| decode::object(kind, &manifest)).transpose().ok()?;
-        let accused = Suspect {
+        let last_acked = served_as.map(|manifest| decode::object(kind, &manifest)).transpose().ok()?;
+        let suspect = Suspect {
             ir_key: fleet,
             kind,
             key: ObjectKey::new(&namespace, &name),
             spec,
-            as_taken,
-            refusal: Refusal { path: field, message },
+            last_acked,
+            refusal: AdmissionError { path: field, message },
         };
-        accused.can_be_held_back().then_some(accused)
+        suspect.can_be_quarantined().then_some(suspect)
     }
 }
 
@@ -279,13 +284,13 @@ mod tests {
             kind: ObjectKind::EnvoyProxy,
             key: now.key(),
             spec: super::super::quarantine::spec_of(&now).unwrap(),
-            as_taken: Some(taken),
-            refusal: Refusal { path: "spec".to_owned(), message: "rejected by Envoy: no".to_owned() },
+            last_acked: Some(taken),
+            refusal: AdmissionError { path: "spec".to_owned(), message: "rejected by Envoy: no".to_owned() },
         }
     }
 
     #[tokio::test]
-    async fn an_agent_that_takes_over_hears_what_others_hold_back() {
+    async fn new_agent_loads_the_quarantine_from_the_config_map() {
         let stored = Stored::default();
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap()).parse().unwrap();
@@ -319,13 +324,13 @@ mod tests {
     }
 
     #[test]
-    fn who_may_read_a_config_map_reads_no_secrets() {
+    fn quarantined_secret_is_not_written_to_the_config_map() {
         let secret = Suspect { kind: Secret::ROW, ..accused("a") };
         assert_eq!(entries(&[secret]), BTreeMap::new());
     }
 
     #[tokio::test]
-    async fn the_next_agent_on_a_host_finds_what_this_one_leaves() {
+    async fn restarted_standalone_agent_loads_the_quarantine_from_its_file() {
         let folder = tempfile::tempdir().unwrap();
         let tasks = Tasks::new(CancellationToken::new());
         let start = || QuarantineStore::Folder(folder.path().to_owned()).start(&tasks);

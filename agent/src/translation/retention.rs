@@ -18,7 +18,7 @@ pub(crate) struct RetainedProxies {
 impl RetainedProxies {
     /// Restores to `resources` the deleted EnvoyProxies that are still referenced, with a deletion timestamp, as if a
     /// finalizer held them.
-    pub(crate) fn hold(&mut self, resources: &mut Resources) {
+    pub(crate) fn restore(&mut self, resources: &mut Resources) {
         let gone = self.last.envoy_proxies().iter().filter(|proxy| {
             resources.envoy_proxies().get(&proxy.key()).is_none() && is_named_by_a_gateway(resources, &proxy.key())
         });
@@ -62,7 +62,7 @@ mod tests {
     use gateway_shared::api::gateway_api::gateway::Gateway;
     use gateway_shared::api::gateway_api::gateway_class::GatewayClass;
     use gateway_shared::config::Config;
-    use gateway_shared::pipeline::{self, Outcome};
+    use gateway_shared::pipeline::{self, PipelineOutput};
     use serde_json::{Value, json};
 
     use super::*;
@@ -93,18 +93,18 @@ mod tests {
     }
 
     /// What becomes of these sets of objects, one after the other.
-    fn last_of(steps: Vec<Vec<AnyObject>>, config: &Config) -> Outcome {
+    fn translate_in_turn(steps: Vec<Vec<AnyObject>>, config: &Config) -> PipelineOutput {
         let (mut held, mut cache, mut outcome) =
-            (RetainedProxies::default(), pipeline::Cache::default(), Outcome::default());
+            (RetainedProxies::default(), pipeline::Cache::default(), PipelineOutput::default());
         for objects in steps {
             let mut resources: Resources = objects.into_iter().collect();
-            held.hold(&mut resources);
+            held.restore(&mut resources);
             outcome = pipeline::run(&resources, config, &mut cache);
         }
         outcome
     }
 
-    fn rejected(outcome: &Outcome) -> String {
+    fn rejected(outcome: &PipelineOutput) -> String {
         let gateway = outcome.translation.gateway(&ObjectKey::new("n", "g")).unwrap();
         gateway.rejected.as_ref().unwrap().message.clone()
     }
@@ -112,17 +112,22 @@ mod tests {
     #[test]
     fn a_gateway_without_a_class_keeps_its_fleet() {
         let config = Config::default();
-        let outcome = last_of(vec![vec![class(), gateway(json!({}))], vec![gateway(json!({}))]], &config);
-        assert!(outcome.translation.keeps("n/g") && outcome.translation.keeps("eg"), "merged or not");
-        let outcome = last_of(vec![vec![class(), gateway(json!({}))], Vec::new()], &config);
-        assert!(!outcome.translation.keeps("n/g"), "the Gateway went, too");
+        let outcome = translate_in_turn(vec![vec![class(), gateway(json!({}))], vec![gateway(json!({}))]], &config);
+        assert!(
+            outcome.translation.keeps_current_config("n/g") && outcome.translation.keeps_current_config("eg"),
+            "merged or not"
+        );
+        let outcome = translate_in_turn(vec![vec![class(), gateway(json!({}))], Vec::new()], &config);
+        assert!(!outcome.translation.keeps_current_config("n/g"), "the Gateway went, too");
     }
 
     #[test]
-    fn a_fleet_keeps_its_settings_when_its_envoy_proxy_goes() {
+    fn fleet_keeps_its_settings_when_its_envoy_proxy_is_deleted() {
         let config = Config::default();
-        let outcome =
-            last_of(vec![vec![class(), with_settings(), settings()], vec![class(), with_settings()]], &config);
+        let outcome = translate_in_turn(
+            vec![vec![class(), with_settings(), settings()], vec![class(), with_settings()]],
+            &config,
+        );
         let fleet = outcome.translation.fleets.get("n/g").unwrap();
         let used = fleet.infra.proxy.as_ref().unwrap().config.as_ref().unwrap();
         assert!(serde_json::to_string(&used.spec).unwrap().contains("ClusterIP"), "and isn't made public");
@@ -130,13 +135,13 @@ mod tests {
             rejected(&outcome).starts_with("EnvoyProxy n/p was deleted, and the Gateway keeps its previous settings")
         );
 
-        let outcome = last_of(vec![vec![class(), with_settings()]], &config);
-        assert!(outcome.translation.keeps("n/g"), "nobody knows them any more");
+        let outcome = translate_in_turn(vec![vec![class(), with_settings()]], &config);
+        assert!(outcome.translation.keeps_current_config("n/g"), "nobody knows them any more");
         assert!(rejected(&outcome).contains("there is no EnvoyProxy n/p"));
     }
 
     #[test]
-    fn parameters_of_a_class_with_the_same_name_elsewhere_are_others() {
+    fn class_parameters_in_another_namespace_do_not_prevent_retention() {
         let named = json!({"group": EnvoyProxy::GROUP, "kind": "EnvoyProxy", "name": "p", "namespace": "system"});
         let class = json!({"metadata": {"name": "x"}, "spec": {"controllerName": "x", "parametersRef": named}});
         let class = serde_json::from_value::<GatewayClass>(class).unwrap().into();

@@ -36,7 +36,7 @@ const FOR_STREAMS: Lifetimes = Lifetimes { accepted: Duration::from_secs(30), fa
 const FOR_LOGS: Lifetimes = Lifetimes { accepted: LONGEST_USE, failed: Duration::from_secs(10) };
 
 /// The timeout for a TokenReview.
-const REVIEW_LIMIT: Duration = Duration::from_secs(5);
+const REVIEW_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The prefix of a service account's user name.
 const ACCOUNT_PREFIX: &str = "system:serviceaccount:";
@@ -46,7 +46,7 @@ const POD_NAME: &str = "authentication.kubernetes.io/pod-name";
 
 /// A token's identity, according to the TokenReview.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Bearer {
+pub struct TokenIdentity {
     /// The namespace of the service account, which is the pod's, too.
     pub namespace: String,
     /// The name of the service account.
@@ -57,7 +57,7 @@ pub struct Bearer {
 
 /// The account the proxies of a fleet run with.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Account {
+pub struct FleetAccount {
     /// Its namespace.
     pub namespace: String,
     /// Its name.
@@ -66,7 +66,7 @@ pub struct Account {
 
 /// Why a stream is refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Refusal {
+pub enum TokenError {
     /// There is no token.
     #[error("the stream has no token: send `authorization: Bearer …` with the proxy's service account token")]
     NoToken,
@@ -105,36 +105,36 @@ pub fn audience(config: &Config) -> String {
 }
 
 /// The account of the fleet `ir_key`, where it runs in the namespace of its Gateway.
-pub fn account(translation: &Translation, ir_key: &str) -> Option<Account> {
+pub fn account(translation: &Translation, ir_key: &str) -> Option<FleetAccount> {
     let (_, infra) = translation.infra().find(|(key, _)| ***key == *ir_key)?;
     let proxy = infra.proxy.as_ref()?;
     let provider = proxy.config.as_ref().and_then(|config| config.spec.provider.as_ref()?.kubernetes.as_ref());
-    let said = provider.and_then(|kubernetes| kubernetes.envoy_service_account.as_ref()?.name.clone());
-    Some(Account { namespace: proxy.namespace.clone(), name: said.unwrap_or_else(|| proxy.name.clone()) })
+    let configured = provider.and_then(|kubernetes| kubernetes.envoy_service_account.as_ref()?.name.clone());
+    Some(FleetAccount { namespace: proxy.namespace.clone(), name: configured.unwrap_or_else(|| proxy.name.clone()) })
 }
 
 /// Reads the TokenReview status of a token for `audience`.
 ///
 /// # Errors
 /// When it is not a valid service account token for that audience.
-pub fn bearer(status: Option<TokenReviewStatus>, audience: &str) -> Result<Bearer, Refusal> {
+pub fn token_identity(status: Option<TokenReviewStatus>, audience: &str) -> Result<TokenIdentity, TokenError> {
     let TokenReviewStatus { authenticated, error, user, audiences } = status.unwrap_or_default();
     if let Some(error) = error.filter(|error| !error.is_empty()) {
-        return Err(Refusal::Invalid(error));
+        return Err(TokenError::Invalid(error));
     }
     if authenticated != Some(true) {
-        return Err(Refusal::Invalid("it is not valid".to_owned()));
+        return Err(TokenError::Invalid("it is not valid".to_owned()));
     }
     // An API server without audience support returns none; the token could then be meant for anyone.
     if !audiences.unwrap_or_default().iter().any(|it| it == audience) {
-        return Err(Refusal::Invalid(format!("its audience is not {audience}")));
+        return Err(TokenError::Invalid(format!("its audience is not {audience}")));
     }
     let UserInfo { username, groups: _, uid: _, extra } = user.unwrap_or_default();
     let username = username.unwrap_or_default();
     let account = username.strip_prefix(ACCOUNT_PREFIX).and_then(|rest| rest.split_once(':'));
-    let Some((namespace, account)) = account else { return Err(Refusal::NoAccount(username)) };
+    let Some((namespace, account)) = account else { return Err(TokenError::NoAccount(username)) };
     let pod = extra.unwrap_or_default().remove(POD_NAME).and_then(|names| names.into_iter().next());
-    Ok(Bearer { namespace: namespace.to_owned(), account: account.to_owned(), pod })
+    Ok(TokenIdentity { namespace: namespace.to_owned(), account: account.to_owned(), pod })
 }
 
 /// Authorizes `bearer` for the proxy and fleet that `node` claims. `fleet` is the fleet's account, if known; before the
@@ -142,11 +142,11 @@ pub fn bearer(status: Option<TokenReviewStatus>, audience: &str) -> Result<Beare
 ///
 /// # Errors
 /// The reason for refusing.
-pub fn admit(bearer: &Bearer, node: &NodeIdentity, fleet: Option<&Account>) -> Result<(), Refusal> {
-    let Bearer { namespace, account, pod } = bearer;
-    let pod = pod.as_deref().filter(|pod| !pod.is_empty()).ok_or(Refusal::NoPod)?;
+pub fn admit(bearer: &TokenIdentity, node: &NodeIdentity, fleet: Option<&FleetAccount>) -> Result<(), TokenError> {
+    let TokenIdentity { namespace, account, pod } = bearer;
+    let pod = pod.as_deref().filter(|pod| !pod.is_empty()).ok_or(TokenError::NoPod)?;
     if pod != &*node.id {
-        return Err(Refusal::OtherPod { pod: pod.to_owned(), claimed: node.id.to_string() });
+        return Err(TokenError::OtherPod { pod: pod.to_owned(), claimed: node.id.to_string() });
     }
     let owns = match (fleet, node.ir_key.split_once('/')) {
         (Some(fleet), _) => fleet.namespace == *namespace && fleet.name == *account,
@@ -157,7 +157,7 @@ pub fn admit(bearer: &Bearer, node: &NodeIdentity, fleet: Option<&Account>) -> R
         return Ok(());
     }
     let (namespace, account) = (namespace.clone(), account.clone());
-    Err(Refusal::OtherFleet { namespace, account, claimed: node.ir_key.to_string() })
+    Err(TokenError::OtherFleet { namespace, account, claimed: node.ir_key.to_string() })
 }
 
 /// The token of a request. Envoy's credential injector sends the content of the token's file as it is, without a scheme.
@@ -171,47 +171,47 @@ fn token(metadata: &MetadataMap) -> Option<&str> {
 }
 
 /// A boxed future.
-pub type Answer<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+pub type BoxedFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 /// Reviews a token. The outer `Err` is a message that the review could not be performed.
-pub type Review = dyn Fn(String) -> Answer<Result<Result<Bearer, Refusal>, String>> + Send + Sync;
+pub type TokenReviewer = dyn Fn(String) -> BoxedFuture<Result<Result<TokenIdentity, TokenError>, String>> + Send + Sync;
 
 /// Looks up a fleet's account by its IR key.
-pub type Fleets = dyn Fn(&str) -> Option<Account> + Send + Sync;
+pub type FleetAccounts = dyn Fn(&str) -> Option<FleetAccount> + Send + Sync;
 
 /// Checks the token of every stream.
 #[derive(Clone)]
-pub struct Authentication {
-    review: Arc<Review>,
-    fleets: Arc<Fleets>,
-    reviews: Arc<Mutex<TokenCache<Bearer, Status>>>,
+pub struct ProxyAuthenticator {
+    review: Arc<TokenReviewer>,
+    fleets: Arc<FleetAccounts>,
+    reviews: Arc<Mutex<TokenCache<TokenIdentity, Status>>>,
 }
 
-impl std::fmt::Debug for Authentication {
+impl std::fmt::Debug for ProxyAuthenticator {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Authentication").finish_non_exhaustive()
     }
 }
 
-impl Authentication {
+impl ProxyAuthenticator {
     /// Uses `review` to verify tokens and `fleets` to look up accounts.
-    pub fn new(review: Arc<Review>, fleets: Arc<Fleets>) -> Self {
+    pub fn new(review: Arc<TokenReviewer>, fleets: Arc<FleetAccounts>) -> Self {
         Self { review, fleets, reviews: Arc::default() }
     }
 
     /// Verifies tokens for `audience` with the API server's TokenReview API.
-    pub fn by_api_server(client: Client, audience: String, fleets: Arc<Fleets>) -> Self {
-        let review = move |token: String| -> Answer<Result<Result<Bearer, Refusal>, String>> {
+    pub fn by_api_server(client: Client, audience: String, fleets: Arc<FleetAccounts>) -> Self {
+        let review = move |token: String| -> BoxedFuture<Result<Result<TokenIdentity, TokenError>, String>> {
             let (client, audience) = (client.clone(), audience.clone());
             Box::pin(async move {
                 let spec = TokenReviewSpec { token: Some(token), audiences: Some(vec![audience.clone()]) };
                 let review = TokenReview { metadata: ObjectMeta::default(), spec, status: None };
                 let reviews: Api<TokenReview> = Api::all(client);
                 let params = PostParams::default();
-                match tokio::time::timeout(REVIEW_LIMIT, reviews.create(&params, &review)).await {
-                    Ok(Ok(answer)) => Ok(bearer(answer.status, &audience)),
+                match tokio::time::timeout(REVIEW_TIMEOUT, reviews.create(&params, &review)).await {
+                    Ok(Ok(answer)) => Ok(token_identity(answer.status, &audience)),
                     Ok(Err(error)) => Err(error.to_string()),
-                    Err(_) => Err(format!("timed out after {} s", REVIEW_LIMIT.as_secs())),
+                    Err(_) => Err(format!("timed out after {} s", REVIEW_TIMEOUT.as_secs())),
                 }
             })
         };
@@ -240,7 +240,7 @@ impl Authentication {
         metadata: &MetadataMap,
         node: &NodeIdentity,
     ) -> Result<(), Status> {
-        let token = token(metadata).ok_or_else(|| refused(Refusal::NoToken))?;
+        let token = token(metadata).ok_or_else(|| unauthenticated(TokenError::NoToken))?;
         let lifetime = |result: &Result<_, _>| if result.is_ok() { lifetimes.accepted } else { lifetimes.failed };
         let mut review = {
             let mut reviews = self.reviews.lock().unwrap_or_else(PoisonError::into_inner);
@@ -248,21 +248,21 @@ impl Authentication {
         };
         let result = review.wait_for(Option::is_some).await.ok().and_then(|result| result.clone());
         let bearer = result.unwrap_or_else(|| Err(unverified("it was cancelled")))?;
-        admit(&bearer, node, (self.fleets)(&node.ir_key).as_ref()).map_err(refused)
+        admit(&bearer, node, (self.fleets)(&node.ir_key).as_ref()).map_err(unauthenticated)
     }
 
     /// Reviews `token` in a task, so that the result is cached even if the proxy's call times out first.
-    fn start_review(&self, token: &str) -> Pending<Bearer, Status> {
+    fn start_review(&self, token: &str) -> Pending<TokenIdentity, Status> {
         let (review, (result, pending)) = ((self.review)(token.to_owned()), watch::channel(None));
         tokio::spawn(async move {
             let answer = review.await.map_err(|why| unverified(&why));
-            result.send_replace(Some(answer.and_then(|answer| answer.map_err(refused))));
+            result.send_replace(Some(answer.and_then(|answer| answer.map_err(unauthenticated))));
         });
         pending
     }
 }
 
-fn refused(refusal: Refusal) -> Status {
+fn unauthenticated(refusal: TokenError) -> Status {
     Status::unauthenticated(refusal.to_string())
 }
 
@@ -278,7 +278,7 @@ mod tests {
 
     const AUDIENCE: &str = "envoy-gateway.envoy-gateway-system.svc.cluster.local";
 
-    fn answer(username: &str, pod: Option<&str>, audience: &str) -> TokenReviewStatus {
+    fn review_status(username: &str, pod: Option<&str>, audience: &str) -> TokenReviewStatus {
         let extra = pod.map(|pod| BTreeMap::from([(POD_NAME.to_owned(), vec![pod.to_owned()])]));
         TokenReviewStatus {
             authenticated: Some(true),
@@ -293,15 +293,15 @@ mod tests {
     }
 
     fn verdict(status: TokenReviewStatus, id: &str, ir_key: &str, fleet: Option<(&str, &str)>) -> String {
-        let fleet = fleet.map(|(namespace, name)| Account { namespace: namespace.into(), name: name.into() });
-        match bearer(Some(status), AUDIENCE).and_then(|it| admit(&it, &node(id, ir_key), fleet.as_ref())) {
+        let fleet = fleet.map(|(namespace, name)| FleetAccount { namespace: namespace.into(), name: name.into() });
+        match token_identity(Some(status), AUDIENCE).and_then(|it| admit(&it, &node(id, ir_key), fleet.as_ref())) {
             Ok(()) => "admitted".to_owned(),
             Err(refusal) => refusal.to_string(),
         }
     }
 
     #[test]
-    fn a_token_stands_alone_or_behind_its_scheme() {
+    fn token_is_read_with_or_without_the_bearer_scheme() {
         let of = |header: &str| {
             let mut metadata = MetadataMap::new();
             metadata.insert("authorization", header.parse().unwrap());
@@ -316,7 +316,7 @@ mod tests {
 
     #[test]
     fn a_proxy_gets_the_configuration_of_its_own_gateway_and_no_other() {
-        let edge = || answer("system:serviceaccount:shop:edge", Some("edge-1"), AUDIENCE);
+        let edge = || review_status("system:serviceaccount:shop:edge", Some("edge-1"), AUDIENCE);
         assert_eq!(verdict(edge(), "edge-1", "shop/edge", None), "admitted");
         assert_eq!(verdict(edge(), "edge-1", "shop/edge", Some(("shop", "edge"))), "admitted");
         assert!(verdict(edge(), "edge-1", "shop/inner", None).contains("doesn't run the proxies of shop/inner"));
@@ -327,55 +327,61 @@ mod tests {
     }
 
     #[test]
-    fn tokens_of_anybody_else_or_for_anybody_else_are_refused() {
+    fn token_without_pod_audience_or_service_account_is_rejected() {
         let account = "system:serviceaccount:shop:edge";
-        assert!(verdict(answer(account, None, AUDIENCE), "edge-1", "shop/edge", None).contains("not bound to a pod"));
-        assert!(verdict(answer(account, Some(""), AUDIENCE), "", "shop/edge", None).contains("not bound to a pod"));
-        let elsewhere = answer(account, Some("edge-1"), "https://kubernetes.default.svc");
+        assert!(
+            verdict(review_status(account, None, AUDIENCE), "edge-1", "shop/edge", None).contains("not bound to a pod")
+        );
+        assert!(
+            verdict(review_status(account, Some(""), AUDIENCE), "", "shop/edge", None).contains("not bound to a pod")
+        );
+        let elsewhere = review_status(account, Some("edge-1"), "https://kubernetes.default.svc");
         assert!(verdict(elsewhere, "edge-1", "shop/edge", None).contains("its audience is not envoy-gateway"));
-        let person = answer("eve", Some("edge-1"), AUDIENCE);
+        let person = review_status("eve", Some("edge-1"), AUDIENCE);
         assert!(verdict(person, "edge-1", "shop/edge", None).contains("belongs to eve"));
-        let mut forged = answer(account, Some("edge-1"), AUDIENCE);
+        let mut forged = review_status(account, Some("edge-1"), AUDIENCE);
         forged.authenticated = Some(false);
         assert!(verdict(forged, "edge-1", "shop/edge", None).contains("not valid"));
         assert!(verdict(TokenReviewStatus::default(), "edge-1", "shop/edge", None).contains("not valid"));
     }
 
-    fn carrying(header: &str) -> MetadataMap {
+    fn authorization_header(header: &str) -> MetadataMap {
         let mut metadata = MetadataMap::new();
         metadata.insert("authorization", header.parse().unwrap());
         metadata
     }
 
     #[tokio::test]
-    async fn the_api_server_is_asked_once_for_a_while_and_its_silence_is_no_consent() {
-        let asked = Arc::new(Mutex::new(0));
-        let count = Arc::clone(&asked);
-        let review = move |token: String| -> Answer<Result<Result<Bearer, Refusal>, String>> {
+    async fn token_review_is_cached_and_a_failed_review_rejects_the_stream() {
+        let review_count = Arc::new(Mutex::new(0));
+        let count = Arc::clone(&review_count);
+        let review = move |token: String| -> BoxedFuture<Result<Result<TokenIdentity, TokenError>, String>> {
             *count.lock().unwrap() += 1;
             Box::pin(async move {
                 match token.as_str() {
-                    "good" => {
-                        Ok(Ok(Bearer { namespace: "shop".into(), account: "edge".into(), pod: Some("edge-1".into()) }))
-                    }
-                    "forged" => Ok(Err(Refusal::Invalid("signature".into()))),
+                    "good" => Ok(Ok(TokenIdentity {
+                        namespace: "shop".into(),
+                        account: "edge".into(),
+                        pod: Some("edge-1".into()),
+                    })),
+                    "forged" => Ok(Err(TokenError::Invalid("signature".into()))),
                     _ => Err("connection refused".to_owned()),
                 }
             })
         };
-        let authentication = Authentication::new(Arc::new(review), Arc::new(|_: &str| None));
+        let authentication = ProxyAuthenticator::new(Arc::new(review), Arc::new(|_: &str| None));
         let node = node("edge-1", "shop/edge");
         for _ in 0..3 {
-            authentication.check(&carrying("Bearer good"), &node).await.unwrap();
+            authentication.check(&authorization_header("Bearer good"), &node).await.unwrap();
         }
-        assert_eq!(*asked.lock().unwrap(), 1);
+        assert_eq!(*review_count.lock().unwrap(), 1);
         for (header, code) in [
             ("Bearer forged", tonic::Code::Unauthenticated),
             ("Bearer other", tonic::Code::Unavailable),
             ("Basic good", tonic::Code::Unauthenticated),
             ("Bearer ", tonic::Code::Unauthenticated),
         ] {
-            let status = authentication.check(&carrying(header), &node).await.unwrap_err();
+            let status = authentication.check(&authorization_header(header), &node).await.unwrap_err();
             assert_eq!(status.code(), code, "{header}: {status}");
         }
         assert!(authentication.check(&MetadataMap::new(), &node).await.is_err());
@@ -383,19 +389,19 @@ mod tests {
 
     #[tokio::test]
     async fn log_batches_share_one_review_whatever_its_result() {
-        let bearer = Bearer { namespace: "shop".into(), account: "edge".into(), pod: Some("edge-1".into()) };
-        let rejected = Refusal::Invalid("expired".into());
+        let bearer = TokenIdentity { namespace: "shop".into(), account: "edge".into(), pod: Some("edge-1".into()) };
+        let rejected = TokenError::Invalid("expired".into());
         for result in [Ok(Ok(bearer)), Ok(Err(rejected)), Err("connection refused".to_owned())] {
             let is_accepted = matches!(result, Ok(Ok(_)));
             let (reviews, (respond, responds)) = (Arc::new(Mutex::new(0)), watch::channel(false));
             let count = Arc::clone(&reviews);
-            let review = move |_: String| -> Answer<Result<Result<Bearer, Refusal>, String>> {
+            let review = move |_: String| -> BoxedFuture<Result<Result<TokenIdentity, TokenError>, String>> {
                 *count.lock().unwrap() += 1;
                 let (result, mut responds) = (result.clone(), responds.clone());
                 Box::pin(async move { responds.wait_for(|it| *it).await.map(|_| result).unwrap() })
             };
-            let authentication = Authentication::new(Arc::new(review), Arc::new(|_: &str| None));
-            let (token, edge) = (carrying("token"), node("edge-1", "shop/edge"));
+            let authentication = ProxyAuthenticator::new(Arc::new(review), Arc::new(|_: &str| None));
+            let (token, edge) = (authorization_header("token"), node("edge-1", "shop/edge"));
             let batch = || authentication.check_log(&token, &edge);
             // The proxy gives up on its first batch, and sends more while the review runs.
             assert!(tokio::time::timeout(Duration::from_millis(1), batch()).await.is_err());

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::SystemTime;
 
 use gateway_shared::api::envoy_proxy::envoy_version::EnvoyVersion;
-use gateway_shared::xds::table::{Resource, ResourceType, Table};
+use gateway_shared::xds::table::{Resource, ResourceType, XdsResources};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -16,12 +16,12 @@ use crate::xds::protocol::references::mentioned;
 pub struct Snapshot {
     /// The IR key of the fleet.
     pub ir_key: Arc<str>,
-    /// The hash of the content, shortened for display ([`Table::version`]).
+    /// The hash of the content, shortened for display ([`XdsResources::version`]).
     pub version: String,
     /// When it was published.
     pub published_at: SystemTime,
     /// The resources.
-    pub table: Arc<Table>,
+    pub table: Arc<XdsResources>,
     /// The oldest Envoy that may be sent them; `None` for any.
     pub envoy: Option<EnvoyVersion>,
     /// The clusters each listener or route configuration mentions; computed lazily, when a stream has to wait for a
@@ -36,7 +36,7 @@ pub type Names = Arc<[Arc<str>]>;
 
 impl Snapshot {
     /// The snapshot of `table` for the fleet `ir_key`.
-    pub fn new(ir_key: Arc<str>, table: Arc<Table>, published_at: SystemTime) -> Self {
+    pub fn new(ir_key: Arc<str>, table: Arc<XdsResources>, published_at: SystemTime) -> Self {
         Self {
             ir_key,
             version: table.version(),
@@ -74,7 +74,7 @@ impl Snapshot {
 
 /// What a publication did.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Published {
+pub enum PublishResult {
     /// The content is unchanged.
     Unchanged,
     /// Everyone who follows this key sees the new snapshot.
@@ -97,7 +97,7 @@ struct Slot {
 }
 
 /// One reader's view of one key: `None` until the first snapshot, afterwards the latest one.
-pub type Follower = watch::Receiver<Option<Arc<Snapshot>>>;
+pub type SnapshotWatch = watch::Receiver<Option<Arc<Snapshot>>>;
 
 impl SnapshotCache {
     /// An empty cache.
@@ -106,7 +106,7 @@ impl SnapshotCache {
     }
 
     /// Replaces the snapshot of `ir_key`, if `table` differs from it; `at` is the time of publication.
-    pub fn publish(&self, ir_key: &Arc<str>, table: Arc<Table>, at: SystemTime) -> Published {
+    pub fn publish(&self, ir_key: &Arc<str>, table: Arc<XdsResources>, at: SystemTime) -> PublishResult {
         self.publish_for(None, ir_key, table, at)
     }
 
@@ -115,9 +115,9 @@ impl SnapshotCache {
         &self,
         envoy: Option<EnvoyVersion>,
         ir_key: &Arc<str>,
-        table: Arc<Table>,
+        table: Arc<XdsResources>,
         at: SystemTime,
-    ) -> Published {
+    ) -> PublishResult {
         let snapshot = |table, at| Some(Arc::new(Snapshot { envoy, ..Snapshot::new(Arc::clone(ir_key), table, at) }));
         self.with_slots(|slots| {
             let slot = slots.entry(Arc::clone(ir_key)).or_insert_with(Slot::empty);
@@ -128,10 +128,10 @@ impl SnapshotCache {
                 if envoy < current.envoy {
                     slot.sender.send_replace(snapshot(table, current.published_at));
                 }
-                return if was_live { Published::Unchanged } else { Published::Created };
+                return if was_live { PublishResult::Unchanged } else { PublishResult::Created };
             }
             slot.sender.send_replace(snapshot(table, at));
-            if was_live { Published::Replaced } else { Published::Created }
+            if was_live { PublishResult::Replaced } else { PublishResult::Created }
         })
     }
 
@@ -144,7 +144,7 @@ impl SnapshotCache {
             if slot.sender.receiver_count() == 0 {
                 slots.remove(ir_key);
             } else if was_live {
-                let empty = Snapshot::new(Arc::from(ir_key), Arc::new(Table::default()), at);
+                let empty = Snapshot::new(Arc::from(ir_key), Arc::new(XdsResources::default()), at);
                 slot.sender.send_replace(Some(Arc::new(empty)));
             }
             was_live
@@ -175,7 +175,7 @@ impl SnapshotCache {
     }
 
     /// Follows `ir_key`, which need not exist yet. A slow follower misses snapshots, never the latest.
-    pub fn follow(&self, ir_key: &Arc<str>) -> Follower {
+    pub fn follow(&self, ir_key: &Arc<str>) -> SnapshotWatch {
         self.with_slots(|slots| {
             slots.retain(|_, slot| slot.live || slot.sender.receiver_count() > 0);
             slots.entry(Arc::clone(ir_key)).or_insert_with(Slot::empty).sender.subscribe()
@@ -197,8 +197,8 @@ impl Slot {
 mod tests {
     use super::*;
 
-    fn table(body: &'static [u8]) -> Arc<Table> {
-        let mut table = Table::default();
+    fn table(body: &'static [u8]) -> Arc<XdsResources> {
+        let mut table = XdsResources::default();
         table.of_mut(ResourceType::Cluster).insert(Arc::new(Resource::new("a", body)));
         Arc::new(table)
     }
@@ -210,31 +210,31 @@ mod tests {
     const AT: SystemTime = SystemTime::UNIX_EPOCH;
 
     #[test]
-    fn a_follower_sees_the_latest_and_only_changes() {
+    fn snapshot_watch_gets_the_latest_and_skips_equal_content() {
         let cache = SnapshotCache::new();
         let mut follower = cache.follow(&key());
         assert!(follower.borrow_and_update().is_none());
-        assert_eq!(cache.publish(&key(), table(b"1"), AT), Published::Created);
-        assert_eq!(cache.publish(&key(), table(b"2"), AT), Published::Replaced);
+        assert_eq!(cache.publish(&key(), table(b"1"), AT), PublishResult::Created);
+        assert_eq!(cache.publish(&key(), table(b"2"), AT), PublishResult::Replaced);
         assert_eq!(follower.has_changed().ok(), Some(true));
         assert_eq!(follower.borrow_and_update().as_ref().map(|it| it.table.clone()), Some(table(b"2")));
-        assert_eq!(cache.publish(&key(), table(b"2"), AT), Published::Unchanged);
+        assert_eq!(cache.publish(&key(), table(b"2"), AT), PublishResult::Unchanged);
         assert_eq!(follower.has_changed().ok(), Some(false));
     }
 
     #[test]
-    fn a_table_that_was_also_made_for_an_older_envoy_stays_open_to_it() {
+    fn unchanged_snapshot_keeps_its_oldest_envoy_version() {
         let (cache, old, new) = (SnapshotCache::new(), Some(EnvoyVersion::OLDEST), Some(EnvoyVersion::DEFAULT));
         cache.publish_for(new, &key(), table(b"1"), AT);
         let mut follower = cache.follow(&key());
         let mut publish = |envoy, body| {
             let published = cache.publish_for(envoy, &key(), table(body), AT);
-            let is_told = follower.has_changed().unwrap();
-            (published, is_told, follower.borrow_and_update().as_ref().unwrap().envoy)
+            let is_notified = follower.has_changed().unwrap();
+            (published, is_notified, follower.borrow_and_update().as_ref().unwrap().envoy)
         };
-        assert_eq!(publish(old, b"1"), (Published::Unchanged, true, old));
-        assert_eq!(publish(new, b"1"), (Published::Unchanged, false, old));
-        assert_eq!(publish(new, b"2"), (Published::Replaced, true, new));
+        assert_eq!(publish(old, b"1"), (PublishResult::Unchanged, true, old));
+        assert_eq!(publish(new, b"1"), (PublishResult::Unchanged, false, old));
+        assert_eq!(publish(new, b"2"), (PublishResult::Replaced, true, new));
     }
 
     #[test]
@@ -244,7 +244,7 @@ mod tests {
         let connected = cache.follow(&key());
         assert!(cache.remove("infra/edge", AT));
         assert!(!cache.remove("infra/edge", AT));
-        assert_eq!(connected.borrow().as_ref().map(|it| Table::clone(&it.table)), Some(Table::default()));
+        assert_eq!(connected.borrow().as_ref().map(|it| XdsResources::clone(&it.table)), Some(XdsResources::default()));
         assert!(cache.get("infra/edge").is_none());
         assert!(cache.keys().is_empty());
         drop(connected);
@@ -257,7 +257,7 @@ mod tests {
         let connected = cache.follow(&key());
         cache.publish(&key(), table(b"1"), AT);
         cache.remove("infra/edge", AT);
-        assert_eq!(cache.publish(&key(), table(b"1"), AT), Published::Created);
+        assert_eq!(cache.publish(&key(), table(b"1"), AT), PublishResult::Created);
         assert_eq!(connected.borrow().as_ref().map(|it| it.table.clone()), Some(table(b"1")));
     }
 }

@@ -6,21 +6,21 @@ use std::time::{Duration, Instant, SystemTime};
 
 use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryRequest, DiscoveryRequest};
 use envoy_types::pb::google::rpc::Status;
-use gateway_shared::xds::table::{Resource, ResourceType, Table};
+use gateway_shared::xds::table::{Resource, ResourceType, XdsResources};
 
 use super::cache::Snapshot;
 use crate::xds::protocol::hold::Hold;
 use crate::xds::protocol::push::Push;
-use crate::xds::protocol::stream::{Behaviour, Dialect, Event, Stream};
+use crate::xds::protocol::stream::{ProxyReply, StreamOptions, XdsStream, XdsVariant};
 use crate::xds::protocol::{delta, sotw};
 
-pub(super) const LIMIT: Duration = Duration::from_secs(15);
+pub(super) const HOLD_LIMIT: Duration = Duration::from_secs(15);
 
 pub(super) use ResourceType::{Cluster, Endpoints, Listener, Route, Secret};
 
 /// A table from lines like `cluster a 1`, `route r 1 a b` (which mentions clusters a and b).
-pub(super) fn table(lines: &[&str]) -> Table {
-    let mut table = Table::default();
+pub(super) fn table(lines: &[&str]) -> XdsResources {
+    let mut table = XdsResources::default();
     for line in lines {
         let mut words = line.split(' ');
         let kind = kind_of(words.next().unwrap_or_default());
@@ -39,26 +39,26 @@ fn body(words: &[&str]) -> Vec<u8> {
     words.iter().flat_map(|word| [10, u8::try_from(word.len()).unwrap_or(0)].into_iter().chain(word.bytes())).collect()
 }
 
-pub(super) struct Client {
-    pub(super) stream: Stream,
+pub(super) struct FakeEnvoy {
+    pub(super) stream: XdsStream,
     pub(super) now: Instant,
-    dialect: Dialect,
+    dialect: XdsVariant,
     /// What it has, as the versions on the wire.
-    pub(super) has: BTreeMap<ResourceType, BTreeMap<String, String>>,
+    pub(super) loaded: BTreeMap<ResourceType, BTreeMap<String, String>>,
     names: BTreeMap<ResourceType, Vec<String>>,
     versions: BTreeMap<ResourceType, String>,
     unanswered: BTreeMap<ResourceType, VecDeque<Push>>,
     last_nonce: BTreeMap<ResourceType, String>,
 }
 
-impl Client {
-    pub(super) fn new(dialect: Dialect) -> Self {
-        let behaviour = Behaviour { dialect, ordered: true, hold_limit: LIMIT };
+impl FakeEnvoy {
+    pub(super) fn new(variant: XdsVariant) -> Self {
+        let behaviour = StreamOptions { variant, ordered: true, hold_limit: HOLD_LIMIT };
         Self {
-            stream: Stream::new(behaviour),
+            stream: XdsStream::new(behaviour),
             now: Instant::now(),
-            dialect,
-            has: BTreeMap::new(),
+            dialect: variant,
+            loaded: BTreeMap::new(),
             names: BTreeMap::new(),
             versions: BTreeMap::new(),
             unanswered: BTreeMap::new(),
@@ -67,7 +67,7 @@ impl Client {
     }
 
     pub(super) fn unordered(mut self) -> Self {
-        self.stream.behaviour.ordered = false;
+        self.stream.options.ordered = false;
         self
     }
 
@@ -75,7 +75,7 @@ impl Client {
         self.publish_table(table(lines))
     }
 
-    pub(super) fn publish_table(&mut self, table: Table) -> Vec<String> {
+    pub(super) fn publish_table(&mut self, table: XdsResources) -> Vec<String> {
         let snapshot = Snapshot::new(Arc::from("key"), Arc::new(table), SystemTime::UNIX_EPOCH);
         self.stream.on_snapshot(Arc::new(snapshot));
         self.sent()
@@ -105,7 +105,7 @@ impl Client {
     }
 
     /// Subscribes (in SotW: the new full list is the old one and these).
-    pub(super) fn ask(&mut self, kind: ResourceType, names: &[&str]) -> Vec<String> {
+    pub(super) fn subscribe(&mut self, kind: ResourceType, names: &[&str]) -> Vec<String> {
         self.change(kind, names, &[])
     }
 
@@ -116,7 +116,7 @@ impl Client {
             add.iter().filter(|name| !list.iter().any(|it| it == *name)).map(ToString::to_string).collect::<Vec<_>>(),
         );
         for name in drop {
-            self.has.entry(kind).or_default().remove(*name);
+            self.loaded.entry(kind).or_default().remove(*name);
         }
         self.request(kind, add, drop, None, None);
         self.sent()
@@ -125,7 +125,7 @@ impl Client {
     /// A new stream: asks again for everything, saying what it has.
     pub(super) fn reconnect(&mut self) -> Vec<String> {
         let snapshot = self.stream.snapshot.clone();
-        self.stream = Stream::new(self.stream.behaviour);
+        self.stream = XdsStream::new(self.stream.options);
         self.unanswered.clear();
         self.last_nonce.clear();
         if let Some(snapshot) = snapshot {
@@ -141,7 +141,7 @@ impl Client {
     }
 
     /// A new stream, and what the fleet is served changed meanwhile.
-    pub(super) fn come_back_to(&mut self, lines: &[&str]) -> Vec<String> {
+    pub(super) fn reconnect_to(&mut self, lines: &[&str]) -> Vec<String> {
         let snapshot = Snapshot::new(Arc::from("key"), Arc::new(table(lines)), SystemTime::UNIX_EPOCH);
         self.stream.snapshot = Some(Arc::new(snapshot));
         self.reconnect()
@@ -170,11 +170,11 @@ impl Client {
         self.sent()
     }
 
-    pub(super) fn answer(&mut self, kind: ResourceType, error: Option<&str>) -> Option<Event> {
+    pub(super) fn answer(&mut self, kind: ResourceType, error: Option<&str>) -> Option<ProxyReply> {
         let push = self.unanswered.get_mut(&kind)?.pop_front()?;
         if error.is_none() {
-            let has = self.has.entry(kind).or_default();
-            if self.dialect == Dialect::Sotw && matches!(kind, Cluster | Listener) {
+            let has = self.loaded.entry(kind).or_default();
+            if self.dialect == XdsVariant::Sotw && matches!(kind, Cluster | Listener) {
                 has.clear();
             }
             // Like Envoy, it throws away what it no longer subscribes to.
@@ -201,13 +201,13 @@ impl Client {
         drop: &[&str],
         nonce: Option<String>,
         error: Option<&str>,
-    ) -> Option<Event> {
+    ) -> Option<ProxyReply> {
         let owned = |names: &[&str]| names.iter().map(ToString::to_string).collect::<Vec<_>>();
         let error_detail = error.map(|text| Status { message: text.to_owned(), ..Status::default() });
         match self.dialect {
-            Dialect::Delta => {
+            XdsVariant::Delta => {
                 let first = self.stream.subscribed(kind).is_none();
-                let has = self.has.get(&kind).filter(|_| first).cloned().unwrap_or_default();
+                let has = self.loaded.get(&kind).filter(|_| first).cloned().unwrap_or_default();
                 let request = DeltaDiscoveryRequest {
                     resource_names_subscribe: owned(add),
                     resource_names_unsubscribe: owned(drop),
@@ -218,7 +218,7 @@ impl Client {
                 };
                 delta::on_request(&mut self.stream, kind, &request, self.now)
             }
-            Dialect::Sotw => {
+            XdsVariant::Sotw => {
                 let request = DiscoveryRequest {
                     version_info: self.versions.get(&kind).cloned().unwrap_or_default(),
                     resource_names: self.names.get(&kind).cloned().unwrap_or_default(),
@@ -241,7 +241,7 @@ impl Client {
     }
 
     pub(super) fn names_of(&self, kind: ResourceType) -> String {
-        let names: Vec<&str> = self.has.get(&kind).into_iter().flatten().map(|(name, _)| name.as_str()).collect();
+        let names: Vec<&str> = self.loaded.get(&kind).into_iter().flatten().map(|(name, _)| name.as_str()).collect();
         names.join(" ")
     }
 }

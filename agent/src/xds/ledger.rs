@@ -32,22 +32,22 @@ pub struct TypeDelivery {
     /// How many resources it subscribes to.
     pub subscribed: usize,
     /// The last response sent.
-    pub sent: Option<Sent>,
+    pub sent: Option<SentResponse>,
     /// The last response accepted.
-    pub acknowledged: Option<Acknowledged>,
+    pub acknowledged: Option<AckedResponse>,
     /// The last rejection. Stays until the proxy accepted a replacement of all it rejected.
-    pub rejected: Option<Rejection>,
+    pub rejected: Option<NackedResponse>,
     /// Changes that are not sent yet.
-    pub held: Vec<HeldBack>,
+    pub held: Vec<HeldChange>,
     /// The timing of the last responses, oldest first.
-    pub passages: VecDeque<ResponseTiming>,
+    pub timings: VecDeque<ResponseTiming>,
     /// Whether the proxy hasn't been up to date since the last response. An ACK of the current version doesn't show
     /// that: a version may take several responses, and a reverted change returns to a version that was ACKed before.
     pub is_unsettled: bool,
 }
 
 /// How many responses of one type are remembered for a proxy.
-const PASSAGES: usize = 16;
+const MAX_TIMINGS: usize = 16;
 
 /// When one response was sent and ACKed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,33 +62,33 @@ pub struct ResponseTiming {
 
 impl TypeDelivery {
     /// Notes that a response went out.
-    pub fn send(&mut self, sent: Sent) {
-        self.pass(ResponseTiming { version: sent.version.clone(), sent: sent.at, acknowledged: None });
+    pub fn send(&mut self, sent: SentResponse) {
+        self.push_timing(ResponseTiming { version: sent.version.clone(), sent: sent.at, acknowledged: None });
         self.sent = Some(sent);
         self.is_unsettled = true;
     }
 
     /// Records that the proxy has `version`: it ACKed a response, or was already up to date with nothing to send.
     pub fn acknowledge(&mut self, version: String, at: SystemTime) {
-        let answered = self.passages.iter_mut().find(|it| it.version == version && it.acknowledged.is_none());
+        let answered = self.timings.iter_mut().find(|it| it.version == version && it.acknowledged.is_none());
         match answered {
-            Some(passage) => passage.acknowledged = Some(at),
-            None => self.pass(ResponseTiming { version: version.clone(), sent: at, acknowledged: Some(at) }),
+            Some(timing) => timing.acknowledged = Some(at),
+            None => self.push_timing(ResponseTiming { version: version.clone(), sent: at, acknowledged: Some(at) }),
         }
-        self.acknowledged = Some(Acknowledged { version, at });
+        self.acknowledged = Some(AckedResponse { version, at });
     }
 
-    fn pass(&mut self, passage: ResponseTiming) {
-        if self.passages.len() == PASSAGES {
-            self.passages.pop_front();
+    fn push_timing(&mut self, timing: ResponseTiming) {
+        if self.timings.len() == MAX_TIMINGS {
+            self.timings.pop_front();
         }
-        self.passages.push_back(passage);
+        self.timings.push_back(timing);
     }
 }
 
 /// A response that was sent.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Sent {
+pub struct SentResponse {
     /// The version of the type.
     pub version: String,
     /// The response's nonce.
@@ -99,7 +99,7 @@ pub struct Sent {
 
 /// A response that was accepted.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Acknowledged {
+pub struct AckedResponse {
     /// The version of the type.
     pub version: String,
     /// When.
@@ -108,7 +108,7 @@ pub struct Acknowledged {
 
 /// A response that was rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Rejection {
+pub struct NackedResponse {
     /// The version of the type.
     pub version: String,
     /// Envoy's error message, verbatim.
@@ -132,7 +132,7 @@ pub struct RejectedResource {
 
 /// A change that is not sent yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct HeldBack {
+pub struct HeldChange {
     /// The resource.
     pub name: Arc<str>,
     /// Whether it is to be removed.
@@ -145,7 +145,7 @@ pub struct HeldBack {
 #[derive(Clone, Debug, Default)]
 pub struct Ledger {
     streams: Arc<Mutex<Streams>>,
-    refused: Arc<Notify>,
+    nacked: Arc<Notify>,
     older_connected: Arc<Notify>,
 }
 
@@ -211,8 +211,8 @@ impl Ledger {
     }
 
     /// Waits until a proxy has NACKed something since the last call. Supports only one waiter at a time.
-    pub async fn refused(&self) {
-        self.refused.notified().await;
+    pub async fn nacked(&self) {
+        self.nacked.notified().await;
     }
 
     /// How many proxies of the fleet `ir_key` are connected.
@@ -246,14 +246,14 @@ impl NodeDelivery {
 
 impl StreamEntry {
     /// Updates the stream's entry for `kind`.
-    pub fn of(&self, kind: ResourceType, write: impl FnOnce(&mut TypeDelivery)) {
+    pub fn update(&self, kind: ResourceType, write: impl FnOnce(&mut TypeDelivery)) {
         self.with(|delivery| write(delivery.types.entry(kind).or_default()));
     }
 
     /// Records a NACK for `kind`.
-    pub fn refuse(&self, kind: ResourceType, rejection: Rejection) {
-        self.of(kind, |page| page.rejected = Some(rejection));
-        self.ledger.refused.notify_one();
+    pub fn record_nack(&self, kind: ResourceType, rejection: NackedResponse) {
+        self.update(kind, |page| page.rejected = Some(rejection));
+        self.ledger.nacked.notify_one();
     }
 
     /// The stream works towards the snapshot of this version.
@@ -285,28 +285,29 @@ mod tests {
     }
 
     #[test]
-    fn a_passage_is_a_response_and_its_answer() {
+    fn ledger_records_send_and_ack_times_of_recent_responses() {
         let at = |seconds| SystemTime::UNIX_EPOCH + std::time::Duration::from_secs(seconds);
-        let sent = |version: &str, seconds| Sent { version: version.into(), nonce: String::new(), at: at(seconds) };
+        let sent =
+            |version: &str, seconds| SentResponse { version: version.into(), nonce: String::new(), at: at(seconds) };
         let mut delivery = TypeDelivery::default();
         delivery.send(sent("a", 1));
         delivery.send(sent("b", 2));
         delivery.acknowledge("b".into(), at(3));
         delivery.acknowledge("c".into(), at(4));
-        let passages = delivery.passages.iter().map(|it| (it.sent, it.acknowledged));
+        let passages = delivery.timings.iter().map(|it| (it.sent, it.acknowledged));
         assert_eq!(passages.collect::<Vec<_>>(), [(at(1), None), (at(2), Some(at(3))), (at(4), Some(at(4)))]);
         (0..100).for_each(|second| delivery.send(sent("d", second)));
-        assert_eq!(delivery.passages.len(), PASSAGES);
+        assert_eq!(delivery.timings.len(), MAX_TIMINGS);
     }
 
     #[test]
     fn a_stream_is_rejecting_until_its_nack_is_resolved() {
         let (ledger, at) = (Ledger::new(), SystemTime::UNIX_EPOCH);
         let (stream, _other) = (ledger.connect(node("a"), true, at), ledger.connect(node("b"), true, at));
-        let rejection = Rejection { version: "1".into(), text: "no".into(), at, resources: Vec::new() };
-        stream.refuse(ResourceType::Route, rejection);
+        let rejection = NackedResponse { version: "1".into(), text: "no".into(), at, resources: Vec::new() };
+        stream.record_nack(ResourceType::Route, rejection);
         assert_eq!(ledger.rejecting(), 1);
-        stream.of(ResourceType::Route, |it| it.rejected = None);
+        stream.update(ResourceType::Route, |it| it.rejected = None);
         assert_eq!(ledger.rejecting(), 0);
     }
 
@@ -317,8 +318,8 @@ mod tests {
         let first = ledger.connect(node("b"), true, at);
         let second = ledger.connect(node("b"), true, at);
         let _other = ledger.connect(node("a"), false, at);
-        first.of(ResourceType::Cluster, |it| it.subscribed = 1);
-        second.of(ResourceType::Route, |it| it.subscribed = 2);
+        first.update(ResourceType::Cluster, |it| it.subscribed = 1);
+        second.update(ResourceType::Route, |it| it.subscribed = 2);
         let read = ledger.read();
         assert_eq!(read.iter().map(|it| &*it.node.id).collect::<Vec<_>>(), ["a", "b"]);
         assert_eq!(read.last().map(|it| it.types.len()), Some(2));

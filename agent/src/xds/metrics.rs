@@ -10,7 +10,7 @@ use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 
 use super::ledger::Ledger;
-use crate::metrics::{Metrics, Sample, count, escaped};
+use crate::metrics::{GaugeSample, Metrics, count, escaped};
 use crate::tls::metrics::CertificateMetrics;
 
 /// The success or failure label, as in Envoy Gateway.
@@ -42,7 +42,7 @@ struct StreamLabels {
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 #[expect(non_snake_case, reason = "in the style of the other label names")]
-struct DialectLabels {
+struct VariantLabels {
     isDeltaStream: &'static str,
 }
 
@@ -53,7 +53,7 @@ pub struct XdsMetrics {
     snapshots_delivered: Family<UpdateLabels, Counter>,
     nacks: Family<NackLabels, Counter>,
     stream_seconds: Family<StreamLabels, Histogram>,
-    streams_open: Family<DialectLabels, Gauge>,
+    streams_open: Family<VariantLabels, Gauge>,
     snapshots: Gauge,
     failed_handshakes: Counter,
     refused_streams: Counter,
@@ -157,12 +157,12 @@ impl XdsMetrics {
     }
 
     pub(super) fn stream_opened(&self, delta: bool) {
-        self.streams_open.get_or_create(&DialectLabels { isDeltaStream: truth(delta) }).inc();
+        self.streams_open.get_or_create(&VariantLabels { isDeltaStream: bool_label(delta) }).inc();
     }
 
     pub(super) fn stream_closed(&self, node: &str, delta: bool, open_for: Duration) {
-        self.streams_open.get_or_create(&DialectLabels { isDeltaStream: truth(delta) }).dec();
-        let labels = StreamLabels { nodeID: escaped(node), isDeltaStream: truth(delta) };
+        self.streams_open.get_or_create(&VariantLabels { isDeltaStream: bool_label(delta) }).dec();
+        let labels = StreamLabels { nodeID: escaped(node), isDeltaStream: bool_label(delta) };
         self.stream_seconds.get_or_create(&labels).observe(open_for.as_secs_f64());
     }
 }
@@ -170,9 +170,9 @@ impl XdsMetrics {
 /// Registers the metrics that are read from `ledger` at each scrape.
 pub(crate) fn register(metrics: &Metrics, ledger: Ledger) {
     let help = "Open xDS streams with a NACK that no accepted update has resolved";
-    metrics.sample("xds_streams_rejecting", help, move || vec![Sample::new(ledger.rejecting() as f64)]);
+    metrics.sample("xds_streams_rejecting", help, move || vec![GaugeSample::new(ledger.rejecting() as f64)]);
 }
 
-const fn truth(value: bool) -> &'static str {
+const fn bool_label(value: bool) -> &'static str {
     if value { "true" } else { "false" }
 }

@@ -50,8 +50,8 @@ impl NodeIdentity {
     }
 }
 
-fn version(said: &UserAgentVersionType) -> Option<Arc<str>> {
-    match said {
+fn version(reported: &UserAgentVersionType) -> Option<Arc<str>> {
+    match reported {
         UserAgentVersionType::UserAgentVersion(version) => Some(Arc::from(version.as_str())),
         UserAgentVersionType::UserAgentBuildVersion(build) => {
             let version = build.version.as_ref()?;
@@ -75,11 +75,11 @@ mod tests {
     }
 
     #[test]
-    fn an_envoy_says_its_version() {
+    fn envoy_version_is_read_from_the_node_build_version() {
         let version = SemanticVersion { major_number: 1, minor_number: 39, patch: 2 };
         let build = BuildVersion { version: Some(version), ..BuildVersion::default() };
-        let said = Some(UserAgentVersionType::UserAgentBuildVersion(build));
-        let node = Node { id: "pod-1".into(), user_agent_version_type: said, ..Node::default() };
+        let reported = Some(UserAgentVersionType::UserAgentBuildVersion(build));
+        let node = Node { id: "pod-1".into(), user_agent_version_type: reported, ..Node::default() };
         let identity = NodeIdentity::from_node(Some(&node)).ok();
         assert_eq!(identity.and_then(|it| it.envoy).as_deref(), Some("1.39.2"));
     }

@@ -17,12 +17,12 @@ use tonic::service::Routes;
 use tonic::transport::Server;
 use tonic::transport::server::{Connected, TcpIncoming};
 
-use super::authentication::Authentication;
+use super::authentication::ProxyAuthenticator;
 use super::cache::SnapshotCache;
 use super::grpc;
 use super::ledger::Ledger;
 use super::metrics::XdsMetrics;
-use super::session::{self, Shared};
+use super::session::{self, SessionContext};
 use crate::request_log::service as request_log;
 use crate::request_log::store::RequestLog;
 
@@ -57,7 +57,7 @@ pub struct XdsOptions {
     /// How long a push waits for the acknowledgement of what it depends on.
     pub hold_limit: Duration,
     /// Checks the token of every stream; `None` if proxies don't authenticate by token.
-    pub authentication: Option<Authentication>,
+    pub authentication: Option<ProxyAuthenticator>,
     /// Where the proxies' request log goes, if they send one.
     pub request_log: Option<RequestLog>,
 }
@@ -81,7 +81,7 @@ impl Default for XdsOptions {
 /// The xDS server.
 #[derive(Clone, Debug)]
 pub struct XdsServer {
-    shared: Shared,
+    shared: SessionContext,
     options: XdsOptions,
     stop: watch::Sender<bool>,
 }
@@ -90,7 +90,7 @@ impl XdsServer {
     /// A server for the snapshots in `cache` that updates `ledger` and `metrics`.
     pub fn new(cache: SnapshotCache, ledger: Ledger, metrics: XdsMetrics, options: XdsOptions) -> Self {
         let (stop, stopping) = watch::channel(false);
-        let shared = Shared {
+        let shared = SessionContext {
             cache,
             ledger,
             metrics,

@@ -8,42 +8,42 @@ use std::time::{Duration, Instant, SystemTime};
 
 use envoy_types::pb::envoy::config::core::v3::Node;
 use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryRequest, DiscoveryRequest};
-use gateway_shared::xds::request_log::{Class, TOKEN_BUCKET_TYPE_URL};
+use gateway_shared::xds::request_log::{LogClass, TOKEN_BUCKET_TYPE_URL};
 use gateway_shared::xds::table::ResourceType;
 use tokio::sync::{mpsc, watch};
 use tokio_stream::{Stream as AsyncStream, StreamExt};
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
-use super::authentication::Authentication;
-use super::cache::{Follower, SnapshotCache};
+use super::authentication::ProxyAuthenticator;
+use super::cache::{SnapshotCache, SnapshotWatch};
 use super::grpc::Outgoing;
-use super::ledger::{HeldBack, Ledger, RejectedResource, Rejection, Sent, StreamEntry};
+use super::ledger::{HeldChange, Ledger, NackedResponse, RejectedResource, SentResponse, StreamEntry};
 use super::metrics::XdsMetrics;
 use super::node::NodeIdentity;
 use super::token_buckets;
-use crate::program::waiting::{about, sleep_until};
+use crate::program::waiting::{sleep_until, with_jitter};
 use crate::xds::protocol::hold::Hold;
-use crate::xds::protocol::stream::{Behaviour, Dialect, Event, Stream};
-use crate::xds::protocol::wire::Pieces;
+use crate::xds::protocol::stream::{ProxyReply, StreamOptions, XdsStream, XdsVariant};
+use crate::xds::protocol::wire::ResponseChunks;
 use crate::xds::protocol::{delta, sotw};
 
 /// A request of either dialect.
 pub(super) trait Request: prost::Message + Default + 'static {
     /// The dialect.
-    const DIALECT: Dialect;
+    const VARIANT: XdsVariant;
     /// The request's `node`, if it has one.
     fn node(&self) -> Option<&Node>;
     /// The type it is about; empty if the service implies it.
     fn type_url(&self) -> &str;
     /// Applies the request to the state machine.
-    fn apply(&self, stream: &mut Stream, kind: ResourceType, now: Instant) -> Option<Event>;
+    fn apply(&self, stream: &mut XdsStream, kind: ResourceType, now: Instant) -> Option<ProxyReply>;
     /// The encoded response, if it asks for token buckets.
     fn token_buckets(&self) -> Option<Vec<u8>>;
 }
 
 impl Request for DeltaDiscoveryRequest {
-    const DIALECT: Dialect = Dialect::Delta;
+    const VARIANT: XdsVariant = XdsVariant::Delta;
 
     fn node(&self) -> Option<&Node> {
         self.node.as_ref()
@@ -53,7 +53,7 @@ impl Request for DeltaDiscoveryRequest {
         &self.type_url
     }
 
-    fn apply(&self, stream: &mut Stream, kind: ResourceType, now: Instant) -> Option<Event> {
+    fn apply(&self, stream: &mut XdsStream, kind: ResourceType, now: Instant) -> Option<ProxyReply> {
         delta::on_request(stream, kind, self, now)
     }
 
@@ -63,7 +63,7 @@ impl Request for DeltaDiscoveryRequest {
 }
 
 impl Request for DiscoveryRequest {
-    const DIALECT: Dialect = Dialect::Sotw;
+    const VARIANT: XdsVariant = XdsVariant::Sotw;
 
     fn node(&self) -> Option<&Node> {
         self.node.as_ref()
@@ -73,7 +73,7 @@ impl Request for DiscoveryRequest {
         &self.type_url
     }
 
-    fn apply(&self, stream: &mut Stream, kind: ResourceType, now: Instant) -> Option<Event> {
+    fn apply(&self, stream: &mut XdsStream, kind: ResourceType, now: Instant) -> Option<ProxyReply> {
         sotw::on_request(stream, kind, self, now)
     }
 
@@ -84,7 +84,7 @@ impl Request for DiscoveryRequest {
 
 /// What all streams of a server share.
 #[derive(Clone, Debug)]
-pub(super) struct Shared {
+pub(super) struct SessionContext {
     pub(super) cache: SnapshotCache,
     pub(super) ledger: Ledger,
     pub(super) metrics: XdsMetrics,
@@ -94,7 +94,7 @@ pub(super) struct Shared {
     /// How long after that age a busy stream may stay open.
     pub(super) grace: Duration,
     /// Checks the token of every stream.
-    pub(super) authentication: Option<Authentication>,
+    pub(super) authentication: Option<ProxyAuthenticator>,
     /// Becomes true when the server stops; streams end then.
     pub(super) stopping: watch::Receiver<bool>,
 }
@@ -105,7 +105,7 @@ pub(super) type Responses = mpsc::Sender<Outgoing>;
 
 /// Serves one stream until it ends. `only`: the type of a single-type service; `None` for ADS.
 pub(super) async fn serve<R: Request>(
-    shared: Shared,
+    shared: SessionContext,
     only: Option<ResourceType>,
     metadata: MetadataMap,
     requests: impl AsyncStream<Item = Result<R, Status>> + Send,
@@ -119,7 +119,7 @@ pub(super) async fn serve<R: Request>(
 }
 
 async fn run<R: Request>(
-    shared: &Shared,
+    shared: &SessionContext,
     only: Option<ResourceType>,
     metadata: &MetadataMap,
     requests: impl AsyncStream<Item = Result<R, Status>> + Send,
@@ -131,7 +131,7 @@ async fn run<R: Request>(
         first = requests.next() => first,
         _ = stopping.wait_for(|stopping| *stopping) => None,
     };
-    let Some(first) = first.transpose().inspect_err(unreadable)? else { return Ok(()) };
+    let Some(first) = first.transpose().inspect_err(log_invalid_request)? else { return Ok(()) };
     let node = NodeIdentity::from_node(first.node()).map_err(|error| Status::invalid_argument(error.to_string()))?;
     if let Some(authentication) = &shared.authentication
         && let Err(refused) = authentication.check(metadata, &node).await
@@ -147,14 +147,14 @@ async fn run<R: Request>(
     let mut follower = shared.cache.follow(&session.node.ir_key);
     session.on_snapshot(&mut follower);
 
-    let old = Instant::now() + about(shared.age);
+    let old = Instant::now() + with_jitter(shared.age);
     let mut idle = false;
     loop {
         let deadline = session.stream.next_deadline();
         let end = if idle && session.stream.is_quiet() { old } else { old + shared.grace };
         tokio::select! {
             request = requests.next() => match request {
-                Some(request) => session.on_request(&request.inspect_err(unreadable)?)?,
+                Some(request) => session.on_request(&request.inspect_err(log_invalid_request)?)?,
                 // The proxy closed the stream or the connection broke: either way it reconnects by itself.
                 None => return Ok(()),
             },
@@ -167,7 +167,7 @@ async fn run<R: Request>(
                 match session.next().transpose()? {
                     Some(response) => permit.send(Ok(response)),
                     None => {
-                        session.write_standing();
+                        session.update_ledger();
                         idle = true;
                     }
                 }
@@ -187,20 +187,20 @@ async fn run<R: Request>(
     }
 }
 
-fn unreadable(status: &Status) {
+fn log_invalid_request(status: &Status) {
     tracing::warn!(why = status.message(), "closing an xDS stream with an invalid request");
 }
 
 /// A stream whose proxy has identified itself.
 struct Session<R> {
-    stream: Stream,
+    stream: XdsStream,
     node: NodeIdentity,
     only: Option<ResourceType>,
-    page: StreamEntry,
+    ledger_entry: StreamEntry,
     metrics: XdsMetrics,
     opened: Instant,
     /// The held changes last written to the ledger, so that it is written only when they change.
-    held: Vec<(ResourceType, HeldBack)>,
+    held: Vec<(ResourceType, HeldChange)>,
     /// The types of which the ledger shows a rejection.
     rejecting: BTreeSet<ResourceType>,
     /// The responses with token buckets that are still to be sent. Listeners wait for them.
@@ -209,17 +209,17 @@ struct Session<R> {
 }
 
 impl<R: Request> Session<R> {
-    fn new(shared: &Shared, only: Option<ResourceType>, node: NodeIdentity) -> Self {
-        let delta = R::DIALECT == Dialect::Delta;
-        let page = shared.ledger.connect(node.clone(), delta, SystemTime::now());
+    fn new(shared: &SessionContext, only: Option<ResourceType>, node: NodeIdentity) -> Self {
+        let delta = R::VARIANT == XdsVariant::Delta;
+        let ledger_entry = shared.ledger.connect(node.clone(), delta, SystemTime::now());
         shared.metrics.stream_opened(delta);
         tracing::debug!(node = %node.id, ir_key = %node.ir_key, delta, "a proxy connected");
-        let behaviour = Behaviour { dialect: R::DIALECT, ordered: only.is_none(), hold_limit: shared.hold_limit };
+        let options = StreamOptions { variant: R::VARIANT, ordered: only.is_none(), hold_limit: shared.hold_limit };
         Self {
-            stream: Stream::new(behaviour),
+            stream: XdsStream::new(options),
             node,
             only,
-            page,
+            ledger_entry,
             metrics: shared.metrics.clone(),
             opened: Instant::now(),
             held: Vec::new(),
@@ -233,7 +233,7 @@ impl<R: Request> Session<R> {
         if self.only.is_none() && request.type_url() == TOKEN_BUCKET_TYPE_URL {
             self.token_buckets.extend(request.token_buckets());
             // A client that doesn't read can't make the queue grow.
-            self.token_buckets.drain(..self.token_buckets.len().saturating_sub(4 * Class::ALL.len()));
+            self.token_buckets.drain(..self.token_buckets.len().saturating_sub(4 * LogClass::ALL.len()));
             return Ok(());
         }
         let Some(kind) = self.kind(request.type_url())? else { return Ok(()) };
@@ -241,15 +241,15 @@ impl<R: Request> Session<R> {
         let at = SystemTime::now();
         let subscribed = self.stream.subscribed(kind).unwrap_or(0);
         let settled = self.stream.rejected(kind).next().is_none();
-        self.page.of(kind, |page| page.subscribed = subscribed);
+        self.ledger_entry.update(kind, |delivery| delivery.subscribed = subscribed);
         match event {
-            Some(Event::Accepted { kind, version }) => self.page.of(kind, |page| {
-                page.acknowledge(version, at);
+            Some(ProxyReply::Accepted { kind, version }) => self.ledger_entry.update(kind, |delivery| {
+                delivery.acknowledge(version, at);
                 if settled {
-                    page.rejected = None;
+                    delivery.rejected = None;
                 }
             }),
-            Some(Event::Rejected { kind, version, text, guilty }) => {
+            Some(ProxyReply::Rejected { kind, version, text, guilty }) => {
                 self.metrics.nack(&self.node.id, kind.type_url());
                 let node = &*self.node.id;
                 tracing::warn!(
@@ -269,9 +269,9 @@ impl<R: Request> Session<R> {
                     })
                     .collect();
                 self.rejecting.insert(kind);
-                self.page.refuse(kind, Rejection { version, text, at, resources });
+                self.ledger_entry.record_nack(kind, NackedResponse { version, text, at, resources });
             }
-            Some(Event::Stale { .. }) | None => {}
+            Some(ProxyReply::Stale { .. }) | None => {}
         }
         Ok(())
     }
@@ -298,58 +298,59 @@ impl<R: Request> Session<R> {
         }
     }
 
-    fn on_snapshot(&mut self, follower: &mut Follower) {
+    fn on_snapshot(&mut self, follower: &mut SnapshotWatch) {
         let Some(snapshot) = follower.borrow_and_update().clone() else { return };
         if self.node.older_envoy().is_some_and(|envoy| Some(envoy) < snapshot.envoy) {
             // Its connection causes a translation for its version.
             tracing::debug!(node = %self.node.id, "the snapshot is for a newer Envoy; the proxy waits for the next one");
             return;
         }
-        self.page.snapshot(&snapshot.version);
+        self.ledger_entry.snapshot(&snapshot.version);
         self.metrics.snapshot_delivered(&self.node.id);
         self.stream.on_snapshot(snapshot);
         for kind in ResourceType::ALL {
             // A wildcard subscription's resource count changes with the snapshot.
             if let Some(subscribed) = self.stream.subscribed(kind) {
-                self.page.of(kind, |page| page.subscribed = subscribed);
+                self.ledger_entry.update(kind, |delivery| delivery.subscribed = subscribed);
             }
         }
     }
 
     fn next(&mut self) -> Option<Outgoing> {
         if let Some(response) = self.token_buckets.pop_front() {
-            return Pieces::encoded(&response, R::DIALECT).map(|pieces| Ok(Box::new(pieces)));
+            return ResponseChunks::encoded(&response, R::VARIANT).map(|pieces| Ok(Box::new(pieces)));
         }
         let push = self.stream.poll(Instant::now())?;
         let subscribed = self.stream.subscribed(push.kind).unwrap_or(0);
-        let sent = Sent { version: push.version_info.clone(), nonce: push.nonce.clone(), at: SystemTime::now() };
-        self.page.of(push.kind, |page| {
-            page.subscribed = subscribed;
-            page.send(sent);
+        let sent =
+            SentResponse { version: push.version_info.clone(), nonce: push.nonce.clone(), at: SystemTime::now() };
+        self.ledger_entry.update(push.kind, |delivery| {
+            delivery.subscribed = subscribed;
+            delivery.send(sent);
         });
-        let pieces = Pieces::of(push, R::DIALECT).map(Box::new);
+        let pieces = ResponseChunks::of(push, R::VARIANT).map(Box::new);
         Some(pieces.ok_or_else(|| Status::resource_exhausted("the response is larger than 4 GiB")))
     }
 
     /// Writes the held changes to the ledger, and clears rejections that no longer apply: a reverted change leaves
     /// nothing to send, so no ACK would clear them.
-    fn write_standing(&mut self) {
+    fn update_ledger(&mut self) {
         let stream = &self.stream;
         for kind in self.rejecting.extract_if(.., |kind| !stream.is_rejecting(*kind)) {
-            self.page.of(kind, |page| page.rejected = None);
+            self.ledger_entry.update(kind, |delivery| delivery.rejected = None);
         }
         for kind in ResourceType::ALL {
             if let Some(version) = stream.settled(kind) {
-                self.page.of(kind, |page| {
-                    page.is_unsettled = false;
-                    if page.acknowledged.as_ref().is_none_or(|known| known.version != version) {
-                        page.acknowledge(version, SystemTime::now());
+                self.ledger_entry.update(kind, |delivery| {
+                    delivery.is_unsettled = false;
+                    if delivery.acknowledged.as_ref().is_none_or(|known| known.version != version) {
+                        delivery.acknowledge(version, SystemTime::now());
                     }
                 });
             }
         }
         let line = |(kind, name, hold): (ResourceType, &Arc<str>, &Hold)| {
-            (kind, HeldBack { name: Arc::clone(name), removal: hold.removal, because: hold.because.to_string() })
+            (kind, HeldChange { name: Arc::clone(name), removal: hold.removal, because: hold.because.to_string() })
         };
         let held: Vec<_> = self.stream.held().map(line).collect();
         if held == self.held {
@@ -357,7 +358,7 @@ impl<R: Request> Session<R> {
         }
         for kind in ResourceType::ALL.into_iter().filter(|kind| self.stream.subscribed(*kind).is_some()) {
             let of_kind = held.iter().filter(|(it, _)| *it == kind).map(|(_, held)| held.clone()).collect();
-            self.page.of(kind, |page| page.held = of_kind);
+            self.ledger_entry.update(kind, |delivery| delivery.held = of_kind);
         }
         self.held = held;
     }
@@ -365,7 +366,7 @@ impl<R: Request> Session<R> {
 
 impl<R> Drop for Session<R> {
     fn drop(&mut self) {
-        let delta = self.stream.behaviour.dialect == Dialect::Delta;
+        let delta = self.stream.options.variant == XdsVariant::Delta;
         self.metrics.stream_closed(&self.node.id, delta, self.opened.elapsed());
     }
 }

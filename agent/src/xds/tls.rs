@@ -11,7 +11,7 @@ use super::metrics::XdsMetrics;
 use super::service::XdsServer;
 use crate::program::tasks::Tasks;
 use crate::tls::incoming::{incoming, open};
-use crate::tls::material::{Material, MaterialError, Peers, keep_fresh_observed};
+use crate::tls::material::{ClientCertPolicy, TlsFiles, TlsFilesError, load_and_watch_observed};
 
 /// The task's name, for the message when it ends early.
 const SERVER: &str = "the xDS server";
@@ -26,13 +26,13 @@ pub enum Transport {
         /// The directory with `tls.crt`, `tls.key` and `ca.crt`.
         certificates: PathBuf,
         /// How proxies authenticate.
-        proxies: Proxies,
+        proxies: ProxyCredentials,
     },
 }
 
 impl Transport {
     /// How proxies authenticate; `None` if they don't.
-    pub const fn proxies(&self) -> Option<Proxies> {
+    pub const fn proxies(&self) -> Option<ProxyCredentials> {
         match self {
             Self::Plain => None,
             Self::Tls { certificates: _, proxies } => Some(*proxies),
@@ -42,17 +42,17 @@ impl Transport {
 
 /// How a proxy authenticates on a TLS connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Proxies {
+pub enum ProxyCredentials {
     /// With a client certificate signed by our CA.
-    ShowCertificates,
+    ClientCertificate,
     /// With the token of its service account, on each stream.
-    SendTokens,
+    ServiceAccountToken,
 }
 
 /// Serves Envoys of this host over a socket until `stop`.
 pub fn serve_socket(server: XdsServer, listener: UnixListener, tasks: &Tasks, stop: &CancellationToken) {
     let (connections, ended) = (UnixListenerStream::new(listener), stop.clone().cancelled_owned());
-    tasks.essential(SERVER, async move { report(server.serve_connections(connections, ended).await) });
+    tasks.spawn_essential(SERVER, async move { report(server.serve_connections(connections, ended).await) });
 }
 
 /// Serves until `stop`.
@@ -66,24 +66,24 @@ pub fn serve(
     metrics: XdsMetrics,
     tasks: &Tasks,
     stop: &CancellationToken,
-) -> Result<(), MaterialError> {
+) -> Result<(), TlsFilesError> {
     let ended = stop.clone();
     match transport {
         Transport::Plain => {
-            tasks.essential(SERVER, async move { report(server.serve(listener, ended.cancelled_owned()).await) });
+            tasks.spawn_essential(SERVER, async move { report(server.serve(listener, ended.cancelled_owned()).await) });
         }
         Transport::Tls { certificates, proxies } => {
             let peers = match proxies {
-                Proxies::ShowCertificates => Peers::OfOurAuthority,
-                Proxies::SendTokens => Peers::Anyone,
+                ProxyCredentials::ClientCertificate => ClientCertPolicy::Required,
+                ProxyCredentials::ServiceAccountToken => ClientCertPolicy::NotRequested,
             };
             let (peers, of_certificates) = (watch::channel(peers).1, metrics.certificates.clone());
-            let observe = move |loaded: Option<&Material>| of_certificates.loaded(loaded);
-            let (current, refresh) = keep_fresh_observed(certificates, peers, stop.clone(), observe)?;
-            tasks.essential("certificate reloader", refresh);
+            let observe = move |loaded: Option<&TlsFiles>| of_certificates.loaded(loaded);
+            let (current, refresh) = load_and_watch_observed(certificates, peers, stop.clone(), observe)?;
+            tasks.spawn_essential("certificate reloader", refresh);
             let connections = incoming(listener, open(current), move || metrics.handshake_failed(), stop.clone());
             let serving = async move { report(server.serve_connections(connections, ended.cancelled_owned()).await) };
-            tasks.essential(SERVER, serving);
+            tasks.spawn_essential(SERVER, serving);
         }
     }
     Ok(())

@@ -3,7 +3,7 @@
 use envoy_types::pb::envoy::service::discovery::v3::{
     DeltaDiscoveryRequest, DeltaDiscoveryResponse, DiscoveryRequest, DiscoveryResponse, Resource,
 };
-use gateway_shared::xds::request_log::{Class, TOKEN_BUCKET_TYPE_URL};
+use gateway_shared::xds::request_log::{LogClass, TOKEN_BUCKET_TYPE_URL};
 use prost::{Message as _, Name as _};
 
 /// The version of every bucket, and the nonce of every response. Each stream gets the buckets again.
@@ -11,7 +11,7 @@ const VERSION: &str = "1";
 
 /// The buckets among `names`. A bucket has no name of its own, so it is always wrapped.
 fn resources(names: &[String]) -> impl Iterator<Item = Resource> {
-    let known = Class::ALL.into_iter().filter(|class| names.iter().any(|name| name == class.bucket_name()));
+    let known = LogClass::ALL.into_iter().filter(|class| names.iter().any(|name| name == class.bucket_name()));
     known.map(|class| Resource {
         name: class.bucket_name().to_owned(),
         version: VERSION.to_owned(),
@@ -58,14 +58,14 @@ mod tests {
 
     #[test]
     fn a_sotw_proxy_gets_a_response_for_each_new_subscription_and_none_for_an_ack() {
-        let respond = |classes: &[Class], response_nonce: &str| {
+        let respond = |classes: &[LogClass], response_nonce: &str| {
             let resource_names = classes.iter().map(|class| class.bucket_name().to_owned()).collect();
             let request =
                 DiscoveryRequest { resource_names, response_nonce: response_nonce.to_owned(), ..Default::default() };
             sotw(&request).map(|bytes| DiscoveryResponse::decode(bytes.as_slice()).unwrap())
         };
-        let first = respond(&[Class::Success], "").unwrap();
-        assert_eq!(respond(&[Class::Success], &first.nonce), None);
-        assert_eq!(respond(&[Class::Success, Class::Failure], &first.nonce).unwrap().resources.len(), 2);
+        let first = respond(&[LogClass::Success], "").unwrap();
+        assert_eq!(respond(&[LogClass::Success], &first.nonce), None);
+        assert_eq!(respond(&[LogClass::Success, LogClass::Failure], &first.nonce).unwrap().resources.len(), 2);
     }
 }

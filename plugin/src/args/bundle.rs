@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use super::source::{Agent, Files};
+use super::source::{AgentFlags, FileFlags};
 
 /// What `bundle` is asked.
 #[derive(Debug, Args)]
@@ -34,9 +34,9 @@ pub struct Bundle {
 
     /// Manifests in the place of the cluster's objects.
     #[command(flatten)]
-    pub files: Files,
+    pub files: FileFlags,
 
     /// The agent to ask.
     #[command(flatten)]
-    pub agent: Agent,
+    pub agent: AgentFlags,
 }

@@ -9,7 +9,7 @@ use gateway_shared::api::duration;
 /// How to reach a cluster. What isn't said is as in kubectl: `KUBECONFIG`, then `~/.kube/config`, then the pod we run in.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 #[command(next_help_heading = "Cluster options")]
-pub struct Connection {
+pub struct ConnectionFlags {
     /// Kubeconfig file to use instead of KUBECONFIG and ~/.kube/config
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: Option<PathBuf>,
@@ -47,7 +47,7 @@ pub struct Connection {
     pub request_timeout: Duration,
 }
 
-impl Default for Connection {
+impl Default for ConnectionFlags {
     fn default() -> Self {
         Self {
             kubeconfig: None,
@@ -63,7 +63,7 @@ impl Default for Connection {
     }
 }
 
-impl Connection {
+impl ConnectionFlags {
     /// Whether a flag says that a cluster is meant.
     pub const fn names_a_cluster(&self) -> bool {
         let Self {

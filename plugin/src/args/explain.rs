@@ -3,8 +3,8 @@
 use clap::{Args, ValueEnum};
 
 use super::output::{FailOn, Format};
-use super::selection::Scope;
-use super::source::{Agent, Files};
+use super::selection::ScopeFlags;
+use super::source::{AgentFlags, FileFlags};
 
 /// What `explain` is asked.
 #[derive(Debug, Args)]
@@ -46,7 +46,7 @@ pub struct Explain {
 
     /// Among which.
     #[command(flatten)]
-    pub scope: Scope,
+    pub scope: ScopeFlags,
 
     /// Also check the layers after the first broken one
     #[arg(long)]
@@ -54,7 +54,7 @@ pub struct Explain {
 
     /// Print the first fix as a command, or `apply` it: to the files given with -f, otherwise to the cluster after a prompt
     #[arg(long, value_enum, num_args = 0..=1, require_equals = true, default_missing_value = "print", value_name = "HOW")]
-    pub fix: Option<FixHow>,
+    pub fix: Option<FixMode>,
 
     /// Apply the fix without prompting for confirmation
     #[arg(short, long, requires = "fix")]
@@ -62,7 +62,7 @@ pub struct Explain {
 
     /// Manifests to ask.
     #[command(flatten)]
-    pub files: Files,
+    pub files: FileFlags,
 
     /// Minimum severity that causes exit code 1
     #[arg(long, value_enum, default_value_t = FailOn::Error, value_name = "SEVERITY")]
@@ -70,7 +70,7 @@ pub struct Explain {
 
     /// The agent to ask.
     #[command(flatten)]
-    pub agent: Agent,
+    pub agent: AgentFlags,
 
     /// Output format
     #[arg(short, long, value_enum, default_value_t = Format::Table, value_name = "FORMAT")]
@@ -79,7 +79,7 @@ pub struct Explain {
 
 /// What is done with a fix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum FixHow {
+pub enum FixMode {
     /// Print the fix
     Print,
     /// Apply the fix

@@ -162,11 +162,11 @@ pub fn program_name(argv0: Option<&OsString>) -> &'static str {
 
 /// The whole command line, calling itself `program` in help.
 pub fn command(program: &'static str) -> clap::Command {
-    named(Cli::command(), program, program.to_owned())
+    with_program_name(Cli::command(), program, program.to_owned())
 }
 
 /// Gives `command` and what is below it the name `path` in usage, and `program` in examples.
-fn named(command: clap::Command, program: &str, path: String) -> clap::Command {
+fn with_program_name(command: clap::Command, program: &str, path: String) -> clap::Command {
     let examples = command.get_before_help().map(|text| text.to_string().replace(NAME, program));
     let below: Vec<String> = command.get_subcommands().map(|sub| sub.get_name().to_owned()).collect();
     let mut command = command.bin_name(path.clone()).help_template(HELP);
@@ -175,7 +175,7 @@ fn named(command: clap::Command, program: &str, path: String) -> clap::Command {
     }
     for name in below {
         let path = format!("{path} {name}");
-        command = command.mut_subcommand(name, |sub| named(sub, program, path));
+        command = command.mut_subcommand(name, |sub| with_program_name(sub, program, path));
     }
     command
 }
@@ -185,7 +185,7 @@ fn named(command: clap::Command, program: &str, path: String) -> clap::Command {
 /// # Errors
 /// What the parser has to say: help that was asked for, or what is wrong.
 pub fn parse(words: Vec<OsString>, program: &'static str) -> Result<Cli, clap::Error> {
-    let egctl::Translated { words, notes: _ } = egctl::translated(words);
+    let egctl::ConvertedArgs { words, notes: _ } = egctl::convert(words);
     let mut command = command(program);
     let matches = command.try_get_matches_from_mut(words)?;
     Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
@@ -196,12 +196,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_command_line_is_consistent() {
+    fn clap_definition_passes_debug_assertions() {
         command(AS_PLUGIN).debug_assert();
     }
 
     #[test]
-    fn the_name_is_kubectls_when_kubectl_started_us() {
+    fn program_name_is_kubectl_gateway_only_for_kubectl_prefixed_binary() {
         assert_eq!(program_name(Some(&OsString::from("/usr/local/bin/kubectl-gateway"))), "kubectl gateway");
         assert_eq!(program_name(Some(&OsString::from("kubectl-envoy_gateway.exe"))), "kubectl gateway");
         assert_eq!(program_name(Some(&OsString::from("gateway"))), "gateway");
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn help_shows_examples_before_options_under_our_name() {
+    fn help_shows_examples_with_program_name_before_options() {
         for verb in command(AS_PLUGIN).get_subcommands().filter(|verb| !verb.is_hide_set()) {
             let words = ["kubectl-gateway", verb.get_name(), "--help"].map(OsString::from).to_vec();
             let help = parse(words, AS_PLUGIN).unwrap_err().to_string();

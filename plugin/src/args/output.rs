@@ -4,7 +4,7 @@ use clap::ValueEnum;
 
 /// The formats of a document.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Document {
+pub enum DocumentFormat {
     /// YAML
     Yaml,
     /// JSON, indented
@@ -28,10 +28,10 @@ pub enum Format {
 
 impl Format {
     /// The format of documents that it is.
-    pub const fn document(self) -> Option<Document> {
+    pub const fn document(self) -> Option<DocumentFormat> {
         match self {
-            Self::Json => Some(Document::Json),
-            Self::Yaml => Some(Document::Yaml),
+            Self::Json => Some(DocumentFormat::Json),
+            Self::Yaml => Some(DocumentFormat::Yaml),
             Self::Table | Self::Wide | Self::Name => None,
         }
     }

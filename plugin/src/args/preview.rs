@@ -3,8 +3,8 @@
 use clap::{Args, ValueEnum};
 
 use super::output::FailOn;
-use super::selection::Namespace;
-use super::source::{Agent, Files};
+use super::selection::NamespaceFlag;
+use super::source::{AgentFlags, FileFlags};
 
 /// What `analyze` is asked.
 #[derive(Debug, Args)]
@@ -32,7 +32,7 @@ pub struct Analyze {
 
     /// The manifests.
     #[command(flatten)]
-    pub manifests: Manifests,
+    pub manifests: PreviewFlags,
 }
 
 /// What `diff` is asked.
@@ -55,7 +55,7 @@ pub struct Diff {
 
     /// The manifests.
     #[command(flatten)]
-    pub manifests: Manifests,
+    pub manifests: PreviewFlags,
 }
 
 /// What stands for the cluster that the agent is in.
@@ -63,14 +63,14 @@ pub const CLUSTER: &str = "cluster";
 
 /// Manifests that aren't applied yet, and how to tell what would come of them.
 #[derive(Debug, Args)]
-pub struct Manifests {
+pub struct PreviewFlags {
     /// The manifests.
     #[command(flatten)]
-    pub files: Files,
+    pub files: FileFlags,
 
     /// The namespace of objects that name none.
     #[command(flatten)]
-    pub namespace: Namespace,
+    pub namespace: NamespaceFlag,
 
     /// Finding codes to suppress. They are counted but do not affect the exit code
     #[arg(long, value_name = "CODE,…", value_delimiter = ',')]
@@ -82,16 +82,16 @@ pub struct Manifests {
 
     /// The agent to ask.
     #[command(flatten)]
-    pub agent: Agent,
+    pub agent: AgentFlags,
 
     /// Output format
-    #[arg(short, long, value_enum, default_value_t = Reported::Table, value_name = "FORMAT")]
-    pub output: Reported,
+    #[arg(short, long, value_enum, default_value_t = PreviewFormat::Table, value_name = "FORMAT")]
+    pub output: PreviewFormat,
 }
 
 /// The formats of findings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Reported {
+pub enum PreviewFormat {
     /// Human-readable text
     Table,
     /// Human-readable text with more detail

@@ -3,8 +3,8 @@
 use clap::Args;
 
 use super::output::Format;
-use super::selection::Scope;
-use super::source::Agent;
+use super::selection::ScopeFlags;
+use super::source::AgentFlags;
 
 /// What `proxies` is asked.
 #[derive(Debug, Args)]
@@ -23,7 +23,7 @@ pub struct Proxies {
 
     /// Among which.
     #[command(flatten)]
-    pub scope: Scope,
+    pub scope: ScopeFlags,
 
     /// Watch for changes until interrupted
     #[arg(short, long, conflicts_with = "from")]
@@ -31,7 +31,7 @@ pub struct Proxies {
 
     /// The agent to ask.
     #[command(flatten)]
-    pub agent: Agent,
+    pub agent: AgentFlags,
 
     /// Output format
     #[arg(short, long, value_enum, default_value_t = Format::Table, value_name = "FORMAT")]

@@ -1,12 +1,12 @@
 //! Which objects are meant: `TYPE/NAME`, `TYPE NAME`, `-n`, `-A`, `-l`.
 
 use clap::Args;
-use gateway_shared::reports::extension_kind::meant;
-use gateway_shared::reports::question::Kind;
+use gateway_shared::reports::extension_kind::parse_type_and_name;
+use gateway_shared::reports::question::ExplainKind;
 
 /// The namespace flags.
 #[derive(Clone, Debug, Default, Args)]
-pub struct Namespace {
+pub struct NamespaceFlag {
     /// Namespace to use
     #[arg(short, long, value_name = "NAMESPACE")]
     pub namespace: Option<String>,
@@ -14,7 +14,7 @@ pub struct Namespace {
 
 /// The flags that say among which objects to look.
 #[derive(Clone, Debug, Default, Args)]
-pub struct Scope {
+pub struct ScopeFlags {
     /// Namespace to use
     #[arg(short, long, value_name = "NAMESPACE")]
     pub namespace: Option<String>,
@@ -28,7 +28,7 @@ pub struct Scope {
     pub selector: String,
 }
 
-impl Scope {
+impl ScopeFlags {
     /// The namespace that is meant, none for all. `here` is that of the context; files have none, and all of them are meant.
     pub fn namespace_or(&self, here: Option<&str>) -> Option<String> {
         self.namespace.as_deref().or(here).filter(|_| !self.all_namespaces).map(str::to_owned)
@@ -48,9 +48,9 @@ impl Scope {
 
 /// Kinds, and maybe names of objects of them.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Target {
+pub struct ObjectArgument {
     /// The kind.
-    pub kind: Kind,
+    pub kind: ExplainKind,
     /// The name; none means every object of the kind.
     pub name: Option<String>,
 }
@@ -59,25 +59,25 @@ pub struct Target {
 ///
 /// # Errors
 /// What can't be read, and what could be written instead.
-pub fn targets(words: &[String]) -> Result<Vec<Target>, String> {
-    read(words, |word, name| Ok(Target { kind: kind(word)?, name: name.map(str::to_owned) }))
+pub fn targets(words: &[String]) -> Result<Vec<ObjectArgument>, String> {
+    read(words, |word, name| Ok(ObjectArgument { kind: kind(word)?, name: name.map(str::to_owned) }))
 }
 
 /// The same, where any type may be one that only extension servers know: those who know them have the last word.
 ///
 /// # Errors
 /// What can't be read, and what could be written instead.
-pub fn targets_of_any(words: &[String]) -> Result<Vec<Target>, String> {
+pub fn targets_with_extension_kinds(words: &[String]) -> Result<Vec<ObjectArgument>, String> {
     read(words, |word, name| {
-        let (kind, name) = meant(word, name);
-        Ok(Target { kind, name })
+        let (kind, name) = parse_type_and_name(word, name);
+        Ok(ObjectArgument { kind, name })
     })
 }
 
 fn read(
     words: &[String],
-    target: impl Fn(&str, Option<&str>) -> Result<Target, String>,
-) -> Result<Vec<Target>, String> {
+    target: impl Fn(&str, Option<&str>) -> Result<ObjectArgument, String>,
+) -> Result<Vec<ObjectArgument>, String> {
     let mut targets = Vec::new();
     let Some((first, rest)) = words.split_first() else { return Ok(targets) };
     if first.contains('/') {
@@ -109,9 +109,9 @@ fn read(
 }
 
 /// The kind that `word` means.
-fn kind(word: &str) -> Result<Kind, String> {
-    Kind::parse(word).ok_or_else(|| {
-        let known: Vec<String> = Kind::all().map(|kind| kind.kind().to_lowercase()).collect();
+fn kind(word: &str) -> Result<ExplainKind, String> {
+    ExplainKind::parse(word).ok_or_else(|| {
+        let known: Vec<String> = ExplainKind::all().map(|kind| kind.kind().to_lowercase()).collect();
         format!("unknown resource type `{word}`; use one of {}", known.join(", "))
     })
 }
@@ -124,7 +124,7 @@ mod tests {
         let words: Vec<String> = words.iter().map(|word| (*word).to_owned()).collect();
         match targets(&words) {
             Ok(targets) => {
-                let name = |target: &Target| target.name.clone().unwrap_or_else(|| "*".to_owned());
+                let name = |target: &ObjectArgument| target.name.clone().unwrap_or_else(|| "*".to_owned());
                 targets.iter().map(|t| format!("{}:{}", t.kind.kind(), name(t))).collect::<Vec<_>>().join(" ")
             }
             Err(error) => error,
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn objects_are_named_as_kubectl_names_them() {
+    fn object_arguments_parse_in_kubectl_syntax() {
         assert_eq!(read(&["httproute/a"]), "HTTPRoute:a");
         assert_eq!(read(&["httproute", "a", "b"]), "HTTPRoute:a HTTPRoute:b");
         assert_eq!(read(&["httproute", "a,b"]), "HTTPRoute:a HTTPRoute:b");

@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use clap::Args;
 use gateway_shared::api::kubernetes::metadata::Timestamp;
 
-use super::connection::Connection;
+use super::connection::ConnectionFlags;
 
 /// Manifests on disk.
 #[derive(Clone, Debug, Default, Args)]
-pub struct Files {
+pub struct FileFlags {
     /// Manifest file, directory (*.yaml, *.yml and *.json, read recursively), or `-` for stdin. Can be repeated
     #[arg(short = 'f', long = "filename", value_name = "PATH", group = "input")]
     pub filename: Vec<PathBuf>,
@@ -41,7 +41,7 @@ pub struct Files {
     pub at: Option<Timestamp>,
 }
 
-impl Files {
+impl FileFlags {
     /// Whether no manifests are named.
     pub const fn is_empty(&self) -> bool {
         self.filename.is_empty() && self.kustomize.is_none()
@@ -50,7 +50,7 @@ impl Files {
 
 /// A running agent.
 #[derive(Clone, Debug, Default, Args)]
-pub struct Agent {
+pub struct AgentFlags {
     /// Address of the agent's API: HOST:PORT, a Unix socket path, or `local` for a standalone agent on this machine
     /// [default: the agent in the cluster, or `local` if there is no kubeconfig]. With this flag, the plugin never reads
     /// the cluster's objects in the agent's place
@@ -67,7 +67,7 @@ pub struct Agent {
 
     /// The cluster it runs in.
     #[command(flatten)]
-    pub connection: Connection,
+    pub connection: ConnectionFlags,
 }
 
 /// What stands for the agent on this host.

@@ -4,8 +4,8 @@ use clap::Args;
 
 use super::output::FailOn;
 use super::output::Format;
-use super::selection::Scope;
-use super::source::{Agent, Files};
+use super::selection::ScopeFlags;
+use super::source::{AgentFlags, FileFlags};
 
 /// What `status` is asked.
 #[derive(Debug, Args)]
@@ -30,7 +30,7 @@ pub struct Status {
 
     /// Among which.
     #[command(flatten)]
-    pub scope: Scope,
+    pub scope: ScopeFlags,
 
     /// Watch for changes until interrupted
     #[arg(short, long, conflicts_with_all = ["input", "from"])]
@@ -38,7 +38,7 @@ pub struct Status {
 
     /// Manifests to ask.
     #[command(flatten)]
-    pub files: Files,
+    pub files: FileFlags,
 
     /// Minimum severity that causes exit code 1
     #[arg(long, value_enum, default_value_t = FailOn::Error, value_name = "SEVERITY")]
@@ -46,7 +46,7 @@ pub struct Status {
 
     /// The agent to ask.
     #[command(flatten)]
-    pub agent: Agent,
+    pub agent: AgentFlags,
 
     /// Output format
     #[arg(short, long, value_enum, default_value_t = Format::Table, value_name = "FORMAT")]

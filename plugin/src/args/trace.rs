@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use clap::Args;
 
 use super::output::Format;
-use super::selection::Namespace;
-use super::source::{Agent, Files};
+use super::selection::NamespaceFlag;
+use super::source::{AgentFlags, FileFlags};
 
 /// What `trace` is asked.
 #[derive(Debug, Args)]
@@ -79,7 +79,7 @@ pub struct Trace {
 
     /// Which namespace.
     #[command(flatten)]
-    pub namespace: Namespace,
+    pub namespace: NamespaceFlag,
 
     /// Wait for the next change to the object and show its progress
     #[arg(long, conflicts_with_all = ["cases", "input"])]
@@ -107,11 +107,11 @@ pub struct Trace {
 
     /// Manifests to ask.
     #[command(flatten)]
-    pub files: Files,
+    pub files: FileFlags,
 
     /// The agent to ask.
     #[command(flatten)]
-    pub agent: Agent,
+    pub agent: AgentFlags,
 
     /// Output format
     #[arg(short, long, value_enum, default_value_t = Format::Table, value_name = "FORMAT")]

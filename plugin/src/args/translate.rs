@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 
-use super::output::Document;
-use super::source::Files;
+use super::output::DocumentFormat;
+use super::source::FileFlags;
 
 /// What `translate` is asked.
 #[derive(Debug, Args)]
@@ -34,28 +34,28 @@ Examples:
 pub struct Translate {
     /// Manifests or, with --from ir, a representation.
     #[command(flatten)]
-    pub files: Files,
+    pub files: FileFlags,
 
     /// Input type: `gateway-api` for manifests, `ir` for a saved IR, or the path of a support bundle to read instead of -f
-    #[arg(long, default_value = "gateway-api", value_name = "gateway-api|ir|BUNDLE", value_parser = From::parse)]
-    pub from: From,
+    #[arg(long, default_value = "gateway-api", value_name = "gateway-api|ir|BUNDLE", value_parser = TranslateInput::parse)]
+    pub from: TranslateInput,
 
     /// Outputs to print
     #[arg(long, value_enum, value_delimiter = ',', default_value = "status,ir", value_name = "WHAT,…")]
-    pub to: Vec<To>,
+    pub to: Vec<TranslateOutput>,
 
     /// Print only Envoy resources of this type
-    #[arg(short = 't', long = "type", value_enum, default_value_t = Type::All, value_name = "TYPE")]
-    pub only: Type,
+    #[arg(short = 't', long = "type", value_enum, default_value_t = XdsTypeFilter::All, value_name = "TYPE")]
+    pub only: XdsTypeFilter,
 
     /// Output format
-    #[arg(short, long, value_enum, default_value_t = Document::Yaml, value_name = "FORMAT")]
-    pub output: Document,
+    #[arg(short, long, value_enum, default_value_t = DocumentFormat::Yaml, value_name = "FORMAT")]
+    pub output: DocumentFormat,
 }
 
 /// What `translate` begins with.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum From {
+pub enum TranslateInput {
     /// Kubernetes manifests.
     GatewayApi,
     /// An intermediate representation, as `--to ir` prints it.
@@ -64,7 +64,7 @@ pub enum From {
     Bundle(PathBuf),
 }
 
-impl From {
+impl TranslateInput {
     fn parse(word: &str) -> Result<Self, String> {
         match word {
             "gateway-api" => Ok(Self::GatewayApi),
@@ -77,7 +77,7 @@ impl From {
 
 /// A type of Envoy's resources, as it is called where they are printed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Type {
+pub enum XdsTypeFilter {
     /// All types
     All,
     /// Listeners
@@ -94,7 +94,7 @@ pub enum Type {
 
 /// What `translate` prints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum To {
+pub enum TranslateOutput {
     /// The statuses that the objects would get
     #[value(alias = "gateway-api")]
     Status,

@@ -3,7 +3,7 @@
 use clap::Args;
 
 use super::output::Format;
-use super::source::Agent;
+use super::source::AgentFlags;
 
 /// What `version` is asked.
 #[derive(Debug, Args)]
@@ -24,7 +24,7 @@ pub struct Version {
 
     /// The agent to ask.
     #[command(flatten)]
-    pub agent: Agent,
+    pub agent: AgentFlags,
 
     /// Output format
     #[arg(short, long, value_enum, default_value_t = Format::Table, value_name = "FORMAT")]

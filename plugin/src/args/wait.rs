@@ -7,8 +7,8 @@ use clap::{Args, ValueEnum};
 use gateway_shared::api::duration;
 
 use super::output::{FailOn, Format};
-use super::selection::Namespace;
-use super::source::Agent;
+use super::selection::NamespaceFlag;
+use super::source::AgentFlags;
 
 /// What `wait` is asked.
 #[derive(Debug, Args)]
@@ -33,7 +33,7 @@ pub struct Wait {
 
     /// Which namespace.
     #[command(flatten)]
-    pub namespace: Namespace,
+    pub namespace: NamespaceFlag,
 
     /// Wait for the objects in these manifests: a file, a directory, or `-` for stdin. Can be repeated
     #[arg(short = 'f', long = "filename", value_name = "PATH", conflicts_with = "object")]
@@ -53,7 +53,7 @@ pub struct Wait {
 
     /// The agent to ask.
     #[command(flatten)]
-    pub agent: Agent,
+    pub agent: AgentFlags,
 
     /// Output format
     #[arg(short, long, value_enum, default_value_t = Format::Table, value_name = "FORMAT")]

@@ -13,19 +13,19 @@ use gateway_shared::yaml;
 use crate::exit::{Exit, Failure};
 
 /// File contents by file name.
-pub type Texts = BTreeMap<String, String>;
+pub type BundleFiles = BTreeMap<String, String>;
 
 /// The maximum unpacked size, to guard against decompression bombs.
-const LIMIT: u64 = 2 << 30;
+const MAX_UNPACKED_BYTES: u64 = 2 << 30;
 
 /// The maximum number of values in one JSON file of the archive.
-const VALUES: u64 = 25_000_000;
+const MAX_JSON_VALUES: u64 = 25_000_000;
 
 /// Writes `texts` to the new file `path`, which only its owner may read. `seconds` is their modification time.
 ///
 /// # Errors
 /// When the file can't be written, or already exists.
-pub fn write(path: &Path, texts: &Texts, seconds: u64) -> Result<(), Failure> {
+pub fn write(path: &Path, texts: &BundleFiles, seconds: u64) -> Result<(), Failure> {
     let failed = |error: std::io::Error| {
         Failure::new(Exit::Undetermined, format!("{} can't be written: {error}", path.display()))
     };
@@ -53,18 +53,18 @@ pub fn write(path: &Path, texts: &Texts, seconds: u64) -> Result<(), Failure> {
 ///
 /// # Errors
 /// When the file doesn't exist, isn't an archive, or exceeds a limit.
-pub fn read(path: &Path) -> Result<Texts, Failure> {
+pub fn read(path: &Path) -> Result<BundleFiles, Failure> {
     let failed = |error: std::io::Error| {
         Failure::new(Exit::BadInput, format!("{} can't be read: {error}", path.display()))
             .hint("expected a support bundle created by `kubectl gateway bundle`")
     };
     let refused = |why: String| Failure::new(Exit::BadInput, format!("{}: {why}", path.display()));
-    let mut archive = tar::Archive::new(GzDecoder::new(File::open(path).map_err(failed)?).take(LIMIT));
-    let mut texts = Texts::new();
+    let mut archive = tar::Archive::new(GzDecoder::new(File::open(path).map_err(failed)?).take(MAX_UNPACKED_BYTES));
+    let mut texts = BundleFiles::new();
     for entry in archive.entries().map_err(failed)? {
         let mut entry = entry.map_err(failed)?;
-        if entry.raw_file_position().saturating_add(entry.size()) > LIMIT {
-            return Err(refused(format!("it unpacks to more than the limit of {} GiB", LIMIT >> 30)));
+        if entry.raw_file_position().saturating_add(entry.size()) > MAX_UNPACKED_BYTES {
+            return Err(refused(format!("it unpacks to more than the limit of {} GiB", MAX_UNPACKED_BYTES >> 30)));
         }
         if !entry.header().entry_type().is_file() {
             continue;
@@ -75,7 +75,7 @@ pub fn read(path: &Path) -> Result<Texts, Failure> {
         room.map_err(|_| refused(format!("{name}: there is not enough memory for its {} bytes", entry.size())))?;
         entry.read_to_string(&mut text).map_err(failed)?;
         let name = name.split_once('/').map_or(name.as_str(), |(_, name)| name).to_owned();
-        yaml::check_json(&text, VALUES).map_err(|limit| refused(format!("{name}: {limit}")))?;
+        yaml::check_json(&text, MAX_JSON_VALUES).map_err(|limit| refused(format!("{name}: {limit}")))?;
         texts.insert(name, text);
     }
     Ok(texts)
@@ -86,11 +86,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_can_be_read_and_is_written_once() {
+    fn archive_round_trips_and_refuses_overwrite_and_corrupt_file() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("a.tar.gz");
-        let texts =
-            Texts::from([("bundle.json".to_owned(), "{}".to_owned()), ("objects/a.json".to_owned(), "ä\n".to_owned())]);
+        let texts = BundleFiles::from([
+            ("bundle.json".to_owned(), "{}".to_owned()),
+            ("objects/a.json".to_owned(), "ä\n".to_owned()),
+        ]);
         write(&path, &texts, 7).unwrap();
         assert_eq!(read(&path).unwrap(), texts);
         assert!(write(&path, &texts, 7).unwrap_err().to_string().contains("exists"));

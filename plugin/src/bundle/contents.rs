@@ -1,5 +1,5 @@
 //! What a support bundle is made from, and its redaction. Nothing becomes a file of the bundle except through
-//! [`Contents::redacted`].
+//! [`BundleContents::redacted`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,23 +11,23 @@ use gateway_shared::config::Config;
 use gateway_shared::pipeline;
 use gateway_shared::redaction::placeholders::Placeholders;
 use gateway_shared::redaction::{fields, logs, messages, objects};
-use gateway_shared::reports::facts::Facts;
+use gateway_shared::reports::facts::ExplainContext;
 use gateway_shared::reports::facts::sources::Sources;
 use gateway_shared::reports::filter::Filter;
-use gateway_shared::reports::report::{Missing, Subject};
+use gateway_shared::reports::report::{ReportedObject, UnreadItem};
 use gateway_shared::reports::status::status;
 use gateway_shared::resources::{Resources, decode};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::archive::Texts;
+use super::archive::BundleFiles;
 use super::{BOOTSTRAPS, CONFIGURATION, LOGS, OBJECTS};
 use crate::exit::Failure;
 use crate::offline;
 
 /// Everything that was read, in clear.
 #[derive(Default)]
-pub(crate) struct Contents {
+pub(crate) struct BundleContents {
     /// The manifests.
     pub(crate) objects: Vec<(ObjectKind, Value)>,
     /// The objects as they were read from files. Unlike a manifest, they say why a cluster would reject them.
@@ -37,42 +37,42 @@ pub(crate) struct Contents {
     /// The bootstraps, by proxy.
     pub(crate) bootstraps: Option<BTreeMap<String, Value>>,
     /// The logs, by proxy.
-    pub(crate) proxy_logs: Texts,
+    pub(crate) proxy_logs: BundleFiles,
     /// The logs, by agent pod.
-    pub(crate) agent_logs: Texts,
+    pub(crate) agent_logs: BundleFiles,
     /// Responses of the agent and the API server, by file name.
     pub(crate) documents: BTreeMap<String, Value>,
     /// What could not be read.
-    pub(crate) missing: Vec<Missing>,
+    pub(crate) missing: Vec<UnreadItem>,
 }
 
 /// The redacted contents.
-pub(crate) struct Redacted {
+pub(crate) struct RedactedBundle {
     /// The files.
-    pub(crate) texts: Texts,
+    pub(crate) texts: BundleFiles,
     /// What could not be read.
-    pub(crate) missing: Vec<Missing>,
+    pub(crate) missing: Vec<UnreadItem>,
     /// The objects whose status is different after redaction.
-    pub(crate) altered: Vec<Subject>,
+    pub(crate) altered: Vec<ReportedObject>,
 }
 
-impl Contents {
+impl BundleContents {
     /// Records that `what` could not be read.
-    pub(crate) fn misses(&mut self, what: impl Into<String>, why: impl Into<String>) {
-        self.missing.push(Missing { what: what.into(), why: why.into() });
+    pub(crate) fn record_missing(&mut self, what: impl Into<String>, why: impl Into<String>) {
+        self.missing.push(UnreadItem { what: what.into(), why: why.into() });
     }
 
     /// Adds a document, or records why it is missing.
-    pub(crate) fn document<T: Serialize>(&mut self, name: &str, answer: Result<&T, Failure>) {
+    pub(crate) fn add_document<T: Serialize>(&mut self, name: &str, answer: Result<&T, Failure>) {
         match answer.map(serde_json::to_value) {
             Ok(Ok(document)) => drop(self.documents.insert(name.to_owned(), document)),
-            Ok(Err(error)) => self.misses(name, error.to_string()),
-            Err(failure) => self.misses(name, failure.to_string()),
+            Ok(Err(error)) => self.record_missing(name, error.to_string()),
+            Err(failure) => self.record_missing(name, failure.to_string()),
         }
     }
 
     /// Applies the allow-list to everything. The control plane runs in `namespace`, and the time is `at`.
-    pub(crate) fn redacted(self, namespace: &str, at: Timestamp) -> Redacted {
+    pub(crate) fn redacted(self, namespace: &str, at: Timestamp) -> RedactedBundle {
         let Self {
             mut objects,
             from_files,
@@ -83,30 +83,30 @@ impl Contents {
             documents,
             mut missing,
         } = self;
-        let (mut texts, placeholders) = (Texts::new(), &mut Placeholders::default());
+        let (mut texts, placeholders) = (BundleFiles::new(), &mut Placeholders::default());
         let in_clear = from_files.unwrap_or_else(|| decoded(objects.iter().map(|(kind, it)| (*kind, it))).collect());
-        let before = states(in_clear, configuration.as_ref(), namespace, at);
+        let before = object_states(in_clear, configuration.as_ref(), namespace, at);
 
         // Objects come first: messages are searched for the values that were redacted from them.
         objects::redact(&mut objects, placeholders);
         if let Some(configuration) = &mut configuration {
             fields::redact(configuration, placeholders);
-            texts.insert(CONFIGURATION.to_owned(), written(configuration));
+            texts.insert(CONFIGURATION.to_owned(), pretty_json(configuration));
         }
         if let Some(mut bootstraps) = bootstraps {
             bootstraps.values_mut().for_each(|bootstrap| fields::redact(bootstrap, placeholders));
-            texts.insert(BOOTSTRAPS.to_owned(), written(&bootstraps));
+            texts.insert(BOOTSTRAPS.to_owned(), pretty_json(&bootstraps));
         }
         for kind in ObjectKind::ALL {
             let items: Vec<&Value> = objects.iter().filter(|(of, _)| of == kind).map(|(_, object)| object).collect();
             if !items.is_empty() {
                 let list = json!({"apiVersion": "v1", "kind": "List", "items": items});
-                texts.insert(format!("{OBJECTS}/{}.json", kind.names().plural), written(&list));
+                texts.insert(format!("{OBJECTS}/{}.json", kind.names().plural), pretty_json(&list));
             }
         }
         for (name, mut document) in documents {
             messages::redact(&mut document, placeholders);
-            texts.insert(name, written(&document));
+            texts.insert(name, pretty_json(&document));
         }
         for (proxy, log) in proxy_logs {
             texts.insert(format!("{LOGS}{proxy}"), logs::of_proxy(&log, placeholders));
@@ -117,16 +117,21 @@ impl Contents {
         missing.iter_mut().for_each(|it| it.why = gateway_shared::redaction::text(&it.why));
 
         let recorded = decoded(objects.iter().map(|(kind, it)| (*kind, it))).map(as_redacted).collect();
-        let after = states(recorded, configuration.as_ref(), namespace, at);
+        let after = object_states(recorded, configuration.as_ref(), namespace, at);
         let altered: BTreeSet<_> = before.symmetric_difference(&after).map(|(object, _)| object.clone()).collect();
-        let subject =
-            |[kind, namespace, name]: [String; 3]| Subject { kind, namespace, name, generation: None, origin: None };
-        Redacted { texts, missing, altered: altered.into_iter().map(subject).collect() }
+        let subject = |[kind, namespace, name]: [String; 3]| ReportedObject {
+            kind,
+            namespace,
+            name,
+            generation: None,
+            origin: None,
+        };
+        RedactedBundle { texts, missing, altered: altered.into_iter().map(subject).collect() }
     }
 }
 
 /// The text of a JSON file.
-pub(crate) fn written(document: &impl Serialize) -> String {
+pub(crate) fn pretty_json(document: &impl Serialize) -> String {
     serde_json::to_string_pretty(document).unwrap_or_default() + "\n"
 }
 
@@ -147,7 +152,7 @@ fn decoded<'v>(manifests: impl Iterator<Item = (ObjectKind, &'v Value)>) -> impl
 }
 
 /// The kind, namespace and name of each object, with its state and finding code.
-fn states(
+fn object_states(
     mut resources: Resources,
     configuration: Option<&Value>,
     namespace: &str,
@@ -157,7 +162,7 @@ fn states(
     let read = configuration.and_then(|it| offline::configuration_in(CONFIGURATION, &it.to_string()).ok());
     let settings = Config { controller_namespace: namespace.to_owned(), ..read.unwrap_or_default().settings };
     let outcome = pipeline::run(&resources, &settings, &mut pipeline::Cache::default());
-    let rows = status(&Facts::new(&outcome, &Sources::default(), None), &Filter::default()).items.into_iter();
+    let rows = status(&ExplainContext::new(&outcome, &Sources::default(), None), &Filter::default()).items.into_iter();
     rows.map(|row| {
         let state = format!("{} {}", row.state.name(), row.code.unwrap_or_default());
         ([row.object.kind, row.object.namespace, row.object.name], state)

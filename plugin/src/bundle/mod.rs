@@ -5,7 +5,7 @@ pub(crate) mod contents;
 pub mod recorded;
 
 /// The archive's metadata: a [`Recording`](gateway_shared::reports::report::Recording).
-pub const ABOUT: &str = "bundle.json";
+pub const METADATA: &str = "bundle.json";
 /// The folder with the objects, one list per kind.
 pub const OBJECTS: &str = "objects";
 /// The configuration file of the control plane.
@@ -19,9 +19,9 @@ pub const REPORTS: &str = "answers/explanations.json";
 /// The list of proxies.
 pub const PROXIES: &str = "answers/proxies.json";
 /// The xDS resources that were served to proxies.
-pub const SERVED: &str = "answers/snapshot.json";
+pub const SERVED_RESOURCES: &str = "answers/snapshot.json";
 /// The xDS resources that proxies had loaded.
-pub const HELD: &str = "answers/config.json";
+pub const LOADED_RESOURCES: &str = "answers/config.json";
 /// The traffic stats for the seconds before the archive was made.
 pub const TRAFFIC: &str = "answers/stats.json";
 /// The dependency graph of the objects.

@@ -9,7 +9,7 @@ use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::inspect::levels::LogLevelList;
 use gateway_shared::inspect::resources::ResourceList;
-use gateway_shared::inspect::traffic::{Sample, Silent};
+use gateway_shared::inspect::traffic::{Sample, UnresponsiveProxy};
 use gateway_shared::preview::report::Preview;
 use gateway_shared::proto::v1::agent_client::AgentClient;
 use gateway_shared::proto::v1::inspect_client::InspectClient;
@@ -19,10 +19,10 @@ use gateway_shared::proto::v1::{
     LogLevelsRequest, LogsRequest, PreviewRequest, ProxiesRequest, RepresentationRequest, ResourcesRequest,
     SendRequest, StatusRequest, Target, TraceRequest, TrafficRequest, VersionRequest, VersionResponse,
 };
-use gateway_shared::reports::extension_kind::typed;
+use gateway_shared::reports::extension_kind::as_typed;
 use gateway_shared::reports::graph::Graph;
 use gateway_shared::reports::proxies::ProxyList;
-use gateway_shared::reports::question::{Kind, Question};
+use gateway_shared::reports::question::{ExplainKind, ExplainQuery};
 use gateway_shared::reports::report::Report;
 use gateway_shared::reports::status::StatusList;
 use gateway_shared::trace::journey::Journey;
@@ -39,22 +39,22 @@ use tonic::{Code, Request, Response, Status, Streaming};
 
 use super::location::{AgentLocation, local, url};
 use super::queries::{Queries, needs_agent};
-use crate::args::connection::Connection;
-use crate::cluster::{self, Cluster, causes};
+use crate::args::connection::ConnectionFlags;
+use crate::cluster::{self, Cluster, error_chain};
 use crate::exit::{Exit, Failure};
 use crate::tunnel;
 
 /// The maximum size of a response, in bytes. Thousands of rows take a few MiB.
-const ANSWER_LIMIT: usize = 256 << 20;
+const MAX_RESPONSE_BYTES: usize = 256 << 20;
 
 /// How long to wait for the full response before showing a partial one.
-const IMPATIENCE: Duration = Duration::from_millis(300);
+const PARTIAL_RESPONSE_DELAY: Duration = Duration::from_millis(300);
 
 /// A client for a running agent.
 #[derive(Debug)]
 pub struct RunningAgent<'a> {
     pub(super) location: AgentLocation,
-    pub(super) connection: &'a Connection,
+    pub(super) connection: &'a ConnectionFlags,
 }
 
 /// The caller's credentials, added to each request.
@@ -78,21 +78,26 @@ type Service = InterceptedService<Channel, Identity>;
 type Client = AgentClient<Service>;
 
 impl Queries for RunningAgent<'_> {
-    fn explain(&self, questions: &[Question]) -> Result<Vec<Report>, Failure> {
+    fn explain(&self, questions: &[ExplainQuery]) -> Result<Vec<Report>, Failure> {
         Ok(self.reports(questions, false)?.0)
     }
 
     fn status(&self, request: StatusRequest) -> Result<StatusList, Failure> {
-        let answer = self.ask(|mut client| async move { client.status(request).await })?;
-        document(&answer.into_inner().list)
+        let response = self.call(|mut client| async move { client.status(request).await })?;
+        parse_response(&response.into_inner().list)
     }
 
-    fn status_and(&self, request: StatusRequest, meanwhile: &mut dyn FnMut(StatusList)) -> Result<StatusList, Failure> {
-        let answer = self.ask(|mut client| async move {
+    fn status_with_partial(
+        &self,
+        request: StatusRequest,
+        meanwhile: &mut dyn FnMut(StatusList),
+    ) -> Result<StatusList, Failure> {
+        let response = self.call(|mut client| async move {
             let (mut other, at_once) = (client.clone(), StatusRequest { at_once: true, ..request.clone() });
             let early = async {
-                tokio::time::sleep(IMPATIENCE).await;
-                if let Some(list) = other.status(at_once).await.ok().and_then(|it| document(&it.into_inner().list).ok())
+                tokio::time::sleep(PARTIAL_RESPONSE_DELAY).await;
+                if let Some(list) =
+                    other.status(at_once).await.ok().and_then(|it| parse_response(&it.into_inner().list).ok())
                 {
                     meanwhile(list);
                 }
@@ -100,58 +105,61 @@ impl Queries for RunningAgent<'_> {
             };
             tokio::select! { whole = client.status(request) => whole, never = early => never }
         })?;
-        document(&answer.into_inner().list)
+        parse_response(&response.into_inner().list)
     }
 
     fn graph(&self, request: GraphRequest) -> Result<Graph, Failure> {
-        let answer = self.ask(|mut client| async move { client.graph(request).await })?;
-        document(&answer.into_inner().graph)
+        let response = self.call(|mut client| async move { client.graph(request).await })?;
+        parse_response(&response.into_inner().graph)
     }
 
     fn trace(&self, request: &Traced, gateway: Option<&ObjectKey>) -> Result<Trace, Failure> {
-        let asked = traced(request, gateway)?;
-        let answer = self.ask(|mut client| async move { client.trace(asked).await })?;
-        understood(request, document(&answer.into_inner().trace)?)
+        let message = trace_request(request, gateway)?;
+        let response = self.call(|mut client| async move { client.trace(message).await })?;
+        check_traced_request(request, parse_response(&response.into_inner().trace)?)
     }
 
     fn preview(&self, objects: &[AnyObject]) -> Result<Preview, Failure> {
         let manifests = objects.iter().filter_map(|object| serde_json::to_vec(&object.manifest().ok()?).ok());
         let request = PreviewRequest { objects: manifests.collect() };
-        let answer = self.ask(|mut client| async move { client.preview(request).await })?;
-        document(&answer.into_inner().preview)
+        let response = self.call(|mut client| async move { client.preview(request).await })?;
+        parse_response(&response.into_inner().preview)
     }
 
     fn proxies(&self, request: ProxiesRequest) -> Result<ProxyList, Failure> {
-        let answer = self.ask(|mut client| async move { client.proxies(request).await })?;
-        document(&answer.into_inner().list)
+        let response = self.call(|mut client| async move { client.proxies(request).await })?;
+        parse_response(&response.into_inner().list)
     }
 
     fn version(&self) -> Result<VersionResponse, Failure> {
-        let answer = self.ask(|mut client| async move { client.version(VersionRequest {}).await })?;
-        Ok(answer.into_inner())
+        let response = self.call(|mut client| async move { client.version(VersionRequest {}).await })?;
+        Ok(response.into_inner())
     }
 
     fn resources(&self, request: ResourcesRequest) -> Result<ResourceList, Failure> {
-        let answer = self.inspect(|mut client| async move { client.resources(request).await })?;
-        document(&answer.into_inner().list)
+        let response = self.call_inspect(|mut client| async move { client.resources(request).await })?;
+        parse_response(&response.into_inner().list)
     }
 
-    fn bootstraps(&self, request: BootstrapRequest) -> Result<(BTreeMap<String, Value>, Vec<Silent>), Failure> {
-        let answer = self.inspect(|mut client| async move { client.bootstrap(request).await })?;
-        let BootstrapResponse { bootstraps, unknown } = answer.into_inner();
-        let read = bootstraps.into_iter().map(|(proxy, bootstrap)| Ok((proxy, document(&bootstrap)?)));
-        let unknown = unknown.into_iter().map(|(proxy, why)| Silent { proxy, why });
+    fn bootstraps(
+        &self,
+        request: BootstrapRequest,
+    ) -> Result<(BTreeMap<String, Value>, Vec<UnresponsiveProxy>), Failure> {
+        let response = self.call_inspect(|mut client| async move { client.bootstrap(request).await })?;
+        let BootstrapResponse { bootstraps, unknown } = response.into_inner();
+        let read = bootstraps.into_iter().map(|(proxy, bootstrap)| Ok((proxy, parse_response(&bootstrap)?)));
+        let unknown = unknown.into_iter().map(|(proxy, why)| UnresponsiveProxy { proxy, why });
         Ok((read.collect::<Result<_, Failure>>()?, unknown.collect()))
     }
 
     fn representation(&self, request: RepresentationRequest) -> Result<Value, Failure> {
-        let answer = self.inspect(|mut client| async move { client.representation(request).await })?;
-        document(&answer.into_inner().representation)
+        let response = self.call_inspect(|mut client| async move { client.representation(request).await })?;
+        parse_response(&response.into_inner().representation)
     }
 
     fn log_levels(&self, request: LogLevelsRequest) -> Result<LogLevelList, Failure> {
-        let answer = self.inspect(|mut client| async move { client.log_levels(request).await })?;
-        document(&answer.into_inner().list)
+        let response = self.call_inspect(|mut client| async move { client.log_levels(request).await })?;
+        parse_response(&response.into_inner().list)
     }
 }
 
@@ -170,35 +178,35 @@ impl RunningAgent<'_> {
     /// Explains objects. With `check_freshness`, the agent first compares its translation with the current objects.
     pub(crate) fn reports(
         &self,
-        questions: &[Question],
+        questions: &[ExplainQuery],
         check_freshness: bool,
     ) -> Result<(Vec<Report>, Freshness), Failure> {
         let all = questions.iter().any(|question| question.all);
         let targets =
-            questions.iter().map(|Question { kind, key, all: _ }| target(*kind, &key.namespace, Some(&key.name)));
+            questions.iter().map(|ExplainQuery { kind, key, all: _ }| target(*kind, &key.namespace, Some(&key.name)));
         let request = ExplainRequest { targets: targets.collect(), all, check_freshness };
-        let answer = self.ask(|mut client| async move { client.explain(request).await })?.into_inner();
-        let freshness = match answer.behind {
+        let response = self.call(|mut client| async move { client.explain(request).await })?.into_inner();
+        let freshness = match response.behind {
             Some(why) if why.is_empty() => Freshness::Current,
             Some(why) => Freshness::Behind(why),
             None => Freshness::Unchecked,
         };
-        Ok((answer.reports.iter().map(|report| document(report)).collect::<Result<_, _>>()?, freshness))
+        Ok((response.reports.iter().map(|report| parse_response(report)).collect::<Result<_, _>>()?, freshness))
     }
 
     /// Why the agent can't be reached; `None` if it responds, be it with a refusal.
-    pub(super) fn silence(&self) -> Option<Failure> {
-        let asked = cluster::block_on(self.in_time(Duration::ZERO, async {
+    pub(super) fn unreachable_reason(&self) -> Option<Failure> {
+        let result = cluster::block_on(self.with_timeout(Duration::ZERO, async {
             match AgentClient::new(self.connect().await?).version(VersionRequest {}).await {
                 Err(status) if matches!(status.code(), Code::Unknown | Code::Unavailable | Code::Cancelled) => {
-                    Err(Failure::new(Exit::Undetermined, format!("{}: {}", self.location, causes(&status))))
+                    Err(Failure::new(Exit::Undetermined, format!("{}: {}", self.location, error_chain(&status))))
                 }
                 Ok(_) | Err(_) => Ok(()),
             }
         }));
         // An agent that rejects the client certificate is running.
-        asked.err().filter(|failure| {
-            matches!(failure, Failure::Told { exit: Exit::Undetermined | Exit::TimedOut, message, .. } if !message.contains("UnknownCA"))
+        result.err().filter(|failure| {
+            matches!(failure, Failure::Message { exit: Exit::Undetermined | Exit::TimedOut, message, .. } if !message.contains("UnknownCA"))
         })
     }
 
@@ -215,47 +223,52 @@ impl RunningAgent<'_> {
     ) -> Result<Trace, Failure> {
         let limit = self.connection.request_timeout.as_millis();
         let milliseconds = u64::try_from(limit).unwrap_or(u64::MAX);
-        let asked = SendRequest { trace: Some(traced(request, gateway)?), all_proxies, milliseconds, tls: Some(tls) };
-        let answer = self.ask(|mut client| async move { client.send(asked).await })?;
-        understood(request, document(&answer.into_inner().trace)?)
+        let message =
+            SendRequest { trace: Some(trace_request(request, gateway)?), all_proxies, milliseconds, tls: Some(tls) };
+        let response = self.call(|mut client| async move { client.send(message).await })?;
+        check_traced_request(request, parse_response(&response.into_inner().trace)?)
     }
 
     /// Gets how an object's latest changes propagated.
     ///
     /// # Errors
     /// When the agent is unreachable, times out, refuses, or responds in an unknown version.
-    pub fn journey(&self, kind: Kind, key: &ObjectKey) -> Result<Journey, Failure> {
+    pub fn journey(&self, kind: ExplainKind, key: &ObjectKey) -> Result<Journey, Failure> {
         let request = JourneyRequest { target: Some(target(kind, &key.namespace, Some(&key.name))) };
-        let answer = self.ask(|mut client| async move { client.journey(request).await })?;
-        document(&answer.into_inner().journey)
+        let response = self.call(|mut client| async move { client.journey(request).await })?;
+        parse_response(&response.into_inner().journey)
     }
 
     /// Connects and makes one call, within `--request-timeout`.
-    fn ask<T, F, A>(&self, question: F) -> Result<T, Failure>
+    fn call<T, F, A>(&self, rpc: F) -> Result<T, Failure>
     where
         F: FnOnce(Client) -> A,
         A: Future<Output = Result<T, Status>>,
     {
-        cluster::block_on(self.in_time(Duration::ZERO, async {
-            let client = AgentClient::new(self.connect().await?).max_decoding_message_size(ANSWER_LIMIT);
-            question(client).await.map_err(|status| self.refused(&status))
+        cluster::block_on(self.with_timeout(Duration::ZERO, async {
+            let client = AgentClient::new(self.connect().await?).max_decoding_message_size(MAX_RESPONSE_BYTES);
+            rpc(client).await.map_err(|status| self.failure_from_status(&status))
         }))
     }
 
-    /// Awaits `asked` for at most `--request-timeout` plus `more`.
-    async fn in_time<T>(&self, more: Duration, asked: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
+    /// Awaits `future` for at most `--request-timeout` plus `more`.
+    async fn with_timeout<T>(
+        &self,
+        more: Duration,
+        future: impl Future<Output = Result<T, Failure>>,
+    ) -> Result<T, Failure> {
         let limit = self.connection.request_timeout;
         if limit.is_zero() {
-            return asked.await;
+            return future.await;
         }
-        tokio::time::timeout(limit.saturating_add(more), asked).await.unwrap_or_else(|_| {
+        tokio::time::timeout(limit.saturating_add(more), future).await.unwrap_or_else(|_| {
             Err(Failure::new(Exit::TimedOut, format!("{} didn't respond within {limit:?}", self.location))
                 .hint("increase the timeout: --request-timeout=1m"))
         })
     }
 
     /// Turns an error status from the agent into a failure with hints.
-    fn refused(&self, status: &Status) -> Failure {
+    fn failure_from_status(&self, status: &Status) -> Failure {
         refused(&self.location, status)
     }
 
@@ -271,14 +284,18 @@ impl RunningAgent<'_> {
     /// When the agent is unreachable.
     pub async fn channel(&self) -> Result<(Channel, MetadataMap), Failure> {
         Ok(match &self.location {
-            AgentLocation::Address(address) => (at(std::slice::from_ref(address)).await?, MetadataMap::new()),
-            AgentLocation::Local => (at(&local(std::env::home_dir().as_deref())).await?, MetadataMap::new()),
+            AgentLocation::Address(address) => {
+                (plaintext_channel(std::slice::from_ref(address)).await?, MetadataMap::new())
+            }
+            AgentLocation::Local => {
+                (plaintext_channel(&local(std::env::home_dir().as_deref())).await?, MetadataMap::new())
+            }
             AgentLocation::Cluster { namespace } => {
                 let cluster = Cluster::connect(self.connection).await?;
                 let (tunnel, identity) = tunnel::open(&cluster, namespace).await?;
-                (inside(tunnel).await?, identity)
+                (tunnel_channel(tunnel).await?, identity)
             }
-            AgentLocation::Recorded(name) => return Err(needs_agent(name)),
+            AgentLocation::Bundle(name) => return Err(needs_agent(name)),
         })
     }
 
@@ -294,8 +311,8 @@ impl RunningAgent<'_> {
     ) -> Result<(), Failure> {
         let milliseconds = u64::try_from(every.as_millis()).unwrap_or(u64::MAX);
         let request = TrafficRequest { target: target.cloned(), milliseconds };
-        let question = |mut client: InspectClient<Service>| async move { client.traffic(request).await };
-        self.follow(question, Some(every), |answer| each(document(&answer.sample)?))
+        let rpc = |mut client: InspectClient<Service>| async move { client.traffic(request).await };
+        self.stream_responses(rpc, Some(every), |response| each(parse_response(&response.sample)?))
     }
 
     /// Gets the agent's configuration, redacted.
@@ -303,8 +320,9 @@ impl RunningAgent<'_> {
     /// # Errors
     /// When the agent is unreachable, times out, refuses, or is too old to send it.
     pub fn configuration(&self) -> Result<Value, Failure> {
-        let answer = self.inspect(|mut client| async move { client.configuration(ConfigurationRequest {}).await })?;
-        document(&answer.into_inner().configuration)
+        let response =
+            self.call_inspect(|mut client| async move { client.configuration(ConfigurationRequest {}).await })?;
+        parse_response(&response.into_inner().configuration)
     }
 
     /// Passes proxy log lines, or the pods to read them from, to `each` until it breaks.
@@ -316,27 +334,27 @@ impl RunningAgent<'_> {
         request: LogsRequest,
         mut each: impl FnMut(What) -> Result<ControlFlow<()>, Failure>,
     ) -> Result<(), Failure> {
-        let question = |mut client: InspectClient<Service>| async move { client.logs(request).await };
-        self.follow(question, None, |answer| answer.what.map_or(Ok(ControlFlow::Continue(())), &mut each))
+        let rpc = |mut client: InspectClient<Service>| async move { client.logs(request).await };
+        self.stream_responses(rpc, None, |response| response.what.map_or(Ok(ControlFlow::Continue(())), &mut each))
     }
 
     /// Connects and makes one call, within `--request-timeout`.
-    fn inspect<T, F, A>(&self, question: F) -> Result<T, Failure>
+    fn call_inspect<T, F, A>(&self, rpc: F) -> Result<T, Failure>
     where
         F: FnOnce(InspectClient<Service>) -> A,
         A: Future<Output = Result<T, Status>>,
     {
-        cluster::block_on(self.in_time(Duration::ZERO, async {
-            let client = InspectClient::new(self.connect().await?).max_decoding_message_size(ANSWER_LIMIT);
-            question(client).await.map_err(|status| self.refused(&status))
+        cluster::block_on(self.with_timeout(Duration::ZERO, async {
+            let client = InspectClient::new(self.connect().await?).max_decoding_message_size(MAX_RESPONSE_BYTES);
+            rpc(client).await.map_err(|status| self.failure_from_status(&status))
         }))
     }
 
     /// Passes streamed responses to `each`, until the stream ends or `each` breaks. Each response times out after
     /// `pause` plus `--request-timeout`, or never if `pause` is `None`.
-    fn follow<T, F, A>(
+    fn stream_responses<T, F, A>(
         &self,
-        question: F,
+        rpc: F,
         pause: Option<Duration>,
         mut each: impl FnMut(T) -> Result<ControlFlow<()>, Failure>,
     ) -> Result<(), Failure>
@@ -346,18 +364,18 @@ impl RunningAgent<'_> {
     {
         cluster::block_on(async {
             let begun = async {
-                let client = InspectClient::new(self.connect().await?).max_decoding_message_size(ANSWER_LIMIT);
-                question(client).await.map_err(|status| self.refused(&status))
+                let client = InspectClient::new(self.connect().await?).max_decoding_message_size(MAX_RESPONSE_BYTES);
+                rpc(client).await.map_err(|status| self.failure_from_status(&status))
             };
-            let mut answers = self.in_time(Duration::ZERO, begun).await?.into_inner();
+            let mut responses = self.with_timeout(Duration::ZERO, begun).await?.into_inner();
             loop {
-                let next = async { answers.message().await.map_err(|status| self.refused(&status)) };
+                let next = async { responses.message().await.map_err(|status| self.failure_from_status(&status)) };
                 let next = match pause {
-                    Some(pause) => self.in_time(pause, next).await?,
+                    Some(pause) => self.with_timeout(pause, next).await?,
                     None => next.await?,
                 };
-                let Some(answer) = next else { return Ok(()) };
-                if each(answer)?.is_break() {
+                let Some(response) = next else { return Ok(()) };
+                if each(response)?.is_break() {
                     return Ok(());
                 }
             }
@@ -366,7 +384,7 @@ impl RunningAgent<'_> {
 }
 
 /// Fails if the agent has traced another request. An older agent ignores the fields that it doesn't know.
-fn understood(request: &Traced, trace: Trace) -> Result<Trace, Failure> {
+fn check_traced_request(request: &Traced, trace: Trace) -> Result<Trace, Failure> {
     if trace.request == *request {
         return Ok(trace);
     }
@@ -375,20 +393,20 @@ fn understood(request: &Traced, trace: Trace) -> Result<Trace, Failure> {
 }
 
 /// Builds the API request to trace `request`.
-fn traced(request: &Traced, gateway: Option<&ObjectKey>) -> Result<TraceRequest, Failure> {
+fn trace_request(request: &Traced, gateway: Option<&ObjectKey>) -> Result<TraceRequest, Failure> {
     let request = serde_json::to_vec(request)
         .map_err(|error| Failure::new(Exit::Usage, format!("the request can't be sent: {error}")))?;
     Ok(TraceRequest { request, gateway: gateway.map(ToString::to_string).unwrap_or_default() })
 }
 
 /// The API target for one object, or for all objects of a kind if `name` is `None`.
-pub(crate) fn target(kind: Kind, namespace: &str, name: Option<&str>) -> Target {
-    let (kind, name) = typed(kind, name);
+pub(crate) fn target(kind: ExplainKind, namespace: &str, name: Option<&str>) -> Target {
+    let (kind, name) = as_typed(kind, name);
     Target { kind: kind.to_owned(), namespace: namespace.to_owned(), name: name.map(str::to_owned) }
 }
 
 /// A plaintext channel to the first of these addresses that accepts a connection.
-async fn at(addresses: &[String]) -> Result<Channel, Failure> {
+async fn plaintext_channel(addresses: &[String]) -> Result<Channel, Failure> {
     let mut silent = Vec::new();
     for address in addresses {
         let endpoint = Endpoint::from_shared(url(address)).map_err(|_| {
@@ -396,7 +414,7 @@ async fn at(addresses: &[String]) -> Result<Channel, Failure> {
         })?;
         match endpoint.connect().await {
             Ok(channel) => return Ok(channel),
-            Err(error) => silent.push(format!("{address} ({})", causes(&error))),
+            Err(error) => silent.push(format!("{address} ({})", error_chain(&error))),
         }
     }
     Err(Failure::new(Exit::Undetermined, format!("can't connect to an agent at {}", silent.join(" or ")))
@@ -407,45 +425,44 @@ async fn at(addresses: &[String]) -> Result<Channel, Failure> {
 }
 
 /// A channel over a tunnel. It can't reconnect once the tunnel closes.
-async fn inside(tunnel: tunnel::Tunnel) -> Result<Channel, Failure> {
+async fn tunnel_channel(tunnel: tunnel::Tunnel) -> Result<Channel, Failure> {
     let mut tunnel = Some(TokioIo::new(tunnel));
     let connector = tower::service_fn(move |_| {
         std::future::ready(tunnel.take().ok_or_else(|| std::io::Error::other("the tunnel to the agent is closed")))
     });
-    Endpoint::from_static("http://envoy-gateway")
-        .connect_with_connector(connector)
-        .await
-        .map_err(|error| Failure::new(Exit::Undetermined, format!("the agent doesn't respond: {}", causes(&error))))
+    Endpoint::from_static("http://envoy-gateway").connect_with_connector(connector).await.map_err(|error| {
+        Failure::new(Exit::Undetermined, format!("the agent doesn't respond: {}", error_chain(&error)))
+    })
 }
 
 /// Turns an error status from the agent into a failure with hints.
-fn refused(way: &AgentLocation, status: &Status) -> Failure {
+fn refused(location: &AgentLocation, status: &Status) -> Failure {
     let message = status.message();
     match status.code() {
         Code::InvalidArgument => Failure::new(Exit::Usage, message),
-        Code::DeadlineExceeded => Failure::new(Exit::TimedOut, format!("{way}: {message}")),
-        Code::PermissionDenied => Failure::new(Exit::Undetermined, format!("{way} denied the request: {message}"))
+        Code::DeadlineExceeded => Failure::new(Exit::TimedOut, format!("{location}: {message}")),
+        Code::PermissionDenied => Failure::new(Exit::Undetermined, format!("{location} denied the request: {message}"))
             .hint("the agent only shows objects that your RBAC permissions let you read: check with kubectl auth can-i"),
         // The API server has just accepted the same credentials.
-        Code::Unauthenticated if matches!(way, AgentLocation::Cluster { .. }) => {
-            Failure::new(Exit::Undetermined, format!("{way} can't authenticate you: {message}"))
+        Code::Unauthenticated if matches!(location, AgentLocation::Cluster { .. }) => {
+            Failure::new(Exit::Undetermined, format!("{location} can't authenticate you: {message}"))
                 .hint("the API server accepts your kubeconfig, so a proxy in front of it, such as Rancher, probably authenticates you")
                 .hint(tunnel::USE_AGENT_TOKEN)
         }
-        Code::Unknown | Code::Unavailable | Code::Cancelled if causes(status).contains("UnknownCA") => {
-            Failure::new(Exit::Undetermined, format!("{way} rejects your client certificate: the cluster's CA didn't sign it"))
+        Code::Unknown | Code::Unavailable | Code::Cancelled if error_chain(status).contains("UnknownCA") => {
+            Failure::new(Exit::Undetermined, format!("{location} rejects your client certificate: the cluster's CA didn't sign it"))
                 .hint(tunnel::USE_AGENT_TOKEN)
         }
-        Code::Unauthenticated => Failure::new(Exit::Undetermined, format!("{way} can't authenticate you: {message}"))
+        Code::Unauthenticated => Failure::new(Exit::Undetermined, format!("{location} can't authenticate you: {message}"))
             .hint("log in again, or choose another user: --context, --user"),
-        Code::Unimplemented => Failure::new(Exit::Undetermined, format!("{way} doesn't support this query"))
+        Code::Unimplemented => Failure::new(Exit::Undetermined, format!("{location} doesn't support this query"))
             .hint("the agent may be older than the plugin: check with `kubectl gateway version`"),
-        _ => Failure::new(Exit::Undetermined, format!("{way}: {message}")),
+        _ => Failure::new(Exit::Undetermined, format!("{location}: {message}")),
     }
 }
 
 /// Parses a JSON response, which must be in a known version.
-fn document<T: DeserializeOwned>(json: &[u8]) -> Result<T, Failure> {
+fn parse_response<T: DeserializeOwned>(json: &[u8]) -> Result<T, Failure> {
     serde_json::from_slice(json).map_err(|error| {
         Failure::new(Exit::Undetermined, format!("can't parse the agent's response: {error}"))
             .hint("the agent and plugin versions may differ: check with `kubectl gateway version`")

@@ -3,14 +3,14 @@
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::config::Config;
 use gateway_shared::proto::v1::Target;
-use gateway_shared::reports::extension_kind::meant;
-use gateway_shared::reports::facts::Facts;
+use gateway_shared::reports::extension_kind::parse_type_and_name;
+use gateway_shared::reports::facts::ExplainContext;
 use gateway_shared::reports::filter::{Filter, LabelTerm};
-use gateway_shared::reports::graph::{self, Graph, Readable, Selection};
-use gateway_shared::reports::question::Question;
+use gateway_shared::reports::graph::{self, Graph, ReadableObjects, Selection};
+use gateway_shared::reports::question::ExplainQuery;
 use gateway_shared::trace::report::Trace;
 use gateway_shared::trace::request::Request;
-use gateway_shared::trace::{self, Unclear};
+use gateway_shared::trace::{self, AmbiguousGateway};
 
 use crate::exit::{Exit, Failure};
 
@@ -25,26 +25,32 @@ pub(crate) fn filter(
     selector: &str,
     config: &Config,
 ) -> Result<Filter, Failure> {
-    let objects = targets.iter().map(|target| meant(&target.kind, target.name.as_deref())).collect();
+    let objects = targets.iter().map(|target| parse_type_and_name(&target.kind, target.name.as_deref())).collect();
     let labels = LabelTerm::parse_all(selector).map_err(usage)?;
-    Filter { objects, namespace: namespace.cloned(), labels }.among(&config.extension_kinds()).map_err(usage)
+    Filter { objects, namespace: namespace.cloned(), labels }
+        .resolve_extension_kinds(&config.extension_kinds())
+        .map_err(usage)
 }
 
 /// `questions`, with their types resolved among those of the extension servers in `config`.
-pub(crate) fn questions(questions: &[Question], config: &Config) -> Result<Vec<Question>, Failure> {
+pub(crate) fn questions(questions: &[ExplainQuery], config: &Config) -> Result<Vec<ExplainQuery>, Failure> {
     let kinds = config.extension_kinds();
-    questions.iter().map(|question| question.clone().among(&kinds).map_err(usage)).collect()
+    questions.iter().map(|question| question.clone().resolve_extension_kind(&kinds).map_err(usage)).collect()
 }
 
 /// The graph of the objects that match `filter`, with at most `limit` nodes in a tier unless that is 0.
-pub(crate) fn graph(facts: &Facts<'_>, filter: &Filter, limit: u32) -> Graph {
+pub(crate) fn graph(context: &ExplainContext<'_>, filter: &Filter, limit: u32) -> Graph {
     let limit = usize::try_from(limit).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX);
-    graph::graph(facts, &Selection::new(facts, filter, Readable::Everything), limit)
+    graph::graph(context, &Selection::new(context, filter, ReadableObjects::Everything), limit)
 }
 
 /// Traces `request`.
-pub(crate) fn trace(facts: &Facts<'_>, request: &Request, gateway: Option<&ObjectKey>) -> Result<Trace, Failure> {
-    trace::trace(facts, request, gateway).map_err(|Unclear(gateways)| {
+pub(crate) fn trace(
+    context: &ExplainContext<'_>,
+    request: &Request,
+    gateway: Option<&ObjectKey>,
+) -> Result<Trace, Failure> {
+    trace::trace(context, request, gateway).map_err(|AmbiguousGateway(gateways)| {
         let names: Vec<String> = gateways.iter().map(ToString::to_string).collect();
         usage(format!("the request matches several Gateways: {}", names.join(", ")))
             .hint("choose one: --gateway NAMESPACE/NAME")

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use gateway_shared::install::API_PORT;
 use gateway_shared::names::{HOST_API_SOCKET, HOST_STATE};
 
-use crate::args::source::{Agent, LOCAL_AGENT};
+use crate::args::source::{AgentFlags, LOCAL_AGENT};
 
 /// How an agent is reached.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,7 +20,7 @@ pub enum AgentLocation {
         namespace: String,
     },
     /// No agent: its responses are read from the archive with this name.
-    Recorded(String),
+    Bundle(String),
 }
 
 impl std::fmt::Display for AgentLocation {
@@ -29,14 +29,14 @@ impl std::fmt::Display for AgentLocation {
             Self::Address(address) => write!(f, "the agent at {address}"),
             Self::Local => f.write_str("the local agent"),
             Self::Cluster { namespace } => write!(f, "the agent in namespace {namespace}"),
-            Self::Recorded(name) => f.write_str(name),
+            Self::Bundle(name) => f.write_str(name),
         }
     }
 }
 
 /// Selects the agent: the one at the given address, else the cluster's, else the one on this host.
-pub(super) fn way(asked: &Agent, cluster_is_configured: bool) -> AgentLocation {
-    let Agent { agent, from: _, control_plane_namespace, connection: _ } = asked;
+pub(super) fn locate(flags: &AgentFlags, cluster_is_configured: bool) -> AgentLocation {
+    let AgentFlags { agent, from: _, control_plane_namespace, connection: _ } = flags;
     match agent {
         Some(address) if address == LOCAL_AGENT => AgentLocation::Local,
         Some(address) => AgentLocation::Address(address.clone()),
@@ -56,7 +56,7 @@ fn local_socket(home: &Path) -> PathBuf {
 }
 
 /// Whether the current user's agent listens on its socket on this host.
-pub(crate) fn runs_here() -> bool {
+pub(crate) fn local_agent_is_running() -> bool {
     std::env::home_dir().is_some_and(|home| is_listening(&local_socket(&home)))
 }
 
@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_is_a_port_or_a_socket() {
+    fn agent_address_becomes_http_or_unix_url() {
         let urls = ["10.0.0.1:1", "http://h:1", "/run/api.sock", "./api.sock", "unix:api.sock"].map(url);
         assert_eq!(urls, ["http://10.0.0.1:1", "http://h:1", "unix:/run/api.sock", "unix:./api.sock", "unix:api.sock"]);
         let local = local(Some(Path::new("/home/me")));
@@ -93,22 +93,22 @@ mod tests {
     }
 
     #[test]
-    fn an_address_wins_over_the_cluster_and_the_cluster_over_this_host() {
-        let asked = |agent: Option<&str>| Agent {
+    fn agent_flag_takes_precedence_over_cluster_and_cluster_over_local() {
+        let asked = |agent: Option<&str>| AgentFlags {
             agent: agent.map(str::to_owned),
             control_plane_namespace: "eg".to_owned(),
-            ..Agent::default()
+            ..AgentFlags::default()
         };
         let there = AgentLocation::Address("10.0.0.1:1".to_owned());
-        assert_eq!(way(&asked(Some("10.0.0.1:1")), true), there);
-        assert_eq!(way(&asked(None), true), AgentLocation::Cluster { namespace: "eg".to_owned() });
-        assert_eq!(way(&asked(None), false), AgentLocation::Local);
-        assert_eq!(way(&asked(Some("local")), true), AgentLocation::Local);
+        assert_eq!(locate(&asked(Some("10.0.0.1:1")), true), there);
+        assert_eq!(locate(&asked(None), true), AgentLocation::Cluster { namespace: "eg".to_owned() });
+        assert_eq!(locate(&asked(None), false), AgentLocation::Local);
+        assert_eq!(locate(&asked(Some("local")), true), AgentLocation::Local);
     }
 
     #[cfg(unix)]
     #[test]
-    fn the_socket_of_a_stopped_agent_is_no_agent() {
+    fn stale_socket_file_does_not_count_as_listening() {
         let folder = tempfile::tempdir().unwrap();
         let socket = folder.path().join("api.sock");
         assert!(!is_listening(&socket));

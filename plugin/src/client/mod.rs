@@ -13,73 +13,77 @@ use gateway_shared::reports::words::list;
 
 pub use self::agent::RunningAgent;
 pub(crate) use self::agent::{Freshness, target};
-use self::direct::Direct;
-use self::direct::absence::{Absence, uninstalled};
+use self::direct::DirectClient;
+use self::direct::absence::{AgentAbsence, check_agent_installed};
 pub use self::location::AgentLocation;
-pub(crate) use self::location::runs_here;
+pub(crate) use self::location::local_agent_is_running;
 pub use self::queries::Queries;
-use crate::args::source::{Agent, Files};
-use crate::bundle::recorded::Recorded;
+use crate::args::source::{AgentFlags, FileFlags};
+use crate::bundle::recorded::SupportBundle;
 use crate::cluster::{self, Cluster};
 use crate::exit::{Exit, Failure};
 use crate::render::printer::Printer;
 
 /// The source that the flags select. It dereferences to its [`Queries`].
 #[derive(Debug)]
-pub struct Live<'a> {
-    way: AgentLocation,
+pub struct QueryClient<'a> {
+    location: AgentLocation,
     namespace: String,
-    source: Source<'a>,
+    source: QuerySource<'a>,
 }
 
 #[derive(Debug)]
-enum Source<'a> {
+enum QuerySource<'a> {
     Agent(RunningAgent<'a>),
-    Bundle(Box<Recorded>),
-    Cluster(Box<Direct<'a>>),
+    Bundle(Box<SupportBundle>),
+    Cluster(Box<DirectClient<'a>>),
 }
 
-impl<'a> Deref for Live<'a> {
+impl<'a> Deref for QueryClient<'a> {
     type Target = dyn Queries + 'a;
 
     fn deref(&self) -> &Self::Target {
         match &self.source {
-            Source::Agent(agent) => agent,
-            Source::Bundle(bundle) => &**bundle,
-            Source::Cluster(direct) => &**direct,
+            QuerySource::Agent(agent) => agent,
+            QuerySource::Bundle(bundle) => &**bundle,
+            QuerySource::Cluster(direct) => &**direct,
         }
     }
 }
 
-impl<'a> Live<'a> {
+impl<'a> QueryClient<'a> {
     /// A client for the agent or bundle that the flags select.
     ///
     /// # Errors
     /// When the bundle can't be read, or the agent is in a cluster and the kubeconfig can't be used.
-    pub fn new(asked: &'a Agent) -> Result<Self, Failure> {
-        if let Some(path) = &asked.from {
-            let bundle = Box::new(Recorded::open(path)?);
-            let way = AgentLocation::Recorded(path.display().to_string());
-            return Ok(Self { way, namespace: bundle.about.namespace.clone(), source: Source::Bundle(bundle) });
+    pub fn new(flags: &'a AgentFlags) -> Result<Self, Failure> {
+        if let Some(path) = &flags.from {
+            let bundle = Box::new(SupportBundle::open(path)?);
+            let location = AgentLocation::Bundle(path.display().to_string());
+            return Ok(Self {
+                location,
+                namespace: bundle.metadata.namespace.clone(),
+                source: QuerySource::Bundle(bundle),
+            });
         }
-        let way = location::way(asked, cluster::is_configured(&asked.connection));
-        let namespace = match &way {
-            AgentLocation::Address(_) | AgentLocation::Local | AgentLocation::Recorded(_) => "default".to_owned(),
+        let location = location::locate(flags, cluster::is_configured(&flags.connection));
+        let namespace = match &location {
+            AgentLocation::Address(_) | AgentLocation::Local | AgentLocation::Bundle(_) => "default".to_owned(),
             AgentLocation::Cluster { namespace: _ } => {
-                cluster::block_on(async { Ok(Cluster::connect(&asked.connection).await?.namespace) })?
+                cluster::block_on(async { Ok(Cluster::connect(&flags.connection).await?.namespace) })?
             }
         };
-        let source = Source::Agent(RunningAgent { location: way.clone(), connection: &asked.connection });
-        Ok(Self { way, namespace, source })
+        let source = QuerySource::Agent(RunningAgent { location: location.clone(), connection: &flags.connection });
+        Ok(Self { location, namespace, source })
     }
 
     /// A client for the selected agent, or `None` if `files` are given instead.
     ///
     /// # Errors
-    /// As with [`Live::new`], and when both files and a bundle are given.
-    pub fn unless(files: &Files, asked: &'a Agent) -> Result<Option<Self>, Failure> {
-        match (files.is_empty(), &asked.from) {
-            (true, _) => Self::new(asked).map(Some),
+    /// As with [`QueryClient::new`], and when both files and a bundle are given.
+    pub fn unless_files(files: &FileFlags, flags: &'a AgentFlags) -> Result<Option<Self>, Failure> {
+        match (files.is_empty(), &flags.from) {
+            (true, _) => Self::new(flags).map(Some),
             (false, None) => Ok(None),
             (false, Some(_)) => Err(Failure::new(Exit::Usage, "-f and --from can't be used together")),
         }
@@ -92,21 +96,25 @@ impl<'a> Live<'a> {
     /// When the API server is unreachable or doesn't accept the user.
     pub fn or_cluster(
         self,
-        asked: &'a Agent,
+        flags: &'a AgentFlags,
         namespace: Option<&str>,
         printer: &mut Printer<'_>,
     ) -> Result<Self, Failure> {
-        let (AgentLocation::Cluster { namespace: control_plane }, Source::Agent(agent)) = (&self.way, &self.source)
+        let (AgentLocation::Cluster { namespace: control_plane }, QuerySource::Agent(agent)) =
+            (&self.location, &self.source)
         else {
             return Ok(self);
         };
-        let absence =
-            cluster::block_on(async { uninstalled(&Cluster::connect(&asked.connection).await?, control_plane).await })?;
-        let Some(absence) = absence.or_else(|| Some(Absence { failure: agent.silence()?, is_installed: true })) else {
+        let absence = cluster::block_on(async {
+            check_agent_installed(&Cluster::connect(&flags.connection).await?, control_plane).await
+        })?;
+        let Some(absence) =
+            absence.or_else(|| Some(AgentAbsence { failure: agent.unreachable_reason()?, is_installed: true }))
+        else {
             return Ok(self);
         };
         match &absence.failure {
-            Failure::Told { message, hints, .. } if absence.is_installed => {
+            Failure::Message { message, hints, .. } if absence.is_installed => {
                 printer.warning(message);
                 hints.iter().for_each(|hint| printer.note(&format!("  {hint}")));
             }
@@ -114,25 +122,25 @@ impl<'a> Live<'a> {
         }
         printer.note("source: the cluster's objects, read with your permissions and translated locally");
         let namespaces = namespace.into_iter().chain([self.namespace()]).map(str::to_owned).collect();
-        Ok(Self { source: Source::Cluster(Box::new(Direct::new(asked, absence, namespaces))), ..self })
+        Ok(Self { source: QuerySource::Cluster(Box::new(DirectClient::new(flags, absence, namespaces))), ..self })
     }
 
-    /// Like [`Live::unless`], followed by [`Live::or_cluster`].
+    /// Like [`QueryClient::unless_files`], followed by [`QueryClient::or_cluster`].
     ///
     /// # Errors
     /// As with those.
-    pub fn or_cluster_unless(
-        files: &Files,
-        asked: &'a Agent,
+    pub fn or_cluster_unless_files(
+        files: &FileFlags,
+        flags: &'a AgentFlags,
         namespace: Option<&str>,
         printer: &mut Printer<'_>,
     ) -> Result<Option<Self>, Failure> {
-        Self::unless(files, asked)?.map(|live| live.or_cluster(asked, namespace, printer)).transpose()
+        Self::unless_files(files, flags)?.map(|client| client.or_cluster(flags, namespace, printer)).transpose()
     }
 
     /// How it is reached.
-    pub const fn way(&self) -> &AgentLocation {
-        &self.way
+    pub const fn location(&self) -> &AgentLocation {
+        &self.location
     }
 
     /// The default namespace: that of the kubeconfig context.
@@ -146,42 +154,42 @@ impl<'a> Live<'a> {
     /// When the source is a bundle, or no agent answers.
     pub fn agent(&self) -> Result<&RunningAgent<'a>, Failure> {
         match &self.source {
-            Source::Agent(agent) => Ok(agent),
-            Source::Bundle(_) => Err(queries::needs_agent(&self.way)),
-            Source::Cluster(direct) => Err(direct.needs_agent()),
+            QuerySource::Agent(agent) => Ok(agent),
+            QuerySource::Bundle(_) => Err(queries::needs_agent(&self.location)),
+            QuerySource::Cluster(direct) => Err(direct.needs_agent()),
         }
     }
 
     /// The bundle, if that is the source.
-    pub(crate) fn recorded(&self) -> Option<&Recorded> {
+    pub(crate) fn bundle(&self) -> Option<&SupportBundle> {
         match &self.source {
-            Source::Agent(_) | Source::Cluster(_) => None,
-            Source::Bundle(bundle) => Some(bundle),
+            QuerySource::Agent(_) | QuerySource::Cluster(_) => None,
+            QuerySource::Bundle(bundle) => Some(bundle),
         }
     }
 
     /// The cluster, if its objects are the source.
-    pub(crate) fn direct(&self) -> Option<&Direct<'a>> {
+    pub(crate) fn direct(&self) -> Option<&DirectClient<'a>> {
         match &self.source {
-            Source::Agent(_) | Source::Bundle(_) => None,
-            Source::Cluster(direct) => Some(direct),
+            QuerySource::Agent(_) | QuerySource::Bundle(_) => None,
+            QuerySource::Cluster(direct) => Some(direct),
         }
     }
 
     /// Makes the next query see the current state.
     pub(crate) fn refresh(&self) {
-        self.direct().into_iter().for_each(Direct::forget);
+        self.direct().into_iter().for_each(DirectClient::clear_cache);
     }
 }
 
 /// Says on stderr what an answer without an agent lacks, and returns the lowest exit code that this allows.
-pub(crate) fn tell_gaps(source: Option<&report::Source>, printer: &mut Printer<'_>) -> Exit {
-    let Some(report::Source { kind: _, why: _, unread, unknown }) = source else { return Exit::Fine };
+pub(crate) fn report_gaps(source: Option<&report::ReportSource>, printer: &mut Printer<'_>) -> Exit {
+    let Some(report::ReportSource { kind: _, why: _, unread, unknown }) = source else { return Exit::Success };
     if !unread.is_empty() {
         printer.note(&format!("not read: {} (-o json lists all)", list(unread.iter().map(|it| &it.what), "and")));
     }
     if unknown.is_empty() {
-        return Exit::Fine;
+        return Exit::Success;
     }
     printer.note(&format!("undetermined: {}", list(unknown, "and")));
     Exit::Undetermined

@@ -6,7 +6,7 @@ use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::inspect::levels::LogLevelList;
 use gateway_shared::inspect::resources::ResourceList;
-use gateway_shared::inspect::traffic::Silent;
+use gateway_shared::inspect::traffic::UnresponsiveProxy;
 use gateway_shared::preview::report::Preview;
 use gateway_shared::proto::v1::{
     BootstrapRequest, GraphRequest, LogLevelsRequest, ProxiesRequest, RepresentationRequest, ResourcesRequest,
@@ -14,7 +14,7 @@ use gateway_shared::proto::v1::{
 };
 use gateway_shared::reports::graph::Graph;
 use gateway_shared::reports::proxies::ProxyList;
-use gateway_shared::reports::question::Question;
+use gateway_shared::reports::question::ExplainQuery;
 use gateway_shared::reports::report::Report;
 use gateway_shared::reports::status::StatusList;
 use gateway_shared::trace::report::Trace;
@@ -27,14 +27,14 @@ use crate::exit::{Exit, Failure};
 /// version, or when the bundle is damaged or lacks the data.
 pub trait Queries {
     /// Explains objects.
-    fn explain(&self, questions: &[Question]) -> Result<Vec<Report>, Failure>;
+    fn explain(&self, questions: &[ExplainQuery]) -> Result<Vec<Report>, Failure>;
 
     /// Gets the status rows for `request`.
     fn status(&self, request: StatusRequest) -> Result<StatusList, Failure>;
 
     /// Gets the status rows. If slow proxies delay the response, `meanwhile` first receives the rows without their
     /// data.
-    fn status_and(
+    fn status_with_partial(
         &self,
         request: StatusRequest,
         _meanwhile: &mut dyn FnMut(StatusList),
@@ -61,7 +61,10 @@ pub trait Queries {
     fn resources(&self, request: ResourcesRequest) -> Result<ResourceList, Failure>;
 
     /// Gets the bootstraps by proxy, and the proxies that didn't respond.
-    fn bootstraps(&self, request: BootstrapRequest) -> Result<(BTreeMap<String, Value>, Vec<Silent>), Failure>;
+    fn bootstraps(
+        &self,
+        request: BootstrapRequest,
+    ) -> Result<(BTreeMap<String, Value>, Vec<UnresponsiveProxy>), Failure>;
 
     /// Gets the IR of a Gateway's fleet, or of all fleets.
     fn representation(&self, request: RepresentationRequest) -> Result<Value, Failure>;

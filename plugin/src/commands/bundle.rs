@@ -19,33 +19,35 @@ use gateway_shared::proto::v1::{
 use gateway_shared::redaction::REDACTED;
 use gateway_shared::redaction::objects::referenced;
 use gateway_shared::reports::extension_kind::EXTENSION;
-use gateway_shared::reports::question::Question;
-use gateway_shared::reports::report::{API_VERSION, Missing, Recording};
+use gateway_shared::reports::question::ExplainQuery;
+use gateway_shared::reports::report::{API_VERSION, Recording, UnreadItem};
 use gateway_shared::reports::status::StatusList;
 use k8s_openapi::api::core::v1::{Event, Pod};
 use kube::api::{Api, LogParams};
 use serde_json::{Value, json};
 
-use super::inspect::logs::{self, Logged};
+use super::inspect::logs::{self, LogEvent};
 use crate::args::bundle::Bundle;
-use crate::args::connection::Connection;
-use crate::bundle::archive::{self, Texts};
-use crate::bundle::contents::{Contents, Redacted, written};
-use crate::bundle::{ABOUT, BOOTSTRAPS, GRAPH, HELD, LEVELS, PROXIES, REPORTS, SERVED, STATUS, TRAFFIC, VERSION};
-use crate::client::{AgentLocation, Live, RunningAgent};
+use crate::args::connection::ConnectionFlags;
+use crate::bundle::archive::{self, BundleFiles};
+use crate::bundle::contents::{BundleContents, RedactedBundle, pretty_json};
+use crate::bundle::{
+    BOOTSTRAPS, GRAPH, LEVELS, LOADED_RESOURCES, METADATA, PROXIES, REPORTS, SERVED_RESOURCES, STATUS, TRAFFIC, VERSION,
+};
+use crate::client::{AgentLocation, QueryClient, RunningAgent};
 use crate::cluster::{self, Cluster};
-use crate::exit::{Exit, Failure, Outcome};
+use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
 use crate::installation::live;
-use crate::offline::{self, Read};
+use crate::offline::{self, ParsedInput};
 use crate::render::printer::Printer;
-use crate::stored::{self, Stored, Wanted};
+use crate::stored::{self, ClusterObjects, ReadScope};
 
 /// How long traffic is sampled. Envoy merges its latency histograms every five seconds.
-const COUNTED: Duration = Duration::from_secs(6);
+const TRAFFIC_SAMPLE_PERIOD: Duration = Duration::from_secs(6);
 
 /// How many objects are explained per request.
-const AT_ONCE: usize = 100;
+const EXPLAIN_BATCH_SIZE: usize = 100;
 
 /// How many lines of each log are kept.
 const LOG_LINES: i64 = 5_000;
@@ -54,8 +56,8 @@ const LOG_LINES: i64 = 5_000;
 ///
 /// # Errors
 /// When nothing could be read at all, or the file can't be written.
-pub fn run(asked: &Bundle, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
-    let Bundle { output, with_proxies, files, agent } = asked;
+pub fn run(args: &Bundle, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
+    let Bundle { output, with_proxies, files, agent } = args;
     if agent.from.is_some() {
         return Err(Failure::new(Exit::Usage, "`bundle` creates a support bundle and can't read one: remove --from"));
     }
@@ -64,49 +66,52 @@ pub fn run(asked: &Bundle, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
             .hint("choose another file: -o FILE"));
     }
     let at = offline::now().ok_or_else(|| Failure::new(Exit::Undetermined, "can't read the system clock"))?;
-    let live = Live::new(agent)?;
-    let live = if files.is_empty() { live.or_cluster(agent, None, printer)? } else { live };
-    let mut made = Contents::default();
-    if live.direct().is_none() {
+    let client = QueryClient::new(agent)?;
+    let client = if files.is_empty() { client.or_cluster(agent, None, printer)? } else { client };
+    let mut contents = BundleContents::default();
+    if client.direct().is_none() {
         printer.note("querying the agent");
     }
-    of_agent(&live, &mut made);
-    if *with_proxies && live.direct().is_some() {
-        made.misses("the proxies' logs and bootstraps", "they need a running agent");
+    collect_from_agent(&client, &mut contents);
+    if *with_proxies && client.direct().is_some() {
+        contents.record_missing("the proxies' logs and bootstraps", "they need a running agent");
     } else if *with_proxies {
         printer.note("reading the proxies' logs and bootstraps");
-        of_proxies(&live, &agent.connection, &mut made);
+        collect_from_proxies(&client, &agent.connection, &mut contents);
     }
     let mut namespace = agent.control_plane_namespace.clone();
-    match live.way() {
+    match client.location() {
         AgentLocation::Cluster { namespace } if files.is_empty() => {
             printer.note("reading the cluster's objects");
             cluster::block_on(async {
-                of_cluster(&Cluster::connect(&agent.connection).await?, namespace, &mut made).await;
+                collect_from_cluster(&Cluster::connect(&agent.connection).await?, namespace, &mut contents).await;
                 Ok(())
             })?;
         }
         _ => {
-            if made.documents.contains_key(VERSION) {
-                let configuration = live.agent().and_then(RunningAgent::configuration);
-                made.configuration =
-                    configuration.map_err(|why| made.misses("the agent's configuration", why.to_string())).ok();
+            if contents.documents.contains_key(VERSION) {
+                let configuration = client.agent().and_then(RunningAgent::configuration);
+                contents.configuration = configuration
+                    .map_err(|why| contents.record_missing("the agent's configuration", why.to_string()))
+                    .ok();
             }
             let read = (!files.is_empty()).then(|| offline::read(files, reader, printer)).transpose()?;
             let of_files = read.as_ref().map(|read| &read.configuration);
-            made.configuration =
-                made.configuration.take().or_else(|| of_files.map(|it| it.settings.with_extras(&it.file)));
-            let stated = made.configuration.as_ref().and_then(|it| it.get("x-namespace")?.as_str());
+            contents.configuration =
+                contents.configuration.take().or_else(|| of_files.map(|it| it.settings.with_extras(&it.file)));
+            let stated = contents.configuration.as_ref().and_then(|it| it.get("x-namespace")?.as_str());
             if let Some(stated) = stated.filter(|stated| *stated != DEFAULT_CONTROLLER_NAMESPACE) {
                 stated.clone_into(&mut namespace);
             }
             match read {
-                Some(read) => from_files(read, &namespace, &mut made),
-                None => made.misses("objects", "a standalone agent reads them from files; pass those with -f"),
+                Some(read) => collect_from_files(read, &namespace, &mut contents),
+                None => {
+                    contents.record_missing("objects", "a standalone agent reads them from files; pass those with -f")
+                }
             }
         }
     }
-    let Redacted { mut texts, missing, altered } = made.redacted(&namespace, at);
+    let RedactedBundle { mut texts, missing, altered } = contents.redacted(&namespace, at);
     if texts.is_empty() {
         let failure = Failure::new(Exit::Undetermined, "no data could be collected, so no bundle was written");
         return Err(missing.iter().fold(failure, |failure, it| failure.hint(format!("{}: {}", it.what, it.why))));
@@ -114,7 +119,7 @@ pub fn run(asked: &Bundle, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
     let path = output
         .clone()
         .unwrap_or_else(|| PathBuf::from(format!("gateway-bundle-{}.tar.gz", at.to_string().replace(':', "-"))));
-    missing.iter().for_each(|Missing { what, why }| printer.warning(&format!("not in the bundle: {what}: {why}")));
+    missing.iter().for_each(|UnreadItem { what, why }| printer.warning(&format!("not in the bundle: {what}: {why}")));
     for object in &altered {
         printer.warning(&format!(
             "redaction changes the status of {object}; only `status` and `explain` are exact for it"
@@ -125,13 +130,13 @@ pub fn run(asked: &Bundle, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
         kind: "Recording".to_owned(),
         at,
         program: env!("CARGO_PKG_VERSION").to_owned(),
-        namespace: live.namespace().to_owned(),
+        namespace: client.namespace().to_owned(),
         control_plane_namespace: namespace,
         files: texts.keys().cloned().collect(),
         missing,
         altered,
     };
-    texts.insert(ABOUT.to_owned(), written(&about));
+    texts.insert(METADATA.to_owned(), pretty_json(&about));
     archive::write(&path, &texts, u64::try_from(at.unix_seconds()).unwrap_or_default())?;
     printer.data(&format!("{}\n", path.display()))?;
     printer.note(
@@ -139,25 +144,27 @@ pub fn run(asked: &Bundle, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
          before you share it.",
     );
     printer.note(&format!("Query the bundle: kubectl gateway status -A --from {}", path.display()));
-    Ok(Exit::Fine)
+    Ok(Exit::Success)
 }
 
 /// Records the objects in files, without the Secrets and ConfigMaps that nothing refers to.
-fn from_files(read: Read, namespace: &str, made: &mut Contents) {
+fn collect_from_files(read: ParsedInput, namespace: &str, contents: &mut BundleContents) {
     let mut found: Vec<AnyObject> = read.objects.found.into_iter().map(|found| found.object).collect();
     let manifest = |object: &AnyObject| Some((object.row(), object.manifest().ok()?));
-    made.objects = found.iter().filter(|it| !it.row().has(Capability::ReadByReference)).filter_map(manifest).collect();
+    contents.objects =
+        found.iter().filter(|it| !it.row().has(Capability::ReadByReference)).filter_map(manifest).collect();
     for kind in ObjectKind::with(Capability::ReadByReference) {
-        let wanted = wanted(kind, namespace, made);
+        let wanted = referenced_keys(kind, namespace, contents);
         found.retain(|object| object.row() != kind || wanted.contains(&object.key()));
-        made.objects.extend(found.iter().filter(|object| object.row() == kind).filter_map(manifest));
+        contents.objects.extend(found.iter().filter(|object| object.row() == kind).filter_map(manifest));
     }
-    made.from_files = Some(found.into_iter().collect());
+    contents.from_files = Some(found.into_iter().collect());
 }
 
 /// The Secrets or ConfigMaps that belong in the bundle of a control plane in `namespace`.
-fn wanted(kind: ObjectKind, namespace: &str, made: &Contents) -> BTreeSet<ObjectKey> {
-    let mut keys = referenced(kind, &made.objects, made.configuration.as_ref().unwrap_or(&Value::Null), namespace);
+fn referenced_keys(kind: ObjectKind, namespace: &str, contents: &BundleContents) -> BTreeSet<ObjectKey> {
+    let mut keys =
+        referenced(kind, &contents.objects, contents.configuration.as_ref().unwrap_or(&Value::Null), namespace);
     if kind == ObjectKind::Secret {
         keys.extend(SECRETS.iter().map(|name| ObjectKey::new(namespace, name)));
     }
@@ -166,73 +173,75 @@ fn wanted(kind: ObjectKind, namespace: &str, made: &Contents) -> BTreeSet<Object
 
 /// Records the agent's responses, such as its version, the status and report of every object, and the proxies. Without
 /// an agent, it records the statuses, reports and graph from the cluster's objects.
-fn of_agent(live: &Live<'_>, made: &mut Contents) {
-    match live.version() {
+fn collect_from_agent(client: &QueryClient<'_>, contents: &mut BundleContents) {
+    match client.version() {
         Ok(VersionResponse { version, api_version }) => {
-            made.document(VERSION, Ok(&json!({"version": version, "apiVersion": api_version})));
+            contents.add_document(VERSION, Ok(&json!({"version": version, "apiVersion": api_version})));
         }
-        Err(failure) => made.misses("data from the agent", failure.to_string()),
+        Err(failure) => contents.record_missing("data from the agent", failure.to_string()),
     }
     // If even the version request fails, the others would too.
-    if !made.documents.contains_key(VERSION) && live.direct().is_none() {
+    if !contents.documents.contains_key(VERSION) && client.direct().is_none() {
         return;
     }
-    let status = live.status(StatusRequest::default());
+    let status = client.status(StatusRequest::default());
     if let Ok(StatusList { items, hidden, .. }) = &status {
-        hidden.iter().for_each(|what| made.misses(what.clone(), "you may not read them"));
-        let questions = super::explain::about_each(items, true).into_iter();
+        hidden.iter().for_each(|what| contents.record_missing(what.clone(), "you may not read them"));
+        let questions = super::explain::questions_for_rows(items, true).into_iter();
         // One unknown type fails the whole request, so extension resources are requested one by one.
-        let (others, ours): (Vec<Question>, Vec<_>) = questions.partition(|question| question.kind == EXTENSION);
+        let (others, ours): (Vec<ExplainQuery>, Vec<_>) = questions.partition(|question| question.kind == EXTENSION);
         let mut reports = Vec::new();
-        for some in ours.chunks(AT_ONCE).chain(others.chunks(1)) {
-            match live.explain(some) {
+        for some in ours.chunks(EXPLAIN_BATCH_SIZE).chain(others.chunks(1)) {
+            match client.explain(some) {
                 Ok(more) => reports.extend(more),
-                Err(failure) => made.misses(format!("explanations of {} objects", some.len()), failure.to_string()),
+                Err(failure) => {
+                    contents.record_missing(format!("explanations of {} objects", some.len()), failure.to_string())
+                }
             }
         }
-        made.document(REPORTS, Ok(&reports));
+        contents.add_document(REPORTS, Ok(&reports));
     }
-    made.document(STATUS, status.as_ref().map_err(again));
-    let graph = live.graph(GraphRequest::default());
-    made.document(GRAPH, graph.as_ref().map_err(again));
-    if live.direct().is_some() {
+    contents.add_document(STATUS, status.as_ref().map_err(copy_failure));
+    let graph = client.graph(GraphRequest::default());
+    contents.add_document(GRAPH, graph.as_ref().map_err(copy_failure));
+    if client.direct().is_some() {
         return;
     }
-    let proxies = live.proxies(ProxiesRequest::default());
-    made.document(PROXIES, proxies.as_ref().map_err(again));
-    for (file, held) in [(SERVED, false), (HELD, true)] {
-        let list = live.resources(ResourcesRequest { held, ..ResourcesRequest::default() }).map(without_values);
-        made.document(file, list.as_ref().map_err(again));
+    let proxies = client.proxies(ProxiesRequest::default());
+    contents.add_document(PROXIES, proxies.as_ref().map_err(copy_failure));
+    for (file, held) in [(SERVED_RESOURCES, false), (LOADED_RESOURCES, true)] {
+        let list = client.resources(ResourcesRequest { held, ..ResourcesRequest::default() }).map(without_values);
+        contents.add_document(file, list.as_ref().map_err(copy_failure));
     }
-    let levels = live.log_levels(LogLevelsRequest::default());
-    made.document(LEVELS, levels.as_ref().map_err(again));
-    let traffic = counted(live);
-    made.document(TRAFFIC, traffic.as_ref().map_err(again));
+    let levels = client.log_levels(LogLevelsRequest::default());
+    contents.add_document(LEVELS, levels.as_ref().map_err(copy_failure));
+    let traffic = sample_traffic(client);
+    contents.add_document(TRAFFIC, traffic.as_ref().map_err(copy_failure));
 }
 
 /// Records the bootstraps and logs of the proxies.
-fn of_proxies(live: &Live<'_>, connection: &Connection, made: &mut Contents) {
-    let bootstraps = live.bootstraps(BootstrapRequest::default()).map(|(told, silent)| {
-        silent.into_iter().for_each(|it| made.misses(format!("the bootstrap of {}", it.proxy), it.why));
-        told
+fn collect_from_proxies(client: &QueryClient<'_>, connection: &ConnectionFlags, contents: &mut BundleContents) {
+    let bootstraps = client.bootstraps(BootstrapRequest::default()).map(|(by_proxy, silent)| {
+        silent.into_iter().for_each(|it| contents.record_missing(format!("the bootstrap of {}", it.proxy), it.why));
+        by_proxy
     });
-    made.bootstraps = bootstraps.map_err(|failure| made.misses(BOOTSTRAPS, failure.to_string())).ok();
-    let mut logs: Texts = Texts::new();
+    contents.bootstraps = bootstraps.map_err(|failure| contents.record_missing(BOOTSTRAPS, failure.to_string())).ok();
+    let mut logs: BundleFiles = BundleFiles::new();
     let request = LogsRequest { target: None, tail: LOG_LINES.unsigned_abs(), follow: false };
-    let read = logs::read(live, connection, request, None, |logged| {
+    let read = logs::read(client, connection, request, None, |logged| {
         match logged {
-            Logged::Lines(LogLines { proxy, lines }) => {
+            LogEvent::Lines(LogLines { proxy, lines }) => {
                 logs.entry(proxy).or_default().extend(lines.into_iter().map(|line| line + "\n"))
             }
-            Logged::Unread(why) => made.misses("a proxy's log", why),
-            Logged::Sources(_) => {}
+            LogEvent::Unread(why) => contents.record_missing("a proxy's log", why),
+            LogEvent::Sources(_) => {}
         }
         Ok(())
     });
     if let Err(failure) = read {
-        made.misses("the proxies' logs", failure.to_string());
+        contents.record_missing("the proxies' logs", failure.to_string());
     }
-    made.proxy_logs = logs;
+    contents.proxy_logs = logs;
 }
 
 /// Redacts the values of fields that differ, since some hold credentials.
@@ -248,10 +257,10 @@ fn without_values(mut list: ResourceList) -> ResourceList {
 }
 
 /// Samples the current traffic.
-fn counted(live: &Live<'_>) -> Result<Traffic, Failure> {
+fn sample_traffic(client: &QueryClient<'_>) -> Result<Traffic, Failure> {
     let mut first: Option<Sample> = None;
     let mut traffic = None;
-    live.agent()?.traffic(None, COUNTED, |sample| match &first {
+    client.agent()?.traffic(None, TRAFFIC_SAMPLE_PERIOD, |sample| match &first {
         Some(first) => {
             traffic = Some(Traffic::between(first, &sample));
             Ok(ControlFlow::Break(()))
@@ -267,55 +276,57 @@ fn counted(live: &Live<'_>) -> Result<Traffic, Failure> {
 }
 
 /// Copies a failure's message, so that it can be recorded.
-fn again(failure: &Failure) -> Failure {
+fn copy_failure(failure: &Failure) -> Failure {
     Failure::new(Exit::Undetermined, failure.to_string())
 }
 
 /// Records data from the API server: objects, the configuration, and the state of the control plane.
-async fn of_cluster(cluster: &Cluster, namespace: &str, made: &mut Contents) {
+async fn collect_from_cluster(cluster: &Cluster, namespace: &str, contents: &mut BundleContents) {
     // Stop early if the API server is unreachable, or every request would wait for its timeout.
-    match cluster.ask("get the version", cluster.client.apiserver_version()).await {
-        Ok(info) => made.document("kubernetes.json", Ok(&json!({"version": info.git_version}))),
-        Err(failure) => return made.misses("the cluster's objects", failure.to_string()),
+    match cluster.request("get the version", cluster.client.apiserver_version()).await {
+        Ok(info) => contents.add_document("kubernetes.json", Ok(&json!({"version": info.git_version}))),
+        Err(failure) => return contents.record_missing("the cluster's objects", failure.to_string()),
     }
     let configuration = stored::configuration(cluster, namespace).await;
-    let configuration = configuration.map_err(|why| made.misses("the configuration", why.to_string())).ok().flatten();
-    made.configuration = configuration.as_ref().map(|it| it.settings.with_extras(&it.file));
+    let configuration =
+        configuration.map_err(|why| contents.record_missing("the configuration", why.to_string())).ok().flatten();
+    contents.configuration = configuration.as_ref().map(|it| it.settings.with_extras(&it.file));
     let mut wanted =
-        configuration.as_ref().map(Wanted::by_configuration).unwrap_or_default().with_own_secrets(namespace);
+        configuration.as_ref().map(ReadScope::by_configuration).unwrap_or_default().with_own_secrets(namespace);
     wanted.namespaces.insert(cluster.namespace.clone());
-    let Stored { objects, unread, .. } = Stored::read(cluster, wanted).await;
-    made.objects = objects;
-    made.missing.extend(unread.missing());
-    of_control_plane(cluster, namespace, made).await;
+    let ClusterObjects { objects, unread, .. } = ClusterObjects::read(cluster, wanted).await;
+    contents.objects = objects;
+    contents.missing.extend(unread.missing());
+    collect_from_control_plane(cluster, namespace, contents).await;
 }
 
 /// Records the status and logs of the agent pods, and the events in their namespace.
-async fn of_control_plane(cluster: &Cluster, namespace: &str, made: &mut Contents) {
-    let events = live::labelled::<Event>(&cluster.client, namespace, "");
-    match cluster.ask("list events", events).await {
+async fn collect_from_control_plane(cluster: &Cluster, namespace: &str, contents: &mut BundleContents) {
+    let events = live::list_typed::<Event>(&cluster.client, namespace, "");
+    match cluster.request("list events", events).await {
         Ok(events) => {
-            let told = events.iter().map(|event| {
+            let summaries = events.iter().map(|event| {
                 json!({"object": event.involved_object.name, "kind": event.involved_object.kind, "type": event.type_,
                        "reason": event.reason, "message": event.message, "last": event.last_timestamp, "count": event.count})
             });
-            made.document("control-plane/events.json", Ok(&told.collect::<Vec<_>>()));
+            contents.add_document("control-plane/events.json", Ok(&summaries.collect::<Vec<_>>()));
         }
-        Err(failure) => made.misses("control plane events", failure.to_string()),
+        Err(failure) => contents.record_missing("control plane events", failure.to_string()),
     }
-    let pods = live::labelled::<Pod>(&cluster.client, namespace, "control-plane=envoy-gateway");
-    let pods = match cluster.ask("list pods", pods).await {
+    let pods = live::list_typed::<Pod>(&cluster.client, namespace, "control-plane=envoy-gateway");
+    let pods = match cluster.request("list pods", pods).await {
         Ok(pods) => pods,
-        Err(failure) => return made.misses("control plane pods and their logs", failure.to_string()),
+        Err(failure) => return contents.record_missing("control plane pods and their logs", failure.to_string()),
     };
-    let told: Vec<Value> = pods.iter().map(|pod| json!({"name": pod.metadata.name, "status": pod.status})).collect();
-    made.document("control-plane/pods.json", Ok(&told));
+    let summaries: Vec<Value> =
+        pods.iter().map(|pod| json!({"name": pod.metadata.name, "status": pod.status})).collect();
+    contents.add_document("control-plane/pods.json", Ok(&summaries));
     let api: Api<Pod> = Api::namespaced(cluster.client.clone(), namespace);
     for name in pods.iter().filter_map(|pod| pod.metadata.name.as_deref()) {
         let params = LogParams { tail_lines: Some(LOG_LINES), timestamps: true, ..LogParams::default() };
-        match cluster.ask("read a log", api.logs(name, &params)).await {
-            Ok(log) => drop(made.agent_logs.insert(name.to_owned(), log)),
-            Err(failure) => made.misses(format!("the log of {name}"), failure.to_string()),
+        match cluster.request("read a log", api.logs(name, &params)).await {
+            Ok(log) => drop(contents.agent_logs.insert(name.to_owned(), log)),
+            Err(failure) => contents.record_missing(format!("the log of {name}"), failure.to_string()),
         }
     }
 }
@@ -323,17 +334,17 @@ async fn of_control_plane(cluster: &Cluster, namespace: &str, made: &mut Content
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::installation::fake_cluster::{answering, response};
+    use crate::installation::fake_cluster::{response, with_handler};
 
     #[tokio::test]
-    async fn what_may_not_be_read_is_listed_and_what_is_secret_is_gone() {
+    async fn bundle_lists_forbidden_reads_and_redacts_secret_values() {
         let of = |name: &str, spec: Value| json!({"metadata": {"name": name, "namespace": "default"}, "spec": spec});
         let listener =
             json!({"name": "s", "port": 443, "protocol": "HTTPS", "tls": {"certificateRefs": [{"name": "tls"}]}});
         let gateway = of("edge", json!({"gatewayClassName": "eg", "listeners": [listener]}));
         let route = of("home", json!({"parentRefs": [{"name": "edge"}]}));
         let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "tls", "namespace": "default"}, "data": {"a": "aHVzaA=="}});
-        let cluster = answering(move |request| {
+        let cluster = with_handler(move |request| {
             let list = |item: &Value| {
                 let list = json!({"apiVersion": "v1", "kind": "List", "metadata": {}, "items": [item]});
                 response(200, list.to_string())
@@ -355,15 +366,15 @@ mod tests {
                 _ => refused(404, "NotFound"),
             }
         });
-        let mut made = Contents::default();
-        of_cluster(&cluster, "gw", &mut made).await;
-        let made = made.redacted("gw", offline::now().unwrap());
-        let text = |name: &str| made.texts.get(name).cloned().unwrap_or_default();
-        assert!(text("objects/gateways.json").contains("\"kind\": \"Gateway\""), "{:?}", made.texts.keys());
+        let mut contents = BundleContents::default();
+        collect_from_cluster(&cluster, "gw", &mut contents).await;
+        let contents = contents.redacted("gw", offline::now().unwrap());
+        let text = |name: &str| contents.texts.get(name).cloned().unwrap_or_default();
+        assert!(text("objects/gateways.json").contains("\"kind\": \"Gateway\""), "{:?}", contents.texts.keys());
         assert!(text("objects/httproutes.json").contains("home"));
         let secrets = text("objects/secrets.json");
         assert!(secrets.contains("\"tls\"") && !secrets.contains("aHVzaA"), "{secrets}");
-        let missing: Vec<&str> = made.missing.iter().map(|missing| missing.what.as_str()).collect();
+        let missing: Vec<&str> = contents.missing.iter().map(|missing| missing.what.as_str()).collect();
         assert!(missing.contains(&"httproutes outside of namespace default"), "{missing:?}");
     }
 }

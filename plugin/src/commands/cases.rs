@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use gateway_shared::trace::report::{Considered, Observed, Trace};
+use gateway_shared::trace::report::{LiveResult, RouteCandidate, Trace};
 use gateway_shared::trace::request::Request;
 use serde::{Deserialize, Serialize};
 
 /// One request of a file.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(super) struct Case {
+pub(super) struct TraceCase {
     /// The name in the report. Defaults to the request itself.
     pub(super) name: Option<String>,
     /// `[METHOD] URL`.
@@ -20,13 +20,13 @@ pub(super) struct Case {
     /// The client address.
     pub(super) from: Option<IpAddr>,
     #[serde(default)]
-    pub(super) expect: Expected,
+    pub(super) expect: Expectation,
 }
 
 /// The expected outcome of a request. Unset fields aren't checked.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(super) struct Expected {
+pub(super) struct Expectation {
     /// The status code. A response from a backend counts as 200.
     pub(super) status: Option<u32>,
     /// The Route that it matches, `namespace/name`.
@@ -40,7 +40,7 @@ pub(super) struct Expected {
 /// The result of one case.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Checked {
+pub(super) struct TraceCaseResult {
     /// The case's name, or else the request.
     pub(super) name: String,
     /// How the outcome differs from the expectation, one sentence per difference.
@@ -49,7 +49,7 @@ pub(super) struct Checked {
     pub(super) trace: Trace,
 }
 
-impl Case {
+impl TraceCase {
     /// The request.
     pub(super) fn request(&self) -> Result<Request, String> {
         let headers: Vec<String> = self.headers.iter().map(|(name, value)| format!("{name}: {value}")).collect();
@@ -62,9 +62,9 @@ impl Case {
     }
 }
 
-impl Expected {
+impl Expectation {
     /// Whether anything is expected at all.
-    pub(super) const fn is_any(&self) -> bool {
+    pub(super) const fn is_set(&self) -> bool {
         self.status.is_some() || self.route.is_some() || self.backend.is_some() || self.location.is_some()
     }
 
@@ -73,33 +73,34 @@ impl Expected {
     pub(super) fn differences(&self, trace: &Trace) -> Vec<String> {
         let Self { status, route, backend, location } = self;
         let mut wrong = Vec::new();
-        if !self.is_any() {
-            wrong.extend((!trace.is_well()).then(|| trace.answer.text.clone()));
+        if !self.is_set() {
+            wrong.extend((!trace.succeeds()).then(|| trace.answer.text.clone()));
         }
         if let Some(status) = *status {
-            let otherwise = if trace.is_well() { 200 } else { 0 };
-            let foretold = (trace.answer.status.unwrap_or(otherwise), trace.answer.text.clone());
-            let came = |observed: &Observed| match &observed.response {
+            let otherwise = if trace.succeeds() { 200 } else { 0 };
+            let predicted = (trace.answer.status.unwrap_or(otherwise), trace.answer.text.clone());
+            let observed_status = |observed: &LiveResult| match &observed.response {
                 Some(response) => (response.status, format!("{} from {}", response.status, observed.proxy)),
                 None if observed.connection.is_some() => (200, format!("a connection through {}", observed.proxy)),
                 None => (0, format!("no response from {}", observed.proxy)),
             };
             // Observed responses take precedence over the prediction.
-            let answers = if trace.live.is_empty() { vec![foretold] } else { trace.live.iter().map(came).collect() };
+            let answers =
+                if trace.live.is_empty() { vec![predicted] } else { trace.live.iter().map(observed_status).collect() };
             let others = answers.into_iter().filter(|(got, text)| *got != status || text.is_empty());
             wrong.extend(others.map(|(_, text)| format!("expected status {status}, got {text}")));
         }
-        if self.is_any() {
+        if self.is_set() {
             wrong.extend(trace.live.iter().filter_map(|observed| observed.problem.clone()));
         }
         let object =
-            |route: &Considered| route.object.as_ref().map_or_else(|| "another Route".to_owned(), |it| it.key());
+            |route: &RouteCandidate| route.object.as_ref().map_or_else(|| "another Route".to_owned(), |it| it.key());
         let taken = trace.winner().map(object);
         if route.is_some() && *route != taken {
             let taken = taken.unwrap_or_else(|| "none".to_owned());
             wrong.push(format!("expected Route {}, got {taken}", route.as_deref().unwrap_or_default()));
         }
-        let leads_to = |name: &String| trace.backends.iter().any(|it| names(&it.name, name));
+        let leads_to = |name: &String| trace.backends.iter().any(|it| includes_backend(&it.name, name));
         if let Some(backend) = backend.as_ref().filter(|name| !leads_to(name)) {
             let all: Vec<&str> = trace.backends.iter().map(|backend| backend.name.as_str()).collect();
             let all = if all.is_empty() { "none".to_owned() } else { all.join(" and ") };
@@ -114,7 +115,7 @@ impl Expected {
 }
 
 /// Whether `backend`, like `Service shop/cart:80` (or a list of such), includes `wanted`, like `shop/cart`.
-fn names(backend: &str, wanted: &str) -> bool {
+fn includes_backend(backend: &str, wanted: &str) -> bool {
     backend.split(' ').any(|word| word == wanted || word.split(':').next() == Some(wanted))
 }
 
@@ -123,19 +124,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_case_is_a_line_or_two() {
-        let cases: Vec<Case> = serde_yaml::from_str(
+    fn trace_cases_parse_from_yaml_and_reject_unknown_fields() {
+        let cases: Vec<TraceCase> = serde_yaml::from_str(
             "- {request: POST http://h/a, headers: {x: '1'}, expect: {status: 200}}\n- request: h\n",
         )
         .unwrap();
         let requests: Vec<String> = cases.iter().map(|case| case.request().unwrap().to_string()).collect();
         assert_eq!(requests, ["POST http://h/a", "GET http://h/"]);
-        assert!(serde_yaml::from_str::<Vec<Case>>("- {request: h, expected: {}}").is_err());
+        assert!(serde_yaml::from_str::<Vec<TraceCase>>("- {request: h, expected: {}}").is_err());
     }
 
     #[test]
-    fn a_backend_goes_by_namespace_and_name() {
-        assert!(names("Service shop/cart:80 and Backend shop/out", "shop/cart"));
-        assert!(!names("Service shop/cart-v2:80", "shop/cart"));
+    fn expected_backend_matches_whole_namespace_and_name() {
+        assert!(includes_backend("Service shop/cart:80 and Backend shop/out", "shop/cart"));
+        assert!(!includes_backend("Service shop/cart-v2:80", "shop/cart"));
     }
 }

@@ -4,15 +4,15 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::CommandFactory as _;
-use gateway_shared::reports::question::Kind;
+use gateway_shared::reports::question::ExplainKind;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::api::{ApiResource, DynamicObject, ListParams, PartialObjectMeta};
 
 use crate::args::Cli;
 use crate::args::completion::{Complete, Completion, Shell};
-use crate::args::connection::Connection;
+use crate::args::connection::ConnectionFlags;
 use crate::cluster::{self, Cluster};
-use crate::exit::{Exit, Failure, Outcome};
+use crate::exit::{CommandResult, Exit, Failure};
 use crate::render::printer::Printer;
 
 /// The directives that kubectl reads after the choices: "offer no file names" and "let the shell offer file names".
@@ -23,11 +23,11 @@ const FILES: &str = ":0";
 ///
 /// # Errors
 /// When the shim or stdout can't be written.
-pub fn run(asked: &Completion, program: &'static str, printer: &mut Printer<'_>) -> Outcome {
-    let Completion { shell, install: _, into } = asked;
+pub fn run(args: &Completion, program: &'static str, printer: &mut Printer<'_>) -> CommandResult {
+    let Completion { shell, install: _, into } = args;
     let Some(shell) = shell else { return install(into.as_deref(), program, printer) };
     printer.data(&script(*shell))?;
-    Ok(Exit::Fine)
+    Ok(Exit::Success)
 }
 
 /// The completion script for `shell`. It completes `kubectl-gateway`: no shell completes a name with a space, like the
@@ -45,27 +45,27 @@ fn script(shell: Shell) -> String {
 
 /// The path this program was called by. kubectl calls a plugin by that path, where krew keeps a symlink whose target
 /// changes with each upgrade.
-fn called() -> std::io::Result<PathBuf> {
+fn invoked_path() -> std::io::Result<PathBuf> {
     let name = std::env::args_os().next().map(PathBuf::from);
     name.filter(|name| name.is_absolute()).map_or_else(std::env::current_exe, Ok)
 }
 
 /// The name under which kubectl looks for the completions of the plugin `program`.
-fn shim_of(program: &Path) -> String {
+fn shim_name(program: &Path) -> String {
     let name = program.file_stem().and_then(|name| name.to_str()).and_then(|name| name.strip_prefix("kubectl-"));
     format!("kubectl_complete-{}{}", name.unwrap_or("gateway"), if cfg!(windows) { ".cmd" } else { "" })
 }
 
 /// Writes the shim, which only calls this program again.
-fn install(into: Option<&Path>, program: &str, printer: &mut Printer<'_>) -> Outcome {
-    let here = called().map_err(|error| {
+fn install(into: Option<&Path>, program: &str, printer: &mut Printer<'_>) -> CommandResult {
+    let here = invoked_path().map_err(|error| {
         Failure::new(Exit::Undetermined, format!("can't find the path of the plugin binary: {error}"))
     })?;
     let folder = match into {
         Some(folder) => folder.to_path_buf(),
         None => here.parent().map(Path::to_path_buf).unwrap_or_default(),
     };
-    let shim = folder.join(shim_of(&here));
+    let shim = folder.join(shim_name(&here));
     let text = if cfg!(windows) {
         format!("@\"{}\" __complete %*\r\n", here.display())
     } else {
@@ -79,7 +79,7 @@ fn install(into: Option<&Path>, program: &str, printer: &mut Printer<'_>) -> Out
     if !is_on_path(&folder) {
         printer.warning(&format!("{} is not on PATH, so kubectl will not find it there", folder.display()));
     }
-    Ok(Exit::Fine)
+    Ok(Exit::Success)
 }
 
 /// Writes an executable file.
@@ -105,8 +105,8 @@ fn is_on_path(folder: &Path) -> bool {
 ///
 /// # Errors
 /// When stdout can't be written.
-pub fn complete(asked: &Complete, program: &'static str, printer: &mut Printer<'_>) -> Outcome {
-    let Complete { words } = asked;
+pub fn complete(args: &Complete, program: &'static str, printer: &mut Printer<'_>) -> CommandResult {
+    let Complete { words } = args;
     let words: Vec<String> = words.iter().map(|word| word.to_string_lossy().into_owned()).collect();
     let (before, last) = match words.split_last() {
         Some((last, before)) => (before, last.as_str()),
@@ -121,30 +121,30 @@ pub fn complete(asked: &Complete, program: &'static str, printer: &mut Printer<'
     text.push_str(directive);
     text.push('\n');
     printer.data(&text)?;
-    Ok(Exit::Fine)
+    Ok(Exit::Success)
 }
 
 /// The timeout for listing object names. It is short because a shell is waiting.
-const NAMES_LIMIT: Duration = Duration::from_secs(2);
+const LIST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The completions for `TYPE/`: the objects of that type. Empty for an unknown type.
 fn objects(before: &[String], last: &str) -> Vec<String> {
     let Some((word, _)) = last.split_once('/') else { return Vec::new() };
-    let Some(kind) = Kind::parse(word) else { return Vec::new() };
-    names(before, &Listed::Here(kind)).into_iter().map(|name| format!("{word}/{name}")).collect()
+    let Some(kind) = ExplainKind::parse(word) else { return Vec::new() };
+    names(before, &NameSource::InNamespace(kind)).into_iter().map(|name| format!("{word}/{name}")).collect()
 }
 
 /// Objects whose names can be offered.
-enum Listed {
+enum NameSource {
     /// Objects of a kind, in the namespace that the preceding words select.
-    Here(Kind),
+    InNamespace(ExplainKind),
     /// Gateways of all namespaces, as `namespace/name`.
     Gateways,
     Namespaces,
 }
 
 /// Lists object names in the cluster that the words `before` select. Empty if it doesn't respond in time.
-fn names(before: &[String], listed: &Listed) -> Vec<String> {
+fn names(before: &[String], listed: &NameSource) -> Vec<String> {
     let value = |names: &[&str]| {
         before.iter().enumerate().find_map(|(index, word)| match word.split_once('=') {
             Some((name, value)) if names.contains(&name) => Some(value.to_owned()),
@@ -152,13 +152,13 @@ fn names(before: &[String], listed: &Listed) -> Vec<String> {
             _ => None,
         })
     };
-    let connection = Connection {
+    let connection = ConnectionFlags {
         kubeconfig: value(&["--kubeconfig"]).map(PathBuf::from),
         context: value(&["--context"]),
         cluster: value(&["--cluster"]),
         user: value(&["--user"]),
-        request_timeout: NAMES_LIMIT,
-        ..Connection::default()
+        request_timeout: LIST_TIMEOUT,
+        ..ConnectionFlags::default()
     };
     if !cluster::is_configured(&connection) {
         return Vec::new();
@@ -167,17 +167,17 @@ fn names(before: &[String], listed: &Listed) -> Vec<String> {
         let cluster = Cluster::connect(&connection).await?;
         let here = value(&["-n", "--namespace"]).unwrap_or_else(|| cluster.namespace.clone());
         let (resource, namespace) = match listed {
-            Listed::Here(kind) if kind.is_namespaced() => (cluster.resource(*kind).await?, here),
-            Listed::Here(kind) => (cluster.resource(*kind).await?, String::new()),
-            Listed::Gateways => (cluster.resource(Kind::Gateway).await?, String::new()),
-            Listed::Namespaces => (ApiResource::erase::<Namespace>(&()), String::new()),
+            NameSource::InNamespace(kind) if kind.is_namespaced() => (cluster.resource(*kind).await?, here),
+            NameSource::InNamespace(kind) => (cluster.resource(*kind).await?, String::new()),
+            NameSource::Gateways => (cluster.resource(ExplainKind::Gateway).await?, String::new()),
+            NameSource::Namespaces => (ApiResource::erase::<Namespace>(&()), String::new()),
         };
         let objects = cluster.objects(&resource, &namespace);
-        cluster.ask("list names", objects.list_metadata(&ListParams::default())).await
+        cluster.request("list names", objects.list_metadata(&ListParams::default())).await
     });
     let name = |object: PartialObjectMeta<DynamicObject>| {
         let (namespace, name) = (object.metadata.namespace.unwrap_or_default(), object.metadata.name?);
-        Some(if matches!(listed, Listed::Gateways) { format!("{namespace}/{name}") } else { name })
+        Some(if matches!(listed, NameSource::Gateways) { format!("{namespace}/{name}") } else { name })
     };
     found.into_iter().flat_map(|list| list.items).filter_map(name).collect()
 }
@@ -218,10 +218,11 @@ fn choices(root: &clap::Command, before: &[String], last: &str) -> (Vec<String>,
     let values = positional.map(clap::Arg::get_possible_values).unwrap_or_default();
     let values = values.into_iter().map(|value| value.get_name().to_owned());
     let asks = |names: &[&str]| positional.is_some_and(|argument| names.contains(&argument.get_id().as_str()));
-    let gateways = if asks(&["gateway"]) { names(before, &Listed::Here(Kind::Gateway)) } else { Vec::new() };
+    let gateways =
+        if asks(&["gateway"]) { names(before, &NameSource::InNamespace(ExplainKind::Gateway)) } else { Vec::new() };
     let asks_kind = asks(&["object", "request"]);
     let objects = if asks_kind { objects(before, last) } else { Vec::new() };
-    let kinds = Kind::all().filter(|_| asks_kind && objects.is_empty());
+    let kinds = ExplainKind::all().filter(|_| asks_kind && objects.is_empty());
     let kinds = kinds.map(|kind| format!("{}/", kind.kind().to_lowercase()));
     let choices = verbs.chain(values).chain(gateways).chain(kinds).chain(objects.iter().cloned());
     (choices.filter(|choice| choice.starts_with(last)).collect(), NO_FILES)
@@ -253,8 +254,8 @@ fn takes_value(flag: &clap::Arg) -> bool {
 /// The completions for `typed`, the value of `flag`, given the words `before`.
 fn values(flag: &clap::Arg, before: &[String], typed: &str, prefix: &str) -> (Vec<String>, &'static str) {
     let listed = match flag.get_id().as_str() {
-        "gateway" => Some(Listed::Gateways),
-        "namespace" => Some(Listed::Namespaces),
+        "gateway" => Some(NameSource::Gateways),
+        "namespace" => Some(NameSource::Namespaces),
         _ => None,
     };
     if let Some(listed) = listed {
@@ -277,7 +278,7 @@ fn values(flag: &clap::Arg, before: &[String], typed: &str, prefix: &str) -> (Ve
 mod tests {
     use super::*;
 
-    fn ask(words: &[&str]) -> String {
+    fn complete_words(words: &[&str]) -> String {
         let words: Vec<String> = words.iter().map(|word| (*word).to_owned()).collect();
         let Some((last, before)) = words.split_last() else { return String::new() };
         let (choices, directive) = choices(&crate::args::command("kubectl gateway"), before, last);
@@ -285,8 +286,8 @@ mod tests {
     }
 
     #[test]
-    fn kubectl_asks_the_name_of_the_plugin() {
-        let shim = |program: &str| shim_of(Path::new(program)).trim_end_matches(".cmd").to_owned();
+    fn completion_shim_is_named_after_plugin_binary() {
+        let shim = |program: &str| shim_name(Path::new(program)).trim_end_matches(".cmd").to_owned();
         assert_eq!(shim("/home/me/.krew/bin/kubectl-envoy_gateway"), "kubectl_complete-envoy_gateway");
         assert_eq!(shim("/usr/bin/gateway"), "kubectl_complete-gateway");
     }
@@ -303,9 +304,9 @@ mod tests {
 
     #[test]
     fn verbs_flags_and_values_are_offered() {
-        assert_eq!(ask(&["completion", "z"]), "zsh :4");
-        assert_eq!(ask(&["version", "--col"]), "--color :4");
-        assert_eq!(ask(&["trace", "httpr"]), "httproute/ :4");
-        assert_eq!(ask(&["config", "s"]), "secret :4");
+        assert_eq!(complete_words(&["completion", "z"]), "zsh :4");
+        assert_eq!(complete_words(&["version", "--col"]), "--color :4");
+        assert_eq!(complete_words(&["trace", "httpr"]), "httproute/ :4");
+        assert_eq!(complete_words(&["config", "s"]), "secret :4");
     }
 }

@@ -4,20 +4,20 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use gateway_shared::reports;
-use gateway_shared::reports::extension_kind::{meant, typed};
-use gateway_shared::reports::facts::Facts;
+use gateway_shared::reports::extension_kind::{as_typed, parse_type_and_name};
+use gateway_shared::reports::facts::ExplainContext;
 use gateway_shared::reports::filter::Filter;
 use gateway_shared::reports::fix::edit;
-use gateway_shared::reports::question::Question;
+use gateway_shared::reports::question::ExplainQuery;
 use gateway_shared::reports::report::{Finding, Report, Verdict};
-use gateway_shared::reports::status::{Row, State, state_of};
+use gateway_shared::reports::status::{ObjectState, StatusRow, state_of};
 
-use crate::args::explain::{Explain, FixHow};
-use crate::args::output::{Document, FailOn, Format};
-use crate::args::selection::{Target, targets_of_any};
-use crate::client::{Live, local, tell_gaps};
+use crate::args::explain::{Explain, FixMode};
+use crate::args::output::{DocumentFormat, FailOn, Format};
+use crate::args::selection::{ObjectArgument, targets_with_extension_kinds};
+use crate::client::{QueryClient, local, report_gaps};
 use crate::commands::{explain_xds, fix, status};
-use crate::exit::{Exit, Failure, Outcome};
+use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::{Reader, SourceFile};
 use crate::offline;
 use crate::render::printer::Printer;
@@ -30,44 +30,49 @@ const XDS: &str = "xds";
 ///
 /// # Errors
 /// When an argument is invalid, files can't be read, or the agent doesn't respond.
-pub fn run(asked: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
-    let Explain { object, scope, all, fix, yes, files, fail_on, agent, output } = asked;
+pub fn run(args: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
+    let Explain { object, scope, all, fix, yes, files, fail_on, agent, output } = args;
     if let [word, name] = object.as_slice()
         && word == XDS
     {
         return explain_xds::run(name, files, agent, *output, reader, printer);
     }
     let usage = |message: String| Failure::new(Exit::Usage, message);
-    let targets = targets_of_any(object).map_err(usage)?;
-    let live = Live::or_cluster_unless(files, agent, scope.namespace.as_deref(), printer)?;
-    let default = live.as_ref().map_or("", Live::namespace);
+    let targets = targets_with_extension_kinds(object).map_err(usage)?;
+    let client = QueryClient::or_cluster_unless_files(files, agent, scope.namespace.as_deref(), printer)?;
+    let default = client.as_ref().map_or("", QueryClient::namespace);
     // With -A or -l the objects have to be found first.
     let is_searched = scope.all_namespaces || !scope.selector.is_empty();
     let named =
         (!is_searched).then(|| questions(targets, scope.namespace.as_deref().unwrap_or(default), *all)).transpose()?;
-    if let Some(live) = live {
-        let searched =
-            || found(&status::objects(object, scope, &live)?, &status::filter(object, scope, Some(&live))?, *all);
+    if let Some(client) = client {
+        let searched = || {
+            questions_for_matches(
+                &status::objects(object, scope, &client)?,
+                &status::filter(object, scope, Some(&client))?,
+                *all,
+            )
+        };
         let questions = named.map_or_else(searched, Ok)?;
-        let reports = live.explain(&questions)?;
-        let at_least = tell_gaps(reports.first().and_then(|report| report.source.as_ref()), printer);
+        let reports = client.explain(&questions)?;
+        let at_least = report_gaps(reports.first().and_then(|report| report.source.as_ref()), printer);
         let files = files_of(&reports);
         match fix {
-            Some(FixHow::Apply) if files.is_empty() => {
+            Some(FixMode::Apply) if files.is_empty() => {
                 let unfixed = reports.iter().filter(|report| report.source.is_some() && report.fix().is_none());
                 let at_least = unfixed.map(|report| exit(report, true, *fail_on)).fold(at_least, Exit::and);
-                return Ok(fix::in_cluster(&reports, &agent.connection, *yes, printer)?.max(at_least));
+                return Ok(fix::apply_to_cluster(&reports, &agent.connection, *yes, printer)?.max(at_least));
             }
-            Some(FixHow::Apply) => {
+            Some(FixMode::Apply) => {
                 let files = reader.all(&files).map_err(|failure| {
                     failure.hint(
                         "the file is on the agent's host: run the command there, or use --fix to print the change \
                          and make it by hand",
                     )
                 })?;
-                return fix::in_files(&reports, files, printer);
+                return fix::apply_to_files(&reports, files, printer);
             }
-            Some(FixHow::Print) => {
+            Some(FixMode::Print) => {
                 let flags = agent.agent.as_ref().map(|agent| format!(" --agent {agent}")).unwrap_or_default();
                 let flags = (!files.is_empty()).then_some(flags.as_str());
                 fix::print(&reports, *output, flags, printer)?;
@@ -77,62 +82,66 @@ pub fn run(asked: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) 
         return Ok(reports.iter().map(|report| exit(report, true, *fail_on)).fold(at_least, Exit::and));
     }
     let offline = offline::as_applied(files, scope.namespace.as_deref(), reader, printer)?;
-    let facts = Facts::new(&offline.outcome, &offline.sources, None);
+    let context = ExplainContext::new(&offline.outcome, &offline.sources, None);
     let kinds = offline.configuration.settings.extension_kinds();
     let questions = match named {
         Some(named) => named,
         None => {
-            let filter = status::filter(object, scope, None)?.among(&kinds).map_err(usage)?;
-            found(&reports::status::status(&facts, &filter).items, &filter, *all)?
+            let filter = status::filter(object, scope, None)?.resolve_extension_kinds(&kinds).map_err(usage)?;
+            questions_for_matches(&reports::status::status(&context, &filter).items, &filter, *all)?
         }
     };
     let questions = local::questions(&questions, &offline.configuration.settings)?;
-    let mut reports: Vec<Report> = questions.iter().map(|question| reports::explain(question, &facts)).collect();
+    let mut reports: Vec<Report> = questions.iter().map(|question| reports::explain(question, &context)).collect();
     let findings = reports.iter_mut().flat_map(|report| &mut report.layers).flat_map(|layer| &mut layer.findings);
-    findings.for_each(|finding| name_line(finding, &offline.files));
+    findings.for_each(|finding| locate_field_line(finding, &offline.files));
     match fix {
-        Some(FixHow::Apply) => {
-            offline.as_in_files(&mut reports);
-            return fix::in_files(&reports, offline.files, printer);
+        Some(FixMode::Apply) => {
+            offline.restore_file_namespaces(&mut reports);
+            return fix::apply_to_files(&reports, offline.files, printer);
         }
-        Some(FixHow::Print) => fix::print(&reports, *output, None, printer)?,
+        Some(FixMode::Print) => fix::print(&reports, *output, None, printer)?,
         None => print(&reports, *output, printer)?,
     }
-    Ok(offline.exit(reports.iter().map(|report| exit(report, false, *fail_on)).fold(Exit::Fine, Exit::and)))
+    Ok(offline.exit(reports.iter().map(|report| exit(report, false, *fail_on)).fold(Exit::Success, Exit::and)))
 }
 
 /// The questions for `targets`, each of which has to name one object. `namespace` is the default namespace.
-pub(super) fn questions(targets: Vec<Target>, namespace: &str, all: bool) -> Result<Vec<Question>, Failure> {
-    let question = |Target { kind, name }: Target| {
-        let (word, typed) = typed(kind, name.as_deref());
+pub(super) fn questions(
+    targets: Vec<ObjectArgument>,
+    namespace: &str,
+    all: bool,
+) -> Result<Vec<ExplainQuery>, Failure> {
+    let question = |ObjectArgument { kind, name }: ObjectArgument| {
+        let (word, typed) = as_typed(kind, name.as_deref());
         let (Some(name), Some(_)) = (&name, typed) else {
             let kind = word.to_lowercase();
             return Err(Failure::new(Exit::Usage, format!("missing name for {kind}: use {kind}/NAME"))
                 .hint(format!("list every {kind}: kubectl gateway status {kind}")));
         };
-        Ok(Question { kind, key: kind.key(namespace, name), all })
+        Ok(ExplainQuery { kind, key: kind.key(namespace, name), all })
     };
     targets.into_iter().map(question).collect()
 }
 
 /// A question about each object of `rows`.
-pub(super) fn about_each(rows: &[Row], all: bool) -> Vec<Question> {
+pub(super) fn questions_for_rows(rows: &[StatusRow], all: bool) -> Vec<ExplainQuery> {
     let objects: BTreeSet<_> = rows.iter().map(|row| &row.object).collect();
     let questions = objects.into_iter().map(|object| {
-        let (kind, name) = meant(&object.kind, Some(&object.name));
-        Question { kind, key: kind.key(&object.namespace, &name.unwrap_or_default()), all }
+        let (kind, name) = parse_type_and_name(&object.kind, Some(&object.name));
+        ExplainQuery { kind, key: kind.key(&object.namespace, &name.unwrap_or_default()), all }
     });
     questions.collect()
 }
 
 /// A question about each object that a search found. Fails if a named object is missing, or nothing was found.
-fn found(rows: &[Row], filter: &Filter, all: bool) -> Result<Vec<Question>, Failure> {
+fn questions_for_matches(rows: &[StatusRow], filter: &Filter, all: bool) -> Result<Vec<ExplainQuery>, Failure> {
     let missing = status::missing(filter, rows.iter().map(|row| &row.object)).into_iter().next();
     if let Some(what) = missing.or_else(|| rows.is_empty().then(|| "such object".to_owned())) {
         return Err(Failure::new(Exit::Problem, format!("there is no {what}"))
             .hint("list all objects: kubectl gateway status -A"));
     }
-    Ok(about_each(rows, all))
+    Ok(questions_for_rows(rows, all))
 }
 
 /// The files that define the objects mentioned in `reports`, in the order in which they are applied.
@@ -144,7 +153,7 @@ fn files_of(reports: &[Report]) -> Vec<PathBuf> {
 }
 
 /// Points a finding at the line of the faulty field instead of the line of its object.
-pub(super) fn name_line(finding: &mut Finding, files: &[SourceFile]) {
+pub(super) fn locate_field_line(finding: &mut Finding, files: &[SourceFile]) {
     let (Some(path), Some(origin)) = (&finding.path, &finding.object.origin) else { return };
     let is_in = |file: &&SourceFile| origin.rsplit_once(':').is_some_and(|(name, _)| name == file.name);
     let Some(file) = files.iter().find(is_in) else { return };
@@ -157,8 +166,8 @@ pub(super) fn name_line(finding: &mut Finding, files: &[SourceFile]) {
 /// target, doesn't fail a list, but here the user asked whether it serves.
 fn exit(report: &Report, live: bool, fail_on: FailOn) -> Exit {
     match state_of(&report.layers, live).0 {
-        State::Foreign => Exit::Problem,
-        State::Warning if live && report.verdict == Verdict::Unknown && fail_on != FailOn::Warning => {
+        ObjectState::Foreign => Exit::Problem,
+        ObjectState::Warning if live && report.verdict == Verdict::Unknown && fail_on != FailOn::Warning => {
             Exit::Undetermined
         }
         state => status::exit(state, live, fail_on),
@@ -174,8 +183,8 @@ pub(super) fn print(reports: &[Report], format: Format, printer: &mut Printer<'_
                 reports.iter().map(|report| as_text(report, &style, format == Format::Wide)).collect();
             printer.data(&texts.join("\n"))
         }
-        Format::Json => printer.documents(Document::Json, reports),
-        Format::Yaml => printer.documents(Document::Yaml, reports),
+        Format::Json => printer.documents(DocumentFormat::Json, reports),
+        Format::Yaml => printer.documents(DocumentFormat::Yaml, reports),
         Format::Name => printer.names(reports.iter().map(|report| &report.object)),
     }
 }

@@ -1,12 +1,12 @@
 //! `explain xds NAME`: which object an Envoy resource was generated for.
 
-use gateway_shared::inspect::resources::{Held, ResourceList};
+use gateway_shared::inspect::resources::{ResourceItem, ResourceList};
 
 use super::inspect::snapshot::resources;
-use crate::args::output::{Document, Format};
-use crate::args::selection::Scope;
-use crate::args::source::{Agent, Files};
-use crate::exit::{Exit, Failure, Outcome};
+use crate::args::output::{DocumentFormat, Format};
+use crate::args::selection::ScopeFlags;
+use crate::args::source::{AgentFlags, FileFlags};
+use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
 use crate::render::printer::Printer;
 
@@ -16,22 +16,22 @@ use crate::render::printer::Printer;
 /// When the query fails, or nothing has this name.
 pub(super) fn run(
     name: &str,
-    files: &Files,
-    agent: &Agent,
+    files: &FileFlags,
+    agent: &AgentFlags,
     output: Format,
     reader: &mut Reader<'_>,
     printer: &mut Printer<'_>,
-) -> Outcome {
-    let (mut list, exit) = resources(None, &Scope::default(), files, agent, reader, printer)?;
-    list.items = list.items.into_iter().filter_map(|item| called(item, name)).collect();
+) -> CommandResult {
+    let (mut list, exit) = resources(None, &ScopeFlags::default(), files, agent, reader, printer)?;
+    list.items = list.items.into_iter().filter_map(|item| filter_by_name(item, name)).collect();
     if list.items.is_empty() {
         return Err(Failure::new(Exit::Problem, format!("no xDS resource is named {name}"))
             .hint("list all xDS resources: kubectl gateway snapshot"));
     }
     match output {
-        Format::Table | Format::Wide => printer.data(&in_words(&list, name))?,
-        Format::Json => printer.document(Document::Json, &list)?,
-        Format::Yaml => printer.document(Document::Yaml, &list)?,
+        Format::Table | Format::Wide => printer.data(&describe_origins(&list, name))?,
+        Format::Json => printer.document(DocumentFormat::Json, &list)?,
+        Format::Yaml => printer.document(DocumentFormat::Yaml, &list)?,
         Format::Name => printer.names(list.items.iter().filter_map(|item| item.object.as_ref()))?,
     }
     Ok(exit)
@@ -39,7 +39,7 @@ pub(super) fn run(
 
 /// `item`, if it or one of its parts is called `name`. For a part, only the matching parts are kept, and the item gets
 /// their source object.
-fn called(mut item: Held, name: &str) -> Option<Held> {
+fn filter_by_name(mut item: ResourceItem, name: &str) -> Option<ResourceItem> {
     if item.name == name {
         return Some(item);
     }
@@ -49,11 +49,11 @@ fn called(mut item: Held, name: &str) -> Option<Held> {
         .filter(|rest| rest.starts_with('/') && item.resource_type == "route configuration");
     item.parts.retain(|part| part.name == name || domain.is_some_and(|domain| part.name.ends_with(domain)));
     let object = item.parts.first()?.object.clone();
-    Some(Held { object: object.or(item.object), ..item })
+    Some(ResourceItem { object: object.or(item.object), ..item })
 }
 
-fn in_words(list: &ResourceList, name: &str) -> String {
-    let line = |Held { fleet, resource_type, name: of, object, .. }: &Held| {
+fn describe_origins(list: &ResourceList, name: &str) -> String {
+    let line = |ResourceItem { fleet, resource_type, name: of, object, .. }: &ResourceItem| {
         let place = if of == name { String::new() } else { format!("{of}, ") };
         let what = format!("{resource_type} ({place}fleet {fleet})");
         match object {

@@ -7,10 +7,10 @@ use gateway_shared::reports::words::list;
 use kube::api::{DynamicObject, GroupVersionKind, Patch as KubePatch, PatchParams, PostParams};
 use serde_json::{Value, json};
 
-use crate::args::connection::Connection;
-use crate::args::output::{Document, Format};
+use crate::args::connection::ConnectionFlags;
+use crate::args::output::{DocumentFormat, Format};
 use crate::cluster::{self, Cluster};
-use crate::exit::{Exit, Failure, Outcome};
+use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::SourceFile;
 use crate::installation::terminal;
 use crate::render::printer::Printer;
@@ -37,8 +37,8 @@ pub(super) fn print(
     }
     match format {
         _ if fixes.is_empty() => Ok(()),
-        Format::Json => printer.documents(Document::Json, &fixes),
-        Format::Yaml => printer.documents(Document::Yaml, &fixes),
+        Format::Json => printer.documents(DocumentFormat::Json, &fixes),
+        Format::Yaml => printer.documents(DocumentFormat::Yaml, &fixes),
         Format::Table | Format::Wide | Format::Name => {
             let script = |fix: &Fix| Some(format!("# {}\n{}\n", fix.text, fix.script()?));
             printer.data(&fixes.iter().filter_map(script).collect::<String>())
@@ -68,9 +68,9 @@ fn fixes<'r>(reports: &'r [Report], printer: &mut Printer<'_>) -> Vec<(&'r Repor
 }
 
 /// The exit code: a problem if something is broken and has no fix.
-fn without_fix(reports: &[Report]) -> Exit {
+fn exit_for_unfixed(reports: &[Report]) -> Exit {
     let is_left = |report: &Report| report.fix().is_none() && report.first_broken().is_some();
-    if reports.iter().any(is_left) { Exit::Problem } else { Exit::Fine }
+    if reports.iter().any(is_left) { Exit::Problem } else { Exit::Success }
 }
 
 /// Applies the fixes to the files that define the objects, leaving the rest of each file alone. Input from stdin goes
@@ -78,18 +78,22 @@ fn without_fix(reports: &[Report]) -> Exit {
 ///
 /// # Errors
 /// When a file can't be changed or written. Earlier files stay changed.
-pub(super) fn in_files(reports: &[Report], mut files: Vec<SourceFile>, printer: &mut Printer<'_>) -> Outcome {
-    let mut exit = without_fix(reports);
+pub(super) fn apply_to_files(
+    reports: &[Report],
+    mut files: Vec<SourceFile>,
+    printer: &mut Printer<'_>,
+) -> CommandResult {
+    let mut exit = exit_for_unfixed(reports);
     for (report, fix) in fixes(reports, printer) {
         let changed = match &fix.action {
-            Some(Action::Patch(patch)) => changed(&files, patch)?,
+            Some(Action::Patch(patch)) => patch_file(&files, patch)?,
             Some(Action::Create(manifest)) => {
                 let origin = report.object.origin.as_deref().and_then(|origin| origin.rsplit_once(':'));
                 let index =
                     files.iter().position(|file| origin.is_some_and(|(name, _)| name == file.name)).unwrap_or(0);
                 let text =
                     files.get(index).map(|file| edit::with_object(&file.text, manifest).map(|text| (index, text)));
-                text.transpose().map_err(|why| by_hand(fix, &why))?
+                text.transpose().map_err(|why| manual_fix_error(fix, &why))?
             }
             Some(Action::Command(_)) | None => None,
         };
@@ -113,7 +117,7 @@ pub(super) fn in_files(reports: &[Report], mut files: Vec<SourceFile>, printer: 
 }
 
 /// The index of the file that holds the object that `patch` changes, and its patched text. The last such file wins.
-fn changed(files: &[SourceFile], patch: &Patch) -> Result<Option<(usize, String)>, Failure> {
+fn patch_file(files: &[SourceFile], patch: &Patch) -> Result<Option<(usize, String)>, Failure> {
     for (index, file) in files.iter().enumerate().rev() {
         let text = edit::patched(&file.text, patch).map_err(|why| {
             let message = format!("{}: {why}", file.name);
@@ -126,7 +130,7 @@ fn changed(files: &[SourceFile], patch: &Patch) -> Result<Option<(usize, String)
     Ok(None)
 }
 
-fn by_hand(fix: &Fix, why: &str) -> Failure {
+fn manual_fix_error(fix: &Fix, why: &str) -> Failure {
     Failure::new(Exit::BadInput, why).hint(format!("fix it by hand: {}", fix.text))
 }
 
@@ -134,8 +138,13 @@ fn by_hand(fix: &Fix, why: &str) -> Failure {
 ///
 /// # Errors
 /// When there is no terminal to confirm on, or the API server refuses.
-pub(super) fn in_cluster(reports: &[Report], connection: &Connection, yes: bool, printer: &mut Printer<'_>) -> Outcome {
-    let mut exit = without_fix(reports);
+pub(super) fn apply_to_cluster(
+    reports: &[Report],
+    connection: &ConnectionFlags,
+    yes: bool,
+    printer: &mut Printer<'_>,
+) -> CommandResult {
+    let mut exit = exit_for_unfixed(reports);
     for (_, fix) in fixes(reports, printer) {
         printer.note(&fix.text);
         let Some(action @ (Action::Patch(_) | Action::Create(_))) = &fix.action else {
@@ -143,7 +152,7 @@ pub(super) fn in_cluster(reports: &[Report], connection: &Connection, yes: bool,
             exit = Exit::Problem;
             continue;
         };
-        if !terminal::go_on("Apply this fix?", yes, false)? {
+        if !terminal::confirm("Apply this fix?", yes, false)? {
             exit = Exit::Problem;
             continue;
         }
@@ -184,17 +193,17 @@ async fn run(cluster: &Cluster, action: &Action) -> Result<(), Failure> {
     let what = format!("{kind} {name}");
     let kind_of_object = GroupVersionKind::gvk(group, version, kind);
     let known = kube::discovery::pinned_kind(&cluster.client, &kind_of_object);
-    let (resource, _) = cluster.ask(&format!("discover the API for {kind}"), known).await?;
+    let (resource, _) = cluster.request(&format!("discover the API for {kind}"), known).await?;
     let api = cluster.objects(&resource, namespace);
     let unreadable =
         |error: serde_json::Error| Failure::new(Exit::Undetermined, format!("the fix can't be read: {error}"));
     if let Action::Patch(patch) = action {
         let operations = serde_json::from_value(json!(patch.operations)).map_err(unreadable)?;
         let patch = KubePatch::Json::<()>(operations);
-        cluster.ask(&format!("change {what}"), api.patch(name, &PatchParams::default(), &patch)).await?;
+        cluster.request(&format!("change {what}"), api.patch(name, &PatchParams::default(), &patch)).await?;
     } else {
         let object: DynamicObject = serde_json::from_value(manifest.clone()).map_err(unreadable)?;
-        cluster.ask(&format!("create {what}"), api.create(&PostParams::default(), &object)).await?;
+        cluster.request(&format!("create {what}"), api.create(&PostParams::default(), &object)).await?;
     }
     Ok(())
 }

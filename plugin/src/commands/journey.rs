@@ -2,77 +2,77 @@
 
 use std::time::Duration;
 
-use gateway_shared::reports::question::Kind;
+use gateway_shared::reports::question::ExplainKind;
 use gateway_shared::trace::journey::{Journey, Propagation};
 
-use crate::args::output::{Document, Format};
-use crate::args::selection::Namespace;
-use crate::args::source::Agent;
-use crate::client::Live;
-use crate::exit::{Exit, Failure, Outcome};
-use crate::installation::waiting::progress::Running;
-use crate::render::journey::{journey as as_text, of_change};
+use crate::args::output::{DocumentFormat, Format};
+use crate::args::selection::NamespaceFlag;
+use crate::args::source::AgentFlags;
+use crate::client::QueryClient;
+use crate::exit::{CommandResult, Exit, Failure};
+use crate::installation::waiting::progress::StepProgress;
+use crate::render::journey::{change_timeline, journey as as_text};
 use crate::render::printer::Printer;
 use crate::render::style::Mark;
 
 /// How often the agent is polled while waiting for a change.
-const PAUSE: Duration = Duration::from_millis(300);
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
 
 /// Prints the past changes or, with `follow`, the next one.
 ///
 /// # Errors
 /// When the agent doesn't respond.
 pub(super) fn run(
-    kind: Kind,
+    kind: ExplainKind,
     name: &str,
-    namespace: &Namespace,
+    namespace: &NamespaceFlag,
     follow: bool,
-    agent: &Agent,
+    agent: &AgentFlags,
     format: Format,
     printer: &mut Printer<'_>,
-) -> Outcome {
-    let live = Live::new(agent)?;
-    let namespace = namespace.namespace.as_deref().unwrap_or_else(|| live.namespace());
+) -> CommandResult {
+    let client = QueryClient::new(agent)?;
+    let namespace = namespace.namespace.as_deref().unwrap_or_else(|| client.namespace());
     let key = kind.key(namespace, name);
-    let mut journey = live.agent()?.journey(kind, &key)?;
+    let mut journey = client.agent()?.journey(kind, &key)?;
     if follow {
-        let before = Before::new(&journey);
-        let mut running = Running::start(&format!("{} {key}", kind.kind()));
+        let before = Baseline::new(&journey);
+        let mut running = StepProgress::start(&format!("{} {key}", kind.kind()));
         loop {
             match journey.changes.first().filter(|change| before.is_older_than(change)) {
                 Some(change) if change.arrived || change.rejected => break,
-                Some(change) => running.tell(&on_its_way(change), printer),
-                None => running.tell("waiting for its next change", printer),
+                Some(change) => running.update(&pending_step(change), printer),
+                None => running.update("waiting for its next change", printer),
             }
             journey = loop {
-                std::thread::sleep(PAUSE);
+                std::thread::sleep(POLL_INTERVAL);
                 // An agent that is being replaced responds again shortly, with an empty change history.
-                match live.agent()?.journey(kind, &key) {
+                match client.agent()?.journey(kind, &key) {
                     Ok(newer) => break newer,
-                    Err(failure) => running.tell(&failure.to_string(), printer),
+                    Err(failure) => running.update(&failure.to_string(), printer),
                 }
             };
         }
         match journey.changes.first().filter(|change| change.rejected) {
-            Some(change) => running.end(Mark::No, &on_its_way(change), printer),
+            Some(change) => running.end(Mark::No, &pending_step(change), printer),
             None => running.end(Mark::Yes, "arrived", printer),
         }
         journey.changes.truncate(1);
     }
     print(&journey, follow, format, printer)?;
     let arrived = journey.changes.first().is_none_or(|change| change.arrived);
-    Ok(if arrived { Exit::Fine } else { Exit::Problem })
+    Ok(if arrived { Exit::Success } else { Exit::Problem })
 }
 
 /// The state of an object when the wait for its next change began.
-struct Before {
+struct Baseline {
     generation: Option<i64>,
     removal: bool,
     /// When the agent saw the last change, or began to record changes.
     seen: u64,
 }
 
-impl Before {
+impl Baseline {
     fn new(journey: &Journey) -> Self {
         let last = journey.changes.first();
         Self {
@@ -97,7 +97,7 @@ fn seen(change: &Propagation) -> Option<u64> {
 }
 
 /// Describes the first step that a change hasn't completed.
-fn on_its_way(change: &Propagation) -> String {
+fn pending_step(change: &Propagation) -> String {
     let next = change.steps.iter().find(|step| !step.done);
     next.map(|step| format!("{}: {}", step.name, step.note)).unwrap_or_default()
 }
@@ -106,12 +106,12 @@ fn print(journey: &Journey, followed: bool, format: Format, printer: &mut Printe
     let style = printer.style;
     match format {
         Format::Table | Format::Wide if followed => {
-            let text = journey.changes.iter().map(|change| of_change(change, &style, format == Format::Wide));
+            let text = journey.changes.iter().map(|change| change_timeline(change, &style, format == Format::Wide));
             printer.data(&text.collect::<String>())
         }
         Format::Table | Format::Wide => printer.data(&as_text(journey, &style, format == Format::Wide)),
-        Format::Json => printer.document(Document::Json, journey),
-        Format::Yaml => printer.document(Document::Yaml, journey),
+        Format::Json => printer.document(DocumentFormat::Json, journey),
+        Format::Yaml => printer.document(DocumentFormat::Yaml, journey),
         Format::Name => {
             let name = format!("{}/{}\n", journey.object.kind.to_lowercase(), journey.object.name);
             printer.data(&name)
@@ -121,7 +121,7 @@ fn print(journey: &Journey, followed: bool, format: Format, printer: &mut Printe
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::reports::report::Subject;
+    use gateway_shared::reports::report::ReportedObject;
     use gateway_shared::trace::journey::Step;
 
     use super::*;
@@ -138,8 +138,8 @@ mod tests {
         Propagation { generation, removal, steps: vec![step], proxies: Vec::new(), arrived: true, rejected: false }
     }
 
-    fn after(changes: Vec<Propagation>) -> Before {
-        let object = Subject {
+    fn baseline_after(changes: Vec<Propagation>) -> Baseline {
+        let object = ReportedObject {
             kind: "HTTPRoute".to_owned(),
             namespace: "shop".to_owned(),
             name: "home".to_owned(),
@@ -147,19 +147,19 @@ mod tests {
             origin: None,
         };
         let (api_version, kind) = ("v".to_owned(), "Journey".to_owned());
-        Before::new(&Journey { api_version, kind, object, since: 500, changes })
+        Baseline::new(&Journey { api_version, kind, object, since: 500, changes })
     }
 
     #[test]
-    fn what_another_agent_says_of_the_same_change_is_no_next_one() {
-        for before in [after(vec![change(Some(7), false, 1000)]), after(Vec::new())] {
+    fn follow_ignores_same_generation_reported_by_another_replica() {
+        for before in [baseline_after(vec![change(Some(7), false, 1000)]), baseline_after(Vec::new())] {
             assert!(!before.is_older_than(&change(Some(7), false, 1003)));
             assert!(!before.is_older_than(&change(Some(6), false, 400)), "it hasn't seen the last one yet");
             assert!(before.is_older_than(&change(Some(8), false, 450)));
             assert!(before.is_older_than(&change(Some(7), true, 2000)));
             assert!(before.is_older_than(&change(Some(1), false, 3000)), "it was made anew");
         }
-        let of_file = after(vec![change(None, false, 1000)]);
+        let of_file = baseline_after(vec![change(None, false, 1000)]);
         assert!(
             !of_file.is_older_than(&change(None, false, 1000)) && of_file.is_older_than(&change(None, false, 1001))
         );

@@ -20,7 +20,7 @@ pub mod wait;
 mod watch;
 
 use crate::args::{Cli, Command};
-use crate::exit::Outcome;
+use crate::exit::CommandResult;
 use crate::input::Reader;
 use crate::render::printer::Printer;
 
@@ -28,32 +28,32 @@ use crate::render::printer::Printer;
 ///
 /// # Errors
 /// When the command fails.
-pub fn dispatch(cli: Cli, program: &'static str, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
+pub fn dispatch(cli: Cli, program: &'static str, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
     let Cli { color: _, help: _, command } = cli;
     match command {
-        Command::Explain(asked) => explain::run(&asked, reader, printer),
-        Command::Status(asked) => status::run(&asked, reader, printer),
-        Command::Trace(asked) => trace::run(&asked, reader, printer),
-        Command::Graph(asked) => visual::graph::run(&asked, reader, printer),
-        Command::Dashboard(asked) => visual::dashboard::run(&asked, printer),
-        Command::Wait(asked) => wait::run(&asked, reader, printer),
-        Command::Proxies(asked) => proxies::run(&asked, printer),
-        Command::Stats(asked) => inspect::stats::run(&asked, printer),
-        Command::Logs(asked) => inspect::logs::run(&asked, printer),
-        Command::LogLevel(asked) => inspect::log_level::run(&asked, printer),
-        Command::Config(asked) => inspect::config::run(&asked, printer),
-        Command::Snapshot(asked) => inspect::snapshot::run(&asked, reader, printer),
-        Command::Ir(asked) => inspect::ir::run(&asked, reader, printer),
-        Command::Translate(asked) => translate::run(&asked, reader, printer),
-        Command::Analyze(asked) => preview::analyze(&asked, reader, printer),
-        Command::Diff(asked) => preview::diff(&asked, reader, printer),
-        Command::Bundle(asked) => bundle::run(&asked, reader, printer),
-        Command::Check(asked) => installation::check::run(&asked, reader, printer),
-        Command::Install(asked) => installation::install::run(&asked, reader, printer),
-        Command::Upgrade(asked) => installation::upgrade::run(&asked, reader, printer),
-        Command::Uninstall(asked) => installation::uninstall::run(&asked, printer),
-        Command::Version(asked) => version::run(&asked, printer),
-        Command::Completion(asked) => completion::run(&asked, program, printer),
-        Command::Complete(asked) => completion::complete(&asked, program, printer),
+        Command::Explain(args) => explain::run(&args, reader, printer),
+        Command::Status(args) => status::run(&args, reader, printer),
+        Command::Trace(args) => trace::run(&args, reader, printer),
+        Command::Graph(args) => visual::graph::run(&args, reader, printer),
+        Command::Dashboard(args) => visual::dashboard::run(&args, printer),
+        Command::Wait(args) => wait::run(&args, reader, printer),
+        Command::Proxies(args) => proxies::run(&args, printer),
+        Command::Stats(args) => inspect::stats::run(&args, printer),
+        Command::Logs(args) => inspect::logs::run(&args, printer),
+        Command::LogLevel(args) => inspect::log_level::run(&args, printer),
+        Command::Config(args) => inspect::config::run(&args, printer),
+        Command::Snapshot(args) => inspect::snapshot::run(&args, reader, printer),
+        Command::Ir(args) => inspect::ir::run(&args, reader, printer),
+        Command::Translate(args) => translate::run(&args, reader, printer),
+        Command::Analyze(args) => preview::analyze(&args, reader, printer),
+        Command::Diff(args) => preview::diff(&args, reader, printer),
+        Command::Bundle(args) => bundle::run(&args, reader, printer),
+        Command::Check(args) => installation::check::run(&args, reader, printer),
+        Command::Install(args) => installation::install::run(&args, reader, printer),
+        Command::Upgrade(args) => installation::upgrade::run(&args, reader, printer),
+        Command::Uninstall(args) => installation::uninstall::run(&args, printer),
+        Command::Version(args) => version::run(&args, printer),
+        Command::Completion(args) => completion::run(&args, program, printer),
+        Command::Complete(args) => completion::complete(&args, program, printer),
     }
 }

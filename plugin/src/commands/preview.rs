@@ -7,25 +7,25 @@ use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::assumed;
 use gateway_shared::preview::preview;
-use gateway_shared::preview::report::{Change, FindingState, Judged, Migration, Preview};
-use gateway_shared::reports::facts::nameable::Nameable;
-use gateway_shared::reports::facts::sources::{Identity, Sources, remarks};
+use gateway_shared::preview::report::{ChangeKind, FindingState, Migration, Preview, PreviewFinding};
+use gateway_shared::reports::facts::nameable::VisibleObjects;
+use gateway_shared::reports::facts::sources::{KindAndKey, Sources, file_findings};
 use gateway_shared::reports::findings::CATALOGUE;
-use gateway_shared::reports::report::{Severity, Subject};
+use gateway_shared::reports::report::{ReportedObject, Severity};
 use gateway_shared::reports::words::list;
 use gateway_shared::resources::{Resources, decode};
 
-use crate::args::output::Document;
+use crate::args::output::DocumentFormat;
 use crate::args::output::FailOn;
-use crate::args::preview::{Analyze, CLUSTER, Diff, Manifests, Reported};
-use crate::args::source::Agent;
-use crate::client::{Live, tell_gaps};
+use crate::args::preview::{Analyze, CLUSTER, Diff, PreviewFlags, PreviewFormat};
+use crate::args::source::AgentFlags;
+use crate::client::{QueryClient, report_gaps};
 use crate::cluster;
-use crate::commands::explain::name_line;
-use crate::exit::{Exit, Failure, Outcome};
+use crate::commands::explain::locate_field_line;
+use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
 use crate::installation::checks::{self, Differences};
-use crate::offline::{self, Objects, Read};
+use crate::offline::{self, ParsedInput, ParsedObjects};
 use crate::render::junit::junit;
 use crate::render::preview::{changes, findings};
 use crate::render::printer::Printer;
@@ -37,34 +37,34 @@ use crate::render::style::Style;
 ///
 /// # Errors
 /// When no files are given, they contain no object, or the agent doesn't respond.
-pub fn analyze(asked: &Analyze, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
-    let Analyze { against, manifests } = asked;
-    let Manifests { files, agent, .. } = manifests;
+pub fn analyze(args: &Analyze, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
+    let Analyze { against, manifests } = args;
+    let PreviewFlags { files, agent, .. } = manifests;
     let is_compared = (against.is_some() || agent.from.is_some()) && !files.is_empty();
     let against = against.as_deref().or_else(|| (is_compared || files.is_empty()).then_some(CLUSTER));
     let draw = |preview: &Preview, style: &Style, wide| findings(preview, is_compared, style, wide);
-    tell(manifests, against, true, draw, reader, printer)
+    run_preview(manifests, against, true, draw, reader, printer)
 }
 
 /// Reports what would change.
 ///
 /// # Errors
 /// When no files are given, they contain no object, or the agent doesn't respond.
-pub fn diff(asked: &Diff, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
-    let Diff { against, manifests } = asked;
-    tell(manifests, Some(against), false, changes, reader, printer)
+pub fn diff(args: &Diff, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
+    let Diff { against, manifests } = args;
+    run_preview(manifests, Some(against), false, changes, reader, printer)
 }
 
 /// Prints the preview of `manifests`. `draw` renders the human-readable formats.
-fn tell(
-    manifests: &Manifests,
+fn run_preview(
+    manifests: &PreviewFlags,
     against: Option<&str>,
     is_analysis: bool,
     draw: impl Fn(&Preview, &Style, bool) -> String,
     reader: &mut Reader<'_>,
     printer: &mut Printer<'_>,
-) -> Outcome {
-    let Manifests { files, namespace, suppress, fail_on, agent, output } = manifests;
+) -> CommandResult {
+    let PreviewFlags { files, namespace, suppress, fail_on, agent, output } = manifests;
     let usage = |message: String| Failure::new(Exit::Usage, message);
     let no_manifests = || usage("no manifests given. Pass files, directories or `-`: -f manifests/".to_owned());
     if files.is_empty() && !(is_analysis && cluster::is_configured(&agent.connection)) {
@@ -75,49 +75,56 @@ fn tell(
         return Err(usage(format!("unknown finding code {code}: see docs/findings.md")));
     }
     let read = (!files.is_empty()).then(|| offline::read(files, reader, printer)).transpose()?;
-    let agent = against.map(|place| at(place, agent));
-    let live = agent.as_ref().map(|agent| Live::new(agent)?.or_cluster(agent, namespace.namespace.as_deref(), printer));
-    let live = live.transpose()?;
-    let direct = live.as_ref().and_then(Live::direct);
-    let Read { files, objects, configuration } = match read {
+    let agent = against.map(|place| comparison_source(place, agent));
+    let client =
+        agent.as_ref().map(|agent| QueryClient::new(agent)?.or_cluster(agent, namespace.namespace.as_deref(), printer));
+    let client = client.transpose()?;
+    let direct = client.as_ref().and_then(QueryClient::direct);
+    let ParsedInput { files, objects, configuration } = match read {
         Some(read) => read,
-        None if direct.is_some() => Read::default(),
+        None if direct.is_some() => ParsedInput::default(),
         None => return Err(no_manifests().hint("or list the problems of what is applied: kubectl gateway status -A")),
     };
-    let namespace = namespace.namespace.as_deref().or_else(|| live.as_ref().map(Live::namespace));
-    let Accepted { objects, origins, sources } = accepted(objects, namespace);
-    let mut preview = match &live {
-        Some(live) => live.preview(&objects)?,
+    let namespace = namespace.namespace.as_deref().or_else(|| client.as_ref().map(QueryClient::namespace));
+    let AdmittedObjects { objects, origins, sources } = admit(objects, namespace);
+    let mut preview = match &client {
+        Some(client) => client.preview(&objects)?,
         None => {
             let mut nothing = Resources::default();
             offline::now().into_iter().for_each(|now| nothing.set_now(now));
-            assumed::cookie_key(&mut nothing, objects.iter(), &configuration.settings.controller_namespace);
-            preview(&nothing, &objects, &configuration.settings, &Nameable::Everything)
+            assumed::assume_oidc_hmac_secret(
+                &mut nothing,
+                objects.iter(),
+                &configuration.settings.controller_namespace,
+            );
+            preview(&nothing, &objects, &configuration.settings, &VisibleObjects::Everything)
         }
     };
     preview.migration = direct.filter(|_| is_analysis).and_then(|direct| direct.migration().transpose()).map(migration);
-    name_places(&mut preview, &origins);
-    preview.add(remarks(&sources));
-    preview.findings.iter_mut().for_each(|judged| name_line(&mut judged.finding, &files));
+    add_file_locations(&mut preview, &origins);
+    preview.add(file_findings(&sources));
+    preview.findings.iter_mut().for_each(|judged| locate_field_line(&mut judged.finding, &files));
     preview.suppress(suppress);
 
-    let at_least = tell_gaps(preview.source.as_ref(), printer);
+    let at_least = report_gaps(preview.source.as_ref(), printer);
     preview.hidden.iter().for_each(|what| printer.note(&format!("not shown: {what}")));
     preview.assumed.iter().for_each(|what| printer.note(&format!("assumed: {what}")));
     let style = printer.style;
     match output {
-        Reported::Table | Reported::Wide => printer.data(&draw(&preview, &style, *output == Reported::Wide))?,
-        Reported::Json => printer.document(Document::Json, &preview)?,
-        Reported::Yaml => printer.document(Document::Yaml, &preview)?,
-        Reported::Name => {
-            let changed = preview.objects.iter().filter(|it| against.is_some() && it.change != Change::Unchanged);
+        PreviewFormat::Table | PreviewFormat::Wide => {
+            printer.data(&draw(&preview, &style, *output == PreviewFormat::Wide))?
+        }
+        PreviewFormat::Json => printer.document(DocumentFormat::Json, &preview)?,
+        PreviewFormat::Yaml => printer.document(DocumentFormat::Yaml, &preview)?,
+        PreviewFormat::Name => {
+            let changed = preview.objects.iter().filter(|it| against.is_some() && it.change != ChangeKind::Unchanged);
             let new = preview.findings.iter().filter(|it| it.state == FindingState::New && it.suppressed.is_none());
             printer.names(changed.map(|it| &it.object).chain(new.map(|it| &it.finding.object)))?;
         }
-        Reported::Junit => printer.data(&as_tests(&preview))?,
-        Reported::Sarif => printer.document(Document::Json, &sarif(&preview))?,
+        PreviewFormat::Junit => printer.data(&junit_report(&preview))?,
+        PreviewFormat::Sarif => printer.document(DocumentFormat::Json, &sarif(&preview))?,
     }
-    let is_new_warning = |it: &Judged| {
+    let is_new_warning = |it: &PreviewFinding| {
         it.state == FindingState::New && it.suppressed.is_none() && it.finding.severity == Severity::Warning
     };
     let differs = preview.migration.as_ref().is_some_and(|migration| !migration.differences.is_empty());
@@ -128,7 +135,7 @@ fn tell(
     Ok(at_least.max(match (sources.faults.is_empty(), preview.is_worse() || warns) {
         (false, _) => Exit::BadInput,
         (true, true) => Exit::Problem,
-        (true, false) => Exit::Fine,
+        (true, false) => Exit::Success,
     }))
 }
 
@@ -147,28 +154,28 @@ fn migration(checked: Result<Differences, Failure>) -> Migration {
 }
 
 /// The agent to compare against: the one that the flags select, or the archive at `place`.
-fn at(place: &str, agent: &Agent) -> Agent {
+fn comparison_source(place: &str, agent: &AgentFlags) -> AgentFlags {
     let from = if place == CLUSTER { agent.from.clone() } else { Some(PathBuf::from(place)) };
-    Agent { from, ..agent.clone() }
+    AgentFlags { from, ..agent.clone() }
 }
 
 /// The objects in manifests that a cluster would accept.
-struct Accepted {
+struct AdmittedObjects {
     objects: Vec<AnyObject>,
     /// The file location of each object.
-    origins: BTreeMap<Identity, String>,
+    origins: BTreeMap<KindAndKey, String>,
     /// The errors for rejected objects, and the warnings for ignored fields.
     sources: Sources,
 }
 
 /// The objects of `read` as they would be applied, with `namespace` as the default namespace. Objects that would be
 /// rejected are left out.
-fn accepted(read: Objects, namespace: Option<&str>) -> Accepted {
-    let Objects { found, mut sources } = read;
+fn admit(read: ParsedObjects, namespace: Option<&str>) -> AdmittedObjects {
+    let ParsedObjects { found, mut sources } = read;
     let (mut objects, mut origins) = (Vec::new(), BTreeMap::new());
     for decoded in found {
         if !decoded.refused.is_empty() {
-            let is_same = |warning: &decode::Finding| {
+            let is_same = |warning: &decode::ManifestFinding| {
                 decoded
                     .refused
                     .iter()
@@ -180,17 +187,18 @@ fn accepted(read: Objects, namespace: Option<&str>) -> Accepted {
         }
         let identity = |object: &AnyObject| (object.kind().to_owned(), object.key());
         let place = sources.origins.get(&identity(&decoded.object)).cloned();
-        let object =
-            namespace.and_then(|namespace| offline::placed(&decoded.object, namespace)).unwrap_or(decoded.object);
+        let object = namespace
+            .and_then(|namespace| offline::with_default_namespace(&decoded.object, namespace))
+            .unwrap_or(decoded.object);
         origins.extend(place.map(|place| (identity(&object), place)));
         objects.push(object);
     }
-    Accepted { objects, origins, sources }
+    AdmittedObjects { objects, origins, sources }
 }
 
 /// Adds file locations to the objects in `preview` that come from files.
-fn name_places(preview: &mut Preview, origins: &BTreeMap<Identity, String>) {
-    let name = |object: &mut Subject| {
+fn add_file_locations(preview: &mut Preview, origins: &BTreeMap<KindAndKey, String>) {
+    let name = |object: &mut ReportedObject| {
         let identity = (object.kind.clone(), ObjectKey::new(&object.namespace, &object.name));
         object.origin = origins.get(&identity).cloned();
     };
@@ -200,10 +208,10 @@ fn name_places(preview: &mut Preview, origins: &BTreeMap<Identity, String>) {
 }
 
 /// A JUnit report with one test case per object, which fails for each new error.
-fn as_tests(preview: &Preview) -> String {
+fn junit_report(preview: &Preview) -> String {
     let mut results: BTreeMap<String, Vec<String>> =
         preview.objects.iter().map(|applied| (applied.object.to_string(), Vec::new())).collect();
-    for Judged { state, suppressed, finding } in &preview.findings {
+    for PreviewFinding { state, suppressed, finding } in &preview.findings {
         if *state == FindingState::New && suppressed.is_none() && finding.severity == Severity::Error {
             let place = finding.object.origin.as_ref().map(|origin| format!("{origin}: ")).unwrap_or_default();
             let path = finding.path.as_ref().map(|path| format!("{path}: ")).unwrap_or_default();

@@ -3,55 +3,55 @@
 use std::collections::BTreeSet;
 
 use gateway_shared::proto::v1::{self as proto, StatusRequest};
-use gateway_shared::reports::extension_kind::{EXTENSION, is_typed, typed};
-use gateway_shared::reports::facts::Facts;
+use gateway_shared::reports::extension_kind::{EXTENSION, as_typed, query_matches};
+use gateway_shared::reports::facts::ExplainContext;
 use gateway_shared::reports::filter::{Filter, LabelTerm};
-use gateway_shared::reports::question::Kind;
-use gateway_shared::reports::report::Subject;
-use gateway_shared::reports::status::{self, Row, State, StatusList};
+use gateway_shared::reports::question::ExplainKind;
+use gateway_shared::reports::report::ReportedObject;
+use gateway_shared::reports::status::{self, ObjectState, StatusList, StatusRow};
 
 use super::watch::watch;
 use crate::args::output::FailOn;
-use crate::args::output::{Document, Format};
-use crate::args::selection::{Scope, Target, targets_of_any};
+use crate::args::output::{DocumentFormat, Format};
+use crate::args::selection::{ObjectArgument, ScopeFlags, targets_with_extension_kinds};
 use crate::args::status::Status;
-use crate::client::{Live, target, tell_gaps};
-use crate::exit::{Exit, Failure, Outcome};
+use crate::client::{QueryClient, report_gaps, target};
+use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
 use crate::offline;
 use crate::render::printer::Printer;
-use crate::render::status::{beginning, continuation, news, table};
+use crate::render::status::{changed_rows, early_rows, remaining_rows, table};
 
 /// Lists the requested objects.
 ///
 /// # Errors
 /// When an argument is invalid, files can't be read, or the agent doesn't respond.
-pub fn run(asked: &Status, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
-    let Status { object, scope, watch: goes_on, files, fail_on, agent, output } = asked;
-    let running = Live::or_cluster_unless(files, agent, scope.namespace.as_deref(), printer)?;
-    let live = running.is_some();
-    let mut filter = filter(object, scope, running.as_ref())?;
+pub fn run(args: &Status, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
+    let Status { object, scope, watch: is_watching, files, fail_on, agent, output } = args;
+    let client = QueryClient::or_cluster_unless_files(files, agent, scope.namespace.as_deref(), printer)?;
+    let live = client.is_some();
+    let mut filter = filter(object, scope, client.as_ref())?;
     let (namespace, request) = (filter.namespace.clone(), request(&filter, scope));
     let (style, wide) = (printer.style, *output == Format::Wide);
     // The rows already printed from the partial response.
-    let mut shown: Option<Vec<Row>> = None;
-    let (list, offline) = if let Some(running) = &running {
+    let mut shown: Option<Vec<StatusRow>> = None;
+    let (list, offline) = if let Some(client) = &client {
         let mut meanwhile = |early: StatusList| {
-            if !early.items.is_empty() && printer.data(&beginning(&early, &style, wide)).is_ok() {
-                shown = Some(early.items.into_iter().filter(Row::is_final).collect());
+            if !early.items.is_empty() && printer.data(&early_rows(&early, &style, wide)).is_ok() {
+                shown = Some(early.items.into_iter().filter(StatusRow::is_final).collect());
             }
         };
         match output {
-            Format::Table | Format::Wide => (running.status_and(request.clone(), &mut meanwhile)?, None),
-            Format::Json | Format::Yaml | Format::Name => (running.status(request.clone())?, None),
+            Format::Table | Format::Wide => (client.status_with_partial(request.clone(), &mut meanwhile)?, None),
+            Format::Json | Format::Yaml | Format::Name => (client.status(request.clone())?, None),
         }
     } else {
         let offline = offline::as_applied(files, scope.namespace.as_deref(), reader, printer)?;
-        let facts = Facts::new(&offline.outcome, &offline.sources, None);
-        filter = filter.among(&offline.configuration.settings.extension_kinds()).map_err(usage)?;
-        (status::status(&facts, &filter), Some(offline))
+        let context = ExplainContext::new(&offline.outcome, &offline.sources, None);
+        filter = filter.resolve_extension_kinds(&offline.configuration.settings.extension_kinds()).map_err(usage)?;
+        (status::status(&context, &filter), Some(offline))
     };
-    let at_least = tell_gaps(list.source.as_ref(), printer);
+    let at_least = report_gaps(list.source.as_ref(), printer);
     for what in &list.hidden {
         printer.note(&format!("not shown: {what}"));
     }
@@ -60,31 +60,31 @@ pub fn run(asked: &Status, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
         printer.note(&format!("nothing found {place}"));
     }
     print(shown.as_deref(), &list, *output, printer)?;
-    if let Some(running) = running.filter(|_| *goes_on) {
+    if let Some(client) = client.filter(|_| *is_watching) {
         let show = |before: &_, now: &_, printer: &mut Printer<'_>| print_changes(before, now, *output, printer);
         let ask = || {
-            running.refresh();
-            running.status(request.clone())
+            client.refresh();
+            client.status(request.clone())
         };
         return watch(list, ask, show, printer);
     }
     let missing = missing(&filter, list.items.iter().map(|row| &row.object));
     for missing in &missing {
-        printer.note(&absent(missing, list.source.is_some() && !list.hidden.is_empty()));
+        printer.note(&not_found_message(missing, list.source.is_some() && !list.hidden.is_empty()));
     }
     let nothing = match (missing.is_empty(), list.hidden.is_empty()) {
         // Objects that are hidden from the user don't affect the exit code.
-        (true, _) if !list.items.is_empty() => Exit::Fine,
+        (true, _) if !list.items.is_empty() => Exit::Success,
         (_, false) => Exit::Undetermined,
         (false, true) => Exit::Problem,
-        (true, true) => Exit::Fine,
+        (true, true) => Exit::Success,
     };
     let exit = list.items.iter().map(|row| exit(row.state, live, *fail_on)).fold(nothing.and(at_least), Exit::and);
     Ok(offline.map_or(exit, |offline| offline.exit(exit)))
 }
 
 /// Says that the object `what` isn't in an answer, which it may be missing from only because it `is_unread`.
-pub(super) fn absent(what: &str, is_unread: bool) -> String {
+pub(super) fn not_found_message(what: &str, is_unread: bool) -> String {
     if is_unread { format!("it is unknown whether there is a {what}") } else { format!("there is no {what}") }
 }
 
@@ -93,22 +93,26 @@ pub(super) fn usage(message: String) -> Failure {
 }
 
 /// The filter that the arguments and flags describe.
-pub(super) fn filter(words: &[String], scope: &Scope, live: Option<&Live<'_>>) -> Result<Filter, Failure> {
+pub(super) fn filter(
+    words: &[String],
+    scope: &ScopeFlags,
+    client: Option<&QueryClient<'_>>,
+) -> Result<Filter, Failure> {
     let mut filter = Filter {
-        namespace: scope.namespace_or(live.map(Live::namespace)),
+        namespace: scope.namespace_or(client.map(QueryClient::namespace)),
         labels: LabelTerm::parse_all(&scope.selector).map_err(usage)?,
         ..Filter::default()
     };
-    for Target { kind, name } in targets_of_any(words).map_err(usage)? {
+    for ObjectArgument { kind, name } in targets_with_extension_kinds(words).map_err(usage)? {
         filter.objects.push((kind, name));
     }
     Ok(filter)
 }
 
 /// The API request for `filter`.
-fn request(filter: &Filter, scope: &Scope) -> StatusRequest {
+fn request(filter: &Filter, scope: &ScopeFlags) -> StatusRequest {
     StatusRequest {
-        targets: asked_for(filter),
+        targets: api_targets(filter),
         namespace: filter.namespace.clone(),
         selector: scope.selector.clone(),
         at_once: false,
@@ -116,39 +120,46 @@ fn request(filter: &Filter, scope: &Scope) -> StatusRequest {
 }
 
 /// The agent's status rows that match the arguments and flags.
-pub(super) fn objects(words: &[String], scope: &Scope, live: &Live<'_>) -> Result<Vec<Row>, Failure> {
-    let filter = filter(words, scope, Some(live))?;
-    let list = live.status(StatusRequest { at_once: true, ..request(&filter, scope) })?;
+pub(super) fn objects(
+    words: &[String],
+    scope: &ScopeFlags,
+    client: &QueryClient<'_>,
+) -> Result<Vec<StatusRow>, Failure> {
+    let filter = filter(words, scope, Some(client))?;
+    let list = client.status(StatusRequest { at_once: true, ..request(&filter, scope) })?;
     let is_short = list.items.is_empty() || !missing(&filter, list.items.iter().map(|row| &row.object)).is_empty();
     match list.hidden.first().filter(|_| is_short && list.source.is_some()) {
-        Some(what) => {
-            Err(Failure::new(Exit::Undetermined, absent("matching object", true)).hint(format!("not read: {what}")))
-        }
+        Some(what) => Err(Failure::new(Exit::Undetermined, not_found_message("matching object", true))
+            .hint(format!("not read: {what}"))),
         None => Ok(list.items),
     }
 }
 
 /// The rows of the objects that `words` and `scope` select, with their live verdict.
-pub(super) fn verdicts(words: &[String], scope: &Scope, live: &Live<'_>) -> Result<Vec<Row>, Failure> {
-    Ok(live.status(request(&filter(words, scope, Some(live))?, scope))?.items)
+pub(super) fn verdicts(
+    words: &[String],
+    scope: &ScopeFlags,
+    client: &QueryClient<'_>,
+) -> Result<Vec<StatusRow>, Failure> {
+    Ok(client.status(request(&filter(words, scope, Some(client))?, scope))?.items)
 }
 
 /// The objects that `filter` names, as API targets.
-pub(super) fn asked_for(filter: &Filter) -> Vec<proto::Target> {
+pub(super) fn api_targets(filter: &Filter) -> Vec<proto::Target> {
     filter.objects.iter().map(|(kind, name)| target(*kind, "", name.as_deref())).collect()
 }
 
 /// The objects that `filter` names and that aren't among `seen`, by kind and name.
-pub(super) fn missing<'s>(filter: &Filter, seen: impl Iterator<Item = &'s Subject> + Clone) -> Vec<String> {
-    let is_there = |(kind, name): &&(Kind, Option<String>)| {
+pub(super) fn missing<'s>(filter: &Filter, seen: impl Iterator<Item = &'s ReportedObject> + Clone) -> Vec<String> {
+    let is_there = |(kind, name): &&(ExplainKind, Option<String>)| {
         let Some(name) = name else { return true };
         seen.clone().any(|it| match *kind {
-            EXTENSION => is_typed(name, &it.kind, &it.name),
+            EXTENSION => query_matches(name, &it.kind, &it.name),
             kind => it.kind == kind.kind() && it.name == *name,
         })
     };
-    let missing = filter.objects.iter().filter(|asked| !is_there(asked));
-    let named = missing.filter_map(|(kind, name)| match typed(*kind, name.as_deref()) {
+    let missing = filter.objects.iter().filter(|object| !is_there(object));
+    let named = missing.filter_map(|(kind, name)| match as_typed(*kind, name.as_deref()) {
         (kind, Some(name)) => Some(format!("{kind} {name}")),
         (_, None) => None,
     });
@@ -156,23 +167,30 @@ pub(super) fn missing<'s>(filter: &Filter, seen: impl Iterator<Item = &'s Subjec
 }
 
 /// The exit code for an object in this state, with `--fail-on`.
-pub(super) const fn exit(state: State, live: bool, fail_on: FailOn) -> Exit {
+pub(super) const fn exit(state: ObjectState, live: bool, fail_on: FailOn) -> Exit {
     match (state, fail_on) {
-        (State::Warning, FailOn::Warning) => Exit::Problem,
+        (ObjectState::Warning, FailOn::Warning) => Exit::Problem,
         _ => Exit::of(state, live),
     }
 }
 
 /// Prints the list; as a table, without the rows that were `shown` already.
-fn print(shown: Option<&[Row]>, list: &StatusList, format: Format, printer: &mut Printer<'_>) -> Result<(), Failure> {
+fn print(
+    shown: Option<&[StatusRow]>,
+    list: &StatusList,
+    format: Format,
+    printer: &mut Printer<'_>,
+) -> Result<(), Failure> {
     let (style, wide) = (printer.style, format == Format::Wide);
     match (format, shown) {
         (Format::Table | Format::Wide, None) => printer.data(&table(list, &style, wide)),
-        (Format::Table | Format::Wide, Some(shown)) => printer.data(&continuation(shown, list, &style, wide)),
-        (Format::Json, _) => printer.document(Document::Json, list),
-        (Format::Yaml, None) => printer.document(Document::Yaml, list),
-        (Format::Yaml, Some(_)) => printer.data("---\n").and_then(|()| printer.document(Document::Yaml, list)),
-        (Format::Name, _) => printer.names(news(shown.unwrap_or_default(), list).into_iter().map(|row| &row.object)),
+        (Format::Table | Format::Wide, Some(shown)) => printer.data(&remaining_rows(shown, list, &style, wide)),
+        (Format::Json, _) => printer.document(DocumentFormat::Json, list),
+        (Format::Yaml, None) => printer.document(DocumentFormat::Yaml, list),
+        (Format::Yaml, Some(_)) => printer.data("---\n").and_then(|()| printer.document(DocumentFormat::Yaml, list)),
+        (Format::Name, _) => {
+            printer.names(changed_rows(shown.unwrap_or_default(), list).into_iter().map(|row| &row.object))
+        }
     }
 }
 
@@ -185,7 +203,7 @@ fn print_changes(
 ) -> Result<(), Failure> {
     let objects = |list: &StatusList| list.items.iter().map(|row| row.object.to_string()).collect::<BTreeSet<_>>();
     objects(before).difference(&objects(now)).for_each(|object| printer.note(&format!("{object} was deleted")));
-    if before.items.len() == now.items.len() && news(&before.items, now).is_empty() {
+    if before.items.len() == now.items.len() && changed_rows(&before.items, now).is_empty() {
         return Ok(());
     }
     print(Some(&before.items), now, format, printer)

@@ -4,34 +4,34 @@ use std::path::PathBuf;
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::proto::v1::ClientTls;
-use gateway_shared::reports::facts::Facts;
-use gateway_shared::reports::question::Kind;
-use gateway_shared::trace::report::{Observed, Rating, Trace as Report};
+use gateway_shared::reports::facts::ExplainContext;
+use gateway_shared::reports::question::ExplainKind;
+use gateway_shared::trace::report::{LiveResult, Rating, Trace as Report};
 use gateway_shared::trace::request::Request;
 
-use crate::args::output::{Document, Format};
+use crate::args::output::{DocumentFormat, Format};
 use crate::args::trace::{ClientConnection, Trace};
-use crate::client::{Live, local, tell_gaps};
-use crate::commands::cases::{Case, Checked, Expected};
+use crate::client::{QueryClient, local, report_gaps};
+use crate::commands::cases::{Expectation, TraceCase, TraceCaseResult};
 use crate::commands::journey;
-use crate::exit::{Exit, Failure, Outcome};
+use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
-use crate::offline::{self, Offline};
+use crate::offline::{self, OfflineTranslation};
 use crate::render::junit::junit;
 use crate::render::printer::Printer;
 use crate::render::trace::{case as of_case, trace as as_text};
 
 /// Where traces come from.
-enum Source<'a> {
-    Files(Box<Offline>),
-    Agent(Live<'a>),
+enum TraceSource<'a> {
+    Files(Box<OfflineTranslation>),
+    Agent(QueryClient<'a>),
 }
 
 /// Traces one request, or each request in a file.
 ///
 /// # Errors
 /// When an argument is invalid, files can't be read, or the agent doesn't respond.
-pub fn run(asked: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
+pub fn run(args: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
     let Trace {
         request,
         headers,
@@ -51,7 +51,7 @@ pub fn run(asked: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
         files,
         agent,
         output,
-    } = asked;
+    } = args;
     let usage = |message: String| Failure::new(Exit::Usage, message);
     if let [word] = request.as_slice()
         && let Some((kind, name)) = object(word)
@@ -72,25 +72,27 @@ pub fn run(asked: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
     }
     let gateway = gateway.as_deref().map(key).transpose().map_err(usage)?;
     let cases = cases.as_ref().map(|path| reader.file(path)).transpose()?;
-    let source = match Live::or_cluster_unless(files, agent, namespace.namespace.as_deref(), printer)? {
-        Some(live) => Source::Agent(live),
-        None => Source::Files(Box::new(offline::as_applied(files, namespace.namespace.as_deref(), reader, printer)?)),
+    let source = match QueryClient::or_cluster_unless_files(files, agent, namespace.namespace.as_deref(), printer)? {
+        Some(live) => TraceSource::Agent(live),
+        None => {
+            TraceSource::Files(Box::new(offline::as_applied(files, namespace.namespace.as_deref(), reader, printer)?))
+        }
     };
     let exit = |exit| match &source {
-        Source::Files(offline) => offline.exit(exit),
-        Source::Agent(_) => exit,
+        TraceSource::Files(offline) => offline.exit(exit),
+        TraceSource::Agent(_) => exit,
     };
     if let Some(file) = cases {
-        let cases: Vec<Case> = gateway_shared::yaml::file(&file.text)
+        let cases: Vec<TraceCase> = gateway_shared::yaml::file(&file.text)
             .map_err(|error| Failure::new(Exit::BadInput, format!("{}: {error}", file.name)))?;
-        let results = suite(&cases, &source, gateway.as_ref(), *output, printer)?;
+        let results = run_cases(&cases, &source, gateway.as_ref(), *output, printer)?;
         if let Some(path) = report {
             let results = results.iter().map(|it| (it.name.as_str(), it.differences.as_slice()));
             std::fs::write(path, junit("routes", results)).map_err(|error| {
                 Failure::new(Exit::BadInput, format!("{} can't be written: {error}", path.display()))
             })?;
         }
-        let doubts = |it: &Checked| {
+        let doubts = |it: &TraceCaseResult| {
             let without_agent = it.trace.source.iter().flat_map(|source| &source.unknown);
             it.trace
                 .redacted
@@ -104,7 +106,7 @@ pub fn run(asked: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
         let (unknown, known): (Vec<_>, Vec<_>) = results.iter().partition(|it| !doubts(it).is_empty());
         unknown.iter().for_each(|it| printer.warning(&format!("{}: {}", it.name, doubts(it))));
         let failed = known.iter().any(|it| !it.differences.is_empty());
-        let passed = if unknown.is_empty() { Exit::Fine } else { Exit::Undetermined };
+        let passed = if unknown.is_empty() { Exit::Success } else { Exit::Undetermined };
         return Ok(exit(if failed { Exit::Problem } else { passed }));
     }
     let (method, url) = match request.as_slice() {
@@ -121,7 +123,7 @@ pub fn run(asked: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
     }
     let tls = client_tls(connection, reader)?;
     let found = match &source {
-        Source::Agent(client) if *live => client.agent()?.send(&request, gateway.as_ref(), tls, *all_proxies)?,
+        TraceSource::Agent(client) if *live => client.agent()?.send(&request, gateway.as_ref(), tls, *all_proxies)?,
         _ => source.trace(&request, gateway.as_ref())?,
     };
     print(&found, *output, *all, printer)?;
@@ -130,24 +132,24 @@ pub fn run(asked: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
             Failure::new(Exit::Undetermined, "the agent didn't verify the certificate").hint("upgrade the agent")
         );
     }
-    if tell_gaps(found.source.as_ref(), printer) != Exit::Fine || is_undetermined(&found) {
+    if report_gaps(found.source.as_ref(), printer) != Exit::Success || is_undetermined(&found) {
         return Ok(Exit::Undetermined);
     }
-    let expected = Expected { status: *expect, route: expect_route.clone(), ..Expected::default() };
-    if expected.is_any() {
+    let expected = Expectation { status: *expect, route: expect_route.clone(), ..Expectation::default() };
+    if expected.is_set() {
         let wrong = expected.differences(&found);
         wrong.iter().for_each(|wrong| printer.error(wrong, &[]));
-        return Ok(exit(if wrong.is_empty() { Exit::Fine } else { Exit::Problem }));
+        return Ok(exit(if wrong.is_empty() { Exit::Success } else { Exit::Problem }));
     }
-    let is_well = found.is_well() && found.live.iter().all(Observed::is_well);
-    Ok(exit(if is_well { Exit::Fine } else { Exit::Problem }))
+    let is_well = found.succeeds() && found.live.iter().all(LiveResult::is_as_predicted);
+    Ok(exit(if is_well { Exit::Success } else { Exit::Problem }))
 }
 
 /// Whether the trace shows neither a success nor a failure.
 fn is_undetermined(found: &Report) -> bool {
     let has = |rating| found.live.iter().any(|observed| observed.rating(&found.request) == rating);
     let is_open = found.unknown.is_some() || has(Rating::Unknown);
-    found.unsent.is_some() || !found.redacted.is_empty() || (is_open && found.is_well() && !has(Rating::Failure))
+    found.unsent.is_some() || !found.redacted.is_empty() || (is_open && found.succeeds() && !has(Rating::Failure))
 }
 
 /// Reads the files that the TLS flags name.
@@ -164,9 +166,9 @@ fn client_tls(flags: &ClientConnection, reader: &mut Reader<'_>) -> Result<Clien
 }
 
 /// Parses `TYPE/NAME`. No host is named like a type, so it can't be a URL.
-fn object(word: &str) -> Option<(Kind, &str)> {
+fn object(word: &str) -> Option<(ExplainKind, &str)> {
     let (kind, name) = word.split_once('/')?;
-    Some((Kind::parse(kind)?, name)).filter(|(_, name)| !name.contains('/'))
+    Some((ExplainKind::parse(kind)?, name)).filter(|(_, name)| !name.contains('/'))
 }
 
 /// `namespace/name`.
@@ -176,25 +178,25 @@ fn key(text: &str) -> Result<ObjectKey, String> {
     Ok(ObjectKey::new(namespace, name))
 }
 
-impl Source<'_> {
+impl TraceSource<'_> {
     fn trace(&self, request: &Request, gateway: Option<&ObjectKey>) -> Result<Report, Failure> {
         match self {
             Self::Agent(live) => live.trace(request, gateway),
             Self::Files(offline) => {
-                local::trace(&Facts::new(&offline.outcome, &offline.sources, None), request, gateway)
+                local::trace(&ExplainContext::new(&offline.outcome, &offline.sources, None), request, gateway)
             }
         }
     }
 }
 
 /// Traces every case, and prints its name and any mismatches.
-fn suite(
-    cases: &[Case],
-    source: &Source<'_>,
+fn run_cases(
+    cases: &[TraceCase],
+    source: &TraceSource<'_>,
     gateway: Option<&ObjectKey>,
     format: Format,
     printer: &mut Printer<'_>,
-) -> Result<Vec<Checked>, Failure> {
+) -> Result<Vec<TraceCaseResult>, Failure> {
     let style = printer.style;
     let mut results = Vec::new();
     for case in cases {
@@ -207,11 +209,11 @@ fn suite(
             // The results are printed below, as one document.
             Format::Json | Format::Yaml => {}
         }
-        results.push(Checked { name: case.title().to_owned(), differences, trace });
+        results.push(TraceCaseResult { name: case.title().to_owned(), differences, trace });
     }
     match format {
-        Format::Json => printer.document(Document::Json, &results)?,
-        Format::Yaml => printer.document(Document::Yaml, &results)?,
+        Format::Json => printer.document(DocumentFormat::Json, &results)?,
+        Format::Yaml => printer.document(DocumentFormat::Yaml, &results)?,
         Format::Table | Format::Wide | Format::Name => {}
     }
     Ok(results)
@@ -227,8 +229,8 @@ fn print(found: &Report, format: Format, all: bool, printer: &mut Printer<'_>) -
     let style = printer.style;
     match format {
         Format::Table | Format::Wide => printer.data(&as_text(found, &style, all || format == Format::Wide)),
-        Format::Json => printer.document(Document::Json, found),
-        Format::Yaml => printer.document(Document::Yaml, found),
+        Format::Json => printer.document(DocumentFormat::Json, found),
+        Format::Yaml => printer.document(DocumentFormat::Yaml, found),
         Format::Name => printer.data(&name(found)),
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use gateway_shared::extension_server::{Answers, Question};
+use gateway_shared::extension_server::{HookRequest, HookResponses};
 use gateway_shared::infra::render::render;
 use gateway_shared::inspect::representation::representation;
 use gateway_shared::reading::read;
@@ -13,83 +13,83 @@ use gateway_shared::translate::status::object::{ObjectStatus, object_statuses};
 use gateway_shared::translate::status::policies::patched_status;
 use gateway_shared::translate::translate::Translation;
 use gateway_shared::xds::message::json::to_json;
-use gateway_shared::xds::table::{ResourceType, Table};
+use gateway_shared::xds::table::{ResourceType, XdsResources};
 use gateway_shared::{ir, pipeline, xds};
 use serde::Deserialize as _;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
-use crate::args::translate::{From, To, Translate, Type};
-use crate::bundle::recorded::Recorded;
-use crate::exit::{Exit, Failure, Outcome};
+use crate::args::translate::{Translate, TranslateInput, TranslateOutput, XdsTypeFilter};
+use crate::bundle::recorded::SupportBundle;
+use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::{Reader, SourceFile};
-use crate::offline::{self, Configuration, Offline};
+use crate::offline::{self, Configuration, OfflineTranslation};
 use crate::render::printer::Printer;
 
 /// Prints the translation of `-f`.
 ///
 /// # Errors
 /// When the files can't be translated at all.
-pub fn run(asked: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
-    let is_file = !matches!(asked.from, From::Bundle(_));
-    if asked.files.is_empty() && is_file {
+pub fn run(args: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
+    let is_file = !matches!(args.from, TranslateInput::Bundle(_));
+    if args.files.is_empty() && is_file {
         return Err(Failure::new(Exit::Usage, "there is nothing to translate")
             .hint("pass files, directories or `-`: kubectl gateway translate -f manifests/"));
     }
-    match &asked.from {
-        From::GatewayApi => {
-            let offline = offline::translate(&asked.files, reader, printer)?;
-            of_objects(asked, &offline, printer)
+    match &args.from {
+        TranslateInput::GatewayApi => {
+            let offline = offline::translate(&args.files, reader, printer)?;
+            print_translation(args, &offline, printer)
         }
-        From::Bundle(_) if !asked.files.is_empty() => {
+        TranslateInput::Bundle(_) if !args.files.is_empty() => {
             Err(Failure::new(Exit::Usage, "-f can't be used with --from BUNDLE"))
         }
-        From::Bundle(path) => {
-            let recorded = Recorded::open(path)?;
-            for object in &recorded.about.altered {
+        TranslateInput::Bundle(path) => {
+            let recorded = SupportBundle::open(path)?;
+            for object in &recorded.metadata.altered {
                 printer.warning(&format!("redaction changes the status of {object}; `explain` has the recorded one"));
             }
             let (configuration, outcome) = recorded.translated();
-            let offline = Offline {
+            let offline = OfflineTranslation {
                 moved: std::collections::BTreeSet::new(),
                 configuration,
                 outcome,
                 sources: Sources::default(),
                 files: Vec::new(),
             };
-            of_objects(asked, &offline, printer)
+            print_translation(args, &offline, printer)
         }
-        From::Ir => from_ir(asked, reader, printer),
+        TranslateInput::Ir => from_ir(args, reader, printer),
     }
 }
 
 /// Prints the requested outputs of translated objects.
-fn of_objects(asked: &Translate, offline: &Offline, printer: &mut Printer<'_>) -> Outcome {
-    let Translate { files: _, from: _, to, only, output } = asked;
-    let pipeline::Outcome { resources, config: _, translation, snapshots } = &offline.outcome;
-    for url in resources.externals().lacking(&translation.wanted) {
+fn print_translation(args: &Translate, offline: &OfflineTranslation, printer: &mut Printer<'_>) -> CommandResult {
+    let Translate { files: _, from: _, to, only, output } = args;
+    let pipeline::PipelineOutput { resources, config: _, translation, snapshots } = &offline.outcome;
+    for url in resources.externals().missing_urls(&translation.wanted) {
         let what = "not fetched offline, so what depends on it fails closed";
         printer.warning(&format!("{url}: {what}; provide the response with --externals FILE"));
     }
     let mut document = Map::new();
-    if to.contains(&To::Status) {
+    if to.contains(&TranslateOutput::Status) {
         // Patch results are only reported if xDS output is requested.
-        let mut served = offline.outcome.served();
-        served.patched.retain(|_| to.contains(&To::Xds));
+        let mut served = offline.outcome.xds_build_report();
+        served.patched.retain(|_| to.contains(&TranslateOutput::Xds));
         let statuses = object_statuses(resources, &offline.configuration.settings, translation, None, &served);
         document.insert("status".to_owned(), value(&statuses)?);
     }
-    if to.contains(&To::Ir) {
-        document.extend(representation(translation, None).map_err(|error| unwritable(&error))?);
+    if to.contains(&TranslateOutput::Ir) {
+        document.extend(representation(translation, None).map_err(|error| encoding_error(&error))?);
     }
     let mut problems = false;
-    if to.contains(&To::Xds) {
+    if to.contains(&TranslateOutput::Xds) {
         let mut tables = Map::new();
         for (key, snapshot) in snapshots {
             tables.insert(key.to_string(), envoy_resources(&snapshot.table, *only)?);
             problems |= !snapshot.problems.is_empty();
             snapshot.problems.iter().for_each(|problem| printer.error(&format!("{key}: {problem}"), &[]));
-            lacking(&format!("{key}: "), &snapshot.open, printer);
+            warn_about_skipped_hooks(&format!("{key}: "), &snapshot.open, printer);
             if let Some(pipeline::HeldBack { faults }) = &snapshot.held_back {
                 problems = true;
                 faults.iter().for_each(|fault| printer.error(&format!("{key}: nothing can be served: {fault}"), &[]));
@@ -97,10 +97,12 @@ fn of_objects(asked: &Translate, offline: &Offline, printer: &mut Printer<'_>) -
         }
         document.insert("xds".to_owned(), Value::Object(tables));
     }
-    if to.contains(&To::Infra) {
+    if to.contains(&TranslateOutput::Infra) {
         let (refused, fleets): (Vec<_>, Vec<_>) =
             translation.fleets.values().partition(|fleet| has_invalid_envoy_proxy(translation, fleet));
-        for context in translation.fleets.values().filter(|fleet| fleet.stays_as_it_is()).flat_map(|it| &it.gateways) {
+        for context in
+            translation.fleets.values().filter(|fleet| fleet.keeps_current_config()).flat_map(|it| &it.gateways)
+        {
             let Some(fault) = context.failed.as_ref().or(context.rejected.as_ref()) else { continue };
             let message = format!("{}: the agent creates or changes no objects for it: {fault}", context.parent());
             if refused.iter().any(|fleet| fleet.ir_key == context.ir_key) {
@@ -111,19 +113,19 @@ fn of_objects(asked: &Translate, offline: &Offline, printer: &mut Printer<'_>) -
             }
         }
         let fleets = fleets.into_iter().map(|fleet| (Some(&fleet.ir_key), fleet.infra.as_ref()));
-        let (objects, rendered) = rendered(fleets, &offline.configuration, printer);
+        let (objects, rendered) = render_infra(fleets, &offline.configuration, printer);
         document.insert("infra".to_owned(), objects);
         problems |= !rendered;
     }
     printer.document(*output, &document)?;
-    Ok(offline.exit(if problems { Exit::Problem } else { Exit::Fine }))
+    Ok(offline.exit(if problems { Exit::Problem } else { Exit::Success }))
 }
 
 /// Translates IR to Envoy resources or Kubernetes objects. The input is a bare IR, or the fleets of a document that
 /// `--to ir` printed.
-fn from_ir(asked: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
-    let Translate { files, from: _, to, only, output } = asked;
-    if to.iter().any(|to| matches!(to, To::Status | To::Ir)) {
+fn from_ir(args: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
+    let Translate { files, from: _, to, only, output } = args;
+    if to.iter().any(|to| matches!(to, TranslateOutput::Status | TranslateOutput::Ir)) {
         return Err(Failure::new(
             Exit::Usage,
             "IR input can't be translated to status or IR: use --to xds or --to infra",
@@ -134,21 +136,21 @@ fn from_ir(asked: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>
         None => Configuration::default(),
     };
     let files = reader.manifests(files)?;
-    let mut exit = Exit::Fine;
+    let mut exit = Exit::Success;
     let mut document = Map::new();
-    if to.contains(&To::Xds) {
+    if to.contains(&TranslateOutput::Xds) {
         let fleets: BTreeMap<_, Arc<ir::xds::Xds>> = representations(&files, ["xdsIR", "xdsIr"])?;
-        let (tables, patched, served) = translated(&fleets, &configuration, *only, printer)?;
+        let (tables, patched, served) = translate_to_xds(&fleets, &configuration, *only, printer)?;
         document.insert("xds".to_owned(), tables);
         if !patched.is_empty() {
             document.insert("status".to_owned(), value(&patched)?);
         }
         exit = if served { exit } else { Exit::Problem };
     }
-    if to.contains(&To::Infra) {
+    if to.contains(&TranslateOutput::Infra) {
         let fleets: BTreeMap<_, ir::infra::Infra> = representations(&files, ["infraIR", "infraIr"])?;
         let fleets = fleets.iter().map(|(key, ir)| (key.as_ref(), ir));
-        let (objects, rendered) = rendered(fleets, &configuration, printer);
+        let (objects, rendered) = render_infra(fleets, &configuration, printer);
         document.insert("infra".to_owned(), objects);
         exit = if rendered { exit } else { Exit::Problem };
     }
@@ -157,30 +159,30 @@ fn from_ir(asked: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>
 }
 
 /// Warns about the extension server hooks that the resources lack, since no server is called here.
-fn lacking(place: &str, open: &[Arc<Question>], printer: &mut Printer<'_>) {
-    for Question { server, hook, about, request: _ } in open.iter().map(AsRef::as_ref) {
+fn warn_about_skipped_hooks(place: &str, open: &[Arc<HookRequest>], printer: &mut Printer<'_>) {
+    for HookRequest { server, hook, about, request: _ } in open.iter().map(AsRef::as_ref) {
         let hook = hook.as_str();
         printer.warning(&format!("{place}{about} is shown without the changes of extension server {server} ({hook})"));
     }
 }
 
 /// The Envoy resources of fleets, the statuses of policies that patch them, and whether all can be served.
-fn translated(
+fn translate_to_xds(
     fleets: &BTreeMap<Option<Arc<str>>, Arc<ir::xds::Xds>>,
     configuration: &Configuration,
-    only: Type,
+    only: XdsTypeFilter,
     printer: &mut Printer<'_>,
 ) -> Result<(Value, Vec<ObjectStatus>, bool), Failure> {
-    let options = xds::Options::from(&configuration.settings);
+    let options = xds::XdsBuildOptions::from(&configuration.settings);
     let mut served = true;
     let mut tables = Map::new();
     let mut statuses = Vec::new();
     for (key, ir) in fleets {
         let place = key.as_ref().map(|key| format!("{key}: ")).unwrap_or_default();
-        let draft = xds::translate(ir, &options, &mut xds::Cache::default());
-        match draft.map(|draft| draft.finish(&options, &Answers::new(), &mut xds::ValidationCache::default())) {
-            Ok(xds::Translated { table, problems, patched, heard }) => {
-                lacking(&place, &heard.open, printer);
+        let draft = xds::translate(ir, &options, &mut xds::XdsBuildCache::default());
+        match draft.map(|draft| draft.finish(&options, &HookResponses::new(), &mut xds::ValidationCache::default())) {
+            Ok(xds::TranslatedXds { table, problems, patched, heard }) => {
+                warn_about_skipped_hooks(&place, &heard.open, printer);
                 let policies = ir.envoy_patch_policies.iter().map(|policy| &policy.status);
                 let applied = policies.filter(|policy| !policy.is_refused()).zip(&patched);
                 statuses.extend(applied.map(|(policy, patched)| patched_status(policy, patched)));
@@ -209,7 +211,7 @@ fn translated(
 }
 
 /// The Kubernetes objects of fleets in the order they are applied, and whether every fleet could be rendered.
-fn rendered<'a>(
+fn render_infra<'a>(
     fleets: impl Iterator<Item = (Option<&'a Arc<str>>, &'a ir::infra::Infra)>,
     configuration: &Configuration,
     printer: &mut Printer<'_>,
@@ -246,12 +248,12 @@ fn representations<T: DeserializeOwned + Default>(
 }
 
 /// An IR, and its IR key if it has one.
-type Named<T> = (Option<Arc<str>>, T);
+type KeyedIr<T> = (Option<Arc<str>>, T);
 
 fn representations_in<T: DeserializeOwned + Default>(
     file: &SourceFile,
     names: [&str; 2],
-) -> Result<Vec<Named<T>>, Failure> {
+) -> Result<Vec<KeyedIr<T>>, Failure> {
     let SourceFile { name, path: _, text } = file;
     let bad = |place: &str, error: &dyn std::fmt::Display| {
         Failure::new(Exit::BadInput, format!("{name}{place}: not a valid intermediate representation: {error}"))
@@ -294,22 +296,22 @@ fn has_invalid_envoy_proxy(translation: &Translation, fleet: &Fleet) -> bool {
         let class = translation.classes.get(context.gateway.spec.gateway_class_name.as_str());
         !context.own_envoy_proxy_faults.is_empty() || class.is_some_and(|class| !class.envoy_proxy_faults.is_empty())
     };
-    fleet.stays_as_it_is() && fleet.gateways.iter().any(|context| is_invalid(context))
+    fleet.keeps_current_config() && fleet.gateways.iter().any(|context| is_invalid(context))
 }
 
 /// The resources of a fleet as JSON, under the field names that scripts rely on.
-fn envoy_resources(table: &Table, only: Type) -> Result<Value, Failure> {
+fn envoy_resources(table: &XdsResources, only: XdsTypeFilter) -> Result<Value, Failure> {
     let table = xds::with_plain_names(table);
     let mut document = Map::new();
     for (name, kind, of) in [
-        ("listeners", ResourceType::Listener, Type::Listener),
-        ("routes", ResourceType::Route, Type::Route),
-        ("clusters", ResourceType::Cluster, Type::Cluster),
-        ("endpoints", ResourceType::Endpoints, Type::Endpoint),
-        ("secrets", ResourceType::Secret, Type::Secret),
-        ("runtimes", ResourceType::Runtime, Type::All),
+        ("listeners", ResourceType::Listener, XdsTypeFilter::Listener),
+        ("routes", ResourceType::Route, XdsTypeFilter::Route),
+        ("clusters", ResourceType::Cluster, XdsTypeFilter::Cluster),
+        ("endpoints", ResourceType::Endpoints, XdsTypeFilter::Endpoint),
+        ("secrets", ResourceType::Secret, XdsTypeFilter::Secret),
+        ("runtimes", ResourceType::Runtime, XdsTypeFilter::All),
     ] {
-        if only != Type::All && only != of {
+        if only != XdsTypeFilter::All && only != of {
             continue;
         }
         let resources = table.of(kind).iter().map(|resource| to_json(kind, resource));
@@ -324,9 +326,9 @@ fn envoy_resources(table: &Table, only: Type) -> Result<Value, Failure> {
 
 /// Anything as JSON.
 fn value(of: &impl serde::Serialize) -> Result<Value, Failure> {
-    serde_json::to_value(of).map_err(|error| unwritable(&error))
+    serde_json::to_value(of).map_err(|error| encoding_error(&error))
 }
 
-fn unwritable(error: &serde_json::Error) -> Failure {
+fn encoding_error(error: &serde_json::Error) -> Failure {
     Failure::new(Exit::Undetermined, format!("can't encode the output as JSON: {error}"))
 }

@@ -8,14 +8,14 @@ use gateway_shared::proto::v1::{ProxiesRequest, VersionResponse};
 use serde::Serialize;
 
 use crate::args::output::Format;
-use crate::args::source::Agent;
+use crate::args::source::AgentFlags;
 use crate::args::version::Version as Asked;
-use crate::client::{AgentLocation, Live, runs_here};
+use crate::client::{AgentLocation, QueryClient, local_agent_is_running};
 use crate::cluster::{self, Cluster};
-use crate::exit::{Exit, Failure, Outcome};
-use crate::installation::facts::{self, Definition};
+use crate::exit::{CommandResult, Exit, Failure};
+use crate::installation::facts::{self, InstalledCrd};
 use crate::installation::gateway_api;
-use crate::installation::skew::{Found, Problem, problems};
+use crate::installation::skew::{ComponentVersions, VersionSkew, problems};
 use crate::render::printer::Printer;
 use crate::render::style::{Mark, Style};
 
@@ -29,27 +29,31 @@ struct Versions {
     envoy_gateway: &'static str,
     envoy: &'static str,
     #[serde(flatten)]
-    found: Found,
+    found: ComponentVersions,
     /// The incompatibilities.
-    problems: Vec<Problem>,
+    problems: Vec<VersionSkew>,
 }
 
 /// Prints the versions and any incompatibilities.
 ///
 /// # Errors
 /// When stdout can't be written.
-pub fn run(asked: &Asked, printer: &mut Printer<'_>) -> Outcome {
-    let Asked { client, agent, output } = asked;
-    let mut found = Found::default();
+pub fn run(args: &Asked, printer: &mut Printer<'_>) -> CommandResult {
+    let Asked { client, agent, output } = args;
+    let mut found = ComponentVersions::default();
     // If no agent or cluster is configured, their absence isn't an error.
-    let is_meant =
-        || agent.agent.is_some() || agent.from.is_some() || cluster::is_configured(&agent.connection) || runs_here();
-    let is_complete = *client || !is_meant() || ask(agent, &mut found, printer);
+    let is_meant = || {
+        agent.agent.is_some()
+            || agent.from.is_some()
+            || cluster::is_configured(&agent.connection)
+            || local_agent_is_running()
+    };
+    let is_complete = *client || !is_meant() || query_versions(agent, &mut found, printer);
     let problems = problems(env!("CARGO_PKG_VERSION"), &found);
     let exit = match (problems.iter().all(|problem| problem.works), is_complete) {
         (false, _) => Exit::Problem,
         (true, false) => Exit::Undetermined,
-        (true, true) => Exit::Fine,
+        (true, true) => Exit::Success,
     };
     let versions = Versions {
         client: env!("CARGO_PKG_VERSION"),
@@ -68,16 +72,19 @@ pub fn run(asked: &Asked, printer: &mut Printer<'_>) -> Outcome {
 }
 
 /// Queries the agent and its cluster, printing a note for each query that fails. Returns whether all succeeded.
-fn ask(agent: &Agent, found: &mut Found, printer: &mut Printer<'_>) -> bool {
-    let Some(live) = known("agent", Live::new(agent), printer) else { return false };
+fn query_versions(agent: &AgentFlags, found: &mut ComponentVersions, printer: &mut Printer<'_>) -> bool {
+    let Some(client) = ok_or_note("agent", QueryClient::new(agent), printer) else { return false };
     let mut is_complete = true;
-    if matches!(live.way(), AgentLocation::Cluster { .. }) {
+    if matches!(client.location(), AgentLocation::Cluster { .. }) {
         // The agent is reached through the API server.
-        let Some((kubernetes, definitions)) = known("cluster", of_cluster(agent), printer) else { return false };
+        let Some((kubernetes, definitions)) = ok_or_note("cluster", query_cluster(agent), printer) else {
+            return false;
+        };
         found.kubernetes = Some(kubernetes);
         match definitions {
             Some(definitions) => {
-                found.installed_gateway_api = Some(versions_of(&definitions, GATEWAY_API, |it| it.bundle.as_ref()));
+                found.installed_gateway_api =
+                    Some(versions_of(&definitions, GATEWAY_API, |it| it.bundle_version.as_ref()));
                 found.definitions = Some(versions_of(&definitions, ENVOY_GATEWAY, |it| it.version.as_ref()));
             }
             None => {
@@ -86,40 +93,42 @@ fn ask(agent: &Agent, found: &mut Found, printer: &mut Printer<'_>) -> bool {
             }
         }
     }
-    let Some(VersionResponse { version, api_version }) = known("agent", live.version(), printer) else { return false };
+    let Some(VersionResponse { version, api_version }) = ok_or_note("agent", client.version(), printer) else {
+        return false;
+    };
     (found.agent, found.agent_api) = (Some(version), Some(api_version));
-    let proxies = known("Envoy", live.proxies(ProxiesRequest::default()), printer);
+    let proxies = ok_or_note("Envoy", client.proxies(ProxiesRequest::default()), printer);
     found.proxies = proxies.map(|list| list.items.into_iter().filter_map(|proxy| proxy.envoy).collect());
     is_complete && found.proxies.is_some()
 }
 
 /// The version of the API server, and the CRDs if the user may list them.
-fn of_cluster(agent: &Agent) -> Result<(String, Option<BTreeMap<String, Definition>>), Failure> {
+fn query_cluster(agent: &AgentFlags) -> Result<(String, Option<BTreeMap<String, InstalledCrd>>), Failure> {
     cluster::block_on(async {
         let cluster = Cluster::connect(&agent.connection).await?;
-        let info = cluster.ask("read the version of the API server", cluster.client.apiserver_version()).await?;
+        let info = cluster.request("read the version of the API server", cluster.client.apiserver_version()).await?;
         Ok((info.git_version.trim_start_matches('v').to_owned(), facts::definitions(&cluster).await?))
     })
 }
 
 /// The versions that the CRDs of `group` declare.
 fn versions_of(
-    definitions: &BTreeMap<String, Definition>,
+    definitions: &BTreeMap<String, InstalledCrd>,
     group: &str,
-    of: impl Fn(&Definition) -> Option<&String>,
+    of: impl Fn(&InstalledCrd) -> Option<&String>,
 ) -> BTreeSet<String> {
     let of_group = definitions.iter().filter(|(name, _)| name.split_once('.').is_some_and(|(_, rest)| rest == group));
     of_group.filter_map(|(_, definition)| Some(of(definition)?.trim_start_matches('v').to_owned())).collect()
 }
 
 /// The value of `answer`, or `None` after printing why it failed.
-fn known<T>(what: &str, answer: Result<T, Failure>, printer: &mut Printer<'_>) -> Option<T> {
+fn ok_or_note<T>(what: &str, answer: Result<T, Failure>, printer: &mut Printer<'_>) -> Option<T> {
     answer.map_err(|failure| printer.note(&format!("{what}: unknown, because {failure}"))).ok()
 }
 
 fn lines(versions: &Versions, style: &Style) -> String {
     let Versions { client, gateway_api, envoy_gateway, envoy, found, problems } = versions;
-    let Found { agent, agent_api: _, proxies, kubernetes, installed_gateway_api, definitions } = found;
+    let ComponentVersions { agent, agent_api: _, proxies, kubernetes, installed_gateway_api, definitions } = found;
     let one = |version: &Option<String>| version.iter().cloned().collect::<BTreeSet<_>>();
     let several = |versions: &Option<BTreeSet<String>>| versions.clone().unwrap_or_default();
     let mut lines = format!("client           v{client}\n");
@@ -138,7 +147,7 @@ fn lines(versions: &Versions, style: &Style) -> String {
     lines.push_str(&format!(
         "compatible with  Envoy Gateway v{envoy_gateway}, Envoy v{envoy}, Gateway API v{gateway_api}\n"
     ));
-    for Problem { works, message } in problems {
+    for VersionSkew { works, message } in problems {
         let mark = if *works { Mark::Warning } else { Mark::No };
         lines.push_str(&format!("{} {message}\n", style.painted_sign(mark)));
     }
@@ -154,9 +163,12 @@ mod tests {
     use crate::render::snapshots::{check_wide, documents};
 
     #[test]
-    fn versions_and_the_verdict_on_them() {
-        let found =
-            Found { agent: Some("0.3.0".to_owned()), kubernetes: Some("1.35.0".to_owned()), ..Found::default() };
+    fn version_output_with_skew_matches_snapshots() {
+        let found = ComponentVersions {
+            agent: Some("0.3.0".to_owned()),
+            kubernetes: Some("1.35.0".to_owned()),
+            ..ComponentVersions::default()
+        };
         let problems = problems("0.1.0", &found);
         let versions = Versions {
             client: "0.1.0",

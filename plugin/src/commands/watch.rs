@@ -2,24 +2,24 @@
 
 use std::time::Duration;
 
-use crate::exit::{Failure, Outcome};
+use crate::exit::{CommandResult, Failure};
 use crate::render::printer::Printer;
 
 /// The polling interval.
-const PAUSE: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Polls `ask` and passes each response to `show` with the previous one, starting with `last`, until stdout is closed.
+/// Polls `query` and passes each response to `show` with the previous one, starting with `last`, until stdout is closed.
 /// Keeps retrying while the agent doesn't respond, such as during a restart.
 pub(super) fn watch<T>(
     mut last: T,
-    ask: impl Fn() -> Result<T, Failure>,
+    query: impl Fn() -> Result<T, Failure>,
     show: impl Fn(&T, &T, &mut Printer<'_>) -> Result<(), Failure>,
     printer: &mut Printer<'_>,
-) -> Outcome {
+) -> CommandResult {
     let mut is_silent = false;
     loop {
-        std::thread::sleep(PAUSE);
-        let answer = ask();
+        std::thread::sleep(POLL_INTERVAL);
+        let answer = query();
         match (&answer, std::mem::replace(&mut is_silent, answer.is_err())) {
             (Err(failure), false) => printer.warning(&format!("{failure}; the output may be stale, retrying")),
             (Ok(_), true) => printer.note("reconnected to the agent"),

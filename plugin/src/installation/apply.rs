@@ -4,22 +4,22 @@ use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
 use base64::Engine as _;
-use gateway_shared::install::{InstallKind, InstallObject, NAME, SECRETS, Step, Validity, validity};
+use gateway_shared::install::{InstallKind, InstallObject, InstallStep, NAME, SECRETS, Validity, validity};
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::facts::Facts;
-use super::live::{self, Applied};
+use super::facts::ClusterState;
+use super::live::{self, ApplyResult};
 use super::objects::{Key, key};
 use super::waiting;
 use crate::cluster::Cluster;
 use crate::exit::{Exit, Failure};
-use crate::installation::waiting::progress::Running;
+use crate::installation::waiting::progress::StepProgress;
 use crate::render::printer::Printer;
 use crate::render::style::Mark;
 
 /// An installation to apply.
-pub struct Work<'a> {
+pub struct Installer<'a> {
     /// The cluster.
     pub cluster: &'a Cluster,
     /// The namespace of the control plane.
@@ -27,31 +27,31 @@ pub struct Work<'a> {
     /// The objects, in order.
     pub objects: Vec<InstallObject>,
     /// The cluster's state beforehand.
-    pub facts: &'a Facts,
+    pub facts: &'a ClusterState,
     /// How long to wait.
     pub timeout: Duration,
 }
 
 /// The number of objects per outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Tally {
+pub struct ApplyCounts {
     created: usize,
     changed: usize,
     unchanged: usize,
     removed: usize,
 }
 
-impl Tally {
-    fn count(&mut self, applied: Applied) {
+impl ApplyCounts {
+    fn count(&mut self, applied: ApplyResult) {
         match applied {
-            Applied::Created => self.created += 1,
-            Applied::Changed => self.changed += 1,
-            Applied::Unchanged => self.unchanged += 1,
+            ApplyResult::Created => self.created += 1,
+            ApplyResult::Changed => self.changed += 1,
+            ApplyResult::Unchanged => self.unchanged += 1,
         }
     }
 
     /// Whether nothing was done.
-    pub fn is_nothing(self) -> bool {
+    pub fn is_unchanged(self) -> bool {
         self.created + self.changed + self.removed == 0
     }
 
@@ -63,13 +63,13 @@ impl Tally {
     }
 
     /// `8 created, 1 unchanged`.
-    pub fn words(self) -> String {
+    pub fn summary(self) -> String {
         let Self { created, changed, unchanged, removed } = self;
-        if self.is_nothing() {
+        if self.is_unchanged() {
             return "unchanged".to_owned();
         }
-        let words = [(created, "created"), (changed, "changed"), (unchanged, "unchanged"), (removed, "removed")];
-        words
+        let message = [(created, "created"), (changed, "changed"), (unchanged, "unchanged"), (removed, "removed")];
+        message
             .iter()
             .filter(|(count, _)| *count > 0)
             .map(|(count, word)| format!("{count} {word}"))
@@ -79,30 +79,30 @@ impl Tally {
 }
 
 /// The result of a step, and its status line.
-struct Done {
-    tally: Tally,
+struct StepResult {
+    tally: ApplyCounts,
     mark: Mark,
-    words: String,
+    message: String,
 }
 
-impl Work<'_> {
+impl Installer<'_> {
     /// Runs all steps, and returns when the agent is ready.
     ///
     /// # Errors
     /// At the first step that fails.
-    pub async fn run(&self, printer: &mut Printer<'_>) -> Result<Tally, Failure> {
+    pub async fn run(&self, printer: &mut Printer<'_>) -> Result<ApplyCounts, Failure> {
         let deadline = Instant::now() + self.timeout;
-        let mut steps: BTreeMap<Step, Vec<&InstallObject>> = BTreeMap::new();
+        let mut steps: BTreeMap<InstallStep, Vec<&InstallObject>> = BTreeMap::new();
         for object in &self.objects {
             steps.entry(object.step).or_default().push(object);
         }
-        let mut tally = Tally::default();
+        let mut tally = ApplyCounts::default();
         for (step, objects) in steps {
-            let mut running = Running::start(step.words());
+            let mut running = StepProgress::start(step.display_name());
             match self.step(step, &objects, deadline, &mut running, printer).await {
-                Ok(Done { tally: done, mark, words }) => {
+                Ok(StepResult { tally: done, mark, message }) => {
                     tally.add(done);
-                    running.end(mark, &words, printer);
+                    running.end(mark, &message, printer);
                 }
                 Err(failure) => {
                     running.end(Mark::No, "failed", printer);
@@ -110,7 +110,7 @@ impl Work<'_> {
                 }
             }
             // Stale objects are in use until the new agent has rolled out.
-            if step == Step::Agent {
+            if step == InstallStep::Agent {
                 tally.add(self.remove_stale(printer).await?);
             }
         }
@@ -118,52 +118,52 @@ impl Work<'_> {
     }
 
     /// Removes the objects of an earlier installation that are no longer needed.
-    async fn remove_stale(&self, printer: &mut Printer<'_>) -> Result<Tally, Failure> {
-        let mut tally = Tally::default();
+    async fn remove_stale(&self, printer: &mut Printer<'_>) -> Result<ApplyCounts, Failure> {
+        let mut tally = ApplyCounts::default();
         if self.facts.stale.is_empty() {
             return Ok(tally);
         }
-        let running = Running::start("obsolete objects");
+        let running = StepProgress::start("obsolete objects");
         for (kind, namespace, name) in &self.facts.stale {
             if live::delete(self.cluster, *kind, namespace.as_deref(), name).await? {
                 tally.removed += 1;
             }
         }
-        running.end(Mark::Yes, &tally.words(), printer);
+        running.end(Mark::Yes, &tally.summary(), printer);
         Ok(tally)
     }
 
     /// One step.
     async fn step(
         &self,
-        step: Step,
+        step: InstallStep,
         objects: &[&InstallObject],
         deadline: Instant,
-        running: &mut Running,
+        running: &mut StepProgress,
         printer: &mut Printer<'_>,
-    ) -> Result<Done, Failure> {
+    ) -> Result<StepResult, Failure> {
         let tally = match step {
-            Step::Certificates => return self.certificates(objects, deadline, running, printer).await,
+            InstallStep::Certificates => return self.certificates(objects, deadline, running, printer).await,
             _ => self.apply(objects, running).await?,
         };
-        let words = match step {
-            Step::Definitions => {
+        let message = match step {
+            InstallStep::Definitions => {
                 let definitions = objects.iter().filter(|object| object.kind == InstallKind::CustomResourceDefinition);
                 let names: Vec<String> = definitions.map(|object| object.name.clone()).collect();
                 waiting::established(self.cluster, &names, deadline, running, printer).await?;
-                tally.words()
+                tally.summary()
             }
-            Step::Agent => waiting::agent(self.cluster, self.namespace, deadline, running, printer).await?,
-            _ => tally.words(),
+            InstallStep::Agent => waiting::agent(self.cluster, self.namespace, deadline, running, printer).await?,
+            _ => tally.summary(),
         };
-        Ok(Done { tally, mark: Mark::Yes, words })
+        Ok(StepResult { tally, mark: Mark::Yes, message })
     }
 
-    async fn apply(&self, objects: &[&InstallObject], running: &Running) -> Result<Tally, Failure> {
-        let mut tally = Tally::default();
+    async fn apply(&self, objects: &[&InstallObject], running: &StepProgress) -> Result<ApplyCounts, Failure> {
+        let mut tally = ApplyCounts::default();
         for (done, object) in objects.iter().enumerate() {
             running.count(done, objects.len());
-            let before = self.facts.there.get(&key(object));
+            let before = self.facts.existing.get(&key(object));
             let applied = live::apply(self.cluster, object, before, false).await.map_err(|failure| match object.kind {
                 InstallKind::PodMonitor => failure.hint(
                     "a PodMonitor requires the Prometheus Operator: install it, or set podMonitor.enabled to false",
@@ -180,19 +180,19 @@ impl Work<'_> {
         &self,
         objects: &[&InstallObject],
         deadline: Instant,
-        running: &mut Running,
+        running: &mut StepProgress,
         printer: &mut Printer<'_>,
-    ) -> Result<Done, Failure> {
-        let mut tally = Tally::default();
+    ) -> Result<StepResult, Failure> {
+        let mut tally = ApplyCounts::default();
         let webhook = self.objects.iter().any(|object| object.kind == InstallKind::MutatingWebhookConfiguration);
         if !certificates_needed(self.facts, webhook) {
             return Ok(self.certificates_done(tally, "unchanged").await);
         }
         for job in objects {
             // Jobs are immutable, so an existing one is deleted and recreated.
-            if self.facts.there.contains_key(&key(job)) {
+            if self.facts.existing.contains_key(&key(job)) {
                 live::delete(self.cluster, job.kind, job.namespace.as_deref(), &job.name).await?;
-                self.gone(&key(job), deadline).await?;
+                self.wait_until_deleted(&key(job), deadline).await?;
             }
             tally.count(live::apply(self.cluster, job, None, false).await?.0);
             waiting::certificates(self.cluster, job, deadline, running, printer).await?;
@@ -201,16 +201,16 @@ impl Work<'_> {
     }
 
     /// The result of the certificates step, with the expiry of the agent's certificate if it can be read.
-    async fn certificates_done(&self, tally: Tally, words: &str) -> Done {
+    async fn certificates_done(&self, tally: ApplyCounts, message: &str) -> StepResult {
         let secret = live::get(self.cluster, InstallKind::Secret, Some(self.namespace), NAME).await;
         let encoded =
             secret.ok().flatten().and_then(|secret| Some(secret.pointer("/data/tls.crt")?.as_str()?.to_owned()));
         let pem = encoded.and_then(|text| base64::engine::general_purpose::STANDARD.decode(text).ok());
-        let (mark, words) = told(words, pem.and_then(|pem| validity(&pem)), SystemTime::now());
-        Done { tally, mark, words }
+        let (mark, message) = certificate_status(message, pem.and_then(|pem| validity(&pem)), SystemTime::now());
+        StepResult { tally, mark, message }
     }
 
-    async fn gone(&self, (kind, namespace, name): &Key, deadline: Instant) -> Result<(), Failure> {
+    async fn wait_until_deleted(&self, (kind, namespace, name): &Key, deadline: Instant) -> Result<(), Failure> {
         while live::get(self.cluster, *kind, namespace.as_deref(), name).await?.is_some() {
             if Instant::now() >= deadline {
                 return Err(Failure::new(
@@ -225,21 +225,21 @@ impl Work<'_> {
 }
 
 /// The status line of the certificates step, given the validity of the agent's certificate.
-fn told(words: &str, validity: Option<Validity>, now: SystemTime) -> (Mark, String) {
-    let Some(Validity { day, ends }) = validity else { return (Mark::Yes, words.to_owned()) };
+fn certificate_status(message: &str, validity: Option<Validity>, now: SystemTime) -> (Mark, String) {
+    let Some(Validity { day, ends }) = validity else { return (Mark::Yes, message.to_owned()) };
     if SystemTime::UNIX_EPOCH + Duration::from_secs(ends) > now {
-        return (Mark::Yes, format!("{words}, valid until {day}"));
+        return (Mark::Yes, format!("{message}, valid until {day}"));
     }
     let fix = "replace them with a Job that runs `certgen --overwrite` (docs/operating/security.md)";
     (Mark::Warning, format!("expired on {day}: {fix}"))
 }
 
 /// Whether a Secret is missing, or the CA isn't published yet to the agent's clients or to a wanted webhook.
-fn certificates_needed(facts: &Facts, webhook_wanted: bool) -> bool {
-    let webhook = facts.there.iter().find(|((kind, ..), _)| *kind == InstallKind::MutatingWebhookConfiguration);
+fn certificates_needed(facts: &ClusterState, webhook_wanted: bool) -> bool {
+    let webhook = facts.existing.iter().find(|((kind, ..), _)| *kind == InstallKind::MutatingWebhookConfiguration);
     let bundle = webhook.and_then(|(_, webhook)| webhook.pointer("/webhooks/0/clientConfig/caBundle"));
     let known = bundle.and_then(Value::as_str).is_some_and(|bundle| !bundle.is_empty());
-    SECRETS.iter().any(|name| !facts.secrets.contains(*name)) || !facts.authority || (webhook_wanted && !known)
+    SECRETS.iter().any(|name| !facts.secrets.contains(*name)) || !facts.ca_published || (webhook_wanted && !known)
 }
 
 #[cfg(test)]
@@ -249,36 +249,39 @@ mod tests {
     use super::*;
 
     #[test]
-    fn certificates_are_made_once() {
+    fn certgen_is_needed_only_if_a_secret_or_published_ca_is_missing() {
         let webhook = |bundle: &str| json!({ "webhooks": [{ "clientConfig": { "caBundle": bundle } }] });
-        let mut facts = Facts::default();
+        let mut facts = ClusterState::default();
         let key = (InstallKind::MutatingWebhookConfiguration, None, "w".to_owned());
-        facts.there.insert(key.clone(), webhook("QQ=="));
+        facts.existing.insert(key.clone(), webhook("QQ=="));
         assert!(certificates_needed(&facts, true));
         facts.secrets = SECRETS.iter().map(|name| (*name).to_owned()).collect();
         assert!(certificates_needed(&facts, true), "Envoy Gateway makes them, and tells nobody the authority");
-        facts.authority = true;
+        facts.ca_published = true;
         assert!(!certificates_needed(&facts, true));
-        facts.there.insert(key, webhook(""));
+        facts.existing.insert(key, webhook(""));
         assert!(certificates_needed(&facts, true) && !certificates_needed(&facts, false));
     }
 
     #[test]
-    fn what_has_expired_is_not_called_valid() {
+    fn expired_agent_certificate_yields_warning() {
         let day = || Some(Validity { day: "2031-11-08".to_owned(), ends: 1_000 });
         let at = |seconds| SystemTime::UNIX_EPOCH + Duration::from_secs(seconds);
-        assert_eq!(told("created", day(), at(999)), (Mark::Yes, "created, valid until 2031-11-08".to_owned()));
-        let (mark, words) = told("unchanged", day(), at(1_000));
-        assert!(mark == Mark::Warning && words.starts_with("expired on 2031-11-08: replace them"), "{words}");
-        assert_eq!(told("created", None, at(0)), (Mark::Yes, "created".to_owned()));
+        assert_eq!(
+            certificate_status("created", day(), at(999)),
+            (Mark::Yes, "created, valid until 2031-11-08".to_owned())
+        );
+        let (mark, message) = certificate_status("unchanged", day(), at(1_000));
+        assert!(mark == Mark::Warning && message.starts_with("expired on 2031-11-08: replace them"), "{message}");
+        assert_eq!(certificate_status("created", None, at(0)), (Mark::Yes, "created".to_owned()));
     }
 
     #[test]
-    fn a_tally_says_what_happened() {
-        let tally = Tally { created: 2, changed: 0, unchanged: 1, removed: 0 };
-        assert_eq!(tally.words(), "2 created, 1 unchanged");
-        let removed = Tally { removed: 2, ..Tally::default() };
-        assert!(removed.words() == "2 removed" && !removed.is_nothing());
-        assert_eq!(Tally { unchanged: 3, ..Tally::default() }.words(), "unchanged");
+    fn apply_summary_lists_nonzero_counts() {
+        let tally = ApplyCounts { created: 2, changed: 0, unchanged: 1, removed: 0 };
+        assert_eq!(tally.summary(), "2 created, 1 unchanged");
+        let removed = ApplyCounts { removed: 2, ..ApplyCounts::default() };
+        assert!(removed.summary() == "2 removed" && !removed.is_unchanged());
+        assert_eq!(ApplyCounts { unchanged: 3, ..ApplyCounts::default() }.summary(), "unchanged");
     }
 }

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use gateway_shared::install::{InstallKind, InstallObject, MANAGED_BY, MANAGER, Step};
+use gateway_shared::install::{InstallKind, InstallObject, InstallStep, MANAGED_BY, MANAGER};
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::api::{Api, DeleteParams, PostParams};
 use serde_json::Value;
 
-use super::facts::Facts;
+use super::facts::ClusterState;
 use super::objects::{is_ours, key};
 use crate::cluster::Cluster;
 use crate::exit::{Exit, Failure};
@@ -21,23 +21,23 @@ const KEY: &str = "objects.json";
 
 /// The objects to back up: the current version of each one that will be replaced, or the earlier backup of one that a
 /// previous attempt already replaced. CRDs, the namespace, GatewayClasses and Jobs are left out.
-pub fn replaced(facts: &Facts, objects: &[InstallObject], earlier: &[InstallObject]) -> Vec<Value> {
+pub fn objects_to_back_up(facts: &ClusterState, objects: &[InstallObject], earlier: &[InstallObject]) -> Vec<Value> {
     let kept =
         [InstallKind::CustomResourceDefinition, InstallKind::Namespace, InstallKind::GatewayClass, InstallKind::Job];
     objects
         .iter()
         .filter(|object| !kept.contains(&object.kind))
         .filter_map(|object| {
-            let there = facts.there.get(&key(object))?;
+            let existing = facts.existing.get(&key(object))?;
             let kept = || earlier.iter().find(|kept| key(kept) == key(object)).map(|kept| &kept.content);
-            if is_ours(there) { kept() } else { Some(there) }
+            if is_ours(existing) { kept() } else { Some(existing) }
         })
-        .map(|there| {
-            let mut there = there.clone();
-            if let Value::Object(fields) = &mut there {
+        .map(|existing| {
+            let mut existing = existing.clone();
+            if let Value::Object(fields) = &mut existing {
                 fields.remove("status");
             }
-            there
+            existing
         })
         .collect()
 }
@@ -46,9 +46,14 @@ pub fn replaced(facts: &Facts, objects: &[InstallObject], earlier: &[InstallObje
 ///
 /// # Errors
 /// When the API server doesn't answer or refuses, or an earlier backup can't be read.
-pub async fn keep(cluster: &Cluster, namespace: &str, facts: &Facts, objects: &[InstallObject]) -> Result<(), Failure> {
-    let earlier = kept(cluster, namespace).await?;
-    let replaced = replaced(facts, objects, earlier.as_deref().unwrap_or_default());
+pub async fn save(
+    cluster: &Cluster,
+    namespace: &str,
+    facts: &ClusterState,
+    objects: &[InstallObject],
+) -> Result<(), Failure> {
+    let earlier = load(cluster, namespace).await?;
+    let replaced = objects_to_back_up(facts, objects, earlier.as_deref().unwrap_or_default());
     if replaced.is_empty() {
         return Ok(());
     }
@@ -67,8 +72,8 @@ pub async fn keep(cluster: &Cluster, namespace: &str, facts: &Facts, objects: &[
     let (api, params) = (api(cluster, namespace), PostParams::default());
     let what = "back up the existing objects in a Secret";
     match earlier {
-        Some(_) => cluster.ask(what, api.replace(NAME, &params, &secret)).await.map(drop),
-        None => cluster.ask(what, api.create(&params, &secret)).await.map(drop),
+        Some(_) => cluster.request(what, api.replace(NAME, &params, &secret)).await.map(drop),
+        None => cluster.request(what, api.create(&params, &secret)).await.map(drop),
     }
 }
 
@@ -76,8 +81,8 @@ pub async fn keep(cluster: &Cluster, namespace: &str, facts: &Facts, objects: &[
 ///
 /// # Errors
 /// When the API server doesn't answer or refuses, or the backup can't be read.
-pub async fn kept(cluster: &Cluster, namespace: &str) -> Result<Option<Vec<InstallObject>>, Failure> {
-    let found = cluster.ask(&format!("get Secret {NAME}"), api(cluster, namespace).get_opt(NAME)).await?;
+pub async fn load(cluster: &Cluster, namespace: &str) -> Result<Option<Vec<InstallObject>>, Failure> {
+    let found = cluster.request(&format!("get Secret {NAME}"), api(cluster, namespace).get_opt(NAME)).await?;
     let Some(ByteString(text)) = found.and_then(|secret| secret.data?.remove(KEY)) else { return Ok(None) };
     let unreadable = |why: String| {
         Failure::new(Exit::Undetermined, format!("the backup in Secret {namespace}/{NAME} can't be read: {why}"))
@@ -95,10 +100,10 @@ fn objects(contents: Vec<Value>) -> Result<Vec<InstallObject>, String> {
             return Err(format!("unexpected kind {}", text("kind")));
         };
         let step = match kind {
-            InstallKind::Deployment | InstallKind::Service | InstallKind::PodDisruptionBudget => Step::Agent,
-            InstallKind::ConfigMap => Step::Configuration,
-            InstallKind::MutatingWebhookConfiguration => Step::Webhook,
-            _ => Step::Permissions,
+            InstallKind::Deployment | InstallKind::Service | InstallKind::PodDisruptionBudget => InstallStep::Agent,
+            InstallKind::ConfigMap => InstallStep::Configuration,
+            InstallKind::MutatingWebhookConfiguration => InstallStep::Webhook,
+            _ => InstallStep::Permissions,
         };
         objects.push(InstallObject::new(step, kind, content));
     }
@@ -110,9 +115,9 @@ fn objects(contents: Vec<Value>) -> Result<Vec<InstallObject>, String> {
 ///
 /// # Errors
 /// When the API server doesn't answer or refuses.
-pub async fn forget(cluster: &Cluster, namespace: &str) -> Result<(), Failure> {
+pub async fn delete(cluster: &Cluster, namespace: &str) -> Result<(), Failure> {
     let api = api(cluster, namespace);
-    cluster.ask(&format!("delete Secret {NAME}"), api.delete(NAME, &DeleteParams::default())).await.map(drop)
+    cluster.request(&format!("delete Secret {NAME}"), api.delete(NAME, &DeleteParams::default())).await.map(drop)
 }
 
 fn api(cluster: &Cluster, namespace: &str) -> Api<Secret> {
@@ -126,43 +131,43 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_replaced_is_kept_without_its_status() {
+    fn backup_holds_replaced_objects_without_status() {
         let deployment = InstallObject::new(
-            Step::Agent,
+            InstallStep::Agent,
             InstallKind::Deployment,
             json!({ "metadata": { "name": "envoy-gateway", "namespace": "gw" } }),
         );
         let namespace =
-            InstallObject::new(Step::Namespace, InstallKind::Namespace, json!({ "metadata": { "name": "gw" } }));
-        let mut facts = Facts::default();
-        let mut there = deployment.content.clone();
-        there.as_object_mut().unwrap().insert("status".to_owned(), json!({ "replicas": 1 }));
-        facts.there.insert(key(&deployment), there);
-        facts.there.insert(key(&namespace), namespace.content.clone());
-        let kept = replaced(&facts, &[namespace, deployment.clone()], &[]);
+            InstallObject::new(InstallStep::Namespace, InstallKind::Namespace, json!({ "metadata": { "name": "gw" } }));
+        let mut facts = ClusterState::default();
+        let mut existing = deployment.content.clone();
+        existing.as_object_mut().unwrap().insert("status".to_owned(), json!({ "replicas": 1 }));
+        facts.existing.insert(key(&deployment), existing);
+        facts.existing.insert(key(&namespace), namespace.content.clone());
+        let kept = objects_to_back_up(&facts, &[namespace, deployment.clone()], &[]);
         assert_eq!(kept, std::slice::from_ref(&deployment.content));
         assert_eq!(objects(kept).unwrap(), [deployment]);
         assert!(objects(vec![json!({ "apiVersion": "v1", "kind": "Pod" })]).is_err());
     }
 
     #[test]
-    fn what_is_there_is_kept_anew_and_what_we_replaced_as_it_was() {
+    fn repeated_backup_keeps_earlier_copy_of_already_replaced_objects() {
         let object = |kind, replicas: u32, managed_by: &str| {
             let content = json!({
                 "metadata": { "name": "a", "namespace": "gw", "labels": { MANAGED_BY: managed_by } },
                 "spec": { "replicas": replicas },
             });
-            InstallObject::new(Step::Agent, kind, content)
+            InstallObject::new(InstallStep::Agent, kind, content)
         };
         let (deployment, service) = (InstallKind::Deployment, InstallKind::Service);
         let earlier = [object(deployment, 1, "Helm"), object(service, 1, "Helm")];
-        let mut facts = Facts::default();
-        for there in [object(deployment, 2, "Helm"), object(service, 2, MANAGER)] {
-            facts.there.insert(key(&there), there.content);
+        let mut facts = ClusterState::default();
+        for existing in [object(deployment, 2, "Helm"), object(service, 2, MANAGER)] {
+            facts.existing.insert(key(&existing), existing.content);
         }
         let wanted = [object(deployment, 3, MANAGER), object(service, 3, MANAGER)];
-        let kept = replaced(&facts, &wanted, &earlier);
+        let kept = objects_to_back_up(&facts, &wanted, &earlier);
         assert_eq!(kept, [object(deployment, 2, "Helm").content, object(service, 1, "Helm").content]);
-        assert!(replaced(&facts, &wanted[1..], &[]).is_empty(), "what is ours is nothing to go back to");
+        assert!(objects_to_back_up(&facts, &wanted[1..], &[]).is_empty(), "what is ours is nothing to go back to");
     }
 }

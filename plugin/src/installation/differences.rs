@@ -7,20 +7,20 @@ use std::sync::Arc;
 use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::raw_object::RawKind;
 use gateway_shared::config::Config;
-use gateway_shared::install::{InstallKind, Options};
+use gateway_shared::install::{InstallKind, InstallOptions};
 use gateway_shared::names::FLEET_LABELS;
-use gateway_shared::reports::direct::reading::Unread;
-use gateway_shared::reports::direct::translation::decoded;
-use gateway_shared::translate::status::differences::{Difference, changed, difference};
+use gateway_shared::reports::direct::reading::UnreadObjects;
+use gateway_shared::reports::direct::translation::decode_cluster_objects;
+use gateway_shared::translate::status::differences::{Difference, difference, takeover_differences};
 use serde_json::Value;
 
 use super::downgrades;
-use super::facts::behavior::{Notice, notices};
-use super::live::{list, readable};
+use super::facts::behavior::{BehaviorNotice, notices};
+use super::live::{list, none_if_forbidden};
 use crate::cluster::Cluster;
 use crate::exit::Failure;
 use crate::offline::{self, Configuration};
-use crate::stored::{Stored, Wanted};
+use crate::stored::{ClusterObjects, ReadScope};
 
 /// What was found.
 #[derive(Clone, Debug, Default)]
@@ -30,7 +30,7 @@ pub struct Differences {
     /// The Gateways whose proxies would get an older Envoy, or no updates.
     pub downgrades: Vec<Difference>,
     /// The features in use whose traffic differs on purpose from Envoy Gateway's.
-    pub notices: Vec<Notice>,
+    pub notices: Vec<BehaviorNotice>,
     /// The kinds (plurals) that may not be listed.
     pub unlisted: Vec<&'static str>,
 }
@@ -39,24 +39,24 @@ pub struct Differences {
 ///
 /// # Errors
 /// When the API server can't be queried.
-pub async fn gather(cluster: &Cluster, options: &Options) -> Result<Differences, Failure> {
+pub async fn gather(cluster: &Cluster, options: &InstallOptions) -> Result<Differences, Failure> {
     let mut config = Config::new(&options.config.file);
     config.controller_namespace.clone_from(&options.namespace);
     let configuration = Configuration { file: Arc::clone(&options.config.file), settings: config };
-    let wanted = Wanted::by_configuration(&configuration).with_own_secrets(&options.namespace);
-    among(cluster, &Stored::read(cluster, wanted).await, &configuration).await
+    let wanted = ReadScope::by_configuration(&configuration).with_own_secrets(&options.namespace);
+    compare(cluster, &ClusterObjects::read(cluster, wanted).await, &configuration).await
 }
 
 /// Checks the `stored` objects for an agent with this `configuration`.
 ///
 /// # Errors
 /// When the API server can't be queried.
-pub(crate) async fn among(
+pub(crate) async fn compare(
     cluster: &Cluster,
-    stored: &Stored,
+    stored: &ClusterObjects,
     configuration: &Configuration,
 ) -> Result<Differences, Failure> {
-    let Stored { objects, unread, failure, .. } = stored;
+    let ClusterObjects { objects, unread, failure, .. } = stored;
     failure.clone().map_or(Ok(()), Err)?;
     let mut differences = Differences { notices: notices(objects), ..Differences::default() };
     let raw = |kind: ObjectKind| RawKind::ALL.iter().copied().find(|raw| raw.row() == kind);
@@ -71,10 +71,10 @@ pub(crate) async fn among(
     differences.unlisted = named.filter(|plural| !plural.is_empty()).collect();
     // Objects that can't be read would look as if they were missing.
     if is_serving && differences.unlisted.is_empty() {
-        let (resources, before) = decoded(objects, offline::now(), &mut Unread::default());
+        let (resources, before) = decode_cluster_objects(objects, offline::now(), &mut UnreadObjects::default());
         let running = differences.proxies(cluster).await?;
         differences.downgrades = downgrades::find(&running, &resources, configuration);
-        differences.add(changed(resources, &before, &configuration.settings));
+        differences.add(takeover_differences(resources, &before, &configuration.settings));
     }
     // Objects that fail closed come first.
     differences.found.sort_by(|a, b| (!a.closes, &a.object).cmp(&(!b.closes, &b.object)));
@@ -97,7 +97,7 @@ impl Differences {
         let labels = FLEET_LABELS.map(|(key, value)| format!("{key}={value}")).join(",");
         let mut found = Vec::new();
         for kind in [InstallKind::Deployment, InstallKind::DaemonSet] {
-            match readable(list(cluster, kind, &labels).await)? {
+            match none_if_forbidden(list(cluster, kind, &labels).await)? {
                 Some(workloads) => found.extend(workloads),
                 None => self.unlisted.push(kind.plural()),
             }

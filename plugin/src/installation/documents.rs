@@ -3,11 +3,11 @@
 use std::fmt::Write as _;
 
 use gateway_shared::install::InstallObject;
-use gateway_shared::install::changes::Change;
+use gateway_shared::install::changes::FieldChange;
 use serde_json::{Value, json};
 
 use super::objects::Key;
-use crate::args::output::Document;
+use crate::args::output::DocumentFormat;
 use crate::exit::{Exit, Failure};
 use crate::render::printer::Printer;
 use crate::render::style::Tone;
@@ -17,11 +17,13 @@ use crate::render::yaml::yaml;
 ///
 /// # Errors
 /// When stdout can't be written.
-pub fn print(objects: &[InstallObject], format: Document, printer: &mut Printer<'_>) -> Result<(), Failure> {
+pub fn print(objects: &[InstallObject], format: DocumentFormat, printer: &mut Printer<'_>) -> Result<(), Failure> {
     let contents: Vec<&Value> = objects.iter().map(|object| &object.content).collect();
     match format {
-        Document::Json => printer.document(format, &json!({ "apiVersion": "v1", "kind": "List", "items": contents })),
-        Document::Yaml => {
+        DocumentFormat::Json => {
+            printer.document(format, &json!({ "apiVersion": "v1", "kind": "List", "items": contents }))
+        }
+        DocumentFormat::Yaml => {
             let mut text = String::new();
             for content in contents {
                 let document = yaml(content).map_err(|error| {
@@ -42,11 +44,12 @@ pub fn line((kind, namespace, name): &Key, becomes: &str) -> String {
 }
 
 /// Prints the changes to an object, one per line. Changed descriptions in a CRD are only counted.
-pub fn changes(title: &str, changes: &[Change], printer: &mut Printer<'_>) {
-    const MOST: usize = 12;
+pub fn changes(title: &str, changes: &[FieldChange], printer: &mut Printer<'_>) {
+    const MAX_CHANGES: usize = 12;
     printer.note(&format!("  {title}"));
-    let (descriptions, changes): (Vec<&Change>, Vec<&Change>) = changes.iter().partition(|it| it.is_description());
-    for Change { path, before, after } in changes.iter().take(MOST) {
+    let (descriptions, changes): (Vec<&FieldChange>, Vec<&FieldChange>) =
+        changes.iter().partition(|it| it.is_description());
+    for FieldChange { path, before, after } in changes.iter().take(MAX_CHANGES) {
         let style = printer.style;
         let text = match (before, after) {
             (None, Some(after)) => format!("{path}: {}", style.paint(Tone::Good, after)),
@@ -60,7 +63,7 @@ pub fn changes(title: &str, changes: &[Change], printer: &mut Printer<'_>) {
         let text = if style.unicode { text } else { text.replace('→', "->") };
         printer.note(&format!("    {text}"));
     }
-    if let Some(more) = changes.len().checked_sub(MOST).filter(|more| *more > 0) {
+    if let Some(more) = changes.len().checked_sub(MAX_CHANGES).filter(|more| *more > 0) {
         printer.note(&format!("    and {more} more"));
     }
     if !descriptions.is_empty() {

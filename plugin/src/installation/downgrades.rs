@@ -8,8 +8,8 @@ use gateway_shared::names::{OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GA
 use gateway_shared::resources::Resources;
 use gateway_shared::translate::fleets::fleet::Fleet;
 use gateway_shared::translate::status::differences::Difference;
-use gateway_shared::translate::status::subjects::{Subject, SubjectKind};
-use gateway_shared::translate::translate::{Cache, translate};
+use gateway_shared::translate::status::subjects::{StatusSubject, StatusSubjectKind};
+use gateway_shared::translate::translate::{TranslationCache, translate};
 use serde_json::Value;
 
 use super::version::{Version, version};
@@ -21,7 +21,7 @@ pub(super) fn find(running: &[Value], resources: &Resources, configuration: &Con
     if running.is_empty() {
         return Vec::new();
     }
-    let translation = translate(resources, &configuration.settings, &mut Cache::default());
+    let translation = translate(resources, &configuration.settings, &mut TranslationCache::default());
     let settings = configuration.infra();
     let of_fleet = |fleet: &Fleet| {
         let words = match render(&fleet.infra, &settings) {
@@ -35,11 +35,16 @@ pub(super) fn find(running: &[Value], resources: &Resources, configuration: &Con
                 format!("its proxies would no longer be updated: {}", fault.trim_start_matches("proxy.config."))
             }
         };
-        let object = Subject::new(SubjectKind::Gateway, fleet.gateways.first()?.gateway.key());
+        let object = StatusSubject::new(StatusSubjectKind::Gateway, fleet.gateways.first()?.gateway.key());
         Some(Difference { closes: false, object, words })
     };
     // For a fleet that stays as it is, the Gateway's status says why, and is compared by itself.
-    translation.fleets.values().filter(|fleet| !fleet.stays_as_it_is()).filter_map(|fleet| of_fleet(fleet)).collect()
+    translation
+        .fleets
+        .values()
+        .filter(|fleet| !fleet.keeps_current_config())
+        .filter_map(|fleet| of_fleet(fleet))
+        .collect()
 }
 
 /// The values of a workload's owner labels.
@@ -90,11 +95,11 @@ metadata: {name: edge, namespace: shop}
 spec: {gatewayClassName: eg, listeners: [{name: http, port: 80, protocol: HTTP}]}
 ";
 
-    fn found(gateway: &str, image: &str) -> Vec<String> {
-        found_among(EDGE, gateway, image)
+    fn downgrades_for(gateway: &str, image: &str) -> Vec<String> {
+        downgrades_with_manifests(EDGE, gateway, image)
     }
 
-    fn found_among(manifests: &str, gateway: &str, image: &str) -> Vec<String> {
+    fn downgrades_with_manifests(manifests: &str, gateway: &str, image: &str) -> Vec<String> {
         let resources = decode::manifests("f", manifests).objects.into_iter().map(|found| found.object).collect();
         let running = json!({
             "metadata": {"labels": {OWNING_GATEWAY_NAMESPACE: "shop", OWNING_GATEWAY_NAME: gateway}},
@@ -105,18 +110,18 @@ spec: {gatewayClassName: eg, listeners: [{name: http, port: 80, protocol: HTTP}]
     }
 
     #[test]
-    fn a_newer_envoy_is_listed_with_its_gateway() {
+    fn running_newer_envoy_is_reported_as_downgrade_of_its_gateway() {
         for image in ["envoyproxy/envoy:distroless-v1.40.10@sha256:00", "mirror:5000/envoy:v1.41.0"] {
             let wanted = format!(
                 "Gateway shop/edge: its Envoy proxies would be downgraded from {image} to {ENVOY_PROXY_IMAGE}, the agent's default"
             );
-            assert_eq!(found("edge", image), [wanted]);
-            assert!(found("another", image).is_empty());
+            assert_eq!(downgrades_for("edge", image), [wanted]);
+            assert!(downgrades_for("another", image).is_empty());
         }
     }
 
     #[test]
-    fn a_fleet_that_cant_be_rendered_is_listed() {
+    fn unrenderable_fleet_is_reported_as_no_longer_updated() {
         let reference =
             "infrastructure: {parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: p}}, listeners";
         let proxy = "---
@@ -124,20 +129,22 @@ apiVersion: gateway.envoyproxy.io/v1alpha1
 kind: EnvoyProxy
 metadata: {name: p, namespace: shop}
 spec: {provider: {type: Kubernetes, kubernetes: {envoyDeployment: {pod: {labels: {control-plane: envoy-gateway}}}}}}";
-        let found = found_among(&(EDGE.replace("listeners", reference) + proxy), "edge", ENVOY_PROXY_IMAGE).concat();
+        let found =
+            downgrades_with_manifests(&(EDGE.replace("listeners", reference) + proxy), "edge", ENVOY_PROXY_IMAGE)
+                .concat();
         assert!(found.contains("would no longer be updated: spec.provider.kubernetes.envoyDeployment"), "{found}");
     }
 
     #[test]
-    fn an_older_or_equal_envoy_is_no_difference_and_an_unknown_one_is() {
+    fn older_or_equal_envoy_is_no_downgrade_and_unknown_version_may_be() {
         for image in
             ["envoyproxy/envoy:distroless-v1.39.0", ENVOY_PROXY_IMAGE, &format!("{ENVOY_PROXY_IMAGE}@sha256:00")]
         {
-            assert!(found("edge", image).is_empty(), "{image}");
+            assert!(downgrades_for("edge", image).is_empty(), "{image}");
         }
         for image in ["envoyproxy/envoy:distroless-dev", "envoyproxy/envoy:v1.39-latest", "mirror:5000/envoy@sha256:00"]
         {
-            assert!(found("edge", image).concat().contains("may be downgraded"), "{image}");
+            assert!(downgrades_for("edge", image).concat().contains("may be downgraded"), "{image}");
         }
     }
 }

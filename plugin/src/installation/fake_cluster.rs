@@ -11,15 +11,15 @@ use serde_json::{Value, json};
 use crate::cluster::Cluster;
 
 /// The requests other than reads, such as `DELETE /api/v1/namespaces/gw`.
-pub(crate) type Asked = Arc<Mutex<Vec<String>>>;
+pub(crate) type RecordedWrites = Arc<Mutex<Vec<String>>>;
 
 /// A cluster with these objects.
-pub(crate) fn cluster(objects: Vec<InstallObject>) -> (Cluster, Asked) {
-    let asked = Asked::default();
-    let notes = Arc::clone(&asked);
+pub(crate) fn cluster(objects: Vec<InstallObject>) -> (Cluster, RecordedWrites) {
+    let writes = RecordedWrites::default();
+    let notes = Arc::clone(&writes);
     let answer = move |request: Request<Body>| {
         let found = if request.method() == "GET" {
-            found(&objects, request.uri().path(), request.uri().query().unwrap_or_default())
+            look_up(&objects, request.uri().path(), request.uri().query().unwrap_or_default())
         } else {
             let line = format!("{} {}", request.method(), request.uri().path());
             notes.lock().unwrap_or_else(PoisonError::into_inner).push(line);
@@ -33,11 +33,11 @@ pub(crate) fn cluster(objects: Vec<InstallObject>) -> (Cluster, Asked) {
             None => response(404, absent.to_string()),
         }
     };
-    (answering(answer), asked)
+    (with_handler(answer), writes)
 }
 
 /// A cluster whose API server answers like this.
-pub(crate) fn answering(answer: impl Fn(Request<Body>) -> Response<Body> + Send + 'static) -> Cluster {
+pub(crate) fn with_handler(answer: impl Fn(Request<Body>) -> Response<Body> + Send + 'static) -> Cluster {
     let service = tower::service_fn(move |request| std::future::ready(Ok::<_, tower::BoxError>(answer(request))));
     let client = Client::new(service, "default");
     Cluster {
@@ -58,7 +58,7 @@ pub(crate) fn response(code: u16, body: impl Into<String>) -> Response<Body> {
 }
 
 /// The object at `path`, or the list of those below it.
-fn found(objects: &[InstallObject], path: &str, query: &str) -> Option<Value> {
+fn look_up(objects: &[InstallObject], path: &str, query: &str) -> Option<Value> {
     let parts: Vec<&str> = path.split('/').filter(|part| !part.is_empty()).collect();
     let (group, rest) = match parts.as_slice() {
         ["api", _, rest @ ..] => ("", rest),

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use gateway_shared::install::{InstallKind, InstallObject, MANAGED_BY, MANAGER, Step};
+use gateway_shared::install::{InstallKind, InstallObject, InstallStep, MANAGED_BY, MANAGER};
 use http_body_util::BodyExt as _;
 use kube::client::Body;
 use serde::Deserialize as _;
@@ -20,14 +20,14 @@ use crate::input::{Reader, SourceFile};
 pub const VERSION: &str = "v1.7.0";
 
 /// The oldest version that has every kind that the agent reads. Installed CRDs get a warning only if they are older.
-pub const COMPLETE: &str = "v1.6.1";
+pub const OLDEST_COMPLETE_VERSION: &str = "v1.6.1";
 
 /// The maximum download size, in bytes. A release is about 1 MiB.
-const LIMIT: usize = 32 << 20;
+const MAX_DOWNLOAD_BYTES: usize = 32 << 20;
 
 /// Where the definitions come from.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Source {
+pub enum CrdSource {
     /// Nowhere: they are left alone.
     None,
     /// The release of this channel.
@@ -40,14 +40,14 @@ pub enum Source {
 
 /// The Gateway API CRDs, which may not be downloaded yet.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Bundle {
+pub struct GatewayApiCrds {
     /// Where they come from.
-    pub source: Source,
+    pub source: CrdSource,
     /// The objects: none before a release is fetched.
     pub objects: Vec<InstallObject>,
 }
 
-impl Source {
+impl CrdSource {
     /// Parses `--gateway-api-crds`.
     pub fn of(flag: Option<&str>, channel: Channel) -> Self {
         match flag {
@@ -59,14 +59,14 @@ impl Source {
     }
 }
 
-impl Bundle {
+impl GatewayApiCrds {
     /// Creates the bundle without using the network. A file source is read now.
     ///
     /// # Errors
     /// When the file can't be read or holds other objects.
-    pub fn new(source: Source, reader: &mut Reader<'_>) -> Result<Self, Failure> {
+    pub fn new(source: CrdSource, reader: &mut Reader<'_>) -> Result<Self, Failure> {
         let objects = match &source {
-            Source::File(path) => {
+            CrdSource::File(path) => {
                 let mut objects = Vec::new();
                 for file in reader.all(&[Path::new(path).to_path_buf()])? {
                     objects.extend(objects_in(&file)?);
@@ -90,18 +90,18 @@ impl Bundle {
     /// The URL to download them from, if any.
     pub fn url(&self) -> Option<String> {
         match &self.source {
-            Source::Release(channel) => Some(Self::release_url(*channel)),
-            Source::Url(url) => Some(url.clone()),
-            Source::None | Source::File(_) => None,
+            CrdSource::Release(channel) => Some(Self::release_url(*channel)),
+            CrdSource::Url(url) => Some(url.clone()),
+            CrdSource::None | CrdSource::File(_) => None,
         }
     }
 
-    /// Whether they are applied. Installed CRDs (`there`) are kept unless the user names a file or URL.
-    pub fn applied(&self, there: bool) -> bool {
+    /// Whether they are applied. Installed CRDs (`are_installed`) are kept unless the user names a file or URL.
+    pub fn should_apply(&self, are_installed: bool) -> bool {
         match self.source {
-            Source::None => false,
-            Source::Release(_) => !there,
-            Source::Url(_) | Source::File(_) => true,
+            CrdSource::None => false,
+            CrdSource::Release(_) => !are_installed,
+            CrdSource::Url(_) | CrdSource::File(_) => true,
         }
     }
 
@@ -116,17 +116,17 @@ impl Bundle {
     }
 
     /// Their description in messages.
-    pub fn words(&self) -> String {
+    pub fn description(&self) -> String {
         match &self.source {
-            Source::None => "nothing".to_owned(),
-            Source::Release(channel) => {
+            CrdSource::None => "nothing".to_owned(),
+            CrdSource::Release(channel) => {
                 let channel = match channel {
                     Channel::Standard => "standard",
                     Channel::Experimental => "experimental",
                 };
                 format!("{} {channel}", VERSION.trim_start_matches('v'))
             }
-            Source::Url(from) | Source::File(from) => match self.version_text() {
+            CrdSource::Url(from) | CrdSource::File(from) => match self.version_text() {
                 Some(version) => format!("{} from {from}", version.trim_start_matches('v')),
                 None => from.clone(),
             },
@@ -139,7 +139,7 @@ impl Bundle {
     }
 
     fn version_text(&self) -> Option<&str> {
-        if let Source::Release(_) = self.source {
+        if let CrdSource::Release(_) = self.source {
             return Some(VERSION);
         }
         self.annotation("gateway.networking.k8s.io/bundle-version")
@@ -148,7 +148,7 @@ impl Bundle {
     /// The release channel of the definitions.
     pub fn channel(&self) -> Option<Channel> {
         match (&self.source, self.annotation("gateway.networking.k8s.io/channel")) {
-            (Source::Release(channel), _) => Some(*channel),
+            (CrdSource::Release(channel), _) => Some(*channel),
             (_, Some("experimental")) => Some(Channel::Experimental),
             (_, Some("standard")) => Some(Channel::Standard),
             _ => None,
@@ -196,7 +196,7 @@ fn objects_in(file: &SourceFile) -> Result<Vec<InstallObject>, Failure> {
         if let Value::Object(content) = &mut content {
             content.remove("status");
         }
-        objects.push(InstallObject::new(Step::Definitions, kind, content).labelled(MANAGED_BY, MANAGER));
+        objects.push(InstallObject::new(InstallStep::Definitions, kind, content).labelled(MANAGED_BY, MANAGER));
     }
     // The admission policy forbids experimental CRDs over standard ones, so it is applied after the CRDs.
     objects.sort_by_key(|object| object.kind != InstallKind::CustomResourceDefinition);
@@ -214,7 +214,7 @@ async fn fetch(url: &str) -> Result<String, Failure> {
             .hint("download it on another machine and pass the file: --gateway-api-crds=FILE")
     };
     let is_absolute_path = |to: &Uri| to.host().is_none() && !to.path().starts_with("//");
-    let asked = async {
+    let download = async {
         let mut at: Uri = url.parse().map_err(|_| failed("invalid URL".to_owned()))?;
         for _ in 0..REDIRECTIONS {
             let path = at.path_and_query().map_or("/", |path| path.as_str()).to_owned();
@@ -223,13 +223,13 @@ async fn fetch(url: &str) -> Result<String, Failure> {
             let root = Uri::from_parts(root).map_err(|_| failed("invalid URL".to_owned()))?;
             let mut config = kube::Config::new(root);
             config.proxy_url = crate::cluster::proxy_for(&config.cluster_url)?;
-            let client = kube::Client::try_from(config).map_err(|error| failed(crate::cluster::causes(&error)))?;
+            let client = kube::Client::try_from(config).map_err(|error| failed(crate::cluster::error_chain(&error)))?;
             let request = Request::get(path).body(Body::empty()).map_err(|error| failed(error.to_string()))?;
-            let answer = client.send(request).await.map_err(|error| failed(crate::cluster::causes(&error)))?;
+            let answer = client.send(request).await.map_err(|error| failed(crate::cluster::error_chain(&error)))?;
             let next = answer.headers().get("location").and_then(|place| place.to_str().ok()?.parse::<Uri>().ok());
             match (answer.status(), next) {
                 (StatusCode::OK, _) => {
-                    let body = http_body_util::Limited::new(answer.into_body(), LIMIT);
+                    let body = http_body_util::Limited::new(answer.into_body(), MAX_DOWNLOAD_BYTES);
                     let bytes = body.collect().await.map_err(|error| failed(error.to_string()))?.to_bytes();
                     return String::from_utf8(bytes.to_vec())
                         .map_err(|_| failed("the response is not UTF-8 text".to_owned()));
@@ -245,7 +245,7 @@ async fn fetch(url: &str) -> Result<String, Failure> {
         }
         Err(failed("too many redirects".to_owned()))
     };
-    tokio::time::timeout(Duration::from_secs(60), asked)
+    tokio::time::timeout(Duration::from_secs(60), download)
         .await
         .unwrap_or_else(|_| Err(failed("no response within 60 s".to_owned())))
 }
@@ -261,11 +261,11 @@ mod tests {
     }
 
     #[test]
-    fn a_file_holds_definitions_and_nothing_else() {
+    fn crd_file_is_rejected_if_empty_or_with_other_kinds() {
         let objects = objects_in(&file(&format!("# only words\n---\n{CRD}"))).unwrap();
-        let bundle = Bundle { source: Source::File("f.yaml".to_owned()), objects };
+        let bundle = GatewayApiCrds { source: CrdSource::File("f.yaml".to_owned()), objects };
         assert_eq!(bundle.version(), Some(Version(1, 5, 0, true)));
-        assert_eq!(bundle.words(), "1.5.0 from f.yaml");
+        assert_eq!(bundle.description(), "1.5.0 from f.yaml");
         let secret = format!("{CRD}---\napiVersion: v1\nkind: Secret\nmetadata: {{name: x}}\n");
         let failure = objects_in(&file(&secret)).unwrap_err().to_string();
         assert!(failure.contains("f.yaml: `v1` `Secret` is not part"), "{failure}");
@@ -273,15 +273,15 @@ mod tests {
     }
 
     #[test]
-    fn what_is_there_is_kept_unless_something_is_named() {
-        let bundle = |flag| Bundle { source: Source::of(flag, Channel::Standard), objects: Vec::new() };
-        assert!(bundle(None).applied(false) && !bundle(None).applied(true));
-        assert!(!bundle(Some("none")).applied(false));
-        assert!(bundle(Some("crds.yaml")).applied(true) && bundle(Some("https://x/y")).applied(true));
+    fn installed_crds_are_replaced_only_by_explicit_file_or_url() {
+        let bundle = |flag| GatewayApiCrds { source: CrdSource::of(flag, Channel::Standard), objects: Vec::new() };
+        assert!(bundle(None).should_apply(false) && !bundle(None).should_apply(true));
+        assert!(!bundle(Some("none")).should_apply(false));
+        assert!(bundle(Some("crds.yaml")).should_apply(true) && bundle(Some("https://x/y")).should_apply(true));
     }
 
     #[tokio::test]
-    async fn a_redirect_to_a_path_stays_on_its_host() {
+    async fn crd_download_follows_relative_redirect_on_same_host() {
         use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufStream};
 
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();

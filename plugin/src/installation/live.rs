@@ -14,7 +14,7 @@ use crate::cluster::Cluster;
 use crate::exit::Failure;
 
 /// The maximum number of concurrent requests.
-pub(crate) const AT_ONCE: usize = 16;
+pub(crate) const MAX_CONCURRENT_REQUESTS: usize = 16;
 
 /// The number of objects in one page of a list.
 const PAGE: u32 = 500;
@@ -43,7 +43,7 @@ pub async fn get(
 ) -> Result<Option<Value>, Failure> {
     let what = format!("get {} {name}", kind.kind());
     let api = api(cluster, kind, namespace);
-    let found = cluster.ask(&what, if_there(api.get(name))).await?;
+    let found = cluster.request(&what, none_if_not_found(api.get(name))).await?;
     Ok(found.map(|object| document(&object)))
 }
 
@@ -54,7 +54,7 @@ pub async fn get(
 pub async fn list(cluster: &Cluster, kind: InstallKind, labels: &str) -> Result<Vec<Value>, Failure> {
     let api = api(cluster, kind, None);
     let params = ListParams::default().labels(labels);
-    let found = cluster.ask(&format!("list {}", kind.plural()), if_there(api.list(&params))).await?;
+    let found = cluster.request(&format!("list {}", kind.plural()), none_if_not_found(api.list(&params))).await?;
     Ok(found.iter().flat_map(|found| &found.items).map(document).collect())
 }
 
@@ -68,13 +68,13 @@ pub async fn objects(cluster: &Cluster, kind: ObjectKind, namespace: &str) -> Re
     for version in kind.names().versions {
         let api = cluster.objects(&resource(kind, version), namespace);
         let mut params = ListParams::default().limit(PAGE);
-        let Some(mut page) = cluster.ask(&what, if_there(api.list(&params))).await? else { continue };
+        let Some(mut page) = cluster.request(&what, none_if_not_found(api.list(&params))).await? else { continue };
         let mut found = Vec::new();
         loop {
             found.extend(page.items.iter().map(document));
             let Some(token) = page.metadata.continue_.filter(|token| !token.is_empty()) else { return Ok(found) };
             params = params.continue_token(&token);
-            page = cluster.ask(&what, api.list(&params)).await?;
+            page = cluster.request(&what, api.list(&params)).await?;
         }
     }
     Ok(Vec::new())
@@ -88,7 +88,7 @@ pub async fn object(cluster: &Cluster, kind: ObjectKind, key: &ObjectKey) -> Res
     let what = format!("get {} {key}", kind.names().kind);
     for version in kind.names().versions {
         let api = cluster.objects(&resource(kind, version), &key.namespace);
-        if let Some(found) = cluster.ask(&what, if_there(api.get(&key.name))).await? {
+        if let Some(found) = cluster.request(&what, none_if_not_found(api.get(&key.name))).await? {
             return Ok(Some(document(&found)));
         }
     }
@@ -106,9 +106,9 @@ fn resource(kind: ObjectKind, version: &str) -> ApiResource {
 ///
 /// # Errors
 /// When the read fails for another reason.
-pub fn readable<T>(answer: Result<T, Failure>) -> Result<Option<T>, Failure> {
-    match answer {
-        Ok(answer) => Ok(Some(answer)),
+pub fn none_if_forbidden<T>(result: Result<T, Failure>) -> Result<Option<T>, Failure> {
+    match result {
+        Ok(result) => Ok(Some(result)),
         Err(failure) if is_forbidden(&failure) => Ok(None),
         Err(failure) => Err(failure),
     }
@@ -116,15 +116,15 @@ pub fn readable<T>(answer: Result<T, Failure>) -> Result<Option<T>, Failure> {
 
 /// Whether a request failed for lack of an RBAC permission.
 pub fn is_forbidden(failure: &Failure) -> bool {
-    matches!(failure, Failure::Told { message, .. } if message.starts_with("you may not"))
+    matches!(failure, Failure::Message { message, .. } if message.starts_with("you may not"))
 }
 
 /// Turns a 404 into `None`: either the object doesn't exist or, if the body isn't a Status, the kind doesn't.
-pub(super) async fn if_there<T>(
-    answer: impl Future<Output = Result<T, kube::Error>>,
+pub(super) async fn none_if_not_found<T>(
+    result: impl Future<Output = Result<T, kube::Error>>,
 ) -> Result<Option<T>, kube::Error> {
-    match answer.await {
-        Ok(answer) => Ok(Some(answer)),
+    match result.await {
+        Ok(result) => Ok(Some(result)),
         Err(kube::Error::Api(status)) if status.code == 404 => Ok(None),
         Err(error) => Err(error),
     }
@@ -134,7 +134,7 @@ pub(super) async fn if_there<T>(
 ///
 /// # Errors
 /// When the API server doesn't answer or refuses, or the object can't be read.
-pub async fn one<T: Resource<DynamicType = ()> + DeserializeOwned>(
+pub async fn get_typed<T: Resource<DynamicType = ()> + DeserializeOwned>(
     client: &Client,
     namespace: &str,
     name: &str,
@@ -146,8 +146,8 @@ pub async fn one<T: Resource<DynamicType = ()> + DeserializeOwned>(
 /// The objects of such a type with these labels.
 ///
 /// # Errors
-/// As with [`one`].
-pub async fn labelled<T: Resource<DynamicType = ()> + DeserializeOwned>(
+/// As with [`get_typed`].
+pub async fn list_typed<T: Resource<DynamicType = ()> + DeserializeOwned>(
     client: &Client,
     namespace: &str,
     labels: &str,
@@ -162,7 +162,7 @@ fn typed<T: DeserializeOwned>(object: &DynamicObject) -> Result<T, kube::Error> 
 
 /// The outcome of applying an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Applied {
+pub enum ApplyResult {
     /// It is new.
     Created,
     /// It was changed.
@@ -180,16 +180,17 @@ pub async fn apply(
     object: &InstallObject,
     before: Option<&Value>,
     dry: bool,
-) -> Result<(Applied, Value), Failure> {
+) -> Result<(ApplyResult, Value), Failure> {
     let params = PatchParams { dry_run: dry, ..PatchParams::apply(MANAGER).force() };
     let what = format!("apply {}", object.title());
     let api = api(cluster, object.kind, object.namespace.as_deref());
-    let after = document(&cluster.ask(&what, api.patch(&object.name, &params, &Patch::Apply(&object.content))).await?);
+    let after =
+        document(&cluster.request(&what, api.patch(&object.name, &params, &Patch::Apply(&object.content))).await?);
     let applied = match before {
-        None => Applied::Created,
+        None => ApplyResult::Created,
         // Others may have written its status meanwhile.
-        Some(before) if changes(before, &after).is_empty() => Applied::Unchanged,
-        Some(_) => Applied::Changed,
+        Some(before) if changes(before, &after).is_empty() => ApplyResult::Unchanged,
+        Some(_) => ApplyResult::Changed,
     };
     Ok((applied, after))
 }
@@ -198,7 +199,7 @@ pub async fn apply(
 ///
 /// # Errors
 /// When the API server doesn't answer or refuses.
-pub async fn put_back(cluster: &Cluster, object: &InstallObject) -> Result<(), Failure> {
+pub async fn restore(cluster: &Cluster, object: &InstallObject) -> Result<(), Failure> {
     let api = api(cluster, object.kind, object.namespace.as_deref());
     let what = format!("restore {}", object.title());
     let mut content: DynamicObject = serde_json::from_value(object.content.clone()).map_err(|error| {
@@ -207,12 +208,12 @@ pub async fn put_back(cluster: &Cluster, object: &InstallObject) -> Result<(), F
     (content.metadata.uid, content.metadata.creation_timestamp, content.metadata.generation) = (None, None, None);
     let params = PostParams { field_manager: Some(MANAGER.to_owned()), ..PostParams::default() };
     let put = async {
-        let mut tries = 0..TRIES;
+        let mut tries = 0..CONFLICT_RETRIES;
         loop {
-            let there = api.get_opt(&object.name).await?;
+            let existing = api.get_opt(&object.name).await?;
             content.metadata.resource_version =
-                there.as_ref().and_then(|there| there.metadata.resource_version.clone());
-            let written = match there {
+                existing.as_ref().and_then(|existing| existing.metadata.resource_version.clone());
+            let written = match existing {
                 Some(_) => api.replace(&object.name, &params, &content).await,
                 None => api.create(&params, &content).await,
             };
@@ -223,11 +224,11 @@ pub async fn put_back(cluster: &Cluster, object: &InstallObject) -> Result<(), F
             }
         }
     };
-    cluster.ask(&what, put).await
+    cluster.request(&what, put).await
 }
 
 /// How often a write is retried after a conflict.
-const TRIES: usize = 10;
+const CONFLICT_RETRIES: usize = 10;
 
 /// Deletes an object, and its dependents in the background. Returns whether it existed.
 ///
@@ -241,8 +242,8 @@ pub async fn delete(
 ) -> Result<bool, Failure> {
     let api = api(cluster, kind, namespace);
     let params = DeleteParams::background();
-    let deleted = if_there(api.delete(name, &params));
-    Ok(cluster.ask(&format!("delete {} {name}", kind.kind()), deleted).await?.is_some())
+    let deleted = none_if_not_found(api.delete(name, &params));
+    Ok(cluster.request(&format!("delete {} {name}", kind.kind()), deleted).await?.is_some())
 }
 
 /// An object as a document.
@@ -256,13 +257,13 @@ mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
 
     use super::*;
-    use crate::installation::fake_cluster::{answering, response};
+    use crate::installation::fake_cluster::{response, with_handler};
 
     #[tokio::test]
-    async fn what_others_write_at_the_same_time_is_put_back_all_the_same() {
+    async fn restore_retries_after_write_conflict() {
         let written = Arc::new(AtomicUsize::new(0));
         let count = Arc::clone(&written);
-        let cluster = answering(move |request| {
+        let cluster = with_handler(move |request| {
             let conflict = request.method() == "PUT" && count.fetch_add(1, Ordering::Relaxed) < 2;
             let (code, body) = if conflict {
                 (409, r#"{"kind":"Status","apiVersion":"v1","metadata":{},"status":"Failure","code":409}"#)
@@ -272,20 +273,20 @@ mod tests {
             response(code, body)
         });
         let object = InstallObject::new(
-            gateway_shared::install::Step::Agent,
+            gateway_shared::install::InstallStep::Agent,
             InstallKind::Service,
             serde_json::json!({ "metadata": { "name": "a", "namespace": "gw", "resourceVersion": "1" } }),
         );
-        put_back(&cluster, &object).await.unwrap();
+        restore(&cluster, &object).await.unwrap();
         assert_eq!(written.load(Ordering::Relaxed), 3);
     }
 
     #[tokio::test]
-    async fn of_a_kind_that_is_not_known_there_are_no_objects() {
-        let unknown = answering(|_| response(404, "404 page not found\n"));
+    async fn kind_unknown_to_api_server_has_no_objects() {
+        let unknown = with_handler(|_| response(404, "404 page not found\n"));
         assert_eq!(list(&unknown, InstallKind::GatewayClass, "").await.unwrap(), Vec::<Value>::new());
         assert_eq!(get(&unknown, InstallKind::GatewayClass, None, "eg").await.unwrap(), None);
         assert!(!delete(&unknown, InstallKind::GatewayClass, None, "eg").await.unwrap());
-        list(&answering(|_| response(500, "out of order")), InstallKind::GatewayClass, "").await.unwrap_err();
+        list(&with_handler(|_| response(500, "out of order")), InstallKind::GatewayClass, "").await.unwrap_err();
     }
 }

@@ -62,14 +62,14 @@ pub fn is_ours(document: &Value) -> bool {
 }
 
 /// Whether the agent's Helm chart made a document, and the plugin hasn't applied it since.
-pub fn is_of_chart(document: &Value) -> bool {
+pub fn is_from_helm_chart(document: &Value) -> bool {
     let chart = document.pointer("/metadata/labels/helm.sh~1chart").and_then(Value::as_str);
     chart.is_some_and(|chart| chart.starts_with("gateway-agent-")) && !is_ours(document)
 }
 
 /// `v1.10` if `object`, a Deployment or ConfigMap, is of Envoy Gateway 1.10 or newer. Older ones need no setting.
-pub fn found_behavior(object: &Value) -> Option<Behavior> {
-    if is_ours(object) || is_of_chart(object) {
+pub fn detect_behavior(object: &Value) -> Option<Behavior> {
+    if is_ours(object) || is_from_helm_chart(object) {
         return None;
     }
     let label = object.pointer("/metadata/labels").and_then(|labels| labels.get(VERSION)?.as_str());
@@ -86,10 +86,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_label_or_else_the_image_of_envoy_gateway_decides() {
+    fn behavior_is_detected_from_version_label_or_image_tag() {
         let found = |labels: Value, tag: &str| {
             let pod = json!({"containers": [{"image": format!("mirror:5000/gateway:{tag}")}]});
-            found_behavior(&json!({"metadata": {"labels": labels}, "spec": {"template": {"spec": pod}}}))
+            detect_behavior(&json!({"metadata": {"labels": labels}, "spec": {"template": {"spec": pod}}}))
         };
         assert_eq!(found(json!({VERSION: "v1.10.0-rc.1"}), "latest"), Some(Behavior::V1_10));
         assert_eq!(found(json!({}), "v1.10.2@sha256:00"), Some(Behavior::V1_10));

@@ -19,7 +19,7 @@ pub enum Platform {
 impl Platform {
     /// Recognizes the platform by its API groups. If they can't be listed, later requests report why.
     pub async fn detect(cluster: &Cluster) -> Self {
-        let groups = cluster.ask("list the API groups", cluster.client.list_api_groups()).await.unwrap_or_default();
+        let groups = cluster.request("list the API groups", cluster.client.list_api_groups()).await.unwrap_or_default();
         let known = groups.groups.iter().find_map(|group| match group.name.as_str() {
             "security.openshift.io" => Some(Self::OpenShift),
             "auto.gke.io" => Some(Self::GkeAutopilot),
@@ -43,7 +43,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::installation::fake_cluster::{answering, response};
+    use crate::installation::fake_cluster::{response, with_handler};
 
     #[tokio::test]
     async fn platforms_are_recognized_by_their_api_groups() {
@@ -53,7 +53,7 @@ mod tests {
             ("auto.gke.io", Platform::GkeAutopilot),
         ] {
             let list = json!({"apiVersion": "v1", "kind": "APIGroupList", "groups": [{"name": group, "versions": []}]});
-            assert_eq!(Platform::detect(&answering(move |_| response(200, list.to_string()))).await, platform);
+            assert_eq!(Platform::detect(&with_handler(move |_| response(200, list.to_string()))).await, platform);
         }
     }
 }

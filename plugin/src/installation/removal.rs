@@ -13,7 +13,7 @@ pub const FINALIZER: &str = "gateway-exists-finalizer.gateway.networking.k8s.io"
 
 /// What was found.
 #[derive(Clone, Debug, Default)]
-pub struct Found {
+pub struct InstalledObjects {
     /// The namespace of the control plane.
     pub namespace: String,
     /// Objects that carry our label and are of this installation, by [`KINDS`](super::objects::KINDS).
@@ -23,20 +23,20 @@ pub struct Found {
     /// The GatewayClasses of this control plane: their names, and whether we created them.
     pub classes: Vec<(String, bool)>,
     /// The classes that carry our finalizer.
-    pub held: BTreeSet<String>,
+    pub with_finalizer: BTreeSet<String>,
     /// Definitions and the policies that come with them: their keys, and whether we made them.
     pub definitions: Vec<(Key, bool)>,
     /// The namespace carries our label.
     pub namespace_ours: bool,
     /// The Secrets and other objects that the agent and its Job created.
-    pub made: Vec<Key>,
+    pub generated: Vec<Key>,
     /// The namespaces of other control planes.
     pub neighbours: Vec<String>,
 }
 
 /// What to remove besides the agent.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Wish {
+pub struct RemovalScope {
     /// Proxies.
     pub fleets: bool,
     /// Definitions, and every object of their kinds.
@@ -62,12 +62,22 @@ pub struct Removal {
 
 impl Removal {
     /// Decides what is removed and what is kept.
-    pub fn of(found: &Found, wish: Wish) -> Self {
-        let Found { namespace, ours, fleets, classes, held, definitions, namespace_ours, made, neighbours } = found;
+    pub fn of(found: &InstalledObjects, scope: RemovalScope) -> Self {
+        let InstalledObjects {
+            namespace,
+            ours,
+            fleets,
+            classes,
+            with_finalizer,
+            definitions,
+            namespace_ours,
+            generated,
+            neighbours,
+        } = found;
         // Without its definitions, another control plane would take down all its proxies.
-        let crds = wish.crds && neighbours.is_empty();
+        let crds = scope.crds && neighbours.is_empty();
         let mut removal = Self { agent: ours.clone(), ..Self::default() };
-        let fleets_stay = !fleets.is_empty() && !wish.fleets;
+        let fleets_stay = !fleets.is_empty() && !scope.fleets;
         if fleets_stay {
             removal.kept.push(format!(
                 "{} of running proxies, which keep serving their last configuration without updates (--fleets \
@@ -77,7 +87,7 @@ impl Removal {
             removal.kept.push("the certificates, which proxies use".to_owned());
         } else {
             removal.fleets.clone_from(fleets);
-            removal.agent.extend(made.iter().cloned());
+            removal.agent.extend(generated.iter().cloned());
         }
         for (name, made_by_us) in classes {
             // Deleting the GatewayClass would garbage-collect its proxies.
@@ -86,7 +96,7 @@ impl Removal {
             } else {
                 removal.kept.push(format!("GatewayClass {name}"));
             }
-            if held.contains(name) {
+            if with_finalizer.contains(name) {
                 removal.released.push(name.clone());
             }
         }
@@ -94,7 +104,7 @@ impl Removal {
         let (by_us, by_others): (Vec<_>, Vec<_>) = definitions.iter().partition(|(_, made_by_us)| *made_by_us);
         if crds {
             removal.definitions.extend(by_us.iter().map(|(key, _)| key.clone()));
-        } else if wish.crds && !by_us.is_empty() {
+        } else if scope.crds && !by_us.is_empty() {
             removal.kept.push(format!(
                 "{}, which the control plane in namespace {} needs (uninstall it first)",
                 counted(by_us.len()),
@@ -116,7 +126,7 @@ impl Removal {
     }
 
     /// Whether there is nothing to do.
-    pub fn is_nothing(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         let Self { agent, fleets, definitions, released, namespace, kept: _ } = self;
         agent.is_empty() && fleets.is_empty() && definitions.is_empty() && released.is_empty() && !namespace
     }
@@ -131,7 +141,7 @@ impl Removal {
         if self.namespace {
             *counts.entry(InstallKind::Namespace).or_default() += 1;
         }
-        gateway_shared::install::counted(counts.into_iter())
+        gateway_shared::install::format_counts(counts.into_iter())
     }
 }
 
@@ -148,7 +158,7 @@ pub fn is_definition(name: &str) -> bool {
 }
 
 /// The objects that the agent and its Job create for their own use, beyond the installed ones.
-pub fn made(namespace: &str) -> Vec<Key> {
+pub fn generated_objects(namespace: &str) -> Vec<Key> {
     let of = |kind, name: &str| (kind, Some(namespace.to_owned()), name.to_owned());
     let mut keys: Vec<Key> = SECRETS.iter().map(|name| of(InstallKind::Secret, name)).collect();
     keys.push(of(InstallKind::Secret, backup::NAME));
@@ -162,27 +172,27 @@ pub fn made(namespace: &str) -> Vec<Key> {
 mod tests {
     use super::*;
 
-    fn found() -> Found {
+    fn found() -> InstalledObjects {
         let key = |kind, name: &str| (kind, Some("gw".to_owned()), name.to_owned());
-        Found {
+        InstalledObjects {
             namespace: "gw".to_owned(),
             ours: vec![key(InstallKind::Deployment, "envoy-gateway")],
             fleets: vec![key(InstallKind::Deployment, "envoy-infra-edge-1")],
             classes: vec![("eg".to_owned(), true), ("mine".to_owned(), false)],
-            held: BTreeSet::from(["eg".to_owned(), "mine".to_owned()]),
+            with_finalizer: BTreeSet::from(["eg".to_owned(), "mine".to_owned()]),
             definitions: vec![
                 ((InstallKind::CustomResourceDefinition, None, "backends.gateway.envoyproxy.io".to_owned()), true),
                 ((InstallKind::CustomResourceDefinition, None, "gateways.gateway.networking.k8s.io".to_owned()), false),
             ],
             namespace_ours: true,
-            made: vec![key(InstallKind::Secret, "envoy")],
+            generated: vec![key(InstallKind::Secret, "envoy")],
             neighbours: Vec::new(),
         }
     }
 
     #[test]
-    fn proxies_stay_with_all_they_need() {
-        let removal = Removal::of(&found(), Wish::default());
+    fn default_uninstall_keeps_proxies_certificates_classes_and_crds() {
+        let removal = Removal::of(&found(), RemovalScope::default());
         assert_eq!(removal.summary(), "1 Deployment");
         assert!(!removal.namespace && removal.definitions.is_empty() && removal.fleets.is_empty());
         assert_eq!(removal.released, ["eg", "mine"]);
@@ -200,11 +210,11 @@ mod tests {
     }
 
     #[test]
-    fn all_that_was_made_goes_when_asked() {
-        let removal = Removal::of(&found(), Wish { fleets: true, crds: false });
+    fn fleets_and_crds_flags_remove_everything_the_plugin_created() {
+        let removal = Removal::of(&found(), RemovalScope { fleets: true, crds: false });
         assert!(removal.namespace && removal.fleets.len() == 1 && removal.agent.len() == 2);
         assert_eq!(removal.definitions, [(InstallKind::GatewayClass, None, "eg".to_owned())]);
-        let removal = Removal::of(&found(), Wish { fleets: true, crds: true });
+        let removal = Removal::of(&found(), RemovalScope { fleets: true, crds: true });
         assert_eq!(removal.definitions.len(), 3);
         assert!(removal.kept.join("; ").contains("1 CRD that this plugin didn't install"));
         for name in ["backends.gateway.envoyproxy.io", "xmeshes.gateway.networking.x-k8s.io"] {
@@ -214,9 +224,9 @@ mod tests {
     }
 
     #[test]
-    fn another_control_plane_keeps_its_definitions() {
-        let found = Found { neighbours: vec!["gateways".to_owned()], ..found() };
-        let removal = Removal::of(&found, Wish { fleets: true, crds: true });
+    fn crds_are_kept_while_another_control_plane_exists() {
+        let found = InstalledObjects { neighbours: vec!["gateways".to_owned()], ..found() };
+        let removal = Removal::of(&found, RemovalScope { fleets: true, crds: true });
         assert_eq!(removal.definitions, [(InstallKind::GatewayClass, None, "eg".to_owned())]);
         let kept = removal.kept.join("; ");
         assert!(kept.contains("which the control plane in namespace gateways needs"), "{kept}");

@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 
 use gateway_shared::api::envoy_gateway::behavior::Behavior;
 use gateway_shared::config::DEFAULT_CONTROLLER_NAMESPACE;
-use gateway_shared::install::chart::keys::Checked;
+use gateway_shared::install::chart::keys::ValuesKeyCheck;
 use gateway_shared::install::configuration::ConfigFile;
 use gateway_shared::install::options::DEFAULT_INSTANCE;
 use gateway_shared::install::values::{self, Values};
-use gateway_shared::install::{CHART, CLUSTER_DOMAIN, CONFIG_KEY, InstallKind, NAME, Options, REMEMBERED};
+use gateway_shared::install::{
+    CHART, CLUSTER_DOMAIN, CONFIG_KEY, InstallKind, InstallOptions, NAME, VALUES_ANNOTATION,
+};
 use gateway_shared::reading;
 use gateway_shared::resources::decode;
 use k8s_openapi::api::apps::v1::Deployment;
@@ -16,14 +18,14 @@ use k8s_openapi::api::core::v1::ResourceRequirements;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use serde_json::{Value, json};
 
-use super::objects::{found_behavior, is_of_chart, is_ours};
-use crate::args::installation::install::{NamespaceMode, Settings};
+use super::objects::{detect_behavior, is_from_helm_chart, is_ours};
+use crate::args::installation::install::{InstallFlags, NamespaceMode};
 use crate::exit::{Exit, Failure};
 use crate::input::Reader;
 use crate::render::printer::Printer;
 
 /// The settings from flags and files. Flags take precedence.
-pub struct Asked {
+pub struct InstallInput {
     /// The values.
     pub values: Values,
     /// The configuration file, if one is named.
@@ -34,11 +36,15 @@ pub struct Asked {
 ///
 /// # Errors
 /// When a file can't be read or is invalid.
-pub fn read(settings: &Settings, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Result<Asked, Failure> {
+pub fn read(
+    settings: &InstallFlags,
+    reader: &mut Reader<'_>,
+    printer: &mut Printer<'_>,
+) -> Result<InstallInput, Failure> {
     let mut config = match &settings.config {
         Some(path) => {
             let file = reader.file(path)?;
-            Some(ConfigFile::read(&file.name, &file.text).map_err(|findings| told(&findings))?)
+            Some(ConfigFile::read(&file.name, &file.text).map_err(|findings| invalid_configuration(&findings))?)
         }
         None => None,
     };
@@ -46,44 +52,44 @@ pub fn read(settings: &Settings, reader: &mut Reader<'_>, printer: &mut Printer<
         Some(path) => {
             let file = reader.file(path)?;
             decode::plain(&file.name, &file.text)
-                .and_then(|Checked| decode::plain(&file.name, &file.text))
+                .and_then(|ValuesKeyCheck| decode::plain(&file.name, &file.text))
                 .map_err(|finding| Failure::new(Exit::BadInput, finding.to_string()))?
         }
         None => Values::default(),
     };
     if let (None, Some(text)) = (&config, values.chart.text("configFile")) {
-        config = Some(ConfigFile::read("configFile", text).map_err(|findings| told(&findings))?);
+        config = Some(ConfigFile::read("configFile", text).map_err(|findings| invalid_configuration(&findings))?);
     }
     // Errors depend on the configuration in the cluster, so `options` reports them.
     let merged =
-        config.clone().unwrap_or_default().with_all(&Values { chart: values.chart.clone(), ..Values::default() });
+        config.clone().unwrap_or_default().with_values(&Values { chart: values.chart.clone(), ..Values::default() });
     for warning in merged.ok().as_ref().or(config.as_ref()).iter().flat_map(|config| &config.warnings) {
         printer.warning(&warning.to_string());
     }
-    Ok(Asked { values: values.overlaid(flags(settings)), config })
+    Ok(InstallInput { values: values.overlaid(flags(settings)), config })
 }
 
 /// `settings` with the namespace of `namespaceOverride`, if the values have one.
 ///
 /// # Errors
 /// When `--namespace` names another one.
-pub fn in_namespace(settings: &Settings, asked: &Asked) -> Result<Settings, Failure> {
+pub fn in_namespace(settings: &InstallFlags, input: &InstallInput) -> Result<InstallFlags, Failure> {
     let flag = settings.namespace.as_str();
-    let namespace = asked.values.chart.text("namespaceOverride").unwrap_or(flag);
+    let namespace = input.values.chart.text("namespaceOverride").unwrap_or(flag);
     if flag != namespace && flag != DEFAULT_CONTROLLER_NAMESPACE {
         let message = format!("--namespace is {flag}, but namespaceOverride in the values is {namespace}");
         return Err(Failure::new(Exit::Usage, message).hint("remove one of them"));
     }
-    Ok(Settings { namespace: namespace.to_owned(), ..settings.clone() })
+    Ok(InstallFlags { namespace: namespace.to_owned(), ..settings.clone() })
 }
 
-fn told(findings: &[impl ToString]) -> Failure {
+fn invalid_configuration(findings: &[impl ToString]) -> Failure {
     let lines: Vec<String> = findings.iter().map(ToString::to_string).collect();
     Failure::new(Exit::BadInput, format!("invalid configuration:\n  {}", lines.join("\n  ")))
 }
 
 /// The values that the flags set.
-fn flags(settings: &Settings) -> Values {
+fn flags(settings: &InstallFlags) -> Values {
     let amounts = |list: &[(String, String)]| {
         let amounts = list.iter().map(|(resource, amount)| (resource.clone(), Quantity(amount.clone())));
         (!list.is_empty()).then(|| amounts.collect::<BTreeMap<_, _>>())
@@ -113,7 +119,7 @@ fn flags(settings: &Settings) -> Values {
 
 /// The settings of an earlier installation, ours or Envoy Gateway's, that carry over to the next.
 #[derive(Clone, Debug, Default)]
-pub struct Earlier {
+pub struct PreviousInstall {
     /// The instance label in its Deployment's selector.
     pub instance: Option<String>,
     /// The values it was installed with.
@@ -126,7 +132,7 @@ pub struct Earlier {
     pub autoscaled: bool,
 }
 
-impl Earlier {
+impl PreviousInstall {
     /// Reads the live Deployment and ConfigMap. The plugin and the agent's Helm chart save their values on the
     /// Deployment, which are ignored if they can't be parsed. For another Deployment, the values come from its spec.
     pub fn of(deployment: Option<&Value>, config_map: Option<&Value>) -> Self {
@@ -135,11 +141,11 @@ impl Earlier {
             value.as_str().map(str::to_owned)
         };
         let instance = text(deployment, &["spec", "selector", "matchLabels", "app.kubernetes.io/instance"]);
-        let remembered = text(deployment, &["metadata", "annotations", REMEMBERED]);
+        let remembered = text(deployment, &["metadata", "annotations", VALUES_ANNOTATION]);
         let saved = remembered.and_then(|text| serde_json::from_str::<Values>(&text).ok());
         let values = match deployment {
-            Some(deployment) if is_of_chart(deployment) => {
-                let mut values = saved.unwrap_or_else(|| values_of_others(deployment));
+            Some(deployment) if is_from_helm_chart(deployment) => {
+                let mut values = saved.unwrap_or_else(|| values_from_deployment(deployment));
                 // A packaged chart has a default image of its own.
                 let image = deployment.pointer("/spec/template/spec/containers/0/image").and_then(Value::as_str);
                 if let Some(image) = image.filter(|image| *image != values.image()) {
@@ -147,10 +153,10 @@ impl Earlier {
                 }
                 values
             }
-            Some(deployment) if !is_ours(deployment) => values_of_others(deployment),
+            Some(deployment) if !is_ours(deployment) => values_from_deployment(deployment),
             _ => saved.unwrap_or_default(),
         };
-        let behavior = deployment.and_then(found_behavior);
+        let behavior = deployment.and_then(detect_behavior);
         Self { instance, values, config: text(config_map, &["data", CONFIG_KEY]), behavior, autoscaled: false }
     }
 
@@ -187,7 +193,7 @@ impl Earlier {
 
 /// The values to carry over from an Envoy Gateway Deployment, since they were set for a reason. Its image isn't carried
 /// over.
-fn values_of_others(deployment: &Value) -> Values {
+fn values_from_deployment(deployment: &Value) -> Values {
     let Ok(Deployment { spec: Some(spec), .. }) = reading::read(deployment) else {
         return Values::default();
     };
@@ -211,25 +217,28 @@ fn values_of_others(deployment: &Value) -> Values {
 ///
 /// # Errors
 /// When the options are invalid. The error lists every fault.
-pub fn options(namespace: &str, asked: Asked, earlier: Earlier) -> Result<Options, Failure> {
-    let Asked { values, config } = asked;
+pub fn options(namespace: &str, input: InstallInput, earlier: PreviousInstall) -> Result<InstallOptions, Failure> {
+    let InstallInput { values, config } = input;
     let instance = earlier.instance_in(namespace);
     // A new configuration file without `behavior` must not change how the existing manifests are served.
     let behavior = earlier.config_file().file.behavior.or(earlier.behavior);
-    let Earlier { instance: _, values: before, config: there, behavior: _, autoscaled } = earlier;
+    let PreviousInstall { instance: _, values: before, config: there, behavior: _, autoscaled } = earlier;
     let values = before.clone().overlaid(values);
     let config = match (config, there) {
         (Some(named), _) => named,
         (None, Some(text)) => ConfigFile::read("ConfigMap envoy-gateway-config", &text)
             .and_then(|config| config.without_images(&before.chart, &values.chart))
-            .map_err(|findings| told(&findings))?,
+            .map_err(|findings| invalid_configuration(&findings))?,
         (None, None) => ConfigFile::default(),
     };
-    let options = Options {
+    let options = InstallOptions {
         namespace: namespace.to_owned(),
         instance,
         version: VERSION.to_owned(),
-        config: config.with_all(&values).and_then(|it| it.or_behavior(behavior)).map_err(|findings| told(&findings))?,
+        config: config
+            .with_values(&values)
+            .and_then(|it| it.or_behavior(behavior))
+            .map_err(|findings| invalid_configuration(&findings))?,
         values,
         autoscaled,
     };
@@ -250,28 +259,28 @@ mod tests {
 
     use super::*;
 
-    fn asked(settings: &Settings) -> Asked {
-        Asked { values: flags(settings), config: None }
+    fn input_from_flags(settings: &InstallFlags) -> InstallInput {
+        InstallInput { values: flags(settings), config: None }
     }
 
     #[test]
-    fn what_was_installed_stays_unless_it_is_said_again() {
+    fn previous_values_are_kept_unless_a_flag_overrides_them() {
         let remembered = json!({ "replicas": 3, "image": "r.example/a:1" }).to_string();
         let deployment = json!({
-            "metadata": { "labels": { MANAGED_BY: MANAGER }, "annotations": { REMEMBERED: remembered } },
+            "metadata": { "labels": { MANAGED_BY: MANAGER }, "annotations": { VALUES_ANNOTATION: remembered } },
             "spec": { "selector": { "matchLabels": { "app.kubernetes.io/instance": "gw" } } },
         });
         let config = json!({ "data": { CONFIG_KEY: "kind: EnvoyGateway\n# by hand\n" } });
-        let earlier = Earlier::of(Some(&deployment), Some(&config));
-        let settings = Settings { image: Some("r.example/a:2".to_owned()), ..Settings::default() };
-        let options = options("gw", asked(&settings), earlier).unwrap();
+        let earlier = PreviousInstall::of(Some(&deployment), Some(&config));
+        let settings = InstallFlags { image: Some("r.example/a:2".to_owned()), ..InstallFlags::default() };
+        let options = options("gw", input_from_flags(&settings), earlier).unwrap();
         assert_eq!((options.values.replicas(), options.values.image().as_str()), (3, "r.example/a:2"));
         assert_eq!(options.instance, "gw");
         assert!(options.config.text.contains("# by hand"));
     }
 
     #[test]
-    fn what_a_chart_had_set_stays_when_it_is_taken_over() {
+    fn take_over_keeps_deployment_settings_and_defers_to_autoscaler() {
         let container = json!({
             "name": "envoy-gateway",
             "image": "docker.io/envoyproxy/gateway:v1.9.0",
@@ -286,7 +295,7 @@ mod tests {
                 "template": { "spec": { "containers": [container], "imagePullSecrets": [{ "name": "reg" }] } },
             },
         });
-        let values = Earlier::of(Some(&deployment), None).values;
+        let values = PreviousInstall::of(Some(&deployment), None).values;
         assert_eq!((values.replicas, values.cluster_domain()), (Some(3), "corp.local"));
         assert_eq!((values.image, values.image_pull_secrets), (None, vec!["reg".to_owned()]));
         let requests = values.resources.unwrap().requests.unwrap();
@@ -298,21 +307,21 @@ mod tests {
                 "spec": { "scaleTargetRef": { "kind": "Deployment", "name": name } },
             })
         };
-        let scaled = Earlier::of(Some(&deployment), None).scaled_by(&[autoscaler("gw", "envoy-gateway")], "gw");
+        let scaled = PreviousInstall::of(Some(&deployment), None).scaled_by(&[autoscaler("gw", "envoy-gateway")], "gw");
         assert_eq!((scaled.autoscaled, scaled.values.replicas), (true, None));
         let of_others = [autoscaler("shop", "envoy-gateway"), autoscaler("gw", "web")];
-        let alone = Earlier::of(Some(&deployment), None).scaled_by(&of_others, "gw");
+        let alone = PreviousInstall::of(Some(&deployment), None).scaled_by(&of_others, "gw");
         assert_eq!((alone.autoscaled, alone.values.replicas), (false, Some(3)));
     }
 
     #[test]
-    fn the_behavior_that_is_found_stays_unless_another_is_named() {
+    fn detected_behavior_is_kept_unless_config_sets_another() {
         let stock = |version: &str| json!({"metadata": {"labels": {"app.kubernetes.io/version": version}}, "spec": {}});
         let chosen = |deployment: Option<Value>, there: &str, named: Option<&str>| {
             let map = json!({ "data": { CONFIG_KEY: format!("kind: EnvoyGateway\n{there}") } });
             let config = named.map(|text| ConfigFile::read("f", &format!("kind: EnvoyGateway\n{text}")).unwrap());
-            let earlier = Earlier::of(deployment.as_ref(), Some(&map));
-            options("gw", Asked { values: Values::default(), config }, earlier).unwrap().config.file.behavior
+            let earlier = PreviousInstall::of(deployment.as_ref(), Some(&map));
+            options("gw", InstallInput { values: Values::default(), config }, earlier).unwrap().config.file.behavior
         };
         assert_eq!(chosen(None, "", None), None);
         assert_eq!(chosen(Some(stock("v1.9.4")), "", None), None);
@@ -322,47 +331,56 @@ mod tests {
     }
 
     #[test]
-    fn an_agent_of_the_chart_keeps_its_values_and_its_image() {
+    fn agent_from_helm_chart_keeps_its_values_and_image() {
         let saved = json!({ "nameOverride": "edge", "deployment": { "replicas": 2 } }).to_string();
         let deployment = json!({
             "metadata": {
                 "labels": { MANAGED_BY: "Helm", "helm.sh/chart": "gateway-agent-0.1.0" },
-                "annotations": { REMEMBERED: saved },
+                "annotations": { VALUES_ANNOTATION: saved },
             },
             "spec": { "template": { "spec": { "containers": [{ "image": "r.example/packaged:v0.1.0" }] } } },
         });
-        let values = Earlier::of(Some(&deployment), None).values;
+        let values = PreviousInstall::of(Some(&deployment), None).values;
         assert_eq!((values.replicas(), values.image().as_str()), (2, "r.example/packaged:v0.1.0"));
         assert_eq!(values.chart.text("nameOverride"), Some("edge"));
     }
 
     #[test]
-    fn the_namespace_of_the_values_applies_unless_the_flag_contradicts_it() {
-        let asked = Asked { values: reading::read(&json!({ "namespaceOverride": "edge" })).unwrap(), config: None };
-        let with = |flag: &str| in_namespace(&Settings { namespace: flag.to_owned(), ..Settings::default() }, &asked);
+    fn namespace_override_applies_unless_namespace_flag_contradicts_it() {
+        let input =
+            InstallInput { values: reading::read(&json!({ "namespaceOverride": "edge" })).unwrap(), config: None };
+        let with =
+            |flag: &str| in_namespace(&InstallFlags { namespace: flag.to_owned(), ..InstallFlags::default() }, &input);
         assert_eq!(with(DEFAULT_CONTROLLER_NAMESPACE).unwrap().namespace, "edge");
         assert!(with("other").unwrap_err().to_string().contains("namespaceOverride"));
     }
 
     #[test]
-    fn a_star_watches_everything_again() {
-        let watch = |names: &[&str]| Settings {
+    fn watch_namespaces_star_resets_to_all_namespaces() {
+        let watch = |names: &[&str]| InstallFlags {
             watch_namespaces: Some(names.iter().map(|name| (*name).to_owned()).collect()),
-            ..Settings::default()
+            ..InstallFlags::default()
         };
-        let some = options("gw", asked(&watch(&["shop"])), Earlier::default()).unwrap();
+        let some = options("gw", input_from_flags(&watch(&["shop"])), PreviousInstall::default()).unwrap();
         assert_eq!(some.config.file.watched_namespaces(), ["shop"]);
-        let earlier = Earlier { config: Some(some.config.text), ..Earlier::default() };
-        assert!(options("gw", asked(&watch(&["*"])), earlier).unwrap().config.file.watched_namespaces().is_empty());
+        let earlier = PreviousInstall { config: Some(some.config.text), ..PreviousInstall::default() };
+        assert!(
+            options("gw", input_from_flags(&watch(&["*"])), earlier)
+                .unwrap()
+                .config
+                .file
+                .watched_namespaces()
+                .is_empty()
+        );
     }
 
     #[test]
-    fn a_broken_configuration_in_the_cluster_is_said() {
-        let earlier = Earlier { config: Some("kind: [".to_owned()), ..Earlier::default() };
-        let failure = options("gw", asked(&Settings::default()), earlier).unwrap_err().to_string();
+    fn invalid_config_map_and_zero_replicas_are_reported() {
+        let earlier = PreviousInstall { config: Some("kind: [".to_owned()), ..PreviousInstall::default() };
+        let failure = options("gw", input_from_flags(&InstallFlags::default()), earlier).unwrap_err().to_string();
         assert!(failure.contains("ConfigMap envoy-gateway-config"), "{failure}");
-        let none = Settings { replicas: Some(0), ..Settings::default() };
-        let failure = options("gw", asked(&none), Earlier::default()).unwrap_err().to_string();
+        let none = InstallFlags { replicas: Some(0), ..InstallFlags::default() };
+        let failure = options("gw", input_from_flags(&none), PreviousInstall::default()).unwrap_err().to_string();
         assert!(failure.contains("replicas: 0 is not a valid number of replicas"), "{failure}");
     }
 }

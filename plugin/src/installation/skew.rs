@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use gateway_shared::api::kinds::ENVOY_GATEWAY;
 use gateway_shared::names::ENVOY_VERSION;
-use gateway_shared::reports::proxies::is_made_for;
+use gateway_shared::reports::proxies::is_supported_envoy;
 use gateway_shared::reports::report::API_VERSION;
 use serde::Serialize;
 
@@ -14,14 +14,14 @@ use crate::installation::version::{OLDEST_KUBERNETES, Version, version};
 /// A version incompatibility.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Problem {
+pub struct VersionSkew {
     /// Whether it still works, apart from features that the older version lacks.
     pub works: bool,
     /// What it is, and what to do.
     pub message: String,
 }
 
-impl Problem {
+impl VersionSkew {
     fn new(message: impl Into<String>) -> Self {
         Self { works: false, message: message.into() }
     }
@@ -30,7 +30,7 @@ impl Problem {
 /// The versions that were found. Unknown ones are absent.
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Found {
+pub struct ComponentVersions {
     /// The version of the agent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub agent: Option<String>,
@@ -52,23 +52,24 @@ pub struct Found {
 }
 
 /// The incompatibilities with `client`, this program's version. Patch versions of one release are compatible.
-pub fn problems(client: &str, found: &Found) -> Vec<Problem> {
-    let Found { agent, agent_api, proxies, kubernetes, installed_gateway_api, definitions } = found;
+pub fn problems(client: &str, found: &ComponentVersions) -> Vec<VersionSkew> {
+    let ComponentVersions { agent, agent_api, proxies, kubernetes, installed_gateway_api, definitions } = found;
     let mut problems = Vec::new();
     if let Some(agent) = agent {
         if release(agent) < release(client) {
-            problems.push(Problem::new("the agent is older than the plugin: run `kubectl gateway upgrade`"));
+            problems.push(VersionSkew::new("the agent is older than the plugin: run `kubectl gateway upgrade`"));
         } else if release(agent) > release(client) {
-            problems.push(Problem::new("the agent is newer than the plugin: use the kubectl-gateway of its version"));
+            problems
+                .push(VersionSkew::new("the agent is newer than the plugin: use the kubectl-gateway of its version"));
         }
     }
     if let Some(api) = agent_api.as_ref().filter(|api| *api != API_VERSION) {
         let message =
             format!("the agent uses API {api}, but the plugin uses {API_VERSION}: use the same version of both");
-        problems.push(Problem::new(message));
+        problems.push(VersionSkew::new(message));
     }
-    for envoy in proxies.iter().flatten().filter(|envoy| !is_made_for(envoy)) {
-        problems.push(Problem::new(format!(
+    for envoy in proxies.iter().flatten().filter(|envoy| !is_supported_envoy(envoy)) {
+        problems.push(VersionSkew::new(format!(
             "proxies run Envoy {envoy}, but their configuration is generated for {ENVOY_VERSION}: set an image of \
              that version in their EnvoyProxy, or use the default image"
         )));
@@ -76,20 +77,22 @@ pub fn problems(client: &str, found: &Found) -> Vec<Problem> {
     if let Some(kubernetes) = kubernetes.as_ref().filter(|it| version(it).is_some_and(|it| it < OLDEST_KUBERNETES)) {
         let Version(major, minor, ..) = OLDEST_KUBERNETES;
         let message = format!("Kubernetes {kubernetes} is too old: {major}.{minor} or newer is needed");
-        problems.push(Problem::new(message));
+        problems.push(VersionSkew::new(message));
     }
     if installed_gateway_api.as_ref().is_some_and(BTreeSet::is_empty) {
-        problems.push(Problem::new("the Gateway API isn't installed: run `kubectl gateway install`"));
+        problems.push(VersionSkew::new("the Gateway API isn't installed: run `kubectl gateway install`"));
     }
-    for older in installed_gateway_api.iter().flatten().filter(|it| release(it) < release(gateway_api::COMPLETE)) {
+    for older in
+        installed_gateway_api.iter().flatten().filter(|it| release(it) < release(gateway_api::OLDEST_COMPLETE_VERSION))
+    {
         let message = format!(
             "the Gateway API CRDs have version {older}, so kinds and fields may be missing: upgrade them with \
              `kubectl gateway upgrade --gateway-api-crds=URL`"
         );
-        problems.push(Problem { works: true, message });
+        problems.push(VersionSkew { works: true, message });
     }
     for older in definitions.iter().flatten().filter(|it| release(it) < release(client)) {
-        problems.push(Problem::new(format!(
+        problems.push(VersionSkew::new(format!(
             "the {ENVOY_GATEWAY} CRDs have version {older}, older than the plugin: run `kubectl gateway upgrade`"
         )));
     }
@@ -109,8 +112,8 @@ mod tests {
         Some(versions.iter().map(|version| (*version).to_owned()).collect())
     }
 
-    fn fitting() -> Found {
-        Found {
+    fn compatible_versions() -> ComponentVersions {
+        ComponentVersions {
             agent: Some("1.4.2".to_owned()),
             agent_api: Some(API_VERSION.to_owned()),
             proxies: set(&[ENVOY_VERSION, "1.39.6"]),
@@ -121,18 +124,18 @@ mod tests {
     }
 
     #[test]
-    fn patches_of_one_release_go_together() {
-        assert_eq!(problems("1.4.0", &fitting()), []);
-        assert_eq!(problems("1.4.0", &Found::default()), []);
+    fn patch_versions_of_one_release_are_compatible() {
+        assert_eq!(problems("1.4.0", &compatible_versions()), []);
+        assert_eq!(problems("1.4.0", &ComponentVersions::default()), []);
     }
 
     #[test]
-    fn each_part_that_lags_behind_is_named_with_what_to_do() {
-        let lagging = Found {
+    fn each_incompatible_component_version_is_reported() {
+        let lagging = ComponentVersions {
             proxies: set(&[ENVOY_VERSION, "1.37.2"]),
             kubernetes: Some("1.29.9".to_owned()),
             installed_gateway_api: set(&["1.4.0", "1.6.1"]),
-            ..fitting()
+            ..compatible_versions()
         };
         let told = problems("1.5.0", &lagging);
         let begins = [
@@ -147,8 +150,8 @@ mod tests {
             assert!(told.message.starts_with(begin), "{told:?}");
         }
         assert_eq!(told.iter().filter(|problem| problem.works).count(), 1, "{told:#?}");
-        assert!(problems("1.3.9", &fitting())[0].message.starts_with("the agent is newer than the plugin"));
-        let without = Found { installed_gateway_api: set(&[]), ..fitting() };
+        assert!(problems("1.3.9", &compatible_versions())[0].message.starts_with("the agent is newer than the plugin"));
+        let without = ComponentVersions { installed_gateway_api: set(&[]), ..compatible_versions() };
         assert!(problems("1.4.0", &without)[0].message.starts_with("the Gateway API isn't installed"));
     }
 }

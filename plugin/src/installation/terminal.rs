@@ -8,7 +8,7 @@ use crate::exit::{Exit, Failure};
 ///
 /// # Errors
 /// When there is no terminal to prompt on.
-pub fn go_on(question: &str, yes: bool, otherwise: bool) -> Result<bool, Failure> {
+pub fn confirm(question: &str, yes: bool, default_answer: bool) -> Result<bool, Failure> {
     if yes {
         return Ok(true);
     }
@@ -18,7 +18,7 @@ pub fn go_on(question: &str, yes: bool, otherwise: bool) -> Result<bool, Failure
     }
     dialoguer::Confirm::new()
         .with_prompt(question)
-        .default(otherwise)
+        .default(default_answer)
         .interact()
         .map_err(|error| Failure::new(Exit::Undetermined, format!("can't ask for confirmation: {error}")))
 }

@@ -26,7 +26,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn versions_are_ordered_as_people_order_them() {
+    fn versions_parse_and_sort_in_semver_order() {
         assert_eq!(version("v1.34.1+k3s1"), Some(Version(1, 34, 1, true)));
         assert_eq!(version("1.34"), Some(Version(1, 34, 0, true)));
         assert!(version("v1.6.0-rc.1") < version("v1.6.0"));

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use comfy_table::Cell;
 use gateway_shared::reports::graph::{Graph, Node, Tier};
-use gateway_shared::reports::status::State;
+use gateway_shared::reports::status::ObjectState;
 
 use super::status::mark;
 use super::style::Style;
@@ -16,7 +16,8 @@ pub fn tree(graph: &Graph, style: &Style) -> String {
     if graph.nodes.is_empty() {
         return String::new();
     }
-    let mut tree = Tree { below: below(graph), seen: BTreeSet::new(), lines: Vec::new(), unicode: style.unicode };
+    let mut tree =
+        Tree { children: children_by_node(graph), seen: BTreeSet::new(), lines: Vec::new(), unicode: style.unicode };
     let hanging: BTreeSet<&str> = graph.edges.iter().map(|edge| edge.to.as_str()).collect();
     for root in graph.nodes.iter().filter(|node| !hanging.contains(node.id.as_str())) {
         tree.add(root, "", "");
@@ -33,7 +34,7 @@ pub fn tree(graph: &Graph, style: &Style) -> String {
 }
 
 struct Tree<'g> {
-    below: BTreeMap<&'g str, Vec<&'g Node>>,
+    children: BTreeMap<&'g str, Vec<&'g Node>>,
     seen: BTreeSet<&'g str>,
     /// Each line, and the node whose state is shown beside it.
     lines: Vec<(String, Option<&'g Node>)>,
@@ -44,13 +45,13 @@ impl<'g> Tree<'g> {
     /// Adds a node with the line prefix `first`, and its children with the prefix `others`.
     fn add(&mut self, node: &'g Node, first: &str, others: &str) {
         let is_new = self.seen.insert(&node.id);
-        self.lines.push((format!("{first}{}", called(node)), is_new.then_some(node)));
+        self.lines.push((format!("{first}{}", node_title(node)), is_new.then_some(node)));
         if !is_new {
             return;
         }
         let (branch, last, line) = if self.unicode { ("├ ", "└ ", "│ ") } else { ("|- ", "`- ", "|  ") };
         let rest = " ".repeat(line.chars().count());
-        let mut hanging = self.below.get(node.id.as_str()).cloned().unwrap_or_default();
+        let mut hanging = self.children.get(node.id.as_str()).cloned().unwrap_or_default();
         // Policies are about the node itself, so they come first.
         hanging.sort_by_key(|node| node.tier != Tier::Policy);
         let count = hanging.len();
@@ -62,7 +63,7 @@ impl<'g> Tree<'g> {
 }
 
 /// `HTTPRoute shop/checkout`, `listener https (HTTPS 443)`, `7 more`.
-fn called(node: &Node) -> String {
+fn node_title(node: &Node) -> String {
     let Node { tier, name, detail, stands_for, .. } = node;
     match tier {
         _ if stands_for.is_some() => name.clone(),
@@ -72,7 +73,7 @@ fn called(node: &Node) -> String {
     }
 }
 
-fn below(graph: &Graph) -> BTreeMap<&str, Vec<&Node>> {
+fn children_by_node(graph: &Graph) -> BTreeMap<&str, Vec<&Node>> {
     let nodes = graph.by_id();
     let mut below: BTreeMap<&str, Vec<&Node>> = BTreeMap::new();
     for edge in &graph.edges {
@@ -83,21 +84,21 @@ fn below(graph: &Graph) -> BTreeMap<&str, Vec<&Node>> {
 }
 
 /// The colour of a state in Graphviz and Mermaid output.
-const fn color(state: State) -> &'static str {
+const fn color(state: ObjectState) -> &'static str {
     match state {
-        State::Broken => "#c4241c",
-        State::Warning | State::Unknown => "#8a5a00",
-        State::Valid | State::Serving => "#18794e",
-        State::Unused | State::Foreign => "#5c636d",
+        ObjectState::Broken => "#c4241c",
+        ObjectState::Warning | ObjectState::Unknown => "#8a5a00",
+        ObjectState::Valid | ObjectState::Serving => "#18794e",
+        ObjectState::Unused | ObjectState::Foreign => "#5c636d",
     }
 }
 
 /// The lines of a node's label.
-fn says(node: &Node) -> Vec<String> {
+fn label_lines(node: &Node) -> Vec<String> {
     let state = format!("{} {}", node.state.sign(), node.state.word(node.layer));
-    let is_fine = matches!(node.state, State::Serving | State::Valid) && node.stands_for.is_none();
+    let is_fine = matches!(node.state, ObjectState::Serving | ObjectState::Valid) && node.stands_for.is_none();
     let why = Some(node.why.clone()).filter(|why| !is_fine && !why.is_empty());
-    [called(node), state].into_iter().chain(why).collect()
+    [node_title(node), state].into_iter().chain(why).collect()
 }
 
 /// The graph in the language of Graphviz.
@@ -106,7 +107,7 @@ pub fn dot(graph: &Graph) -> String {
     let mut text =
         "digraph gateway {\n  rankdir=LR;\n  node [shape=box, style=rounded, fontname=\"sans-serif\"];\n".to_owned();
     for node in &graph.nodes {
-        let lines: Vec<String> = says(node).iter().map(|line| line.replace(char::is_control, " ")).collect();
+        let lines: Vec<String> = label_lines(node).iter().map(|line| line.replace(char::is_control, " ")).collect();
         let label =
             lines.iter().map(|line| line.replace('\\', "\\\\").replace('"', "\\\"")).collect::<Vec<_>>().join("\\n");
         let dashed = if node.tier == Tier::Policy { ", style=\"rounded,dashed\"" } else { "" };
@@ -133,7 +134,7 @@ pub fn mermaid(graph: &Graph) -> String {
         graph.nodes.iter().enumerate().map(|(number, node)| (node.id.as_str(), number)).collect();
     let mut text = "flowchart LR\n".to_owned();
     for (number, node) in graph.nodes.iter().enumerate() {
-        let label = says(node).iter().map(|line| escape(line)).collect::<Vec<_>>().join("<br>");
+        let label = label_lines(node).iter().map(|line| escape(line)).collect::<Vec<_>>().join("<br>");
         text.push_str(&format!("  n{number}[\"{label}\"]:::{}\n", node.state.name()));
     }
     for edge in &graph.edges {
@@ -141,7 +142,14 @@ pub fn mermaid(graph: &Graph) -> String {
             text.push_str(&format!("  n{from} --> n{to}\n"));
         }
     }
-    for state in [State::Broken, State::Warning, State::Unknown, State::Valid, State::Serving, State::Foreign] {
+    for state in [
+        ObjectState::Broken,
+        ObjectState::Warning,
+        ObjectState::Unknown,
+        ObjectState::Valid,
+        ObjectState::Serving,
+        ObjectState::Foreign,
+    ] {
         text.push_str(&format!("  classDef {} stroke:{}\n", state.name(), color(state)));
     }
     text
@@ -183,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn whole_outputs() {
+    fn graph_output_matches_snapshots() {
         check("graph", |style| tree(&graph(), style));
         documents("graph", &graph());
         check_wide("graph-dot", |_| dot(&graph()));

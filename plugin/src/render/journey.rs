@@ -1,7 +1,7 @@
 //! Renders how changes propagated, as a small timeline per change.
 
 use gateway_shared::api::kubernetes::metadata::Timestamp;
-use gateway_shared::trace::journey::{Journey, Propagation, Reached, Step};
+use gateway_shared::trace::journey::{Journey, Propagation, ProxyArrival, Step};
 
 use super::style::{Mark, Style, Tone};
 use super::text::width;
@@ -15,13 +15,13 @@ pub fn journey(journey: &Journey, style: &Style, wide: bool) -> String {
     }
     for change in changes {
         text.push('\n');
-        text.push_str(&of_change(change, style, wide));
+        text.push_str(&change_timeline(change, style, wide));
     }
     text
 }
 
 /// One change: a line for each step, with how long it took; with `wide` a line for each proxy, too.
-pub fn of_change(change: &Propagation, style: &Style, wide: bool) -> String {
+pub fn change_timeline(change: &Propagation, style: &Style, wide: bool) -> String {
     let Propagation { generation, removal, steps, proxies, arrived, rejected } = change;
     let what = match (removal, generation) {
         (true, _) => "removed".to_owned(),
@@ -54,14 +54,14 @@ pub fn of_change(change: &Propagation, style: &Style, wide: bool) -> String {
     }
     if wide {
         let published = steps.iter().find(|step| step.name == "snapshot").and_then(|step| step.at);
-        proxies.iter().for_each(|proxy| text.push_str(&of_proxy(proxy, published)));
+        proxies.iter().for_each(|proxy| text.push_str(&proxy_line(proxy, published)));
     }
     text
 }
 
 /// `    edge-1: sent +2 ms, acknowledged +76 ms`.
-fn of_proxy(proxy: &Reached, published: Option<u64>) -> String {
-    let Reached { name, sent, acknowledged } = proxy;
+fn proxy_line(proxy: &ProxyArrival, published: Option<u64>) -> String {
+    let ProxyArrival { name, sent, acknowledged } = proxy;
     let passed = |what: &str, at: &Option<u64>, before: &Option<u64>| match at.zip(*before) {
         Some((at, before)) => format!("{what} +{}", duration(at.saturating_sub(before))),
         None => format!("not {what} yet"),
@@ -86,7 +86,7 @@ fn duration(milliseconds: u64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::reports::report::Subject;
+    use gateway_shared::reports::report::ReportedObject;
 
     use super::super::snapshots::{check, check_wide, documents};
     use super::*;
@@ -100,7 +100,7 @@ mod tests {
 
     /// Three proxies have it, and nobody sent a request yet.
     fn arrived() -> Propagation {
-        let reached = |name: &str, acknowledged| Reached {
+        let reached = |name: &str, acknowledged| ProxyArrival {
             name: name.to_owned(),
             sent: Some(WRITTEN + 8),
             acknowledged: Some(WRITTEN + acknowledged),
@@ -125,7 +125,7 @@ mod tests {
 
     /// One proxy refuses it, and another one wasn't sent it.
     fn rejected() -> Propagation {
-        let not = |name: &str, sent| Reached { name: name.to_owned(), sent, acknowledged: None };
+        let not = |name: &str, sent| ProxyArrival { name: name.to_owned(), sent, acknowledged: None };
         Propagation {
             generation: Some(6),
             removal: false,
@@ -142,7 +142,7 @@ mod tests {
     }
 
     fn of(changes: Vec<Propagation>) -> Journey {
-        let object = Subject {
+        let object = ReportedObject {
             kind: "HTTPRoute".to_owned(),
             namespace: "shop".to_owned(),
             name: "checkout".to_owned(),
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_is_a_timeline() {
+    fn change_renders_one_line_per_step_with_durations() {
         let want = "\
 generation 7 at 2026-01-31T12:00:05.123Z
 ✓ written
@@ -165,8 +165,8 @@ generation 7 at 2026-01-31T12:00:05.123Z
 · served                  no request yet
 ";
         let style = Style { color: false, unicode: true, width: 80, table_width: None };
-        assert_eq!(of_change(&arrived(), &style, false), want);
-        let wide = of_change(&arrived(), &style, true);
+        assert_eq!(change_timeline(&arrived(), &style, false), want);
+        let wide = change_timeline(&arrived(), &style, true);
         assert_eq!(
             wide.strip_prefix(want).and_then(|more| more.lines().last()),
             Some("    edge-2: sent +2 ms, acknowledged +1.2 s")
@@ -174,7 +174,7 @@ generation 7 at 2026-01-31T12:00:05.123Z
     }
 
     #[test]
-    fn changes_stand_below_their_object() {
+    fn journey_output_matches_snapshots() {
         check("journey", |style| journey(&of(vec![arrived(), rejected()]), style, false));
         check("journey-none", |style| journey(&of(Vec::new()), style, false));
         documents("journey", &of(vec![arrived(), rejected()]));

@@ -5,18 +5,18 @@ use std::fmt::Write as _;
 /// A report with one test case per result, and its failure messages.
 pub fn junit<'r>(suite: &str, results: impl IntoIterator<Item = (&'r str, &'r [String])>) -> String {
     let results: Vec<(&str, &[String])> = results.into_iter().collect();
-    let failures = results.iter().filter(|(_, wrong)| !wrong.is_empty()).count();
+    let failures = results.iter().filter(|(_, messages)| !messages.is_empty()).count();
     let mut text = format!(
         "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuite name=\"{suite}\" tests=\"{}\" failures=\"{failures}\">\n",
         results.len()
     );
-    for (name, wrong) in results {
+    for (name, messages) in results {
         // Writing to a String never fails.
         let _ = write!(text, "  <testcase classname=\"{suite}\" name=\"{}\"", escaped(name));
-        if wrong.is_empty() {
+        if messages.is_empty() {
             text.push_str("/>\n");
         } else {
-            let _ = writeln!(text, ">\n    <failure>{}</failure>\n  </testcase>", escaped(&wrong.join("\n")));
+            let _ = writeln!(text, ">\n    <failure>{}</failure>\n  </testcase>", escaped(&messages.join("\n")));
         }
     }
     text + "</testsuite>\n"
@@ -34,9 +34,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_report_says_what_failed() {
-        let wrong = ["<404>\u{1b}".to_owned()];
-        let report = junit("routes", [("a", &[][..]), ("b & c", &wrong)]);
+    fn junit_report_counts_failures_and_escapes_xml() {
+        let messages = ["<404>\u{1b}".to_owned()];
+        let report = junit("routes", [("a", &[][..]), ("b & c", &messages)]);
         assert!(report.contains("tests=\"2\" failures=\"1\"") && report.contains("name=\"b &amp; c\""), "{report}");
         assert!(report.contains("<failure>&lt;404&gt;</failure>"), "{report}");
     }

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use comfy_table::Cell;
 use gateway_shared::preview::report::{
-    Applied, Change, Ending, Field, FindingState, Judged, Migration, Preview, RequestChange, ResourceChange,
-    StatusChange,
+    AppliedObject, ChangeKind, FieldChange, FindingState, Migration, Preview, PreviewFinding, PreviewOutcome,
+    RequestChange, ResourceChange, StatusChange,
 };
-use gateway_shared::reports::checked::Different;
-use gateway_shared::reports::report::{Severity, Subject};
+use gateway_shared::reports::checked::MigrationDifference;
+use gateway_shared::reports::report::{ReportedObject, Severity};
 
 use super::style::{Mark, Style, Tone};
 use super::table::{state as state_cell, table as rows};
@@ -29,14 +29,14 @@ pub fn findings(preview: &Preview, compared: bool, style: &Style, wide: bool) ->
         news.for_each(|judged| block(judged, compared, &mut page));
         page.text
     };
-    text + &sum(preview, compared, style)
+    text + &summary_line(preview, compared, style)
         + &preview.migration.as_ref().map(|it| migration(it, style, wide)).unwrap_or_default()
 }
 
 /// What replacing the running controller would change.
 fn migration(migration: &Migration, style: &Style, wide: bool) -> String {
     let Migration { differences, behavior, unknown } = migration;
-    let of_object = |Different { object, closes, why }: &Different| match closes {
+    let of_object = |MigrationDifference { object, closes, why }: &MigrationDifference| match closes {
         true => (Mark::No, format!("{object} would fail closed: {why}")),
         false => (Mark::Warning, format!("{object}: {why}")),
     };
@@ -52,8 +52,8 @@ fn migration(migration: &Migration, style: &Style, wide: bool) -> String {
 }
 
 /// A finding with its location and its fix.
-fn block(judged: &Judged, compared: bool, page: &mut Page<'_>) {
-    let Judged { state, suppressed: _, finding } = judged;
+fn block(judged: &PreviewFinding, compared: bool, page: &mut Page<'_>) {
+    let PreviewFinding { state, suppressed: _, finding } = judged;
     let (mark, word) = sign(*state, finding.severity, compared);
     let place = finding.object.origin.as_ref().map(|origin| format!(" ({origin})")).unwrap_or_default();
     let path = finding.path.as_ref().map(|path| format!(": {path}")).unwrap_or_default();
@@ -65,9 +65,9 @@ fn block(judged: &Judged, compared: bool, page: &mut Page<'_>) {
     }
 }
 
-fn cells(judged: &Judged, compared: bool, style: &Style) -> Vec<Cell> {
-    let Judged { state, suppressed: _, finding } = judged;
-    let Subject { kind, namespace, name, generation: _, origin } = &finding.object;
+fn cells(judged: &PreviewFinding, compared: bool, style: &Style) -> Vec<Cell> {
+    let PreviewFinding { state, suppressed: _, finding } = judged;
+    let ReportedObject { kind, namespace, name, generation: _, origin } = &finding.object;
     let (mark, word) = sign(*state, finding.severity, compared);
     vec![
         state_cell(mark, word, style),
@@ -93,10 +93,10 @@ const fn sign(state: FindingState, severity: Severity, compared: bool) -> (Mark,
 }
 
 /// `4 findings: 1 new, 2 as before, 1 fixed; 3 suppressed: 3 of EGX-2208`.
-fn sum(preview: &Preview, compared: bool, style: &Style) -> String {
+fn summary_line(preview: &Preview, compared: bool, style: &Style) -> String {
     let mut suppressed: BTreeMap<&str, usize> = BTreeMap::new();
     let mut counts: BTreeMap<(FindingState, Severity), usize> = BTreeMap::new();
-    for Judged { state, suppressed: by, finding } in &preview.findings {
+    for PreviewFinding { state, suppressed: by, finding } in &preview.findings {
         if by.is_some() {
             *suppressed.entry(&finding.code).or_default() += 1;
         } else {
@@ -135,19 +135,20 @@ const SHOWN: usize = 12;
 pub fn changes(preview: &Preview, style: &Style, wide: bool) -> String {
     let Preview { objects, findings, statuses, resources, requests, untried, .. } = preview;
     let mut page = Page { text: String::new(), style, wide };
-    let differing: Vec<&Applied> = objects.iter().filter(|applied| applied.change != Change::Unchanged).collect();
-    page.section("Objects", &differing, of_object);
-    let new: Vec<&Judged> =
+    let differing: Vec<&AppliedObject> =
+        objects.iter().filter(|applied| applied.change != ChangeKind::Unchanged).collect();
+    page.section("Objects", &differing, write_object_change);
+    let new: Vec<&PreviewFinding> =
         findings.iter().filter(|it| it.suppressed.is_none() && it.state != FindingState::Unchanged).collect();
-    page.section("Findings", &new, of_finding);
-    page.section("Requests", &requests.iter().collect::<Vec<_>>(), of_request);
+    page.section("Findings", &new, write_finding);
+    page.section("Requests", &requests.iter().collect::<Vec<_>>(), write_request_change);
     if *untried > 0 {
         let why = "there are too many, or they are matched only by a regular expression";
         page.line(0, &format!("Requests not checked: {untried}; {why}"));
         page.text.push('\n');
     }
-    page.section("Statuses", &statuses.iter().collect::<Vec<_>>(), of_status);
-    page.section("Sent to proxies", &resources.iter().collect::<Vec<_>>(), of_resource);
+    page.section("Statuses", &statuses.iter().collect::<Vec<_>>(), write_status_change);
+    page.section("Sent to proxies", &resources.iter().collect::<Vec<_>>(), write_resource_change);
     let unchanged = objects.len().saturating_sub(differing.len());
     let rest = match (differing.len(), unchanged) {
         (0, _) => "nothing would change".to_owned(),
@@ -182,20 +183,20 @@ impl Page<'_> {
         self.text.push('\n');
     }
 
-    /// Adds `said`, indented by `indent` spaces and wrapped.
-    fn line(&mut self, indent: usize, said: &str) {
-        let said = if self.style.unicode { said.to_owned() } else { said.replace('→', "->") };
+    /// Adds `content`, indented by `indent` spaces and wrapped.
+    fn line(&mut self, indent: usize, content: &str) {
+        let content = if self.style.unicode { content.to_owned() } else { content.replace('→', "->") };
         let width = if self.wide { usize::MAX } else { self.style.width.saturating_sub(indent + 4) };
-        for (index, part) in wrap(&said, width).iter().enumerate() {
+        for (index, part) in wrap(&content, width).iter().enumerate() {
             let indent = if index == 0 { indent } else { indent + 4 };
             self.text.push_str(&format!("{:indent$}{part}\n", ""));
         }
     }
 
     /// The fields that differ, a line each.
-    fn fields(&mut self, fields: &[Field]) {
+    fn fields(&mut self, fields: &[FieldChange]) {
         let shown = if self.wide { fields.len() } else { SHOWN };
-        for Field { path, before, after } in fields.iter().take(shown) {
+        for FieldChange { path, before, after } in fields.iter().take(shown) {
             let text = match (before, after) {
                 (None, Some(after)) => format!("{path}: {}", self.style.paint(Tone::Good, after)),
                 (Some(before), None) => format!("{path}: {} (removed)", self.style.paint(Tone::Bad, before)),
@@ -215,29 +216,29 @@ impl Page<'_> {
     }
 }
 
-fn of_object(applied: &Applied, page: &mut Page<'_>) {
-    let Applied { object, change, fields } = applied;
+fn write_object_change(applied: &AppliedObject, page: &mut Page<'_>) {
+    let AppliedObject { object, change, fields } = applied;
     page.line(2, &format!("{object} {}", word(*change)));
     page.fields(fields);
 }
 
-const fn word(change: Change) -> &'static str {
+const fn word(change: ChangeKind) -> &'static str {
     match change {
-        Change::Created => "is new",
-        Change::Changed => "changes",
-        Change::Removed => "is removed",
-        Change::Unchanged => "is unchanged",
+        ChangeKind::Created => "is new",
+        ChangeKind::Changed => "changes",
+        ChangeKind::Removed => "is removed",
+        ChangeKind::Unchanged => "is unchanged",
     }
 }
 
-fn of_finding(judged: &Judged, page: &mut Page<'_>) {
-    let Judged { state, suppressed: _, finding } = judged;
+fn write_finding(judged: &PreviewFinding, page: &mut Page<'_>) {
+    let PreviewFinding { state, suppressed: _, finding } = judged;
     let (mark, word) = sign(*state, finding.severity, true);
     let sign = page.style.painted_sign(mark);
     page.line(2, &format!("{sign} {word}: {}: {} ({})", finding.object, finding.cause, finding.code));
 }
 
-fn of_request(change: &RequestChange, page: &mut Page<'_>) {
+fn write_request_change(change: &RequestChange, page: &mut Page<'_>) {
     let RequestChange { request, made_from: _, gateway, before, after, opens } = change;
     let mark = match (before.good, after.good) {
         (true, false) => Mark::No,
@@ -248,7 +249,7 @@ fn of_request(change: &RequestChange, page: &mut Page<'_>) {
     let headers: String = request.headers.iter().map(|(name, value)| format!(", {name}: {value}")).collect();
     let sign = page.style.painted_sign(mark);
     page.line(2, &format!("{sign} {request}{headers} ({gateway})"));
-    for (when, Ending { route, rule, answer, good: _, differs }) in [("before", before), ("after", after)] {
+    for (when, PreviewOutcome { route, rule, answer, good: _, differs }) in [("before", before), ("after", after)] {
         let rule = rule.map(|rule| format!(", rule {rule}")).unwrap_or_default();
         let route = route.as_ref().map(|route| format!("{route}{rule}: ")).unwrap_or_default();
         page.line(6, &format!("{when}: {route}{answer}"));
@@ -256,15 +257,15 @@ fn of_request(change: &RequestChange, page: &mut Page<'_>) {
     }
 }
 
-fn of_status(change: &StatusChange, page: &mut Page<'_>) {
+fn write_status_change(change: &StatusChange, page: &mut Page<'_>) {
     let StatusChange { object, place, condition, before, after, message } = change;
     let place = if place.is_empty() { String::new() } else { format!(", {place}") };
-    let [before, after] = [before, after].map(|said| said.as_deref().unwrap_or("nothing"));
+    let [before, after] = [before, after].map(|content| content.as_deref().unwrap_or("nothing"));
     let message = if message.is_empty() { String::new() } else { format!(": {message}") };
     page.line(2, &format!("{object}{place}: {condition} {before} → {after}{message}"));
 }
 
-fn of_resource(resource: &ResourceChange, page: &mut Page<'_>) {
+fn write_resource_change(resource: &ResourceChange, page: &mut Page<'_>) {
     let ResourceChange { fleet, r#type, name, change, fields } = resource;
     page.line(2, &format!("{fleet}: {type} {name} {}", word(*change)));
     if page.wide {
@@ -320,7 +321,7 @@ mod tests {
     }
 
     #[test]
-    fn whole_outputs() {
+    fn analyze_and_diff_output_match_snapshots() {
         check("analyze", |style| findings(&shop(), true, style, false));
         check_wide("analyze-wide", |style| findings(&shop(), true, style, true));
         check("analyze-alone", |style| findings(&shop(), false, style, false));
@@ -330,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn where_nothing_is_wrong_that_is_said() {
+    fn empty_preview_prints_no_findings_and_no_changes() {
         let style = Style { color: false, unicode: true, width: 80, table_width: Some(80) };
         assert_eq!(findings(&Preview::new(), false, &style, false), "no findings in 0 objects\n");
         assert_eq!(changes(&Preview::new(), &style, false), "nothing would change\n");

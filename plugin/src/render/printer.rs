@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::io::Write;
 
-use gateway_shared::reports::report::Subject;
+use gateway_shared::reports::report::ReportedObject;
 use serde::Serialize;
 
 use super::style::{Style, Tone};
 use super::yaml::yaml;
-use crate::args::output::Document;
+use crate::args::output::DocumentFormat;
 use crate::exit::{Exit, Failure};
 
 /// Where output goes and how it looks.
@@ -38,7 +38,7 @@ impl<'a> Printer<'a> {
     ///
     /// # Errors
     /// When stdout can't be written, or is closed.
-    pub fn names<'s>(&mut self, objects: impl IntoIterator<Item = &'s Subject>) -> Result<(), Failure> {
+    pub fn names<'s>(&mut self, objects: impl IntoIterator<Item = &'s ReportedObject>) -> Result<(), Failure> {
         let mut seen = BTreeSet::new();
         let new = objects.into_iter().filter(|it| seen.insert((&it.kind, &it.namespace, &it.name)));
         self.data(&new.map(|it| format!("{}/{}\n", it.kind.to_lowercase(), it.name)).collect::<String>())
@@ -48,7 +48,7 @@ impl<'a> Printer<'a> {
     ///
     /// # Errors
     /// When stdout can't be written, or is closed.
-    pub fn documents(&mut self, format: Document, values: &[impl Serialize]) -> Result<(), Failure> {
+    pub fn documents(&mut self, format: DocumentFormat, values: &[impl Serialize]) -> Result<(), Failure> {
         match values {
             [one] => self.document(format, one),
             many => self.document(format, &many),
@@ -59,10 +59,12 @@ impl<'a> Printer<'a> {
     ///
     /// # Errors
     /// When stdout can't be written, or is closed.
-    pub fn document(&mut self, format: Document, value: &impl Serialize) -> Result<(), Failure> {
+    pub fn document(&mut self, format: DocumentFormat, value: &impl Serialize) -> Result<(), Failure> {
         let text = match format {
-            Document::Json => serde_json::to_string_pretty(value).map(|text| text + "\n").map_err(|e| e.to_string()),
-            Document::Yaml => yaml(value),
+            DocumentFormat::Json => {
+                serde_json::to_string_pretty(value).map(|text| text + "\n").map_err(|e| e.to_string())
+            }
+            DocumentFormat::Yaml => yaml(value),
         };
         match text {
             Ok(text) => self.data(&text),
@@ -77,7 +79,7 @@ impl<'a> Printer<'a> {
 
     /// A warning on stderr.
     pub fn warning(&mut self, message: &str) {
-        let word = self.style.paint(Tone::Doubtful, "warning:");
+        let word = self.style.paint(Tone::Warning, "warning:");
         self.note(&format!("{word} {message}"));
     }
 

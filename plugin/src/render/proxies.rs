@@ -1,7 +1,7 @@
 //! Renders proxies: one line each, or one line per resource type.
 
 use comfy_table::Cell;
-use gateway_shared::reports::proxies::{Proxy, ProxyList, ProxyState, ServedType};
+use gateway_shared::reports::proxies::{ProxyList, ProxyRow, ProxyState, ServedType};
 use gateway_shared::reports::words::{age, proxies};
 
 use super::style::{Mark, Style, Tone};
@@ -15,7 +15,7 @@ pub fn table(list: &ProxyList, style: &Style, wide: bool) -> String {
     }
     let text = if wide {
         let header = vec!["GATEWAY", "PROXY", "TYPE", "RESOURCES", "HAS", "WANTS", "ACKNOWLEDGED", "STATE", "WHY"];
-        rows(header, items.iter().flat_map(|proxy| of_types(proxy, style)), style, true)
+        rows(header, items.iter().flat_map(|proxy| type_rows(proxy, style)), style, true)
     } else {
         const AGENT: usize = 3;
         // On one host there is one agent, which has no name.
@@ -30,13 +30,13 @@ pub fn table(list: &ProxyList, style: &Style, wide: bool) -> String {
         if !is_named {
             header.remove(AGENT);
         }
-        rows(header, items.iter().map(|proxy| shown(of_proxy(proxy, style))), style, false)
+        rows(header, items.iter().map(|proxy| shown(proxy_row(proxy, style))), style, false)
     };
-    text + &sum(items, style)
+    text + &summary_line(items, style)
 }
 
-fn of_proxy(proxy: &Proxy, style: &Style) -> Vec<Cell> {
-    let Proxy { gateways, name, envoy, agent, connected_seconds, state: of, why, types: _ } = proxy;
+fn proxy_row(proxy: &ProxyRow, style: &Style) -> Vec<Cell> {
+    let ProxyRow { gateways, name, envoy, agent, connected_seconds, state: of, why, types: _ } = proxy;
     let since = if name.is_empty() { String::new() } else { age(*connected_seconds) };
     vec![
         Cell::new(gateways.join(",")),
@@ -49,7 +49,7 @@ fn of_proxy(proxy: &Proxy, style: &Style) -> Vec<Cell> {
     ]
 }
 
-fn of_types<'p>(proxy: &'p Proxy, style: &'p Style) -> Vec<Vec<Cell>> {
+fn type_rows<'p>(proxy: &'p ProxyRow, style: &'p Style) -> Vec<Vec<Cell>> {
     let gateways = proxy.gateways.join(",");
     if proxy.types.is_empty() {
         let nothing = ["", "", "", "", ""].map(Cell::new);
@@ -63,8 +63,8 @@ fn of_types<'p>(proxy: &'p Proxy, style: &'p Style) -> Vec<Vec<Cell>> {
             served;
         let blame = blame.as_ref().filter(|_| *of == ProxyState::Rejecting);
         let blame = blame.map(|object| format!("caused by {object}"));
-        let said = [Some(why.clone()), blame, Some(effect.clone()), Some(risk.clone())];
-        let said: Vec<String> = said.into_iter().flatten().filter(|part| !part.is_empty()).collect();
+        let reasons = [Some(why.clone()), blame, Some(effect.clone()), Some(risk.clone())];
+        let reasons: Vec<String> = reasons.into_iter().flatten().filter(|part| !part.is_empty()).collect();
         vec![
             Cell::new(&gateways),
             Cell::new(&proxy.name),
@@ -74,7 +74,7 @@ fn of_types<'p>(proxy: &'p Proxy, style: &'p Style) -> Vec<Vec<Cell>> {
             Cell::new(wants),
             Cell::new(acknowledged_seconds.map(|seconds| format!("{} ago", age(seconds))).unwrap_or_default()),
             state(sign(*of), word(*of), style),
-            Cell::new(said.join("; ")),
+            Cell::new(reasons.join("; ")),
         ]
     };
     proxy.types.iter().map(row).collect()
@@ -101,13 +101,13 @@ const fn sign(state: ProxyState) -> Mark {
 }
 
 /// The mark of a proxy. One that is current but has a remark gets a warning.
-fn mark(proxy: &Proxy) -> Mark {
+fn mark(proxy: &ProxyRow) -> Mark {
     if proxy.state == ProxyState::Current && !proxy.why.is_empty() { Mark::Warning } else { sign(proxy.state) }
 }
 
 /// `3 proxies: 2 current, 1 rejecting`.
-fn sum(items: &[Proxy], style: &Style) -> String {
-    let there: Vec<&Proxy> = items.iter().filter(|proxy| !proxy.name.is_empty()).collect();
+fn summary_line(items: &[ProxyRow], style: &Style) -> String {
+    let there: Vec<&ProxyRow> = items.iter().filter(|proxy| !proxy.name.is_empty()).collect();
     let states = [ProxyState::Current, ProxyState::Behind, ProxyState::Warming, ProxyState::Rejecting];
     let counted = states.into_iter().map(|state| (there.iter().filter(|proxy| proxy.state == state).count(), state));
     let parts: Vec<String> =
@@ -118,7 +118,7 @@ fn sum(items: &[Proxy], style: &Style) -> String {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::reports::report::Subject;
+    use gateway_shared::reports::report::ReportedObject;
 
     use super::super::snapshots::{check, check_wide, documents};
     use super::*;
@@ -138,7 +138,7 @@ mod tests {
             effect: String::new(),
             risk: String::new(),
         };
-        let blamed = Subject {
+        let blamed = ReportedObject {
             kind: "HTTPRoute".to_owned(),
             namespace: "shop".to_owned(),
             name: "checkout".to_owned(),
@@ -152,7 +152,7 @@ mod tests {
             effect: "old routes serve, new ones answer 404".to_owned(),
             ..served(ProxyState::Rejecting)
         };
-        let proxy = |name: &str, types: Vec<ServedType>| Proxy {
+        let proxy = |name: &str, types: Vec<ServedType>| ProxyRow {
             gateways: vec!["infra/edge".to_owned()],
             name: name.to_owned(),
             envoy: Some("1.39.0".to_owned()),
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn a_proxy_is_a_line() {
+    fn proxies_table_has_one_row_per_proxy() {
         let want = "\
 GATEWAY     PROXY   ENVOY   AGENT    SINCE  STATE        WHY
 infra/edge  edge-2  1.39.0  agent-1  3 min  ✗ rejecting  rejected 9 s ago: missing closing ): a(
@@ -182,7 +182,7 @@ infra/edge  edge-1  1.39.0  agent-1  3 min  ✓ current
     }
 
     #[test]
-    fn a_type_is_a_line_where_there_is_room() {
+    fn wide_proxies_table_shows_versions_and_nack_cause_per_type() {
         let text = table(&list(), &STYLE, true);
         let rejected = text.lines().nth(1).unwrap();
         assert!(rejected.contains("8c1f02ab  11223344  14 s ago      ✗ rejecting"), "{text}");
@@ -193,14 +193,14 @@ infra/edge  edge-1  1.39.0  agent-1  3 min  ✓ current
     }
 
     #[test]
-    fn they_fit_a_terminal() {
+    fn proxies_table_matches_snapshots() {
         check("proxies", |style| table(&list(), style, false));
         documents("proxies", &list());
         check_wide("proxies-wide", |style| table(&list(), style, true));
         // One that isn't there, one that warms, and one whose Envoy is older.
         let mut others = list();
         let proxy = others.items.remove(1);
-        let missing = Proxy {
+        let missing = ProxyRow {
             name: String::new(),
             envoy: None,
             agent: String::new(),
@@ -209,12 +209,12 @@ infra/edge  edge-1  1.39.0  agent-1  3 min  ✓ current
             types: Vec::new(),
             ..proxy.clone()
         };
-        let cold = Proxy {
+        let cold = ProxyRow {
             state: ProxyState::Warming,
             why: "listener: tcp-80 waits for routes or a certificate".to_owned(),
             ..proxy.clone()
         };
-        let older = Proxy {
+        let older = ProxyRow {
             envoy: Some("1.38.0".to_owned()),
             why: "Envoy 1.38.0 is served what is made for 1.39.0".to_owned(),
             ..proxy

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use gateway_shared::inspect::resources::leaves;
 use gateway_shared::reports::report::{
-    Became, EffectivePolicy, Fact, Finding, Layer, Report, Severity, Subject, Verdict,
+    EffectivePolicy, Fact, Finding, GeneratedNames, Layer, Report, ReportedObject, Severity, Verdict,
 };
 use gateway_shared::reports::words::list;
 
@@ -46,23 +46,23 @@ pub fn report(report: &Report, style: &Style, wide: bool) -> String {
 fn policy(text: &mut String, effective: &EffectivePolicy, style: &Style, wide: bool) {
     let EffectivePolicy { policy, covers, merged_with, overrides, settings } = effective;
     let columns = if wide { usize::MAX } else { style.width.saturating_sub(TEXT) };
-    let called = |it: &Subject| if it.name.is_empty() { "(you may not list it)".to_owned() } else { it.key() };
+    let called = |it: &ReportedObject| if it.name.is_empty() { "(you may not list it)".to_owned() } else { it.key() };
     let _ = write!(text, "\n{} {}\n", policy.kind, called(policy));
-    let mut say = |label, said: String| {
-        if !said.is_empty() {
-            labelled(text, label, &said, None, columns, style);
+    let mut write_line = |label, content: String| {
+        if !content.is_empty() {
+            labelled(text, label, &content, None, columns, style);
         }
     };
-    say("applies to", if wide { covers.join(", ") } else { list(covers, "and") });
-    say("merged", merged_with.iter().map(|above| format!("with {}", called(above))).collect());
-    say("overrides", list(overrides.iter().map(called), "and"));
+    write_line("applies to", if wide { covers.join(", ") } else { list(covers, "and") });
+    write_line("merged", merged_with.iter().map(|above| format!("with {}", called(above))).collect());
+    write_line("overrides", list(overrides.iter().map(called), "and"));
     let Some(settings) = settings else { return };
     if wide {
         for (index, (path, value)) in leaves(settings).into_iter().enumerate() {
-            say(if index == 0 { "sets" } else { "" }, format!("{path}: {value}"));
+            write_line(if index == 0 { "sets" } else { "" }, format!("{path}: {value}"));
         }
     } else {
-        say(
+        write_line(
             "sets",
             settings.as_object().into_iter().flatten().map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(", "),
         );
@@ -70,8 +70,8 @@ fn policy(text: &mut String, effective: &EffectivePolicy, style: &Style, wide: b
 }
 
 /// The names of the object's Envoy resources in one fleet.
-fn names(text: &mut String, became: &Became, style: &Style) {
-    let Became { fleet, listeners, route_configurations, virtual_hosts, clusters } = became;
+fn names(text: &mut String, became: &GeneratedNames, style: &Style) {
+    let GeneratedNames { fleet, listeners, route_configurations, virtual_hosts, clusters } = became;
     let _ = write!(text, "\nEnvoy resources in fleet {fleet}\n");
     for (label, names) in
         [("listener", listeners), ("routes", route_configurations), ("host", virtual_hosts), ("cluster", clusters)]
@@ -110,8 +110,8 @@ fn layer(text: &mut String, layer: &Layer, report: &Report, style: &Style, wide:
             name => labelled(text, "listener", &format!("{name}, {}", one.text()), None, columns, style),
         }
     }
-    for Fact { label, text: said } in evidence {
-        labelled(text, label, said, None, columns, style);
+    for Fact { label, text: content } in evidence {
+        labelled(text, label, content, None, columns, style);
     }
     for one in findings.iter().filter(|finding| finding.severity != Severity::Info || wide) {
         finding(text, one, report, columns, style);
@@ -121,8 +121,8 @@ fn layer(text: &mut String, layer: &Layer, report: &Report, style: &Style, wide:
 /// One finding: its evidence, the cause with its code, the location, and the fixes.
 fn finding(text: &mut String, finding: &Finding, report: &Report, columns: usize, style: &Style) {
     let Finding { code, severity: _, object, path, cause, evidence, fix, docs: _ } = finding;
-    for Fact { label, text: said } in evidence {
-        labelled(text, label, said, None, columns, style);
+    for Fact { label, text: content } in evidence {
+        labelled(text, label, content, None, columns, style);
     }
     labelled(text, "cause", cause, Some(code), columns, style);
     // Origins aren't compared: a finding's is the line of the field, the report's that of the object.
@@ -145,9 +145,9 @@ fn finding(text: &mut String, finding: &Finding, report: &Report, columns: usize
 }
 
 /// `    label      text`, wrapped, with `code` at the right edge of the first line that has room for it.
-fn labelled(text: &mut String, label: &str, said: &str, code: Option<&str>, columns: usize, style: &Style) {
+fn labelled(text: &mut String, label: &str, content: &str, code: Option<&str>, columns: usize, style: &Style) {
     let mut code = code;
-    let lines = wrap(said, columns);
+    let lines = wrap(content, columns);
     for (index, line) in lines.iter().enumerate() {
         let label = if index == 0 { label } else { "" };
         let mut whole = format!("{:LABEL$}{label:<width$} ", "", width = TEXT - LABEL - 1);
@@ -176,13 +176,13 @@ fn push_line(text: &mut String, line: &str) {
 #[cfg(test)]
 mod tests {
     use gateway_shared::reports::findings;
-    use gateway_shared::reports::report::{Layer, LayerName, Subject};
+    use gateway_shared::reports::report::{Layer, LayerName, ReportedObject};
 
     use super::super::snapshots::{check, check_wide, documents};
     use super::*;
 
-    fn subject() -> Subject {
-        Subject {
+    fn subject() -> ReportedObject {
+        ReportedObject {
             kind: "HTTPRoute".to_owned(),
             namespace: "shop".to_owned(),
             name: "checkout".to_owned(),
@@ -213,7 +213,7 @@ mod tests {
     const STYLE: Style = Style { color: false, unicode: true, width: 80, table_width: None };
 
     #[test]
-    fn a_report_looks_like_this() {
+    fn report_renders_layers_with_evidence_cause_and_fix() {
         let want = "\
 HTTPRoute shop/checkout (generation 7)
 
@@ -233,21 +233,21 @@ HTTPRoute shop/checkout (generation 7)
     }
 
     #[test]
-    fn whole_outputs() {
+    fn explain_output_matches_snapshots() {
         check("explain", |style| report(&rejected(), style, false));
         documents("explain", &rejected());
         check_wide("explain-wide", |style| report(&rejected(), style, true));
     }
 
     #[test]
-    fn symbols_are_ascii_where_they_have_to_be_and_colour_is_off() {
+    fn report_is_ascii_without_unicode_and_color() {
         let text = report(&rejected(), &Style { unicode: false, ..STYLE }, false);
         assert!(text.is_ascii(), "{text}");
         assert!(text.contains("\nx delivery "), "{text}");
     }
 
     #[test]
-    fn colour_changes_no_column() {
+    fn colored_report_has_same_layout_as_plain() {
         let plain = report(&rejected(), &STYLE, false);
         let colored = report(&rejected(), &Style { color: true, ..STYLE }, false);
         assert!(colored.contains("\u{1b}[31m✗\u{1b}[0m delivery"));

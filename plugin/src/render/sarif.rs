@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use gateway_shared::preview::report::{FindingState, Judged, Preview, Suppression};
-use gateway_shared::reports::findings::{CATALOGUE, Definition};
+use gateway_shared::preview::report::{FindingState, Preview, PreviewFinding, Suppression};
+use gateway_shared::reports::findings::{CATALOGUE, FindingType};
 use gateway_shared::reports::report::{Finding, Severity};
 use serde::Serialize;
 
@@ -19,7 +19,7 @@ pub struct Log {
 #[derive(Debug, Serialize)]
 struct Run {
     tool: Tool,
-    results: Vec<Found>,
+    results: Vec<SarifResult>,
 }
 
 #[derive(Debug, Serialize)]
@@ -51,7 +51,7 @@ struct Text {
 /// One result.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Found {
+struct SarifResult {
     rule_id: String,
     level: &'static str,
     message: Text,
@@ -71,19 +71,19 @@ struct Suppressed {
 #[serde(rename_all = "camelCase")]
 struct Location {
     #[serde(skip_serializing_if = "Option::is_none")]
-    physical_location: Option<Place>,
-    logical_locations: [Named; 1],
+    physical_location: Option<PhysicalLocation>,
+    logical_locations: [LogicalLocation; 1],
 }
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Named {
+struct LogicalLocation {
     fully_qualified_name: String,
 }
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Place {
+struct PhysicalLocation {
     artifact_location: Artifact,
     region: Region,
 }
@@ -101,10 +101,10 @@ struct Region {
 
 /// The findings of `preview`, with their rules.
 pub fn sarif(preview: &Preview) -> Log {
-    let codes: BTreeMap<String, &Definition> = CATALOGUE.iter().map(|it| (it.code(), it)).collect();
+    let codes: BTreeMap<String, &FindingType> = CATALOGUE.iter().map(|it| (it.code(), it)).collect();
     let mut rules: Vec<Rule> = Vec::new();
-    for Judged { finding, .. } in &preview.findings {
-        let Some(Definition { title, cause, fix, .. }) = codes.get(&finding.code) else { continue };
+    for PreviewFinding { finding, .. } in &preview.findings {
+        let Some(FindingType { title, cause, fix, .. }) = codes.get(&finding.code) else { continue };
         if rules.iter().all(|rule| rule.id != finding.code) {
             let text = |text: &str| Text { text: text.to_owned() };
             let (short_description, full_description, help) = (text(title), text(cause), text(fix));
@@ -116,8 +116,8 @@ pub fn sarif(preview: &Preview) -> Log {
     Log { schema: "https://json.schemastore.org/sarif-2.1.0.json", version: "2.1.0", runs: [run] }
 }
 
-fn result(judged: &Judged) -> Found {
-    let Judged { state, suppressed, finding } = judged;
+fn result(judged: &PreviewFinding) -> SarifResult {
+    let PreviewFinding { state, suppressed, finding } = judged;
     let Finding { code, severity, object, path, cause, evidence: _, fix, docs: _ } = finding;
     let path = path.as_ref().map(|path| format!("{path}: ")).unwrap_or_default();
     let fix = fix.first().map(|fix| format!(". To fix it: {}", fix.text)).unwrap_or_default();
@@ -128,9 +128,9 @@ fn result(judged: &Judged) -> Found {
     let place = object.origin.as_ref().and_then(|origin| origin.rsplit_once(':'));
     let place = place.and_then(|(file, line)| {
         let artifact_location = Artifact { uri: uri(file) };
-        Some(Place { artifact_location, region: Region { start_line: line.parse().ok()? } })
+        Some(PhysicalLocation { artifact_location, region: Region { start_line: line.parse().ok()? } })
     });
-    Found {
+    SarifResult {
         rule_id: code.clone(),
         level: match severity {
             Severity::Error => "error",
@@ -145,7 +145,7 @@ fn result(judged: &Judged) -> Found {
         },
         locations: [Location {
             physical_location: place,
-            logical_locations: [Named { fully_qualified_name: object.to_string() }],
+            logical_locations: [LogicalLocation { fully_qualified_name: object.to_string() }],
         }],
         suppressions: kind.into_iter().map(|kind| Suppressed { kind }).collect(),
     }
@@ -171,7 +171,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_finding_has_its_line_and_says_whether_it_counts() {
+    fn sarif_result_has_location_baseline_state_and_suppression() {
         let finding = |state: &str, more: &Value| {
             let mut finding = json!({
                 "state": state, "code": "EGX-2201", "severity": "error", "cause": "there is no Service shop/card", "fix": [], "docs": "d",

@@ -25,7 +25,7 @@ pub(crate) fn check(name: &str, draw: impl Fn(&Style) -> String) {
 pub(crate) fn check_wide(name: &str, draw: impl Fn(&Style) -> String) {
     let (plain, painted) = (draw(&TERMINAL), draw(&Style { color: true, ..TERMINAL }));
     assert_eq!(plain.lines().count(), painted.lines().count(), "{name} breaks elsewhere in colour:\n{painted}");
-    hold(name, &format!("{plain}\n--- in colour\n\n{}", painted.replace('\x1b', "␛")));
+    assert_matches_file(name, &format!("{plain}\n--- in colour\n\n{}", painted.replace('\x1b', "␛")));
 }
 
 /// Compares the `-o json` and `-o yaml` output of `value` with the file `snapshots/documents/NAME.txt`. They have no
@@ -35,10 +35,10 @@ pub(crate) fn check_wide(name: &str, draw: impl Fn(&Style) -> String) {
 /// When it differs.
 pub(crate) fn documents(name: &str, value: &impl serde::Serialize) {
     let (json, yaml) = (serde_json::to_string_pretty(value).unwrap(), super::yaml::yaml(value).unwrap());
-    hold(&format!("documents/{name}"), &format!("{json}\n---\n{yaml}"));
+    assert_matches_file(&format!("documents/{name}"), &format!("{json}\n---\n{yaml}"));
 }
 
-fn hold(name: &str, both: &str) {
+fn assert_matches_file(name: &str, both: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("snapshots").join(format!("{name}.txt"));
     if std::env::var_os("BLESS").is_some() {
         std::fs::write(&path, both).unwrap();

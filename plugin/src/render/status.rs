@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use comfy_table::Cell;
-use gateway_shared::reports::report::Subject;
-use gateway_shared::reports::status::{Row, State, StatusList};
+use gateway_shared::reports::report::ReportedObject;
+use gateway_shared::reports::status::{ObjectState, StatusList, StatusRow};
 
 use super::style::{Mark, Style, Tone};
 use super::table::{state as state_cell, table as rows};
@@ -15,22 +15,27 @@ pub fn table(list: &StatusList, style: &Style, wide: bool) -> String {
     if items.is_empty() {
         return String::new();
     }
-    rows(header("STATE", wide), items.iter().map(|row| cells(row, style, wide)), style, wide) + &sum(items, style)
+    rows(header("STATE", wide), items.iter().map(|row| cells(row, style, wide)), style, wide)
+        + &summary_line(items, style)
 }
 
 /// The table header, and the rows of `list` that are already final.
-pub fn beginning(list: &StatusList, style: &Style, wide: bool) -> String {
+pub fn early_rows(list: &StatusList, style: &Style, wide: bool) -> String {
     lines(&list.items.iter().filter(|row| row.is_final()).collect::<Vec<_>>(), list, style, wide).concat()
 }
 
 /// The rows that weren't `shown` yet, and the summary line.
-pub fn continuation(shown: &[Row], list: &StatusList, style: &Style, wide: bool) -> String {
-    lines(&news(shown, list), list, style, wide).into_iter().skip(1).chain([sum(&list.items, style)]).collect()
+pub fn remaining_rows(shown: &[StatusRow], list: &StatusList, style: &Style, wide: bool) -> String {
+    lines(&changed_rows(shown, list), list, style, wide)
+        .into_iter()
+        .skip(1)
+        .chain([summary_line(&list.items, style)])
+        .collect()
 }
 
 /// The rows of `list` that differ from those `shown`. The `why` text is ignored, because it contains ages.
-pub fn news<'l>(shown: &[Row], list: &'l StatusList) -> Vec<&'l Row> {
-    let gist = |Row { object, parent, state, layer, why: _, code }: &Row| {
+pub fn changed_rows<'l>(shown: &[StatusRow], list: &'l StatusList) -> Vec<&'l StatusRow> {
+    let gist = |StatusRow { object, parent, state, layer, why: _, code }: &StatusRow| {
         (object.to_string(), object.generation, parent.clone(), *state, *layer, code.clone())
     };
     let shown: BTreeSet<_> = shown.iter().map(gist).collect();
@@ -38,7 +43,7 @@ pub fn news<'l>(shown: &[Row], list: &'l StatusList) -> Vec<&'l Row> {
 }
 
 /// The header and `some` rows, in columns wide enough for all of `list` in any state.
-fn lines(some: &[&Row], list: &StatusList, style: &Style, wide: bool) -> Vec<String> {
+fn lines(some: &[&StatusRow], list: &StatusList, style: &Style, wide: bool) -> Vec<String> {
     let others = list.items.iter().filter(|_| some.len() < list.items.len());
     let all = some.iter().copied().chain(others).map(|row| cells(row, style, wide));
     let table = rows(header("STATE       ", wide), all, style, wide);
@@ -54,9 +59,9 @@ fn header(state: &str, wide: bool) -> Vec<&str> {
 }
 
 /// The cells of one row.
-fn cells(row: &Row, style: &Style, wide: bool) -> Vec<Cell> {
-    let Row { object, parent, state, layer, why, code } = row;
-    let Subject { kind, namespace, name, generation, origin } = object;
+fn cells(row: &StatusRow, style: &Style, wide: bool) -> Vec<Cell> {
+    let StatusRow { object, parent, state, layer, why, code } = row;
+    let ReportedObject { kind, namespace, name, generation, origin } = object;
     let state = state_cell(mark(*state), state.word(*layer), style);
     let why = match code {
         Some(code) => format!("{why} ({code})"),
@@ -72,32 +77,32 @@ fn cells(row: &Row, style: &Style, wide: bool) -> Vec<Cell> {
 }
 
 /// The sign of a state.
-pub(super) const fn mark(state: State) -> Mark {
+pub(super) const fn mark(state: ObjectState) -> Mark {
     match state {
-        State::Broken => Mark::No,
-        State::Warning => Mark::Warning,
-        State::Unknown => Mark::Unknown,
-        State::Valid | State::Serving => Mark::Yes,
-        State::Unused | State::Foreign => Mark::NotReached,
+        ObjectState::Broken => Mark::No,
+        ObjectState::Warning => Mark::Warning,
+        ObjectState::Unknown => Mark::Unknown,
+        ObjectState::Valid | ObjectState::Serving => Mark::Yes,
+        ObjectState::Unused | ObjectState::Foreign => Mark::NotReached,
     }
 }
 
 /// `31 objects: 28 serving, 1 with a warning, 2 broken`; an object counts by its worst row.
-fn sum(items: &[Row], style: &Style) -> String {
-    let mut worst: BTreeMap<(&str, &str, &str), State> = BTreeMap::new();
+fn summary_line(items: &[StatusRow], style: &Style) -> String {
+    let mut worst: BTreeMap<(&str, &str, &str), ObjectState> = BTreeMap::new();
     for row in items {
-        let Subject { kind, namespace, name, .. } = &row.object;
+        let ReportedObject { kind, namespace, name, .. } = &row.object;
         let state = worst.entry((kind, namespace, name)).or_insert(row.state);
         *state = (*state).min(row.state);
     }
     let words = [
-        (State::Serving, "serving"),
-        (State::Valid, "valid"),
-        (State::Unknown, "unknown"),
-        (State::Warning, "with a warning"),
-        (State::Broken, "broken"),
-        (State::Unused, "unused"),
-        (State::Foreign, "of other controllers"),
+        (ObjectState::Serving, "serving"),
+        (ObjectState::Valid, "valid"),
+        (ObjectState::Unknown, "unknown"),
+        (ObjectState::Warning, "with a warning"),
+        (ObjectState::Broken, "broken"),
+        (ObjectState::Unused, "unused"),
+        (ObjectState::Foreign, "of other controllers"),
     ];
     let parts: Vec<String> = words
         .into_iter()
@@ -118,15 +123,29 @@ mod tests {
 
     const STYLE: Style = Style { color: false, unicode: true, width: 80, table_width: None };
 
-    fn row(name: &str, parent: &str, state: State, layer: Option<LayerName>, why: &str, code: Option<&str>) -> Row {
-        let object = Subject {
+    fn row(
+        name: &str,
+        parent: &str,
+        state: ObjectState,
+        layer: Option<LayerName>,
+        why: &str,
+        code: Option<&str>,
+    ) -> StatusRow {
+        let object = ReportedObject {
             kind: "HTTPRoute".to_owned(),
             namespace: "shop".to_owned(),
             name: name.to_owned(),
             generation: Some(1),
             origin: None,
         };
-        Row { object, parent: parent.to_owned(), state, layer, why: why.to_owned(), code: code.map(str::to_owned) }
+        StatusRow {
+            object,
+            parent: parent.to_owned(),
+            state,
+            layer,
+            why: why.to_owned(),
+            code: code.map(str::to_owned),
+        }
     }
 
     fn list() -> StatusList {
@@ -135,9 +154,9 @@ mod tests {
             api_version: "v".to_owned(),
             kind: "StatusList".to_owned(),
             items: vec![
-                row("returns", "infra/edge", State::Broken, Some(LayerName::Attachment), why, Some("EGX-1203")),
-                row("home", "infra/edge:https:443", State::Serving, None, "", None),
-                row("returns", "infra/other", State::Serving, None, "", None),
+                row("returns", "infra/edge", ObjectState::Broken, Some(LayerName::Attachment), why, Some("EGX-1203")),
+                row("home", "infra/edge:https:443", ObjectState::Serving, None, "", None),
+                row("returns", "infra/other", ObjectState::Serving, None, "", None),
             ],
             hidden: Vec::new(),
             source: None,
@@ -145,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn a_table_looks_like_this() {
+    fn status_table_has_row_per_parent_and_summary_per_object() {
         let want = "\
 KIND       NAMESPACE  NAME     PARENT                STATE         WHY
 HTTPRoute  shop       returns  infra/edge            ✗ attachment  no hostname in common with *.example.com (EGX-1203)
@@ -157,14 +176,14 @@ HTTPRoute  shop       returns  infra/other           ✓ serving
     }
 
     #[test]
-    fn whole_outputs() {
+    fn status_output_matches_snapshots() {
         check("status", |style| table(&list(), style, false));
         documents("status", &list());
         check_wide("status-wide", |style| table(&list(), style, true));
     }
 
     #[test]
-    fn on_a_terminal_a_row_stays_one_line() {
+    fn status_rows_are_truncated_to_terminal_width() {
         let text = table(&list(), &Style { table_width: Some(80), ..STYLE }, false);
         assert_eq!(text.lines().count(), 5, "{text}");
         assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
@@ -172,10 +191,11 @@ HTTPRoute  shop       returns  infra/other           ✓ serving
     }
 
     #[test]
-    fn rows_that_came_early_are_not_repeated_and_share_their_columns() {
+    fn early_and_remaining_rows_together_equal_the_full_table() {
         let mut early = list();
-        early.items[1..].iter_mut().for_each(|row| row.state = State::Unknown);
-        let (first, rest) = (beginning(&early, &STYLE, false), continuation(&early.items[..1], &list(), &STYLE, false));
+        early.items[1..].iter_mut().for_each(|row| row.state = ObjectState::Unknown);
+        let (first, rest) =
+            (early_rows(&early, &STYLE, false), remaining_rows(&early.items[..1], &list(), &STYLE, false));
         assert_eq!(first.lines().count(), 2, "{first}");
         assert_eq!(first + &rest, table(&list(), &STYLE, false));
     }

@@ -56,9 +56,9 @@ pub struct Style {
 }
 
 impl Style {
-    /// Resolves the style from `--color` (`wish`) and the environment.
-    pub fn resolve(wish: Color, environment: &Environment) -> Self {
-        let color = match wish {
+    /// Resolves the style from `--color` (`choice`) and the environment.
+    pub fn resolve(choice: Color, environment: &Environment) -> Self {
+        let color = match choice {
             Color::Always => true,
             Color::Never => false,
             Color::Auto => {
@@ -121,7 +121,7 @@ impl Mark {
         match self {
             Self::Yes => Tone::Good,
             Self::No => Tone::Bad,
-            Self::Warning | Self::Unknown => Tone::Doubtful,
+            Self::Warning | Self::Unknown => Tone::Warning,
             Self::NotReached => Tone::Faint,
         }
     }
@@ -135,7 +135,7 @@ pub enum Tone {
     /// Red.
     Bad,
     /// Yellow.
-    Doubtful,
+    Warning,
     /// Faint.
     Faint,
     /// Bold.
@@ -148,7 +148,7 @@ impl Tone {
         match self {
             Self::Good => "32",
             Self::Bad => "31",
-            Self::Doubtful => "33",
+            Self::Warning => "33",
             Self::Faint => "2",
             Self::Strong => "1",
         }
@@ -165,8 +165,8 @@ mod tests {
     }
 
     #[test]
-    fn colour_needs_a_terminal_that_wants_it() {
-        let color = |wish, terminal, variables| Style::resolve(wish, &environment(terminal, variables)).color;
+    fn color_follows_flag_then_terminal_no_color_and_term() {
+        let color = |choice, terminal, variables| Style::resolve(choice, &environment(terminal, variables)).color;
         assert!(color(Color::Auto, true, &[("TERM", "xterm")]));
         assert!(!color(Color::Auto, false, &[("TERM", "xterm")]));
         assert!(!color(Color::Auto, true, &[("NO_COLOR", "1")]));
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn a_table_is_cut_only_on_a_terminal() {
+    fn table_width_is_limited_only_on_a_terminal() {
         assert_eq!(Style::resolve(Color::Never, &environment(false, &[])).table_width, None);
         assert_eq!(Style::resolve(Color::Never, &environment(true, &[])).table_width, Some(100));
     }

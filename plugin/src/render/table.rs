@@ -49,7 +49,7 @@ const fn color(mark: Mark) -> Color {
     match mark.tone() {
         Tone::Good => Color::DarkGreen,
         Tone::Bad => Color::DarkRed,
-        Tone::Doubtful => Color::DarkYellow,
+        Tone::Warning => Color::DarkYellow,
         Tone::Faint | Tone::Strong => Color::Reset,
     }
 }

@@ -1,8 +1,8 @@
 //! Renders the trace of one request: one line per stage, and the final response.
 
-use gateway_shared::reports::report::{Severity, Subject, Verdict};
+use gateway_shared::reports::report::{ReportedObject, Severity, Verdict};
 use gateway_shared::trace::report::{
-    Backend, Considered, Flag, Logged, Observed, Rating, Response, ServedChain, Trace, Treatment,
+    FilterStep, Flag, LiveResult, LoggedRequest, Rating, Response, RouteCandidate, ServedChain, Trace, TracedBackend,
 };
 
 use super::style::{Mark, Style, Tone};
@@ -46,7 +46,7 @@ pub fn trace(trace: &Trace, style: &Style, all: bool) -> String {
     } = trace;
     let from = request.from.map(|from| format!(" from {from}")).unwrap_or_default();
     let mut text = style.paint(Tone::Strong, &format!("{request}{from}")) + "\n\n";
-    let mut say = |label: &str, said: &str| line(&mut text, label, said, style);
+    let mut write_line = |label: &str, content: &str| line(&mut text, label, content, style);
     let at = gateway.as_ref().map_or_else(
         || {
             if host.is_some() || !considered.is_empty() { "a Gateway you may not read" } else { "no Gateway" }
@@ -62,63 +62,63 @@ pub fn trace(trace: &Trace, style: &Style, all: bool) -> String {
         [address, ..] if address.contains(':') => format!("[{address}]:{}", request.port),
         [address, ..] => format!("{address}:{}", request.port),
     };
-    say("address", &format!("{address} → {at}"));
+    write_line("address", &format!("{address} → {at}"));
     for (index, requirement) in requires.iter().enumerate() {
-        say(if index == 0 { "requires" } else { "" }, &requirement.text);
+        write_line(if index == 0 { "requires" } else { "" }, &requirement.text);
     }
     if let Some(host) = host {
         let routes = if *routes == 1 { "1 route".to_owned() } else { format!("{routes} routes") };
-        say("host", &format!("{host}, with {routes}"));
+        write_line("host", &format!("{host}, with {routes}"));
     }
-    let shown: Vec<&Considered> = match trace.winner() {
+    let shown: Vec<&RouteCandidate> = match trace.winner() {
         _ if all => considered.iter().collect(),
         Some(_) => considered.iter().filter(|route| route.taken || route.fits || route.unsure).collect(),
         None => considered.iter().take(NEAREST).collect(),
     };
     for (index, route) in shown.iter().enumerate() {
-        say(if index == 0 { "route" } else { "" }, &of_route(route, style));
+        write_line(if index == 0 { "route" } else { "" }, &route_line(route, style));
     }
     if let Some(client) = client {
-        say("client", client);
+        write_line("client", client);
     }
-    for (index, Treatment { filter: _, does, unsure, policy, details }) in filters.iter().enumerate() {
+    for (index, FilterStep { filter: _, does, unsure, policy, details }) in filters.iter().enumerate() {
         let sign = if *unsure { style.painted_sign(Mark::Unknown) + " " } else { String::new() };
         let policy = policy.as_ref().map(|policy| format!(" ({policy})")).unwrap_or_default();
-        say(if index == 0 { "filters" } else { "" }, &format!("{sign}{does}{policy}"));
-        details.iter().for_each(|detail| say("", detail));
+        write_line(if index == 0 { "filters" } else { "" }, &format!("{sign}{does}{policy}"));
+        details.iter().for_each(|detail| write_line("", detail));
     }
     for (index, change) in changes.iter().enumerate() {
-        say(if index == 0 { "changes" } else { "" }, change);
+        write_line(if index == 0 { "changes" } else { "" }, change);
     }
     for (index, backend) in backends.iter().enumerate() {
-        say(if index == 0 { "backend" } else { "" }, &of_backend(backend, backends.len(), style));
-        backend.notes.iter().for_each(|note| say("", note));
+        write_line(if index == 0 { "backend" } else { "" }, &backend_line(backend, backends.len(), style));
+        backend.notes.iter().for_each(|note| write_line("", note));
     }
-    say("answer", &format!("{} {}", sign(trace.rating(), style), trace.conditional_answer()));
-    unknown.iter().for_each(|why| say("", &format!("not confirmed, because {why}")));
-    redacted.iter().for_each(|note| say("", note));
+    write_line("answer", &format!("{} {}", sign(trace.rating(), style), trace.conditional_answer()));
+    unknown.iter().for_each(|why| write_line("", &format!("not confirmed, because {why}")));
+    redacted.iter().for_each(|note| write_line("", note));
     if let Some(cause) = cause.as_ref().filter(|cause| **cause != answer.text) {
-        say("cause", cause);
+        write_line("cause", cause);
     }
     for (index, fix) in fix.iter().enumerate() {
-        say(if index == 0 { "fix" } else { "or" }, &fix.text);
+        write_line(if index == 0 { "fix" } else { "or" }, &fix.text);
     }
     for finding in trace.other_findings() {
         let (label, mark) =
             if finding.severity == Severity::Error { ("error", Mark::No) } else { ("warning", Mark::Warning) };
-        say(label, &format!("{} {} ({})", style.painted_sign(mark), finding.cause, finding.code));
-        finding.fix.iter().take(1).for_each(|fix| say("", &format!("fix: {}", fix.text)));
+        write_line(label, &format!("{} {} ({})", style.painted_sign(mark), finding.cause, finding.code));
+        finding.fix.iter().take(1).for_each(|fix| write_line("", &format!("fix: {}", fix.text)));
     }
     for observed in live {
-        for (index, part) in of_observed(observed, trace, style).iter().enumerate() {
-            say(if index == 0 { "live" } else { "" }, part);
+        for (index, part) in live_result_lines(observed, trace, style).iter().enumerate() {
+            write_line(if index == 0 { "live" } else { "" }, part);
         }
         for (index, difference) in observed.differences.iter().enumerate() {
-            say(if index == 0 { "differs" } else { "" }, difference);
+            write_line(if index == 0 { "differs" } else { "" }, difference);
         }
     }
     if let Some(why) = unsent {
-        say("live", &format!("{} not sent: {why}", style.painted_sign(Mark::Unknown)));
+        write_line("live", &format!("{} not sent: {why}", style.painted_sign(Mark::Unknown)));
     }
     text
 }
@@ -134,11 +134,21 @@ fn sign(rating: Rating, style: &Style) -> String {
 }
 
 /// `✓ 200 after 12 ms from envoy-infra-edge-5d9c7-x2k`, and below it what the proxy logged for the request.
-fn of_observed(observed: &Observed, trace: &Trace, style: &Style) -> Vec<String> {
-    let Observed { proxy, response, connection, inconclusive, failure, problem, chain, log, unlogged, differences: _ } =
-        observed;
+fn live_result_lines(observed: &LiveResult, trace: &Trace, style: &Style) -> Vec<String> {
+    let LiveResult {
+        proxy,
+        response,
+        connection,
+        inconclusive,
+        failure,
+        problem,
+        chain,
+        log,
+        unlogged,
+        differences: _,
+    } = observed;
     // A redirect that matches the prediction may be part of a loop.
-    let loops = trace.answer.location.is_some() && !trace.is_well();
+    let loops = trace.answer.location.is_some() && !trace.succeeds();
     let sign = sign(if loops { Rating::Failure } else { observed.rating(&trace.request) }, style);
     let mut lines = Vec::new();
     if let Some(response) = response {
@@ -164,7 +174,16 @@ fn of_observed(observed: &Observed, trace: &Trace, style: &Style) -> Vec<String>
         };
         lines.extend([format!("certificate {certificate}"), format!("{} {word}: {reason}", style.painted_sign(mark))]);
     }
-    if let Some(Logged { object, rule, cluster, endpoint, milliseconds: _, backend_milliseconds, details, flags }) = log
+    if let Some(LoggedRequest {
+        object,
+        rule,
+        cluster,
+        endpoint,
+        milliseconds: _,
+        backend_milliseconds,
+        details,
+        flags,
+    }) = log
     {
         let rule = rule.map(|rule| format!(", rule {rule}")).unwrap_or_default();
         let took = object.as_ref().map_or_else(|| "no Route".to_owned(), |object| format!("{object}{rule}"));
@@ -186,23 +205,23 @@ fn of_observed(observed: &Observed, trace: &Trace, style: &Style) -> Vec<String>
 }
 
 /// `✓ HTTPRoute shop/cart, rule 0: PathPrefix /api`, and why it doesn't match the request.
-fn of_route(route: &Considered, style: &Style) -> String {
-    let Considered { object, rule, matches, taken, fits: _, unsure, why } = route;
+fn route_line(route: &RouteCandidate, style: &Style) -> String {
+    let RouteCandidate { object, rule, matches, taken, fits: _, unsure, why } = route;
     let sign = style.painted_sign(match (taken, unsure) {
         (true, _) => Mark::Yes,
         (false, true) => Mark::Unknown,
         (false, false) => Mark::NotReached,
     });
-    let object = object.as_ref().map_or_else(|| "a Route you may not read".to_owned(), Subject::to_string);
+    let object = object.as_ref().map_or_else(|| "a Route you may not read".to_owned(), ReportedObject::to_string);
     let rule = rule.map(|rule| format!(", rule {rule}")).unwrap_or_default();
     let why = if why.is_empty() { String::new() } else { format!(" ({why})") };
     format!("{sign} {object}{rule}: {matches}{why}")
 }
 
 /// `✓ Service shop/cart:80 → 10.1.0.4:8080`.
-fn of_backend(backend: &Backend, of: usize, style: &Style) -> String {
+fn backend_line(backend: &TracedBackend, of: usize, style: &Style) -> String {
     const NAMED: usize = 3;
-    let Backend { name, cluster: _, percent, endpoints, trouble, panic_mode: _, notes } = backend;
+    let TracedBackend { name, cluster: _, percent, endpoints, trouble, panic_mode: _, notes } = backend;
     let sign = style.painted_sign(match trouble {
         Some(_) => Mark::No,
         None if notes.is_empty() => Mark::Yes,
@@ -230,8 +249,8 @@ pub fn case(title: &str, trace: &Trace, wrong: &[String], style: &Style) -> Stri
 }
 
 /// `label      text`, wrapped.
-fn line(text: &mut String, label: &str, said: &str, style: &Style) {
-    for (index, part) in wrap(said, style.width.saturating_sub(TEXT)).iter().enumerate() {
+fn line(text: &mut String, label: &str, content: &str, style: &Style) {
+    for (index, part) in wrap(content, style.width.saturating_sub(TEXT)).iter().enumerate() {
         let label = if index == 0 { label } else { "" };
         text.push_str(format!("{label:<TEXT$}{part}").trim_end());
         text.push('\n');
@@ -246,7 +265,7 @@ mod tests {
     use super::*;
 
     /// A request to `shop.example.com/api/cart`, with `more` members.
-    fn of(more: &Value) -> Trace {
+    fn trace_with(more: &Value) -> Trace {
         let object =
             |kind: &str, namespace: &str, name: &str| json!({"kind": kind, "namespace": namespace, "name": name});
         let mut trace = json!({
@@ -284,9 +303,9 @@ mod tests {
     }
 
     #[test]
-    fn a_request_is_a_line_a_station() {
+    fn trace_output_matches_snapshots() {
         let why = "no endpoint takes connections: the last 18 attempts failed";
-        let refused = of(&json!({
+        let refused = trace_with(&json!({
             "backends": [{"name": "Service shop/web:8080", "cluster": "c", "percent": 100, "endpoints": ["10.244.0.7:3001"], "trouble": why}],
             "answer": {"status": 503, "text": format!("503 from Envoy: {why}")},
             "cause": "the endpoint of cluster httproute/shop/cart/rule/0 takes no connection (EGX-5105)",
@@ -294,7 +313,7 @@ mod tests {
         }));
         documents("trace", &refused);
         check("trace", |style| trace(&refused, style, false));
-        let ailing = of(&json!({
+        let ailing = trace_with(&json!({
             "backends": [{"name": "Service shop/web:8080", "cluster": "c", "percent": 100,
                           "endpoints": ["10.244.0.7:3001", "10.244.0.8:3001"],
                           "notes": ["10.244.0.8:3001, for 40 s at least: 12 attempts failed, none went well"]}],
@@ -303,15 +322,15 @@ mod tests {
     }
 
     #[test]
-    fn a_case_is_a_line_and_what_is_wrong() {
-        let (found, wrong) = (of(&json!({})), ["expected status 301, got what shop/web answers".to_owned()]);
+    fn trace_cases_output_matches_snapshot() {
+        let (found, wrong) = (trace_with(&json!({})), ["expected status 301, got what shop/web answers".to_owned()]);
         check("cases", |style| case("the cart", &found, &[], style) + &case("GET http://h/", &found, &wrong, style));
     }
 
     #[test]
-    fn what_came_stands_below_what_was_foretold() {
+    fn live_trace_output_matches_snapshots() {
         let cart = json!({"kind": "HTTPRoute", "namespace": "shop", "name": "cart"});
-        let live = of(&json!({"live": [
+        let live = trace_with(&json!({"live": [
             {
                 "proxy": "envoy-infra-edge-5d9c7-x2k",
                 "response": {"status": 200, "milliseconds": 12, "certificate": "for *.example.com, by CN=Example, until Jan 31 2027"},
@@ -333,7 +352,7 @@ mod tests {
             },
         ]}));
         check("trace-live", |style| trace(&live, style, false));
-        let unsent = of(&json!({"unsent": "port 80 carries bytes, not requests"}));
+        let unsent = trace_with(&json!({"unsent": "port 80 carries bytes, not requests"}));
         check("trace-unsent", |style| trace(&unsent, style, false));
     }
 }

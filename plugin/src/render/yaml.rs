@@ -6,7 +6,7 @@ use serde::{Serialize, Serializer};
 use serde_json::Value;
 
 /// Words that are booleans in YAML 1.1, in any letter case. A YAML 1.2 serializer doesn't quote them.
-const TRUTH_VALUES: [&str; 6] = ["y", "n", "yes", "no", "on", "off"];
+const YAML_1_1_BOOLEANS: [&str; 6] = ["y", "n", "yes", "no", "on", "off"];
 
 /// A private-use character that stands in for a quotation mark until the text is serialized.
 const MARK: char = '\u{E000}';
@@ -44,7 +44,7 @@ impl Serialize for Marked<'_> {
 }
 
 fn mark(text: &str) -> Cow<'_, str> {
-    let is_truth = text.len() <= 3 && TRUTH_VALUES.iter().any(|word| text.eq_ignore_ascii_case(word));
+    let is_truth = text.len() <= 3 && YAML_1_1_BOOLEANS.iter().any(|word| text.eq_ignore_ascii_case(word));
     if is_truth { format!("{MARK}{text}{MARK}").into() } else { text.into() }
 }
 
@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_that_kubectl_would_take_for_truth_values_are_quoted() {
+    fn yaml_1_1_boolean_words_are_quoted() {
         let value = json!({"enum": ["Off", "On it"], "y": "no", "text": "off\non\n", "true": true});
         let text = yaml(&value).unwrap();
         assert_eq!(text, "enum:\n- 'Off'\n- On it\n'y': 'no'\ntext: |\n  off\n  on\n'true': true\n");

@@ -54,28 +54,28 @@ impl Diagnostic {
 
     /// Sets the fault's origin to the field at `path` of another object, unless it already has an origin.
     #[must_use]
-    pub fn lies_in(mut self, kind: &'static str, key: &ObjectKey, path: FieldPath) -> Self {
+    pub fn with_origin(mut self, kind: &'static str, key: &ObjectKey, path: FieldPath) -> Self {
         self.origin.get_or_insert_with(|| Box::new(Origin { kind, key: key.clone(), path }));
         self
     }
 
     /// Attaches a fix to the fault.
     #[must_use]
-    pub fn mended_by(mut self, remedy: Remedy) -> Self {
+    pub fn with_remedy(mut self, remedy: Remedy) -> Self {
         self.remedy = Some(Box::new(remedy));
         self
     }
 
     /// Whether it only means that external data hasn't been fetched yet.
-    pub fn is_open(&self) -> bool {
+    pub fn is_awaiting_fetch(&self) -> bool {
         self.remedy.as_deref() == Some(&Remedy::Ask)
     }
 
     /// Attaches the value that was probably meant for the field, if there is one.
     #[must_use]
-    pub fn meaning(self, value: Option<impl Into<Value>>) -> Self {
+    pub fn with_suggestion(self, value: Option<impl Into<Value>>) -> Self {
         match value {
-            Some(value) => self.mended_by(Remedy::Instead(value.into())),
+            Some(value) => self.with_remedy(Remedy::Instead(value.into())),
             None => self,
         }
     }

@@ -202,7 +202,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_go_reads_and_prints() {
+    fn duration_is_parsed_and_printed_as_in_go() {
         for (text, nanos, printed) in [
             ("0", 0, "0s"),
             ("0s", 0, "0s"),
@@ -223,14 +223,14 @@ mod tests {
     }
 
     #[test]
-    fn a_flag_takes_seconds_or_units() {
+    fn duration_flag_accepts_bare_seconds_or_units_but_no_negative_value() {
         let millis = |text| from_flag(text).ok().map(|duration| duration.as_millis());
         assert_eq!(["60", "0.5", "0.5s", "1m30s"].map(millis), [60_000, 500, 500, 90_000].map(Some));
         assert_eq!(["-1", "-1s", "soon", "inf", ""].map(millis), [None; 5]);
     }
 
     #[test]
-    fn what_is_no_duration() {
+    fn malformed_or_overflowing_duration_is_rejected() {
         for text in ["", "5", "s", "1x", "1.2.3s", ".s", "9223372036854775808ns", "1 s", "-"] {
             assert!(text.parse::<Duration>().is_err(), "{text}");
         }

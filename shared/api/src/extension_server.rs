@@ -10,7 +10,7 @@ use xxhash_rust::xxh3::Xxh3;
 use crate::envoy_gateway::extension::{ExtensionManager, GroupVersionKind, XdsTranslatorHook as Hook};
 
 /// The name of a server that has none in the configuration.
-const NAMELESS: &str = "extension";
+const DEFAULT_SERVER_NAME: &str = "extension";
 
 /// The settings of an extension server that translation needs.
 #[derive(Clone, Debug, PartialEq)]
@@ -26,26 +26,26 @@ pub struct ExtensionServer {
     /// The post hooks it is called for.
     pub hooks: Vec<Hook>,
     /// The resource types it receives in the `Translation` hook.
-    pub everything: Everything,
+    pub everything: HookResourceTypes,
     /// Whether proxies are served without its changes while it fails.
     pub fail_open: bool,
 }
 
 impl ExtensionServer {
     /// Whether it handles a kind as a route filter or a backend.
-    pub fn is_referred_to(&self, group: &str, kind: &str) -> bool {
+    pub fn handles_filter_or_backend(&self, group: &str, kind: &str) -> bool {
         self.filters.iter().chain(&self.backends).any(|known| known.group == group && known.kind == kind)
     }
 
     /// Whether it handles a kind as a policy.
-    pub fn has_policies(&self, (group, kind): (&str, &str)) -> bool {
+    pub fn handles_policy(&self, (group, kind): (&str, &str)) -> bool {
         self.policies.iter().any(|known| known.group == group && known.kind == kind)
     }
 }
 
 /// The resource types a server receives in the `Translation` hook.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Everything {
+pub struct HookResourceTypes {
     /// All clusters.
     pub clusters: bool,
     /// All secrets.
@@ -57,30 +57,30 @@ pub struct Everything {
 }
 
 impl From<&ExtensionManager> for ExtensionServer {
-    fn from(said: &ExtensionManager) -> Self {
-        let hooks = said.hooks.as_ref().and_then(|hooks| hooks.xds_translator.as_ref());
+    fn from(manager: &ExtensionManager) -> Self {
+        let hooks = manager.hooks.as_ref().and_then(|hooks| hooks.xds_translator.as_ref());
         let config = hooks.and_then(|hooks| hooks.translation.as_ref());
-        let everything = Everything {
+        let everything = HookResourceTypes {
             clusters: config.and_then(|it| it.cluster.as_ref()?.include_all).unwrap_or(true),
             secrets: config.and_then(|it| it.secret.as_ref()?.include_all).unwrap_or(true),
             listeners: config.and_then(|it| it.listener.as_ref()?.include_all).unwrap_or(false),
             routes: config.and_then(|it| it.route.as_ref()?.include_all).unwrap_or(false),
         };
         Self {
-            name: said.name.as_deref().filter(|name| !name.is_empty()).unwrap_or(NAMELESS).into(),
-            filters: said.resources.clone(),
-            backends: said.backend_resources.clone(),
-            policies: said.policy_resources.clone(),
+            name: manager.name.as_deref().filter(|name| !name.is_empty()).unwrap_or(DEFAULT_SERVER_NAME).into(),
+            filters: manager.resources.clone(),
+            backends: manager.backend_resources.clone(),
+            policies: manager.policy_resources.clone(),
             hooks: hooks.map(|hooks| hooks.post.clone()).unwrap_or_default(),
             everything,
-            fail_open: said.fail_open,
+            fail_open: manager.fail_open,
         }
     }
 }
 
 /// One request to one server.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Question {
+pub struct HookRequest {
     /// The name of the server.
     pub server: Arc<str>,
     /// The hook that is called.
@@ -93,11 +93,11 @@ pub struct Question {
 
 /// The hash of a request. Equal requests have the same ID, so none is sent twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct QuestionId(u128);
+pub struct HookRequestId(u128);
 
-impl Question {
+impl HookRequest {
     /// Its ID.
-    pub fn id(&self) -> QuestionId {
+    pub fn id(&self) -> HookRequestId {
         let Self { server, hook, about: _, request } = self;
         let mut hash = Xxh3::new();
         hash.update(server.as_bytes());
@@ -105,12 +105,12 @@ impl Question {
         hash.update(method(*hook).as_bytes());
         hash.update(&[0]);
         hash.update(request);
-        QuestionId(hash.digest128())
+        HookRequestId(hash.digest128())
     }
 }
 
 /// Requests by ID.
-pub type Questions = BTreeMap<QuestionId, Arc<Question>>;
+pub type HookRequests = BTreeMap<HookRequestId, Arc<HookRequest>>;
 
 /// The method of the server's gRPC API that is called for `hook`.
 pub const fn method(hook: Hook) -> &'static str {
@@ -126,7 +126,7 @@ pub const fn method(hook: Hook) -> &'static str {
 
 /// The result of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Answer {
+pub enum HookResponse {
     /// The encoded response.
     Given(Bytes),
     /// The call failed.
@@ -137,35 +137,35 @@ pub enum Answer {
 }
 
 /// Results by request ID.
-pub type Answers = BTreeMap<QuestionId, Arc<Answer>>;
+pub type HookResponses = BTreeMap<HookRequestId, Arc<HookResponse>>;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_server_gets_what_the_configuration_says_or_clusters_and_secrets() {
+    fn translation_hook_gets_clusters_and_secrets_unless_configured_otherwise() {
         let of = |text: &str| ExtensionServer::from(&serde_json::from_str::<ExtensionManager>(text).unwrap());
         let server = of(r#"{"hooks": {"xdsTranslator": {"post": ["Route"]}}}"#);
-        let default = Everything { clusters: true, secrets: true, listeners: false, routes: false };
+        let default = HookResourceTypes { clusters: true, secrets: true, listeners: false, routes: false };
         assert_eq!((&*server.name, server.hooks, server.everything), ("extension", vec![Hook::Route], default));
         let all = r#"{"listener": {"includeAll": true}, "secret": {"includeAll": false}, "cluster": {}}"#;
         let server = of(&format!(r#"{{"name": "a", "hooks": {{"xdsTranslator": {{"translation": {all}}}}}}}"#));
-        let wanted = Everything { clusters: true, secrets: false, listeners: true, routes: false };
+        let wanted = HookResourceTypes { clusters: true, secrets: false, listeners: true, routes: false };
         assert_eq!((&*server.name, server.everything), ("a", wanted));
     }
 
     #[test]
-    fn equal_requests_to_others_are_other_questions() {
-        let question = |server: &str, hook| Question {
+    fn hook_request_id_depends_on_server_and_hook() {
+        let request = |server: &str, hook| HookRequest {
             server: server.into(),
             hook,
             about: "x".into(),
             request: Bytes::from_static(b"r"),
         };
-        let id = question("a", Hook::Route).id();
-        assert_eq!(id, question("a", Hook::Route).id());
-        assert_ne!(id, question("b", Hook::Route).id());
-        assert_ne!(id, question("a", Hook::Cluster).id());
+        let id = request("a", Hook::Route).id();
+        assert_eq!(id, request("a", Hook::Route).id());
+        assert_ne!(id, request("b", Hook::Route).id());
+        assert_ne!(id, request("a", Hook::Cluster).id());
     }
 }

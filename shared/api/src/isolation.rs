@@ -32,7 +32,7 @@ const OBJECTS: [&str; 5] = ["envoyDeployment", "envoyDaemonSet", "envoyService",
 
 /// What the EnvoyProxies of a fleet may do.
 #[derive(Clone, Copy, Debug)]
-pub struct Rules {
+pub struct IsolationRules {
     /// Whether the fleet runs in the control plane's namespace.
     pub shares_namespace: bool,
     /// Whether `patch` fields are allowed (runtime flag `EnvoyProxyPatch`).
@@ -41,8 +41,8 @@ pub struct Rules {
 
 /// The fields of an EnvoyProxy's Kubernetes provider that break `rules`. Paths are relative to the provider's
 /// `kubernetes`.
-pub fn provider_faults(provider: &EnvoyProxyKubernetesProvider, rules: Rules) -> Vec<Diagnostic> {
-    let Rules { shares_namespace, allows_patches } = rules;
+pub fn provider_faults(provider: &EnvoyProxyKubernetesProvider, rules: IsolationRules) -> Vec<Diagnostic> {
+    let IsolationRules { shares_namespace, allows_patches } = rules;
     let provider = match serde_json::to_value(provider) {
         Ok(provider) => provider,
         Err(error) => return vec![Diagnostic::new(FieldPath::root(), REASON, format!("can't be checked: {error}"))],
@@ -63,14 +63,14 @@ pub fn reserved_references(object: &Value) -> Vec<Diagnostic> {
     references_in("", object)
 }
 
-/// `holder` is the name of the field that has `value`, or has a list with it.
-fn references_in(holder: &str, value: &Value) -> Vec<Diagnostic> {
+/// `parent_field` is the name of the field that has `value`, or has a list with it.
+fn references_in(parent_field: &str, value: &Value) -> Vec<Diagnostic> {
     // The keys of these maps are the user's, and refer to nothing.
-    let is_map = matches!(holder, "labels" | "annotations" | "matchLabels" | "nodeSelector");
+    let is_map = matches!(parent_field, "labels" | "annotations" | "matchLabels" | "nodeSelector");
     let mut faults = Vec::new();
     for (field, value) in value.as_object().filter(|_| !is_map).into_iter().flatten() {
         match value {
-            Value::String(name) => faults.extend(reserved_kind(holder, field, name).map(|kind| {
+            Value::String(name) => faults.extend(reserved_kind(parent_field, field, name).map(|kind| {
                 let message = format!("{kind} {name:?} belongs to the control plane; use another name");
                 Diagnostic::new(FieldPath::field(field), REASON, message)
             })),
@@ -86,8 +86,8 @@ fn references_in(holder: &str, value: &Value) -> Vec<Diagnostic> {
 }
 
 /// The kind of object that `holder.field` names, if `name` is one of the control plane's.
-fn reserved_kind(holder: &str, field: &str, name: &str) -> Option<&'static str> {
-    let (kind, is_reserved) = match (holder, field) {
+fn reserved_kind(parent_field: &str, field: &str, name: &str) -> Option<&'static str> {
+    let (kind, is_reserved) = match (parent_field, field) {
         (_, "secretName")
         | ("secret" | "secretRef" | "secretKeyRef" | "nodePublishSecretRef" | "imagePullSecrets", "name") => {
             ("Secret", SECRETS.contains(&name) || name.starts_with(HELM_RELEASE))
@@ -96,7 +96,7 @@ fn reserved_kind(holder: &str, field: &str, name: &str) -> Option<&'static str> 
         (_, "serviceAccountName" | "serviceAccount") | ("envoyServiceAccount", "name") => {
             ("ServiceAccount", WORKLOADS.contains(&name) || name.ends_with(CERTGEN_SUFFIX))
         }
-        (_, "name") if OBJECTS.contains(&holder) || matches!(holder, "metadata" | "scaleTargetRef") => {
+        (_, "name") if OBJECTS.contains(&parent_field) || matches!(parent_field, "metadata" | "scaleTargetRef") => {
             ("the name", WORKLOADS.contains(&name) || CONFIG_MAPS.contains(&name))
         }
         _ => return None,

@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_fleet_is_called_by_its_name_and_hash() {
+    fn fleet_object_name_has_a_hash_suffix_and_at_most_63_characters() {
         assert_eq!(fleet_object("default"), "envoy-default-37a8eec1");
         let long = fleet_object("a-namespace-with-a-rather-long-name-that-goes-on/and-a-gateway");
         assert!(

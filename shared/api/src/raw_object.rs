@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::kinds::{KindNames, ObjectKind};
 use crate::kubernetes::label_selector::LabelSelector;
-use crate::kubernetes::metadata::{ObjectKey, ObjectMeta, Refusal};
+use crate::kubernetes::metadata::{AdmissionError, ObjectKey, ObjectMeta};
 use crate::policy::target::{TargetSelector, TargetSelectorNamespaces};
 
 macro_rules! raw_kinds {
@@ -101,10 +101,10 @@ pub struct RawObject {
     /// Its `spec`; the whole object for an extension server's kind.
     pub spec: Value,
     /// Its targets, if it is a policy.
-    pub targets: Vec<Target>,
+    pub targets: Vec<PolicyTarget>,
     /// Validation errors: why the API server or the proxies would reject it. An object read from a cluster has none of
     /// the former.
-    pub refusals: Vec<Refusal>,
+    pub refusals: Vec<AdmissionError>,
 }
 
 /// The fields that objects of all kinds have.
@@ -129,7 +129,7 @@ impl Document {
         let namespace = metadata.namespace.as_deref().unwrap_or("default");
         let id = RawId { kind, key: ObjectKey::new(namespace, &metadata.name) };
         let is_misdirected = kind == RawKind::EnvoyPatchPolicy && !targets_a_fleet(&spec);
-        let targets = if is_misdirected { fleets_named(&spec) } else { targets(&spec) };
+        let targets = if is_misdirected { gateway_and_class_targets(&spec) } else { targets(&spec) };
         RawObject { id, metadata, spec, targets, refusals: Vec::new() }
     }
 }
@@ -151,12 +151,12 @@ impl RawObject {
     /// Records the API server's reasons for rejecting the object. If the kind of a target is misspelt, objects of every
     /// kind with that name become targets.
     #[must_use]
-    pub fn refused(mut self, refusals: Vec<Refusal>) -> Self {
+    pub fn with_admission_errors(mut self, refusals: Vec<AdmissionError>) -> Self {
         if !refusals.is_empty() {
-            let unread = references(&self.spec).filter(|reference| kind(reference).is_none());
-            let named = unread.filter_map(|reference| Some((name(reference)?, section(reference))));
+            let of_unknown_kind = references(&self.spec).filter(|reference| kind(reference).is_none());
+            let named = of_unknown_kind.filter_map(|reference| Some((name(reference)?, section(reference))));
             let all = named.flat_map(|(name, section)| {
-                let target = move |kind: &TargetKind| Target::Named {
+                let target = move |kind: &TargetKind| PolicyTarget::Named {
                     kind: *kind,
                     name: name.clone(),
                     section: section.clone(),
@@ -226,7 +226,7 @@ impl TargetKind {
 
 /// A target of a policy.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Target {
+pub enum PolicyTarget {
     /// One object in the policy's namespace.
     Named {
         /// The object's kind.
@@ -268,9 +268,9 @@ pub fn targets_a_fleet(spec: &Value) -> bool {
 }
 
 /// The Gateway and the GatewayClass with the name in a reference of another kind: the policy's status is reported there.
-fn fleets_named(spec: &Value) -> Vec<Target> {
+fn gateway_and_class_targets(spec: &Value) -> Vec<PolicyTarget> {
     let kinds = [TargetKind::Gateway, TargetKind::GatewayClass];
-    let named = |name: Arc<str>| kinds.map(|kind| Target::Named { kind, name: Arc::clone(&name), section: None });
+    let named = |name: Arc<str>| kinds.map(|kind| PolicyTarget::Named { kind, name: Arc::clone(&name), section: None });
     references(spec).filter_map(name).flat_map(named).collect()
 }
 
@@ -287,9 +287,9 @@ fn section(reference: &Value) -> Option<Box<str>> {
 
 /// Reads `targetRef`, `targetRefs` and `targetSelectors`. An invalid selector selects every object of its kind, so that
 /// the policy fails closed.
-fn targets(spec: &Value) -> Vec<Target> {
+fn targets(spec: &Value) -> Vec<PolicyTarget> {
     let named = references(spec).filter_map(|reference| {
-        Some(Target::Named { kind: kind(reference)?, name: name(reference)?, section: section(reference) })
+        Some(PolicyTarget::Named { kind: kind(reference)?, name: name(reference)?, section: section(reference) })
     });
     let selectors = spec.get("targetSelectors").and_then(Value::as_array).into_iter().flatten();
     let selected = selectors.filter_map(|selector| {
@@ -299,7 +299,7 @@ fn targets(spec: &Value) -> Vec<Target> {
             }
             Err(_) => (LabelSelector::default(), None),
         };
-        Some(Target::Selected { kind: kind(selector)?, labels, namespaces })
+        Some(PolicyTarget::Selected { kind: kind(selector)?, labels, namespaces })
     });
     named.chain(selected).collect()
 }
@@ -308,13 +308,13 @@ fn targets(spec: &Value) -> Vec<Target> {
 mod tests {
     use super::*;
 
-    fn written(spec: Value) -> RawObject {
+    fn security_policy(spec: Value) -> RawObject {
         let object = json!({"metadata": {"name": "p", "namespace": "shop"}, "spec": spec, "status": {"ancestors": []}});
         Document::deserialize(object).unwrap().of(RawKind::SecurityPolicy)
     }
 
     #[test]
-    fn an_object_for_an_extension_server_is_kept_whole_under_its_kind() {
+    fn extension_object_keeps_its_kind_and_all_fields_except_status() {
         let object = json!({"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": "w", "namespace": "shop"},
             "data": "x", "spec": {"targetRef": {"kind": "Gateway", "name": "g"}}, "status": {"a": 1}});
         let widget = RawObject::for_extension(object.clone()).unwrap();
@@ -329,8 +329,8 @@ mod tests {
     }
 
     #[test]
-    fn targets_are_found_in_all_their_forms() {
-        let policy = written(json!({
+    fn targets_are_read_from_target_ref_target_refs_and_selectors() {
+        let policy = security_policy(json!({
             "targetRef": {"group": "gateway.networking.k8s.io", "kind": "HTTPRoute", "name": "a"},
             "targetRefs": [
                 {"group": "gateway.networking.k8s.io", "kind": "Gateway", "name": "b", "sectionName": "https"},
@@ -346,8 +346,8 @@ mod tests {
             .targets
             .iter()
             .map(|target| match target {
-                Target::Named { kind, name, section } => format!("{kind:?} {name} {section:?}"),
-                Target::Selected { kind, labels, .. } => format!("{kind:?} {}", labels.match_labels.len()),
+                PolicyTarget::Named { kind, name, section } => format!("{kind:?} {name} {section:?}"),
+                PolicyTarget::Selected { kind, labels, .. } => format!("{kind:?} {}", labels.match_labels.len()),
             })
             .collect();
         let wanted = ["HttpRoute a None", "Gateway b Some(\"https\")", "Service c None", "TcpRoute 1", "UdpRoute 0"];

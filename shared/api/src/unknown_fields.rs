@@ -61,13 +61,13 @@ impl UnknownFields {
 
     /// The path of the first field that makes the object, or a part of it, fail closed.
     pub fn first(&self) -> Option<&str> {
-        self.closing().next()
+        self.failing_closed().next()
     }
 
     /// The path of the first field that makes `spec.LIST[index]` fail closed: a field in that item or outside the list.
     /// Without an index, only the latter.
     pub fn covering(&self, list: &str, index: Option<usize>) -> Option<&str> {
-        self.closing().find(|path| {
+        self.failing_closed().find(|path| {
             let item =
                 path.strip_prefix("spec.").and_then(|it| it.strip_prefix(list)?.strip_prefix('[')?.split_once(']'));
             item.is_none_or(|(number, _)| number.parse().ok() == index)
@@ -75,12 +75,12 @@ impl UnknownFields {
     }
 
     /// The paths of the fields that aren't harmless.
-    pub fn closing(&self) -> impl Iterator<Item = &str> {
+    pub fn failing_closed(&self) -> impl Iterator<Item = &str> {
         self.0.iter().filter(|field| !field.is_harmless).map(|field| field.path.as_str())
     }
 
     /// Writes a placeholder for each field into `manifest`, so that the object still fails closed when it is read back.
-    pub(crate) fn mark(&self, manifest: &mut Value) {
+    pub(crate) fn write_placeholders(&self, manifest: &mut Value) {
         for (parent, name) in self.all().filter_map(|path| path.rsplit_once('.')) {
             let pointer = format!("/{}", parent.replace(['.', '['], "/").replace(']', ""));
             if let Some(Value::Object(fields)) = manifest.pointer_mut(&pointer) {

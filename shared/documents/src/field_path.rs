@@ -118,7 +118,7 @@ impl Cursor<'_> {
     }
 
     /// The path of the sibling field `name`.
-    pub fn beside(self, name: &str) -> FieldPath {
+    pub fn sibling_path(self, name: &str) -> FieldPath {
         match self {
             Self::Field(parent, _) => parent.path().child(name),
             Self::Root | Self::Item(..) => FieldPath::field(name),
@@ -131,11 +131,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_path_reads_from_the_outside_in() {
+    fn field_path_is_displayed_and_resolved_outermost_field_first() {
         let path = FieldPath::field("path").within_item("rules", 1).within("spec").child("value");
         assert_eq!(path.to_string(), "spec.rules[1].path.value");
         let cursor = Cursor::Item(&Cursor::Field(&Cursor::Field(&Cursor::Root, "spec"), "rules"), 1);
-        assert_eq!(Cursor::Field(&cursor, "method").beside("path").child("value"), path);
+        assert_eq!(Cursor::Field(&cursor, "method").sibling_path("path").child("value"), path);
         let document = serde_json::json!({"spec": {"rules": [{}, {"path": {"value": "/"}}]}});
         assert_eq!(path.get(&document), Some(&Value::from("/")));
     }

@@ -1,5 +1,6 @@
 //! Reads YAML and JSON documents, whatever they describe: limits on their size, typed decoding and field paths.
 
+pub mod aliases;
 pub mod field_path;
 pub mod reading;
 pub mod similar;

@@ -15,10 +15,10 @@ use crate::field_path::{Cursor, FieldPath};
 
 /// A deserialization error.
 #[derive(Debug)]
-pub struct ReadError(Box<Inner>);
+pub struct ReadError(Box<ReadErrorDetails>);
 
 #[derive(Debug)]
-struct Inner {
+struct ReadErrorDetails {
     message: String,
     /// The path of the field; `None` until a caller that knows it sets it.
     path: Option<FieldPath>,
@@ -36,8 +36,8 @@ impl ReadError {
     }
 
     #[cold]
-    fn at(mut self, place: Cursor<'_>) -> Self {
-        self.0.path.get_or_insert_with(|| place.path());
+    fn at(mut self, cursor: Cursor<'_>) -> Self {
+        self.0.path.get_or_insert_with(|| cursor.path());
         self
     }
 }
@@ -54,7 +54,7 @@ impl std::error::Error for ReadError {}
 impl serde::de::Error for ReadError {
     #[cold]
     fn custom<T: fmt::Display>(message: T) -> Self {
-        Self(Box::new(Inner { message: message.to_string(), path: None }))
+        Self(Box::new(ReadErrorDetails { message: message.to_string(), path: None }))
     }
 
     #[cold]
@@ -71,27 +71,27 @@ impl serde::de::Error for ReadError {
 /// # Errors
 /// When a field is missing or has a value that doesn't fit its type.
 pub fn read<T: DeserializeOwned>(value: &Value) -> Result<T, ReadError> {
-    T::deserialize(Tree { value, place: Cursor::Root, unknown: None })
+    T::deserialize(ValueDeserializer { value, cursor: Cursor::Root, unknown: None })
 }
 
 /// Deserializes a `T`, and also returns the paths of unknown fields.
-pub fn read_noting<T: DeserializeOwned>(value: &Value) -> (Result<T, ReadError>, Vec<FieldPath>) {
+pub fn read_with_unknown_fields<T: DeserializeOwned>(value: &Value) -> (Result<T, ReadError>, Vec<FieldPath>) {
     let unknown = RefCell::default();
-    let result = T::deserialize(Tree { value, place: Cursor::Root, unknown: Some(&unknown) });
+    let result = T::deserialize(ValueDeserializer { value, cursor: Cursor::Root, unknown: Some(&unknown) });
     (result, unknown.into_inner())
 }
 
 /// The names of the fields of the struct `T`, as they are written in manifests. Empty for other types.
 pub fn field_names<T: DeserializeOwned>() -> &'static [&'static str] {
     let mut names: &[&str] = &[];
-    drop(T::deserialize(FieldNames(&mut names)));
+    drop(T::deserialize(FieldNameRecorder(&mut names)));
     names
 }
 
 /// A deserializer that records which fields a struct asks for, and has no value for it.
-struct FieldNames<'n>(&'n mut &'static [&'static str]);
+struct FieldNameRecorder<'n>(&'n mut &'static [&'static str]);
 
-impl<'de> Deserializer<'de> for FieldNames<'_> {
+impl<'de> Deserializer<'de> for FieldNameRecorder<'_> {
     type Error = ReadError;
 
     fn deserialize_any<V: Visitor<'de>>(self, _: V) -> Result<V::Value, ReadError> {
@@ -115,22 +115,22 @@ impl<'de> Deserializer<'de> for FieldNames<'_> {
 }
 
 /// Collects the paths of unknown fields.
-type Unknown<'p> = Option<&'p RefCell<Vec<FieldPath>>>;
+type UnknownFieldSink<'p> = Option<&'p RefCell<Vec<FieldPath>>>;
 
 /// A value that is being read.
 #[derive(Clone, Copy)]
-struct Tree<'de, 'p> {
+struct ValueDeserializer<'de, 'p> {
     value: &'de Value,
-    place: Cursor<'p>,
-    unknown: Unknown<'p>,
+    cursor: Cursor<'p>,
+    unknown: UnknownFieldSink<'p>,
 }
 
-impl Tree<'_, '_> {
+impl ValueDeserializer<'_, '_> {
     #[cold]
-    fn unfit(self, expected: &dyn Expected) -> ReadError {
+    fn invalid_type(self, expected: &dyn Expected) -> ReadError {
         let found = match self.value {
             Value::Null => Unexpected::Unit,
-            Value::Bool(truth) => Unexpected::Bool(*truth),
+            Value::Bool(flag) => Unexpected::Bool(*flag),
             Value::Number(number) => match (number.as_u64(), number.as_i64()) {
                 (Some(number), _) => Unexpected::Unsigned(number),
                 (None, Some(number)) => Unexpected::Signed(number),
@@ -145,22 +145,22 @@ impl Tree<'_, '_> {
 }
 
 /// Typed methods call only the matching visitor method, so that the others aren't instantiated for every type.
-impl<'de> Deserializer<'de> for Tree<'de, '_> {
+impl<'de> Deserializer<'de> for ValueDeserializer<'de, '_> {
     type Error = ReadError;
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
-        let Self { value, place, unknown } = self;
+        let Self { value, cursor, unknown } = self;
         match value {
             Value::Null => visitor.visit_unit(),
-            Value::Bool(truth) => visitor.visit_bool(*truth),
+            Value::Bool(flag) => visitor.visit_bool(*flag),
             Value::Number(number) => match (number.as_u64(), number.as_i64()) {
                 (Some(number), _) => visitor.visit_u64(number),
                 (None, Some(number)) => visitor.visit_i64(number),
                 (None, None) => visitor.visit_f64(number.as_f64().unwrap_or_default()),
             },
             Value::String(text) => visitor.visit_borrowed_str(text),
-            Value::Array(items) => visitor.visit_seq(Items { items: items.iter(), next: 0, place: &place, unknown }),
-            Value::Object(fields) => visitor.visit_map(Fields::of(fields, &place, unknown)),
+            Value::Array(items) => visitor.visit_seq(Items { items: items.iter(), next: 0, cursor: &cursor, unknown }),
+            Value::Object(fields) => visitor.visit_map(Fields::of(fields, &cursor, unknown)),
         }
     }
 
@@ -181,15 +181,15 @@ impl<'de> Deserializer<'de> for Tree<'de, '_> {
         match self.value {
             Value::String(text) => visitor.visit_enum(BorrowedStrDeserializer::new(text)),
             Value::Object(fields) => {
-                visitor.visit_enum(MapAccessDeserializer::new(Fields::of(fields, &self.place, self.unknown)))
+                visitor.visit_enum(MapAccessDeserializer::new(Fields::of(fields, &self.cursor, self.unknown)))
             }
-            _ => Err(self.unfit(&"a string")),
+            _ => Err(self.invalid_type(&"a string")),
         }
     }
 
     fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
         if let Some(unknown) = self.unknown {
-            unknown.borrow_mut().push(self.place.path());
+            unknown.borrow_mut().push(self.cursor.path());
         }
         visitor.visit_unit()
     }
@@ -197,7 +197,7 @@ impl<'de> Deserializer<'de> for Tree<'de, '_> {
     fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
         match self.value {
             Value::String(text) => visitor.visit_borrowed_str(text),
-            _ => Err(self.unfit(&visitor)),
+            _ => Err(self.invalid_type(&visitor)),
         }
     }
 
@@ -207,25 +207,25 @@ impl<'de> Deserializer<'de> for Tree<'de, '_> {
 
     fn deserialize_bool<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
         match self.value {
-            Value::Bool(truth) => visitor.visit_bool(*truth),
-            _ => Err(self.unfit(&visitor)),
+            Value::Bool(flag) => visitor.visit_bool(*flag),
+            _ => Err(self.invalid_type(&visitor)),
         }
     }
 
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
-        let Self { value, place, unknown } = self;
+        let Self { value, cursor, unknown } = self;
         match value {
-            Value::Array(items) => visitor.visit_seq(Items { items: items.iter(), next: 0, place: &place, unknown }),
+            Value::Array(items) => visitor.visit_seq(Items { items: items.iter(), next: 0, cursor: &cursor, unknown }),
             // Go programs write `null` for an empty list.
-            Value::Null => visitor.visit_seq(Items { items: [].iter(), next: 0, place: &place, unknown }),
-            _ => Err(self.unfit(&visitor)),
+            Value::Null => visitor.visit_seq(Items { items: [].iter(), next: 0, cursor: &cursor, unknown }),
+            _ => Err(self.invalid_type(&visitor)),
         }
     }
 
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
         match self.value {
-            Value::Object(fields) => visitor.visit_map(Fields::of(fields, &self.place, self.unknown)),
-            _ => Err(self.unfit(&visitor)),
+            Value::Object(fields) => visitor.visit_map(Fields::of(fields, &self.cursor, self.unknown)),
+            _ => Err(self.invalid_type(&visitor)),
         }
     }
 
@@ -247,8 +247,8 @@ impl<'de> Deserializer<'de> for Tree<'de, '_> {
 struct Items<'de, 'p> {
     items: std::slice::Iter<'de, Value>,
     next: usize,
-    place: &'p Cursor<'p>,
-    unknown: Unknown<'p>,
+    cursor: &'p Cursor<'p>,
+    unknown: UnknownFieldSink<'p>,
 }
 
 impl<'de> SeqAccess<'de> for Items<'de, '_> {
@@ -256,9 +256,11 @@ impl<'de> SeqAccess<'de> for Items<'de, '_> {
 
     fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, ReadError> {
         let Some(value) = self.items.next() else { return Ok(None) };
-        let place = Cursor::Item(self.place, self.next);
+        let cursor = Cursor::Item(self.cursor, self.next);
         self.next += 1;
-        seed.deserialize(Tree { value, place, unknown: self.unknown }).map(Some).map_err(|misfit| misfit.at(place))
+        seed.deserialize(ValueDeserializer { value, cursor, unknown: self.unknown })
+            .map(Some)
+            .map_err(|error| error.at(cursor))
     }
 
     fn size_hint(&self) -> Option<usize> {
@@ -271,13 +273,13 @@ struct Fields<'de, 'p> {
     fields: serde_json::map::Iter<'de>,
     /// The field whose name was read last.
     field: Option<(&'de str, &'de Value)>,
-    place: &'p Cursor<'p>,
-    unknown: Unknown<'p>,
+    cursor: &'p Cursor<'p>,
+    unknown: UnknownFieldSink<'p>,
 }
 
 impl<'de, 'p> Fields<'de, 'p> {
-    fn of(fields: &'de Map<String, Value>, place: &'p Cursor<'p>, unknown: Unknown<'p>) -> Self {
-        Self { fields: fields.iter(), field: None, place, unknown }
+    fn of(fields: &'de Map<String, Value>, cursor: &'p Cursor<'p>, unknown: UnknownFieldSink<'p>) -> Self {
+        Self { fields: fields.iter(), field: None, cursor, unknown }
     }
 }
 
@@ -288,13 +290,13 @@ impl<'de> MapAccess<'de> for Fields<'de, '_> {
         let Some((name, value)) = self.fields.next() else { return Ok(None) };
         self.field = Some((name, value));
         let key = seed.deserialize(BorrowedStrDeserializer::new(name));
-        key.map(Some).map_err(|misfit: ReadError| misfit.at(Cursor::Field(self.place, name)))
+        key.map(Some).map_err(|error: ReadError| error.at(Cursor::Field(self.cursor, name)))
     }
 
     fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, ReadError> {
         let (name, value) = self.field.take().unwrap_or(("", &Value::Null));
-        let place = Cursor::Field(self.place, name);
-        seed.deserialize(Tree { value, place, unknown: self.unknown }).map_err(|misfit| misfit.at(place))
+        let cursor = Cursor::Field(self.cursor, name);
+        seed.deserialize(ValueDeserializer { value, cursor, unknown: self.unknown }).map_err(|error| error.at(cursor))
     }
 
     fn size_hint(&self) -> Option<usize> {
@@ -309,7 +311,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_list_that_is_null_has_no_items() {
+    fn null_deserializes_as_empty_list() {
         assert_eq!(read::<Vec<String>>(&json!(null)).ok(), Some(Vec::new()));
         assert!(read::<Vec<String>>(&json!("a")).is_err());
     }

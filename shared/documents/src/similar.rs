@@ -18,7 +18,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_nearest_names_come_first_and_far_ones_not_at_all() {
+    fn similar_names_are_sorted_by_distance_and_exclude_distant_ones() {
         assert_eq!(similar("chekcout", ["returns", "checkout", "checkouts"]), ["checkout", "checkouts"]);
         assert_eq!(similar("edge", ["edge-internal", "public"]), ["edge-internal"]);
         assert!(similar("https", ["web", "grpc"]).is_empty());

@@ -12,18 +12,23 @@ use serde_json::json;
 pub(crate) const ASSUMED_ADDRESS: &str = "192.0.2.1";
 
 /// Gives each Service a ready endpoint, unless `resources` have any EndpointSlice. Returns for how many it did so.
-pub fn ready_pods(resources: &mut Resources) -> usize {
+pub fn assume_ready_endpoints(resources: &mut Resources) -> usize {
     if !resources.keys(ObjectKind::EndpointSlice.names().kind).is_empty() {
         return 0;
     }
-    let slices: Vec<AnyObject> = resources.services().iter().filter_map(|it| endpoint(it, &it.key())).collect();
+    let slices: Vec<AnyObject> =
+        resources.services().iter().filter_map(|it| placeholder_endpoint_slice(it, &it.key())).collect();
     let count = slices.len();
     slices.into_iter().for_each(|slice| resources.insert(slice));
     count
 }
 
 /// Adds the Secret that signs OIDC cookies to `namespace`, the control plane's, unless it is there or nothing uses OIDC.
-pub fn cookie_key<'o>(resources: &mut Resources, mut objects: impl Iterator<Item = &'o AnyObject>, namespace: &str) {
+pub fn assume_oidc_hmac_secret<'o>(
+    resources: &mut Resources,
+    mut objects: impl Iterator<Item = &'o AnyObject>,
+    namespace: &str,
+) {
     let has_oidc = |object: &AnyObject| matches!(object, AnyObject::Raw(policy) if policy.spec.get("oidc").is_some());
     if objects.any(has_oidc) && resources.secrets().get(&ObjectKey::new(namespace, OIDC_HMAC_SECRET)).is_none() {
         let secret = json!({"metadata": {"name": OIDC_HMAC_SECRET, "namespace": namespace}, "stringData": {"hmac-secret": "assumed"}});
@@ -32,7 +37,7 @@ pub fn cookie_key<'o>(resources: &mut Resources, mut objects: impl Iterator<Item
 }
 
 /// A placeholder endpoint for a Service that has none yet.
-pub(crate) fn endpoint(service: &Service, key: &ObjectKey) -> Option<AnyObject> {
+pub(crate) fn placeholder_endpoint_slice(service: &Service, key: &ObjectKey) -> Option<AnyObject> {
     let ports = service.spec.ports.iter().flatten();
     let ports = ports.map(|port| json!({"name": port.name, "port": port.port, "protocol": port.protocol}));
     let slice = json!({

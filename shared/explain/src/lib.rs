@@ -16,6 +16,7 @@ macro_rules! output_struct {
     };
 }
 
+pub mod aliases;
 pub mod assumed;
 mod grpc_status;
 pub mod inspect;

@@ -8,20 +8,23 @@ use gateway_documents::reading::read;
 use gateway_ir::infra::Infra;
 use serde_json::{Value, json};
 
-use super::bootstrap::{Options, bootstrap, customize, oidc, telemetry};
+use super::bootstrap::{BootstrapOptions, bootstrap, customize, oidc, telemetry};
 use super::object::{InfraObject, envoy_container};
 use super::render::render;
-use super::settings::Settings;
+use super::settings::InfraSettings;
 
 /// Why a fleet can't be rendered as its EnvoyProxy specifies. Paths begin at the InfraIR.
-pub fn faults(infra: &Infra, config: &Config) -> Vec<Diagnostic> {
+pub fn render_errors(infra: &Infra, config: &Config) -> Vec<Diagnostic> {
     rendered_bootstrap(infra, config).and_then(Result::err).unwrap_or_default()
 }
 
 /// The runtime keys for OIDC cookies that lack their safe value in the bootstrap of the fleet's proxies, each with that
 /// value.
 pub fn unsafe_oidc_keys(infra: &Infra, config: &Config) -> Vec<(&'static str, bool)> {
-    rendered_bootstrap(infra, config).and_then(Result::ok).map(|text| oidc::missing(&text)).unwrap_or_default()
+    rendered_bootstrap(infra, config)
+        .and_then(Result::ok)
+        .map(|text| oidc::unsafe_runtime_keys(&text))
+        .unwrap_or_default()
 }
 
 /// Renders the fleet, and returns the bootstrap of its proxies. `None` if it has no EnvoyProxy, or isn't ours to run.
@@ -29,7 +32,8 @@ pub(crate) fn rendered_bootstrap(infra: &Infra, config: &Config) -> Option<Resul
     let fleet = infra.proxy.as_ref().filter(|_| !config.infra_remotely_managed)?;
     let proxy = fleet.config.as_ref()?;
     if config.running_on_host {
-        let options = telemetry::on_this_host(Options::on_this_host("127.0.0.1", 0), fleet, &proxy.spec);
+        let options =
+            telemetry::with_standalone_settings(BootstrapOptions::standalone("127.0.0.1", 0), fleet, &proxy.spec);
         let text = customize::customized(bootstrap(&options), proxy.spec.bootstrap.as_ref());
         let located = |fault: Diagnostic| fault.within("spec").within("config").within("proxy");
         return Some(text.map_err(|faults| faults.into_iter().map(located).collect()));
@@ -41,7 +45,7 @@ pub(crate) fn rendered_bootstrap(infra: &Infra, config: &Config) -> Option<Resul
         "provider": {"type": "Kubernetes", "kubernetes": {"deploy": {"type": mode}}},
         "runtimeFlags": {"disabled": disabled},
     });
-    let settings = Settings {
+    let settings = InfraSettings {
         file: read(&file).unwrap_or_default(),
         controller_namespace: config.controller_namespace.clone(),
         dns_domain: config.dns_domain.clone(),

@@ -9,7 +9,7 @@ use gateway_api::names::{self, FLEET_LABELS, OWNING_GATEWAY_CLASS, OWNING_GATEWA
 use gateway_ir::infra::{InfraMetadata, ProxyInfra};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta};
 
-use crate::settings::Settings;
+use crate::settings::InfraSettings;
 
 /// The reason of every fault found here.
 pub(super) const INVALID: &str = "Invalid";
@@ -18,7 +18,7 @@ pub(super) const INVALID: &str = "Invalid";
 const GATEWAY_NAME: &str = "gateway.networking.k8s.io/gateway-name";
 
 /// One fleet as it is to be rendered.
-pub(super) struct Fleet<'a> {
+pub(super) struct FleetSpec<'a> {
     /// The fleet.
     pub(super) proxy: &'a ProxyInfra,
     /// Its EnvoyProxy spec.
@@ -26,7 +26,7 @@ pub(super) struct Fleet<'a> {
     /// The settings of its Kubernetes objects.
     pub(super) kubernetes: EnvoyProxyKubernetesProvider,
     /// The control plane's settings.
-    pub(super) settings: &'a Settings,
+    pub(super) settings: &'a InfraSettings,
     /// Whether it runs in the namespace of its Gateway.
     pub(super) in_gateway_namespace: bool,
     /// The default name of its objects.
@@ -37,12 +37,12 @@ pub(super) struct Fleet<'a> {
     pub(super) metadata: InfraMetadata,
 }
 
-impl<'a> Fleet<'a> {
+impl<'a> FleetSpec<'a> {
     /// The fleet that `proxy` describes.
     ///
     /// # Errors
     /// When its provider isn't Kubernetes or it has no owner labels.
-    pub(super) fn new(proxy: &'a ProxyInfra, settings: &'a Settings) -> Result<Self, Diagnostic> {
+    pub(super) fn new(proxy: &'a ProxyInfra, settings: &'a InfraSettings) -> Result<Self, Diagnostic> {
         let spec = proxy.config.as_ref().map(|config| config.spec.clone()).unwrap_or_default();
         let provider = spec.provider.as_ref();
         if let Some(other) = provider.map(|provider| provider.r#type)
@@ -72,7 +72,7 @@ impl<'a> Fleet<'a> {
             },
             metadata,
         };
-        if nobody_owns(&fleet.metadata.labels) {
+        if lacks_owner_labels(&fleet.metadata.labels) {
             let path = FieldPath::field("labels").within("metadata").within("proxy");
             let message = "the proxies have no owner label for a Gateway or GatewayClass, so their objects can't be \
                  distinguished from those of other proxies";
@@ -87,7 +87,7 @@ impl<'a> Fleet<'a> {
             name: Some(name.unwrap_or(&self.name).to_owned()),
             namespace: Some(self.namespace.clone()),
             labels: Some(self.labels()),
-            annotations: some_if_any(self.metadata.annotations.clone()),
+            annotations: non_empty_map(self.metadata.annotations.clone()),
             ..ObjectMeta::default()
         }
     }
@@ -109,10 +109,10 @@ impl<'a> Fleet<'a> {
         LabelSelector { match_labels: Some(self.selector_labels()), match_expressions: None }
     }
 
-    /// The labels of its pods, including the custom labels `said`.
-    pub(super) fn pod_labels(&self, said: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+    /// The labels of its pods, including the custom labels `configured`.
+    pub(super) fn pod_labels(&self, configured: &BTreeMap<String, String>) -> BTreeMap<String, String> {
         let mut labels = self.metadata.labels.clone();
-        labels.extend(said.iter().map(|(name, value)| (name.clone(), value.clone())));
+        labels.extend(configured.iter().map(|(name, value)| (name.clone(), value.clone())));
         self.labels_with(&labels)
     }
 
@@ -129,8 +129,8 @@ impl<'a> Fleet<'a> {
 
     /// The name of its ServiceAccount.
     pub(super) fn service_account_name(&self) -> String {
-        let said = self.kubernetes.envoy_service_account.as_ref().and_then(|account| account.name.as_ref());
-        said.unwrap_or(&self.name).clone()
+        let configured = self.kubernetes.envoy_service_account.as_ref().and_then(|account| account.name.as_ref());
+        configured.unwrap_or(&self.name).clone()
     }
 
     /// The `--service-cluster` of its Envoys: the IR key.
@@ -147,13 +147,13 @@ impl<'a> Fleet<'a> {
 }
 
 /// Whether neither a Gateway nor a GatewayClass is named as owner.
-fn nobody_owns(labels: &BTreeMap<String, String>) -> bool {
+fn lacks_owner_labels(labels: &BTreeMap<String, String>) -> bool {
     let absent = |name: &str| labels.get(name).is_none_or(String::is_empty);
     (absent(OWNING_GATEWAY_NAME) || absent(OWNING_GATEWAY_NAMESPACE)) && absent(OWNING_GATEWAY_CLASS)
 }
 
 /// The map, or `None` if it is empty.
-pub(super) fn some_if_any(map: BTreeMap<String, String>) -> Option<BTreeMap<String, String>> {
+pub(super) fn non_empty_map(map: BTreeMap<String, String>) -> Option<BTreeMap<String, String>> {
     (!map.is_empty()).then_some(map)
 }
 

@@ -3,30 +3,30 @@
 
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::envoy_gateway::RuntimeFlag;
-use gateway_api::isolation::{Rules, foreign_label, is_foreign_label, provider_faults, reserved_references};
+use gateway_api::isolation::{IsolationRules, foreign_label, is_foreign_label, provider_faults, reserved_references};
 
-use crate::fleet::{Fleet, INVALID};
+use crate::fleet::{FleetSpec, INVALID};
 use crate::object::{InfraKind, InfraObject};
 
 /// Where objects have the labels of pods, or select pods by labels.
 const POD_LABELS: [&str; 3] = ["spec.template.metadata.labels", "spec.selector", "spec.selector.matchLabels"];
 
 /// What the fleet's EnvoyProxy, or else the `objects` rendered from it, may not do. Paths begin at the InfraIR.
-pub(super) fn faults(fleet: &Fleet<'_>, objects: &[InfraObject]) -> Vec<Diagnostic> {
-    let rules = Rules {
+pub(super) fn violations(fleet: &FleetSpec<'_>, objects: &[InfraObject]) -> Vec<Diagnostic> {
+    let rules = IsolationRules {
         shares_namespace: fleet.namespace == fleet.settings.controller_namespace,
         allows_patches: fleet.settings.file.runtime_flag(&RuntimeFlag::EnvoyProxyPatch),
     };
     let mut faults = provider_faults(&fleet.kubernetes, rules);
     if faults.is_empty() && rules.shares_namespace {
-        faults.extend(objects.iter().filter_map(|object| of_object(fleet, object)));
+        faults.extend(objects.iter().filter_map(|object| object_violation(fleet, object)));
     }
     let enclosing = ["kubernetes", "provider", "spec", "config", "proxy"];
     faults.into_iter().map(|fault| enclosing.into_iter().fold(fault, Diagnostic::within)).collect()
 }
 
 /// The first error in a rendered object, at the field of the Kubernetes provider that configures the object.
-fn of_object(fleet: &Fleet<'_>, object: &InfraObject) -> Option<Diagnostic> {
+fn object_violation(fleet: &FleetSpec<'_>, object: &InfraObject) -> Option<Diagnostic> {
     let own = fleet.selector_labels();
     let label = |path: &str| {
         let labels = path.split('.').try_fold(&object.content, |value, field| value.get(field))?.as_object()?;

@@ -10,25 +10,25 @@ use gateway_xds::message::json::from_json;
 use gateway_xds::table::{Resource, ResourceType};
 use serde_json::{Value, json};
 
-use crate::bootstrap::{Options, xds_cluster};
+use crate::bootstrap::{BootstrapOptions, xds_cluster};
 use crate::faults::rendered_bootstrap;
-use crate::pod::arguments::reaching_the_agent;
+use crate::pod::arguments::default_bootstrap_options;
 use crate::settings::xds_host;
 
 /// The most calls that may be active, and the most that may wait for a connection, for all worker threads together.
-const MOST_CALLS: u32 = 128;
+const MAX_CALLS: u32 = 128;
 
 /// The log's cluster for a fleet. `None` if its EnvoyProxy changes `xds_cluster`, which the log then shares: a copy
 /// could name files or environment variables that some of the fleet's proxies lack, and they would reject it.
 pub fn log_cluster(infra: &Infra, config: &Config) -> Option<Resource> {
     let (actual, rendered_with) = if config.running_on_host {
-        (Options::of_host_agent(config.host_xds), Options::on_this_host("127.0.0.1", 0))
+        (BootstrapOptions::for_standalone_agent(config.host_xds), BootstrapOptions::standalone("127.0.0.1", 0))
     } else {
         let host = xds_host(&config.controller_namespace, &config.dns_domain);
-        let options = reaching_the_agent(&host, String::new(), config.gateway_namespace_mode);
+        let options = default_bootstrap_options(&host, String::new(), config.gateway_namespace_mode);
         (options.clone(), options)
     };
-    let cluster = |options: &Options| xds_cluster(&options.xds_host, options.xds_port, &options.transport);
+    let cluster = |options: &BootstrapOptions| xds_cluster(&options.xds_host, options.xds_port, &options.transport);
     if let Some(Ok(bootstrap)) = rendered_bootstrap(infra, config)
         && !has_cluster(&bootstrap, &cluster(&rendered_with))
     {
@@ -37,7 +37,7 @@ pub fn log_cluster(infra: &Infra, config: &Config) -> Option<Resource> {
     let own = json!({
         "name": LOG_CLUSTER,
         "load_assignment": { "cluster_name": LOG_CLUSTER, "endpoints": cluster(&actual).pointer("/load_assignment/endpoints") },
-        "circuit_breakers": { "thresholds": [{ "max_requests": MOST_CALLS, "max_pending_requests": MOST_CALLS }] },
+        "circuit_breakers": { "thresholds": [{ "max_requests": MAX_CALLS, "max_pending_requests": MAX_CALLS }] },
         // Nothing may wait for the agent's DNS name because of the log.
         "wait_for_warm_on_init": false,
     });

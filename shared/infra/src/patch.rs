@@ -14,22 +14,22 @@ use crate::fleet::INVALID;
 use crate::object::{InfraKind, InfraObject};
 
 /// A patch and its location in the configuration.
-pub(super) struct Patch<'a> {
+pub(super) struct ObjectPatch<'a> {
     /// The patch.
-    pub(super) said: &'a KubernetesPatchSpec,
+    pub(super) configured: &'a KubernetesPatchSpec,
     /// The field of the Kubernetes provider that holds it.
     pub(super) field: &'static str,
     /// The fields that enclose that provider, innermost first.
-    pub(super) provider_in: &'static [&'static str],
+    pub(super) provider_path: &'static [&'static str],
     /// The merge keys for a strategic merge.
     pub(super) shape: &'static Shape,
 }
 
-impl Patch<'_> {
+impl ObjectPatch<'_> {
     /// A fault of the patch itself.
     fn fault(&self, message: impl Into<String>) -> Diagnostic {
         let path = FieldPath::field("value").within("patch").within(self.field).within("kubernetes").within("provider");
-        let path = self.provider_in.iter().fold(path, |path, field| path.within(*field));
+        let path = self.provider_path.iter().fold(path, |path, field| path.within(*field));
         Diagnostic::new(path, INVALID, message)
     }
 }
@@ -38,10 +38,10 @@ impl Patch<'_> {
 ///
 /// # Errors
 /// When the patch can't be applied, or the result isn't an object of this kind in this namespace.
-pub(super) fn finished<T>(
+pub(super) fn finish_object<T>(
     kind: InfraKind,
     object: &T,
-    patch: Option<&Patch<'_>>,
+    patch: Option<&ObjectPatch<'_>>,
 ) -> Result<InfraObject, Vec<Diagnostic>>
 where
     T: Serialize + DeserializeOwned + k8s_openapi::Metadata<Ty = ObjectMeta>,
@@ -49,7 +49,7 @@ where
     patched(kind, object, patch).map_err(|fault| vec![fault])
 }
 
-fn patched<T>(kind: InfraKind, object: &T, patch: Option<&Patch<'_>>) -> Result<InfraObject, Diagnostic>
+fn patched<T>(kind: InfraKind, object: &T, patch: Option<&ObjectPatch<'_>>) -> Result<InfraObject, Diagnostic>
 where
     T: Serialize + DeserializeOwned + k8s_openapi::Metadata<Ty = ObjectMeta>,
 {
@@ -85,8 +85,8 @@ fn infra_object(kind: InfraKind, metadata: &ObjectMeta, content: Value) -> Infra
     }
 }
 
-fn apply(mut content: Value, patch: &Patch<'_>) -> Result<Value, Diagnostic> {
-    let KubernetesPatchSpec { r#type, value } = patch.said;
+fn apply(mut content: Value, patch: &ObjectPatch<'_>) -> Result<Value, Diagnostic> {
+    let KubernetesPatchSpec { r#type, value } = patch.configured;
     let how = r#type.unwrap_or(MergeType::StrategicMerge);
     if how == MergeType::Replace {
         return Err(patch.fault("type Replace is for merging policies; use StrategicMerge or JSONMerge"));

@@ -6,7 +6,7 @@ use gateway_api::envoy_proxy::provider::EnvoyProxyKubernetesProvider;
 use gateway_ir::infra::Infra;
 use gateway_ir::merge::strategic::{AUTOSCALER, DISRUPTION_BUDGET, SERVICE, Shape, WORKLOAD};
 
-use crate::fleet::{Fleet, INVALID};
+use crate::fleet::{FleetSpec, INVALID};
 use crate::isolation;
 use crate::object::{InfraKind, InfraObject};
 use crate::objects::autoscaler::autoscaler;
@@ -15,33 +15,33 @@ use crate::objects::disruption_budget::disruption_budget;
 use crate::objects::service::service;
 use crate::objects::service_account::service_account;
 use crate::objects::workload::{daemon_set, deployment};
-use crate::patch::{Patch, finished};
-use crate::settings::Settings;
+use crate::patch::{ObjectPatch, finish_object};
+use crate::settings::InfraSettings;
 
 /// The objects of one fleet, in the order they are applied.
 ///
 /// # Errors
 /// With every reason why the fleet can't be rendered; what runs is then left as it is (design §6 rule 25).
-pub fn render(infra: &Infra, settings: &Settings) -> Result<Vec<InfraObject>, Vec<Diagnostic>> {
+pub fn render(infra: &Infra, settings: &InfraSettings) -> Result<Vec<InfraObject>, Vec<Diagnostic>> {
     let Infra { proxy } = infra;
     let Some(proxy) = proxy else {
         return Err(vec![Diagnostic::new(FieldPath::field("proxy"), INVALID, "is required")]);
     };
-    let fleet = Fleet::new(proxy, settings).map_err(|fault| vec![fault])?;
+    let fleet = FleetSpec::new(proxy, settings).map_err(|fault| vec![fault])?;
     let mut objects = Vec::new();
     let mut faults = Vec::new();
-    for object in each(&fleet) {
+    for object in render_each_object(&fleet) {
         match object {
             Ok(object) => objects.push(object),
             Err(why) => faults.extend(why),
         }
     }
-    faults.extend(isolation::faults(&fleet, &objects));
+    faults.extend(isolation::violations(&fleet, &objects));
     if faults.is_empty() { Ok(objects) } else { Err(faults) }
 }
 
 /// Every object of the fleet, or why it can't be rendered.
-fn each(fleet: &Fleet<'_>) -> Vec<Result<InfraObject, Vec<Diagnostic>>> {
+fn render_each_object(fleet: &FleetSpec<'_>) -> Vec<Result<InfraObject, Vec<Diagnostic>>> {
     let EnvoyProxyKubernetesProvider {
         envoy_deployment,
         envoy_daemon_set,
@@ -52,40 +52,44 @@ fn each(fleet: &Fleet<'_>) -> Vec<Result<InfraObject, Vec<Diagnostic>>> {
         envoy_service_account: _,
     } = &fleet.kubernetes;
     let mut objects = vec![
-        finished(InfraKind::ServiceAccount, &service_account(fleet), None),
-        finished(InfraKind::ConfigMap, &config_map(fleet), None),
+        finish_object(InfraKind::ServiceAccount, &service_account(fleet), None),
+        finish_object(InfraKind::ConfigMap, &config_map(fleet), None),
     ];
-    if let Some(said) = envoy_deployment {
-        let patch = patch(said.patch.as_ref(), "envoyDeployment", &WORKLOAD);
-        let object = deployment(fleet, said);
-        objects.push(object.and_then(|object| finished(InfraKind::Deployment, &object, patch.as_ref())));
+    if let Some(configured) = envoy_deployment {
+        let patch = patch(configured.patch.as_ref(), "envoyDeployment", &WORKLOAD);
+        let object = deployment(fleet, configured);
+        objects.push(object.and_then(|object| finish_object(InfraKind::Deployment, &object, patch.as_ref())));
     }
-    if let Some(said) = envoy_daemon_set {
-        let patch = patch(said.patch.as_ref(), "envoyDaemonSet", &WORKLOAD);
-        let object = daemon_set(fleet, said);
-        objects.push(object.and_then(|object| finished(InfraKind::DaemonSet, &object, patch.as_ref())));
+    if let Some(configured) = envoy_daemon_set {
+        let patch = patch(configured.patch.as_ref(), "envoyDaemonSet", &WORKLOAD);
+        let object = daemon_set(fleet, configured);
+        objects.push(object.and_then(|object| finish_object(InfraKind::DaemonSet, &object, patch.as_ref())));
     }
-    if let Some(said) = envoy_service {
-        let patch = patch(said.patch.as_ref(), "envoyService", &SERVICE);
-        objects.push(finished(InfraKind::Service, &service(fleet, said), patch.as_ref()));
+    if let Some(configured) = envoy_service {
+        let patch = patch(configured.patch.as_ref(), "envoyService", &SERVICE);
+        objects.push(finish_object(InfraKind::Service, &service(fleet, configured), patch.as_ref()));
     }
     // A DaemonSet can't be scaled, so it has no autoscaler.
-    if let (Some(said), Some(deployment)) = (envoy_hpa, envoy_deployment) {
-        let patch = patch(said.patch.as_ref(), "envoyHpa", &AUTOSCALER);
-        let object = autoscaler(fleet, deployment, said);
-        objects.push(finished(InfraKind::HorizontalPodAutoscaler, &object, patch.as_ref()));
+    if let (Some(configured), Some(deployment)) = (envoy_hpa, envoy_deployment) {
+        let patch = patch(configured.patch.as_ref(), "envoyHpa", &AUTOSCALER);
+        let object = autoscaler(fleet, deployment, configured);
+        objects.push(finish_object(InfraKind::HorizontalPodAutoscaler, &object, patch.as_ref()));
     }
-    if let Some(said) = envoy_pdb
-        && let Some(object) = disruption_budget(fleet, said)
+    if let Some(configured) = envoy_pdb
+        && let Some(object) = disruption_budget(fleet, configured)
     {
-        let patch = patch(said.patch.as_ref(), "envoyPDB", &DISRUPTION_BUDGET);
-        objects.push(finished(InfraKind::PodDisruptionBudget, &object, patch.as_ref()));
+        let patch = patch(configured.patch.as_ref(), "envoyPDB", &DISRUPTION_BUDGET);
+        objects.push(finish_object(InfraKind::PodDisruptionBudget, &object, patch.as_ref()));
     }
     objects
 }
 
-fn patch<'a>(said: Option<&'a KubernetesPatchSpec>, field: &'static str, shape: &'static Shape) -> Option<Patch<'a>> {
-    said.map(|said| Patch { said, field, provider_in: &["spec", "config", "proxy"], shape })
+fn patch<'a>(
+    configured: Option<&'a KubernetesPatchSpec>,
+    field: &'static str,
+    shape: &'static Shape,
+) -> Option<ObjectPatch<'a>> {
+    configured.map(|configured| ObjectPatch { configured, field, provider_path: &["spec", "config", "proxy"], shape })
 }
 
 #[cfg(test)]
@@ -97,9 +101,9 @@ mod tests {
 
     use super::*;
 
-    fn settings(file: Value) -> Settings {
+    fn settings(file: Value) -> InfraSettings {
         let file: EnvoyGateway = serde_json::from_value(file).unwrap();
-        Settings {
+        InfraSettings {
             file: Arc::new(file),
             controller_namespace: "envoy-gateway-system".to_owned(),
             dns_domain: "cluster.local".to_owned(),
@@ -128,7 +132,7 @@ mod tests {
         render(&infra, &settings(file)).map_err(|faults| faults.iter().map(ToString::to_string).collect())
     }
 
-    fn one(kubernetes: Value, kind: InfraKind) -> Value {
+    fn rendered_object(kubernetes: Value, kind: InfraKind) -> Value {
         let objects = rendered(kubernetes, json!({})).unwrap();
         objects.into_iter().find(|object| object.kind == kind).map(|object| object.content).unwrap_or_default()
     }
@@ -138,9 +142,9 @@ mod tests {
     }
 
     #[test]
-    fn a_fleet_comes_in_the_order_it_is_applied() {
-        let asked = json!({ "envoyHpa": { "maxReplicas": 3 }, "envoyPDB": { "minAvailable": 1 } });
-        let objects = rendered(asked, json!({})).unwrap();
+    fn fleet_objects_are_rendered_in_apply_order() {
+        let kubernetes = json!({ "envoyHpa": { "maxReplicas": 3 }, "envoyPDB": { "minAvailable": 1 } });
+        let objects = rendered(kubernetes, json!({})).unwrap();
         let kinds: Vec<InfraKind> = objects.iter().map(|object| object.kind).collect();
         let mut sorted = kinds.clone();
         sorted.sort();
@@ -149,38 +153,38 @@ mod tests {
     }
 
     #[test]
-    fn replicas_are_the_autoscalers_where_there_is_one() {
+    fn hpa_removes_deployment_replicas_and_is_skipped_for_a_daemon_set() {
         let deployment = json!({ "replicas": 2 });
-        let alone = one(json!({ "envoyDeployment": deployment }), InfraKind::Deployment);
+        let alone = rendered_object(json!({ "envoyDeployment": deployment }), InfraKind::Deployment);
         assert_eq!(at(&alone, "/spec/replicas"), json!(2));
         let scaled = json!({ "envoyDeployment": deployment, "envoyHpa": { "maxReplicas": 3 } });
-        assert_eq!(at(&one(scaled, InfraKind::Deployment), "/spec/replicas"), Value::Null);
+        assert_eq!(at(&rendered_object(scaled, InfraKind::Deployment), "/spec/replicas"), Value::Null);
         let nodes = json!({ "envoyDaemonSet": {}, "envoyHpa": { "maxReplicas": 3 } });
-        assert_eq!(one(nodes, InfraKind::HorizontalPodAutoscaler), Value::Null);
+        assert_eq!(rendered_object(nodes, InfraKind::HorizontalPodAutoscaler), Value::Null);
     }
 
     #[test]
-    fn a_selector_stays_whatever_labels_are_added() {
+    fn custom_labels_do_not_change_the_deployment_selector() {
         let labelled = json!({ "envoyDeployment": { "pod": { "labels": { "more": "b" } } } });
-        let deployment = one(labelled.clone(), InfraKind::Deployment);
+        let deployment = rendered_object(labelled.clone(), InfraKind::Deployment);
         assert_eq!(at(&deployment, "/spec/selector/matchLabels/team"), Value::Null);
         assert_eq!(at(&deployment, "/spec/selector/matchLabels/more"), Value::Null);
         assert_eq!(at(&deployment, "/spec/template/metadata/labels/more"), json!("b"));
         assert_eq!(at(&deployment, "/metadata/labels/more"), Value::Null);
-        let service = one(labelled, InfraKind::Service);
+        let service = rendered_object(labelled, InfraKind::Service);
         assert_eq!(at(&service, "/spec/selector/more"), json!("b"));
     }
 
     #[test]
-    fn http3_is_reached_over_udp_on_the_same_port() {
-        let service = one(json!({}), InfraKind::Service);
+    fn http3_adds_a_udp_service_port_with_the_same_number() {
+        let service = rendered_object(json!({}), InfraKind::Service);
         assert_eq!(at(&service, "/spec/ports/1/name"), json!("https-443-h3"));
         assert_eq!(at(&service, "/spec/ports/1/protocol"), json!("UDP"));
         assert_eq!(at(&service, "/spec/ports/1/port"), json!(443));
     }
 
     #[test]
-    fn in_its_gateways_namespace_a_fleet_shows_a_token_and_has_the_authority() {
+    fn gateway_namespace_mode_renders_a_projected_token_and_the_ca() {
         let mode =
             json!({ "provider": { "type": "Kubernetes", "kubernetes": { "deploy": { "type": "GatewayNamespace" } } } });
         let objects = rendered(json!({}), mode).unwrap();
@@ -194,17 +198,18 @@ mod tests {
     }
 
     #[test]
-    fn a_patch_changes_what_it_says_and_no_more() {
+    fn strategic_patch_changes_one_container_and_keeps_the_other() {
         let sidecar = json!({ "spec": { "template": { "spec": { "containers": [
             { "name": "envoy", "resources": { "limits": { "cpu": 2 } } },
         ] } } } });
-        let patched = one(json!({ "envoyDeployment": { "patch": { "value": sidecar } } }), InfraKind::Deployment);
+        let patched =
+            rendered_object(json!({ "envoyDeployment": { "patch": { "value": sidecar } } }), InfraKind::Deployment);
         assert_eq!(at(&patched, "/spec/template/spec/containers/0/resources/limits/cpu"), json!("2"));
         assert_eq!(at(&patched, "/spec/template/spec/containers/1/name"), json!("shutdown-manager"));
     }
 
     #[test]
-    fn what_can_not_be_rendered_is_told_field_by_field() {
+    fn each_invalid_patch_is_reported_with_its_field_path() {
         let faults = rendered(
             json!({
                 "envoyDeployment": { "patch": { "value": { "spec": { "replicas": "many" } } } },

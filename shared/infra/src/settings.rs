@@ -7,7 +7,7 @@ use gateway_api::envoy_gateway::provider::EnvoyGatewayKubernetesProvider;
 
 /// The control plane settings that rendering needs.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Settings {
+pub struct InfraSettings {
     /// The configuration file, for its shutdown manager, deploy mode, rate limit and proxy settings.
     pub file: Arc<EnvoyGateway>,
     /// The namespace the control plane runs in, and by default its fleets.
@@ -23,7 +23,7 @@ pub struct Settings {
     pub ca_certificate: Option<Arc<str>>,
 }
 
-impl Settings {
+impl InfraSettings {
     /// The Kubernetes provider settings.
     fn kubernetes(&self) -> Option<&EnvoyGatewayKubernetesProvider> {
         self.file.provider.as_ref()?.kubernetes.as_ref()

@@ -4,9 +4,9 @@ use gateway_api::envoy_gateway::RuntimeFlag;
 use serde_json::{Value, json};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::chart::{Resolved, is_empty, put, set, union};
-use super::object::{InstallKind, InstallObject, Step};
-use super::options::Options;
+use super::chart::{ResolvedValues, is_empty, put, put_unless_empty, union};
+use super::object::{InstallKind, InstallObject, InstallStep};
+use super::options::InstallOptions;
 use super::{CONFIG_MAP, NAME, labels};
 
 /// The port of the API that `kubectl gateway` calls.
@@ -19,16 +19,16 @@ const WEBHOOK: (&str, u16) = ("webhook", 9443);
 pub const CLUSTER_DOMAIN: &str = "KUBERNETES_CLUSTER_DOMAIN";
 
 /// The Deployment annotation that stores the values it was installed with.
-pub const REMEMBERED: &str = "kubectl-gateway/values";
+pub const VALUES_ANNOTATION: &str = "kubectl-gateway/values";
 
 /// The pod annotation that triggers a rollout when the configuration changes.
 const CONFIG_HASH: &str = "kubectl-gateway/config-hash";
 
 /// The ports of the Service. The plugin's API and the webhook are added unless the values list them.
-fn ports(options: &Options, values: &Resolved) -> Vec<Value> {
+fn ports(options: &InstallOptions, values: &ResolvedValues) -> Vec<Value> {
     let mut ports = values.list("deployment.ports");
     for (name, port) in [("api", API_PORT)].into_iter().chain(options.config.topology_injector().then_some(WEBHOOK)) {
-        if !has(&ports, name) {
+        if !has_item_named(&ports, name) {
             ports.push(json!({ "name": name, "port": port, "targetPort": port }));
         }
     }
@@ -36,20 +36,20 @@ fn ports(options: &Options, values: &Resolved) -> Vec<Value> {
 }
 
 /// Whether a list has an item with this name.
-fn has(items: &[Value], name: &str) -> bool {
+fn has_item_named(items: &[Value], name: &str) -> bool {
     items.iter().any(|item| item.get("name").is_some_and(|found| found == name))
 }
 
 /// The metadata of the Service and the Deployment.
-fn metadata(options: &Options, annotations: Value) -> Value {
+fn metadata(options: &InstallOptions, annotations: Value) -> Value {
     let mut metadata = labels::metadata(options, NAME);
     put(&mut metadata, "labels.control-plane", json!(NAME));
-    set(&mut metadata, "annotations", annotations);
+    put_unless_empty(&mut metadata, "annotations", annotations);
     metadata
 }
 
 /// The agent's Service, for proxies, the plugin and metrics.
-pub(super) fn service(options: &Options) -> InstallObject {
+pub(super) fn service(options: &InstallOptions) -> InstallObject {
     let values = options.values.resolved();
     let mut spec = json!({ "selector": labels::selector(options), "ports": ports(options, &values) });
     values.copy("service", &["type", "trafficDistribution"], &mut spec);
@@ -57,20 +57,20 @@ pub(super) fn service(options: &Options) -> InstallObject {
         values.copy("service", &["loadBalancerIP"], &mut spec);
     }
     let content = json!({ "metadata": metadata(options, values.get("service.annotations")), "spec": spec });
-    InstallObject::new(Step::Agent, InstallKind::Service, content)
+    InstallObject::new(InstallStep::Agent, InstallKind::Service, content)
 }
 
 /// The agent's Deployment.
-pub(super) fn deployment(options: &Options) -> InstallObject {
+pub(super) fn deployment(options: &InstallOptions) -> InstallObject {
     let values = options.values.resolved();
-    let remembered = serde_json::to_string(&options.values.remembered()).unwrap_or_default();
+    let stored_values = serde_json::to_string(&options.values.to_stored()).unwrap_or_default();
     let hash = format!("{:016x}", xxh3_64(options.config.text.as_bytes()));
     // By default, a new agent is ready before an old one stops, so that proxies can always connect.
     let rolling = json!({ "type": "RollingUpdate", "rollingUpdate": { "maxUnavailable": 0, "maxSurge": 1 } });
     let mut content = json!({
-        "metadata": metadata(options, union([values.get("deployment.annotations"), json!({ REMEMBERED: remembered })])),
+        "metadata": metadata(options, union([values.get("deployment.annotations"), json!({ VALUES_ANNOTATION: stored_values })])),
         "spec": {
-            "strategy": or(values.get("deployment.envoyGateway.strategy"), rolling),
+            "strategy": non_empty_or(values.get("deployment.envoyGateway.strategy"), rolling),
             "selector": { "matchLabels": labels::selector(options) },
             "template": {
                 "metadata": {
@@ -84,18 +84,18 @@ pub(super) fn deployment(options: &Options) -> InstallObject {
     if !options.autoscaled && !options.values.has_autoscaler() {
         put(&mut content, "spec.replicas", values.get("deployment.replicas"));
     }
-    InstallObject::new(Step::Agent, InstallKind::Deployment, content)
+    InstallObject::new(InstallStep::Agent, InstallKind::Deployment, content)
 }
 
-fn pod(options: &Options, values: &Resolved) -> Value {
-    let cache = or(values.get("deployment.envoyGateway.wasmCacheVolume"), json!({ "emptyDir": {} }));
+fn pod(options: &InstallOptions, values: &ResolvedValues) -> Value {
+    let cache = non_empty_or(values.get("deployment.envoyGateway.wasmCacheVolume"), json!({ "emptyDir": {} }));
     let mut volumes = vec![
         json!({ "name": "envoy-gateway-config", "configMap": { "name": CONFIG_MAP, "defaultMode": 420 } }),
         json!({ "name": "certs", "secret": { "secretName": NAME } }),
         union([cache, json!({ "name": "wasm-cache" })]),
     ];
     volumes.extend(values.list("deployment.pod.extraVolumes"));
-    let mut containers = vec![agent(options, values)];
+    let mut containers = vec![agent_container(options, values)];
     containers.extend(values.list("deployment.pod.extraContainers"));
     let mut pod = json!({
         "automountServiceAccountToken": true,
@@ -104,9 +104,9 @@ fn pod(options: &Options, values: &Resolved) -> Value {
         "containers": containers,
         "volumes": volumes,
     });
-    secure(options, values.get("deployment.pod.securityContext"), &mut pod);
-    place(options, values, "deployment.pod", &mut pod);
-    if options.values.is_redundant() {
+    set_security_context(options, values.get("deployment.pod.securityContext"), &mut pod);
+    set_scheduling_and_pull_secrets(options, values, "deployment.pod", &mut pod);
+    if options.values.has_multiple_replicas() {
         let spread = json!([{
             "maxSkew": 1,
             "topologyKey": "kubernetes.io/hostname",
@@ -121,10 +121,10 @@ fn pod(options: &Options, values: &Resolved) -> Value {
 }
 
 /// The agent's container.
-fn agent(options: &Options, values: &Resolved) -> Value {
+fn agent_container(options: &InstallOptions, values: &ResolvedValues) -> Value {
     let container_port = |port: &Value| {
         let number = port.get("targetPort").filter(|target| target.is_number()).or_else(|| port.get("port"));
-        let protocol = or(port.get("protocol").cloned().unwrap_or_default(), json!("TCP"));
+        let protocol = non_empty_or(port.get("protocol").cloned().unwrap_or_default(), json!("TCP"));
         json!({ "name": port.get("name"), "containerPort": number, "protocol": protocol })
     };
     let mut args = vec!["server".to_owned(), "--config-path=/config/envoy-gateway.yaml".to_owned()];
@@ -140,12 +140,12 @@ fn agent(options: &Options, values: &Resolved) -> Value {
     put(&mut agent, "volumeMounts", json!(mounts));
     let copied = ["startupProbe", "livenessProbe", "readinessProbe", "resources"];
     values.copy("deployment.envoyGateway", &copied, &mut agent);
-    secure(options, values.get("deployment.envoyGateway.securityContext"), &mut agent);
+    set_security_context(options, values.get("deployment.envoyGateway.securityContext"), &mut agent);
     agent
 }
 
 /// A container with the agent's image. A variable in `extra_env` replaces a built-in one.
-pub(super) fn container(options: &Options, name: &str, args: Value, extra_env: Vec<Value>) -> Value {
+pub(super) fn container(options: &InstallOptions, name: &str, args: Value, extra_env: Vec<Value>) -> Value {
     let field = |path: &str| json!({ "valueFrom": { "fieldRef": { "apiVersion": "v1", "fieldPath": path } } });
     let built_in = [
         ("ENVOY_GATEWAY_NAMESPACE", field("metadata.namespace")),
@@ -153,37 +153,42 @@ pub(super) fn container(options: &Options, name: &str, args: Value, extra_env: V
         ("POD_NAME", field("metadata.name")),
         ("GATEWAY_AGENT_IMAGE", json!({ "value": options.values.image() })),
     ];
-    let kept = built_in.into_iter().filter(|(name, _)| !has(&extra_env, name));
+    let kept = built_in.into_iter().filter(|(name, _)| !has_item_named(&extra_env, name));
     let mut env: Vec<Value> = kept.map(|(name, source)| union([json!({ "name": name }), source])).collect();
     env.extend(extra_env);
     let mut container = json!({ "name": name, "image": options.values.image(), "args": args, "env": env });
     let policies = ["global.images.envoyGateway.pullPolicy", "deployment.envoyGateway.imagePullPolicy"];
-    let policy = or(json!(options.values.image_pull_policy), options.values.chart.first(&policies));
-    set(&mut container, "imagePullPolicy", policy);
+    let policy = non_empty_or(json!(options.values.image_pull_policy), options.values.chart.first_non_empty(&policies));
+    put_unless_empty(&mut container, "imagePullPolicy", policy);
     container
 }
 
 /// Sets the security context of a pod or container, without user and group IDs if the platform assigns them.
-pub(super) fn secure(options: &Options, mut context: Value, target: &mut Value) {
+pub(super) fn set_security_context(options: &InstallOptions, mut context: Value, target: &mut Value) {
     if !options.config.file.runtime_flag(&RuntimeFlag::FixedUser) {
         ["runAsUser", "runAsGroup", "fsGroup"].iter().for_each(|field| put(&mut context, field, Value::Null));
     }
-    set(target, "securityContext", context);
+    put_unless_empty(target, "securityContext", context);
 }
 
 /// Sets a pod's image pull secrets, and the node selector, tolerations and affinity of a section of the values.
-pub(super) fn place(options: &Options, values: &Resolved, section: &str, pod: &mut Value) {
+pub(super) fn set_scheduling_and_pull_secrets(
+    options: &InstallOptions,
+    values: &ResolvedValues,
+    section: &str,
+    pod: &mut Value,
+) {
     values.copy(section, &["nodeSelector", "tolerations", "affinity"], pod);
     let own = options.values.image_pull_secrets.iter().map(|name| json!({ "name": name })).collect();
-    let others = options.values.chart.first(&[
+    let others = options.values.chart.first_non_empty(&[
         "global.imagePullSecrets",
         "deployment.envoyGateway.imagePullSecrets",
         "global.images.envoyGateway.pullSecrets",
     ]);
-    set(pod, "imagePullSecrets", or(own, others));
+    put_unless_empty(pod, "imagePullSecrets", non_empty_or(own, others));
 }
 
 /// `value`, or `default` if it is empty.
-fn or(value: Value, default: Value) -> Value {
+fn non_empty_or(value: Value, default: Value) -> Value {
     if is_empty(&value) { default } else { value }
 }

@@ -3,18 +3,18 @@
 use serde_json::json;
 use x509_parser::pem::parse_x509_pem;
 
-use super::chart::{put, set, union};
-use super::object::{InstallKind, InstallObject, Step};
-use super::options::Options;
+use super::chart::{put, put_unless_empty, union};
+use super::object::{InstallKind, InstallObject, InstallStep};
+use super::options::InstallOptions;
 use super::{agent, labels};
 
 /// The name of the Job, its account and its roles.
-pub(super) fn name(options: &Options) -> String {
+pub(super) fn name(options: &InstallOptions) -> String {
     labels::full_name(options) + gateway_api::names::CERTGEN_SUFFIX
 }
 
 /// The Job. It leaves existing certificates and keys unchanged.
-pub(super) fn job(options: &Options) -> InstallObject {
+pub(super) fn job(options: &InstallOptions) -> InstallObject {
     let values = options.values.resolved();
     let mut args = vec![json!("certgen")];
     args.extend(values.list("certgen.job.args"));
@@ -26,15 +26,15 @@ pub(super) fn job(options: &Options) -> InstallObject {
     // A renamed copy of Envoy Gateway's image has no such binary, so it fails before the Deployment changes.
     put(&mut container, "command", json!(["gateway-agent"]));
     values.copy("certgen.job", &["resources"], &mut container);
-    agent::secure(options, values.get("certgen.job.securityContext"), &mut container);
+    agent::set_security_context(options, values.get("certgen.job.securityContext"), &mut container);
     let mut pod = json!({
         "automountServiceAccountToken": true,
         "serviceAccountName": name(options),
         "restartPolicy": "Never",
         "containers": [container],
     });
-    agent::secure(options, values.get("certgen.job.pod.securityContext"), &mut pod);
-    agent::place(options, &values, "certgen.job", &mut pod);
+    agent::set_security_context(options, values.get("certgen.job.pod.securityContext"), &mut pod);
+    agent::set_scheduling_and_pull_secrets(options, &values, "certgen.job", &mut pod);
     let pod_labels = union([json!({ "app": "certgen" }), values.get("certgen.job.pod.labels")]);
     let mut job = json!({
         "metadata": labels::metadata(options, &name(options)),
@@ -45,10 +45,10 @@ pub(super) fn job(options: &Options) -> InstallObject {
             "template": { "metadata": { "labels": pod_labels }, "spec": pod },
         },
     });
-    set(&mut job, "metadata.annotations", values.get("certgen.job.annotations"));
-    set(&mut job, "spec.template.metadata.annotations", values.get("certgen.job.pod.annotations"));
+    put_unless_empty(&mut job, "metadata.annotations", values.get("certgen.job.annotations"));
+    put_unless_empty(&mut job, "spec.template.metadata.annotations", values.get("certgen.job.pod.annotations"));
     put(&mut job, "spec.ttlSecondsAfterFinished", values.get("certgen.job.ttlSecondsAfterFinished"));
-    InstallObject::new(Step::Certificates, InstallKind::Job, job)
+    InstallObject::new(InstallStep::Certificates, InstallKind::Job, job)
 }
 
 /// When a certificate expires.
@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_certificate_says_how_long_it_is_valid() {
+    fn validity_returns_the_expiry_of_a_pem_certificate() {
         let key = rcgen::KeyPair::generate().unwrap();
         let mut params = rcgen::CertificateParams::new(vec!["envoy-gateway".to_owned()]).unwrap();
         params.not_after = rcgen::date_time_ymd(2031, 11, 8);

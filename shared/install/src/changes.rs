@@ -6,7 +6,7 @@ use serde_json::Value;
 
 /// One field that differs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Change {
+pub struct FieldChange {
     /// The field's path: `spec.template.spec.containers[envoy-gateway].image`.
     pub path: String,
     /// The old value; `None` for an added field.
@@ -15,7 +15,7 @@ pub struct Change {
     pub after: Option<String>,
 }
 
-impl Change {
+impl FieldChange {
     /// Whether only the documentation in the schema of a CRD changes.
     pub fn is_description(&self) -> bool {
         let field = self.path.split(" from line ").next().unwrap_or_default();
@@ -26,28 +26,28 @@ impl Change {
 }
 
 /// Metadata fields that the API server manages.
-const BOOKKEEPING: &[&str] =
+const SERVER_MANAGED_FIELDS: &[&str] =
     &["managedFields", "resourceVersion", "generation", "uid", "creationTimestamp", "selfLink"];
 
 /// The fields in which `after` differs from `before`, in document order. Server-managed metadata and status are
 /// ignored.
-pub fn changes(before: &Value, after: &Value) -> Vec<Change> {
+pub fn changes(before: &Value, after: &Value) -> Vec<FieldChange> {
     let mut found = Vec::new();
     compare("", before, after, &mut found);
     found
 }
 
-fn compare(path: &str, before: &Value, after: &Value, found: &mut Vec<Change>) {
+fn compare(path: &str, before: &Value, after: &Value, found: &mut Vec<FieldChange>) {
     match (before, after) {
         (before, after) if before == after => {}
         (Value::Object(old), Value::Object(new)) => {
             let keys = old.keys().chain(new.keys().filter(|key| !old.contains_key(*key)));
-            for key in keys.filter(|key| counts(path, key)) {
+            for key in keys.filter(|key| is_compared(path, key)) {
                 let path = if path.is_empty() { key.clone() } else { format!("{path}.{key}") };
                 compare(&path, old.get(key).unwrap_or(&Value::Null), new.get(key).unwrap_or(&Value::Null), found);
             }
         }
-        (Value::Array(old), Value::Array(new)) if named(old) && named(new) => {
+        (Value::Array(old), Value::Array(new)) if all_have_names(old) && all_have_names(new) => {
             let (mut was, mut will) = (by_name(old), by_name(new));
             // A repeated name was already removed from both maps, so it yields no change.
             for name in old.iter().chain(new).filter_map(name) {
@@ -64,28 +64,28 @@ fn compare(path: &str, before: &Value, after: &Value, found: &mut Vec<Change>) {
             found.push(text_change(path, before, after));
         }
         (before, after) => {
-            found.push(Change { path: path.to_owned(), before: short(before), after: short(after) });
+            found.push(FieldChange { path: path.to_owned(), before: summarize(before), after: summarize(after) });
         }
     }
 }
 
 /// The first line in which two texts differ.
-fn text_change(path: &str, before: &str, after: &str) -> Change {
+fn text_change(path: &str, before: &str, after: &str) -> FieldChange {
     let same = before.lines().zip(after.lines()).take_while(|(before, after)| before == after).count();
     let line = |text: &str| text.lines().nth(same).map(|line| line.trim().to_owned());
-    Change { path: format!("{path} from line {}", same + 1), before: line(before), after: line(after) }
+    FieldChange { path: format!("{path} from line {}", same + 1), before: line(before), after: line(after) }
 }
 
-fn counts(path: &str, key: &str) -> bool {
+fn is_compared(path: &str, key: &str) -> bool {
     match path {
         "" => key != "status",
-        "metadata" => !BOOKKEEPING.contains(&key),
+        "metadata" => !SERVER_MANAGED_FIELDS.contains(&key),
         _ => true,
     }
 }
 
 /// Whether every item of a list has a `name`.
-fn named(list: &[Value]) -> bool {
+fn all_have_names(list: &[Value]) -> bool {
     !list.is_empty() && list.iter().all(|item| name(item).is_some())
 }
 
@@ -99,7 +99,7 @@ fn name(item: &Value) -> Option<&str> {
 }
 
 /// A one-line summary of a value.
-fn short(value: &Value) -> Option<String> {
+fn summarize(value: &Value) -> Option<String> {
     const LONGEST: usize = 60;
     let text = match value {
         Value::Null => return None,
@@ -122,16 +122,16 @@ mod tests {
 
     use super::*;
 
-    fn told(before: &Value, after: &Value) -> Vec<String> {
+    fn diff_lines(before: &Value, after: &Value) -> Vec<String> {
         let or = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
         changes(before, after)
             .into_iter()
-            .map(|Change { path, before, after }| format!("{path}: {} -> {}", or(before), or(after)))
+            .map(|FieldChange { path, before, after }| format!("{path}: {} -> {}", or(before), or(after)))
             .collect()
     }
 
     #[test]
-    fn items_are_found_by_name_and_bookkeeping_does_not_count() {
+    fn diff_matches_list_items_by_name_and_ignores_server_managed_fields() {
         let before = json!({
             "metadata": { "generation": 1, "labels": { "v": "1" } },
             "spec": { "containers": [{ "name": "b", "image": "x" }, { "name": "a", "image": "i:1" }] },
@@ -143,18 +143,18 @@ mod tests {
             "status": { "ready": 2 },
         });
         assert_eq!(
-            told(&before, &after),
+            diff_lines(&before, &after),
             [
                 "metadata.labels.v: 1 -> 2",
                 "spec.containers[a].image: i:1 -> i:2",
                 "spec.containers[a].args: - -> [\"x\"]",
             ]
         );
-        assert!(told(&before, &before).is_empty());
+        assert!(diff_lines(&before, &before).is_empty());
     }
 
     #[test]
-    fn descriptions_in_a_schema_are_told_apart() {
+    fn only_crd_schema_descriptions_are_description_changes() {
         let crd = |text: &str, fields: Value| {
             let schema = json!({"description": text, "properties": fields});
             json!({"metadata": {"annotations": {"description": text}}, "spec": {"openAPIV3Schema": schema}})
@@ -173,14 +173,14 @@ mod tests {
     }
 
     #[test]
-    fn lists_without_names_are_compared_item_by_item_while_they_are_as_long() {
+    fn diff_compares_unnamed_lists_by_index_and_text_by_line() {
         let before = json!({ "rules": [{ "verbs": ["get"] }] });
         let after = json!({ "rules": [{ "verbs": ["get"] }, { "verbs": ["list"] }] });
-        assert_eq!(told(&before, &after), ["rules: 1 items -> 2 items"]);
+        assert_eq!(diff_lines(&before, &after), ["rules: 1 items -> 2 items"]);
         let verbs = |verb: &str| json!({ "rules": [{}, { "verbs": [verb] }] });
-        assert_eq!(told(&verbs("get"), &verbs("list")), ["rules[1].verbs: [\"get\"] -> [\"list\"]"]);
+        assert_eq!(diff_lines(&verbs("get"), &verbs("list")), ["rules[1].verbs: [\"get\"] -> [\"list\"]"]);
         let text = |text: &str| json!({ "data": { "f": text } });
-        assert_eq!(told(&text("a\nb\nc\n"), &text("a\n b: 2\nc\n")), ["data.f from line 2: b -> b: 2"]);
-        assert_eq!(told(&json!({ "data": { "a": "1" } }), &json!({ "data": {} })), ["data.a: 1 -> -"]);
+        assert_eq!(diff_lines(&text("a\nb\nc\n"), &text("a\n b: 2\nc\n")), ["data.f from line 2: b -> b: 2"]);
+        assert_eq!(diff_lines(&json!({ "data": { "a": "1" } }), &json!({ "data": {} })), ["data.a: 1 -> -"]);
     }
 }

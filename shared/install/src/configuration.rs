@@ -6,7 +6,7 @@ use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::envoy_gateway::behavior::Behavior;
 use gateway_api::envoy_gateway::provider::KubernetesDeployModeType;
 use gateway_api::envoy_gateway::{EnvoyGateway, RuntimeFlag};
-use gateway_resources::decode::{self, DecodedConfig, Finding};
+use gateway_resources::decode::{self, DecodedConfig, ManifestFinding};
 use serde_json::json;
 use serde_yaml::{Mapping, Value};
 
@@ -35,7 +35,7 @@ pub struct ConfigFile {
     /// The parsed configuration.
     pub file: Arc<EnvoyGateway>,
     /// Warnings about unknown fields.
-    pub warnings: Vec<Finding>,
+    pub warnings: Vec<ManifestFinding>,
 }
 
 impl Default for ConfigFile {
@@ -54,7 +54,7 @@ impl ConfigFile {
     ///
     /// # Errors
     /// Its findings, with line numbers.
-    pub fn read(source: &str, text: &str) -> Result<Self, Vec<Finding>> {
+    pub fn read(source: &str, text: &str) -> Result<Self, Vec<ManifestFinding>> {
         let DecodedConfig { config, extras: _, warnings } = decode::config(source, text)?;
         Ok(Self { text: text.to_owned(), file: Arc::new(config), warnings })
     }
@@ -63,7 +63,7 @@ impl ConfigFile {
     ///
     /// # Errors
     /// The findings of the result, if it is invalid.
-    pub fn with_all(self, values: &Values) -> Result<Self, Vec<Finding>> {
+    pub fn with_values(self, values: &Values) -> Result<Self, Vec<ManifestFinding>> {
         let injector = values.chart.flag("topologyInjector.enabled").filter(|it| *it != self.topology_injector());
         let edited = self.edited(|document| {
             if let Some(enabled) = injector {
@@ -78,14 +78,14 @@ impl ConfigFile {
                 }
             }
         })?;
-        Ok(edited.with(values))
+        Ok(edited.with_own_keys(values))
     }
 
     /// The file with `behavior`, unless it sets its own.
     ///
     /// # Errors
     /// The findings of the result, if it is invalid.
-    pub fn or_behavior(self, behavior: Option<Behavior>) -> Result<Self, Vec<Finding>> {
+    pub fn or_behavior(self, behavior: Option<Behavior>) -> Result<Self, Vec<ManifestFinding>> {
         match behavior.filter(|_| self.file.behavior.is_none()) {
             Some(behavior) => self.edited(|document| chart::put(document, "behavior", json!(behavior))),
             None => Ok(self),
@@ -96,7 +96,7 @@ impl ConfigFile {
     ///
     /// # Errors
     /// The findings of the result, if it is invalid.
-    pub fn without_images(self, before: &ChartValues, after: &ChartValues) -> Result<Self, Vec<Finding>> {
+    pub fn without_images(self, before: &ChartValues, after: &ChartValues) -> Result<Self, Vec<ManifestFinding>> {
         self.edited(|document| {
             let wanted = images::in_configuration(after, document);
             for field in images::in_configuration(before, document).iter().filter(|field| !wanted.contains(field)) {
@@ -109,7 +109,7 @@ impl ConfigFile {
     }
 
     /// The file after `edit`. The text stays as written if that changes nothing.
-    fn edited(self, edit: impl FnOnce(&mut serde_json::Value)) -> Result<Self, Vec<Finding>> {
+    fn edited(self, edit: impl FnOnce(&mut serde_json::Value)) -> Result<Self, Vec<ManifestFinding>> {
         let before: serde_json::Value = decode::plain("the configuration", &self.text).map_err(|it| vec![it])?;
         let mut document = before.clone();
         edit(&mut document);
@@ -130,7 +130,7 @@ impl ConfigFile {
     /// The file with the namespace mode, watched namespaces and `fixedUser` of `values`. The text stays as written if
     /// they change nothing.
     #[must_use]
-    pub fn with(self, values: &Values) -> Self {
+    pub fn with_own_keys(self, values: &Values) -> Self {
         let mut document: Value = serde_yaml::from_str(&self.text).unwrap_or_default();
         let before = document.clone();
         if let Some(mode) = values.namespace_mode.filter(|mode| self.deploy_mode() != (*mode).into()) {
@@ -222,13 +222,13 @@ mod tests {
     use crate::values::NamespaceMode;
 
     #[test]
-    fn a_file_stays_as_it_was_written_where_flags_say_nothing_new() {
+    fn config_text_is_rewritten_only_when_a_flag_changes_a_setting() {
         let text = "# ours\nkind: EnvoyGateway\nprovider:\n  type: Kubernetes\n  kubernetes:\n    deploy: {type: GatewayNamespace}\n";
         let file = ConfigFile::read("f", text).unwrap();
         let same = Values { namespace_mode: Some(NamespaceMode::GatewayNamespace), ..Values::default() };
-        assert_eq!(file.clone().with(&same).text, text);
+        assert_eq!(file.clone().with_own_keys(&same).text, text);
         let other = Values { watch_namespaces: Some(vec!["shop".into()]), ..same };
-        let changed = file.with(&other);
+        let changed = file.with_own_keys(&other);
         assert_eq!(changed.file.watched_namespaces(), ["shop"]);
         assert!(changed.file.gateway_namespace_mode());
         let all = Values { watch_namespaces: Some(Vec::new()), ..Values::default() };
@@ -238,14 +238,14 @@ mod tests {
             "namespaces count where the type says so: {}",
             untyped.text
         );
-        assert!(changed.with(&all).file.watched_namespaces().is_empty());
+        assert!(changed.with_own_keys(&all).file.watched_namespaces().is_empty());
     }
 
     #[test]
-    fn flags_make_what_a_file_leaves_out() {
+    fn flags_add_a_missing_provider_and_file_provider_is_rejected() {
         let file = ConfigFile::read("f", "kind: EnvoyGateway\n").unwrap();
         let mode = Values { namespace_mode: Some(NamespaceMode::GatewayNamespace), ..Values::default() };
-        assert!(file.with(&mode).file.gateway_namespace_mode());
+        assert!(file.with_own_keys(&mode).file.gateway_namespace_mode());
         assert!(ConfigFile::default().faults().is_empty());
         let custom =
             "kind: EnvoyGateway\nprovider: {type: Custom, custom: {resource: {type: File, file: {paths: [x]}}}}\n";

@@ -16,7 +16,7 @@ pub(crate) const TAG: &str = "deployment.envoyGateway.image.tag";
 pub(crate) const REFERENCE: &str = "global.images.envoyGateway.image";
 
 /// The key and the image that it names for the agent.
-pub(crate) fn named(chart: &ChartValues) -> Option<(&'static str, String)> {
+pub(crate) fn agent_image(chart: &ChartValues) -> Option<(&'static str, String)> {
     match (chart.text(REPOSITORY), chart.text(TAG)) {
         (Some(repository), Some(tag)) => Some((REPOSITORY, format!("{repository}:{tag}"))),
         (Some(repository), None) => Some((REPOSITORY, repository.to_owned())),
@@ -38,7 +38,7 @@ pub(crate) fn resolved(chart: &ChartValues, image: Option<&str>, default: &str) 
 }
 
 /// Whether an image is Envoy Gateway's controller, in any registry.
-pub(crate) fn is_envoy_gateways(image: &str) -> bool {
+pub(crate) fn is_envoy_gateway_image(image: &str) -> bool {
     let mut segments = image.rsplit('/');
     let name = segments.next().and_then(|name| name.split([':', '@']).next());
     matches!(name, Some("gateway" | "gateway-dev")) && segments.next() == Some("envoyproxy")
@@ -63,7 +63,11 @@ pub(crate) fn in_configuration(chart: &ChartValues, document: &Value) -> Vec<(St
             fields.push((format!("{workload}.container.image"), json!(resolved(chart, image, default))));
         }
         let own = key("pullSecrets");
-        let secrets = if is_global { chart.first(&["global.imagePullSecrets", &own]) } else { chart.first(&[&own]) };
+        let secrets = if is_global {
+            chart.first_non_empty(&["global.imagePullSecrets", &own])
+        } else {
+            chart.first_non_empty(&[&own])
+        };
         fields.push((format!("{workload}.pod.imagePullSecrets"), secrets));
         // The configuration has no field for the pull policy, which is IfNotPresent.
         if let Some(policy) = chart.text(&key("pullPolicy")).filter(|policy| *policy != "IfNotPresent") {

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::chart::union;
-use super::options::Options;
+use super::options::InstallOptions;
 
 /// The label for the tool that manages an object.
 pub const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
@@ -21,28 +21,28 @@ pub const VERSION: &str = "app.kubernetes.io/version";
 pub const CHART: &str = "gateway-helm";
 
 /// The labels that name the installation.
-fn identity(options: &Options) -> Value {
+fn identity(options: &InstallOptions) -> Value {
     json!({ "app.kubernetes.io/name": shortened(name(options)), INSTANCE: options.instance })
 }
 
 /// The selector labels of the agent's pods. A Deployment's selector is immutable, so they match the chart's.
-pub(super) fn selector(options: &Options) -> Value {
+pub(super) fn selector(options: &InstallOptions) -> Value {
     union([identity(options), json!({ "control-plane": super::NAME })])
 }
 
 /// Labels of every object.
-pub(super) fn common(options: &Options) -> Value {
-    let extra = options.values.chart.first(&["commonLabels"]);
+pub(super) fn common(options: &InstallOptions) -> Value {
+    let extra = options.values.chart.first_non_empty(&["commonLabels"]);
     union([extra, identity(options), json!({ VERSION: options.version, MANAGED_BY: MANAGER })])
 }
 
 /// Metadata of an object in the namespace of the control plane.
-pub(super) fn metadata(options: &Options, name: &str) -> Value {
+pub(super) fn metadata(options: &InstallOptions, name: &str) -> Value {
     json!({ "name": name, "namespace": options.namespace, "labels": common(options) })
 }
 
 /// The name prefix of cluster-scoped objects, as the chart computes it.
-pub(super) fn full_name(options: &Options) -> String {
+pub(super) fn full_name(options: &InstallOptions) -> String {
     let (instance, name) = (&options.instance, name(options));
     match options.values.chart.text("fullnameOverride") {
         Some(full_name) => shortened(full_name),
@@ -51,7 +51,7 @@ pub(super) fn full_name(options: &Options) -> String {
     }
 }
 
-fn name(options: &Options) -> &str {
+fn name(options: &InstallOptions) -> &str {
     options.values.chart.text("nameOverride").unwrap_or(CHART)
 }
 

@@ -1,6 +1,7 @@
 //! All objects of an installation, which `kubectl gateway install` applies and prints.
 
 mod agent;
+pub mod aliases;
 mod certificates;
 pub mod changes;
 pub mod chart;
@@ -17,14 +18,14 @@ pub mod values;
 
 use std::collections::BTreeMap;
 
-pub use agent::{API_PORT, CLUSTER_DOMAIN, REMEMBERED};
+pub use agent::{API_PORT, CLUSTER_DOMAIN, VALUES_ANNOTATION};
 pub use certificates::{Validity, validity};
 pub use gateway_api::names::{AUTHORITY_CONFIG_MAP, CONFIG_MAP, CONTROL_PLANE as NAME, REFUSED_CONFIG_MAP};
 use gateway_api::names::{OIDC_HMAC_SECRET, PROXY_SECRET, RATE_LIMIT_SECRET};
 use gateway_resources::crds;
 pub use labels::{CHART, INSTANCE, MANAGED_BY, MANAGER, VERSION};
-pub use object::{InstallKind, InstallObject, Step};
-pub use options::Options;
+pub use object::{InstallKind, InstallObject, InstallStep};
+pub use options::InstallOptions;
 use serde_json::{Value, json};
 
 /// The key of the configuration file in [`CONFIG_MAP`].
@@ -38,11 +39,11 @@ pub const AUTHORITY_KEY: &str = "ca.crt";
 pub const SECRETS: [&str; 4] = [NAME, PROXY_SECRET, RATE_LIMIT_SECRET, OIDC_HMAC_SECRET];
 
 /// All objects of an installation, in the order they are applied.
-pub fn render(options: &Options) -> Vec<InstallObject> {
+pub fn render(options: &InstallOptions) -> Vec<InstallObject> {
     let mut objects = Vec::new();
     let is_enabled = |key| options.values.chart.flag(key) != Some(false);
     if is_enabled("crds.enabled") {
-        objects.extend(definitions(options));
+        objects.extend(crd_objects(options));
     }
     objects.extend(is_enabled("createNamespace").then(|| namespace(options)));
     objects.extend(rbac::objects(options));
@@ -59,28 +60,28 @@ pub fn render(options: &Options) -> Vec<InstallObject> {
 }
 
 /// The namespace the control plane runs in.
-fn namespace(options: &Options) -> InstallObject {
+fn namespace(options: &InstallOptions) -> InstallObject {
     let content = json!({ "metadata": { "name": options.namespace, "labels": { MANAGED_BY: MANAGER } } });
-    InstallObject::new(Step::Namespace, InstallKind::Namespace, content)
+    InstallObject::new(InstallStep::Namespace, InstallKind::Namespace, content)
 }
 
 /// The configuration file.
-fn configuration(options: &Options) -> InstallObject {
+fn configuration(options: &InstallOptions) -> InstallObject {
     let content = json!({
         "metadata": labels::metadata(options, CONFIG_MAP),
         "data": { CONFIG_KEY: options.config.text },
     });
-    InstallObject::new(Step::Configuration, InstallKind::ConfigMap, content)
+    InstallObject::new(InstallStep::Configuration, InstallKind::ConfigMap, content)
 }
 
 /// The GatewayClass, if one is requested.
-fn gateway_class(options: &Options) -> Option<InstallObject> {
+fn gateway_class(options: &InstallOptions) -> Option<InstallObject> {
     let name = options.values.gateway_class.as_ref()?;
     let content = json!({
         "metadata": { "name": name, "labels": labels::common(options) },
         "spec": { "controllerName": options.config.file.controller_name() },
     });
-    Some(InstallObject::new(Step::Class, InstallKind::GatewayClass, content))
+    Some(InstallObject::new(InstallStep::Class, InstallKind::GatewayClass, content))
 }
 
 /// The number of objects of each kind, workloads first: `1 Deployment, 1 Service`.
@@ -89,11 +90,11 @@ pub fn summary<'a>(objects: impl IntoIterator<Item = &'a InstallObject>) -> Stri
     for object in objects {
         *counts.entry(object.kind).or_default() += 1;
     }
-    counted(counts.into_iter())
+    format_counts(counts.into_iter())
 }
 
 /// Formats kinds and their counts as text.
-pub fn counted(counts: impl Iterator<Item = (InstallKind, usize)>) -> String {
+pub fn format_counts(counts: impl Iterator<Item = (InstallKind, usize)>) -> String {
     let words = counts.map(|(kind, count)| {
         let plural = match (count, kind.kind()) {
             (1, name) => name.to_owned(),
@@ -114,9 +115,9 @@ fn text<'a>(value: &'a Value, pointer: &str) -> &'a str {
 }
 
 /// The CRDs of `gateway.envoyproxy.io`. Several installations share them, so they have no instance label.
-fn definitions(options: &Options) -> impl Iterator<Item = InstallObject> {
+fn crd_objects(options: &InstallOptions) -> impl Iterator<Item = InstallObject> {
     crds::all().into_iter().map(|content| {
-        InstallObject::new(Step::Definitions, InstallKind::CustomResourceDefinition, content)
+        InstallObject::new(InstallStep::Definitions, InstallKind::CustomResourceDefinition, content)
             .labelled(MANAGED_BY, MANAGER)
             .labelled(VERSION, &options.version)
     })

@@ -3,12 +3,12 @@
 use serde_json::json;
 
 use super::chart::union;
-use super::object::{InstallKind, InstallObject, Step};
-use super::options::Options;
+use super::object::{InstallKind, InstallObject, InstallStep};
+use super::options::InstallOptions;
 use super::{NAME, labels};
 
 /// The PodMonitor, if it is enabled.
-pub(super) fn pod_monitor(options: &Options) -> Option<InstallObject> {
+pub(super) fn pod_monitor(options: &InstallOptions) -> Option<InstallObject> {
     let values = options.values.resolved();
     if values.get("podMonitor.enabled") != true {
         return None;
@@ -20,5 +20,5 @@ pub(super) fn pod_monitor(options: &Options) -> Option<InstallObject> {
         "metadata": { "name": NAME, "namespace": options.namespace, "labels": labels_of_monitor },
         "spec": { "selector": { "matchLabels": labels::selector(options) }, "podMetricsEndpoints": [endpoint] },
     });
-    Some(InstallObject::new(Step::Agent, InstallKind::PodMonitor, content))
+    Some(InstallObject::new(InstallStep::Agent, InstallKind::PodMonitor, content))
 }

@@ -6,7 +6,7 @@ use super::text;
 
 /// The steps of an installation, in order: each depends on the earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Step {
+pub enum InstallStep {
     /// Custom resource definitions.
     Definitions,
     /// The namespace.
@@ -25,9 +25,9 @@ pub enum Step {
     Class,
 }
 
-impl Step {
+impl InstallStep {
     /// Its name in messages.
-    pub const fn words(self) -> &'static str {
+    pub const fn display_name(self) -> &'static str {
         match self {
             Self::Definitions => "custom resource definitions",
             Self::Namespace => "namespace",
@@ -42,7 +42,7 @@ impl Step {
 }
 
 /// A kind, as the API server serves it.
-struct Served {
+struct InstallKindInfo {
     kind: InstallKind,
     group: &'static str,
     version: &'static str,
@@ -57,7 +57,7 @@ macro_rules! kinds {
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum InstallKind { $($(#[doc = $doc])* $kind,)* }
 
-        const KINDS: &[Served] = &[$(Served {
+        const KINDS: &[InstallKindInfo] = &[$(InstallKindInfo {
             kind: InstallKind::$kind,
             group: $group,
             version: $version,
@@ -116,7 +116,7 @@ kinds! {
 impl InstallKind {
     /// Every kind.
     pub fn all() -> impl Iterator<Item = Self> {
-        KINDS.iter().map(|served| served.kind)
+        KINDS.iter().map(|info| info.kind)
     }
 
     /// The kind with this `apiVersion` and name.
@@ -124,8 +124,8 @@ impl InstallKind {
         Self::all().find(|known| known.kind() == kind && known.api_version() == api_version)
     }
 
-    fn served(self) -> &'static Served {
-        const NONE: Served = Served {
+    fn info(self) -> &'static InstallKindInfo {
+        const NONE: InstallKindInfo = InstallKindInfo {
             kind: InstallKind::ConfigMap,
             group: "",
             version: "v1",
@@ -139,33 +139,33 @@ impl InstallKind {
 
     /// Its API group; empty for the core.
     pub fn group(self) -> &'static str {
-        self.served().group
+        self.info().group
     }
 
     /// Its version.
     pub fn version(self) -> &'static str {
-        self.served().version
+        self.info().version
     }
 
     /// `group/version`.
     pub fn api_version(self) -> String {
-        let Served { group, version, .. } = self.served();
+        let InstallKindInfo { group, version, .. } = self.info();
         if group.is_empty() { (*version).to_owned() } else { format!("{group}/{version}") }
     }
 
     /// Its name.
     pub fn kind(self) -> &'static str {
-        self.served().name
+        self.info().name
     }
 
     /// Its plural, as in API URLs.
     pub fn plural(self) -> &'static str {
-        self.served().plural
+        self.info().plural
     }
 
     /// Whether its objects are namespaced.
     pub fn is_namespaced(self) -> bool {
-        self.served().namespaced
+        self.info().namespaced
     }
 }
 
@@ -173,7 +173,7 @@ impl InstallKind {
 #[derive(Clone, Debug, PartialEq)]
 pub struct InstallObject {
     /// When it is applied.
-    pub step: Step,
+    pub step: InstallStep,
     /// Its kind.
     pub kind: InstallKind,
     /// Its namespace; `None` for cluster-scoped kinds.
@@ -186,7 +186,7 @@ pub struct InstallObject {
 
 impl InstallObject {
     /// The object `content`, to which apiVersion and kind are added in front.
-    pub fn new(step: Step, kind: InstallKind, content: Value) -> Self {
+    pub fn new(step: InstallStep, kind: InstallKind, content: Value) -> Self {
         let mut object = Map::new();
         object.insert("apiVersion".to_owned(), Value::String(kind.api_version()));
         object.insert("kind".to_owned(), Value::String(kind.kind().to_owned()));
@@ -212,7 +212,7 @@ impl InstallObject {
     }
 
     /// Its name in lists: `Role shop/reader`.
-    pub fn place(&self) -> String {
+    pub fn qualified_name(&self) -> String {
         match &self.namespace {
             Some(namespace) => format!("{} {namespace}/{}", self.kind.kind(), self.name),
             None => self.title(),

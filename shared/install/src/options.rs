@@ -15,7 +15,7 @@ const INVALID: &str = "Invalid";
 
 /// The inputs of an installation.
 #[derive(Clone, Debug)]
-pub struct Options {
+pub struct InstallOptions {
     /// The namespace of the control plane.
     pub namespace: String,
     /// The instance label, Helm's release name. It can't change once the Deployment exists.
@@ -30,7 +30,7 @@ pub struct Options {
     pub autoscaled: bool,
 }
 
-impl Options {
+impl InstallOptions {
     /// Validates the options. Fault paths refer to the values.
     pub fn faults(&self) -> Vec<Diagnostic> {
         let Self { namespace, instance, version: _, config, values, autoscaled } = self;
@@ -47,8 +47,8 @@ impl Options {
         if values.image.as_deref().is_some_and(|image| image.is_empty() || image.contains(char::is_whitespace)) {
             fault("image", "is not a valid image reference, such as registry.example/gateway-agent:v1".to_owned());
         }
-        if let Some((key, image)) = images::named(&values.chart).filter(|_| values.image.is_none())
-            && images::is_envoy_gateways(&image)
+        if let Some((key, image)) = images::agent_image(&values.chart).filter(|_| values.image.is_none())
+            && images::is_envoy_gateway_image(&image)
         {
             fault(key, format!("{image} is Envoy Gateway's image, not the agent's: pass --image, or remove the key"));
         }
@@ -64,16 +64,16 @@ impl Options {
                 format!("`{policy}` is not a valid pull policy: use Always, IfNotPresent or Never"),
             );
         }
-        if !is_label(namespace) {
+        if !is_dns_label(namespace) {
             fault("namespace", format!("`{namespace}` is not a valid namespace name: {LABEL_RULE}"));
         }
-        if !is_label(instance) {
+        if !is_dns_label(instance) {
             fault("instance", format!("`{instance}` is not a valid name: {LABEL_RULE}"));
         }
-        if let Some(class) = values.gateway_class.as_ref().filter(|class| !class.split('.').all(is_label)) {
+        if let Some(class) = values.gateway_class.as_ref().filter(|class| !class.split('.').all(is_dns_label)) {
             fault("gatewayClass", format!("`{class}` is not a valid name: {LABEL_RULE}"));
         }
-        for watched in config.file.watched_namespaces().iter().filter(|watched| !is_label(watched)) {
+        for watched in config.file.watched_namespaces().iter().filter(|watched| !is_dns_label(watched)) {
             fault("watchNamespaces", format!("`{watched}` is not a valid namespace name: {LABEL_RULE}"));
         }
         for (list, quantities) in [
@@ -95,7 +95,7 @@ impl Options {
 /// The rule for DNS labels, for messages.
 const LABEL_RULE: &str = "use at most 63 characters from a-z, 0-9 and -, with no - at the start or end";
 
-fn is_label(text: &str) -> bool {
+fn is_dns_label(text: &str) -> bool {
     let inside = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
     (1..=63).contains(&text.len()) && text.chars().all(inside) && !text.starts_with('-') && !text.ends_with('-')
 }

@@ -3,16 +3,16 @@
 use serde_json::json;
 
 use super::chart::{is_empty, put};
-use super::object::{InstallKind, InstallObject, Step};
-use super::options::Options;
+use super::object::{InstallKind, InstallObject, InstallStep};
+use super::options::InstallOptions;
 use super::{NAME, labels};
 
 /// The PodDisruptionBudget. Unless the values set one, several agents get a budget of one unavailable pod.
-pub(super) fn disruption_budget(options: &Options) -> Option<InstallObject> {
+pub(super) fn disruption_budget(options: &InstallOptions) -> Option<InstallObject> {
     let values = options.values.resolved();
     let limits = ["minAvailable", "maxUnavailable"].map(|name| values.get(&format!("podDisruptionBudget.{name}")));
     let mut spec = json!({});
-    if limits.iter().all(|limit| limit.is_null()) && options.values.is_redundant() {
+    if limits.iter().all(|limit| limit.is_null()) && options.values.has_multiple_replicas() {
         put(&mut spec, "maxUnavailable", json!(1));
     } else if limits.iter().all(is_empty) {
         return None;
@@ -20,16 +20,16 @@ pub(super) fn disruption_budget(options: &Options) -> Option<InstallObject> {
     values.copy("podDisruptionBudget", &["minAvailable", "maxUnavailable", "unhealthyPodEvictionPolicy"], &mut spec);
     put(&mut spec, "selector.matchLabels", labels::selector(options));
     let content = json!({ "metadata": labels::metadata(options, NAME), "spec": spec });
-    Some(InstallObject::new(Step::Agent, InstallKind::PodDisruptionBudget, content))
+    Some(InstallObject::new(InstallStep::Agent, InstallKind::PodDisruptionBudget, content))
 }
 
 /// The HorizontalPodAutoscaler, if it is enabled.
-pub(super) fn autoscaler(options: &Options) -> Option<InstallObject> {
+pub(super) fn autoscaler(options: &InstallOptions) -> Option<InstallObject> {
     if !options.values.has_autoscaler() {
         return None;
     }
     let mut spec = json!({ "scaleTargetRef": { "apiVersion": "apps/v1", "kind": "Deployment", "name": NAME } });
     options.values.resolved().copy("hpa", &["minReplicas", "maxReplicas", "metrics", "behavior"], &mut spec);
     let content = json!({ "metadata": labels::metadata(options, NAME), "spec": spec });
-    Some(InstallObject::new(Step::Agent, InstallKind::HorizontalPodAutoscaler, content))
+    Some(InstallObject::new(InstallStep::Agent, InstallKind::HorizontalPodAutoscaler, content))
 }

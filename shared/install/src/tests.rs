@@ -14,18 +14,18 @@ use super::options::DEFAULT_INSTANCE;
 use super::values::{NamespaceMode, Values};
 use super::*;
 
-fn options(values: Values) -> Options {
-    Options {
+fn options(values: Values) -> InstallOptions {
+    InstallOptions {
         namespace: "gw".to_owned(),
         instance: DEFAULT_INSTANCE.to_owned(),
         version: "v1.2.3".to_owned(),
-        config: ConfigFile::default().with(&values),
+        config: ConfigFile::default().with_own_keys(&values),
         values,
         autoscaled: false,
     }
 }
 
-fn modes() -> Vec<Options> {
+fn options_for_each_mode() -> Vec<InstallOptions> {
     let values = |namespace_mode, watch: &[&str]| Values {
         namespace_mode: Some(namespace_mode),
         watch_namespaces: Some(watch.iter().map(|name| (*name).to_owned()).collect()),
@@ -42,7 +42,7 @@ fn modes() -> Vec<Options> {
 }
 
 #[test]
-fn every_object_is_one_of_its_kind() {
+fn every_rendered_object_deserializes_as_its_kubernetes_type() {
     fn parses<T: DeserializeOwned + serde::Serialize>(object: &InstallObject) {
         let typed: T = serde_json::from_value(object.content.clone()).unwrap();
         let back = serde_json::to_value(&typed).unwrap();
@@ -50,7 +50,7 @@ fn every_object_is_one_of_its_kind() {
         let lost = changes::changes(&object.content, &back);
         assert!(lost.is_empty(), "{}: {lost:?}", object.title());
     }
-    for object in modes().iter().flat_map(render) {
+    for object in options_for_each_mode().iter().flat_map(render) {
         match object.kind {
             InstallKind::Deployment => parses::<Deployment>(&object),
             InstallKind::Service => parses::<Service>(&object),
@@ -88,8 +88,8 @@ fn every_object_is_one_of_its_kind() {
 }
 
 #[test]
-fn every_object_stands_once_and_after_what_it_needs() {
-    for options in modes() {
+fn rendered_objects_are_unique_and_sorted_by_install_step() {
+    for options in options_for_each_mode() {
         let objects = render(&options);
         let mut keys: Vec<_> = objects.iter().map(|o| (o.kind, o.namespace.clone(), o.name.clone())).collect();
         keys.sort();
@@ -140,7 +140,7 @@ fn names_and_selector_are_those_of_envoy_gateways_chart() {
 }
 
 #[test]
-fn a_summary_names_what_runs_first() {
+fn summary_lists_workloads_first() {
     let objects = render(&options(Values::default()));
     let summary = summary(&objects);
     assert!(summary.starts_with("1 Deployment, 1 Service, 1 ConfigMap, 1 Job, 2 ServiceAccounts"), "{summary}");
@@ -148,7 +148,7 @@ fn a_summary_names_what_runs_first() {
 }
 
 #[test]
-fn what_is_set_is_where_it_belongs() {
+fn values_are_rendered_into_the_deployment() {
     let values: Values = serde_yaml::from_str(
         "image: r.example/a:1\nreplicas: 3\nresources: {requests: {cpu: 250m}, limits: {memory: 2Gi}}\n\
          nodeSelector: {disk: ssd}\nimagePullSecrets: [reg]\nextraArgs: [--log-level=debug]\n",
@@ -172,7 +172,7 @@ fn what_is_set_is_where_it_belongs() {
 }
 
 #[test]
-fn what_cannot_be_installed_is_named_with_its_field() {
+fn invalid_values_are_reported_with_their_field() {
     let values: Values = serde_yaml::from_str(
         "image: 'a b'\nreplicas: 0\ngatewayClass: Big\nwatchNamespaces: [Shop]\nimagePullPolicy: Sometimes\n\
          resources: {limits: {memory: lots}}\n",
@@ -187,7 +187,7 @@ fn what_cannot_be_installed_is_named_with_its_field() {
 }
 
 #[test]
-fn a_flag_changes_one_amount_and_forgets_no_other() {
+fn overriding_the_cpu_request_keeps_memory_and_replicas() {
     let file: Values = serde_yaml::from_str("replicas: 2\nresources: {requests: {cpu: 1, memory: 1Gi}}").unwrap();
     let flags: Values = serde_yaml::from_str("resources: {requests: {cpu: 2}}").unwrap();
     let both = file.overlaid(flags);
@@ -197,8 +197,8 @@ fn a_flag_changes_one_amount_and_forgets_no_other() {
 }
 
 #[test]
-fn how_many_agents_is_left_to_an_autoscaler() {
-    let autoscaled = |values| Options { autoscaled: true, ..options(values) };
+fn autoscaled_deployment_omits_replicas_and_rejects_the_value() {
+    let autoscaled = |values| InstallOptions { autoscaled: true, ..options(values) };
     let objects = render(&autoscaled(Values::default()));
     let deployment = objects.iter().find(|object| object.kind == InstallKind::Deployment).unwrap();
     assert_eq!(deployment.content.pointer("/spec/replicas"), None);
@@ -207,11 +207,11 @@ fn how_many_agents_is_left_to_an_autoscaler() {
 }
 
 #[test]
-fn values_for_restricted_platforms_leave_out_what_those_refuse() {
+fn restricted_platform_values_omit_fixed_user_and_broad_bindings() {
     let text = |values: Values| {
-        let config = ConfigFile::default().with(&values);
+        let config = ConfigFile::default().with_own_keys(&values);
         let (namespace, instance, version) = ("gw".to_owned(), "eg".to_owned(), "v1".to_owned());
-        let objects = render(&Options { namespace, instance, version, config, values, autoscaled: false });
+        let objects = render(&InstallOptions { namespace, instance, version, config, values, autoscaled: false });
         let ours = objects.into_iter().filter(|object| object.kind != InstallKind::CustomResourceDefinition);
         ours.map(|object| object.content.to_string()).collect::<String>()
     };
@@ -232,37 +232,37 @@ fn values(text: &str) -> Values {
 }
 
 /// A field of the Deployment.
-fn deployed(values: Values, pointer: &str) -> Value {
+fn deployment_field(values: Values, pointer: &str) -> Value {
     let deployment = agent::deployment(&options(values));
     deployment.content.pointer(pointer).cloned().unwrap_or_default()
 }
 
 #[test]
-fn an_own_key_takes_precedence_in_one_file_and_a_later_file_over_both() {
+fn own_key_overrides_chart_key_and_later_file_overrides_both() {
     let container = "/spec/template/spec/containers/0";
     let first = values(
         "image: r.example/a:1\nreplicas: 3\nresources: {requests: {cpu: 2}}\n\
          deployment: {replicas: 2, envoyGateway: {resources: {requests: {cpu: 1, memory: 1Gi}}}}",
     );
-    assert_eq!(deployed(first.clone(), "/spec/replicas"), 3);
+    assert_eq!(deployment_field(first.clone(), "/spec/replicas"), 3);
     let later = first.clone().overlaid(values(
         "global: {images: {envoyGateway: {image: r.example/a:2}}}\n\
          deployment: {replicas: 4, envoyGateway: {resources: {limits: null}}}",
     ));
     assert_eq!((later.replicas(), later.image().as_str()), (4, "r.example/a:2"));
-    let resources = deployed(later, &format!("{container}/resources"));
+    let resources = deployment_field(later, &format!("{container}/resources"));
     assert_eq!(resources, json!({ "requests": { "cpu": "2", "memory": "1Gi" } }));
     let scaled = first.overlaid(values("hpa: {enabled: true, maxReplicas: 3}"));
     assert!(options(scaled.clone()).faults().is_empty());
-    assert_eq!(deployed(scaled, "/spec/replicas"), Value::Null);
+    assert_eq!(deployment_field(scaled, "/spec/replicas"), Value::Null);
 }
 
 #[test]
-fn values_stored_without_chart_keys_are_stored_the_same_again() {
+fn values_annotation_without_chart_keys_round_trips_unchanged() {
     let stored = r#"{"image":"r.example/a:1","replicas":2,"resources":{"requests":{"cpu":"1"}},"gatewayClass":"eg","podLabels":{"a":"b"},"fixedUser":false}"#;
     let values: Values = serde_json::from_str(stored).unwrap();
     assert_eq!(values.chart, chart::ChartValues::default());
-    assert_eq!(deployed(values, "/metadata/annotations/kubectl-gateway~1values"), stored);
+    assert_eq!(deployment_field(values, "/metadata/annotations/kubectl-gateway~1values"), stored);
 }
 
 #[test]
@@ -277,11 +277,11 @@ fn envoy_gateways_image_is_refused_unless_an_own_image_replaces_it() {
 fn an_image_in_the_configuration_follows_the_values_unless_the_user_set_it() {
     let image = |tag: &str| values(&format!("global: {{images: {{ratelimit: {{image: 'r.example/limits:{tag}'}}}}}}"));
     let changed = |config: ConfigFile| {
-        config.without_images(&image("1").chart, &image("2").chart).unwrap().with_all(&image("2")).unwrap().text
+        config.without_images(&image("1").chart, &image("2").chart).unwrap().with_values(&image("2")).unwrap().text
     };
-    let written = ConfigFile::default().with_all(&image("1")).unwrap();
+    let written = ConfigFile::default().with_values(&image("1")).unwrap();
     assert!(changed(written.clone()).contains("r.example/limits:2"));
     let by_hand = ConfigFile::read("f", &written.text.replace("limits:1", "limits:mine")).unwrap();
     assert!(changed(by_hand).contains("r.example/limits:mine"));
-    ConfigFile::default().with_all(&values("config: {envoyGateway: {provider: {type: Other}}}")).unwrap_err();
+    ConfigFile::default().with_values(&values("config: {envoyGateway: {provider: {type: Other}}}")).unwrap_err();
 }

@@ -2,18 +2,18 @@
 
 use serde_json::{Value, json};
 
-use super::chart::{set, union};
+use super::chart::{put_unless_empty, union};
 use super::labels;
-use super::object::{InstallKind, InstallObject, Step};
-use super::options::Options;
+use super::object::{InstallKind, InstallObject, InstallStep};
+use super::options::InstallOptions;
 
 /// The webhook's name, which includes the namespace to be unique per control plane.
-pub(super) fn name(options: &Options) -> String {
+pub(super) fn name(options: &InstallOptions) -> String {
     format!("envoy-gateway-topology-injector.{}", options.namespace)
 }
 
 /// The webhook, unless it is switched off. `caBundle` is left to certgen.
-pub(super) fn object(options: &Options) -> Option<InstallObject> {
+pub(super) fn object(options: &InstallOptions) -> Option<InstallObject> {
     if !options.config.topology_injector() {
         return None;
     }
@@ -53,12 +53,16 @@ pub(super) fn object(options: &Options) -> Option<InstallObject> {
         );
     }
     let mut content = json!({ "metadata": { "name": name(options), "labels": labels }, "webhooks": [webhook] });
-    set(&mut content, "metadata.annotations", options.values.resolved().get("topologyInjector.annotations"));
-    Some(InstallObject::new(Step::Webhook, InstallKind::MutatingWebhookConfiguration, content))
+    put_unless_empty(
+        &mut content,
+        "metadata.annotations",
+        options.values.resolved().get("topologyInjector.annotations"),
+    );
+    Some(InstallObject::new(InstallStep::Webhook, InstallKind::MutatingWebhookConfiguration, content))
 }
 
 /// The namespaces proxies can run in; `None` for all.
-fn fleet_namespaces(options: &Options) -> Option<Vec<String>> {
+fn fleet_namespaces(options: &InstallOptions) -> Option<Vec<String>> {
     if !options.config.file.gateway_namespace_mode() {
         return Some(vec![options.namespace.clone()]);
     }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::chart::keys::KEYS;
-use crate::chart::{ChartValues, Resolved, is_empty, nested};
+use crate::chart::{ChartValues, ResolvedValues, is_empty, nested};
 use crate::images;
 
 /// The image that is released together with this build. `make release` sets it.
@@ -120,7 +120,7 @@ impl Values {
     /// These values, overridden by the ones set in `over`.
     #[must_use]
     pub fn overlaid(self, over: Self) -> Self {
-        let mut below = self.yielding_to(&over.chart);
+        let mut below = self.without_keys_that_hide(&over.chart);
         below.chart.overlay(&json!(over.chart));
         let Self {
             image,
@@ -150,7 +150,7 @@ impl Values {
         Self {
             image: image.or(below.image),
             image_pull_policy: image_pull_policy.or(below.image_pull_policy),
-            image_pull_secrets: said(image_pull_secrets, below.image_pull_secrets, Vec::is_empty),
+            image_pull_secrets: override_unless_empty(image_pull_secrets, below.image_pull_secrets, Vec::is_empty),
             replicas: replicas.or(below.replicas),
             resources: match (below.resources, resources) {
                 (Some(below), Some(over)) => Some(overlaid_resources(below, over)),
@@ -160,20 +160,24 @@ impl Values {
             namespace_mode: namespace_mode.or(below.namespace_mode),
             watch_namespaces: watch_namespaces.or(below.watch_namespaces),
             cluster_domain: cluster_domain.or(below.cluster_domain),
-            node_selector: said(node_selector, below.node_selector, BTreeMap::is_empty),
-            tolerations: said(tolerations, below.tolerations, Vec::is_empty),
+            node_selector: override_unless_empty(node_selector, below.node_selector, BTreeMap::is_empty),
+            tolerations: override_unless_empty(tolerations, below.tolerations, Vec::is_empty),
             affinity: affinity.or(below.affinity),
-            topology_spread_constraints: said(
+            topology_spread_constraints: override_unless_empty(
                 topology_spread_constraints,
                 below.topology_spread_constraints,
                 Vec::is_empty,
             ),
             priority_class_name: priority_class_name.or(below.priority_class_name),
-            pod_labels: said(pod_labels, below.pod_labels, BTreeMap::is_empty),
-            pod_annotations: said(pod_annotations, below.pod_annotations, BTreeMap::is_empty),
-            extra_env: said(extra_env, below.extra_env, Vec::is_empty),
-            extra_args: said(extra_args, below.extra_args, Vec::is_empty),
-            service_annotations: said(service_annotations, below.service_annotations, BTreeMap::is_empty),
+            pod_labels: override_unless_empty(pod_labels, below.pod_labels, BTreeMap::is_empty),
+            pod_annotations: override_unless_empty(pod_annotations, below.pod_annotations, BTreeMap::is_empty),
+            extra_env: override_unless_empty(extra_env, below.extra_env, Vec::is_empty),
+            extra_args: override_unless_empty(extra_args, below.extra_args, Vec::is_empty),
+            service_annotations: override_unless_empty(
+                service_annotations,
+                below.service_annotations,
+                BTreeMap::is_empty,
+            ),
             fixed_user: fixed_user.or(below.fixed_user),
             client_certificates: client_certificates.or(below.client_certificates),
             query_groups: query_groups.or(below.query_groups),
@@ -182,7 +186,7 @@ impl Values {
     }
 
     /// These values without the own keys that would hide a key in `later`. Their settings move to the chart's keys.
-    fn yielding_to(self, later: &ChartValues) -> Self {
+    fn without_keys_that_hide(self, later: &ChartValues) -> Self {
         let Value::Object(mut document) = json!(self) else { return self };
         let mut moved = Vec::new();
         for (name, key) in KEYS.iter() {
@@ -200,18 +204,23 @@ impl Values {
 
     /// The values stored in the cluster: all except the ones written to the configuration file.
     #[must_use]
-    pub fn remembered(&self) -> Self {
-        Self { namespace_mode: None, watch_namespaces: None, chart: self.chart.remembered(), ..self.clone() }
+    pub fn to_stored(&self) -> Self {
+        Self {
+            namespace_mode: None,
+            watch_namespaces: None,
+            chart: self.chart.without_transient_keys(),
+            ..self.clone()
+        }
     }
 
     /// The chart's keys, merged with their defaults and with the own keys.
-    pub(crate) fn resolved(&self) -> Resolved {
-        Resolved::of(&self.chart, &json!(self))
+    pub(crate) fn resolved(&self) -> ResolvedValues {
+        ResolvedValues::of(&self.chart, &json!(self))
     }
 
     /// The agent's image.
     pub fn image(&self) -> String {
-        let named = images::named(&self.chart).map(|(_, image)| image);
+        let named = images::agent_image(&self.chart).map(|(_, image)| image);
         self.image.clone().unwrap_or_else(|| images::resolved(&self.chart, named.as_deref(), DEFAULT_IMAGE))
     }
 
@@ -233,7 +242,7 @@ impl Values {
     }
 
     /// Whether several agents may run.
-    pub(crate) fn is_redundant(&self) -> bool {
+    pub(crate) fn has_multiple_replicas(&self) -> bool {
         if self.has_autoscaler() {
             return self.chart.get("hpa.maxReplicas").and_then(Value::as_i64) > Some(1);
         }
@@ -248,8 +257,8 @@ impl Values {
 }
 
 /// `over`, or `below` if `over` is empty.
-fn said<T>(over: T, below: T, says_nothing: impl Fn(&T) -> bool) -> T {
-    if says_nothing(&over) { below } else { over }
+fn override_unless_empty<T>(over: T, below: T, is_unset: impl Fn(&T) -> bool) -> T {
+    if is_unset(&over) { below } else { over }
 }
 
 /// Merges each request and limit separately, so that `--cpu` keeps the memory set in a file.

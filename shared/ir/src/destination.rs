@@ -326,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn only_domain_names_beside_others_are_mixed() {
+    fn endpoints_are_mixed_only_if_fqdn_is_combined_with_another_type() {
         let mixed = |kinds: &[DestinationAddressType]| {
             let settings = kinds.iter().map(|kind| setting(*kind)).collect();
             RouteDestination { settings, ..RouteDestination::default() }.has_mixed_endpoints()
@@ -338,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn weights_are_counted_by_what_became_of_a_backend() {
+    fn backend_weights_are_split_into_valid_invalid_and_no_endpoints() {
         let serving = DestinationSetting {
             weight: Some(3),
             endpoints: vec![DestinationEndpoint::at("10.0.0.1", 80)],
@@ -353,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn one_backend_stays_small() {
+    fn destination_with_one_endpoint_takes_at_most_700_bytes() {
         let size = size_of::<RouteDestination>() + size_of::<DestinationSetting>() + size_of::<DestinationEndpoint>();
         assert!(size <= 700, "{size} bytes");
     }

@@ -116,7 +116,7 @@ mod typed {
     /// The serialized form of the object.
     #[derive(Serialize)]
     #[serde(rename_all = "camelCase")]
-    struct Written<'a> {
+    struct EnvoyProxyManifest<'a> {
         api_version: String,
         kind: &'static str,
         #[serde(flatten)]
@@ -124,7 +124,7 @@ mod typed {
     }
 
     pub(super) fn serialize<S: Serializer>(object: &Option<Box<EnvoyProxy>>, serializer: S) -> Result<S::Ok, S::Error> {
-        let written = object.as_deref().map(|object| Written {
+        let written = object.as_deref().map(|object| EnvoyProxyManifest {
             api_version: format!("{}/{}", EnvoyProxy::GROUP, EnvoyProxy::VERSION),
             kind: EnvoyProxy::KIND,
             object,
@@ -221,7 +221,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_port_out_of_range_is_found_where_it_stands() {
+    fn out_of_range_port_is_reported_with_its_field_path() {
         let port = |service_port| ListenerPort {
             name: "http-80".into(),
             protocol: ProtocolType::Http,

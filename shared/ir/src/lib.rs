@@ -12,6 +12,7 @@ macro_rules! ir_struct {
     ($($item:tt)+) => { serde_object! { #[derive(Clone, Debug, Default, PartialEq)] #[serde(default)] $($item)+ } };
 }
 
+pub mod aliases;
 pub mod destination;
 pub mod extensions;
 pub mod form;

@@ -48,7 +48,7 @@ impl EnvoyPatchPolicyStatus {
 
 /// The result of applying one policy's patches.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Patched {
+pub struct PatchResult {
     /// The policy's name.
     pub name: String,
     /// Its namespace.
@@ -57,7 +57,7 @@ pub struct Patched {
     pub fault: Option<Diagnostic>,
 }
 
-impl Patched {
+impl PatchResult {
     /// Whether this is the result for `policy`.
     pub fn is_of(&self, policy: &RawId) -> bool {
         let RawId { kind, key } = policy;
@@ -146,8 +146,8 @@ impl JsonPatchOp {
 }
 
 impl From<&api::JsonPatchOperation> for JsonPatchOperation {
-    fn from(said: &api::JsonPatchOperation) -> Self {
-        let api::JsonPatchOperation { op, path, json_path, from, value } = said.clone();
+    fn from(operation: &api::JsonPatchOperation) -> Self {
+        let api::JsonPatchOperation { op, path, json_path, from, value } = operation.clone();
         Self { op: op.as_str().into(), path, json_path, from, value }
     }
 }
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn operations_say_what_they_lack() {
+    fn invalid_patch_operation_is_reported_with_its_field() {
         let fault = |text| operation(text).validate().map(|fault| fault.path.to_string());
         assert_eq!(fault("{op: add, path: /a, value: 1}"), None);
         assert_eq!(fault("{op: add, path: /a}").as_deref(), Some("value"));

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use super::patch::Patched;
+use super::patch::PatchResult;
 
 /// The xDS translation results that statuses report. Nearly always empty.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Served {
+pub struct XdsBuildReport {
     /// The result of each patch policy.
-    pub patched: Vec<Patched>,
+    pub patched: Vec<PatchResult>,
     /// Route rules that can't be served as written: they respond with 500, or close connections.
     pub refused: Vec<RefusedRule>,
 }

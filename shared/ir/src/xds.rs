@@ -77,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn decoding_and_encoding_keep_everything() {
+    fn xds_ir_round_trips_through_json() {
         let text = r#"{"http":[{"name":"a","address":"::","port":80,"ipFamily":"DualStack","hostnames":["*"],"path":{"mergeSlashes":true,"escapedSlashesAction":"UnescapeAndRedirect"},"routes":[{"name":"r","hostname":"*","isHTTP2":false,"addRequestHeaders":[{"name":"x","value":["y"],"append":true,"addIfAbsent":false}],"timeout":"1m30s"}]}]}"#;
         let xds: Xds = serde_json::from_str(text).unwrap_or_else(|error| unreachable!("{error}"));
         let value = |text: &str| serde_json::from_str::<serde_json::Value>(text).ok();

@@ -1,22 +1,23 @@
 //! The whole pipeline, from inputs to xDS snapshots, as one call.
 
+pub mod aliases;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use gateway_api::config::Config;
 use gateway_api::diagnostic::Diagnostic;
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
-use gateway_api::extension_server::{Answers, Question, Questions};
+use gateway_api::extension_server::{HookRequest, HookRequests, HookResponses};
 use gateway_ir as ir;
-use gateway_ir::served::{RefusedRule, Served};
+use gateway_ir::served::{RefusedRule, XdsBuildReport};
 use gateway_resources::Resources;
 use gateway_translate::translate::{self, Translation};
 use gateway_xds as xds;
-use gateway_xds::table::{Resource, Table};
+use gateway_xds::table::{Resource, XdsResources};
 
 /// The result of one pipeline run. Consumers only read it and don't depend on each other.
 #[derive(Clone, Debug, Default)]
-pub struct Outcome {
+pub struct PipelineOutput {
     /// The input objects.
     pub resources: Resources,
     /// The configuration used.
@@ -27,13 +28,13 @@ pub struct Outcome {
     pub snapshots: BTreeMap<Arc<str>, Snapshot>,
 }
 
-impl Outcome {
+impl PipelineOutput {
     /// The results of translating the IR to xDS: patch results and rejected route rules.
-    pub fn served(&self) -> Served {
+    pub fn xds_build_report(&self) -> XdsBuildReport {
         let problems = self.snapshots.values().flat_map(|snapshot| snapshot.problems.iter());
         let refused = problems.filter(|problem| problem.object.contains("route/"));
         let refused = refused.map(|it| RefusedRule { route: Arc::clone(&it.object), message: it.message.clone() });
-        Served { patched: self.patched().cloned().collect(), refused: refused.collect() }
+        XdsBuildReport { patched: self.patch_results().cloned().collect(), refused: refused.collect() }
     }
 
     /// The Envoy version that the fleet `ir_key` was translated for.
@@ -42,7 +43,7 @@ impl Outcome {
     }
 
     /// The results of the xDS patches of all fleets.
-    pub fn patched(&self) -> impl Iterator<Item = &ir::patch::Patched> {
+    pub fn patch_results(&self) -> impl Iterator<Item = &ir::patch::PatchResult> {
         self.snapshots.values().flat_map(|snapshot| snapshot.patched.iter())
     }
 }
@@ -58,25 +59,25 @@ fn envoy_version(resources: &Resources, config: &Config, translation: &Translati
 #[derive(Clone, Debug)]
 pub struct Snapshot {
     /// The resources.
-    pub table: Arc<Table>,
+    pub table: Arc<XdsResources>,
     /// Parts of the IR that could not be made into resources and were left out; everything else is in the table.
-    pub problems: Arc<[xds::Problem]>,
+    pub problems: Arc<[xds::XdsProblem]>,
     /// The results of the patches applied to the resources.
-    pub patched: Arc<[ir::patch::Patched]>,
+    pub patched: Arc<[ir::patch::PatchResult]>,
     /// Set if this is still the table of an earlier translation, with the reason.
     pub held_back: Option<HeldBack>,
     /// The object change that is left out because proxies reject it, and why.
     pub without: Option<Arc<str>>,
     /// The extension server requests for this table and, if it isn't the latest, for the next one.
-    pub questions: Arc<Questions>,
+    pub questions: Arc<HookRequests>,
     /// The extension server requests that are still pending. Until they are answered, `table` is the previous table or,
     /// if there was none, one without the servers' changes, which must not be served.
-    pub open: Arc<[Arc<Question>]>,
+    pub open: Arc<[Arc<HookRequest>]>,
 }
 
 impl Snapshot {
     /// Why this snapshot doesn't reflect the current objects, if it doesn't.
-    pub fn why_older(&self) -> Option<String> {
+    pub fn stale_reason(&self) -> Option<String> {
         let faults = |held: &HeldBack| held.faults.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
         self.held_back.as_ref().map(faults).or_else(|| self.without.as_deref().map(str::to_owned))
     }
@@ -92,7 +93,7 @@ pub struct HeldBack {
 /// The state kept between runs, for one [`Config`].
 #[derive(Clone, Debug, Default)]
 pub struct Cache {
-    translation: translate::Cache,
+    translation: translate::TranslationCache,
     fleets: BTreeMap<Arc<str>, FleetCache>,
 }
 
@@ -100,9 +101,9 @@ pub struct Cache {
 #[derive(Clone, Debug)]
 struct FleetCache {
     ir: Arc<ir::xds::Xds>,
-    xds: xds::Cache,
+    xds: xds::XdsBuildCache,
     snapshot: Snapshot,
-    extensions: Extensions,
+    extensions: ExtensionHookState,
     is_envoy_outdated: bool,
     /// The request log's cluster, and the infrastructure that it was made for.
     log_cluster: Option<Arc<Resource>>,
@@ -111,58 +112,59 @@ struct FleetCache {
 
 /// The extension server state of one fleet.
 #[derive(Clone, Debug, Default)]
-struct Extensions {
+struct ExtensionHookState {
     /// The draft that the servers are processing. Newer IR waits until they finish: otherwise a stream of changes could
     /// outpace them, and nothing would ever be served.
-    draft: Option<xds::Draft>,
+    draft: Option<xds::DraftXds>,
     /// Whether all requests for the draft have been answered.
     is_settled: bool,
     /// The requests for the table being served; `None` before the first table.
-    served: Option<Questions>,
-    judged: xds::ValidationCache,
-    answers: Arc<Answers>,
+    served_requests: Option<HookRequests>,
+    validation_cache: xds::ValidationCache,
+    responses: Arc<HookResponses>,
 }
 
 /// Translates `resources` and encodes what changed. The result is the same as with an empty cache, but for snapshots
 /// that are held back or wait for extension servers: those depend on what was served before.
-pub fn run(resources: &Resources, config: &Config, cache: &mut Cache) -> Outcome {
+pub fn run(resources: &Resources, config: &Config, cache: &mut Cache) -> PipelineOutput {
     let translation = translate::translate(resources, config, &mut cache.translation);
-    let mut options = xds::Options::from(config);
+    let mut options = xds::XdsBuildOptions::from(config);
     cache.fleets.retain(|key, _| translation.xds.contains_key(key));
     for (key, ir) in &translation.xds {
         options.is_envoy_outdated = envoy_version(resources, config, &translation, key) < EnvoyVersion::OLDEST;
         let infra = translation.fleets.get(key).map(|fleet| &fleet.infra).filter(|_| config.request_log);
         let fleet = cache.fleets.entry(Arc::clone(key)).or_insert_with(FleetCache::new);
         options.log_cluster = infra.and_then(|infra| fleet.update_log_cluster(infra, config));
-        update_snapshot(key, ir, &options, resources.answers(), cache);
+        update_snapshot(key, ir, &options, resources.hook_responses(), cache);
     }
     let snapshots = cache.fleets.iter().map(|(key, fleet)| (Arc::clone(key), fleet.snapshot.clone())).collect();
-    Outcome { resources: resources.clone(), config: config.clone(), translation, snapshots }
+    PipelineOutput { resources: resources.clone(), config: config.clone(), translation, snapshots }
 }
 
 /// Updates the snapshot of one fleet from its IR and the extension servers' responses.
 fn update_snapshot(
     key: &Arc<str>,
     ir: &Arc<ir::xds::Xds>,
-    options: &xds::Options,
-    answers: &Arc<Answers>,
+    options: &xds::XdsBuildOptions,
+    responses: &Arc<HookResponses>,
     cache: &mut Cache,
 ) {
     let fleet = cache.fleets.entry(Arc::clone(key)).or_insert_with(FleetCache::new);
     let was_envoy_outdated = std::mem::replace(&mut fleet.is_envoy_outdated, options.is_envoy_outdated);
-    let has_answers = !options.extension_servers.is_empty() && !Arc::ptr_eq(&fleet.extensions.answers, answers);
-    if has_answers || was_envoy_outdated != options.is_envoy_outdated {
-        fleet.finish(options, answers);
+    let has_new_responses =
+        !options.extension_servers.is_empty() && !Arc::ptr_eq(&fleet.extensions.responses, responses);
+    if has_new_responses || was_envoy_outdated != options.is_envoy_outdated {
+        fleet.finish(options, responses);
     }
-    let waits = fleet.extensions.draft.is_some() && !fleet.extensions.is_settled;
-    if waits || Arc::ptr_eq(&fleet.ir, ir) {
+    let is_waiting_for_hooks = fleet.extensions.draft.is_some() && !fleet.extensions.is_settled;
+    if is_waiting_for_hooks || Arc::ptr_eq(&fleet.ir, ir) {
         return;
     }
     fleet.ir = Arc::clone(ir);
     match xds::translate(ir, options, &mut fleet.xds) {
         Ok(draft) => {
             fleet.extensions.draft = Some(draft);
-            fleet.finish(options, answers);
+            fleet.finish(options, responses);
         }
         Err(faults) => {
             // Finishing the old draft again would clear `held_back`.
@@ -183,7 +185,7 @@ impl FleetCache {
             questions: Arc::default(),
             open: Arc::from([]),
         };
-        let (xds, extensions) = (xds::Cache::default(), Extensions::default());
+        let (xds, extensions) = (xds::XdsBuildCache::default(), ExtensionHookState::default());
         Self { ir: Arc::default(), xds, snapshot, extensions, is_envoy_outdated: false, log_cluster: None, infra: None }
     }
 
@@ -199,26 +201,26 @@ impl FleetCache {
     }
 
     /// Applies extension server hooks and patches to the draft, and serves the result once every server has answered.
-    fn finish(&mut self, options: &xds::Options, answers: &Arc<Answers>) {
+    fn finish(&mut self, options: &xds::XdsBuildOptions, responses: &Arc<HookResponses>) {
         let Self { snapshot, extensions, .. } = self;
         let Some(draft) = &extensions.draft else { return };
-        extensions.answers = Arc::clone(answers);
-        let translated = draft.finish(options, answers, &mut extensions.judged);
-        let xds::Translated { table, problems, patched, heard } = translated;
+        extensions.responses = Arc::clone(responses);
+        let translated = draft.finish(options, responses, &mut extensions.validation_cache);
+        let xds::TranslatedXds { table, problems, patched, heard } = translated;
         let xds::HookResults { mut questions, open, faults, problems: _ } = heard;
         extensions.is_settled = open.is_empty();
         if open.is_empty() && !faults.is_empty() {
             snapshot.held_back = Some(HeldBack { faults });
-        } else if open.is_empty() || extensions.served.is_none() {
+        } else if open.is_empty() || extensions.served_requests.is_none() {
             snapshot.table = Arc::new(table);
             snapshot.problems = problems.into();
             snapshot.patched = patched.into();
             if open.is_empty() {
                 snapshot.held_back = None;
-                extensions.served = Some(questions.clone());
+                extensions.served_requests = Some(questions.clone());
             }
         }
-        questions.extend(extensions.served.iter().flatten().map(|(id, question)| (*id, Arc::clone(question))));
+        questions.extend(extensions.served_requests.iter().flatten().map(|(id, request)| (*id, Arc::clone(request))));
         snapshot.questions = Arc::new(questions);
         snapshot.open = open.into();
     }
@@ -229,7 +231,7 @@ mod tests {
     use gateway_api::any_object::AnyObject;
     use gateway_api::envoy_gateway::EnvoyGateway;
     use gateway_api::envoy_gateway::defaults::CONTROLLER_NAME;
-    use gateway_api::extension_server::Answer;
+    use gateway_api::extension_server::HookResponse;
     use gateway_api::gateway_api::gateway::Gateway;
     use gateway_api::gateway_api::gateway_class::GatewayClass;
     use gateway_api::gateway_api::http_route::HttpRoute;
@@ -239,7 +241,7 @@ mod tests {
     use super::*;
 
     /// A Gateway with a route for each of these hostnames.
-    fn resources(hostnames: &[&str], answers: &Answers) -> Resources {
+    fn resources(hostnames: &[&str], responses: &HookResponses) -> Resources {
         let class = json!({"metadata": {"name": "eg"}, "spec": {"controllerName": CONTROLLER_NAME}});
         let gateway = json!({"metadata": {"name": "g", "namespace": "n"}, "spec": {
             "gatewayClassName": "eg", "listeners": [{"name": "http", "port": 80, "protocol": "HTTP"}]}});
@@ -254,41 +256,42 @@ mod tests {
             serde_json::from_value::<Gateway>(gateway).unwrap().into(),
         ];
         let mut resources: Resources = fixed.into_iter().chain(hostnames.iter().map(route)).collect();
-        resources.set_answers(Arc::new(answers.clone()));
+        resources.set_hook_responses(Arc::new(responses.clone()));
         resources
     }
 
     #[test]
-    fn an_extension_server_that_is_slower_than_changes_come_is_heard_all_the_same() {
+    fn slow_extension_server_finishes_its_draft_before_newer_changes_are_sent() {
         let hooks = json!({"xdsTranslator": {"post": ["VirtualHost"]}});
         let file: EnvoyGateway = serde_json::from_value(json!({"extensionManager": {"hooks": hooks}})).unwrap();
-        let (config, mut cache, mut answers) = (Config::new(&file), Cache::default(), Answers::new());
-        let served = |outcome: &Outcome| {
-            let snapshot = &outcome.snapshots["n/g"];
+        let (config, mut cache, mut responses) = (Config::new(&file), Cache::default(), HookResponses::new());
+        let served = |output: &PipelineOutput| {
+            let snapshot = &output.snapshots["n/g"];
             let routes = snapshot.table.of(ResourceType::Route).iter().next().unwrap();
             let text = String::from_utf8_lossy(&routes.body).into_owned();
             (["a.com", "b.com", "c.com"].map(|host| text.contains(host)), snapshot.open.len())
         };
-        let first = run(&resources(&["a.com"], &answers), &config, &mut cache);
+        let first = run(&resources(&["a.com"], &responses), &config, &mut cache);
         assert_eq!(served(&first), ([true, false, false], 1), "there is something to look at");
         // What is newer waits until the server has seen the first one.
-        let second = run(&resources(&["a.com", "b.com"], &answers), &config, &mut cache);
+        let second = run(&resources(&["a.com", "b.com"], &responses), &config, &mut cache);
         assert_eq!(served(&second), ([true, false, false], 1));
-        let as_it_is = Arc::new(Answer::Given(Vec::new().into()));
-        answers.extend(second.snapshots["n/g"].open.iter().map(|it| (it.id(), Arc::clone(&as_it_is))));
-        let third = run(&resources(&["a.com", "b.com", "c.com"], &answers), &config, &mut cache);
+        let unchanged = Arc::new(HookResponse::Given(Vec::new().into()));
+        responses.extend(second.snapshots["n/g"].open.iter().map(|it| (it.id(), Arc::clone(&unchanged))));
+        let third = run(&resources(&["a.com", "b.com", "c.com"], &responses), &config, &mut cache);
         assert_eq!(served(&third), ([true, false, false], 2), "it is served, and the latest is asked about");
-        answers.extend(third.snapshots["n/g"].open.iter().map(|it| (it.id(), Arc::clone(&as_it_is))));
-        let last = run(&resources(&["a.com", "b.com", "c.com"], &answers), &config, &mut cache);
+        responses.extend(third.snapshots["n/g"].open.iter().map(|it| (it.id(), Arc::clone(&unchanged))));
+        let last = run(&resources(&["a.com", "b.com", "c.com"], &responses), &config, &mut cache);
         assert_eq!(served(&last), ([true, true, true], 0));
         assert_eq!(last.snapshots["n/g"].questions.len(), 3);
     }
 
     #[test]
-    fn a_fleet_stays_held_back_when_extension_servers_answer() {
+    fn invalid_ir_keeps_snapshot_held_back_after_new_hook_responses() {
         let hooks = json!({"xdsTranslator": {"post": ["VirtualHost"]}});
         let file: EnvoyGateway = serde_json::from_value(json!({"extensionManager": {"hooks": hooks}})).unwrap();
-        let (options, mut cache, key) = (xds::Options::from(&Config::new(&file)), Cache::default(), Arc::from("n/g"));
+        let (options, mut cache, key) =
+            (xds::XdsBuildOptions::from(&Config::new(&file)), Cache::default(), Arc::from("n/g"));
         let nameless = Arc::new(serde_json::from_value(json!({"http": [{"port": 80}]})).unwrap());
         for ir in [&Arc::default(), &nameless, &nameless] {
             update_snapshot(&key, ir, &options, &Arc::default(), &mut cache);

@@ -8,7 +8,7 @@ use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_api::gateway_api::gateway::Gateway;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 
-use super::read::{Read, ReadKind};
+use super::read::{LookupKey, LookupKind};
 
 /// The oldest connected Envoy of each fleet that has one older than the default version. A fleet is stored under the
 /// key of its Gateway or, if Gateways are merged, of their GatewayClass.
@@ -29,28 +29,28 @@ impl<K: AsRef<str>> FromIterator<(K, EnvoyVersion)> for OlderProxies {
 }
 
 impl OlderProxies {
-    /// The version of the fleet of `gateway`, whose effective EnvoyProxy is `envoy_proxy`. `note` gets each look-up.
+    /// The version of the fleet of `gateway`, whose effective EnvoyProxy is `envoy_proxy`. `record_lookup` gets each look-up.
     pub fn fleet_version(
         &self,
         config: &Config,
         gateway: Option<&Gateway>,
         envoy_proxy: Option<&EnvoyProxy>,
-        mut note: impl FnMut(Read),
+        mut record_lookup: impl FnMut(LookupKey),
     ) -> EnvoyVersion {
-        let meant = config.host_envoy.or_else(|| EnvoyVersion::of_image(image(envoy_proxy?)?));
+        let configured = config.host_envoy.or_else(|| EnvoyVersion::of_image(image(envoy_proxy?)?));
         let keys = gateway.into_iter().flat_map(|it| [it.key(), ObjectKey::cluster(&it.spec.gateway_class_name)]);
         let connected = keys.filter_map(|key| {
             let oldest = self.0.get(&key).copied();
-            note(Read::new(ReadKind::OlderProxies, key));
+            record_lookup(LookupKey::new(LookupKind::OlderProxies, key));
             oldest
         });
-        connected.chain(meant).fold(EnvoyVersion::DEFAULT, Ord::min)
+        connected.chain(configured).fold(EnvoyVersion::DEFAULT, Ord::min)
     }
 
     /// The look-ups whose result differs between `self` and `newer`.
-    pub(super) fn changed_reads<'p>(&'p self, newer: &'p Self) -> impl Iterator<Item = Read> + 'p {
+    pub(super) fn changed_lookups<'p>(&'p self, newer: &'p Self) -> impl Iterator<Item = LookupKey> + 'p {
         let changed = self.0.keys().chain(newer.0.keys()).filter(|key| self.0.get(*key) != newer.0.get(*key));
-        changed.map(|key| Read::new(ReadKind::OlderProxies, key.clone()))
+        changed.map(|key| LookupKey::new(LookupKind::OlderProxies, key.clone()))
     }
 }
 
@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_of_the_image_or_binary_and_the_connected_proxies_applies() {
+    fn fleet_version_is_oldest_of_configured_and_connected_envoys() {
         let version = |host_envoy, image: &str, proxies: &[(&str, EnvoyVersion)]| {
             let workload = json!({"envoyDaemonSet": {"container": {"image": image}}});
             let spec = json!({"provider": {"type": "Kubernetes", "kubernetes": workload}});
@@ -97,18 +97,20 @@ mod tests {
     }
 
     #[test]
-    fn a_look_up_changes_only_with_the_oldest_version() {
+    fn version_lookup_changes_only_when_the_oldest_proxy_version_does() {
         let with = |proxies: &[(&str, EnvoyVersion)]| {
             let mut resources = Resources::default();
             resources.set_older_proxies(Arc::new(proxies.iter().copied().collect()));
             resources
         };
         let (none, one) = (with(&[("infra/edge", NEW)]), with(&[("infra/edge", OLD)]));
-        assert!(Resources::default().changed_reads(&none).is_empty());
-        assert!(one.changed_reads(&with(&[("infra/edge", OLD), ("infra/edge", NEW), ("infra/edge", OLD)])).is_empty());
+        assert!(Resources::default().changed_lookups(&none).is_empty());
+        assert!(
+            one.changed_lookups(&with(&[("infra/edge", OLD), ("infra/edge", NEW), ("infra/edge", OLD)])).is_empty()
+        );
         let mut reads = Vec::new();
         none.older_proxies().fleet_version(&Config::default(), Some(&gateway()), None, |read| reads.push(read));
-        for changed in [none.changed_reads(&one), one.changed_reads(&none)] {
+        for changed in [none.changed_lookups(&one), one.changed_lookups(&none)] {
             assert!(changed.len() == 1 && changed.iter().all(|read| reads.contains(read)), "{changed:?}");
         }
     }

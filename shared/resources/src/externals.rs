@@ -11,27 +11,27 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
 use super::questions::{Issuer, ModuleSource, image_url};
-use super::read::{Read, ReadKind};
+use super::read::{LookupKey, LookupKind};
 
 /// The result of a fetch, or an error message.
-pub type Answer<T> = Result<Arc<T>, Arc<str>>;
+pub type FetchResult<T> = Result<Arc<T>, Arc<str>>;
 
 /// The external data that is available.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Externals {
     /// OIDC discovery results read from a file, by issuer URL. They are available from the start.
-    pub oidc: BTreeMap<Arc<str>, Answer<Endpoints>>,
+    pub oidc: BTreeMap<Arc<str>, FetchResult<OidcEndpoints>>,
     /// Wasm modules read from a file, by URL.
-    pub wasm: BTreeMap<Arc<str>, Answer<Module>>,
+    pub wasm: BTreeMap<Arc<str>, FetchResult<WasmModule>>,
     /// OIDC discovery results that were fetched.
-    pub issuers: BTreeMap<Arc<Issuer>, Answer<Endpoints>>,
+    pub issuers: BTreeMap<Arc<Issuer>, FetchResult<OidcEndpoints>>,
     /// Modules that were fetched.
-    pub modules: BTreeMap<Arc<ModuleSource>, Answer<Module>>,
+    pub modules: BTreeMap<Arc<ModuleSource>, FetchResult<WasmModule>>,
 }
 
 /// The external data that a translation needs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Wanted {
+pub struct FetchRequests {
     /// Issuers whose endpoints it needs.
     pub issuers: BTreeSet<Arc<Issuer>>,
     /// Modules that proxies are to run.
@@ -41,7 +41,7 @@ pub struct Wanted {
 /// The endpoints of an OIDC issuer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Endpoints {
+pub struct OidcEndpoints {
     /// The endpoint where users log in.
     #[serde(alias = "authorization_endpoint")]
     pub authorization_endpoint: String,
@@ -56,7 +56,7 @@ pub struct Endpoints {
 /// An available Wasm module.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Module {
+pub struct WasmModule {
     /// The URL that proxies download it from; `None` if the agent serves it.
     #[serde(default)]
     pub url: Option<String>,
@@ -84,104 +84,109 @@ impl Externals {
             wasm: Map<String, Value>,
         }
         let File { oidc, wasm } = yaml::file::<Option<File>>(text)
-            .map_err(|wrong| match wrong {
+            .map_err(|error| match error {
                 yaml::Error::Limit(limit) => limit.to_string(),
-                yaml::Error::Syntax(wrong) => {
-                    format!("{wrong}; the file must map URLs to responses under `oidc` and `wasm`")
+                yaml::Error::Syntax(error) => {
+                    format!("{error}; the file must map URLs to responses under `oidc` and `wasm`")
                 }
             })?
             .unwrap_or_default();
         let module = |url: &str| if url.starts_with("http") { url.to_owned() } else { image_url(url) };
         Ok(Self {
-            oidc: answers("oidc", oidc, str::to_owned)?,
-            wasm: answers("wasm", wasm, module)?,
+            oidc: parse_results("oidc", oidc, str::to_owned)?,
+            wasm: parse_results("wasm", wasm, module)?,
             ..Self::default()
         })
     }
 
     /// The discovery result for `issuer`. Until it is fetched, falls back to a successful result for a request that it
     /// replaces.
-    pub fn issuer(&self, issuer: &Issuer) -> Option<&Answer<Endpoints>> {
-        let answered = self.issuers.get(issuer).or_else(|| self.oidc.get(&issuer.url));
-        answered.or_else(|| good(self.issuers.iter().filter(|(before, _)| issuer.replaces(before))))
+    pub fn issuer(&self, issuer: &Issuer) -> Option<&FetchResult<OidcEndpoints>> {
+        let result = self.issuers.get(issuer).or_else(|| self.oidc.get(&issuer.url));
+        result.or_else(|| first_success(self.issuers.iter().filter(|(before, _)| issuer.replaces(before))))
     }
 
     /// The fetch result for a module. Until it is fetched, falls back to the module that it replaces.
-    pub fn module(&self, source: &ModuleSource) -> Option<&Answer<Module>> {
-        let answered = self.modules.get(source).or_else(|| self.wasm.get(&source.url));
-        answered.or_else(|| good(self.modules.iter().filter(|(before, _)| source.replaces(before))))
+    pub fn module(&self, source: &ModuleSource) -> Option<&FetchResult<WasmModule>> {
+        let result = self.modules.get(source).or_else(|| self.wasm.get(&source.url));
+        result.or_else(|| first_success(self.modules.iter().filter(|(before, _)| source.replaces(before))))
     }
 
-    /// The URLs in `wanted` that have no result yet.
-    pub fn lacking<'w>(&self, wanted: &'w Wanted) -> BTreeSet<&'w str> {
-        let issuers = wanted.issuers.iter().filter(|issuer| self.issuer(issuer).is_none()).map(|issuer| &*issuer.url);
-        let modules = wanted.modules.iter().filter(|source| self.module(source).is_none()).map(|source| &*source.url);
+    /// The URLs in `requests` that have no result yet.
+    pub fn missing_urls<'w>(&self, requests: &'w FetchRequests) -> BTreeSet<&'w str> {
+        let issuers = requests.issuers.iter().filter(|issuer| self.issuer(issuer).is_none()).map(|issuer| &*issuer.url);
+        let modules = requests.modules.iter().filter(|source| self.module(source).is_none()).map(|source| &*source.url);
         issuers.chain(modules).collect()
     }
 
-    /// Adds a successful placeholder result for everything in `wanted` that has no result yet.
+    /// Adds a successful placeholder result for everything in `requests` that has no result yet.
     #[must_use]
-    pub fn answered_by(mut self, wanted: &Wanted) -> Self {
-        for issuer in &wanted.issuers {
+    pub fn with_placeholders_for(mut self, requests: &FetchRequests) -> Self {
+        for issuer in &requests.issuers {
             if self.issuer(issuer).is_none() {
                 let url = issuer.url.to_string();
-                let endpoints =
-                    Endpoints { authorization_endpoint: url.clone(), token_endpoint: url, end_session_endpoint: None };
+                let endpoints = OidcEndpoints {
+                    authorization_endpoint: url.clone(),
+                    token_endpoint: url,
+                    end_session_endpoint: None,
+                };
                 self.issuers.insert(Arc::clone(issuer), Ok(Arc::new(endpoints)));
             }
         }
-        for source in &wanted.modules {
+        for source in &requests.modules {
             if self.module(source).is_none() {
                 let sha256 = source.sha256.as_deref().map_or_else(|| "0".repeat(64), str::to_owned);
-                self.modules.insert(Arc::clone(source), Ok(Arc::new(Module { sha256, ..Module::default() })));
+                self.modules.insert(Arc::clone(source), Ok(Arc::new(WasmModule { sha256, ..WasmModule::default() })));
             }
         }
         self
     }
 
     /// The look-ups whose result differs between `self` and `newer`.
-    pub(super) fn changed_reads<'e>(&'e self, newer: &'e Self) -> impl Iterator<Item = Read> + 'e {
+    pub(super) fn changed_lookups<'e>(&'e self, newer: &'e Self) -> impl Iterator<Item = LookupKey> + 'e {
         let issuers = self.issuers.keys().chain(newer.issuers.keys());
-        let issuers = issuers.filter(|issuer| self.issuer(issuer) != newer.issuer(issuer)).map(Read::issuer);
+        let issuers = issuers.filter(|issuer| self.issuer(issuer) != newer.issuer(issuer)).map(LookupKey::issuer);
         let modules = self.modules.keys().chain(newer.modules.keys());
-        let modules = modules.filter(|source| self.module(source) != newer.module(source)).map(Read::module);
+        let modules = modules.filter(|source| self.module(source) != newer.module(source)).map(LookupKey::module);
         issuers.chain(modules)
     }
 }
 
 /// The first successful result.
-fn good<'a, Q: 'a, T: 'a>(mut answers: impl Iterator<Item = (Q, &'a Answer<T>)>) -> Option<&'a Answer<T>> {
-    answers.find_map(|(_, answer)| Some(answer).filter(|answer| answer.is_ok()))
+fn first_success<'a, Q: 'a, T: 'a>(
+    mut results: impl Iterator<Item = (Q, &'a FetchResult<T>)>,
+) -> Option<&'a FetchResult<T>> {
+    results.find_map(|(_, result)| Some(result).filter(|result| result.is_ok()))
 }
 
 /// Parses the results under `field` of a file.
-fn answers<T: DeserializeOwned>(
+fn parse_results<T: DeserializeOwned>(
     field: &str,
-    written: Map<String, Value>,
+    entries: Map<String, Value>,
     name: impl Fn(&str) -> String,
-) -> Result<BTreeMap<Arc<str>, Answer<T>>, String> {
-    let answer = |(url, value): (String, Value)| {
+) -> Result<BTreeMap<Arc<str>, FetchResult<T>>, String> {
+    let parse_entry = |(url, value): (String, Value)| {
         let found = match value.get("error") {
             Some(Value::String(error)) => Err(error.as_str().into()),
             _ => Ok(Arc::new(read(&value).map_err(|wrong| format!("{field}, {url}: {wrong}"))?)),
         };
         Ok((name(&url).into(), found))
     };
-    written.into_iter().map(answer).collect()
+    entries.into_iter().map(parse_entry).collect()
 }
 
-impl<'r> FromIterator<&'r Read> for Wanted {
+impl<'r> FromIterator<&'r LookupKey> for FetchRequests {
     /// Collects the look-ups for external data.
-    fn from_iter<T: IntoIterator<Item = &'r Read>>(reads: T) -> Self {
-        let mut wanted = Self::default();
-        for read in reads {
-            match &read.kind {
-                ReadKind::Issuer(issuer) => drop(wanted.issuers.insert(Arc::clone(issuer))),
-                ReadKind::Module(source) => drop(wanted.modules.insert(Arc::clone(source))),
+    fn from_iter<T: IntoIterator<Item = &'r LookupKey>>(lookups: T) -> Self {
+        let mut requests = Self::default();
+        for lookup in lookups {
+            match &lookup.kind {
+                LookupKind::Issuer(issuer) => drop(requests.issuers.insert(Arc::clone(issuer))),
+                LookupKind::Module(source) => drop(requests.modules.insert(Arc::clone(source))),
                 _ => {}
             }
         }
-        wanted
+        requests
     }
 }
 
@@ -189,27 +194,27 @@ impl<'r> FromIterator<&'r Read> for Wanted {
 mod tests {
     use super::*;
 
-    fn issuer(authorities: &str) -> Arc<Issuer> {
-        Arc::new(Issuer { url: "https://a.com".into(), authorities: authorities.into() })
+    fn issuer(ca_certificates: &str) -> Arc<Issuer> {
+        Arc::new(Issuer { url: "https://a.com".into(), authorities: ca_certificates.into() })
     }
 
     #[test]
-    fn an_answer_is_for_those_who_trust_alike() {
+    fn discovery_result_applies_only_to_requests_with_the_same_cas() {
         let failed = |error: &str| Err(error.into());
-        let mut asked = Externals::read("oidc: {'https://a.com': {error: none}}").unwrap();
-        assert_eq!(asked.issuer(&issuer("own")), Some(&failed("none")));
-        let before = asked.clone();
-        asked.issuers.insert(issuer("own"), failed("late"));
+        let mut fetched = Externals::read("oidc: {'https://a.com': {error: none}}").unwrap();
+        assert_eq!(fetched.issuer(&issuer("own")), Some(&failed("none")));
+        let before = fetched.clone();
+        fetched.issuers.insert(issuer("own"), failed("late"));
         assert_eq!(
-            (asked.issuer(&issuer("own")), asked.issuer(&issuer(""))),
+            (fetched.issuer(&issuer("own")), fetched.issuer(&issuer(""))),
             (Some(&failed("late")), Some(&failed("none")))
         );
-        let changed: Vec<_> = before.changed_reads(&asked).collect();
-        assert_eq!(changed, [Read::issuer(&issuer("own"))]);
+        let changed: Vec<_> = before.changed_lookups(&fetched).collect();
+        assert_eq!(changed, [LookupKey::issuer(&issuer("own"))]);
     }
 
     #[test]
-    fn a_file_tells_answers_and_what_is_wrong_with_it_has_a_place() {
+    fn externals_file_is_parsed_and_errors_name_their_entry() {
         let externals = Externals::read("wasm: {'a.com/guard': {sha256: '00'}}").unwrap();
         assert_eq!(externals.wasm["oci://a.com/guard:latest"].as_ref().unwrap().sha256, "00");
         assert_eq!(Externals::read("").unwrap(), Externals::default());
@@ -218,25 +223,25 @@ mod tests {
             ("oidc: {'https://a': {tokenEndpoint: 1}}", "oidc, https://a: "),
             ("jwks: {}", "unknown field `jwks`"),
         ] {
-            let wrong = Externals::read(text).unwrap_err();
-            assert!(wrong.contains(wanted), "{wrong}");
+            let error = Externals::read(text).unwrap_err();
+            assert!(error.contains(wanted), "{error}");
         }
     }
 
     #[test]
-    fn a_module_goes_on_until_there_is_an_answer_for_the_next() {
+    fn previous_wasm_module_is_used_until_the_new_fetch_has_a_result() {
         let source = |url: &str| {
-            let (extension, authorities) = ("p/wasm/0".into(), "".into());
+            let (extension, ca_certificates) = ("p/wasm/0".into(), "".into());
             Arc::new(ModuleSource {
                 extension,
                 url: url.into(),
                 sha256: None,
-                authorities,
+                authorities: ca_certificates,
                 login: None,
                 revision: None,
             })
         };
-        let old = Ok(Arc::new(Module::default()));
+        let old = Ok(Arc::new(WasmModule::default()));
         let mut externals = Externals { modules: [(source("a"), old.clone())].into(), ..Externals::default() };
         assert_eq!(externals.module(&source("b")), Some(&old));
         externals.modules.insert(source("b"), Err("down".into()));
@@ -245,13 +250,13 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_was_asked_for_is_lacking() {
-        let (asked, open) = (issuer(""), issuer("own"));
+    fn unfetched_oidc_issuer_is_reported_missing() {
+        let (fetched, unfetched) = (issuer(""), issuer("own"));
         let externals =
-            Externals { issuers: [(Arc::clone(&asked), Err("down".into()))].into(), ..Externals::default() };
-        let wanted: Wanted = [&Read::issuer(&asked)].into_iter().collect();
-        assert!(externals.lacking(&wanted).is_empty());
-        let wanted: Wanted = [&Read::issuer(&open)].into_iter().collect();
-        assert_eq!(externals.lacking(&wanted), ["https://a.com"].into(), "others trust others");
+            Externals { issuers: [(Arc::clone(&fetched), Err("down".into()))].into(), ..Externals::default() };
+        let wanted: FetchRequests = [&LookupKey::issuer(&fetched)].into_iter().collect();
+        assert!(externals.missing_urls(&wanted).is_empty());
+        let wanted: FetchRequests = [&LookupKey::issuer(&unfetched)].into_iter().collect();
+        assert_eq!(externals.missing_urls(&wanted), ["https://a.com"].into(), "others trust others");
     }
 }

@@ -10,20 +10,20 @@ use imbl::ordmap::DiffItem;
 /// All objects of one kind.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Kind<T> {
-    by_key: OrdMap<ObjectKey, Stored<T>>,
+    by_key: OrdMap<ObjectKey, PointerFirstEq<T>>,
 }
 
 /// An object that is compared by pointer first, because a map diff also compares the unchanged neighbours of a change.
 #[derive(Debug)]
-pub(super) struct Stored<T>(pub(super) Arc<T>);
+pub(super) struct PointerFirstEq<T>(pub(super) Arc<T>);
 
-impl<T> Clone for Stored<T> {
+impl<T> Clone for PointerFirstEq<T> {
     fn clone(&self) -> Self {
         Self(Arc::clone(&self.0))
     }
 }
 
-impl<T: PartialEq> PartialEq for Stored<T> {
+impl<T: PartialEq> PartialEq for PointerFirstEq<T> {
     fn eq(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.0, &other.0) || self.0 == other.0
     }
@@ -31,7 +31,7 @@ impl<T: PartialEq> PartialEq for Stored<T> {
 
 /// One key under which two versions hold different objects.
 #[derive(Clone, Copy, Debug)]
-pub struct Change<'a, T> {
+pub struct TableChange<'a, T> {
     /// The key.
     pub key: &'a ObjectKey,
     /// The older object.
@@ -49,7 +49,7 @@ impl<T> Default for Kind<T> {
 impl<T: Object + PartialEq> Kind<T> {
     /// Inserts `object`, replacing any with the same key.
     pub fn insert(&mut self, object: Arc<T>) {
-        self.by_key.insert(object.key(), Stored(object));
+        self.by_key.insert(object.key(), PointerFirstEq(object));
     }
 
     /// Takes the object with this key out and returns it.
@@ -99,11 +99,13 @@ impl<T: Object + PartialEq> Kind<T> {
     }
 
     /// The differences between `self` and `newer`. Takes time proportional to the diff.
-    pub fn changes<'a>(&'a self, newer: &'a Self) -> impl Iterator<Item = Change<'a, T>> {
+    pub fn changes<'a>(&'a self, newer: &'a Self) -> impl Iterator<Item = TableChange<'a, T>> {
         self.by_key.diff(&newer.by_key).map(|item| match item {
-            DiffItem::Add(key, new) => Change { key, old: None, new: Some(&new.0) },
-            DiffItem::Update { old: (_, old), new: (key, new) } => Change { key, old: Some(&old.0), new: Some(&new.0) },
-            DiffItem::Remove(key, old) => Change { key, old: Some(&old.0), new: None },
+            DiffItem::Add(key, new) => TableChange { key, old: None, new: Some(&new.0) },
+            DiffItem::Update { old: (_, old), new: (key, new) } => {
+                TableChange { key, old: Some(&old.0), new: Some(&new.0) }
+            }
+            DiffItem::Remove(key, old) => TableChange { key, old: Some(&old.0), new: None },
         })
     }
 

@@ -1,5 +1,6 @@
 //! The input: every object translation may look at, as one immutable snapshot with the look-ups it needs.
 
+pub mod aliases;
 pub mod crds;
 pub mod decode;
 pub mod envoy_versions;
@@ -12,7 +13,7 @@ pub mod references;
 pub mod schema;
 mod store;
 
-pub use kind::{Change, Kind};
+pub use kind::{Kind, TableChange};
 pub use raw_objects::RawObjects;
-pub use read::{Read, ReadKind};
+pub use read::{LookupKey, LookupKind};
 pub use store::{Resources, ServiceOwner};

@@ -24,14 +24,14 @@ impl Issuer {
 pub struct ModuleSource {
     /// The extension that runs it, by its name in the IR.
     pub extension: Arc<str>,
-    /// Its URL; that of an image begins with [`IMAGE`] and ends with a tag or digest.
+    /// Its URL; that of an image begins with [`OCI_SCHEME`] and ends with a tag or digest.
     pub url: Arc<str>,
     /// The required SHA-256 of the module or its image, in lowercase hexadecimal; `None` accepts any.
     pub sha256: Option<Arc<str>>,
     /// CA certificates (PEM) that are trusted in addition to the system trust store.
     pub authorities: Arc<str>,
     /// The registry credentials; `None` for anonymous access.
-    pub login: Option<Login>,
+    pub login: Option<RegistryCredentials>,
     /// Changing this value forces the module to be fetched again.
     pub revision: Option<Arc<str>>,
 }
@@ -45,23 +45,23 @@ impl ModuleSource {
 
 /// Registry credentials from a Secret (`.dockerconfigjson`). They are never printed.
 #[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct Login(pub Arc<[u8]>);
+pub struct RegistryCredentials(pub Arc<[u8]>);
 
-impl fmt::Debug for Login {
+impl fmt::Debug for RegistryCredentials {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("[redacted]")
     }
 }
 
 /// The prefix of image URLs.
-pub const IMAGE: &str = "oci://";
+pub const OCI_SCHEME: &str = "oci://";
 
 /// The URL of an image, with `latest` where it has neither tag nor digest.
 pub fn image_url(written: &str) -> String {
-    let name = written.strip_prefix(IMAGE).unwrap_or(written);
+    let name = written.strip_prefix(OCI_SCHEME).unwrap_or(written);
     let last = name.rsplit('/').next().unwrap_or(name);
     let latest = if name.contains('@') || (last.contains(':') && last != name) { "" } else { ":latest" };
-    format!("{IMAGE}{name}{latest}")
+    format!("{OCI_SCHEME}{name}{latest}")
 }
 
 #[cfg(test)]
@@ -69,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_image_without_a_tag_is_the_latest() {
+    fn image_url_without_tag_or_digest_gets_the_latest_tag() {
         for (written, url) in [
             ("example.com/a:v1", "oci://example.com/a:v1"),
             ("oci://example.com:8080/a", "oci://example.com:8080/a:latest"),

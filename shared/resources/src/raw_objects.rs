@@ -5,18 +5,18 @@ use std::sync::Arc;
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::policy::target::TargetNamespaceFrom;
-use gateway_api::raw_object::{RawId, RawKind, RawObject, Target};
+use gateway_api::raw_object::{PolicyTarget, RawId, RawKind, RawObject};
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 
-use super::read::{Read, ReadKind};
+use super::read::{LookupKey, LookupKind};
 
 /// All objects that are kept as written.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RawObjects {
     by_id: OrdMap<RawId, Arc<RawObject>>,
     /// Indexed by the look-up for each of their targets.
-    by_target: OrdMap<(Read, RawId), Arc<RawObject>>,
+    by_target: OrdMap<(LookupKey, RawId), Arc<RawObject>>,
 }
 
 impl RawObjects {
@@ -25,8 +25,8 @@ impl RawObjects {
         if let Some(old) = self.by_id.insert(object.id.clone(), Arc::clone(&object)) {
             self.forget_targets(&old);
         }
-        for read in reads(&object) {
-            self.by_target.insert((read, object.id.clone()), Arc::clone(&object));
+        for lookup in lookups_for(&object) {
+            self.by_target.insert((lookup, object.id.clone()), Arc::clone(&object));
         }
     }
 
@@ -37,8 +37,8 @@ impl RawObjects {
     }
 
     fn forget_targets(&mut self, object: &RawObject) {
-        for read in reads(object) {
-            self.by_target.remove(&(read, object.id.clone()));
+        for lookup in lookups_for(object) {
+            self.by_target.remove(&(lookup, object.id.clone()));
         }
     }
 
@@ -74,10 +74,10 @@ impl RawObjects {
     }
 
     /// The policies that a look-up returns, by kind and key.
-    pub fn looked_up(&self, read: Read) -> impl Iterator<Item = &Arc<RawObject>> {
+    pub fn looked_up(&self, lookup: LookupKey) -> impl Iterator<Item = &Arc<RawObject>> {
         let kind = RawKind::ALL.first().copied().unwrap_or(RawKind::SecurityPolicy);
-        let first = (read.clone(), RawId { kind, key: ObjectKey::new("", "") });
-        self.by_target.range(first..).take_while(move |((found, _), _)| *found == read).map(|(_, object)| object)
+        let first = (lookup.clone(), RawId { kind, key: ObjectKey::new("", "") });
+        self.by_target.range(first..).take_while(move |((found, _), _)| *found == lookup).map(|(_, object)| object)
     }
 
     /// The objects that differ between `self` and `newer`.
@@ -88,32 +88,32 @@ impl RawObjects {
     }
 
     /// The look-ups whose result differs between `self` and `newer`.
-    pub(super) fn changed_reads<'a>(&'a self, newer: &'a Self) -> impl Iterator<Item = Read> {
+    pub(super) fn changed_lookups<'a>(&'a self, newer: &'a Self) -> impl Iterator<Item = LookupKey> {
         self.by_target.diff(&newer.by_target).map(|item| match item {
-            DiffItem::Add((read, _), _)
-            | DiffItem::Remove((read, _), _)
-            | DiffItem::Update { new: ((read, _), _), .. } => read.clone(),
+            DiffItem::Add((lookup, _), _)
+            | DiffItem::Remove((lookup, _), _)
+            | DiffItem::Update { new: ((lookup, _), _), .. } => lookup.clone(),
         })
     }
 }
 
 /// The look-ups that return this policy.
-fn reads(object: &RawObject) -> impl Iterator<Item = Read> {
+fn lookups_for(object: &RawObject) -> impl Iterator<Item = LookupKey> {
     let own = &object.id.key.namespace;
     let by_itself = (object.id.kind == RawKind::Extension)
-        .then(|| Read::new(ReadKind::Object(ObjectKind::Extension), object.id.key.clone()));
+        .then(|| LookupKey::new(LookupKind::Object(ObjectKind::Extension), object.id.key.clone()));
     by_itself.into_iter().chain(object.targets.iter().map(move |target| match target {
-        Target::Named { kind, name, section: _ } => {
+        PolicyTarget::Named { kind, name, section: _ } => {
             let namespace = if kind.is_namespaced() { Arc::clone(own) } else { Arc::from("") };
-            Read::new(ReadKind::AttachedTo(*kind), ObjectKey { namespace, name: Arc::clone(name) })
+            LookupKey::new(LookupKind::AttachedTo(*kind), ObjectKey { namespace, name: Arc::clone(name) })
         }
-        Target::Selected { kind, labels: _, namespaces } => {
+        PolicyTarget::Selected { kind, labels: _, namespaces } => {
             let from = namespaces.as_ref().and_then(|namespaces| namespaces.from);
             let place = match from {
                 None | Some(TargetNamespaceFrom::Same) if kind.is_namespaced() => own,
                 _ => "",
             };
-            Read::named(ReadKind::Selecting(*kind), place)
+            LookupKey::named(LookupKind::Selecting(*kind), place)
         }
     }))
 }
@@ -133,16 +133,16 @@ mod tests {
     }
 
     #[test]
-    fn a_policy_that_changes_its_target_leaves_the_one_it_had() {
-        let read = |name| Read::new(ReadKind::AttachedTo(TargetKind::HttpRoute), ObjectKey::new("shop", name));
+    fn retargeted_policy_is_removed_from_the_index_of_its_old_target() {
+        let lookup = |name| LookupKey::new(LookupKind::AttachedTo(TargetKind::HttpRoute), ObjectKey::new("shop", name));
         let mut objects = RawObjects::default();
         objects.insert(policy("a"));
         let before = objects.clone();
         objects.insert(policy("b"));
-        let attached = |name| objects.looked_up(read(name)).count();
+        let attached = |name| objects.looked_up(lookup(name)).count();
         assert_eq!((attached("a"), attached("b"), objects.len()), (0, 1, 1));
-        let changed: Vec<Read> = before.changed_reads(&objects).collect();
-        assert_eq!(changed, [read("a"), read("b")]);
+        let changed: Vec<LookupKey> = before.changed_lookups(&objects).collect();
+        assert_eq!(changed, [lookup("a"), lookup("b")]);
         assert!(objects.remove("SecurityPolicy", &ObjectKey::new("shop", "p")));
         assert_eq!(objects, RawObjects::default());
     }

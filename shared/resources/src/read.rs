@@ -10,7 +10,7 @@ use super::questions::{Issuer, ModuleSource};
 
 /// The table a look-up went to.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub enum ReadKind {
+pub enum LookupKind {
     /// One object as it was written, by its key.
     Object(ObjectKind),
     /// The ListenerSets of one Gateway.
@@ -42,38 +42,38 @@ pub enum ReadKind {
 
 /// One look-up, hit or miss: a miss is also a dependency, since a new object changes the result.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct Read {
+pub struct LookupKey {
     /// The table.
-    pub kind: ReadKind,
+    pub kind: LookupKind,
     /// The key in it.
     pub key: ObjectKey,
 }
 
-impl ReadKind {
+impl LookupKind {
     /// Whether the look-up is for external data rather than for an object.
     pub const fn is_external(&self) -> bool {
         matches!(self, Self::Issuer(_) | Self::Module(_))
     }
 }
 
-impl Read {
+impl LookupKey {
     /// A look-up of `key` in the table `kind`.
-    pub const fn new(kind: ReadKind, key: ObjectKey) -> Self {
+    pub const fn new(kind: LookupKind, key: ObjectKey) -> Self {
         Self { kind, key }
     }
 
     /// A look-up by a bare name: a cluster-scoped object, or a namespace.
-    pub fn named(kind: ReadKind, name: &str) -> Self {
+    pub fn named(kind: LookupKind, name: &str) -> Self {
         Self { kind, key: ObjectKey::new("", name) }
     }
 
     /// The look-up of an issuer's discovery document.
     pub fn issuer(issuer: &Arc<Issuer>) -> Self {
-        Self::named(ReadKind::Issuer(Arc::clone(issuer)), &issuer.url)
+        Self::named(LookupKind::Issuer(Arc::clone(issuer)), &issuer.url)
     }
 
     /// The look-up of a Wasm module.
     pub fn module(source: &Arc<ModuleSource>) -> Self {
-        Self::named(ReadKind::Module(Arc::clone(source)), &source.url)
+        Self::named(LookupKind::Module(Arc::clone(source)), &source.url)
     }
 }

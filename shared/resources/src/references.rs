@@ -9,13 +9,13 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use serde_json::Value;
 
 /// The objects of the kind `wanted` that `object` may refer to. A reference without a kind may be to a Secret.
-pub fn named_by(object: &AnyObject, wanted: ObjectKind) -> BTreeSet<ObjectKey> {
+pub fn referenced_by_object(object: &AnyObject, wanted: ObjectKind) -> BTreeSet<ObjectKey> {
     let manifest = object.manifest().unwrap_or_default();
-    named_in(object.row(), &manifest, wanted)
+    referenced_by_manifest(object.row(), &manifest, wanted)
 }
 
 /// The objects of the kind `wanted` that the manifest of an object of `kind` may refer to.
-pub fn named_in(kind: ObjectKind, manifest: &Value, wanted: ObjectKind) -> BTreeSet<ObjectKey> {
+pub fn referenced_by_manifest(kind: ObjectKind, manifest: &Value, wanted: ObjectKind) -> BTreeSet<ObjectKey> {
     let mut named = BTreeSet::new();
     // A ReferenceGrant only permits references; it makes none.
     let refers = kind.names().group.starts_with("gateway.") && kind != ObjectKind::ReferenceGrant;
@@ -27,7 +27,7 @@ pub fn named_in(kind: ObjectKind, manifest: &Value, wanted: ObjectKind) -> BTree
 }
 
 /// The objects of the kind `wanted` that `value`, a part of an object in `namespace`, may refer to.
-pub fn named_at(value: &Value, namespace: &str, wanted: ObjectKind) -> BTreeSet<ObjectKey> {
+pub fn referenced_by_value(value: &Value, namespace: &str, wanted: ObjectKind) -> BTreeSet<ObjectKey> {
     let mut named = BTreeSet::new();
     collect(value, namespace, wanted, &mut named);
     named
@@ -62,9 +62,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_looks_like_a_reference_is_one() {
+    fn references_are_found_by_json_shape_except_in_reference_grants() {
         let named = |kind: ObjectKind, wanted, spec: Value| {
-            let named = named_in(kind, &json!({"metadata": {"name": "x", "namespace": "shop"}, "spec": spec}), wanted);
+            let named = referenced_by_manifest(
+                kind,
+                &json!({"metadata": {"name": "x", "namespace": "shop"}, "spec": spec}),
+                wanted,
+            );
             named.iter().map(ToString::to_string).collect::<Vec<_>>()
         };
         let listener = json!({

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use gateway_api::any_object::AnyObject;
-use gateway_api::extension_server::Answers;
+use gateway_api::extension_server::HookResponses;
 use gateway_api::gateway_api::gateway::listener_set::ListenerSet;
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::endpoint_slice::{EndpointSlice, SERVICE_IMPORT_NAME_LABEL, SERVICE_NAME_LABEL};
@@ -14,9 +14,9 @@ use rustc_hash::FxHashSet;
 
 use super::envoy_versions::OlderProxies;
 use super::externals::Externals;
-use super::kind::{Change, Kind, Stored};
+use super::kind::{Kind, PointerFirstEq, TableChange};
 use super::raw_objects::RawObjects;
-use super::read::{Read, ReadKind};
+use super::read::{LookupKey, LookupKind};
 
 /// The kind of object a slice of endpoints belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -37,10 +37,10 @@ impl ServiceOwner {
     }
 
     /// The kind of look-up for the EndpointSlices of this owner.
-    pub const fn read(self) -> ReadKind {
+    pub const fn lookup_kind(self) -> LookupKind {
         match self {
-            Self::Service => ReadKind::ServiceEndpoints,
-            Self::ServiceImport => ReadKind::ServiceImportEndpoints,
+            Self::Service => LookupKind::ServiceEndpoints,
+            Self::ServiceImport => LookupKind::ServiceImportEndpoints,
         }
     }
 }
@@ -70,13 +70,13 @@ macro_rules! store {
         #[derive(Clone, Debug, Default, PartialEq)]
         pub struct Resources {
             $($table: Kind<gateway_api::$($type)::+>,)+
-            slices_by_service: OrdMap<SliceKey, Stored<EndpointSlice>>,
+            slices_by_service: OrdMap<SliceKey, PointerFirstEq<EndpointSlice>>,
             /// By Gateway, then by their own key.
             sets_by_gateway: OrdMap<(ObjectKey, ObjectKey), Arc<ListenerSet>>,
             written: RawObjects,
             externals: Arc<Externals>,
             older_proxies: Arc<OlderProxies>,
-            answers: Arc<Answers>,
+            answers: Arc<HookResponses>,
             now: Option<Timestamp>,
         }
 
@@ -159,13 +159,13 @@ macro_rules! store {
 
             /// The changed objects as look-ups, except EndpointSlices and ReferenceGrants, which are never looked up by
             /// key.
-            fn changed_reads_by_key(&self, newer: &Self) -> FxHashSet<Read> {
+            fn changed_reads_by_key(&self, newer: &Self) -> FxHashSet<LookupKey> {
                 let mut reads = FxHashSet::default();
                 $(if ![ObjectKind::EndpointSlice, ObjectKind::ReferenceGrant].contains(&ObjectKind::$kind)
                     && !self.$table.is_shared_with(&newer.$table)
                 {
                     let keys = self.$table.changes(&newer.$table).map(|change| change.key.clone());
-                    reads.extend(keys.map(|key| Read::new(ReadKind::Object(ObjectKind::$kind), key)));
+                    reads.extend(keys.map(|key| LookupKey::new(LookupKind::Object(ObjectKind::$kind), key)));
                 })+
                 reads
             }
@@ -194,7 +194,7 @@ impl Resources {
     fn note_places(&mut self, object: &AnyObject) {
         match object {
             AnyObject::EndpointSlice(slice) => {
-                self.slices_by_service.extend(slice_keys(slice).map(|key| (key, Stored(Arc::clone(slice)))));
+                self.slices_by_service.extend(slice_keys(slice).map(|key| (key, PointerFirstEq(Arc::clone(slice)))));
             }
             AnyObject::ListenerSet(set) => {
                 self.sets_by_gateway.extend(set.gateway().map(|gateway| ((gateway, set.key()), Arc::clone(set))));
@@ -258,12 +258,12 @@ impl Resources {
 
     /// Replaces the extension servers' responses. No object's translation depends on them: they apply to the resulting
     /// xDS resources.
-    pub fn set_answers(&mut self, answers: Arc<Answers>) {
-        self.answers = answers;
+    pub fn set_hook_responses(&mut self, responses: Arc<HookResponses>) {
+        self.answers = responses;
     }
 
     /// The extension servers' responses.
-    pub const fn answers(&self) -> &Arc<Answers> {
+    pub const fn hook_responses(&self) -> &Arc<HookResponses> {
         &self.answers
     }
 
@@ -287,35 +287,35 @@ impl Resources {
 
     /// The look-ups whose result differs between `self` and `newer`. The current time isn't a look-up: results that
     /// depend on it record when they expire ([`Fleet::holds_until`](gateway_translate::fleets::fleet::Fleet)).
-    pub fn changed_reads(&self, newer: &Self) -> FxHashSet<Read> {
-        let mut reads = self.changed_reads_by_key(newer);
-        for Change { key: _, old, new } in self.gateways.changes(&newer.gateways) {
+    pub fn changed_lookups(&self, newer: &Self) -> FxHashSet<LookupKey> {
+        let mut lookups = self.changed_reads_by_key(newer);
+        for TableChange { key: _, old, new } in self.gateways.changes(&newer.gateways) {
             for gateway in old.into_iter().chain(new) {
-                reads.insert(Read::named(ReadKind::GatewaysOfClass, &gateway.spec.gateway_class_name));
+                lookups.insert(LookupKey::named(LookupKind::GatewaysOfClass, &gateway.spec.gateway_class_name));
             }
         }
         for change in self.services.changes(&newer.services) {
-            reads.insert(Read::named(ReadKind::ServicesOfNamespace, &change.key.namespace));
+            lookups.insert(LookupKey::named(LookupKind::ServicesOfNamespace, &change.key.namespace));
         }
         for change in self.reference_grants.changes(&newer.reference_grants) {
-            reads.insert(Read::named(ReadKind::Grants, &change.key.namespace));
+            lookups.insert(LookupKey::named(LookupKind::Grants, &change.key.namespace));
         }
         for item in self.slices_by_service.diff(&newer.slices_by_service) {
             let key = match item {
                 DiffItem::Add(key, _) | DiffItem::Remove(key, _) | DiffItem::Update { new: (key, _), .. } => key,
             };
-            reads.insert(Read::new(key.owner.read(), key.service.clone()));
+            lookups.insert(LookupKey::new(key.owner.lookup_kind(), key.service.clone()));
         }
         for item in self.sets_by_gateway.diff(&newer.sets_by_gateway) {
             let (gateway, _) = match item {
                 DiffItem::Add(key, _) | DiffItem::Remove(key, _) | DiffItem::Update { new: (key, _), .. } => key,
             };
-            reads.insert(Read::new(ReadKind::ListenerSetsOf, gateway.clone()));
+            lookups.insert(LookupKey::new(LookupKind::ListenerSetsOf, gateway.clone()));
         }
-        reads.extend(self.written.changed_reads(&newer.written));
-        reads.extend(self.externals.changed_reads(&newer.externals));
-        reads.extend(self.older_proxies.changed_reads(&newer.older_proxies));
-        reads
+        lookups.extend(self.written.changed_lookups(&newer.written));
+        lookups.extend(self.externals.changed_lookups(&newer.externals));
+        lookups.extend(self.older_proxies.changed_lookups(&newer.older_proxies));
+        lookups
     }
 }
 
@@ -347,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slice_that_changes_its_service_leaves_the_one_it_had() {
+    fn relabeled_endpoint_slice_is_removed_from_its_old_service() {
         let (cart, till) = (ObjectKey::new("shop", "cart"), ObjectKey::new("shop", "till"));
         let mut resources = Resources::default();
         resources.insert(slice("cart"));
@@ -360,7 +360,7 @@ mod tests {
     }
 
     #[test]
-    fn objects_are_found_and_taken_out_by_the_name_of_their_kind() {
+    fn objects_are_found_and_removed_by_kind_name_and_key() {
         let json = r#"{"metadata":{"name":"shop"}}"#;
         let object = AnyObject::from(serde_json::from_str::<Namespace>(json).unwrap());
         let mut resources: Resources = [object.clone()].into_iter().collect();

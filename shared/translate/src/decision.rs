@@ -12,9 +12,9 @@ pub use gateway_ir::listener::layer4::Layer4Route;
 use gateway_ir::route::http::HttpRoute as IrRoute;
 
 use crate::parent::Parent;
-use crate::policies::attachment::applied::Applied;
+use crate::policies::attachment::applied::AppliedPolicy;
 use crate::policies::attachment::decision::PolicyDecision;
-use crate::policies::enforcement::Closing;
+use crate::policies::enforcement::FailClosedCause;
 
 /// The kinds of route, in the order they are translated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -36,7 +36,7 @@ impl RouteKind {
     pub const ALL: [Self; 5] = [Self::Http, Self::Grpc, Self::Tls, Self::Tcp, Self::Udp];
 
     /// Its row in the table of kinds.
-    pub const fn row(self) -> ObjectKind {
+    pub const fn object_kind(self) -> ObjectKind {
         match self {
             Self::Http => ObjectKind::HttpRoute,
             Self::Grpc => ObjectKind::GrpcRoute,
@@ -48,12 +48,12 @@ impl RouteKind {
 
     /// The route kind for `kind`; `None` if it isn't a route.
     pub fn of(kind: ObjectKind) -> Option<Self> {
-        Self::ALL.into_iter().find(|candidate| candidate.row() == kind)
+        Self::ALL.into_iter().find(|candidate| candidate.object_kind() == kind)
     }
 
     /// The `kind` string used in manifests.
     pub const fn kind(self) -> &'static str {
-        self.row().names().kind
+        self.object_kind().names().kind
     }
 
     /// Whether its routes are for HTTP requests; the others are for connections or datagrams.
@@ -62,7 +62,7 @@ impl RouteKind {
     }
 
     /// The protocol that a route of this kind uses to reach its backends.
-    pub const fn speaks(self) -> AppProtocol {
+    pub const fn upstream_protocol(self) -> AppProtocol {
         match self {
             Self::Http => AppProtocol::Http,
             Self::Grpc => AppProtocol::Grpc,
@@ -170,7 +170,7 @@ pub struct ListenerDecision {
 }
 
 /// The effective policies of one rule on one listener, at most one of each kind.
-pub type RulePolicies = Vec<Arc<Applied>>;
+pub type RulePolicies = Vec<Arc<AppliedPolicy>>;
 
 impl ListenerDecision {
     /// Whether the route is attached to the listener.
@@ -185,7 +185,7 @@ pub struct ClosedRule {
     /// Its index among the rules of the route.
     pub rule: usize,
     /// Why.
-    pub because: Closing,
+    pub because: FailClosedCause,
 }
 
 /// The result of attaching one route to one listener: the first check that fails, or success.
@@ -254,7 +254,7 @@ pub struct RouteFault {
 
 impl ParentDecision {
     /// The decision for each listener of the parent; empty if the parent isn't ours.
-    pub fn met(&self) -> &[ListenerDecision] {
+    pub fn listeners(&self) -> &[ListenerDecision] {
         match &self.outcome {
             ParentOutcome::Ours { listeners, .. } => listeners,
             _ => &[],
@@ -263,7 +263,7 @@ impl ParentDecision {
 
     /// The listeners the route is attached to, each with its hostnames and IR routes.
     pub fn attachments(&self) -> impl Iterator<Item = (&ListenerDecision, &[String], &[Arc<IrRoute>])> {
-        self.met().iter().filter_map(|decision| match &decision.outcome {
+        self.listeners().iter().filter_map(|decision| match &decision.outcome {
             ListenerOutcome::Attached { hostnames, routes, .. } => {
                 Some((decision, hostnames.as_slice(), routes.as_slice()))
             }
@@ -272,8 +272,8 @@ impl ParentDecision {
     }
 
     /// Its TCP and UDP IR routes, one for each ready listener.
-    pub fn below_http(&self) -> impl Iterator<Item = (&ListenerDecision, &Layer4Route)> {
-        self.met().iter().filter_map(|decision| match &decision.outcome {
+    pub fn layer4_routes(&self) -> impl Iterator<Item = (&ListenerDecision, &Layer4Route)> {
+        self.listeners().iter().filter_map(|decision| match &decision.outcome {
             ListenerOutcome::Attached { layer4: Some(route), listener_ready: true, .. } => Some((decision, route)),
             _ => None,
         })
@@ -290,7 +290,7 @@ impl RouteFragment {
     }
 
     /// Reuses the `Arc`s of IR routes that are unchanged from `old`, so that results derived from them stay cached.
-    pub(super) fn keep_equal_pieces(&mut self, old: &Self) {
+    pub(super) fn reuse_unchanged_routes(&mut self, old: &Self) {
         for (parent, old_parent) in self.parents.iter_mut().zip(&old.parents) {
             let (ParentOutcome::Ours { listeners, .. }, ParentOutcome::Ours { listeners: old_listeners, .. }) =
                 (&mut parent.outcome, &old_parent.outcome)

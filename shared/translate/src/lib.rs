@@ -3,9 +3,10 @@
 //! A *fleet* is the Gateways that share one IR key: one Gateway, or with `mergeGateways` all Gateways of a class.
 //! Fleets are translated first, from Gateways alone. Then each route is attached to the fleets' listeners, and assembly
 //! inserts the routes' IR into those listeners. Each fleet and route is translated by a function that reads other
-//! objects only through a [`engine::view::View`], which records the look-ups, so that it is translated again only when
+//! objects only through a [`engine::view::TrackedResources`], which records the look-ups, so that it is translated again only when
 //! one of their results changes.
 
+pub mod aliases;
 pub mod attachment;
 pub mod backends;
 pub mod decision;

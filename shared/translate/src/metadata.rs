@@ -31,7 +31,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_annotations_for_envoy_get_there() {
+    fn resource_metadata_keeps_only_prefixed_annotations() {
         let mut service = Service::default();
         service.metadata.name = "cart".to_owned();
         service.metadata.annotations =

@@ -4,7 +4,7 @@ use gateway_api::gateway_api::gateway::Gateway;
 use gateway_api::gateway_api::reference_grant::ReferenceGrant;
 use gateway_api::kubernetes::metadata::Object as _;
 
-use super::engine::view::View;
+use super::engine::view::TrackedResources;
 use super::parent::Parent;
 
 /// The source of a reference.
@@ -39,7 +39,7 @@ pub struct ReferenceTo<'a> {
 
 /// Whether `from` may refer to `to`: always within a namespace, across namespaces when a ReferenceGrant in the target's
 /// namespace says so.
-pub fn permitted(view: &View<'_>, from: ReferenceFrom<'_>, to: ReferenceTo<'_>) -> bool {
+pub fn permitted(view: &TrackedResources<'_>, from: ReferenceFrom<'_>, to: ReferenceTo<'_>) -> bool {
     from.namespace == to.namespace || view.grants_in(to.namespace).any(|grant| grants(grant, from, to))
 }
 

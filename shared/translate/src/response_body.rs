@@ -7,7 +7,7 @@ use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_ir::form::bytes::Bytes;
 use gateway_ir::values::substitution_format::check_body_format;
 
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 
 /// The key of a ConfigMap that holds a body.
 const KEY: &str = "response.body";
@@ -19,7 +19,7 @@ const KEY: &str = "response.body";
 /// With this `reason`, when the ConfigMap is missing or empty, or when the body isn't a valid format string: Envoy
 /// substitutes command operators such as `%RESPONSE_CODE%`. The path is relative to the body.
 pub(super) fn response_body(
-    view: &View<'_>,
+    view: &TrackedResources<'_>,
     namespace: &str,
     body: &CustomResponseBody,
     reason: &'static str,
@@ -40,7 +40,7 @@ pub(super) fn response_body(
     let Some(map) = view.config_map(&key) else {
         return Err(fault(format!("there is no ConfigMap {key} for the response body")));
     };
-    let in_map = |message| fault(message).lies_in(ConfigMap::KIND, &key, FieldPath::root());
+    let in_map = |message| fault(message).with_origin(ConfigMap::KIND, &key, FieldPath::root());
     let body = map
         .data
         .get(KEY)

@@ -1,7 +1,7 @@
 //! Reports TLS ciphers, curves and signature algorithms that Envoy doesn't support as faults.
 
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
-use gateway_ir::values::tls_parameters::{self, Unknown};
+use gateway_ir::values::tls_parameters::{self, UnknownTlsParameter};
 
 /// The first unsupported name, with a path relative to the TLS settings.
 pub(crate) fn fault(
@@ -10,6 +10,6 @@ pub(crate) fn fault(
     signatures: &[String],
     reason: &'static str,
 ) -> Option<Diagnostic> {
-    let Unknown { field, index, message } = tls_parameters::unknown(ciphers, curves, signatures)?;
+    let UnknownTlsParameter { field, index, message } = tls_parameters::first_unknown(ciphers, curves, signatures)?;
     Some(Diagnostic::new(FieldPath::root(), reason, message).within_item(field, index))
 }

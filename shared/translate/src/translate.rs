@@ -12,8 +12,8 @@ use gateway_ir as ir;
 use gateway_ir::destination::BackendCluster;
 use gateway_ir::listener::client_settings::GrpcSettings;
 use gateway_ir::xds::GlobalResources;
-use gateway_resources::externals::Wanted;
-use gateway_resources::{Read, ReadKind, Resources};
+use gateway_resources::externals::FetchRequests;
+use gateway_resources::{LookupKey, LookupKind, Resources};
 use imbl::OrdMap;
 use rustc_hash::FxHashSet;
 
@@ -21,7 +21,7 @@ use super::decision::{RouteFragment, RouteKind};
 use super::engine::assembly::{Assembly, ListenerSummary, RouteId};
 use super::engine::memo::Memo;
 use super::engine::policy_index::{Decider, PolicyIndex};
-use super::engine::view::{Attachments, View};
+use super::engine::view::{Attachments, TrackedResources};
 use super::fleets::classes::{self, ClassDecision};
 use super::fleets::fleet::{Fleet, GatewayContext};
 use super::fleets::{self, FleetPlan};
@@ -50,7 +50,7 @@ pub struct Translation {
     /// The keys under which Gateways without a class may have had a fleet.
     pub unclassed: BTreeSet<Arc<str>>,
     /// The OIDC discovery documents and Wasm modules that have to be fetched. The results are part of the next input.
-    pub wanted: Wanted,
+    pub wanted: FetchRequests,
 }
 
 impl Translation {
@@ -63,9 +63,9 @@ impl Translation {
     /// Gateways can be used, or one's EnvoyProxy is missing. A fleet that is no longer planned is also kept if a fault
     /// may be the cause: its Gateway has no class, or it is unknown whether the class merges Gateways, which determines
     /// fleet names.
-    pub fn keeps(&self, key: &str) -> bool {
+    pub fn keeps_current_config(&self, key: &str) -> bool {
         if let Some(fleet) = self.fleets.get(key) {
-            return fleet.stays_as_it_is();
+            return fleet.keeps_current_config();
         }
         if self.unclassed.contains(key) {
             return true;
@@ -78,7 +78,7 @@ impl Translation {
         }
     }
 
-    /// The fleets that are in no plan and that [`Translation::keeps`] would keep.
+    /// The fleets that are in no plan and that [`Translation::keeps_current_config`] would keep.
     pub fn kept_unplanned(&self) -> impl Iterator<Item = String> {
         let classes = self.classes.values().filter(|class| class.fault.is_some()).map(|class| class.name.to_string());
         let contexts = self.fleets.values().flat_map(|fleet| &fleet.gateways);
@@ -99,7 +99,7 @@ impl Translation {
 
 /// The state kept between translations, for one [`Config`].
 #[derive(Clone, Debug, Default)]
-pub struct Cache {
+pub struct TranslationCache {
     resources: Resources,
     fleets: Memo<Arc<str>, Fleet>,
     routes: Memo<RouteId, RouteFragment>,
@@ -110,13 +110,13 @@ pub struct Cache {
 
 /// Translates `resources`, recomputing only what depends on something that changed since the last call with `cache`.
 /// The result is the same as with an empty cache.
-pub fn translate(resources: &Resources, config: &Config, cache: &mut Cache) -> Translation {
-    let mut changed = cache.resources.changed_reads(resources);
+pub fn translate(resources: &Resources, config: &Config, cache: &mut TranslationCache) -> Translation {
+    let mut changed = cache.resources.changed_lookups(resources);
     let mut touched = FxHashSet::default();
     let classes = classes::decide(resources, config);
     update_fleets(resources, config, &classes, &mut changed, cache);
     update_routes(resources, config, &changed, &mut touched, cache);
-    let unclassed = fleets::unclassed(resources, config, &classes);
+    let unclassed = fleets::orphaned_ir_keys(resources, config, &classes);
     let translation = assemble(classes, unclassed, &touched, cache);
     cache.resources = resources.clone();
     cache.last = translation.clone();
@@ -129,18 +129,18 @@ fn update_fleets(
     resources: &Resources,
     config: &Config,
     classes: &BTreeMap<Arc<str>, ClassDecision>,
-    changed: &mut FxHashSet<Read>,
-    cache: &mut Cache,
+    changed: &mut FxHashSet<LookupKey>,
+    cache: &mut TranslationCache,
 ) {
     let plans = fleets::plan(resources, classes);
     let stale: FxHashSet<Arc<str>> = cache.fleets.readers_of(changed).into_iter().collect();
-    let nobody = Attachments::default();
+    let no_attachments = Attachments::default();
     for plan in &plans {
-        let holds = cache.fleets.get(&plan.ir_key).is_some_and(|fleet| fleet.holds_at(resources.now()));
-        if holds && !stale.contains(&plan.ir_key) {
+        let is_unexpired = cache.fleets.get(&plan.ir_key).is_some_and(|fleet| fleet.is_valid_at(resources.now()));
+        if is_unexpired && !stale.contains(&plan.ir_key) {
             continue;
         }
-        let view = View::new(resources, &nobody, config);
+        let view = TrackedResources::new(resources, &no_attachments, config);
         let mut fleet = fleets::fleet(&view, plan);
         let mut reads = view.into_reads();
         reads.extend(plan_reads(plan));
@@ -150,13 +150,13 @@ fn update_fleets(
                 Some(old) if **old == **context => *context = Arc::clone(old),
                 _ => {
                     cache.attachments.insert(key.clone(), Arc::clone(context));
-                    changed.insert(Read::new(ReadKind::Attachment, key));
+                    changed.insert(LookupKey::new(LookupKind::Attachment, key));
                 }
             }
         }
         let decider = Decider::Fleet(Arc::clone(&plan.ir_key));
         if let Some(old) = cache.fleets.get(&plan.ir_key) {
-            fleet.keep_equal_parts(old);
+            fleet.reuse_unchanged_ir(old);
             cache.last.policies.remove(&decider, &old.policies);
         }
         cache.last.policies.add(&decider, &fleet.policies);
@@ -169,20 +169,20 @@ fn update_fleets(
 }
 
 /// The look-ups that the plan itself depends on.
-fn plan_reads(plan: &FleetPlan) -> impl Iterator<Item = Read> {
-    let gateways = plan.gateways.iter().map(|gateway| Read::new(ReadKind::Object(Gateway::ROW), gateway.key()));
-    let parameters = plan.class.parameters().map(|key| Read::new(ReadKind::Object(EnvoyProxy::ROW), key));
-    let class = [ReadKind::Object(GatewayClass::ROW), ReadKind::GatewaysOfClass]
-        .map(|kind| Read::named(kind, &plan.class.name));
+fn plan_reads(plan: &FleetPlan) -> impl Iterator<Item = LookupKey> {
+    let gateways = plan.gateways.iter().map(|gateway| LookupKey::new(LookupKind::Object(Gateway::ROW), gateway.key()));
+    let parameters = plan.class.parameters().map(|key| LookupKey::new(LookupKind::Object(EnvoyProxy::ROW), key));
+    let class = [LookupKind::Object(GatewayClass::ROW), LookupKind::GatewaysOfClass]
+        .map(|kind| LookupKey::named(kind, &plan.class.name));
     // An unmerged fleet doesn't depend on the other Gateways of its class.
     let merged = plan.class.merge_gateways;
     gateways
         .chain(parameters)
-        .chain(class.into_iter().filter(move |read| merged || read.kind != ReadKind::GatewaysOfClass))
+        .chain(class.into_iter().filter(move |read| merged || read.kind != LookupKind::GatewaysOfClass))
 }
 
 /// Forgets fleets that are no longer planned, and Gateways that are in no fleet any more.
-fn forget_gone_fleets(plans: &[FleetPlan], changed: &mut FxHashSet<Read>, cache: &mut Cache) {
+fn forget_gone_fleets(plans: &[FleetPlan], changed: &mut FxHashSet<LookupKey>, cache: &mut TranslationCache) {
     let planned: FxHashSet<&Arc<str>> = plans.iter().map(|plan| &plan.ir_key).collect();
     let gone: Vec<Arc<str>> = cache.fleets.keys().filter(|key| !planned.contains(key)).cloned().collect();
     for key in &gone {
@@ -196,7 +196,7 @@ fn forget_gone_fleets(plans: &[FleetPlan], changed: &mut FxHashSet<Read>, cache:
     cache.attachments.retain(|key, _| {
         let stays = served.contains(key);
         if !stays {
-            changed.insert(Read::new(ReadKind::Attachment, key.clone()));
+            changed.insert(LookupKey::new(LookupKind::Attachment, key.clone()));
         }
         stays
     });
@@ -206,13 +206,13 @@ fn forget_gone_fleets(plans: &[FleetPlan], changed: &mut FxHashSet<Read>, cache:
 fn update_routes(
     resources: &Resources,
     config: &Config,
-    changed: &FxHashSet<Read>,
+    changed: &FxHashSet<LookupKey>,
     touched: &mut FxHashSet<Arc<str>>,
-    cache: &mut Cache,
+    cache: &mut TranslationCache,
 ) {
     let mut stale = cache.routes.readers_of(changed);
     stale.extend(changed.iter().filter_map(|read| {
-        let ReadKind::Object(kind) = read.kind else { return None };
+        let LookupKind::Object(kind) = read.kind else { return None };
         Some(RouteId { kind: RouteKind::of(kind)?, key: read.key.clone() })
     }));
     stale.sort_unstable();
@@ -220,7 +220,7 @@ fn update_routes(
     for id in stale {
         let old = cache.routes.get(&id).cloned();
         let decider = Decider::Route(id.clone());
-        let view = View::new(resources, &cache.attachments, config);
+        let view = TrackedResources::new(resources, &cache.attachments, config);
         let Some(mut fragment) = route_fragment(&view, resources, &id) else {
             if let Some(old) = old {
                 cache.assembly.remove(&old, touched);
@@ -238,7 +238,7 @@ fn update_routes(
                 cache.routes.put(id, old, &reads);
                 continue;
             }
-            fragment.keep_equal_pieces(&old);
+            fragment.reuse_unchanged_routes(&old);
             cache.assembly.remove(&old, touched);
             cache.last.policies.remove(&decider, &old.policies);
         }
@@ -252,7 +252,7 @@ fn update_routes(
 }
 
 /// Translates one route; `None` if it no longer exists.
-fn route_fragment(view: &View<'_>, resources: &Resources, id: &RouteId) -> Option<RouteFragment> {
+fn route_fragment(view: &TrackedResources<'_>, resources: &Resources, id: &RouteId) -> Option<RouteFragment> {
     let RouteId { kind, key } = id;
     match kind {
         RouteKind::Http => resources.http_routes().get(key).map(|route| request_route(view, *kind, route)),
@@ -277,7 +277,7 @@ fn assemble(
     classes: BTreeMap<Arc<str>, ClassDecision>,
     unclassed: BTreeSet<Arc<str>>,
     touched: &FxHashSet<Arc<str>>,
-    cache: &Cache,
+    cache: &TranslationCache,
 ) -> Translation {
     let last = &cache.last;
     let mut listeners = last.listeners.clone();
@@ -320,7 +320,7 @@ fn with_routes(fleet: &Fleet, assembly: &Assembly) -> ir::xds::Xds {
     let mut xds = (*fleet.frame).clone();
     for listener in &mut xds.http {
         listener.routes = assembly.routes(&listener.core.name);
-        geo_ip::keep_what_is_used(listener);
+        geo_ip::remove_unused_provider(listener);
         default_host::take_from_routes(listener);
         if assembly.has_grpc(&listener.core.name) {
             let GrpcSettings { enable_grpc_web, enable_grpc_stats } = listener.grpc.get_or_insert_default();
@@ -375,7 +375,7 @@ fn shared_clusters(fleet: &Fleet, assembly: &Assembly, xds: &ir::xds::Xds) -> Ve
         let mut cluster = Arc::unwrap_or_clone(cluster);
         // A policy on the backend is already merged with it.
         if let Some(above) = traffic.filter(|_| cluster.traffic.is_none()) {
-            above.applied.put_on_cluster(&mut cluster);
+            above.applied.apply_to_cluster(&mut cluster);
         }
         cluster
     });

@@ -9,20 +9,25 @@ use gateway_ir::xds::{GlobalResources, Xds};
 
 use super::cluster::add_cluster;
 use super::cluster::dns::ip_family;
-use super::cluster::source::{ClusterSource, Traffic};
+use super::cluster::source::{ClusterSource, ClusterTraffic};
 use super::listener::ready::ready_listener;
 use super::listener::tcp::{TcpContext, add_tcp_resources};
 use super::listener::udp::add_udp;
-use super::options::Options;
-use super::problem::{Invalid, Problem};
+use super::options::XdsBuildOptions;
+use super::problem::{BuildError, XdsProblem};
 use super::table::ResourceType;
-use super::table::resources::Resources;
+use super::table::resources::ResourceCollector;
 use super::telemetry::access_log::log_clusters;
 use super::telemetry::tracing::collector_cluster;
 use super::tls::secrets;
 
 /// Adds everything but HTTP and the shared clusters.
-pub(super) fn add_global(ir: &Xds, options: &Options, resources: &mut Resources, problems: &mut Vec<Problem>) {
+pub(super) fn add_global(
+    ir: &Xds,
+    options: &XdsBuildOptions,
+    resources: &mut ResourceCollector,
+    problems: &mut Vec<XdsProblem>,
+) {
     let context = TcpContext {
         access_log: ir.access_log.as_ref(),
         metrics: ir.metrics.as_ref(),
@@ -32,7 +37,7 @@ pub(super) fn add_global(ir: &Xds, options: &Options, resources: &mut Resources,
     if let Some(source) = &ir.ready_listener {
         match ready_listener(source, options) {
             Ok(listener) => resources.add(ResourceType::Listener, &listener.name, &listener),
-            Err(invalid) => problems.push(invalid.of("readyListener")),
+            Err(invalid) => problems.push(invalid.into_problem("readyListener")),
         }
     }
     for listener in &ir.tcp {
@@ -41,8 +46,8 @@ pub(super) fn add_global(ir: &Xds, options: &Options, resources: &mut Resources,
     for listener in &ir.udp {
         add_udp(listener, &context, options, resources, problems);
     }
-    let mut note = |object: &str, result: Result<(), Invalid>| {
-        problems.extend(result.err().map(|invalid| invalid.of(object)));
+    let mut note = |object: &str, result: Result<(), BuildError>| {
+        problems.extend(result.err().map(|invalid| invalid.into_problem(object)));
     };
     if let Some(log) = &ir.access_log {
         for cluster in log_clusters(log, context.metrics, context.health_check_log) {
@@ -68,7 +73,7 @@ pub(super) fn add_global(ir: &Xds, options: &Options, resources: &mut Resources,
                 ..LoadBalancer::default()
             };
             let cluster = ClusterSource {
-                traffic: Traffic { load_balancer: Some(&balancer), ..Traffic::default() },
+                traffic: ClusterTraffic { load_balancer: Some(&balancer), ..ClusterTraffic::default() },
                 ..ClusterSource::of(destination)
             };
             note(cluster.name, add_cluster(&cluster, resources));
@@ -82,16 +87,16 @@ pub(super) fn add_shared_cluster(
     source: &BackendCluster,
     metrics: Option<&Metrics>,
     health_check_log: Option<&ProxyHealthCheckLog>,
-    resources: &mut Resources,
-) -> Result<(), Invalid> {
+    resources: &mut ResourceCollector,
+) -> Result<(), BuildError> {
     let BackendCluster { name, setting, metadata, traffic, use_client_protocol } = source;
     let Some(setting) = setting else {
-        return Err(Invalid::new("backendClusters", "the shared cluster has no backend"));
+        return Err(BuildError::new("backendClusters", "the shared cluster has no backend"));
     };
     let settings = std::slice::from_ref(setting);
     add_cluster(
         &ClusterSource {
-            traffic: Traffic::of(traffic.as_ref()),
+            traffic: ClusterTraffic::of(traffic.as_ref()),
             metrics,
             health_check_log,
             use_client_protocol: use_client_protocol.unwrap_or_default(),

@@ -2,6 +2,7 @@
 //!
 //! [`translate`] is the way in; `translate.rs` reads like its table of contents. Every Envoy feature is a file.
 
+pub mod aliases;
 mod cluster;
 mod extension_hooks;
 mod global;
@@ -22,16 +23,16 @@ mod translate;
 pub use cluster::dns::{dns_names, without_dns_wait};
 pub use cluster::empty::NAME as EMPTY_CLUSTER;
 pub use cluster::external_service::service_cluster;
-pub use extension_hooks::{FAILED_CLOSED, FAILED_OPEN, HookResults, ValidationCache, objects_in, unfit};
+pub use extension_hooks::{FAILED_CLOSED, FAILED_OPEN, HookResults, ValidationCache, hook_response_error, objects_in};
 pub use http_filters::compression::compressor_library;
 pub use http_filters::http_filter_effects;
-pub use options::Options;
-pub use problem::Problem;
+pub use options::XdsBuildOptions;
+pub use problem::XdsProblem;
 pub use route::action::MISSING_CLUSTER;
 pub use route::misdirected::is_misdirected_host;
 pub use route::retry::RETRY_ON_HEADER;
-pub use table::cache::Cache;
+pub use table::cache::XdsBuildCache;
 pub use telemetry::log_cluster::NAME as LOG_CLUSTER;
 pub use telemetry::request_log;
 pub use tied_routes::{plain_name, with_plain_names};
-pub use translate::{Draft, Translated, translate};
+pub use translate::{DraftXds, TranslatedXds, translate};

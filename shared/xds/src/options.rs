@@ -10,7 +10,7 @@ use crate::table::Resource;
 
 /// Settings that don't come from the IR.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Options {
+pub struct XdsBuildOptions {
     /// The namespace the agent runs in; the services Envoy calls are there.
     pub controller_namespace: String,
     /// The cluster's DNS domain.
@@ -35,13 +35,13 @@ pub struct Options {
     pub extension_servers: Arc<[ExtensionServer]>,
 }
 
-impl Default for Options {
+impl Default for XdsBuildOptions {
     fn default() -> Self {
         Self::from(&Config::default())
     }
 }
 
-impl From<&Config> for Options {
+impl From<&Config> for XdsBuildOptions {
     fn from(config: &Config) -> Self {
         Self {
             controller_namespace: config.controller_namespace.clone(),

@@ -6,18 +6,18 @@ use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::names::SYSTEM_TRUST_STORE;
 use gateway_ir::merge::patch::Allowance;
 use gateway_ir::merge::{self};
-use gateway_ir::patch::{EnvoyPatchPolicy, JsonPatchConfig, JsonPatchOp, Patched};
+use gateway_ir::patch::{EnvoyPatchPolicy, JsonPatchConfig, JsonPatchOp, PatchResult};
 
-use super::message::json::{Naming, from_json, to_named_json};
+use super::message::json::{FieldNaming, from_json, to_named_json};
 use super::message::rules;
-use super::table::{Resource, ResourceType, Table};
+use super::table::{Resource, ResourceType, XdsResources};
 
 /// Reasons of the condition `Programmed`.
 const INVALID: &str = "Invalid";
 const RESOURCE_NOT_FOUND: &str = "ResourceNotFound";
 
 /// Applies each policy's patches in turn, and returns a result for each policy that wasn't already rejected.
-pub(super) fn apply(policies: &[EnvoyPatchPolicy], table: &mut Table) -> Vec<Patched> {
+pub(super) fn apply(policies: &[EnvoyPatchPolicy], table: &mut XdsResources) -> Vec<PatchResult> {
     let mut all = Vec::new();
     for EnvoyPatchPolicy { status, json_patches } in policies.iter().filter(|policy| !policy.status.is_refused()) {
         // The clone shares all unchanged resources.
@@ -30,12 +30,12 @@ pub(super) fn apply(policies: &[EnvoyPatchPolicy], table: &mut Table) -> Vec<Pat
         if result.is_ok() {
             *table = changed;
         }
-        all.push(Patched { name: status.name.clone(), namespace: status.namespace.clone(), fault: result.err() });
+        all.push(PatchResult { name: status.name.clone(), namespace: status.namespace.clone(), fault: result.err() });
     }
     all
 }
 
-fn apply_one(patch: &JsonPatchConfig, table: &mut Table, allowance: &mut Allowance) -> Result<(), Diagnostic> {
+fn apply_one(patch: &JsonPatchConfig, table: &mut XdsResources, allowance: &mut Allowance) -> Result<(), Diagnostic> {
     let JsonPatchConfig { r#type: url, name, operation } = patch;
     let fault = |field: &'static str, message: String| Diagnostic::new(FieldPath::field(field), INVALID, message);
     let kind = ResourceType::from_type_url(url)
@@ -58,13 +58,14 @@ fn apply_one(patch: &JsonPatchConfig, table: &mut Table, allowance: &mut Allowan
                     format!("{name} is reserved for the shared system CA bundle and can't be patched"),
                 ));
             }
-            let mut json = to_named_json(kind, found, Naming::Proto).map_err(|error| fault("name", error.message))?;
+            let mut json =
+                to_named_json(kind, found, FieldNaming::Proto).map_err(|error| fault("name", error.message))?;
             merge::patch::apply_one(&mut json, operation, allowance).map_err(|wrong| wrong.within("operation"))?;
             json
         }
     };
     let resource: Resource = from_json(kind, &json).map_err(|error| fault("operation", error.message))?;
-    if let Some(wrong) = rules::fault(kind.message(), &resource.body) {
+    if let Some(wrong) = rules::violation(kind.message(), &resource.body) {
         return Err(fault("operation", format!("Envoy does not accept the {}, whose {wrong}", kind.label())));
     }
     if is_reserved(&resource.name) {
@@ -94,7 +95,7 @@ mod tests {
     #[test]
     fn all_patches_of_a_policy_are_applied_or_none() {
         let cluster = |json: &Value| Arc::new(from_json(ResourceType::Cluster, json).unwrap());
-        let mut table = Table::default();
+        let mut table = XdsResources::default();
         table.of_mut(ResourceType::Cluster).insert(cluster(&json!({"name": "a"})));
         let add = |path: &str, value: Value| json!({"op": "add", "path": path, "value": value});
         let policies = [
@@ -103,7 +104,7 @@ mod tests {
             policy("new", &[("c", add("", json!({"name": "c", "type": "STATIC"})))]),
             policy("whole", &[("a", add("/alt_stat_name", json!("x"))), ("c", add("/alt_stat_name", json!("y")))]),
         ];
-        let told: Vec<_> = apply(&policies, &mut table)
+        let results: Vec<_> = apply(&policies, &mut table)
             .into_iter()
             .map(|it| (it.name, it.fault.map(|fault| (fault.path.to_string(), fault.reason))))
             .collect();
@@ -114,7 +115,7 @@ mod tests {
             ("new", None),
             ("whole", None),
         ];
-        assert_eq!(told, wanted.map(|(name, fault)| (name.to_owned(), fault)));
+        assert_eq!(results, wanted.map(|(name, fault)| (name.to_owned(), fault)));
         let clusters: Vec<_> = table.of(ResourceType::Cluster).iter().cloned().collect();
         let c = json!({"name": "c", "type": "STATIC", "altStatName": "y"});
         assert_eq!(clusters, [cluster(&json!({"name": "a", "altStatName": "x"})), cluster(&c)]);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 /// One part of the IR that couldn't be translated.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Problem {
+pub struct XdsProblem {
     /// The IR name of the listener, route or cluster.
     pub object: Arc<str>,
     /// The feature's name in the IR (`retry`, `security.jwt`).
@@ -15,7 +15,7 @@ pub struct Problem {
     pub message: String,
 }
 
-impl fmt::Display for Problem {
+impl fmt::Display for XdsProblem {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{}: {}: {}", self.object, self.feature, self.message)
     }
@@ -23,20 +23,20 @@ impl fmt::Display for Problem {
 
 /// An error in building part of Envoy's configuration. The caller adds the object it belongs to.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Invalid {
+pub(super) struct BuildError {
     /// The feature's name in the IR.
     pub(super) feature: &'static str,
     /// A human-readable description of the error.
     pub(super) message: String,
 }
 
-impl Invalid {
+impl BuildError {
     pub(super) fn new(feature: &'static str, message: impl Into<String>) -> Self {
         Self { feature, message: message.into() }
     }
 
     /// Turns it into a problem of the named object.
-    pub(super) fn of(self, object: &str) -> Problem {
-        Problem { object: object.into(), feature: self.feature, message: self.message }
+    pub(super) fn into_problem(self, object: &str) -> XdsProblem {
+        XdsProblem { object: object.into(), feature: self.feature, message: self.message }
     }
 }

@@ -10,7 +10,7 @@ use gateway_ir::traffic::rate_limit::{RateLimitRule, RateLimitValue};
 use prost::{Enumeration, Message, Name as MessageName};
 
 pub use crate::http_filters::rate_limit::global::CLUSTER;
-use crate::http_filters::rate_limit::global::{self, Name};
+use crate::http_filters::rate_limit::global::{self, DescriptorEntry};
 use crate::message::encode::pack;
 
 /// The xDS type URL of the service's configuration.
@@ -19,17 +19,17 @@ pub const TYPE_URL: &str = "type.googleapis.com/ratelimit.config.ratelimit.v3.Ra
 /// The configurations of all domains that the routes of `listeners` use. A domain shared by several fleets appears
 /// once: the service rejects everything if a domain is duplicated.
 pub fn configurations<'i>(listeners: impl IntoIterator<Item = &'i HttpListener>) -> Vec<Any> {
-    let mut domains: BTreeMap<String, Node> = BTreeMap::new();
+    let mut domains: BTreeMap<String, DescriptorNode> = BTreeMap::new();
     for listener in listeners {
         for route in listener.routes.iter() {
             let Some(limit) = global::limit(route) else { continue };
-            for counted in global::counted(limit, &listener.core.name, &route.name) {
-                let names = counted.names();
-                domains.entry(counted.domain).or_default().add(names, counted.rule);
+            for rule_descriptor in global::rule_descriptors(limit, &listener.core.name, &route.name) {
+                let entries = rule_descriptor.entries();
+                domains.entry(rule_descriptor.domain).or_default().add(entries, rule_descriptor.rule);
             }
         }
     }
-    let configuration = |(domain, node): (String, Node)| {
+    let configuration = |(domain, node): (String, DescriptorNode)| {
         pack(&RateLimitConfig { name: domain.clone(), domain, descriptors: node.descriptors() })
     };
     domains.into_iter().map(configuration).collect()
@@ -37,19 +37,19 @@ pub fn configurations<'i>(listeners: impl IntoIterator<Item = &'i HttpListener>)
 
 /// A node in a domain's descriptor tree: its limit and its children.
 #[derive(Debug, Default)]
-struct Node {
+struct DescriptorNode {
     limit: Option<(RateLimitPolicy, bool)>,
-    below: BTreeMap<Name, Self>,
+    children: BTreeMap<DescriptorEntry, Self>,
 }
 
-impl Node {
-    fn add(&mut self, names: Vec<Name>, rule: &RateLimitRule) {
-        let leaf = names.into_iter().fold(self, |node, name| node.below.entry(name).or_default());
+impl DescriptorNode {
+    fn add(&mut self, entries: Vec<DescriptorEntry>, rule: &RateLimitRule) {
+        let leaf = entries.into_iter().fold(self, |node, name| node.children.entry(name).or_default());
         leaf.limit.get_or_insert_with(|| (policy(&rule.limit), rule.shadow_mode.unwrap_or_default()));
     }
 
     fn descriptors(self) -> Vec<RateLimitDescriptor> {
-        let descriptor = |((key, value), node): (Name, Self)| {
+        let descriptor = |((key, value), node): (DescriptorEntry, Self)| {
             let (rate_limit, shadow_mode) = node.limit.clone().unzip();
             RateLimitDescriptor {
                 key,
@@ -59,7 +59,7 @@ impl Node {
                 descriptors: node.descriptors(),
             }
         };
-        self.below.into_iter().map(descriptor).collect()
+        self.children.into_iter().map(descriptor).collect()
     }
 }
 
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn a_shared_domain_is_there_once_and_each_listener_has_its_own() {
+    fn shared_rule_has_one_domain_and_unshared_rule_one_per_listener() {
         let rule =
             |shared: bool| json!([{"name": "a/p/rule/0", "shared": shared, "limit": {"requests": 5, "unit": "Hour"}}]);
         let of = |shared| limits(&[listener("one", "r1", rule(shared)), listener("two", "r2", rule(shared))]);
@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn two_rules_about_the_same_addresses_both_count() {
+    fn rules_on_the_same_cidr_get_separate_descriptors() {
         let rule = |requests: u32, distinct: bool| {
             let range = json!({"cidr": "10.0.0.0/8", "maskLen": 8, "distinct": distinct});
             json!({"cidrMatch": range, "limit": {"requests": requests, "unit": "Hour"}})

@@ -18,15 +18,15 @@ use super::message::pb::hcm::http_connection_manager::RouteSpecifier;
 use super::message::pb::hcm::{HttpConnectionManager, HttpFilter};
 use super::message::pb::listener::filter::ConfigType;
 use super::message::pb::listener::{Filter, Listener};
-use super::table::{Resource, ResourceType, Table};
+use super::table::{Resource, ResourceType, XdsResources};
 use super::telemetry::request_log;
 
 /// The separator between a route configuration's name and the filter hash. Object names can't contain it.
-const BEFORE_MARK: char = '~';
+const HASH_SEPARATOR: char = '~';
 
 /// What connection managers get after patches and extension servers, which expect those of Envoy Gateway.
 #[derive(Debug, Default)]
-pub(super) struct Additions {
+pub(super) struct ListenerAdditions {
     /// More access logs.
     logs: Vec<AccessLog>,
     /// The same, for a connection manager with a gRPC filter.
@@ -37,7 +37,7 @@ pub(super) struct Additions {
     pub(super) first_filters: BTreeMap<String, HttpFilter>,
 }
 
-impl Additions {
+impl ListenerAdditions {
     /// Adds the access logs that report requests and connections to the agent.
     pub(super) fn add_request_log(&mut self, is_envoy_outdated: bool, cluster: &str) {
         if is_envoy_outdated {
@@ -53,23 +53,23 @@ impl Additions {
 
 /// A route configuration's name without the filter hash, as Envoy Gateway names it.
 pub fn plain_name(name: &str) -> &str {
-    name.split_once(BEFORE_MARK).map_or(name, |(plain, _)| plain)
+    name.split_once(HASH_SEPARATOR).map_or(name, |(plain, _)| plain)
 }
 
 /// Adds the filter hash to the names of the route configurations in `table`, and to the listeners' references to them.
 /// The connection managers that are rewritten for this also get `additions`.
-pub(super) fn tie(table: &mut Table, additions: &Additions) {
+pub(super) fn add_filter_hashes(table: &mut XdsResources, additions: &ListenerAdditions) {
     rename(table, additions, |name, filters| {
         let mut hash = Xxh3::new();
         filters.iter().for_each(|filter| hash.update(&encode(filter)));
-        format!("{name}{BEFORE_MARK}{:08x}", hash.digest() >> 32)
+        format!("{name}{HASH_SEPARATOR}{:08x}", hash.digest() >> 32)
     });
 }
 
 /// `table` for display, with the route configuration names that EnvoyPatchPolicies and extension servers see.
-pub fn with_plain_names(table: &Table) -> Table {
+pub fn with_plain_names(table: &XdsResources) -> XdsResources {
     let mut table = table.clone();
-    rename(&mut table, &Additions::default(), |name, _| plain_name(name).to_owned());
+    rename(&mut table, &ListenerAdditions::default(), |name, _| plain_name(name).to_owned());
     table
 }
 
@@ -77,7 +77,7 @@ pub fn with_plain_names(table: &Table) -> Table {
 type NewName = fn(&str, &[HttpFilter]) -> String;
 
 /// Renames the route configurations in `table`, and the listeners' references to them.
-fn rename(table: &mut Table, additions: &Additions, new_name: NewName) {
+fn rename(table: &mut XdsResources, additions: &ListenerAdditions, new_name: NewName) {
     let mut renamed: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     let listeners: Vec<Arc<Resource>> = table.of(ResourceType::Listener).iter().cloned().collect();
     for resource in listeners {
@@ -118,7 +118,7 @@ fn proxies_tcp(listener: &Listener) -> bool {
 
 /// Renames the route configuration that a connection manager refers to, and returns the old and new names; `None` for
 /// other filters.
-fn rename_reference(filter: &mut Filter, additions: &Additions, new_name: NewName) -> Option<(String, String)> {
+fn rename_reference(filter: &mut Filter, additions: &ListenerAdditions, new_name: NewName) -> Option<(String, String)> {
     let Some(ConfigType::TypedConfig(config)) = &mut filter.config_type else { return None };
     if !config.type_url.ends_with(".HttpConnectionManager") {
         return None;

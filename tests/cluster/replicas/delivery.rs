@@ -6,8 +6,8 @@ use std::time::Instant;
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
 
-use super::{Scene, check, gateway, scale_agents};
-use crate::cluster::{CONTROL_PLANE, Cluster, PATIENCE, answered, echo, eventually, home, route};
+use super::{TwoReplicas, check, gateway, scale_agents};
+use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, echo, eventually, home_request, route, wait_for_200};
 
 const NAMESPACE: &str = "every-proxy";
 const HTTP: &str = "{name: http, protocol: HTTP, port: 80}";
@@ -15,10 +15,10 @@ const HTTP: &str = "{name: http, protocol: HTTP, port: 80}";
 /// How many connections are opened to reach both proxies. All go to the same one in 1 of 2,048 cases.
 const CONNECTIONS: usize = 12;
 
-pub(crate) async fn wait_ends_when_every_proxy_has_it(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+pub(crate) async fn wait_returns_only_when_every_proxy_has_the_change(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     let objects = [echo(NAMESPACE), route(NAMESPACE, "home", "first"), keys("one")].join("\n---\n");
-    Scene::run(&cluster, NAMESPACE, (HTTP, &objects), async |scene| {
-        answered(scene.address, &home(NAMESPACE)).await?;
+    TwoReplicas::run(&cluster, NAMESPACE, (HTTP, &objects), async |scene| {
+        wait_for_200(scene.address, &home_request(NAMESPACE)).await?;
         // Its pod starts during the other steps.
         let settings = "envoyService: {loadBalancerClass: example.com/none, loadBalancerIP: 192.0.2.10}";
         cluster.kubectl.apply(&[&gateway(NAMESPACE, "pending", HTTP, settings)]).await?;
@@ -55,9 +55,9 @@ spec:
 }
 
 /// Checks that all requests with `key` get `status`, and those that succeed the Route's `version`.
-async fn all_get(scene: &Scene<'_>, key: &str, status: u16, version: &str) -> anyhow::Result<()> {
+async fn all_get(scene: &TwoReplicas<'_>, key: &str, status: u16, version: &str) -> anyhow::Result<()> {
     for _ in 0..CONNECTIONS {
-        let answer = home(NAMESPACE).header("x-api-key", key).at(scene.address).await?;
+        let answer = home_request(NAMESPACE).header("x-api-key", key).send_to(scene.address).await?;
         let found = answer.header("x-version").unwrap_or_default();
         ensure!(answer.status == status, "the key {key} got {}, not {status}", answer.status);
         ensure!(status != 200 || found == version, "version {found} is served, not {version}");
@@ -65,7 +65,7 @@ async fn all_get(scene: &Scene<'_>, key: &str, status: u16, version: &str) -> an
     Ok(())
 }
 
-async fn changes_are_served_at_once(scene: &Scene<'_>) -> anyhow::Result<()> {
+async fn changes_are_served_at_once(scene: &TwoReplicas<'_>) -> anyhow::Result<()> {
     // The second change returns to a version that the proxies have acknowledged before.
     for version in ["second", "first"] {
         scene.apply_and_wait(&route(NAMESPACE, "home", version), 0, "1 of 1").await?;
@@ -81,7 +81,7 @@ async fn changes_are_served_at_once(scene: &Scene<'_>) -> anyhow::Result<()> {
     all_get(scene, "two", 200, "first").await
 }
 
-async fn a_missing_address_is_a_warning(scene: &Scene<'_>) -> anyhow::Result<()> {
+async fn a_missing_address_is_a_warning(scene: &TwoReplicas<'_>) -> anyhow::Result<()> {
     scene.expect(0, "wait gateway/pending", "has no address (EGX-6102)").await?;
     scene.expect(4, "wait gateway/pending --fail-on warning --timeout=1s", "EGX-6102").await?;
     for command in ["status", "explain"] {
@@ -92,9 +92,9 @@ async fn a_missing_address_is_a_warning(scene: &Scene<'_>) -> anyhow::Result<()>
 }
 
 /// The Deployment's count matches the streams, so only the pod's name shows that it is missing.
-async fn a_ready_pod_that_is_not_connected_is_named(scene: &Scene<'_>) -> anyhow::Result<()> {
+async fn a_ready_pod_that_is_not_connected_is_named(scene: &TwoReplicas<'_>) -> anyhow::Result<()> {
     let kubectl = &scene.cluster.kubectl;
-    let service = scene.cluster.of_gateway("services", NAMESPACE, "edge").await?;
+    let service = scene.cluster.owned_by_gateway("services", NAMESPACE, "edge").await?;
     let mut spec = kubectl.get(&["deployment/echo", "-n", NAMESPACE]).await?["spec"]["template"]["spec"].take();
     // It forwards nothing, but the Service lists it.
     spec["containers"][0]["ports"] = json!([{"containerPort": 10080}]);
@@ -104,13 +104,13 @@ async fn a_ready_pod_that_is_not_connected_is_named(scene: &Scene<'_>) -> anyhow
         .await?;
     let checked = async {
         let explain = async || scene.expect(3, "explain securitypolicy/key", "unconnected is ready").await;
-        eventually("a ready pod", PATIENCE, explain).await?;
+        eventually("a ready pod", WAIT_TIMEOUT, explain).await?;
         for object in ["httproute/home", "gateway/edge", "secret/keys", "envoyproxy/edge", "gatewayclass/eg"] {
             scene.expect(3, &format!("status {object}"), "only 2 of 3 proxies").await?;
         }
         scene.expect(4, "wait securitypolicy/key --for=acked --timeout=1s", "only 2 of 3 proxies").await?;
-        let said = scene.say("check", "").await?;
-        ensure!(said.code != 0, "check passes: {}", said.out);
+        let printed = scene.run_plugin("check", "").await?;
+        ensure!(printed.code != 0, "check passes: {}", printed.out);
         Ok(())
     };
     let checked = checked.await;
@@ -119,12 +119,12 @@ async fn a_ready_pod_that_is_not_connected_is_named(scene: &Scene<'_>) -> anyhow
     scene.expect(0, "wait httproute/home", "1 of 1").await
 }
 
-async fn a_frozen_replica_is_waited_for(scene: &Scene<'_>) -> anyhow::Result<()> {
+async fn a_frozen_replica_is_waited_for(scene: &TwoReplicas<'_>) -> anyhow::Result<()> {
     let Some(processes) = &scene.cluster.processes else {
         println!("  not run: only the containers of the local cluster are paused");
         return Ok(());
     };
-    let proxies: Value = serde_json::from_str(&scene.say("proxies edge -o json", "").await?.out)?;
+    let proxies: Value = serde_json::from_str(&scene.run_plugin("proxies edge -o json", "").await?.out)?;
     let replica = proxies["items"][0]["agent"].as_str().context("the proxy has no agent")?;
     let pod = scene.cluster.kubectl.get(&["pod", replica, "-n", CONTROL_PLANE]).await?;
     let id = pod["status"]["containerStatuses"][0]["containerID"].as_str().context("the agent has no container")?;
@@ -139,12 +139,16 @@ async fn a_frozen_replica_is_waited_for(scene: &Scene<'_>) -> anyhow::Result<()>
     let checked = async {
         scene.cluster.kubectl.apply(&[&route(NAMESPACE, "home", "frozen")]).await?;
         // A query that reaches the frozen replica gets no answer, so several are sent at once.
-        eventually("an answer of the other replica", PATIENCE, async || {
+        eventually("an answer of the other replica", WAIT_TIMEOUT, async || {
             let wait = "wait httproute/home --for=acked --timeout=1ms --request-timeout=5s";
-            let all = <[_; 3]>::from(tokio::try_join!(scene.say(wait, ""), scene.say(wait, ""), scene.say(wait, ""))?);
-            assert!(all.iter().all(|said| said.code != 0), "wait passes: {all:#?}");
+            let all = <[_; 3]>::from(tokio::try_join!(
+                scene.run_plugin(wait, ""),
+                scene.run_plugin(wait, ""),
+                scene.run_plugin(wait, "")
+            )?);
+            assert!(all.iter().all(|printed| printed.code != 0), "wait passes: {all:#?}");
             let named = format!("agent replica {replica} did not respond");
-            ensure!(all.iter().any(|said| check(said, 4, wait, &named).is_ok()), "{all:#?}");
+            ensure!(all.iter().any(|printed| check(printed, 4, wait, &named).is_ok()), "{all:#?}");
             Ok(())
         })
         .await
@@ -156,10 +160,10 @@ async fn a_frozen_replica_is_waited_for(scene: &Scene<'_>) -> anyhow::Result<()>
     all_get(scene, "two", 200, "frozen").await
 }
 
-async fn changes_without_an_agent_are_not_confirmed(scene: &Scene<'_>) -> anyhow::Result<()> {
+async fn changes_without_an_agent_are_not_confirmed(scene: &TwoReplicas<'_>) -> anyhow::Result<()> {
     let kubectl = &scene.cluster.kubectl;
     scene.apply_and_wait(&route(NAMESPACE, "home", "last"), 0, "1 of 1").await?;
-    eventually("a status for the Route's generation", PATIENCE, async || {
+    eventually("a status for the Route's generation", WAIT_TIMEOUT, async || {
         let route = kubectl.get(&["httproute/home", "-n", NAMESPACE]).await?;
         let observed = route.pointer("/status/parents/0/conditions/0/observedGeneration");
         ensure!(observed == route.pointer("/metadata/generation"), "{}", route["status"]);
@@ -173,11 +177,11 @@ async fn changes_without_an_agent_are_not_confirmed(scene: &Scene<'_>) -> anyhow
     }
     kubectl.run(&["delete", "pod", "-l", "app=echo", "-n", NAMESPACE]).await?;
     let outdated = async || scene.expect(1, "explain httproute/home", "out of date: the agent is stopped").await;
-    eventually("a new endpoint", PATIENCE, outdated).await?;
+    eventually("a new endpoint", WAIT_TIMEOUT, outdated).await?;
 
     // The proxies reconnect at different times.
     scale_agents(scene.cluster, 2).await?;
-    eventually("an agent", PATIENCE, async || scene.expect(0, "wait securitypolicy/key --for=accepted", "").await)
+    eventually("an agent", WAIT_TIMEOUT, async || scene.expect(0, "wait securitypolicy/key --for=accepted", "").await)
         .await?;
     scene.expect(0, "wait securitypolicy/key", "1 of 1").await?;
     all_get(scene, "two", 401, "").await?;

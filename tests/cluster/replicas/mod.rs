@@ -7,62 +7,62 @@ use std::net::SocketAddr;
 
 use anyhow::ensure;
 
-use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, PATIENCE, class, eventually};
-use crate::kubectl::Said;
+use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, WAIT_TIMEOUT, class, eventually};
+use crate::kubectl::KubectlOutput;
 
 /// A namespace with the Gateway `edge`.
-struct Scene<'c> {
+struct TwoReplicas<'c> {
     cluster: &'c Cluster,
     namespace: &'static str,
     /// Port 80 of the Gateway.
     address: SocketAddr,
 }
 
-impl Scene<'_> {
+impl TwoReplicas<'_> {
     /// Runs `test` with two replicas, two proxies for these `listeners`, and the `objects`.
     async fn run(
         cluster: &Cluster,
         namespace: &'static str,
         (listeners, objects): (&str, &str),
-        test: impl AsyncFnOnce(&Scene<'_>) -> anyhow::Result<()>,
+        test: impl AsyncFnOnce(&TwoReplicas<'_>) -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
         let tested = async {
             scale_agents(cluster, 2).await?;
-            cluster.namespace(namespace).await?;
+            cluster.create_namespace(namespace).await?;
             let gateway = gateway(namespace, "edge", listeners, "envoyDeployment: {replicas: 2}");
             cluster.kubectl.apply(&[&class(CLASS), &gateway, objects]).await?;
-            let scene = Scene { cluster, namespace, address: cluster.address(namespace, "edge").await? };
+            let scene = TwoReplicas { cluster, namespace, address: cluster.address(namespace, "edge").await? };
             scene.expect(0, "wait gateway/edge --fail-on warning", "").await?;
             test(&scene).await
         };
         let tested = tested.await;
-        cluster.forget(namespace).await?;
+        cluster.delete_namespace(namespace).await?;
         scale_agents(cluster, 1).await?;
         tested
     }
 
     /// Runs a command of the plugin in the namespace, with `stdin`.
-    async fn say(&self, command: &str, stdin: &str) -> anyhow::Result<Said> {
+    async fn run_plugin(&self, command: &str, stdin: &str) -> anyhow::Result<KubectlOutput> {
         let namespace = (command != "check").then_some(["-n", self.namespace]).into_iter().flatten();
         let words: Vec<&str> = ["gateway"].into_iter().chain(command.split(' ')).chain(namespace).collect();
-        self.cluster.kubectl.say_with(&words, stdin).await
+        self.cluster.kubectl.output_with_stdin(&words, stdin).await
     }
 
     /// Checks a command's exit code, and that it prints `text`, however lines are wrapped.
     async fn expect(&self, code: i32, command: &str, text: &str) -> anyhow::Result<()> {
-        check(&self.say(command, "").await?, code, command, text)
+        check(&self.run_plugin(command, "").await?, code, command, text)
     }
 
-    /// Applies `manifests`, and checks `wait -f` for them like [`Scene::expect`].
+    /// Applies `manifests`, and checks `wait -f` for them like [`TwoReplicas::expect`].
     async fn apply_and_wait(&self, manifests: &str, code: i32, text: &str) -> anyhow::Result<()> {
         self.cluster.kubectl.apply(&[manifests]).await?;
-        check(&self.say("wait -f -", manifests).await?, code, "wait -f", text)
+        check(&self.run_plugin("wait -f -", manifests).await?, code, "wait -f", text)
     }
 }
 
-fn check(said: &Said, code: i32, command: &str, text: &str) -> anyhow::Result<()> {
-    let all = format!("{} {}", said.out, said.err).split_whitespace().collect::<Vec<_>>().join(" ");
-    let Said { code: found, out, err } = said;
+fn check(printed: &KubectlOutput, code: i32, command: &str, text: &str) -> anyhow::Result<()> {
+    let all = format!("{} {}", printed.out, printed.err).split_whitespace().collect::<Vec<_>>().join(" ");
+    let KubectlOutput { code: found, out, err } = printed;
     ensure!(
         *found == code && all.contains(text),
         "`{command}` exited with {found}; expected {code} and `{text}`:\n{out}{err}"
@@ -75,7 +75,7 @@ async fn scale_agents(cluster: &Cluster, replicas: usize) -> anyhow::Result<()> 
     let flag = format!("--replicas={replicas}");
     cluster.kubectl.run(&["scale", "deployment/envoy-gateway", "-n", CONTROL_PLANE, &flag]).await?;
     cluster.agents_ready().await?;
-    eventually("the number of agents", PATIENCE, async || {
+    eventually("the number of agents", WAIT_TIMEOUT, async || {
         let pods = cluster.kubectl.list(&["pods", "-n", CONTROL_PLANE, "-l", "control-plane=envoy-gateway"]).await?;
         ensure!(pods.len() == replicas, "there are {}", pods.len());
         Ok(())

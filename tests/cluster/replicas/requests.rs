@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use anyhow::ensure;
 use axum::http::{StatusCode, Uri};
-use gateway_tests::certificates::{Authority, config_map, secret};
+use gateway_tests::certificates::{TestCa, config_map, secret};
 use gateway_tests::client::{Connection, get};
 use gateway_tests::envoy::free_port;
 use tokio::net::{TcpListener, UdpSocket};
 
-use super::Scene;
-use crate::cluster::{Cluster, PATIENCE, eventually};
+use super::TwoReplicas;
+use crate::cluster::{Cluster, WAIT_TIMEOUT, eventually};
 
 const NAMESPACE: &str = "all-requests";
 
@@ -33,7 +33,7 @@ const FINDINGS: [(&str, &str); 6] = [
 ];
 
 pub(crate) async fn failures_at_any_proxy_are_shown(cluster: Arc<Cluster>) -> anyhow::Result<()> {
-    let (authority, own) = (Authority::new(), cluster.own_address().await?);
+    let (authority, own) = (TestCa::new(), cluster.own_address().await?);
     let (good, also_good) = (backend(own, StatusCode::OK).await?, backend(own, StatusCode::OK).await?);
     let failing = backend(own, StatusCode::INTERNAL_SERVER_ERROR).await?;
     let rewrite = "[{type: URLRewrite, urlRewrite: {path: {type: ReplacePrefixMatch, replacePrefixMatch: /}}}]";
@@ -58,7 +58,7 @@ spec: {{parentRefs: [{{name: edge, sectionName: udp}}], rules: [{{backendRefs: [
         ),
     ];
     let objects = objects.join("\n---\n");
-    Scene::run(&cluster, NAMESPACE, (LISTENERS, &objects), async |scene| {
+    TwoReplicas::run(&cluster, NAMESPACE, (LISTENERS, &objects), async |scene| {
         scene.apply_and_wait(&objects, 0, "").await?;
         send(scene.address.ip(), own, &authority).await?;
         // Each replica has a part of the requests, and either one answers.
@@ -73,15 +73,15 @@ spec: {{parentRefs: [{{name: edge, sectionName: udp}}], rules: [{{backendRefs: [
             // Requests are recent for 30 seconds.
             send(scene.address.ip(), own, &authority).await?;
             let explain = async || scene.expect(1, &format!("explain {object} --fail-on warning"), finding).await;
-            eventually(finding, PATIENCE / 6, explain).await?;
+            eventually(finding, WAIT_TIMEOUT / 6, explain).await?;
             let [explain, status, wait] = ["explain", "status", "wait"].map(|command| format!("{command} {object}"));
-            let code = scene.say(&explain, "").await?.code;
+            let code = scene.run_plugin(&explain, "").await?.code;
             // Only the closed port isn't something that a client can cause, or that other endpoints make up for.
             ensure!(code == 0 || finding == "EGX-5130", "explain {object} exited with {code}");
             tokio::try_join!(scene.expect(code, &status, "EGX-51"), scene.expect(code, &wait, finding))?;
         }
-        let said = scene.say("check", "").await?;
-        ensure!(said.out.contains(&format!("-n {NAMESPACE}")), "check shows none of them: {}", said.out);
+        let printed = scene.run_plugin("check", "").await?;
+        ensure!(printed.out.contains(&format!("-n {NAMESPACE}")), "check shows none of them: {}", printed.out);
 
         // The agent sends these through a port-forward to a proxy.
         scene.expect(0, "trace http://proxied.example.com:82/api/cart --live --haproxy-protocol", "200").await?;
@@ -94,7 +94,7 @@ spec: {{parentRefs: [{{name: edge, sectionName: udp}}], rules: [{{backendRefs: [
                 ensure!(send_to_route(scene.address.ip(), route, port).await == REQUESTS, "requests still fail");
                 scene.expect(0, &format!("explain httproute/{route} --fail-on warning"), "").await
             };
-            eventually(route, PATIENCE / 2, recovered).await?;
+            eventually(route, WAIT_TIMEOUT / 2, recovered).await?;
         }
         Ok(())
     })
@@ -105,17 +105,18 @@ spec: {{parentRefs: [{{name: edge, sectionName: udp}}], rules: [{{backendRefs: [
 async fn send_to_route(gateway: IpAddr, route: &str, port: u16) -> usize {
     let mut succeeded = 0;
     for _ in 0..REQUESTS {
-        let response = get(&format!("{route}.example.com/api/cart")).at(SocketAddr::new(gateway, port)).await;
+        let response = get(&format!("{route}.example.com/api/cart")).send_to(SocketAddr::new(gateway, port)).await;
         succeeded += usize::from(response.is_ok_and(|it| it.status == 200));
     }
     succeeded
 }
 
 /// Sends the traffic of each case, and checks what the client gets.
-async fn send(gateway: IpAddr, own: IpAddr, authority: &Authority) -> anyhow::Result<()> {
+async fn send(gateway: IpAddr, own: IpAddr, authority: &TestCa) -> anyhow::Result<()> {
     let at = |port| SocketAddr::new(gateway, port);
-    let status =
-        async |host: &str, port| get(&format!("{host}.example.com/api/cart")).at(at(port)).await.map(|it| it.status);
+    let status = async |host: &str, port| {
+        get(&format!("{host}.example.com/api/cart")).send_to(at(port)).await.map(|it| it.status)
+    };
     let mut failed = 0;
     for _ in 0..REQUESTS {
         ensure!(status("other", 81).await? == 404 && status("rewritten", 80).await? == 404, "a request succeeds");

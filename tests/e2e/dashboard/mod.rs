@@ -11,7 +11,7 @@ use std::sync::mpsc::{Sender, channel};
 use std::time::Duration;
 
 use gateway_tests::agent::Agent;
-use gateway_tests::client::{Answer, get, raw};
+use gateway_tests::client::{TestResponse, get, raw};
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use kubectl_gateway::render::style::Environment;
 
@@ -31,15 +31,20 @@ impl Write for FirstLine {
 }
 
 /// Runs `dashboard --no-open` against the agent at this address, until the test ends; the port and the path it prints.
-pub(crate) fn dashboard(agent: &str) -> (u16, String) {
+pub(crate) fn start_dashboard(agent: &str) -> (u16, String) {
     let words = ["kubectl-gateway", "dashboard", "--no-open", "--agent", agent].map(OsString::from).to_vec();
-    let (told, printed) = channel();
+    let (sender, printed) = channel();
     std::thread::spawn(move || {
         let mut errors = Vec::new();
         let environment = Environment::default();
-        let exit =
-            kubectl_gateway::run(words, &environment, &mut std::io::empty(), &mut FirstLine(told.clone()), &mut errors);
-        let _ = told.send(format!("it ended with {exit:?}: {}", String::from_utf8_lossy(&errors)));
+        let exit = kubectl_gateway::run(
+            words,
+            &environment,
+            &mut std::io::empty(),
+            &mut FirstLine(sender.clone()),
+            &mut errors,
+        );
+        let _ = sender.send(format!("it ended with {exit:?}: {}", String::from_utf8_lossy(&errors)));
     });
     let address = printed.recv_timeout(Duration::from_secs(20)).expect("an address is printed");
     let rest = address.strip_prefix("http://127.0.0.1:").unwrap_or_default();
@@ -49,7 +54,7 @@ pub(crate) fn dashboard(agent: &str) -> (u16, String) {
 }
 
 /// An agent with a Route that is refused, and one whose author means harm.
-async fn agent() -> Agent {
+async fn start_agent() -> Agent {
     let returns =
         http_route("returns", "  hostnames: [shop.example.org]\n  rules: [{backendRefs: [{name: cart, port: 80}]}]")
             .replace("name: edge,", "name: edge, sectionName: https,");
@@ -60,37 +65,37 @@ async fn agent() -> Agent {
     Agent::start(&[GATEWAY, &service("shop", "cart", &[("10.0.0.1", 8080)]), &returns, &hostile]).await
 }
 
-struct Pages {
+struct Dashboard {
     agent: Agent,
     port: u16,
     path: String,
 }
 
-impl Pages {
+impl Dashboard {
     async fn open() -> Self {
-        let agent = agent().await;
-        let (port, path) = dashboard(&agent.api());
+        let agent = start_agent().await;
+        let (port, path) = start_dashboard(&agent.api());
         Self { agent, port, path }
     }
 
-    async fn get(&self, page: &str) -> Answer {
-        get(&format!("127.0.0.1{}{page}", self.path)).of(self.port).await.expect("an answer")
+    async fn get(&self, page: &str) -> TestResponse {
+        get(&format!("127.0.0.1{}{page}", self.path)).send(self.port).await.expect("an answer")
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn pages_say_what_the_commands_say() {
-    let pages = Pages::open().await;
+async fn dashboard_pages_show_objects_findings_and_proxies() {
+    let pages = Dashboard::open().await;
     let objects = pages.get("").await;
     assert_eq!(objects.status, 200, "{}", objects.body);
-    for said in ["infra/edge", "shop/returns", "EGX-1201", "<th scope=\"col\""] {
-        assert!(objects.body.contains(said), "{said}: {}", objects.body);
+    for expected in ["infra/edge", "shop/returns", "EGX-1201", "<th scope=\"col\""] {
+        assert!(objects.body.contains(expected), "{expected}: {}", objects.body);
     }
     let broken = pages.get("?state=broken&text=returns").await.body;
     assert!(broken.contains("shop/returns") && !broken.contains("object?kind=Gateway"), "{broken}");
     let object = pages.get("object?kind=HTTPRoute&namespace=shop&name=returns").await.body;
-    for said in ["attachment", "not reached", "sectionName", "<svg"] {
-        assert!(object.contains(said), "{said}: {object}");
+    for expected in ["attachment", "not reached", "sectionName", "<svg"] {
+        assert!(object.contains(expected), "{expected}: {object}");
     }
     assert!(pages.get("finding?code=EGX-1103").await.body.contains("The Gateway doesn't exist"));
     assert_eq!(pages.get("finding?code=EGX-0000").await.status, 404);
@@ -100,10 +105,10 @@ async fn pages_say_what_the_commands_say() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_others_write_stays_text_and_nothing_runs_but_our_script() {
-    let pages = Pages::open().await;
+async fn dashboard_escapes_user_content_and_sets_security_headers() {
+    let pages = Dashboard::open().await;
     for page in ["", "picture", "object?kind=HTTPRoute&namespace=shop&name=hostile", "?text=%22%3E%3Cscript%3E"] {
-        let Answer { status, headers, body } = pages.get(page).await;
+        let TestResponse { status, headers, body } = pages.get(page).await;
         assert_eq!(status, 200, "{page}: {body}");
         assert_eq!(body.matches("<script").count(), 1, "{page}: {body}");
         assert!(!body.contains(" style=") && !body.contains(" onclick="), "{page}: {body}");
@@ -115,16 +120,16 @@ async fn what_others_write_stays_text_and_nothing_runs_but_our_script() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nobody_is_let_in_who_does_not_know_the_secret_or_comes_from_elsewhere() {
-    let pages = Pages::open().await;
+async fn dashboard_rejects_requests_without_its_secret_path_or_from_other_sites() {
+    let pages = Dashboard::open().await;
     let port = pages.port;
-    let asked = |host: &str, path: &str| get(&format!("{host}{path}"));
-    let status = async |ask: gateway_tests::client::Ask| ask.of(port).await.expect("an answer").status;
-    assert_eq!(status(asked("127.0.0.1", "/")).await, 403);
-    assert_eq!(status(asked("127.0.0.1", "/dashboard/")).await, 403);
-    assert_eq!(status(asked("evil.example", &pages.path)).await, 403, "a name that points here");
-    assert_eq!(status(asked("127.0.0.1", &pages.path).header("sec-fetch-site", "cross-site")).await, 403);
-    assert_eq!(status(asked("127.0.0.1", &pages.path).method("DELETE")).await, 405);
+    let request_for = |host: &str, path: &str| get(&format!("{host}{path}"));
+    let status = async |ask: gateway_tests::client::TestRequest| ask.send(port).await.expect("an answer").status;
+    assert_eq!(status(request_for("127.0.0.1", "/")).await, 403);
+    assert_eq!(status(request_for("127.0.0.1", "/dashboard/")).await, 403);
+    assert_eq!(status(request_for("evil.example", &pages.path)).await, 403, "a name that points here");
+    assert_eq!(status(request_for("127.0.0.1", &pages.path).header("sec-fetch-site", "cross-site")).await, 403);
+    assert_eq!(status(request_for("127.0.0.1", &pages.path).method("DELETE")).await, 405);
     // Whatever the path says, it leads to a page and to no question of the API.
     let climbing = format!("{}../gateway.agent.v1.Agent/Dump", pages.path);
     let request =
@@ -134,8 +139,8 @@ async fn nobody_is_let_in_who_does_not_know_the_secret_or_comes_from_elsewhere()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn no_browser_can_be_led_to_the_agent_itself() {
-    let pages = Pages::open().await;
+async fn agent_api_serves_no_dashboard_page_over_http1() {
+    let pages = Dashboard::open().await;
     let api = pages.agent.api();
     let port = api.rsplit(':').next().expect("a port").parse().expect("a port");
     let request = "GET /dashboard/ HTTP/1.1\r\nhost: 127.0.0.1\r\nconnection: close\r\n\r\n";

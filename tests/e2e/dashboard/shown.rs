@@ -5,20 +5,20 @@ use std::path::Path;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use gateway_tests::backend::Backend;
+use gateway_tests::backend::EchoBackend;
 use gateway_tests::browser::{self, Browser};
 use gateway_tests::client::get;
 use gateway_tests::envoy::{self, free_port};
-use gateway_tests::host::Host;
+use gateway_tests::host::StandaloneAgent;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use serde_json::json;
 
-use super::dashboard;
+use super::start_dashboard;
 
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 
 /// Finds what keeps somebody from using a page: text that is hard to see, an unnamed field, a heading or a table without its parts.
-const LOOK: &str = r#"(async () => {
+const ACCESSIBILITY_CHECK: &str = r#"(async () => {
   await new Promise((done) => setTimeout(done, 50));
   const wrong = [];
   if (document.documentElement.scrollWidth > innerWidth) wrong.push(`it is ${document.documentElement.scrollWidth} wide`);
@@ -54,7 +54,7 @@ const LOOK: &str = r#"(async () => {
 })()"#;
 
 /// A shop: some of its Routes serve, others are as people get them wrong.
-async fn shop(program: &Path, backend: &Backend) -> (Host, u16) {
+async fn start_shop(program: &Path, backend: &EchoBackend) -> (StandaloneAgent, u16) {
     let port = free_port();
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}, hostname: '*.example.com'"));
     let services =
@@ -90,13 +90,13 @@ spec:
         .chain(services.iter().map(String::as_str))
         .chain(routes.iter().map(String::as_str))
         .collect();
-    let host = Host::start(AGENT, program, &documents);
-    get("www.example.com/").until(port, |answer| answer.status == 200, || host.log()).await;
+    let host = StandaloneAgent::start(AGENT, program, &documents);
+    get("www.example.com/").send_until(port, |answer| answer.status == 200, || host.log()).await;
     (host, port)
 }
 
 /// The pictures of the documentation: of which page, how wide the window is, whether it is dark, and the name of the file.
-const PICTURES: [(&str, u32, bool, &str); 4] = [
+const SCREENSHOTS: [(&str, u32, bool, &str); 4] = [
     ("", 1280, false, "objects"),
     ("", 360, true, "objects-narrow"),
     (CHECKOUT, 1280, false, "object"),
@@ -106,49 +106,49 @@ const PICTURES: [(&str, u32, bool, &str); 4] = [
 const CHECKOUT: &str = "object?kind=HTTPRoute&namespace=shop&name=checkout";
 
 /// Holds a page to what everybody can use, at two widths in both lights.
-fn look(browser: &mut Browser, page: &str) {
+fn assert_accessible(browser: &mut Browser, page: &str) {
     for (width, dark) in [(360, false), (360, true), (1280, false), (1280, true)] {
-        browser.window(width, dark);
+        browser.set_viewport(width, dark);
         // Links take the colours of another light a moment after the page does.
-        let wrong = (0..20).map(|_| browser.value(LOOK)).find(|wrong| *wrong == json!([]));
-        let wrong = wrong.unwrap_or_else(|| browser.value(LOOK));
+        let wrong = (0..20).map(|_| browser.evaluate(ACCESSIBILITY_CHECK)).find(|wrong| *wrong == json!([]));
+        let wrong = wrong.unwrap_or_else(|| browser.evaluate(ACCESSIBILITY_CHECK));
         assert_eq!(wrong, json!([]), "{page} at {width}, dark: {dark}");
-        let picture = PICTURES.iter().find(|(of, at, light, _)| (*of, *at, *light) == (page, width, dark));
+        let picture = SCREENSHOTS.iter().find(|(of, at, light, _)| (*of, *at, *light) == (page, width, dark));
         if let Some((_, _, _, name)) = picture.filter(|_| std::env::var_os("BLESS").is_some()) {
-            let bytes = STANDARD.decode(browser.picture()).expect("a picture");
+            let bytes = STANDARD.decode(browser.screenshot()).expect("a picture");
             let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/pictures");
             std::fs::create_dir_all(&folder).expect("it can be made");
             std::fs::write(folder.join(format!("{name}.webp")), bytes).expect("it can be written");
         }
     }
-    assert_eq!(browser.complaints(), [""; 0], "{page}");
+    assert_eq!(browser.console_errors(), [""; 0], "{page}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn everybody_can_use_the_pages() {
+async fn dashboard_pages_are_accessible_at_two_widths_in_light_and_dark_mode() {
     let (browser, envoy) = (browser::binary(), envoy::binary());
-    let backend = Backend::start("shop").await;
-    let (host, port) = shop(&envoy, &backend).await;
-    let (own, path) = dashboard(&host.api());
+    let backend = EchoBackend::start("shop").await;
+    let (host, port) = start_shop(&envoy, &backend).await;
+    let (own, path) = start_dashboard(&host.api());
     let address = format!("http://127.0.0.1:{own}{path}");
     let mut browser = Browser::start(&browser, &[]);
     for page in ["", CHECKOUT, "picture", "proxies", "traffic", "trace", "finding?code=EGX-1103"] {
-        browser.go(&format!("{address}{page}"));
-        look(&mut browser, page);
+        browser.navigate(&format!("{address}{page}"));
+        assert_accessible(&mut browser, page);
     }
-    browser.go(&format!("{address}trace"));
+    browser.navigate(&format!("{address}trace"));
     let ask = |url: &str| {
         format!(
             "document.querySelector('[name=url]').value = '{url}'; document.querySelector('form.trace').requestSubmit()"
         )
     };
     browser.follow(&ask(&format!("http://search.example.com:{port}/?q=shoes")));
-    let answer = browser.value("document.querySelector('.found').innerText");
+    let answer = browser.evaluate("document.querySelector('.found').innerText");
     let answer = answer.as_str().unwrap_or_default();
     assert!(answer.contains("HTTPRoute shop/search") && answer.contains("90 % to Service shop/search:80"), "{answer}");
-    look(&mut browser, "trace, answered");
+    assert_accessible(&mut browser, "trace, answered");
     // What is wrong is said where it was typed.
     browser.follow(&ask("gopher://x"));
-    let wrong = browser.value("document.querySelector('[role=alert]').innerText");
+    let wrong = browser.evaluate("document.querySelector('[role=alert]').innerText");
     assert!(wrong.as_str().is_some_and(|wrong| wrong.contains("use http, https")), "{wrong}");
 }

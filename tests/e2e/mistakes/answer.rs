@@ -3,15 +3,15 @@
 use std::ffi::OsString;
 
 use gateway_shared::reports::report::Report;
-use gateway_shared::reports::status::{Row, State, StatusList};
-use gateway_tests::mistakes::Case;
+use gateway_shared::reports::status::{ObjectState, StatusList, StatusRow};
+use gateway_tests::mistakes::MistakeCase;
 use kubectl_gateway::exit::Exit;
 use kubectl_gateway::render::style::Environment;
 
 /// What the plugin says to these words: how it ends, stdout and stderr.
-pub(crate) fn plugin(words: &[&str], stdin: &str) -> (Exit, String, String) {
+pub(crate) fn plugin(args: &[&str], stdin: &str) -> (Exit, String, String) {
     let arguments: Vec<OsString> =
-        std::iter::once("kubectl-gateway").chain(words.iter().copied()).map(OsString::from).collect();
+        std::iter::once("kubectl-gateway").chain(args.iter().copied()).map(OsString::from).collect();
     let environment =
         Environment { variables: [("LANG".to_owned(), "C.UTF-8".to_owned())].into(), terminal: false, columns: None };
     let (mut out, mut err) = (Vec::new(), Vec::new());
@@ -21,29 +21,29 @@ pub(crate) fn plugin(words: &[&str], stdin: &str) -> (Exit, String, String) {
 }
 
 /// The explanation of what `case` asks about; `source` says whom to ask.
-pub(crate) fn explain(case: &Case, source: &[&str], stdin: &str) -> Result<(Exit, Report), String> {
-    let (exit, out, err) = ask(case, &[source, &["-o", "json"]].concat(), stdin);
+pub(crate) fn explain(case: &MistakeCase, source: &[&str], stdin: &str) -> Result<(Exit, Report), String> {
+    let (exit, out, err) = run_explain(case, &[source, &["-o", "json"]].concat(), stdin);
     let report = serde_json::from_str(&out).map_err(|error| format!("explain gives no report: {error}\n{out}{err}"))?;
     Ok((exit, report))
 }
 
 /// The manifests on `stdin` after the fix that `explain` has for what `case` asks about.
-pub(crate) fn fix(case: &Case, source: &[&str], stdin: &str) -> Result<String, String> {
-    match ask(case, &[source, &["--fix=apply"]].concat(), stdin) {
-        (Exit::Fine, fixed, _) if !fixed.is_empty() => Ok(fixed),
+pub(crate) fn fix(case: &MistakeCase, source: &[&str], stdin: &str) -> Result<String, String> {
+    match run_explain(case, &[source, &["--fix=apply"]].concat(), stdin) {
+        (Exit::Success, fixed, _) if !fixed.is_empty() => Ok(fixed),
         (exit, _, err) => Err(format!("there is no fix that can be applied: {exit:?}, {err}")),
     }
 }
 
 /// Has the agent's own files changed by the fix that `explain` has for what `case` asks about.
-pub(crate) fn apply_fix(case: &Case, agent: &[&str]) -> Result<(), String> {
-    match ask(case, &[agent, &["--fix=apply"]].concat(), "") {
-        (Exit::Fine, ..) => Ok(()),
+pub(crate) fn apply_fix(case: &MistakeCase, agent: &[&str]) -> Result<(), String> {
+    match run_explain(case, &[agent, &["--fix=apply"]].concat(), "") {
+        (Exit::Success, ..) => Ok(()),
         (exit, _, err) => Err(format!("live, there is no fix that can be applied: {exit:?}, {err}")),
     }
 }
 
-fn ask(case: &Case, flags: &[&str], stdin: &str) -> (Exit, String, String) {
+fn run_explain(case: &MistakeCase, flags: &[&str], stdin: &str) -> (Exit, String, String) {
     let (kind, key) = case.head.ask.split_once(' ').unwrap_or_default();
     let (namespace, name) = key.split_once('/').unwrap_or(("default", key));
     let object = format!("{kind}/{name}");
@@ -51,18 +51,18 @@ fn ask(case: &Case, flags: &[&str], stdin: &str) -> (Exit, String, String) {
 }
 
 /// How every object does.
-pub(crate) fn states(source: &[&str], stdin: &str) -> Result<Vec<Row>, String> {
-    let words = [&["status", "-A", "-o", "json"], source].concat();
-    let (_, out, err) = plugin(&words, stdin);
+pub(crate) fn status_rows(source: &[&str], stdin: &str) -> Result<Vec<StatusRow>, String> {
+    let args = [&["status", "-A", "-o", "json"], source].concat();
+    let (_, out, err) = plugin(&args, stdin);
     let list: StatusList =
         serde_json::from_str(&out).map_err(|error| format!("status gives no list: {error}\n{out}{err}"))?;
     Ok(list.items)
 }
 
 /// An error if any object, be it asked about or not, has anything to complain about.
-pub(crate) fn all_are_well(states: &[Row]) -> Result<(), String> {
-    match states.iter().find(|row| matches!(row.state, State::Broken | State::Warning)) {
-        Some(Row { object, parent, state, why, .. }) => Err(format!("{object} at {parent} is {state:?}: {why}")),
+pub(crate) fn ensure_no_problems(states: &[StatusRow]) -> Result<(), String> {
+    match states.iter().find(|row| matches!(row.state, ObjectState::Broken | ObjectState::Warning)) {
+        Some(StatusRow { object, parent, state, why, .. }) => Err(format!("{object} at {parent} is {state:?}: {why}")),
         None => Ok(()),
     }
 }

@@ -3,17 +3,17 @@
 use std::cell::OnceCell;
 use std::time::{Duration, Instant};
 
-use gateway_tests::behind::Behind;
-use gateway_tests::certificates::Authority;
+use gateway_tests::behind::CatalogueBackends;
+use gateway_tests::certificates::TestCa;
 use gateway_tests::client::get;
 use gateway_tests::envoy::{self, free_port};
-use gateway_tests::host::Host;
-use gateway_tests::mistakes::{Case, Repair, worst};
+use gateway_tests::host::StandaloneAgent;
+use gateway_tests::mistakes::{MistakeCase, Repair, worst};
 use kubectl_gateway::exit::Exit;
 use tokio::net::UdpSocket;
 use tokio::runtime::Runtime;
 
-use crate::dashboard::dashboard;
+use crate::dashboard::start_dashboard;
 use crate::mistakes::answer::{self, explain, plugin};
 
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
@@ -25,81 +25,83 @@ const PATIENCE: Duration = Duration::from_secs(15);
 const REQUESTS: usize = 6;
 
 /// An agent, its Envoy, and what stands behind it.
-pub(crate) struct Running<'a> {
-    host: Host,
+pub(crate) struct LiveAgent<'a> {
+    host: StandaloneAgent,
     runtime: Runtime,
-    _behind: Behind,
+    _backends: CatalogueBackends,
     /// Who signed the certificates of the cases.
-    authority: &'a Authority,
+    authority: &'a TestCa,
     /// What the ports and addresses of the cases are here.
-    places: Vec<(String, String)>,
+    substitutions: Vec<(String, String)>,
     /// How many manifests were written.
     written: usize,
     /// The port and path of the dashboard, which is opened on first use.
     dashboard: OnceCell<(u16, String)>,
 }
 
-impl<'a> Running<'a> {
+impl<'a> LiveAgent<'a> {
     /// Starts everything.
-    pub(crate) fn start(authority: &'a Authority) -> Self {
+    pub(crate) fn start(authority: &'a TestCa) -> Self {
         let program = envoy::binary();
         let runtime = Runtime::new().expect("a runtime");
-        let behind = runtime.block_on(Behind::start(authority));
+        let backends = runtime.block_on(CatalogueBackends::start(authority));
         let listeners = [8080, 8443, 9000, 9001].map(|port| (port, free_port()));
-        let ports = listeners.iter().chain(&behind.ports).map(|(port, here)| (port.to_string(), here.to_string()));
-        let places = ports.chain([("10.1.0.4".to_owned(), "127.0.0.1".to_owned())]).collect();
-        let host = Host::start(AGENT, &program, &[]);
-        Self { host, runtime, _behind: behind, authority, places, written: 0, dashboard: OnceCell::new() }
+        let ports = listeners.iter().chain(&backends.ports).map(|(port, here)| (port.to_string(), here.to_string()));
+        let substitutions = ports.chain([("10.1.0.4".to_owned(), "127.0.0.1".to_owned())]).collect();
+        let host = StandaloneAgent::start(AGENT, &program, &[]);
+        Self { host, runtime, _backends: backends, authority, substitutions, written: 0, dashboard: OnceCell::new() }
     }
 
     /// What is wrong with the agent's answer to `case`, or with what its fix does.
-    pub(crate) fn judge(&mut self, case: &Case) -> Result<(), String> {
-        self.made_and_mended(case).map_err(|why| format!("{why}\nthe agent's last words:\n{}", self.last_words()))
+    pub(crate) fn check(&mut self, case: &MistakeCase) -> Result<(), String> {
+        self.break_and_fix(case).map_err(|why| format!("{why}\nthe agent's last words:\n{}", self.log_tail()))
     }
 
-    fn made_and_mended(&mut self, case: &Case) -> Result<(), String> {
-        let case = case.clone().live().changed(&self.places);
-        self.give(&case.good)?;
-        if case.is_of_traffic() {
+    fn break_and_fix(&mut self, case: &MistakeCase) -> Result<(), String> {
+        let case = case.clone().live().with_replacements(&self.substitutions);
+        self.write_and_wait(&case.good)?;
+        if case.needs_traffic() {
             self.settle(&case.good)?;
         }
-        self.answers(&case).map_err(|why| format!("live, before the mistake is made, {why}"))?;
+        self.wait_until_request_succeeds(&case).map_err(|why| format!("live, before the mistake is made, {why}"))?;
         self.write(&case.broken);
         let api = self.host.api();
         let agent = ["--agent", api.as_str()];
-        if case.is_of_traffic() {
-            self.judged_by_traffic(&case, &agent)
+        if case.needs_traffic() {
+            self.check_traffic_verdict(&case, &agent)
         } else {
-            soon(|| case.differs(&explain(&case, &agent, "")?.1))
+            retry_until_ok(|| case.check_report(&explain(&case, &agent, "")?.1))
         }
         .map_err(|why| format!("live, {why}"))?;
         match case.head.repair {
             Repair::ByHand => self.write(&case.good),
             Repair::AsPrinted => answer::apply_fix(&case, &agent)?,
         }
-        self.answers(&case).map_err(|why| format!("live, after the fix, {why}"))?;
-        soon(|| {
+        self.wait_until_request_succeeds(&case).map_err(|why| format!("live, after the fix, {why}"))?;
+        retry_until_ok(|| {
             // Many redirects to a login page and no other response would be a warning.
-            self.send(&case, if case.is_of_traffic() { REQUESTS } else { 0 });
+            self.send(&case, if case.needs_traffic() { REQUESTS } else { 0 });
             match explain(&case, &agent, "")? {
-                (Exit::Fine, report) if worst(&report).is_none() => answer::all_are_well(&answer::states(&agent, "")?),
+                (Exit::Success, report) if worst(&report).is_none() => {
+                    answer::ensure_no_problems(&answer::status_rows(&agent, "")?)
+                }
                 (exit, report) => {
                     // Only successes end a warning about the requests that failed before the fix.
                     let is_of_traffic = worst(&report).is_some_and(|(_, it)| it.code.starts_with("EGX-5"));
-                    self.send(&case, if exit == Exit::Fine && is_of_traffic { REQUESTS } else { 0 });
+                    self.send(&case, if exit == Exit::Success && is_of_traffic { REQUESTS } else { 0 });
                     Err(format!("explain ends with {exit:?}: {:#?}", worst(&report)))
                 }
             }
         })
-        .and_then(|()| if case.is_of_traffic() { self.commands_agree(&case, &agent, Exit::Fine) } else { Ok(()) })
+        .and_then(|()| if case.needs_traffic() { self.commands_agree(&case, &agent, Exit::Success) } else { Ok(()) })
         .map_err(|why| format!("live, after the fix, {why}"))
     }
 
     /// If every request fails, the first query has to be right, and no command may show the Route as serving.
-    fn judged_by_traffic(&self, case: &Case, agent: &[&str]) -> Result<(), String> {
-        let judged = || case.differs(&explain(case, agent, "")?.1);
+    fn check_traffic_verdict(&self, case: &MistakeCase, agent: &[&str]) -> Result<(), String> {
+        let judged = || case.check_report(&explain(case, agent, "")?.1);
         if case.head.answer.severity == "warning" {
-            soon(|| {
+            retry_until_ok(|| {
                 self.send(case, REQUESTS);
                 judged()
             })?;
@@ -107,7 +109,7 @@ impl<'a> Running<'a> {
         }
         // Envoy's workers switch to a new configuration one by one. Mixed results take a longer run to outweigh.
         let mut requests = REQUESTS;
-        soon(|| match self.send(case, requests) {
+        retry_until_ok(|| match self.send(case, requests) {
             0 => Ok(()),
             _ => {
                 requests = 4 * REQUESTS;
@@ -119,23 +121,23 @@ impl<'a> Running<'a> {
     }
 
     /// Whether every command that judges the Route ends with `expected`, and the dashboard shows the same verdict.
-    fn commands_agree(&self, case: &Case, agent: &[&str], expected: Exit) -> Result<(), String> {
+    fn commands_agree(&self, case: &MistakeCase, agent: &[&str], expected: Exit) -> Result<(), String> {
         exits_agree(case, agent, expected)?;
-        let (port, path) = self.dashboard.get_or_init(|| dashboard(&self.host.api()));
+        let (port, path) = self.dashboard.get_or_init(|| start_dashboard(&self.host.api()));
         let ask = get(&format!("127.0.0.1{path}object?kind=HTTPRoute&namespace=shop&name=checkout"));
-        let page = self.runtime.block_on(ask.of(*port)).map_err(|error| format!("the dashboard: {error:#}"))?;
+        let page = self.runtime.block_on(ask.send(*port)).map_err(|error| format!("the dashboard: {error:#}"))?;
         let is_broken = page.body.contains("not serving correctly");
-        if page.status == 200 && is_broken == (expected != Exit::Fine) {
+        if page.status == 200 && is_broken == (expected != Exit::Success) {
             return Ok(());
         }
         Err(format!("the commands end with {expected:?}, but the dashboard responds {}:\n{}", page.status, page.body))
     }
 
     /// `stats` shows the requests that a policy denies as the Route's.
-    fn denials_are_counted(&self, case: &Case, agent: &[&str]) -> Result<(), String> {
-        let words = [&["stats", "httproute/checkout", "-n", "shop", "-o", "json"], agent].concat();
+    fn denials_are_counted(&self, case: &MistakeCase, agent: &[&str]) -> Result<(), String> {
+        let args = [&["stats", "httproute/checkout", "-n", "shop", "-o", "json"], agent].concat();
         let (_, out, err) = std::thread::scope(|scope| {
-            let stats = scope.spawn(|| plugin(&words, ""));
+            let stats = scope.spawn(|| plugin(&args, ""));
             while !stats.is_finished() {
                 self.send(case, 1);
                 std::thread::sleep(Duration::from_millis(100));
@@ -148,12 +150,12 @@ impl<'a> Running<'a> {
     }
 
     /// Sends the case's request `times` times, and returns how many succeeded.
-    fn send(&self, case: &Case, times: usize) -> usize {
-        (0..times).filter(|_| self.runtime.block_on(request(case, self.authority)).is_ok()).count()
+    fn send(&self, case: &MistakeCase, times: usize) -> usize {
+        (0..times).filter(|_| self.runtime.block_on(send_request(case, self.authority)).is_ok()).count()
     }
 
     /// The end of the agent's log.
-    fn last_words(&self) -> String {
+    fn log_tail(&self) -> String {
         let log = self.host.log();
         // Requests fill it, one a line.
         let lines: Vec<&str> = log.lines().filter(|line| !line.contains("\"response_code\"")).collect();
@@ -162,7 +164,7 @@ impl<'a> Running<'a> {
 
     /// Writes `manifests` and waits until the agent has read them: what answers may still be what was there before. A Route of
     /// nobody's tells one edit from another.
-    fn give(&mut self, manifests: &str) -> Result<(), String> {
+    fn write_and_wait(&mut self, manifests: &str) -> Result<(), String> {
         self.written += 1;
         let name = format!("edit-{}", self.written);
         let mark = format!(
@@ -170,7 +172,7 @@ impl<'a> Running<'a> {
         );
         self.host.write("objects.yaml", &[manifests, &mark]);
         let api = self.host.api();
-        soon(|| {
+        retry_until_ok(|| {
             let (_, out, err) = plugin(&["explain", "HTTPRoute", &name, "-n", "edits", "--agent", &api], "");
             if out.contains("EGX-1101") { Ok(()) } else { Err(format!("the agent doesn't read the file: {out}{err}")) }
         })
@@ -179,11 +181,11 @@ impl<'a> Running<'a> {
     /// Waits until the objects of the previous case are gone from the proxy: they serve for a moment after they have left the file.
     fn settle(&mut self, manifests: &str) -> Result<(), String> {
         let (mark, api) = (format!("edit-{}", self.written), self.host.api());
-        self.give(manifests)?;
-        soon(|| {
+        self.write_and_wait(manifests)?;
+        retry_until_ok(|| {
             let (_, gone, _) = plugin(&["explain", "HTTPRoute", &mark, "-n", "edits", "--agent", &api], "");
             let (exit, out, err) = plugin(&["wait", "gateway/edge", "-n", "infra", "--for=acked", "--agent", &api], "");
-            if gone.contains("EGX-9101") && exit == Exit::Fine { Ok(()) } else { Err(format!("{gone}{out}{err}")) }
+            if gone.contains("EGX-9101") && exit == Exit::Success { Ok(()) } else { Err(format!("{gone}{out}{err}")) }
         })
     }
 
@@ -192,14 +194,16 @@ impl<'a> Running<'a> {
     }
 
     /// Whether what should answer does.
-    fn answers(&self, case: &Case) -> Result<(), String> {
+    fn wait_until_request_succeeds(&self, case: &MistakeCase) -> Result<(), String> {
         let url = &case.head.request;
-        soon(|| self.runtime.block_on(request(case, self.authority)).map_err(|why| format!("{url}: {why}")))
+        retry_until_ok(|| {
+            self.runtime.block_on(send_request(case, self.authority)).map_err(|why| format!("{url}: {why}"))
+        })
     }
 }
 
 /// Whether every command that judges the Route ends with `expected`.
-fn exits_agree(case: &Case, agent: &[&str], expected: Exit) -> Result<(), String> {
+fn exits_agree(case: &MistakeCase, agent: &[&str], expected: Exit) -> Result<(), String> {
     let headers = case.headers().flat_map(|(name, value)| ["-H".to_owned(), format!("{name}: {value}")]);
     let headers: Vec<String> = headers.collect();
     let trace = [vec!["trace", &case.head.request], headers.iter().map(String::as_str).collect()].concat();
@@ -211,29 +215,29 @@ fn exits_agree(case: &Case, agent: &[&str], expected: Exit) -> Result<(), String
     ];
     // A live trace sends no body.
     commands.extend((case.head.body == 0).then(|| [trace, vec!["--live"]].concat()));
-    for words in commands {
-        let (exit, out, err) = plugin(&[&words, agent].concat(), "");
+    for args in commands {
+        let (exit, out, err) = plugin(&[&args, agent].concat(), "");
         let names_cause =
-            expected == Exit::Fine || words.first() != Some(&"trace") || out.contains(&case.head.answer.code);
-        if (exit == Exit::Fine) != (expected == Exit::Fine) || !names_cause {
-            return Err(format!("`{}` ends with {exit:?}:\n{out}{err}", words.join(" ")));
+            expected == Exit::Success || args.first() != Some(&"trace") || out.contains(&case.head.answer.code);
+        if (exit == Exit::Success) != (expected == Exit::Success) || !names_cause {
+            return Err(format!("`{}` ends with {exit:?}:\n{out}{err}", args.join(" ")));
         }
     }
     Ok(())
 }
 
 /// Sends the case's request once.
-async fn request(case: &Case, authority: &Authority) -> Result<(), String> {
+async fn send_request(case: &MistakeCase, authority: &TestCa) -> Result<(), String> {
     let url = &case.head.request;
     let (scheme, rest) = url.split_once("://").ok_or("it has no scheme")?;
     let (place, path) = rest.split_once('/').ok_or("it has no path")?;
     let (host, port) = place.rsplit_once(':').ok_or("it has no port")?;
     let port: u16 = port.parse().map_err(|_| "its port is no number")?;
-    let ask = case.ask(&format!("{host}/{path}"));
+    let ask = case.request_for(&format!("{host}/{path}"));
     let answer = match scheme {
-        "http" | "tcp" => ask.of(port).await,
+        "http" | "tcp" => ask.send(port).await,
         "https" => ask.over_tls(port, authority.client_config()).await,
-        "udp" => return datagram(port).await.map_err(|error| error.to_string()),
+        "udp" => return udp_round_trip(port).await.map_err(|error| error.to_string()),
         _ => return Err(format!("nobody knows how to ask {scheme}")),
     };
     match answer {
@@ -244,7 +248,7 @@ async fn request(case: &Case, authority: &Authority) -> Result<(), String> {
 }
 
 /// Sends a datagram and waits a moment for the same back.
-async fn datagram(port: u16) -> std::io::Result<()> {
+async fn udp_round_trip(port: u16) -> std::io::Result<()> {
     let socket = UdpSocket::bind("127.0.0.1:0").await?;
     socket.connect(("127.0.0.1", port)).await?;
     socket.send(b"anybody there?").await?;
@@ -253,10 +257,10 @@ async fn datagram(port: u16) -> std::io::Result<()> {
 }
 
 /// Asks again and again until the answer is right; the last one that isn't when time is up.
-fn soon(mut ask: impl FnMut() -> Result<(), String>) -> Result<(), String> {
+fn retry_until_ok(mut attempt: impl FnMut() -> Result<(), String>) -> Result<(), String> {
     let start = Instant::now();
     loop {
-        match ask() {
+        match attempt() {
             Ok(()) => return Ok(()),
             Err(why) if start.elapsed() > PATIENCE => return Err(why),
             Err(_) => std::thread::sleep(Duration::from_millis(10)),

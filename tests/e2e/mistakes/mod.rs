@@ -8,9 +8,9 @@ pub(crate) mod answer;
 mod live;
 mod offline;
 
-use gateway_shared::reports::findings::{CATALOGUE, Definition};
-use gateway_tests::certificates::Authority;
-use gateway_tests::mistakes::{self, Case};
+use gateway_shared::reports::findings::{CATALOGUE, FindingType};
+use gateway_tests::certificates::TestCa;
+use gateway_tests::mistakes::{self, MistakeCase};
 
 /// Findings that no edit of a manifest leads to, with the reason; unit tests hold what they say.
 const WITHOUT_A_MISTAKE: &[(&str, &str)] = &[
@@ -59,38 +59,39 @@ const WITHOUT_A_MISTAKE: &[(&str, &str)] = &[
 const AGENTS: usize = 3;
 
 /// What came of one case: each `Err` says what is wrong.
-struct Row<'a> {
-    case: &'a Case,
+struct CaseResult<'a> {
+    case: &'a MistakeCase,
     offline: Result<(), String>,
     /// None where there is no Envoy to try it with.
     live: Option<Result<(), String>>,
 }
 
-impl Row<'_> {
+impl CaseResult<'_> {
     /// What is wrong.
-    fn faults(&self) -> Vec<&String> {
+    fn errors(&self) -> Vec<&String> {
         std::iter::once(&self.offline).chain(&self.live).filter_map(|result| result.as_ref().err()).collect()
     }
 }
 
 #[test]
-fn every_mistake_is_answered_right_and_its_fix_works() {
+fn every_mistake_gets_the_expected_finding_and_its_fix_works() {
     let wanted = std::env::var("MISTAKE").unwrap_or_default();
-    let authority = Authority::new();
-    let cases: Vec<Case> = mistakes::all(&authority).into_iter().filter(|case| case.name.contains(&wanted)).collect();
+    let authority = TestCa::new();
+    let cases: Vec<MistakeCase> =
+        mistakes::all(&authority).into_iter().filter(|case| case.name.contains(&wanted)).collect();
     assert!(!cases.is_empty(), "no case is called {wanted:?}");
     // Most of the time is spent waiting, so several agents share the cases.
     let judged = |share: usize| {
-        let mut running = live::Running::start(&authority);
+        let mut live_agent = live::LiveAgent::start(&authority);
         let row = |case| {
-            let offline = offline::judge(case);
+            let offline = offline::check(case);
             // An agent reads its configuration once, so mistakes in that are made in files alone.
-            let live = (offline.is_ok() && !case.is_of_the_configuration()).then(|| running.judge(case));
-            Row { case, offline, live }
+            let live = (offline.is_ok() && !case.is_in_configuration()).then(|| live_agent.check(case));
+            CaseResult { case, offline, live }
         };
         cases.iter().skip(share).step_by(AGENTS).map(row).collect::<Vec<_>>()
     };
-    let mut rows: Vec<Row<'_>> = std::thread::scope(|scope| {
+    let mut rows: Vec<CaseResult<'_>> = std::thread::scope(|scope| {
         let threads: Vec<_> = (0..AGENTS.min(cases.len())).map(|share| scope.spawn(move || judged(share))).collect();
         threads.into_iter().flat_map(|thread| thread.join().expect("no case panics")).collect()
     });
@@ -98,16 +99,16 @@ fn every_mistake_is_answered_right_and_its_fix_works() {
     print(&rows);
     let wrong: Vec<String> = rows
         .iter()
-        .flat_map(|row| row.faults().into_iter().map(|fault| format!("{}: {fault}", row.case.name)))
+        .flat_map(|row| row.errors().into_iter().map(|fault| format!("{}: {fault}", row.case.name)))
         .collect();
     assert!(wrong.is_empty(), "{} of {} cases:\n\n{}", wrong.len(), rows.len(), wrong.join("\n\n"));
 }
 
 #[test]
-fn every_finding_has_its_mistake() {
-    let cases = mistakes::all(&Authority::new());
+fn every_finding_code_has_a_mistake_case_or_an_exemption() {
+    let cases = mistakes::all(&TestCa::new());
     let has_one = |code: &str| cases.iter().any(|case| case.head.answer.code == code);
-    for code in CATALOGUE.iter().map(Definition::code) {
+    for code in CATALOGUE.iter().map(FindingType::code) {
         let excused = WITHOUT_A_MISTAKE.iter().any(|(without, _)| *without == code);
         assert!(has_one(&code) || excused, "no case in tests/mistakes leads to {code}");
         assert!(!(has_one(&code) && excused), "{code} has a case: take it out of WITHOUT_A_MISTAKE");
@@ -115,10 +116,10 @@ fn every_finding_has_its_mistake() {
 }
 
 /// The table: one mistake a line.
-fn print(rows: &[Row<'_>]) {
+fn print(rows: &[CaseResult<'_>]) {
     let mark = |result: &Result<(), String>| if result.is_ok() { "✓" } else { "✗" };
     println!("{:<11} {:<9} {:<7} {:<4} MISTAKE", "LAYER", "CODE", "OFFLINE", "LIVE");
-    for Row { case, offline, live } in rows {
+    for CaseResult { case, offline, live } in rows {
         let live = live.as_ref().map_or("·", mark);
         let answer = &case.head.answer;
         println!(
@@ -131,6 +132,6 @@ fn print(rows: &[Row<'_>]) {
             case.name
         );
     }
-    let right = rows.iter().filter(|row| row.faults().is_empty()).count();
+    let right = rows.iter().filter(|row| row.errors().is_empty()).count();
     println!("{} mistakes: {right} are answered right, and their fixes work", rows.len());
 }

@@ -1,7 +1,7 @@
 //! One mistake in files: nothing runs.
 
 use gateway_shared::reports::report::Report;
-use gateway_tests::mistakes::{Case, Repair, split_configuration, worst};
+use gateway_tests::mistakes::{MistakeCase, Repair, split_configuration, worst};
 use kubectl_gateway::exit::Exit;
 
 use crate::mistakes::answer::{self};
@@ -15,14 +15,14 @@ extensionApis: {enableBackend: true, enableLua: true, enableEnvoyPatchPolicy: tr
 ";
 
 /// What is wrong with the answer to `case`, or with what its fix does.
-pub(crate) fn judge(case: &Case) -> Result<(), String> {
-    all_is_well(case, &case.good).map_err(|why| format!("before the mistake is made, {why}"))?;
+pub(crate) fn check(case: &MistakeCase) -> Result<(), String> {
+    ensure_healthy(case, &case.good).map_err(|why| format!("before the mistake is made, {why}"))?;
     let (exit, report) = explain(case, &case.broken)?;
     if matches!(case.head.answer.layer.as_str(), "delivery" | "warming") {
         // Only a running proxy knows.
         return if worst(&report).is_none() { Ok(()) } else { Err(format!("files can't know it: {report:#?}")) };
     }
-    case.differs(&report).map_err(|why| format!("offline, {why}"))?;
+    case.check_report(&report).map_err(|why| format!("offline, {why}"))?;
     let named = worst(&report).and_then(|(_, finding)| finding.object.origin.as_deref()?.rsplit_once(':'));
     let line = named.and_then(|(_, line)| line.parse::<usize>().ok());
     let names_a_line = case.head.answer.field.is_some() || case.head.answer.line.is_some();
@@ -30,41 +30,41 @@ pub(crate) fn judge(case: &Case) -> Result<(), String> {
         return Err(format!("offline, line {line:?} is named, and expected is {:?}", case.line()));
     }
     let ends = match (case.head.answer.severity.as_str(), case.head.answer.code.as_str()) {
-        ("warning", _) => Exit::Fine,
+        ("warning", _) => Exit::Success,
         (_, "EGX-9102") => Exit::BadInput,
         _ => Exit::Problem,
     };
     if exit != ends {
         return Err(format!("offline, explain ends with {exit:?}, and expected is {ends:?}"));
     }
-    all_is_well(case, &repaired(case)?).map_err(|why| format!("after the fix, {why}"))
+    ensure_healthy(case, &repaired(case)?).map_err(|why| format!("after the fix, {why}"))
 }
 
 /// The manifests of `case` after its mistake was repaired.
-fn repaired(case: &Case) -> Result<String, String> {
+fn repaired(case: &MistakeCase) -> Result<String, String> {
     match case.head.repair {
         Repair::ByHand => Ok(case.good.clone()),
-        Repair::AsPrinted => in_files(&case.broken, |files, stdin| answer::fix(case, files, stdin)),
+        Repair::AsPrinted => with_file_args(&case.broken, |files, stdin| answer::fix(case, files, stdin)),
     }
 }
 
 /// An error if any object in `manifests`, be it asked about or not, has anything to complain about.
-fn all_is_well(case: &Case, manifests: &str) -> Result<(), String> {
+fn ensure_healthy(case: &MistakeCase, manifests: &str) -> Result<(), String> {
     let (exit, report) = explain(case, manifests)?;
-    if exit != Exit::Fine {
+    if exit != Exit::Success {
         return Err(format!("explain ends with {exit:?}: {:#?}", worst(&report)));
     }
-    answer::all_are_well(&in_files(manifests, answer::states)?)
+    answer::ensure_no_problems(&with_file_args(manifests, answer::status_rows)?)
 }
 
-fn explain(case: &Case, manifests: &str) -> Result<(Exit, Report), String> {
-    in_files(manifests, |files, stdin| answer::explain(case, files, stdin))
+fn explain(case: &MistakeCase, manifests: &str) -> Result<(Exit, Report), String> {
+    with_file_args(manifests, |files, stdin| answer::explain(case, files, stdin))
 }
 
 /// Asks with the flags and the stdin that stand for `manifests`.
-fn in_files<T>(manifests: &str, ask: impl FnOnce(&[&str], &str) -> Result<T, String>) -> Result<T, String> {
+fn with_file_args<T>(manifests: &str, run: impl FnOnce(&[&str], &str) -> Result<T, String>) -> Result<T, String> {
     let (configuration, objects) = split_configuration(manifests);
     let file = tempfile::NamedTempFile::new().map_err(|error| error.to_string())?;
     std::fs::write(file.path(), configuration.unwrap_or(CONFIGURATION)).map_err(|error| error.to_string())?;
-    ask(&["-f", "-", "--config", &file.path().to_string_lossy()], &objects)
+    run(&["-f", "-", "--config", &file.path().to_string_lossy()], &objects)
 }

@@ -4,16 +4,16 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use gateway_tests::backend::Backend;
+use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
 use gateway_tests::envoy::{self, free_port};
-use gateway_tests::host::Host;
+use gateway_tests::host::StandaloneAgent;
 use gateway_tests::wait;
 use kubectl_gateway::bundle::archive;
 use kubectl_gateway::exit::Exit;
 
-use super::commands::told;
-use super::{AGENT, frame_of};
+use super::commands::run_plugin;
+use super::{AGENT, base_manifests_with_services};
 
 /// Objects with `HUSH` in every place that may hold a credential. The Backend `web` is on `port`.
 fn objects(port: u16) -> String {
@@ -76,9 +76,9 @@ stringData: {{a: HUSH11}}
 }
 
 /// Makes a bundle, checks that no file of it has a credential, and returns its files.
-async fn bundled(host: &Host, path: &str, flags: &str) -> BTreeMap<String, String> {
-    let (exit, text) = told(host.api(), &format!("bundle -o {path} {flags}")).await;
-    assert!(exit == Exit::Fine && !text.contains("redaction changes"), "{text}");
+async fn create_redacted_bundle(host: &StandaloneAgent, path: &str, flags: &str) -> BTreeMap<String, String> {
+    let (exit, text) = run_plugin(host.api(), &format!("bundle -o {path} {flags}")).await;
+    assert!(exit == Exit::Success && !text.contains("redaction changes"), "{text}");
     let files = archive::read(Path::new(path)).expect("it is a bundle");
     let lines = files.iter().flat_map(|(name, text)| text.lines().map(move |line| format!("{name}: {line}")));
     assert_eq!(lines.filter(|line| line.contains("HUSH")).collect::<Vec<_>>(), [""; 0]);
@@ -88,46 +88,53 @@ async fn bundled(host: &Host, path: &str, flags: &str) -> BTreeMap<String, Strin
 #[tokio::test]
 async fn credentials_stay_out_of_bundles_and_of_the_log() {
     let program = envoy::binary();
-    let (echo, port) = (Backend::start("echo").await, free_port());
-    let manifests = frame_of(port, [("echo", echo.port), ("other", echo.port)]) + &objects(echo.port);
-    let host = Host::start(AGENT, &program, &[&manifests]);
-    get("matches.test/").until(port, |answer| answer.status == 200, || host.log()).await;
+    let (echo, port) = (EchoBackend::start("echo").await, free_port());
+    let manifests =
+        base_manifests_with_services(port, [("echo", echo.port), ("other", echo.port)]) + &objects(echo.port);
+    let host = StandaloneAgent::start(AGENT, &program, &[&manifests]);
+    get("matches.test/").send_until(port, |answer| answer.status == 200, || host.log()).await;
 
     // Envoy serves before the agent knows its admin address.
-    wait::until("the level is set", async || match told(host.api(), "log-level edge -n n debug --for 60s").await {
-        (Exit::Fine, _) => Ok(()),
-        other => Err(other),
+    wait::until("the level is set", async || {
+        match run_plugin(host.api(), "log-level edge -n n debug --for 60s").await {
+            (Exit::Success, _) => Ok(()),
+            other => Err(other),
+        }
     })
     .await;
-    get("matches.test/?s=HUSH12").header("x-from", "HUSH13").of(port).await.expect("Envoy answers");
+    get("matches.test/?s=HUSH12").header("x-from", "HUSH13").send(port).await.expect("Envoy answers");
     wait::until("Envoy has logged the header", async || {
-        let (_, log) = told(host.api(), "logs gateway/edge -n n --tail 5000").await;
+        let (_, log) = run_plugin(host.api(), "logs gateway/edge -n n --tail 5000").await;
         if log.contains("'x-from', 'HUSH13'") { Ok(()) } else { Err(log) }
     })
     .await;
-    assert_eq!(told(host.api(), "log-level edge -n n --reset").await.0, Exit::Fine);
+    assert_eq!(run_plugin(host.api(), "log-level edge -n n --reset").await.0, Exit::Success);
 
     let [whole, bare] = ["whole.tgz", "bare.tgz"].map(|name| host.state().join(name).display().to_string());
     let with_files = format!("--with-proxies -f {}", host.objects().display());
-    let (files, _) = tokio::join!(bundled(&host, &whole, &with_files), bundled(&host, &bare, "--with-proxies"));
+    let (files, _) = tokio::join!(
+        create_redacted_bundle(&host, &whole, &with_files),
+        create_redacted_bundle(&host, &bare, "--with-proxies")
+    );
     assert!(!host.log().contains("HUSH13"), "{}", host.log());
     let maps = files.get("objects/configmaps.json").expect("the script is referenced");
     assert!(maps.contains("\"script\"") && !maps.contains("unrelated") && !files.contains_key("objects/secrets.json"));
 
     // Backends are enabled only in the agent's configuration.
     for (request, exit, wanted) in [
-        ("matches.test:PORT/", Exit::Fine, "the response of Backend n/web"),
-        ("sets.test:PORT/", Exit::Fine, "redacted-"),
+        ("matches.test:PORT/", Exit::Success, "the response of Backend n/web"),
+        ("sets.test:PORT/", Exit::Success, "redacted-"),
         ("invalid.test:PORT/", Exit::Problem, "500 from Envoy"),
         ("matches.test:PORT/ -H x-from:HUSH3", Exit::Undetermined, "the header x-from is redacted"),
         ("matches.test:PORT/?s=HUSH4", Exit::Undetermined, "the query parameter s is redacted"),
     ] {
         let words = format!("trace http://{} --from {whole}", request.replace("PORT", &port.to_string()));
-        let (got, text) = told(host.api(), &words).await;
+        let (got, text) = run_plugin(host.api(), &words).await;
         assert!(got == exit && text.contains(wanted), "{request}: {got:?}\n{text}");
     }
-    let (exit, text) = told(host.api(), &format!("explain httproute/invalid -n n --from {whole}")).await;
+    let (exit, text) = run_plugin(host.api(), &format!("explain httproute/invalid -n n --from {whole}")).await;
     assert!(exit == Exit::Problem && text.contains("header x-to"), "{text}");
-    let (_, text) = told(host.api(), &format!("diff -f {} --against {whole} -o wide", host.objects().display())).await;
+    let (_, text) =
+        run_plugin(host.api(), &format!("diff -f {} --against {whole} -o wide", host.objects().display())).await;
     assert!(!text.contains("HTTPRoute") && text.contains("redacted values are unchanged"), "{text}");
 }

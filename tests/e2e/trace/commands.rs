@@ -4,26 +4,26 @@ use std::ffi::OsString;
 use std::time::Duration;
 
 use gateway_tests::agent::Agent;
-use gateway_tests::backend::Backend;
+use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
 use gateway_tests::envoy::{self, free_port};
-use gateway_tests::host::Host;
+use gateway_tests::host::StandaloneAgent;
 use gateway_tests::wait;
 use kubectl_gateway::exit::Exit;
 use kubectl_gateway::render::style::Environment;
 
-use super::{AGENT, frame, frame_of};
+use super::{AGENT, base_manifests, base_manifests_with_services};
 
 /// What the plugin says to these words when it asks the agent at `api`, on both of its streams.
-pub(super) async fn told(api: String, words: &str) -> (Exit, String) {
-    let words = format!("kubectl-gateway {words} --agent {api}").split(' ').map(OsString::from).collect();
-    let said = tokio::task::spawn_blocking(move || {
+pub(super) async fn run_plugin(api: String, args: &str) -> (Exit, String) {
+    let args = format!("kubectl-gateway {args} --agent {api}").split(' ').map(OsString::from).collect();
+    let task = tokio::task::spawn_blocking(move || {
         let (mut out, mut err) = (Vec::new(), Vec::new());
-        let exit = kubectl_gateway::run(words, &Environment::default(), &mut std::io::empty(), &mut out, &mut err);
+        let exit = kubectl_gateway::run(args, &Environment::default(), &mut std::io::empty(), &mut out, &mut err);
         out.append(&mut err);
         (exit, String::from_utf8_lossy(&out).into_owned())
     });
-    said.await.expect("it ends")
+    task.await.expect("it ends")
 }
 
 /// The Route `n/home`, for `home.test` and for another host in each version.
@@ -41,20 +41,24 @@ spec:
 }
 
 #[tokio::test]
-async fn what_runs_here_is_listed_waited_for_and_followed() {
+async fn wait_proxies_and_trace_follow_work_against_a_standalone_agent() {
     let program = envoy::binary();
-    let (echo, port) = (Backend::start("echo").await, free_port());
-    let host = Host::start(AGENT, &program, &[&frame_of(port, [("echo", echo.port), ("other", echo.port)])]);
+    let (echo, port) = (EchoBackend::start("echo").await, free_port());
+    let host = StandaloneAgent::start(
+        AGENT,
+        &program,
+        &[&base_manifests_with_services(port, [("echo", echo.port), ("other", echo.port)])],
+    );
     host.write("home.yaml", &[&home(0, "echo")]);
-    get("home.test/").until(port, |answer| answer.status == 200, || host.log()).await;
+    get("home.test/").send_until(port, |answer| answer.status == 200, || host.log()).await;
 
-    let (exit, text) = told(host.api(), &format!("wait -f {}", host.objects().display())).await;
-    assert_eq!(exit, Exit::Fine, "{text}");
-    let (exit, text) = told(host.api(), "proxies").await;
-    assert_eq!(exit, Exit::Fine, "{text}");
+    let (exit, text) = run_plugin(host.api(), &format!("wait -f {}", host.objects().display())).await;
+    assert_eq!(exit, Exit::Success, "{text}");
+    let (exit, text) = run_plugin(host.api(), "proxies").await;
+    assert_eq!(exit, Exit::Success, "{text}");
     assert!(text.contains("n/edge") && text.contains("+ current") && text.ends_with("1 proxy: 1 current\n"), "{text}");
 
-    let following = tokio::spawn(told(host.api(), "trace httproute/home -n n --follow -o wide"));
+    let following = tokio::spawn(run_plugin(host.api(), "trace httproute/home -n n --follow -o wide"));
     let mut version = 0;
     // Nobody can tell when it has begun to look.
     while !following.is_finished() {
@@ -64,28 +68,30 @@ async fn what_runs_here_is_listed_waited_for_and_followed() {
         assert!(version < 30, "the change never arrived:\n{}", host.log());
     }
     let (exit, text) = following.await.expect("it ends");
-    assert_eq!(exit, Exit::Fine, "{text}");
+    assert_eq!(exit, Exit::Success, "{text}");
     let proxy = text.lines().find(|line| line.contains(": sent +") && line.contains("acknowledged +"));
     assert!(text.contains("\n+ acknowledged") && proxy.is_some(), "{text}");
 }
 
 #[tokio::test]
-async fn what_manifests_would_change_is_told_by_an_agent_and_by_what_was_recorded_of_it() {
-    let agent = Agent::start(&[&frame(8080, 1), &home(0, "echo")]).await;
+async fn diff_analyze_and_trace_work_against_an_agent_and_its_support_bundle() {
+    let agent = Agent::start(&[&base_manifests(8080, 1), &home(0, "echo")]).await;
     let folder = tempfile::tempdir().expect("a temporary directory");
     let path = |name: &str| folder.path().join(name).display().to_string();
-    std::fs::write(path("before.yaml"), format!("{}---\n{}", frame(8080, 1), home(0, "echo")))
+    std::fs::write(path("before.yaml"), format!("{}---\n{}", base_manifests(8080, 1), home(0, "echo")))
         .expect("it can be written");
     std::fs::write(path("after.yaml"), home(0, "ecko")).expect("it can be written");
     // An agent that has just started waits for its proxies, and says so.
-    while told(agent.api(), "status").await.1.contains("try again then") {
+    while run_plugin(agent.api(), "status").await.1.contains("try again then") {
         tokio::time::sleep(Duration::from_millis(500)).await;
     }
-    let (exit, text) = told(agent.api(), &format!("bundle -f {} -o {}", path("before.yaml"), path("b.tar.gz"))).await;
-    assert_eq!(exit, Exit::Fine, "{text}");
+    let (exit, text) =
+        run_plugin(agent.api(), &format!("bundle -f {} -o {}", path("before.yaml"), path("b.tar.gz"))).await;
+    assert_eq!(exit, Exit::Success, "{text}");
 
     for against in ["cluster".to_owned(), path("b.tar.gz")] {
-        let (exit, text) = told(agent.api(), &format!("diff -f {} --against {against}", path("after.yaml"))).await;
+        let (exit, text) =
+            run_plugin(agent.api(), &format!("diff -f {} --against {against}", path("after.yaml"))).await;
         assert_eq!(exit, Exit::Problem, "{text}");
         for part in [
             "spec.rules[0].backendRefs[ecko]",
@@ -98,49 +104,51 @@ async fn what_manifests_would_change_is_told_by_an_agent_and_by_what_was_recorde
             assert!(text.contains(part), "no `{part}` against {against}:\n{text}");
         }
         let suppressed = format!("analyze -f {} --against {against} --suppress EGX-2201 -o json", path("after.yaml"));
-        let (_, text) = told(agent.api(), &suppressed).await;
+        let (_, text) = run_plugin(agent.api(), &suppressed).await;
         assert!(text.contains("\"suppressed\": \"flag\"") && text.contains("after.yaml:"), "{text}");
     }
 
     // The agent knows that no proxy is connected. A bundle, like manifests, is traced by its configuration alone.
     let traced = "trace http://home.test:8080/";
-    let (exit, text) = told(agent.api(), traced).await;
+    let (exit, text) = run_plugin(agent.api(), traced).await;
     assert!(exit == Exit::Problem && text.contains("+ HTTPRoute n/home") && text.contains("EGX-4101"), "{text}");
-    let (exit, text) = told(agent.api(), &format!("{traced} --from {}", path("b.tar.gz"))).await;
-    assert!(exit == Exit::Fine && text.contains("+ the response of Service n/echo:80"), "{text}");
+    let (exit, text) = run_plugin(agent.api(), &format!("{traced} --from {}", path("b.tar.gz"))).await;
+    assert!(exit == Exit::Success && text.contains("+ the response of Service n/echo:80"), "{text}");
 
     let of_both = ["status", "explain httproute/home -n n --all", "proxies"];
-    for words in of_both {
-        let (live, recorded) =
-            (told(agent.api(), words).await, told(agent.api(), &format!("{words} --from {}", path("b.tar.gz"))).await);
+    for args in of_both {
+        let (live, recorded) = (
+            run_plugin(agent.api(), args).await,
+            run_plugin(agent.api(), &format!("{args} --from {}", path("b.tar.gz"))).await,
+        );
         // The agent is in no namespace, and counts seconds.
         assert_eq!(
             (live.0, live.1.lines().count()),
             (recorded.0, recorded.1.lines().count()),
-            "{words}\n{}\n{}",
+            "{args}\n{}\n{}",
             live.1,
             recorded.1
         );
     }
-    let (exit, text) = told(agent.api(), &format!("wait httproute/home -n n --from {}", path("b.tar.gz"))).await;
+    let (exit, text) = run_plugin(agent.api(), &format!("wait httproute/home -n n --from {}", path("b.tar.gz"))).await;
     assert!(exit == Exit::Usage && text.contains("is a support bundle, so there is nothing to wait for"), "{text}");
 }
 
 #[tokio::test]
-async fn waiting_ends_when_the_time_is_over_or_something_has_to_be_changed() {
-    let agent = Agent::start(&[&frame(8080, 1), &home(0, "echo")]).await;
+async fn wait_ends_on_success_on_timeout_or_on_a_configuration_error() {
+    let agent = Agent::start(&[&base_manifests(8080, 1), &home(0, "echo")]).await;
     for goal in ["accepted", "programmed"] {
-        let (exit, text) = told(agent.api(), &format!("wait httproute/home -n n --for={goal}")).await;
-        assert_eq!(exit, Exit::Fine, "{goal}: {text}");
+        let (exit, text) = run_plugin(agent.api(), &format!("wait httproute/home -n n --for={goal}")).await;
+        assert_eq!(exit, Exit::Success, "{goal}: {text}");
     }
     // No proxy is there that could have it.
-    let (exit, text) = told(agent.api(), "wait httproute/home -n n --for=acked --timeout=1s").await;
+    let (exit, text) = run_plugin(agent.api(), "wait httproute/home -n n --for=acked --timeout=1s").await;
     assert_eq!(exit, Exit::TimedOut, "{text}");
     assert!(text.contains("timed out after 1s") && text.contains(" delivery "), "{text}");
 
-    agent.write("objects.yaml", &[&frame(8080, 1), &home(1, "ecko")]);
+    agent.write("objects.yaml", &[&base_manifests(8080, 1), &home(1, "ecko")]);
     let text = wait::until("the agent has read it", async || {
-        match told(agent.api(), "wait httproute/home -n n --for=programmed").await {
+        match run_plugin(agent.api(), "wait httproute/home -n n --for=programmed").await {
             (Exit::Problem, text) => Ok(text),
             other => Err(other),
         }

@@ -1,18 +1,18 @@
 //! Route tables, policies and requests made by chance, the same in every run.
 
-use gateway_tests::oidc::{ANN, KEYS};
+use gateway_tests::oidc::{ANN_TOKEN, JWKS};
 use std::fmt::Write as _;
 
 use proptest::prelude::Rng;
 use proptest::test_runner::TestRunner;
 
 /// The header by which a listener tells which table it has.
-pub(super) const TABLE: &str = "x-table";
+pub(super) const TABLE_HEADER: &str = "x-table";
 
 /// Chance, the same in every run.
-pub(super) struct Chance(Box<dyn Rng>);
+pub(super) struct SeededRng(Box<dyn Rng>);
 
-impl Chance {
+impl SeededRng {
     pub(super) fn new() -> Self {
         Self(Box::new(TestRunner::deterministic().new_rng()))
     }
@@ -21,17 +21,17 @@ impl Chance {
         self.0.next_u32() as usize % number
     }
 
-    pub(super) fn of<'a>(&mut self, words: &[&'a str]) -> &'a str {
-        words.get(self.below(words.len())).copied().unwrap_or_default()
+    pub(super) fn pick<'a>(&mut self, choices: &[&'a str]) -> &'a str {
+        choices.get(self.below(choices.len())).copied().unwrap_or_default()
     }
 
-    pub(super) fn once_in(&mut self, number: usize) -> bool {
+    pub(super) fn one_in(&mut self, number: usize) -> bool {
         self.below(number) == 0
     }
 }
 
 /// A few HTTPRoutes that get in each other's way, one that tells which table it is, and policies on both ends.
-pub(super) fn table(chance: &mut Chance, number: usize) -> String {
+pub(super) fn random_route_table(rng: &mut SeededRng, number: usize) -> String {
     let route = |name: &str, hostnames: &str, rules: &str| {
         format!(
             "---\napiVersion: gateway.networking.k8s.io/v1\nkind: HTTPRoute\nmetadata: {{name: {name}, namespace: n}}\n\
@@ -42,22 +42,22 @@ pub(super) fn table(chance: &mut Chance, number: usize) -> String {
     let mut manifests = route("which", "  hostnames: [which.test]\n", &here);
     // Always as many: the agent lets a Route that is gone from a file serve for a moment longer.
     for index in 0..5 {
-        let hostnames = match chance.below(6) {
+        let hostnames = match rng.below(6) {
             0 => String::new(),
             1 => "  hostnames: [\"*.example.com\"]\n".to_owned(),
             2 => "  hostnames: [\"*.b.example.com\"]\n".to_owned(),
             3 => "  hostnames: [b.example.com]\n".to_owned(),
             _ => "  hostnames: [a.example.com]\n".to_owned(),
         };
-        let rules: String = (0..1 + chance.below(3)).map(|rule| self::rule(chance, index, rule)).collect();
+        let rules: String = (0..1 + rng.below(3)).map(|rule| self::rule(rng, index, rule)).collect();
         manifests.push_str(&route(&format!("r{index}"), &hostnames, &rules));
     }
-    manifests + &of_clients(chance, number) + &of_backends(chance) + &of_security(chance)
+    manifests + &random_client_policy(rng, number) + &random_traffic_policy(rng) + &random_security_policy(rng)
 }
 
 /// What the listeners make of clients; and a header by which they tell which table it is.
-fn of_clients(chance: &mut Chance, number: usize) -> String {
-    let settings = chance.of(&[
+fn random_client_policy(rng: &mut SeededRng, number: usize) -> String {
+    let settings = rng.pick(&[
         "",
         "",
         "clientIPDetection: {xForwardedFor: {numTrustedHops: 1}}",
@@ -71,7 +71,7 @@ fn of_clients(chance: &mut Chance, number: usize) -> String {
         "path: {escapedSlashesAction: KeepUnchanged}",
         "healthCheck: {path: /b}",
     ]);
-    let headers = chance.of(&[
+    let headers = rng.pick(&[
         "",
         "",
         ", withUnderscoresAction: Allow",
@@ -88,14 +88,14 @@ fn of_clients(chance: &mut Chance, number: usize) -> String {
     format!(
         "---\napiVersion: gateway.envoyproxy.io/v1alpha1\nkind: ClientTrafficPolicy\nmetadata: {{name: clients, namespace: n}}\n\
          spec:\n  targetRefs: [{{group: gateway.networking.k8s.io, kind: Gateway, name: edge}}]\n  \
-         headers: {{lateResponseHeaders: {{set: [{{name: {TABLE}, value: t{number}}}]}}{headers}}}\n  {settings}\n"
+         headers: {{lateResponseHeaders: {{set: [{{name: {TABLE_HEADER}, value: t{number}}}]}}{headers}}}\n  {settings}\n"
     )
 }
 
 /// What one of the Routes has done to its requests on their way.
-fn of_backends(chance: &mut Chance) -> String {
-    let name = chance.of(&["r0", "r1", "r2", "r3", "r4"]);
-    let settings = chance.of(&[
+fn random_traffic_policy(rng: &mut SeededRng) -> String {
+    let name = rng.pick(&["r0", "r1", "r2", "r3", "r4"]);
+    let settings = rng.pick(&[
         "faultInjection: {abort: {httpStatus: 418, percentage: 100}}",
         "faultInjection: {abort: {httpStatus: 503}}",
         "faultInjection: {delay: {fixedDelay: 1ms}}",
@@ -113,15 +113,15 @@ fn of_backends(chance: &mut Chance) -> String {
 }
 
 /// Who may use one of the Routes.
-fn of_security(chance: &mut Chance) -> String {
-    let name = chance.of(&["r0", "r1", "r2", "r3", "r4"]);
+fn random_security_policy(rng: &mut SeededRng) -> String {
+    let name = rng.pick(&["r0", "r1", "r2", "r3", "r4"]);
     let jwt = |more: &str| {
-        format!("jwt: {{providers: [{{name: login, {more}localJWKS: {{type: Inline, inline: '{KEYS}'}}}}]}}")
+        format!("jwt: {{providers: [{{name: login, {more}localJWKS: {{type: Inline, inline: '{JWKS}'}}}}]}}")
     };
     let mut rule = || {
         let (action, condition) = (
-            chance.of(&["Allow", "Deny"]),
-            chance.of(&[
+            rng.pick(&["Allow", "Deny"]),
+            rng.pick(&[
                 "principal: {clientCIDRs: [127.0.0.2/32]}",
                 "principal: {clientCIDRs: [203.0.113.0/24, 10.0.0.0/8]}",
                 "principal: {clientCIDRs: [0.0.0.0/0]}, operation: {methods: [POST, PUT]}",
@@ -146,7 +146,7 @@ fn of_security(chance: &mut Chance) -> String {
         by_token("scopes: [read]"),
         by_token("claims: [{name: team, values: [bank]}]"),
     ];
-    let settings = chance.of(&settings.each_ref().map(String::as_str));
+    let settings = rng.pick(&settings.each_ref().map(String::as_str));
     format!(
         "---\napiVersion: gateway.envoyproxy.io/v1alpha1\nkind: SecurityPolicy\nmetadata: {{name: security, namespace: n}}\n\
          spec:\n  targetRefs: [{{group: gateway.networking.k8s.io, kind: HTTPRoute, name: {name}}}]\n  {settings}\n"
@@ -154,18 +154,18 @@ fn of_security(chance: &mut Chance) -> String {
 }
 
 /// One rule, which marks what it sends on.
-fn rule(chance: &mut Chance, route: usize, rule: usize) -> String {
-    let kind = chance.of(&["PathPrefix", "PathPrefix", "Exact", "RegularExpression"]);
+fn rule(rng: &mut SeededRng, route: usize, rule: usize) -> String {
+    let kind = rng.pick(&["PathPrefix", "PathPrefix", "Exact", "RegularExpression"]);
     let path = match kind {
         "RegularExpression" => {
-            chance.of(&["/a.*", "/[ab]+", "(?i)/A/b?", r"/\\w/\\d+", "/a|/a/b", "/(x|y)/.*", r"/\\S*b"])
+            rng.pick(&["/a.*", "/[ab]+", "(?i)/A/b?", r"/\\w/\\d+", "/a|/a/b", "/(x|y)/.*", r"/\\S*b"])
         }
-        _ => chance.of(&["/", "/a", "/a/b", "/ab", "/b/", "/a%20b", "/x/1"]),
+        _ => rng.pick(&["/", "/a", "/a/b", "/ab", "/b/", "/a%20b", "/x/1"]),
     };
     let mut matches = format!("path: {{type: {kind}, value: \"{path}\"}}");
-    if chance.once_in(8) {
+    if rng.one_in(8) {
         // What Envoy itself says of the client.
-        let client = chance.of(&[
+        let client = rng.pick(&[
             "x-forwarded-for, value: 127.0.0.2",
             "x-forwarded-for, type: RegularExpression, value: \".*,127.0.0.3\"",
             "x-envoy-external-address, value: 127.0.0.3",
@@ -173,53 +173,53 @@ fn rule(chance: &mut Chance, route: usize, rule: usize) -> String {
             "x-forwarded-proto, value: https",
         ]);
         let _ = write!(matches, ", headers: [{{name: {client}}}]");
-    } else if chance.once_in(4) {
-        let value = chance.of(&["value: one", "value: two", "type: RegularExpression, value: \"o.e|two\""]);
+    } else if rng.one_in(4) {
+        let value = rng.pick(&["value: one", "value: two", "type: RegularExpression, value: \"o.e|two\""]);
         let _ = write!(matches, ", headers: [{{name: X-Kind, {value}}}]");
     }
-    if chance.once_in(5) {
-        let _ = write!(matches, ", queryParams: [{{name: q, value: \"{}\"}}]", chance.of(&["1", "2"]));
+    if rng.one_in(5) {
+        let _ = write!(matches, ", queryParams: [{{name: q, value: \"{}\"}}]", rng.pick(&["1", "2"]));
     }
-    if chance.once_in(5) {
-        let _ = write!(matches, ", method: {}", chance.of(&["GET", "POST"]));
+    if rng.one_in(5) {
+        let _ = write!(matches, ", method: {}", rng.pick(&["GET", "POST"]));
     }
     let mark = format!(
         "{{type: RequestHeaderModifier, requestHeaderModifier: {{set: [{{name: x-rule, value: r{route}/{rule}}}]}}}}"
     );
     let is_prefix = kind == "PathPrefix";
-    let change = |chance: &mut Chance| match chance.below(if is_prefix { 4 } else { 2 }) {
+    let change = |rng: &mut SeededRng| match rng.below(if is_prefix { 4 } else { 2 }) {
         0 => "path: {type: ReplaceFullPath, replaceFullPath: /full}".to_owned(),
         1 => "hostname: other.test".to_owned(),
         2 => "path: {type: ReplacePrefixMatch, replacePrefixMatch: /new}".to_owned(),
         _ => "path: {type: ReplacePrefixMatch, replacePrefixMatch: /}, hostname: other.test".to_owned(),
     };
-    let mark = if chance.once_in(6) {
+    let mark = if rng.one_in(6) {
         // Only for those who have a cookie.
         let beta = "{group: gateway.envoyproxy.io, kind: HTTPRouteFilter, name: beta}";
         format!("{{type: ExtensionRef, extensionRef: {beta}}}, {mark}")
     } else {
         mark
     };
-    let mark = if chance.once_in(8) {
+    let mark = if rng.one_in(8) {
         format!("{{type: CORS, cors: {{allowOrigins: [\"http://good.test\"], allowMethods: [GET]}}}}, {mark}")
     } else {
         mark
     };
-    let does = match chance.below(7) {
+    let action = match rng.below(7) {
         0 => {
-            let more = chance.of(&["", ", scheme: https", ", port: 8443", ", statusCode: 302"]);
-            let change = change(chance);
+            let more = rng.pick(&["", ", scheme: https", ", port: 8443", ", statusCode: 302"]);
+            let change = change(rng);
             format!("filters: [{{type: RequestRedirect, requestRedirect: {{{change}{more}}}}}]")
         }
         1 | 2 => {
-            let change = change(chance);
+            let change = change(rng);
             format!(
                 "filters: [{mark}, {{type: URLRewrite, urlRewrite: {{{change}}}}}]\n    backendRefs: [{{name: echo, port: 80}}]"
             )
         }
-        3 if chance.once_in(3) => format!("filters: [{mark}]\n    backendRefs: [{{name: nobody, port: 80}}]"),
+        3 if rng.one_in(3) => format!("filters: [{mark}]\n    backendRefs: [{{name: nobody, port: 80}}]"),
         4 => {
-            let weights = chance.of(&["1 3", "0 1", "1 0", "50 50"]).split_once(' ').unwrap_or_default();
+            let weights = rng.pick(&["1 3", "0 1", "1 0", "50 50"]).split_once(' ').unwrap_or_default();
             let backends = format!(
                 "{{name: echo, port: 80, weight: {}}}, {{name: other, port: 80, weight: {}}}",
                 weights.0, weights.1
@@ -233,11 +233,11 @@ fn rule(chance: &mut Chance, route: usize, rule: usize) -> String {
         }
         _ => format!("filters: [{mark}]\n    backendRefs: [{{name: echo, port: 80}}]"),
     };
-    format!("  - matches: [{{{matches}}}]\n    {does}\n")
+    format!("  - matches: [{{{matches}}}]\n    {action}\n")
 }
 
 /// What a client may ask: method, host, path and headers.
-pub(super) struct Question {
+pub(super) struct GeneratedRequest {
     pub(super) method: String,
     pub(super) host: String,
     pub(super) path: String,
@@ -245,12 +245,12 @@ pub(super) struct Question {
 }
 
 /// What a client may ask on `port`.
-pub(super) fn question(chance: &mut Chance, port: u16) -> Question {
+pub(super) fn random_request(rng: &mut SeededRng, port: u16) -> GeneratedRequest {
     let host =
-        chance.of(&["a.example.com", "A.Example.com", "b.example.com", "x.b.example.com", "example.com", "c.org"]);
-    let host = if chance.once_in(3) { format!("{host}:{port}") } else { host.to_owned() };
-    let mut path = chance
-        .of(&[
+        rng.pick(&["a.example.com", "A.Example.com", "b.example.com", "x.b.example.com", "example.com", "c.org"]);
+    let host = if rng.one_in(3) { format!("{host}:{port}") } else { host.to_owned() };
+    let mut path = rng
+        .pick(&[
             "/",
             "/a",
             "/a/",
@@ -278,44 +278,44 @@ pub(super) fn question(chance: &mut Chance, port: u16) -> Question {
             "/a%5cb",
         ])
         .to_owned();
-    if chance.once_in(3) {
-        path.push_str(chance.of(&["?q=1", "?q=2&q=1", "?p=1&q=2", "?q", "?q=%31", "?a/b"]));
+    if rng.one_in(3) {
+        path.push_str(rng.pick(&["?q=1", "?q=2&q=1", "?p=1&q=2", "?q", "?q=%31", "?a/b"]));
     }
     let mut headers = Vec::new();
-    if chance.once_in(2) {
-        headers.push(("x-kind".to_owned(), chance.of(&["one", "two", "three", "One"]).to_owned()));
+    if rng.one_in(2) {
+        headers.push(("x-kind".to_owned(), rng.pick(&["one", "two", "three", "One"]).to_owned()));
     }
-    if chance.once_in(8) {
-        headers.push(("x-kind".to_owned(), chance.of(&["one", "two"]).to_owned()));
+    if rng.one_in(8) {
+        headers.push(("x-kind".to_owned(), rng.pick(&["one", "two"]).to_owned()));
     }
-    if chance.once_in(4) {
-        headers.push(("x-forwarded-for".to_owned(), chance.of(&["203.0.113.9", "203.0.113.9, 10.0.0.1"]).to_owned()));
+    if rng.one_in(4) {
+        headers.push(("x-forwarded-for".to_owned(), rng.pick(&["203.0.113.9", "203.0.113.9, 10.0.0.1"]).to_owned()));
         headers.push(("x-forwarded-proto".to_owned(), "https".to_owned()));
     }
-    if chance.once_in(3) {
-        headers.push(("cookie".to_owned(), chance.of(&["beta=1", "a=b; beta=1", "beta=2", "alphabeta=1"]).to_owned()));
+    if rng.one_in(3) {
+        headers.push(("cookie".to_owned(), rng.pick(&["beta=1", "a=b; beta=1", "beta=2", "alphabeta=1"]).to_owned()));
     }
-    if chance.once_in(12) {
+    if rng.one_in(12) {
         headers.push(("x_odd".to_owned(), "1".to_owned()));
     }
-    if chance.once_in(2) {
-        headers.push(("x-client".to_owned(), chance.of(&["203.0.113.9", "nobody"]).to_owned()));
+    if rng.one_in(2) {
+        headers.push(("x-client".to_owned(), rng.pick(&["203.0.113.9", "nobody"]).to_owned()));
     }
-    if chance.once_in(2) {
-        headers.push(("authorization".to_owned(), format!("Bearer {ANN}")));
+    if rng.one_in(2) {
+        headers.push(("authorization".to_owned(), format!("Bearer {ANN_TOKEN}")));
     }
-    let mut method = chance.of(&["GET", "GET", "POST", "PUT"]).to_owned();
-    if chance.once_in(8) {
-        headers.push(("origin".to_owned(), chance.of(&["http://good.test", "http://bad.test"]).to_owned()));
-        if chance.once_in(2) {
+    let mut method = rng.pick(&["GET", "GET", "POST", "PUT"]).to_owned();
+    if rng.one_in(8) {
+        headers.push(("origin".to_owned(), rng.pick(&["http://good.test", "http://bad.test"]).to_owned()));
+        if rng.one_in(2) {
             "OPTIONS".clone_into(&mut method);
             headers.push(("access-control-request-method".to_owned(), "GET".to_owned()));
         }
     }
     // After an upgrade with another method, the backend would wait for a body.
-    if method == "GET" && chance.once_in(6) {
+    if method == "GET" && rng.one_in(6) {
         headers.push(("connection".to_owned(), "Upgrade".to_owned()));
-        headers.push(("upgrade".to_owned(), chance.of(&["websocket", "spdy/3.1", "h2c"]).to_owned()));
+        headers.push(("upgrade".to_owned(), rng.pick(&["websocket", "spdy/3.1", "h2c"]).to_owned()));
     }
-    Question { method, host, path, headers }
+    GeneratedRequest { method, host, path, headers }
 }

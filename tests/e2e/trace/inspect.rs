@@ -4,25 +4,25 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use gateway_tests::backend::Backend;
-use gateway_tests::certificates::{Authority, secret};
+use gateway_tests::backend::EchoBackend;
+use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::get;
 use gateway_tests::envoy::{self, free_port};
-use gateway_tests::host::Host;
+use gateway_tests::host::StandaloneAgent;
 use gateway_tests::wait;
 use kubectl_gateway::exit::Exit;
 use serde_json::Value;
 
-use super::commands::told;
+use super::commands::run_plugin;
 use super::live::route;
-use super::{AGENT, frame_of};
+use super::{AGENT, base_manifests_with_services};
 
 /// The document that the plugin prints to these words.
-async fn document(host: &Host, words: &str) -> Value {
-    let (exit, text) = told(host.api(), &format!("{words} -o json")).await;
-    assert_eq!(exit, Exit::Fine, "{words}: {text}");
+async fn run_plugin_json(host: &StandaloneAgent, args: &str) -> Value {
+    let (exit, text) = run_plugin(host.api(), &format!("{args} -o json")).await;
+    assert_eq!(exit, Exit::Success, "{args}: {text}");
     let first = serde_json::Deserializer::from_str(&text).into_iter().next();
-    first.expect("a document").unwrap_or_else(|error| panic!("{words}: {error}: {text}"))
+    first.expect("a document").unwrap_or_else(|error| panic!("{args}: {error}: {text}"))
 }
 
 fn items<'v>(document: &'v Value, list: &str) -> impl Iterator<Item = &'v Value> {
@@ -36,32 +36,33 @@ fn flow<'v>(traffic: &'v Value, list: &str, kind: &str, name: &str) -> &'v Value
 }
 
 #[tokio::test]
-async fn proxies_tell_what_they_have_count_and_log() {
+async fn stats_config_logs_and_log_level_report_on_a_real_proxy() {
     let program = envoy::binary();
-    let (echo, dead, authority) = (Backend::start("echo").await, free_port(), Authority::new());
+    let (echo, dead, authority) = (EchoBackend::start("echo").await, free_port(), TestCa::new());
     let (port, secure) = (free_port(), free_port());
     let plain = format!("{{name: web, port: {port}, protocol: HTTP}}");
     let tls = format!("{{name: tls, port: {secure}, protocol: HTTPS, tls: {{certificateRefs: [{{name: any}}]}}}}");
-    let manifests = frame_of(port, [("echo", echo.port), ("other", dead)]).replace(&plain, &format!("{plain}, {tls}"))
+    let manifests = base_manifests_with_services(port, [("echo", echo.port), ("other", dead)])
+        .replace(&plain, &format!("{plain}, {tls}"))
         + &route("good", "echo")
         + &route("dead", "other")
         + &route("both", "echo").replace("rules: [{backendRefs: [", "rules: [{backendRefs: [{name: other, port: 80}, ")
         + "---"
         + &secret("n", "any", &authority.certificate("good.test"));
-    let host = Host::start(AGENT, &program, &[&manifests]);
-    get("good.test/").until(port, |answer| answer.status == 200, || host.log()).await;
+    let host = StandaloneAgent::start(AGENT, &program, &[&manifests]);
+    get("good.test/").send_until(port, |answer| answer.status == 200, || host.log()).await;
 
     // Requests while they are counted: one in three finds nobody, and one in six of the third Route.
-    let asking = tokio::spawn(async move {
+    let traffic_task = tokio::spawn(async move {
         loop {
             for name in ["good", "dead", "both"] {
-                get(&format!("{name}.test/")).of(port).await.expect("Envoy answers");
+                get(&format!("{name}.test/")).send(port).await.expect("Envoy answers");
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     });
-    let traffic = document(&host, "stats --for 7s").await;
-    asking.abort();
+    let traffic = run_plugin_json(&host, "stats --for 7s").await;
+    traffic_task.abort();
     let good = flow(&traffic, "routes", "HTTPRoute", "good");
     let count = good["count"].as_u64().expect("a number");
     assert!(count > 20 && good["errors"] == 0 && good["latency"]["p50"].is_u64(), "{good:#}");
@@ -75,8 +76,8 @@ async fn proxies_tell_what_they_have_count_and_log() {
         gateway["port"].as_str() == Some(port.to_string().as_str()) && gateway["count"].as_u64() > Some(2 * count),
         "{gateway:#}"
     );
-    let (exit, text) = told(host.api(), "stats httproute/good -n n --for 1s").await;
-    assert!(exit == Exit::Fine && text.contains("HTTPRoute n/good") && !text.contains("dead"), "{text}");
+    let (exit, text) = run_plugin(host.api(), "stats httproute/good -n n --for 1s").await;
+    assert!(exit == Exit::Success && text.contains("HTTPRoute n/good") && !text.contains("dead"), "{text}");
 
     let cluster = "httproute/n/good/rule/0";
     for (kind, wants) in [
@@ -86,22 +87,22 @@ async fn proxies_tell_what_they_have_count_and_log() {
         ("endpoint", vec![format!("127.0.0.1:{}", echo.port), "Service n/echo:80".to_owned()]),
         ("secret", vec!["n/any".to_owned(), "good.test".to_owned()]),
     ] {
-        let (exit, text) = told(host.api(), &format!("config {kind} edge -n n")).await;
-        assert_eq!(exit, Exit::Fine, "{kind}: {text}");
+        let (exit, text) = run_plugin(host.api(), &format!("config {kind} edge -n n")).await;
+        assert_eq!(exit, Exit::Success, "{kind}: {text}");
         assert!(
             wants.iter().all(|want| text.contains(want)) && text.contains("+ current"),
             "{kind}: {wants:?}\n{text}"
         );
         assert!(!text.contains("differs") && !text.contains("missing"), "{kind}: {text}");
-        let (exit, text) = told(host.api(), &format!("config {kind} --diff")).await;
-        assert_eq!((exit, text.as_str()), (Exit::Fine, "every proxy matches the snapshot\n"), "{kind}");
+        let (exit, text) = run_plugin(host.api(), &format!("config {kind} --diff")).await;
+        assert_eq!((exit, text.as_str()), (Exit::Success, "every proxy matches the snapshot\n"), "{kind}");
     }
-    let secrets = document(&host, "config secret").await;
+    let secrets = run_plugin_json(&host, "config secret").await;
     let certificate = &items(&secrets, "items").find(|it| it["name"] == "n/any").expect("it is there")["parts"][0];
     assert_eq!(certificate["certificate"]["fingerprint"].as_str().map(str::len), Some(95), "{secrets:#}");
     assert!(!secrets.to_string().contains("PRIVATE"));
-    let proxy = document(&host, "proxies").await["items"][0]["name"].as_str().expect("a name").to_owned();
-    let bootstrap = document(&host, &format!("config bootstrap {proxy}")).await;
+    let proxy = run_plugin_json(&host, "proxies").await["items"][0]["name"].as_str().expect("a name").to_owned();
+    let bootstrap = run_plugin_json(&host, &format!("config bootstrap {proxy}")).await;
     assert!(bootstrap[&proxy]["dynamic_resources"]["ads_config"].is_object(), "{bootstrap:#}");
 
     // A version is a hash of the content, wherever it is made.
@@ -109,41 +110,44 @@ async fn proxies_tell_what_they_have_count_and_log() {
         let clusters = items(list, "items").filter(|it| it["type"] == "cluster");
         clusters.map(|it| (it["name"].to_string(), it["version"].to_string())).collect()
     };
-    let mut served = clusters(&document(&host, "snapshot edge -n n").await);
+    let mut served = clusters(&run_plugin_json(&host, "snapshot edge -n n").await);
     assert!(served.remove("\"gateway_agent_log\"").is_some(), "only the agent adds the request log's cluster");
-    let files = clusters(&document(&host, &format!("snapshot -f {}", host.objects().display())).await);
+    let files = clusters(&run_plugin_json(&host, &format!("snapshot -f {}", host.objects().display())).await);
     assert_eq!(served, files);
     assert_eq!(served.len(), 3);
-    let representation = document(&host, "ir edge -n n").await;
+    let representation = run_plugin_json(&host, "ir edge -n n").await;
     assert!(representation["xdsIR"]["n/edge"]["http"].is_array() && representation["infraIR"]["n/edge"].is_object());
 
-    let (exit, text) = told(host.api(), "logs httproute/good -n n --since 5m").await;
-    assert!(exit == Exit::Fine && text.contains("\"response_code\":200"), "{text}");
+    let (exit, text) = run_plugin(host.api(), "logs httproute/good -n n --since 5m").await;
+    assert!(exit == Exit::Success && text.contains("\"response_code\":200"), "{text}");
     assert!(!text.contains("httproute/n/dead"), "{text}");
 
-    get("good.test/?key=hush").of(port).await.expect("Envoy answers");
+    get("good.test/?key=hush").send(port).await.expect("Envoy answers");
     let archive = host.state().join("b.tar.gz").display().to_string();
     assert_eq!(
-        told(host.api(), &format!("bundle --with-proxies -o {archive} -f {}", host.objects().display())).await.0,
-        Exit::Fine
+        run_plugin(host.api(), &format!("bundle --with-proxies -o {archive} -f {}", host.objects().display())).await.0,
+        Exit::Success
     );
-    for (words, want) in [
+    for (args, want) in [
         ("logs httproute/good -n n --since 5m", "/?redacted"),
         ("config bootstrap edge -n n", "ads_config"),
         ("log-level edge -n n", &proxy),
     ] {
-        let (exit, text) = told(host.api(), &format!("{words} --from {archive}")).await;
-        assert!(exit == Exit::Fine && text.contains(want) && !text.contains("hush"), "{words}: {text}");
+        let (exit, text) = run_plugin(host.api(), &format!("{args} --from {archive}")).await;
+        assert!(exit == Exit::Success && text.contains(want) && !text.contains("hush"), "{args}: {text}");
     }
-    assert_eq!(told(host.api(), &format!("logs httproute/god -n n --from {archive}")).await.0, Exit::Undetermined);
-    assert_eq!(told(host.api(), &format!("log-level edge -n n debug --from {archive}")).await.0, Exit::Usage);
+    assert_eq!(
+        run_plugin(host.api(), &format!("logs httproute/god -n n --from {archive}")).await.0,
+        Exit::Undetermined
+    );
+    assert_eq!(run_plugin(host.api(), &format!("log-level edge -n n debug --from {archive}")).await.0, Exit::Usage);
 
-    let (exit, text) = told(host.api(), "log-level edge -n n http=debug --for 2s").await;
-    assert!(exit == Exit::Fine && text.contains("http=debug") && text.contains("in "), "{text}");
-    let (exit, text) = told(host.api(), "log-level edge -n n htp=debug").await;
+    let (exit, text) = run_plugin(host.api(), "log-level edge -n n http=debug --for 2s").await;
+    assert!(exit == Exit::Success && text.contains("http=debug") && text.contains("in "), "{text}");
+    let (exit, text) = run_plugin(host.api(), "log-level edge -n n htp=debug").await;
     assert!(exit == Exit::Undetermined && text.contains("unknown logger"), "{text}");
-    wait::until("it goes back by itself", async || match told(host.api(), "log-level").await {
-        (Exit::Fine, text) if !text.contains("http=debug") => Ok(()),
+    wait::until("it goes back by itself", async || match run_plugin(host.api(), "log-level").await {
+        (Exit::Success, text) if !text.contains("http=debug") => Ok(()),
         other => Err(other),
     })
     .await;

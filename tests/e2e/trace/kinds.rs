@@ -9,25 +9,25 @@ use kubectl_gateway::exit::Exit;
 use kubectl_gateway::render::style::Environment;
 use serde_json::{Value, json};
 
-use super::commands::told;
-use super::frame;
+use super::base_manifests;
+use super::commands::run_plugin;
 use super::live::route;
 
-fn policy(kind: &str, name: &str, target: &str, asks: &str) -> String {
+fn policy(kind: &str, name: &str, target: &str, spec: &str) -> String {
     format!(
         "---
 apiVersion: gateway.envoyproxy.io/v1alpha1
 kind: {kind}
 metadata: {{name: {name}, namespace: n}}
-spec: {{targetRefs: [{{group: gateway.networking.k8s.io, {target}}}], {asks}}}
+spec: {{targetRefs: [{{group: gateway.networking.k8s.io, {target}}}], {spec}}}
 "
     )
 }
 
 #[tokio::test]
-async fn the_policy_that_counts_is_told_with_what_it_overrides_and_is_merged_with() {
-    let traffic = |name, target, asks| policy("BackendTrafficPolicy", name, target, asks);
-    let manifests = frame(8080, 1)
+async fn explain_shows_the_effective_policy_and_the_ones_it_overrides_or_merges() {
+    let traffic = |name, target, spec| policy("BackendTrafficPolicy", name, target, spec);
+    let manifests = base_manifests(8080, 1)
         + &["plain", "own", "both"].map(|name| route(name, "echo")).concat()
         + &traffic("all", "kind: Gateway, name: edge", "useClientProtocol: true")
         + &traffic("own", "kind: HTTPRoute, name: own", "retry: {numRetries: 3}")
@@ -43,7 +43,7 @@ async fn the_policy_that_counts_is_told_with_what_it_overrides_and_is_merged_wit
         ("httproute/both", json!([both])),
         ("backendtrafficpolicy/all", json!([inherited, both, own])),
     ] {
-        let (_, text) = told(agent.api(), &format!("explain {object} -n n -o json")).await;
+        let (_, text) = run_plugin(agent.api(), &format!("explain {object} -n n -o json")).await;
         let report: Value = serde_json::Deserializer::from_str(&text).into_iter().next().unwrap().unwrap();
         let gist = |it: &Value| {
             json!([it["policy"]["name"], it["mergedWith"]["name"], it["overrides"][0]["name"], it["settings"]])
@@ -53,7 +53,7 @@ async fn the_policy_that_counts_is_told_with_what_it_overrides_and_is_merged_wit
 }
 
 #[tokio::test]
-async fn namespaces_and_labels_narrow_every_list_and_kinds_without_a_status_are_listed() {
+async fn list_commands_filter_by_namespace_and_label_and_include_statusless_kinds() {
     let elsewhere = "apiVersion: gateway.networking.k8s.io/v1
 kind: Gateway
 metadata: {name: side, namespace: m, labels: {team: m}}
@@ -63,32 +63,32 @@ apiVersion: gateway.networking.k8s.io/v1
 kind: ReferenceGrant
 metadata: {name: idle, namespace: m}
 spec: {from: [{group: gateway.networking.k8s.io, kind: HTTPRoute, namespace: n}], to: [{group: '', kind: Service}]}";
-    let agent = Agent::start(&[&frame(8080, 1), elsewhere]).await;
+    let agent = Agent::start(&[&base_manifests(8080, 1), elsewhere]).await;
     let folder = tempfile::tempdir().unwrap();
-    gateway_tests::agent::write(folder.path(), "all.yaml", &[&frame(8080, 1), elsewhere]);
+    gateway_tests::agent::write(folder.path(), "all.yaml", &[&base_manifests(8080, 1), elsewhere]);
     for command in ["status gateway", "proxies", "snapshot", "graph", &format!("ir -f {}", folder.path().display())] {
         for (flags, wanted) in [("-A", [true, true]), ("-n n", [true, false]), ("-A -l team=m", [false, true])] {
-            let (_, text) = told(agent.api(), &format!("{command} {flags} -o json")).await;
+            let (_, text) = run_plugin(agent.api(), &format!("{command} {flags} -o json")).await;
             assert_eq!(["edge\"", "side\""].map(|name| text.contains(name)), wanted, "{command} {flags}: {text}");
         }
     }
-    let (_, text) = told(agent.api(), "status -A").await;
+    let (_, text) = run_plugin(agent.api(), "status -A").await;
     for kind in ["HTTPRouteFilter", "ReferenceGrant"] {
         assert!(text.lines().any(|line| line.starts_with(kind) && line.contains("unused")), "{text}");
     }
-    assert_eq!(told(agent.api(), "explain referencegrant -A").await.0, Exit::Fine);
-    for (words, wanted, says) in [
+    assert_eq!(run_plugin(agent.api(), "explain referencegrant -A").await.0, Exit::Success);
+    for (args, wanted, expected_text) in [
         ("explain gateway/edge gateway/nope -A", Exit::Problem, "there is no Gateway nope"),
         ("proxies nope -A", Exit::Undetermined, "explain gateway/nope -A"),
         ("stats gateway/edge -A", Exit::Usage, "with -n"),
     ] {
-        let (exit, text) = told(agent.api(), words).await;
-        assert!(exit == wanted && text.contains(says), "{words}: {text}");
+        let (exit, text) = run_plugin(agent.api(), args).await;
+        assert!(exit == wanted && text.contains(expected_text), "{args}: {text}");
     }
 }
 
 #[tokio::test]
-async fn what_is_broken_is_listed_with_its_kind_though_nothing_uses_it() {
+async fn status_lists_invalid_backends_that_no_route_uses() {
     let backends = [("unread", "ip: {address: 999.1.1.1, port: 80}"), ("unfit", "fqdn: {hostname: 1.2.3.4, port: 80}")];
     let [unread, unfit] = backends.map(|(name, endpoint)| {
         format!(
@@ -98,16 +98,16 @@ metadata: {{name: {name}, namespace: n}}
 spec: {{endpoints: [{{{endpoint}}}]}}"
         )
     });
-    let agent = Agent::start(&[&frame(8080, 1), &unread, &unfit]).await;
-    let (exit, text) = told(agent.api(), "status backend -n n").await;
+    let agent = Agent::start(&[&base_manifests(8080, 1), &unread, &unfit]).await;
+    let (exit, text) = run_plugin(agent.api(), "status backend -n n").await;
     assert!(exit == Exit::Problem && text.contains("2 broken") && text.contains("EGX-2202"), "{text}");
 }
 
 #[tokio::test]
-async fn no_secret_is_printed_or_recorded_and_an_archive_agrees_with_what_it_was_made_of() {
+async fn output_and_bundles_redact_secrets_and_a_bundle_has_no_diff_to_its_source() {
     let keys = "apiKeyAuth: {credentialRefs: [{name: keys}], extractFrom: [{headers: [x-key]}]}, \
                 authorization: {rules: [{action: Allow, principal: {headers: [{name: x-token, values: [sesame]}]}}]}";
-    let manifests = frame(8080, 1)
+    let manifests = base_manifests(8080, 1)
         + &route("home", "echo")
         + &policy("SecurityPolicy", "keys", "kind: HTTPRoute, name: home", keys)
         + "---\n{apiVersion: v1, kind: Secret, metadata: {name: keys, namespace: n}, stringData: {ann: sesame}}\n";
@@ -115,22 +115,22 @@ async fn no_secret_is_printed_or_recorded_and_an_archive_agrees_with_what_it_was
     let folder = tempfile::tempdir().unwrap();
     let [file, archive] = ["all.yaml", "b.tar.gz"].map(|name| folder.path().join(name).display().to_string());
     std::fs::write(&file, manifests).unwrap();
-    assert_eq!(told(agent.api(), &format!("bundle -f {file} -o {archive}")).await.0, Exit::Fine);
+    assert_eq!(run_plugin(agent.api(), &format!("bundle -f {file} -o {archive}")).await.0, Exit::Success);
 
-    let gives_away = |text: &str| text.contains("sesame") || text.contains("c2VzYW1l");
+    let leaks_secret = |text: &str| text.contains("sesame") || text.contains("c2VzYW1l");
     let unpacked = std::process::Command::new("tar").args(["-xzOf", &archive]).output().unwrap().stdout;
     let unpacked = String::from_utf8_lossy(&unpacked);
-    assert!(unpacked.contains("x-key") && !gives_away(&unpacked), "{unpacked}");
-    for words in [&format!("ir -f {file}"), "explain httproute/home -n n -o wide"] {
-        let (_, text) = told(agent.api(), words).await;
-        assert!(text.contains("x-key") && !gives_away(&text), "{text}");
+    assert!(unpacked.contains("x-key") && !leaks_secret(&unpacked), "{unpacked}");
+    for args in [&format!("ir -f {file}"), "explain httproute/home -n n -o wide"] {
+        let (_, text) = run_plugin(agent.api(), args).await;
+        assert!(text.contains("x-key") && !leaks_secret(&text), "{text}");
     }
-    assert!(gives_away(&told(agent.api(), &format!("ir -f {file} --show-secrets")).await.1));
+    assert!(leaks_secret(&run_plugin(agent.api(), &format!("ir -f {file} --show-secrets")).await.1));
 
-    let same = told(agent.api(), &format!("diff -f {file} --against {archive} -o name")).await;
+    let same = run_plugin(agent.api(), &format!("diff -f {file} --against {archive} -o name")).await;
     let note = "assumed: Secret values are unchanged: the bundle doesn't have them\n\
                 assumed: redacted values are unchanged: the bundle doesn't have them\n";
-    assert_eq!(same, (Exit::Fine, note.to_owned()));
+    assert_eq!(same, (Exit::Success, note.to_owned()));
 }
 
 /// A pipe that breaks when its reader has gone.
@@ -148,18 +148,18 @@ impl Write for Pipe {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_watches_is_told_of_what_changes_alone() {
-    let agent = Agent::start(&[&(frame(8080, 1) + &route("first", "gone"))]).await;
-    let words = format!("kubectl-gateway status httproute -n n -w -o name --agent {}", agent.api());
-    let (words, (pipe, lines)) = (words.split(' ').map(Into::into).collect(), mpsc::channel());
+async fn status_watch_prints_only_changed_objects() {
+    let agent = Agent::start(&[&(base_manifests(8080, 1) + &route("first", "gone"))]).await;
+    let args = format!("kubectl-gateway status httproute -n n -w -o name --agent {}", agent.api());
+    let (args, (pipe, lines)) = (args.split(' ').map(Into::into).collect(), mpsc::channel());
     let watching = std::thread::spawn(move || {
-        kubectl_gateway::run(words, &Environment::default(), &mut io::empty(), &mut Pipe(pipe), &mut io::sink())
+        kubectl_gateway::run(args, &Environment::default(), &mut io::empty(), &mut Pipe(pipe), &mut io::sink())
     });
     let next = || lines.recv_timeout(Duration::from_secs(30)).unwrap();
     assert!(next().ends_with("/first\n"));
     agent.write("more.yaml", &[&route("second", "gone")]);
-    let told = next();
-    assert!(told.ends_with("/second\n") && !told.contains("first"), "{told}");
+    let line = next();
+    assert!(line.ends_with("/second\n") && !line.contains("first"), "{line}");
     drop(lines);
     agent.write("more.yaml", &[&route("third", "gone")]);
     watching.join().unwrap();

@@ -3,18 +3,18 @@
 use anyhow::Context as _;
 use gateway_shared::proto::v1::agent_client::AgentClient;
 use gateway_shared::proto::v1::{SendRequest, TraceRequest};
-use gateway_shared::trace::report::{Observed, Trace};
+use gateway_shared::trace::report::{LiveResult, Trace};
 use gateway_shared::trace::request::Request;
-use gateway_tests::backend::Backend;
-use gateway_tests::certificates::{Authority, secret};
+use gateway_tests::backend::EchoBackend;
+use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::get;
 use gateway_tests::envoy::{self, free_port};
-use gateway_tests::host::Host;
+use gateway_tests::host::StandaloneAgent;
 
-use super::{AGENT, frame_of};
+use super::{AGENT, base_manifests_with_services};
 
 /// What the agent says of `request` after it has sent it.
-async fn sent(host: &Host, request: &Request) -> anyhow::Result<Trace> {
+async fn live_trace(host: &StandaloneAgent, request: &Request) -> anyhow::Result<Trace> {
     let trace = Some(TraceRequest { request: serde_json::to_vec(request)?, gateway: String::new() });
     let mut client = AgentClient::new(gateway_tests::agent::channel(&host.api()).await?);
     let answer = client.send(SendRequest { trace, all_proxies: true, milliseconds: 10_000, tls: None }).await?;
@@ -22,8 +22,8 @@ async fn sent(host: &Host, request: &Request) -> anyhow::Result<Trace> {
 }
 
 /// What the only proxy made of it.
-async fn observed(host: &Host, request: &Request) -> anyhow::Result<Observed> {
-    let mut trace = sent(host, request).await?;
+async fn live_result(host: &StandaloneAgent, request: &Request) -> anyhow::Result<LiveResult> {
+    let mut trace = live_trace(host, request).await?;
     trace.live.pop().with_context(|| format!("it wasn't sent: {:?}", trace.unsent))
 }
 
@@ -43,22 +43,23 @@ spec:
 }
 
 #[tokio::test]
-async fn a_proxy_says_what_became_of_a_request() {
+async fn live_trace_reports_status_response_flags_endpoint_and_certificate() {
     let program = envoy::binary();
-    let (echo, dead, authority) = (Backend::start("echo").await, free_port(), Authority::new());
+    let (echo, dead, authority) = (EchoBackend::start("echo").await, free_port(), TestCa::new());
     let (port, secure) = (free_port(), free_port());
     let plain = format!("{{name: web, port: {port}, protocol: HTTP}}");
     let tls = format!("{{name: tls, port: {secure}, protocol: HTTPS, tls: {{certificateRefs: [{{name: any}}]}}}}");
     let forwarding = free_port();
     let listeners = format!("{plain}, {tls}, {{name: tcp, port: {forwarding}, protocol: TCP}}");
-    let manifests = frame_of(port, [("echo", echo.port), ("other", dead)]).replace(&plain, &listeners)
+    let manifests = base_manifests_with_services(port, [("echo", echo.port), ("other", dead)])
+        .replace(&plain, &listeners)
         + &route("good", "echo")
         + &route("dead", "other")
         + "---"
         + &secret("n", "any", &authority.certificate("good.test"));
-    let host = Host::start(AGENT, &program, &[&manifests]);
-    get("good.test/").until(port, |answer| answer.status == 200, || host.log()).await;
-    let ask = |url: &str, headers: &[&str]| {
+    let host = StandaloneAgent::start(AGENT, &program, &[&manifests]);
+    get("good.test/").send_until(port, |answer| answer.status == 200, || host.log()).await;
+    let get_request = |url: &str, headers: &[&str]| {
         let headers: Vec<String> = headers.iter().map(|&header| header.to_owned()).collect();
         Request::parse("GET", url, &headers, None).expect("it is a request")
     };
@@ -66,34 +67,35 @@ async fn a_proxy_says_what_became_of_a_request() {
     let at = |host: &str| format!("http://{host}:{port}/a");
     // With a user agent of its own, it is known by its connection.
     for headers in [&[][..], &["User-Agent: mine"]] {
-        let good = observed(&host, &ask(&at("good.test"), headers)).await.expect("it is sent");
-        assert!(good.is_well(), "{good:#?}\n{}", host.log());
+        let good = live_result(&host, &get_request(&at("good.test"), headers)).await.expect("it is sent");
+        assert!(good.is_as_predicted(), "{good:#?}\n{}", host.log());
         let log = good.log.as_ref().unwrap_or_else(|| panic!("{good:#?}"));
         assert_eq!(log.object.as_ref().map(|route| route.key()).as_deref(), Some("n/good"));
         assert_eq!(log.endpoint, Some(format!("127.0.0.1:{}", echo.port)));
         assert_eq!((log.details.as_deref(), log.flags.len()), (Some("via_upstream"), 0));
     }
 
-    let refused = observed(&host, &ask(&at("dead.test"), &[])).await.expect("it is sent");
+    let refused = live_result(&host, &get_request(&at("dead.test"), &[])).await.expect("it is sent");
     assert_eq!(refused.response.as_ref().map(|response| response.status), Some(503));
     let flags = &refused.log.as_ref().expect("a line").flags;
     let failed = flags.iter().find(|flag| flag.flag == "UF").unwrap_or_else(|| panic!("{flags:?}"));
     assert!(failed.object.as_ref().is_some_and(|object| object.contains("Service n/other:80")), "{failed:?}");
 
-    let lost = observed(&host, &ask(&at("nobody.test"), &[])).await.expect("it is sent");
+    let lost = live_result(&host, &get_request(&at("nobody.test"), &[])).await.expect("it is sent");
     assert_eq!(lost.response.as_ref().map(|response| response.status), Some(404));
     assert_eq!(lost.differences, Vec::<String>::new());
     assert_eq!(lost.log.as_ref().expect("a line").flags.first().map(|flag| flag.flag.as_str()), Some("NR"));
 
-    let shown = observed(&host, &ask(&format!("https://good.test:{secure}/"), &[])).await.expect("it is sent");
+    let shown =
+        live_result(&host, &get_request(&format!("https://good.test:{secure}/"), &[])).await.expect("it is sent");
     let certificate = shown.response.as_ref().and_then(|response| response.certificate.as_deref());
     assert!(certificate.is_some_and(|certificate| certificate.contains("good.test")), "{shown:#?}");
 
     let tunnel = Request::parse("CONNECT", &at("good.test"), &[], None).expect("it is a request");
-    let trace = sent(&host, &tunnel).await.expect("an answer");
+    let trace = live_trace(&host, &tunnel).await.expect("an answer");
     assert!(trace.live.is_empty() && trace.unsent.is_some());
 
     // A plugin that sends no TLS settings can't show the result of a TCP probe.
-    let trace = sent(&host, &ask(&format!("http://h:{forwarding}/"), &[])).await.expect("an answer");
+    let trace = live_trace(&host, &get_request(&format!("http://h:{forwarding}/"), &[])).await.expect("an answer");
     assert!(trace.unsent.is_some_and(|why| why.contains("upgrade the plugin")));
 }

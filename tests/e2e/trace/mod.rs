@@ -19,23 +19,23 @@ use std::net::IpAddr;
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::config::Config;
-use gateway_shared::pipeline::{self, Outcome};
-use gateway_shared::reports::facts::Facts;
-use gateway_shared::reports::facts::evidence::{FleetEvidence, InfraFacts, Known, LiveEvidence, SnapshotFacts};
+use gateway_shared::pipeline::{self, PipelineOutput};
+use gateway_shared::reports::facts::ExplainContext;
+use gateway_shared::reports::facts::evidence::{FleetEvidence, InfraFacts, LiveEvidence, MaybeKnown, SnapshotFacts};
 use gateway_shared::reports::facts::sources::Sources;
 use gateway_shared::resources::decode;
 use gateway_shared::trace::report::Trace;
 use gateway_shared::trace::request::Request;
-use gateway_shared::trace::{Unclear, predict, trace};
-use gateway_tests::backend::Backend;
-use gateway_tests::certificates::{Authority, secret};
-use gateway_tests::client::{Answer, Connection, get, loopback};
+use gateway_shared::trace::{AmbiguousGateway, predict, trace};
+use gateway_tests::backend::EchoBackend;
+use gateway_tests::certificates::{TestCa, secret};
+use gateway_tests::client::{Connection, TestResponse, get, loopback};
 use gateway_tests::envoy::{self, free_port};
-use gateway_tests::host::Host;
+use gateway_tests::host::StandaloneAgent;
 use gateway_tests::wait;
 use serde_json::Value;
 
-use generated::{Chance, Question, TABLE, question, table};
+use generated::{GeneratedRequest, SeededRng, TABLE_HEADER, random_request, random_route_table};
 
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 
@@ -43,14 +43,14 @@ const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 const TABLES: usize = 60;
 const REQUESTS: usize = 100;
 
-/// The manifests around the routes: a listener on `port`, and a backend on `behind` that has two Services.
-fn frame(port: u16, behind: u16) -> String {
-    frame_of(port, [("echo", behind), ("other", behind)])
+/// The manifests around the routes: a listener on `port`, and a backend on `backend_port` that has two Services.
+fn base_manifests(port: u16, backend_port: u16) -> String {
+    base_manifests_with_services(port, [("echo", backend_port), ("other", backend_port)])
 }
 
 /// The same with these Services, each with the port of its endpoint.
-fn frame_of(port: u16, services: [(&str, u16); 2]) -> String {
-    let services = services.map(|(name, behind)| {
+fn base_manifests_with_services(port: u16, services: [(&str, u16); 2]) -> String {
+    let services = services.map(|(name, backend_port)| {
         format!(
             "---
 apiVersion: v1
@@ -62,7 +62,7 @@ apiVersion: discovery.k8s.io/v1
 kind: EndpointSlice
 metadata: {{name: {name}-1, namespace: n, labels: {{kubernetes.io/service-name: {name}}}}}
 addressType: IPv4
-ports: [{{name: http, port: {behind}, protocol: TCP}}]
+ports: [{{name: http, port: {backend_port}, protocol: TCP}}]
 endpoints: [{{addresses: [127.0.0.1], conditions: {{ready: true}}}}]
 "
         )
@@ -87,28 +87,28 @@ spec: {{matches: [{{cookies: [{{name: beta, value: \"1\"}}]}}]}}
 }
 
 /// How what was foretold differs from what came.
-fn difference(foretold: &Trace, answer: &Answer) -> Option<String> {
+fn difference(predicted: &Trace, answer: &TestResponse) -> Option<String> {
     let got = |what: &str, want: String, got: String| {
         (want != got).then(|| format!("{what}: {want} was foretold, and it is {got}"))
     };
-    if let Some(status) = foretold.answer.status {
-        let location = foretold.answer.location.clone().unwrap_or_default();
+    if let Some(status) = predicted.answer.status {
+        let location = predicted.answer.location.clone().unwrap_or_default();
         return got("status", status.to_string(), answer.status.to_string())
             .or_else(|| got("location", location, answer.header("location").unwrap_or_default().to_owned()));
     }
     // The response to an upgrade that the backend ignores has no body.
     if answer.status == 200
         && answer.body.is_empty()
-        && foretold.request.headers.iter().any(|(name, _)| name == "upgrade")
+        && predicted.request.headers.iter().any(|(name, _)| name == "upgrade")
     {
         return None;
     }
     let body: Value = serde_json::from_str(&answer.body).unwrap_or_default();
     let text = |pointer: &str| body.pointer(pointer).and_then(Value::as_str).unwrap_or("nothing").to_owned();
-    let winner = foretold.winner().and_then(|it| Some(format!("{}/{}", it.object.as_ref()?.name, it.rule?)));
-    let sent = foretold.sent.clone()?;
+    let winner = predicted.winner().and_then(|it| Some(format!("{}/{}", it.object.as_ref()?.name, it.rule?)));
+    let sent = predicted.sent.clone()?;
     let answered = answer.backend();
-    let goes_to = foretold.backends.iter().filter(|it| it.percent > 0).map(|it| it.name.as_str()).collect::<Vec<_>>();
+    let goes_to = predicted.backends.iter().filter(|it| it.percent > 0).map(|it| it.name.as_str()).collect::<Vec<_>>();
     if !goes_to.iter().any(|name| name.contains(&format!("n/{answered}:"))) {
         let came = if answered.is_empty() { format!("{} {}", answer.status, answer.body) } else { answered };
         return Some(format!("backend: {goes_to:?} was foretold, and it is {came}"));
@@ -118,7 +118,7 @@ fn difference(foretold: &Trace, answer: &Answer) -> Option<String> {
         .or_else(|| got("host", sent.host.unwrap_or_default(), text("/host")))
 }
 
-fn translated(manifests: &str) -> Outcome {
+fn run_pipeline(manifests: &str) -> PipelineOutput {
     let decoded = decode::applied("routes", manifests);
     assert!(decoded.errors.is_empty(), "{:#?}\n{manifests}", decoded.errors);
     let resources = decoded.objects.into_iter().map(|found| found.object).collect();
@@ -135,7 +135,7 @@ struct Ports {
 
 impl Ports {
     /// The manifests around the routes, with these listeners.
-    fn frame(&self, services: [(&str, u16); 2], certificate: &str) -> String {
+    fn base_manifests(&self, services: [(&str, u16); 2], certificate: &str) -> String {
         let Self { plain, secure } = self;
         let web = format!("{{name: web, port: {plain}, protocol: HTTP}}");
         let tls = |name: &str, hostname: &str| {
@@ -144,58 +144,58 @@ impl Ports {
             )
         };
         let listeners = [web.clone(), tls("one", "a.example.com"), tls("any", "*.example.com")].join(", ");
-        frame_of(*plain, services).replace(&web, &listeners) + "---" + certificate
+        base_manifests_with_services(*plain, services).replace(&web, &listeners) + "---" + certificate
     }
 }
 
 /// Six thousand requests, a third of them over TLS with one of two server names, to sixty route tables with their policies.
 #[tokio::test]
-async fn a_request_goes_where_trace_says() {
+async fn trace_predicts_what_envoy_does_for_generated_routes_and_requests() {
     let program = envoy::binary();
-    let mut chance = Chance::new();
-    let (echo, other) = (Backend::start("echo").await, Backend::start("other").await);
-    let (ports, authority) = (Ports { plain: free_port(), secure: free_port() }, Authority::new());
+    let mut rng = SeededRng::new();
+    let (echo, other) = (EchoBackend::start("echo").await, EchoBackend::start("other").await);
+    let (ports, authority) = (Ports { plain: free_port(), secure: free_port() }, TestCa::new());
     let certificate = secret("n", "any", &authority.certificate("*.example.com"));
-    let frame = ports.frame([("echo", echo.port), ("other", other.port)], &certificate);
-    let host = Host::start(AGENT, &program, &[]);
-    let (mut wrong, mut asked) = (Vec::new(), BTreeMap::new());
+    let frame = ports.base_manifests([("echo", echo.port), ("other", other.port)], &certificate);
+    let host = StandaloneAgent::start(AGENT, &program, &[]);
+    let (mut wrong, mut status_counts) = (Vec::new(), BTreeMap::new());
     for number in 0..TABLES {
-        let manifests = frame.clone() + &table(&mut chance, number);
+        let manifests = frame.clone() + &random_route_table(&mut rng, number);
         host.write("objects.yaml", &[&manifests]);
-        let outcome = translated(&manifests);
+        let outcome = run_pipeline(&manifests);
         let sources = Sources::default();
-        let facts = Facts::new(&outcome, &sources, None);
+        let context = ExplainContext::new(&outcome, &sources, None);
         let here = format!("t{number}");
-        let is_here = |answer: &Answer| {
+        let is_here = |answer: &TestResponse| {
             let location = answer.header("location").unwrap_or_default();
-            location.contains(&format!("{here}.test")) && answer.header(TABLE) == Some(&*here)
+            location.contains(&format!("{here}.test")) && answer.header(TABLE_HEADER) == Some(&*here)
         };
-        get("which.test/").header("x-client", "9.9.9.9").until(ports.plain, is_here, || host.log()).await;
+        get("which.test/").header("x-client", "9.9.9.9").send_until(ports.plain, is_here, || host.log()).await;
         for name in ["a.example.com", "b.example.com"] {
             wait::until(&format!("table {number} over TLS"), async || {
                 let probe = get("nobody.test/").header("x-client", "9.9.9.9");
-                let answer = probe.over_tls_to(name, ports.secure, authority.client_config()).await;
+                let answer = probe.over_tls_with_sni(name, ports.secure, authority.client_config()).await;
                 match answer {
-                    Ok(answer) if answer.header(TABLE) == Some(&*here) => Ok(()),
+                    Ok(answer) if answer.header(TABLE_HEADER) == Some(&*here) => Ok(()),
                     other => Err(format!("{other:?}")),
                 }
             })
             .await;
         }
         // Envoy takes 127.0.0.1 alone for its own machine.
-        let from: IpAddr = chance.of(&["127.0.0.2", "127.0.0.3"]).parse().expect("an address");
+        let from: IpAddr = rng.pick(&["127.0.0.2", "127.0.0.3"]).parse().expect("an address");
         let mut connections: BTreeMap<&str, Connection> = BTreeMap::new();
         for _ in 0..REQUESTS {
-            let name = chance.of(&["", "", "", "", "a.example.com", "b.example.com"]);
+            let name = rng.pick(&["", "", "", "", "a.example.com", "b.example.com"]);
             let (scheme, port) = if name.is_empty() { ("http", ports.plain) } else { ("https", ports.secure) };
-            let Question { method, host, path, headers } = question(&mut chance, port);
+            let GeneratedRequest { method, host, path, headers } = random_request(&mut rng, port);
             // Clients mostly ask for the host whose name they gave.
-            let authority_of = if name.is_empty() { host } else { chance.of(&[name, &host]).to_owned() };
+            let authority_of = if name.is_empty() { host } else { rng.pick(&[name, &host]).to_owned() };
             let lines: Vec<String> = headers.iter().map(|(name, value)| format!("{name}: {value}")).collect();
             let lines = [vec![format!("Host: {authority_of}")], lines].concat();
             let request = Request::parse(&method, &format!("{scheme}://h:{port}{path}"), &lines, Some(name));
             let request = request.expect("it is a request").from(Some(from));
-            let foretold = trace(&facts, &request, None).expect("there is one Gateway");
+            let predicted = trace(&context, &request, None).expect("there is one Gateway");
             let mut ask = get(&format!("{authority_of}{path}")).method(&method);
             for (name, value) in &headers {
                 ask = ask.header(name, value);
@@ -212,29 +212,29 @@ async fn a_request_goes_where_trace_says() {
             if headers.iter().all(|(name, _)| name != "upgrade") {
                 connections.insert(name, connection);
             }
-            if let Some(difference) = difference(&foretold, &answer) {
+            if let Some(difference) = difference(&predicted, &answer) {
                 wrong.push(format!(
                     "table {number}: {method} {scheme} {name} {authority_of}{path} {headers:?}: {difference}"
                 ));
             }
-            *asked.entry((scheme, answer.status)).or_insert(0) += 1;
+            *status_counts.entry((scheme, answer.status)).or_insert(0) += 1;
         }
     }
     let few: Vec<&String> = wrong.iter().step_by(1 + wrong.len() / 40).collect();
     assert!(wrong.is_empty(), "{} of {} requests:\n{few:#?}", wrong.len(), TABLES * REQUESTS);
     // Not all of them may have come to nothing; chance is the same in every run, and so are these numbers.
     for (scheme, least) in [("http", 400), ("https", 200)] {
-        assert!(asked.get(&(scheme, 200)).is_some_and(|count| *count > least), "{asked:?}");
+        assert!(status_counts.get(&(scheme, 200)).is_some_and(|count| *count > least), "{status_counts:?}");
     }
 }
 
 /// As many of a thousand requests go to each backend as is foretold, give or take five in a hundred.
 #[tokio::test]
-async fn each_backend_gets_its_share() {
+async fn trace_predicts_the_traffic_share_of_weighted_backends() {
     let program = envoy::binary();
-    let (echo, other) = (Backend::start("echo").await, Backend::start("other").await);
+    let (echo, other) = (EchoBackend::start("echo").await, EchoBackend::start("other").await);
     let port = free_port();
-    let manifests = frame_of(port, [("echo", echo.port), ("other", other.port)])
+    let manifests = base_manifests_with_services(port, [("echo", echo.port), ("other", other.port)])
         + "---
 apiVersion: gateway.networking.k8s.io/v1
 kind: HTTPRoute
@@ -243,18 +243,19 @@ spec:
   parentRefs: [{name: edge}]
   rules: [{backendRefs: [{name: echo, port: 80, weight: 7}, {name: other, port: 80, weight: 3}]}]
 ";
-    let host = Host::start(AGENT, &program, &[&manifests]);
-    let (outcome, sources) = (translated(&manifests), Sources::default());
+    let host = StandaloneAgent::start(AGENT, &program, &[&manifests]);
+    let (outcome, sources) = (run_pipeline(&manifests), Sources::default());
     let request = Request::parse("GET", &format!("http://h:{port}/"), &[], None).expect("it is a request");
-    let foretold = trace(&Facts::new(&outcome, &sources, None), &request, None).expect("there is one Gateway");
-    get("h/").until(port, |answer| answer.status == 200, || host.log()).await;
-    let before = [echo.served(), other.served()];
+    let predicted =
+        trace(&ExplainContext::new(&outcome, &sources, None), &request, None).expect("there is one Gateway");
+    get("h/").send_until(port, |answer| answer.status == 200, || host.log()).await;
+    let before = [echo.request_count(), other.request_count()];
     let mut connection = Connection::open(loopback(port)).await.expect("Envoy listens");
     for _ in 0..1000 {
         connection.send(&get("h/")).await.expect("Envoy answers");
     }
-    for (name, served) in [("echo", echo.served() - before[0]), ("other", other.served() - before[1])] {
-        let named = foretold.backends.iter().find(|it| it.name.contains(&format!("n/{name}:")));
+    for (name, served) in [("echo", echo.request_count() - before[0]), ("other", other.request_count() - before[1])] {
+        let named = predicted.backends.iter().find(|it| it.name.contains(&format!("n/{name}:")));
         let percent = named.expect("it is foretold").percent as usize;
         assert!((served / 10).abs_diff(percent) <= 5, "{name}: {percent} % were foretold, and {served} of 1000 came");
     }
@@ -262,8 +263,8 @@ spec:
 
 /// Which of two Gateways on one port is meant says the address, or who asks; else the choice is shown.
 #[test]
-fn of_two_gateways_on_a_port_the_address_tells_which_is_meant() {
-    let manifests = frame(8080, 1)
+fn trace_selects_a_gateway_by_address_port_or_name_or_reports_ambiguity() {
+    let manifests = base_manifests(8080, 1)
         + "---
 apiVersion: gateway.networking.k8s.io/v1
 kind: Gateway
@@ -273,31 +274,34 @@ spec:
   addresses: [{value: 10.0.0.9}]
   listeners: [{name: web, port: 8080, protocol: HTTP}, {name: own, port: 8081, protocol: HTTP}]
 ";
-    let (outcome, sources) = (translated(&manifests), Sources::default());
-    let facts = Facts::new(&outcome, &sources, None);
-    let meant = |url: &str, gateway: Option<&ObjectKey>| {
+    let (outcome, sources) = (run_pipeline(&manifests), Sources::default());
+    let context = ExplainContext::new(&outcome, &sources, None);
+    let selected = |url: &str, gateway: Option<&ObjectKey>| {
         let request = Request::parse("GET", url, &[], None).expect("it is a request");
-        trace(&facts, &request, gateway).map(|found| found.gateway.map(|gateway| gateway.name))
+        trace(&context, &request, gateway).map(|found| found.gateway.map(|gateway| gateway.name))
     };
     let (edge, second) = (ObjectKey::new("n", "edge"), ObjectKey::new("n", "second"));
     let is = |name: &str| Ok(Some(name.to_owned()));
-    assert_eq!(meant("http://10.0.0.9:8080/", None), is("second"));
-    assert_eq!(meant("http://a.test:8081/", None), is("second"));
-    assert_eq!(meant("http://a.test:8080/", Some(&edge)), is("edge"));
-    assert_eq!(meant("http://a.test:8080/", None), Err(Unclear(vec![edge, second])));
+    assert_eq!(selected("http://10.0.0.9:8080/", None), is("second"));
+    assert_eq!(selected("http://a.test:8081/", None), is("second"));
+    assert_eq!(selected("http://a.test:8080/", Some(&edge)), is("edge"));
+    assert_eq!(selected("http://a.test:8080/", None), Err(AmbiguousGateway(vec![edge, second])));
 }
 
 /// The route is there, and nobody to take the request: that isn't an answer, and it is told what ends it.
 #[test]
-fn without_a_proxy_nothing_answers() {
-    let manifests = frame(8080, 1) + &live::route("a", "echo");
-    let (outcome, sources) = (translated(&manifests), Sources::default());
+fn trace_predicts_no_connection_without_a_ready_proxy() {
+    let manifests = base_manifests(8080, 1) + &live::route("a", "echo");
+    let (outcome, sources) = (run_pipeline(&manifests), Sources::default());
     let request = Request::parse("GET", "http://a.test:8080/", &[], None).expect("it is a request");
     let answer = |ready, remedy: Option<&str>| {
         let fleet = FleetEvidence {
-            snapshot: Known::Is(SnapshotFacts { table: (*outcome.snapshots["n/edge"].table).clone(), held_back: None }),
-            proxies: Known::Is(Vec::new()),
-            infra: Known::Is(InfraFacts {
+            snapshot: MaybeKnown::Is(SnapshotFacts {
+                table: (*outcome.snapshots["n/edge"].table).clone(),
+                held_back: None,
+            }),
+            proxies: MaybeKnown::Is(Vec::new()),
+            infra: MaybeKnown::Is(InfraFacts {
                 ready,
                 behind_service: true,
                 trouble: remedy.map(|_| "its Deployment is scaled to 0".to_owned()),
@@ -306,8 +310,8 @@ fn without_a_proxy_nothing_answers() {
             }),
         };
         let live = LiveEvidence { fleets: [("n/edge".into(), fleet)].into(), ..LiveEvidence::default() };
-        let found =
-            predict(&Facts::new(&outcome, &sources, Some(&live)), &request, None).expect("there is one Gateway");
+        let found = predict(&ExplainContext::new(&outcome, &sources, Some(&live)), &request, None)
+            .expect("there is one Gateway");
         assert!(found.winner().is_some(), "{found:#?}");
         (found.answer.text, found.cause, found.fix.into_iter().next().map(|fix| fix.text))
     };
@@ -319,12 +323,12 @@ fn without_a_proxy_nothing_answers() {
 }
 
 #[test]
-fn a_local_reply_depends_on_authorization_and_has_no_cors() {
+fn traced_local_reply_depends_on_external_auth_and_has_no_cors_headers() {
     let cors = "{type: CORS, cors: {allowOrigins: ['*']}}";
     let auth = "{type: ExternalAuth, externalAuth: {protocol: HTTP, http: {}, backendRef: {name: echo, port: 80}}}";
     let redirect = "{type: RequestRedirect, requestRedirect: {hostname: b.test}}";
     let page = gateway_tests::manifests::filter_ref("page");
-    let manifests = frame(8080, 1)
+    let manifests = base_manifests(8080, 1)
         + &format!(
             "---
 apiVersion: gateway.envoyproxy.io/v1alpha1
@@ -343,48 +347,54 @@ spec:
   - {{matches: [{{path: {{value: /open}}}}], filters: [{cors}, {page}]}}
 "
         );
-    let (outcome, sources) = (translated(&manifests), Sources::default());
+    let (outcome, sources) = (run_pipeline(&manifests), Sources::default());
     for (path, status, is_unsure) in [("moved", 302, true), ("page", 200, true), ("open", 200, false)] {
         let request = Request::parse("GET", &format!("http://a.test:8080/{path}"), &[], None).expect("it is a request");
-        let answer = trace(&Facts::new(&outcome, &sources, None), &request, None).expect("there is one Gateway").answer;
+        let answer =
+            trace(&ExplainContext::new(&outcome, &sources, None), &request, None).expect("there is one Gateway").answer;
         let has_caveat = answer.text.ends_with("unless a filter responds first");
         assert_eq!((answer.status, has_caveat), (Some(status), is_unsure), "{path}: {}", answer.text);
     }
     let headers = ["Origin: https://b.test", "Access-Control-Request-Method: GET"].map(str::to_owned);
     let preflight = Request::parse("OPTIONS", "http://a.test:8080/open", &headers, None).expect("it is a request");
-    let found = trace(&Facts::new(&outcome, &sources, None), &preflight, None).expect("there is one Gateway");
+    let found = trace(&ExplainContext::new(&outcome, &sources, None), &preflight, None).expect("there is one Gateway");
     assert!(found.filters.iter().any(|it| it.does.starts_with("adds no CORS headers")), "{found:#?}");
     assert_eq!(found.answer.text, "200 from Envoy: the route responds directly");
 }
 
 /// Advice that can be followed: a Route can't be for an address, nor for a host that its listener doesn't take.
 #[test]
-fn a_host_without_routes_is_told_what_helps() {
-    let manifests = frame(8080, 1).replace("protocol: HTTP}]", "protocol: HTTP, hostname: \"*.example.com\"}]")
+fn trace_suggests_a_fix_for_a_host_without_routes() {
+    let manifests = base_manifests(8080, 1)
+        .replace("protocol: HTTP}]", "protocol: HTTP, hostname: \"*.example.com\"}]")
         + "---
 apiVersion: gateway.networking.k8s.io/v1
 kind: HTTPRoute
 metadata: {name: a, namespace: n}
 spec: {parentRefs: [{name: edge}], hostnames: [a.example.com], rules: [{backendRefs: [{name: echo, port: 80}]}]}
 ";
-    let (outcome, sources) = (translated(&manifests), Sources::default());
+    let (outcome, sources) = (run_pipeline(&manifests), Sources::default());
     for (host, fix) in [
         ("b.example.com", "add b.example.com to `spec.hostnames` of a Route"),
         ("a.example.org", "add a listener for a.example.org"),
         ("10.0.0.1", "-H 'Host: NAME'"),
     ] {
         let request = Request::parse("GET", &format!("http://{host}:8080/"), &[], None).expect("it is a request");
-        let found = trace(&Facts::new(&outcome, &sources, None), &request, None).expect("there is one Gateway");
-        let told: Vec<&str> = found.fix.iter().map(|fix| fix.text.as_str()).collect();
-        assert!(found.answer.status == Some(404) && told.iter().any(|told| told.contains(fix)), "{host}: {found:#?}");
+        let found =
+            trace(&ExplainContext::new(&outcome, &sources, None), &request, None).expect("there is one Gateway");
+        let suggestion: Vec<&str> = found.fix.iter().map(|fix| fix.text.as_str()).collect();
+        assert!(
+            found.answer.status == Some(404) && suggestion.iter().any(|suggestion| suggestion.contains(fix)),
+            "{host}: {found:#?}"
+        );
     }
 }
 
 /// Which of three listeners on one port a connection comes to says its server name, and which route takes a request its host.
 #[tokio::test]
-async fn over_tls_the_server_name_chooses_the_listener() {
+async fn trace_predicts_the_listener_that_sni_selects() {
     let program = envoy::binary();
-    let (authority, backend, port) = (Authority::new(), Backend::start("echo").await, free_port());
+    let (authority, backend, port) = (TestCa::new(), EchoBackend::start("echo").await, free_port());
     let listener = |name: &str, hostname: &str| {
         format!(
             "{{name: {name}, port: {port}, protocol: HTTPS, hostname: \"{hostname}\", tls: {{certificateRefs: [{{name: any}}]}}}}"
@@ -400,28 +410,30 @@ async fn over_tls_the_server_name_chooses_the_listener() {
         )
     };
     let plain = format!("{{name: web, port: {port}, protocol: HTTP}}");
-    let host = Host::start(AGENT, &program, &[]);
+    let host = StandaloneAgent::start(AGENT, &program, &[]);
     let mut compared = 0;
     for listeners in [format!("{one}, {any}"), one.clone(), any.clone()] {
-        let manifests = frame(port, backend.port).replace(&plain, &listeners)
+        let manifests = base_manifests(port, backend.port).replace(&plain, &listeners)
             + &route("one", "a.example.com")
             + &route("any", "b.example.com")
             + "---"
             + &secret("n", "any", &authority.certificate("*.example.com"));
         host.write("objects.yaml", &[&manifests]);
-        let (outcome, sources) = (translated(&manifests), Sources::default());
-        let facts = Facts::new(&outcome, &sources, None);
+        let (outcome, sources) = (run_pipeline(&manifests), Sources::default());
+        let context = ExplainContext::new(&outcome, &sources, None);
         for name in ["a.example.com", "b.example.com"] {
-            for asked in ["a.example.com", "b.example.com", "c.example.com"] {
-                let lines = [format!("Host: {asked}")];
+            for host_header in ["a.example.com", "b.example.com", "c.example.com"] {
+                let lines = [format!("Host: {host_header}")];
                 let request = Request::parse("GET", &format!("https://h:{port}/"), &lines, Some(name));
-                let foretold = trace(&facts, &request.expect("it is a request"), None).expect("there is one Gateway");
+                let predicted =
+                    trace(&context, &request.expect("it is a request"), None).expect("there is one Gateway");
                 // The listeners of the round before serve until the new ones are there.
-                wait::until(&format!("{name}, {asked}: {}", foretold.answer.text), async || {
-                    let answer = get(&format!("{asked}/")).over_tls_to(name, port, authority.client_config()).await;
+                wait::until(&format!("{name}, {host_header}: {}", predicted.answer.text), async || {
+                    let answer =
+                        get(&format!("{host_header}/")).over_tls_with_sni(name, port, authority.client_config()).await;
                     match answer {
-                        Ok(answer) => difference(&foretold, &answer).map_or(Ok(()), Err),
-                        Err(_) if foretold.answer.text == "the connection is closed" => Ok(()),
+                        Ok(answer) => difference(&predicted, &answer).map_or(Ok(()), Err),
+                        Err(_) if predicted.answer.text == "the connection is closed" => Ok(()),
                         Err(error) => Err(format!("{error:#}")),
                     }
                 })

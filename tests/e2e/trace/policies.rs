@@ -3,11 +3,11 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use gateway_tests::traffic::server::{Behavior, Reply, Server};
-use kubectl_gateway::exit::Exit::{Fine, Problem};
+use kubectl_gateway::exit::Exit::{Problem, Success};
 use ring::hmac;
 use serde_json::{Value, json};
 
-use super::scene::{HTTP, Scene, TO_APP, app, policy, route};
+use super::scene::{HTTP, TO_APP, TraceFixture, app, policy, route};
 
 const URL: &str = "http://shop.test:PORT/cart";
 const SECRET: &[u8] = b"a key of thirty-two bytes or more";
@@ -27,15 +27,15 @@ fn token(claims: &Value) -> String {
 }
 
 /// A healthy backend behind a SecurityPolicy with these fields, and the manifests of its Route.
-async fn protected(fields: &str) -> (Scene, Server, String) {
+async fn start_with_security_policy(fields: &str) -> (TraceFixture, Server, String) {
     let server = Server::start(Behavior::always(Reply::Success)).await;
     let routed = format!("{}\n---\n{}", route("HTTPRoute", &[TO_APP]), app(&[server.port]));
-    (Scene::start(HTTP, &[&routed, &policy("SecurityPolicy", fields)]), server, routed)
+    (TraceFixture::start(HTTP, &[&routed, &policy("SecurityPolicy", fields)]), server, routed)
 }
 
 #[tokio::test]
 async fn token_in_the_wrong_place_shows_where_the_policy_reads_it() {
-    let (scene, _server, _) = protected(&jwt("extractFrom: {cookies: [session]},")).await;
+    let (fixture, _server, _) = start_with_security_policy(&jwt("extractFrom: {cookies: [session]},")).await;
     let token = token(&json!({"sub": "ann"}));
     let texts = [
         "reads the token from the cookie session, and ignores the header Authorization",
@@ -43,46 +43,48 @@ async fn token_in_the_wrong_place_shows_where_the_policy_reads_it() {
         "live · 401",
         "`extractFrom`",
     ];
-    scene.shows(&[URL, "-H", &format!("Authorization: Bearer {token}"), "--live"], Fine, &texts).await;
-    scene.shows(&[URL, "-H", &format!("Cookie: session={token}"), "--live"], Fine, &["live ✓ 200"]).await;
+    fixture.expect_trace(&[URL, "-H", &format!("Authorization: Bearer {token}"), "--live"], Success, &texts).await;
+    fixture.expect_trace(&[URL, "-H", &format!("Cookie: session={token}"), "--live"], Success, &["live ✓ 200"]).await;
 }
 
 #[tokio::test]
 async fn denied_token_shows_the_scope_or_claim_that_differs() {
     let principal = "{jwt: {provider: login, scopes: [cart.read], claims: [{name: team, values: [shop]}]}}";
     let rules = format!("authorization: {{defaultAction: Deny, rules: [{{action: Allow, principal: {principal}}}]}}");
-    let (scene, _server, _) = protected(&format!("{}, {rules}", jwt(""))).await;
+    let (fixture, _server, _) = start_with_security_policy(&format!("{}, {rules}", jwt(""))).await;
     for (scope, team, texts) in [
         ("cart:read", "shop", ["needs the scope cart.read, and the token has cart:read", "live · 403"]),
         ("cart.read", "bank", ["needs the claim team to be shop, and the token has bank", "answer · 403"]),
         ("cart.read", "shop", ["allows the request by `authorization.rules[0]`", "live ✓ 200"]),
     ] {
         let header = format!("Authorization: Bearer {}", token(&json!({"scope": scope, "team": team})));
-        scene.shows(&[URL, "-H", &header, "--live"], Fine, &texts).await;
+        fixture.expect_trace(&[URL, "-H", &header, "--live"], Success, &texts).await;
     }
 }
 
 #[tokio::test]
 async fn preflight_that_meets_authentication_fails_until_cors_is_added() {
-    let (scene, _server, routed) = protected(&jwt("")).await;
+    let (fixture, _server, routed) = start_with_security_policy(&jwt("")).await;
     let preflight =
         ["OPTIONS", URL, "-H", "Origin: https://app.test", "-H", "Access-Control-Request-Method: PUT", "--live"];
-    scene.shows(&preflight, Problem, &["answer ✗ 401", "never has credentials (EGX-5128)", "add `cors`"]).await;
+    fixture
+        .expect_trace(&preflight, Problem, &["answer ✗ 401", "never has credentials (EGX-5128)", "add `cors`"])
+        .await;
     let with_cors = format!("{}, cors: {{allowOrigins: ['https://app.test'], allowMethods: [PUT]}}", jwt(""));
-    scene.apply(HTTP, &[&routed, &policy("SecurityPolicy", &with_cors)]);
-    scene.shows(&preflight, Fine, &["live ✓ 200"]).await;
+    fixture.apply(HTTP, &[&routed, &policy("SecurityPolicy", &with_cors)]);
+    fixture.expect_trace(&preflight, Success, &["live ✓ 200"]).await;
 }
 
 #[tokio::test]
 async fn forwarded_for_is_shown_as_ignored_without_client_ip_detection() {
     let rules =
         "authorization: {defaultAction: Deny, rules: [{action: Allow, principal: {clientCIDRs: [203.0.113.0/24]}}]}";
-    let (scene, _server, routed) = protected(rules).await;
+    let (fixture, _server, routed) = start_with_security_policy(rules).await;
     let forwarded = [URL, "-H", "X-Forwarded-For: 203.0.113.7"];
     let texts = ["X-Forwarded-For is ignored", "and the client is 127.0.0.1", "answer · 403", "numTrustedHops"];
-    scene.shows(&[&forwarded[..], &["--client", "127.0.0.1"]].concat(), Fine, &texts).await;
-    scene.apply(HTTP, &[&routed, &policy("SecurityPolicy", rules), &policy("ClientTrafficPolicy", TRUST_BALANCER)]);
-    let output = scene.shows(&[&forwarded[..], &["--live"]].concat(), Fine, &["live ✓ 200"]).await;
+    fixture.expect_trace(&[&forwarded[..], &["--client", "127.0.0.1"]].concat(), Success, &texts).await;
+    fixture.apply(HTTP, &[&routed, &policy("SecurityPolicy", rules), &policy("ClientTrafficPolicy", TRUST_BALANCER)]);
+    let output = fixture.expect_trace(&[&forwarded[..], &["--live"]].concat(), Success, &["live ✓ 200"]).await;
     assert!(!output.contains("ignored"), "{output}");
 }
 
@@ -94,11 +96,11 @@ async fn replaced_forwarded_proto_explains_the_redirect_loop_of_an_application()
     }))
     .await;
     let (route, app) = (route("HTTPRoute", &[TO_APP]), app(&[server.port]));
-    let scene = Scene::start(HTTP, &[&route, &app]);
+    let fixture = TraceFixture::start(HTTP, &[&route, &app]);
     let balanced = [URL, "-H", "X-Forwarded-Proto: https", "-H", "X-Forwarded-For: 203.0.113.7", "--live"];
     let texts =
         ["replaces x-forwarded-proto https with http", "the redirect loops", "live ✗ 301", "set `clientIPDetection`"];
-    scene.shows(&balanced, Problem, &texts).await;
-    scene.apply(HTTP, &[&route, &app, &policy("ClientTrafficPolicy", TRUST_BALANCER)]);
-    scene.shows(&balanced, Fine, &["live ✓ 200"]).await;
+    fixture.expect_trace(&balanced, Problem, &texts).await;
+    fixture.apply(HTTP, &[&route, &app, &policy("ClientTrafficPolicy", TRUST_BALANCER)]);
+    fixture.expect_trace(&balanced, Success, &["live ✓ 200"]).await;
 }

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 
 use gateway_tests::envoy::{self, free_port};
-use gateway_tests::host::Host;
+use gateway_tests::host::StandaloneAgent;
 use gateway_tests::wait;
 use kubectl_gateway::exit::Exit;
 use kubectl_gateway::render::style::Environment;
@@ -18,19 +18,19 @@ pub(super) const HTTPS: &str = "protocol: HTTPS, hostname: shop.test, tls: {cert
 pub(super) const TO_APP: &str = "backendRefs: [{group: gateway.envoyproxy.io, kind: Backend, name: app}]";
 
 /// The Gateway `n/edge` with one listener.
-pub(super) struct Scene {
+pub(super) struct TraceFixture {
     pub(super) port: u16,
-    host: Host,
+    host: StandaloneAgent,
     files: TempDir,
 }
 
-impl Scene {
+impl TraceFixture {
     /// Starts it with these fields of the listener. `PORT` in `documents` stands for the listener's port.
     pub(super) fn start(listener: &str, documents: &[&str]) -> Self {
         let files = tempfile::tempdir().expect("a temporary directory");
-        let scene = Self { port: free_port(), host: Host::start(AGENT, &envoy::binary(), &[]), files };
-        scene.apply(listener, documents);
-        scene
+        let fixture = Self { port: free_port(), host: StandaloneAgent::start(AGENT, &envoy::binary(), &[]), files };
+        fixture.apply(listener, documents);
+        fixture
     }
 
     /// Replaces all objects. The Gateway uses the EnvoyProxy `settings`, if there is one.
@@ -67,21 +67,20 @@ spec: {{gatewayClassName: eg, {settings}listeners: [{{name: web, port: PORT, {li
     /// The exit code and the unwrapped output of `trace`. `:PORT` stands for the listener's port.
     pub(super) async fn trace(&self, arguments: &[&str]) -> (Exit, String) {
         let api = self.host.api();
-        let words = [&["kubectl-gateway", "trace", "--agent", &api], arguments].concat();
-        let words =
-            words.iter().map(|word| OsString::from(word.replace(":PORT", &format!(":{}", self.port)))).collect();
+        let args = [&["kubectl-gateway", "trace", "--agent", &api], arguments].concat();
+        let args = args.iter().map(|word| OsString::from(word.replace(":PORT", &format!(":{}", self.port)))).collect();
         let run = tokio::task::spawn_blocking(move || {
             let variables = [("LANG".to_owned(), "C.UTF-8".to_owned())].into();
             let (environment, mut out, mut err) =
                 (Environment { variables, ..Environment::default() }, Vec::new(), Vec::new());
-            let exit = kubectl_gateway::run(words, &environment, &mut std::io::empty(), &mut out, &mut err);
+            let exit = kubectl_gateway::run(args, &environment, &mut std::io::empty(), &mut out, &mut err);
             (exit, String::from_utf8_lossy(&[out, err].concat()).split_whitespace().collect::<Vec<_>>().join(" "))
         });
         run.await.expect("the plugin ends")
     }
 
     /// Waits until `trace` ends with `exit` and prints all `texts`, and returns its output.
-    pub(super) async fn shows(&self, arguments: &[&str], exit: Exit, texts: &[&str]) -> String {
+    pub(super) async fn expect_trace(&self, arguments: &[&str], exit: Exit, texts: &[&str]) -> String {
         wait::until(&format!("{exit:?} with {texts:?} for {arguments:?}"), async || {
             let (ended, output) = self.trace(arguments).await;
             if ended == exit && texts.iter().all(|text| output.contains(text)) {

@@ -1,8 +1,8 @@
 //! A trace has the verdict and the warnings that `explain` has for its rule and listener.
 
-use gateway_shared::reports::facts::Facts;
+use gateway_shared::reports::facts::ExplainContext;
 use gateway_shared::reports::facts::evidence::{
-    FleetEvidence, InfraFacts, Known, LiveEvidence, ProxyFacts, SnapshotFacts,
+    FleetEvidence, InfraFacts, LiveEvidence, MaybeKnown, ProxyFacts, SnapshotFacts,
 };
 use gateway_shared::reports::facts::sources::Sources;
 use gateway_shared::trace::report::Rating;
@@ -10,19 +10,19 @@ use gateway_shared::trace::request::Request;
 use gateway_shared::trace::trace;
 use gateway_tests::client::get;
 use gateway_tests::traffic::server::{Behavior, Reply, Server};
-use kubectl_gateway::exit::Exit::{Fine, Problem};
+use kubectl_gateway::exit::Exit::{Problem, Success};
 use tokio::net::UdpSocket;
 
-use super::scene::{HTTP, Scene, TO_APP, app, policy, route};
-use super::{frame, live, translated};
+use super::scene::{HTTP, TO_APP, TraceFixture, app, policy, route};
+use super::{base_manifests, live, run_pipeline};
 
 const URL: &str = "http://shop.test:PORT/cart";
 
 /// Waits until the proxy has the Route, and sends `count` requests for `path`.
-async fn send(scene: &Scene, path: &str, count: usize) {
-    scene.shows(&[URL], Fine, &[]).await;
+async fn send(fixture: &TraceFixture, path: &str, count: usize) {
+    fixture.expect_trace(&[URL], Success, &[]).await;
     for _ in 0..count {
-        get(&format!("shop.test{path}")).of(scene.port).await.expect("Envoy responds");
+        get(&format!("shop.test{path}")).send(fixture.port).await.expect("Envoy responds");
     }
 }
 
@@ -31,22 +31,22 @@ async fn failures_on_one_path_are_a_warning_and_predict_no_status() {
     let server =
         Server::start(Behavior::script(|it| if it.path == "/report" { Reply::Status(500) } else { Reply::Success }))
             .await;
-    let scene = Scene::start(HTTP, &[&route("HTTPRoute", &[TO_APP]), &app(&[server.port])]);
-    send(&scene, "/cart", 400).await;
-    send(&scene, "/report", 6).await;
-    scene.shows(&[URL], Fine, &["answer ‼ the response of Backend n/app", "got 500"]).await;
+    let fixture = TraceFixture::start(HTTP, &[&route("HTTPRoute", &[TO_APP]), &app(&[server.port])]);
+    send(&fixture, "/cart", 400).await;
+    send(&fixture, "/report", 6).await;
+    fixture.expect_trace(&[URL], Success, &["answer ‼ the response of Backend n/app", "got 500"]).await;
 }
 
 #[tokio::test]
-async fn one_failing_endpoint_of_three_is_named() {
+async fn trace_names_the_one_failing_endpoint_of_three() {
     let mut servers = Vec::new();
     for reply in [Reply::Success, Reply::Status(500), Reply::Success] {
         servers.push(Server::start(Behavior::always(reply)).await);
     }
     let ports: Vec<u16> = servers.iter().map(|server| server.port).collect();
-    let scene = Scene::start(HTTP, &[&route("HTTPRoute", &[TO_APP]), &app(&ports)]);
-    send(&scene, "/cart", 60).await;
-    let output = scene.shows(&[URL], Fine, &["answer ‼", "EGX-5124"]).await;
+    let fixture = TraceFixture::start(HTTP, &[&route("HTTPRoute", &[TO_APP]), &app(&ports)]);
+    send(&fixture, "/cart", 60).await;
+    let output = fixture.expect_trace(&[URL], Success, &["answer ‼", "EGX-5124"]).await;
     let mentions = |port: u16| output.matches(&format!(":{port}")).count();
     assert!(mentions(ports[1]) > mentions(ports[0]), "{output}");
 }
@@ -61,17 +61,17 @@ async fn rewrite_that_makes_every_response_404_is_neutral_and_warned_about() {
     let rewrite =
         "filters: [{type: URLRewrite, urlRewrite: {path: {type: ReplacePrefixMatch, replacePrefixMatch: /}}}]";
     let rule = format!("matches: [{{path: {{value: /api}}}}], {rewrite}, {TO_APP}");
-    let scene = Scene::start(HTTP, &[&route("HTTPRoute", &[&rule]), &app(&[server.port])]);
+    let fixture = TraceFixture::start(HTTP, &[&route("HTTPRoute", &[&rule]), &app(&[server.port])]);
     let url = "http://shop.test:PORT/api/cart";
-    scene.shows(&[url, "--live"], Fine, &["rewrites the path to /cart", "live · 404"]).await;
+    fixture.expect_trace(&[url, "--live"], Success, &["rewrites the path to /cart", "live · 404"]).await;
     for _ in 0..30 {
-        get("shop.test/api/cart").of(scene.port).await.expect("Envoy responds");
+        get("shop.test/api/cart").send(fixture.port).await.expect("Envoy responds");
     }
-    scene.shows(&[url], Fine, &["answer ‼", "EGX-5123"]).await;
+    fixture.expect_trace(&[url], Success, &["answer ‼", "EGX-5123"]).await;
 }
 
 #[tokio::test]
-async fn redirects_that_do_not_end_fail() {
+async fn trace_fails_on_a_redirect_loop() {
     let redirect = |from: &str, to: &str| {
         let target = format!("{{port: PORT, path: {{type: ReplaceFullPath, replaceFullPath: {to}}}}}");
         format!(
@@ -86,12 +86,14 @@ async fn redirects_that_do_not_end_fail() {
         redirect("/old", "/cart"),
         TO_APP.to_owned(),
     ];
-    let scene = Scene::start(HTTP, &[&route("HTTPRoute", &rules.each_ref().map(String::as_str)), &app(&[server.port])]);
-    let output = scene.shows(&["http://shop.test:PORT/old", "--live"], Fine, &["answer ✓ 302", "live ✓ 302"]).await;
+    let fixture =
+        TraceFixture::start(HTTP, &[&route("HTTPRoute", &rules.each_ref().map(String::as_str)), &app(&[server.port])]);
+    let output =
+        fixture.expect_trace(&["http://shop.test:PORT/old", "--live"], Success, &["answer ✓ 302", "live ✓ 302"]).await;
     assert!(!output.contains("loops"), "{output}");
     for url in ["http://shop.test:PORT/self", "http://shop.test:PORT/a"] {
-        scene.shows(&[url], Problem, &["answer ✗ 302", "the redirect loops", "EGX-2214"]).await;
-        scene.shows(&[url, "--live"], Problem, &["live ✗ 302"]).await;
+        fixture.expect_trace(&[url], Problem, &["answer ✗ 302", "the redirect loops", "EGX-2214"]).await;
+        fixture.expect_trace(&[url, "--live"], Problem, &["live ✗ 302"]).await;
     }
 }
 
@@ -99,12 +101,12 @@ async fn redirects_that_do_not_end_fail() {
 async fn broken_rule_does_not_fail_the_trace_of_another_rule() {
     let mut server = Server::start(Behavior::always(Reply::Success)).await;
     let missing = "matches: [{path: {value: /gone}}], backendRefs: [{name: missing, port: 80}]";
-    let scene = Scene::start(HTTP, &[&route("HTTPRoute", &[missing, TO_APP]), &app(&[server.port])]);
-    scene.shows(&[URL], Fine, &["answer ✓"]).await;
-    scene.shows(&["http://shop.test:PORT/gone"], Problem, &["answer ✗ 500", "n/missing"]).await;
+    let fixture = TraceFixture::start(HTTP, &[&route("HTTPRoute", &[missing, TO_APP]), &app(&[server.port])]);
+    fixture.expect_trace(&[URL], Success, &["answer ✓"]).await;
+    fixture.expect_trace(&["http://shop.test:PORT/gone"], Problem, &["answer ✗ 500", "n/missing"]).await;
     server.restart(Behavior::Closed).await;
-    send(&scene, "/cart", 30).await;
-    scene.shows(&[URL], Problem, &["answer ✗ 503", "EGX-5105"]).await;
+    send(&fixture, "/cart", 30).await;
+    fixture.expect_trace(&[URL], Problem, &["answer ✗ 503", "EGX-5105"]).await;
 }
 
 #[tokio::test]
@@ -113,15 +115,16 @@ async fn unready_endpoint_gets_requests_in_panic_mode_unless_that_is_disabled() 
     let unready = gateway_tests::manifests::service("n", "web", &[("127.0.0.1", server.port)])
         .replace("ready: true", "ready: false");
     let route = route("HTTPRoute", &["backendRefs: [{name: web, port: 80}]"]);
-    let scene = Scene::start(HTTP, &[&route, &unready]);
-    get("other.test/").until(scene.port, |answer| answer.status == 404, || scene.log()).await;
-    let (_, output) = scene.trace(&[URL]).await;
+    let fixture = TraceFixture::start(HTTP, &[&route, &unready]);
+    get("other.test/").send_until(fixture.port, |answer| answer.status == 404, || fixture.log()).await;
+    let (_, output) = fixture.trace(&[URL]).await;
     assert!(output.contains("panic mode") && !output.contains("503") && !output.contains("answer ✓"), "{output}");
-    let output = scene.shows(&[URL, "--live"], Fine, &["Envoy is in panic mode", "live ✓ 200", "EGX-2203"]).await;
+    let output =
+        fixture.expect_trace(&[URL, "--live"], Success, &["Envoy is in panic mode", "live ✓ 200", "EGX-2203"]).await;
     assert!(!output.contains("differs"), "{output}");
 
-    scene.apply(HTTP, &[&route, &unready, &policy("BackendTrafficPolicy", "healthCheck: {panicThreshold: 0}")]);
-    let output = scene.shows(&[URL, "--live"], Problem, &["answer ✗ 503", "live ✗ 503"]).await;
+    fixture.apply(HTTP, &[&route, &unready, &policy("BackendTrafficPolicy", "healthCheck: {panicThreshold: 0}")]);
+    let output = fixture.expect_trace(&[URL, "--live"], Problem, &["answer ✗ 503", "live ✗ 503"]).await;
     assert!(!output.contains("differs"), "{output}");
 }
 
@@ -146,21 +149,25 @@ spec:
         dns.local_addr().expect("a bound socket has an address").port()
     );
     let named = app(&[1]).replace("ip: {address: 127.0.0.1", "fqdn: {hostname: cart.corp.test");
-    let scene = Scene::start(HTTP, &[&settings, &route("HTTPRoute", &[TO_APP]), &named]);
-    scene.shows(&[URL], Problem, &["answer ✗", "DNS", "cart.corp.test"]).await;
+    let fixture = TraceFixture::start(HTTP, &[&settings, &route("HTTPRoute", &[TO_APP]), &named]);
+    fixture.expect_trace(&[URL], Problem, &["answer ✗", "DNS", "cart.corp.test"]).await;
 }
 
 #[test]
 fn gateway_without_an_address_is_warned_about_and_an_unqueried_proxy_is_unknown() {
-    let (outcome, sources) = (translated(&(frame(8080, 1) + &live::route("a", "echo"))), Sources::default());
+    let (outcome, sources) = (run_pipeline(&(base_manifests(8080, 1) + &live::route("a", "echo"))), Sources::default());
     let fleet = FleetEvidence {
-        snapshot: Known::Is(SnapshotFacts { table: (*outcome.snapshots["n/edge"].table).clone(), held_back: None }),
-        proxies: Known::Is(vec![ProxyFacts { connected: true, ..ProxyFacts::default() }]),
-        infra: Known::Is(InfraFacts { wanted: 1, ready: 1, behind_service: true, ..InfraFacts::default() }),
+        snapshot: MaybeKnown::Is(SnapshotFacts {
+            table: (*outcome.snapshots["n/edge"].table).clone(),
+            held_back: None,
+        }),
+        proxies: MaybeKnown::Is(vec![ProxyFacts { connected: true, ..ProxyFacts::default() }]),
+        infra: MaybeKnown::Is(InfraFacts { wanted: 1, ready: 1, behind_service: true, ..InfraFacts::default() }),
     };
     let live = LiveEvidence { fleets: [("n/edge".into(), fleet)].into(), ..LiveEvidence::default() };
     let request = Request::parse("GET", "http://a.test:8080/", &[], None).expect("it is a request");
-    let found = trace(&Facts::new(&outcome, &sources, Some(&live)), &request, None).expect("there is one Gateway");
+    let found =
+        trace(&ExplainContext::new(&outcome, &sources, Some(&live)), &request, None).expect("there is one Gateway");
     assert_eq!(found.other_findings().filter(|it| it.code == "EGX-6102").count(), 1, "{found:#?}");
     assert_eq!(found.rating(), Rating::Unknown, "{found:#?}");
 }

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, anyhow, ensure};
-use gateway_shared::reports::report::{Finding, Layer, LayerName, Report, Severity, Subject, Verdict};
-use gateway_shared::reports::status::{Row, State, StatusList};
+use gateway_shared::reports::report::{Finding, Layer, LayerName, Report, ReportedObject, Severity, Verdict};
+use gateway_shared::reports::status::{ObjectState, StatusList, StatusRow};
 use gateway_tests::envoy;
-use gateway_tests::host::Host;
+use gateway_tests::host::StandaloneAgent;
 use kubectl_gateway::exit::Exit;
 use serde_json::Value;
 
@@ -29,26 +29,26 @@ pub(super) struct Disagreement {
 
 /// A standalone agent with its Envoys, and the plugin's commands for it.
 pub(super) struct Commands {
-    pub(super) host: Host,
+    pub(super) host: StandaloneAgent,
 }
 
 impl Commands {
     /// Starts an agent on these manifests.
     pub(super) fn start(documents: &[String]) -> Self {
         let documents: Vec<&str> = documents.iter().map(String::as_str).collect();
-        Self { host: Host::start(env!("CARGO_BIN_EXE_agent_under_test"), &envoy::binary(), &documents) }
+        Self { host: StandaloneAgent::start(env!("CARGO_BIN_EXE_agent_under_test"), &envoy::binary(), &documents) }
     }
 
     /// Runs `command` for `objects`, and returns its exit code, stdout and stderr.
     pub(super) fn run(&self, command: &str, objects: &[String]) -> (Exit, String, String) {
         let api = self.host.api();
-        let mut words: Vec<&str> = command.split(' ').chain(objects.iter().map(String::as_str)).collect();
+        let mut args: Vec<&str> = command.split(' ').chain(objects.iter().map(String::as_str)).collect();
         if !objects.is_empty() {
-            words.extend(["-n", "shop"]);
+            args.extend(["-n", "shop"]);
         }
-        words.extend(["--agent", &api]);
+        args.extend(["--agent", &api]);
         let panicked = |_| (Exit::Usage, String::new(), "the plugin panics".to_owned());
-        std::panic::catch_unwind(|| plugin(&words, "")).unwrap_or_else(panicked)
+        std::panic::catch_unwind(|| plugin(&args, "")).unwrap_or_else(panicked)
     }
 
     /// The JSON documents that `command` prints.
@@ -92,35 +92,40 @@ impl Commands {
             (Exit::Undetermined, out, err) => Err(anyhow!("the agent doesn't respond: {out}{err}{}", self.host.log())),
             result => Ok(result),
         })?;
-        ensure!(exit == Exit::Fine, "`wait` exits with {exit:?} before the traffic:\n{out}{err}");
+        ensure!(exit == Exit::Success, "`wait` exits with {exit:?} before the traffic:\n{out}{err}");
         Ok(())
     }
 
     /// Where the other commands differ from the `reports` of `explain`.
     pub(super) fn disagreements(&self, reports: &Reports) -> anyhow::Result<Vec<Disagreement>> {
-        let states: BTreeMap<String, State> = reports.iter().map(|(name, it)| (name.clone(), state(it))).collect();
+        let states: BTreeMap<String, ObjectState> =
+            reports.iter().map(|(name, it)| (name.clone(), state(it))).collect();
         let (exit, list) = self.json("status -A", &[])?;
         let rows = serde_json::from_value::<StatusList>(list.into_iter().next().unwrap_or_default())?.items;
-        let mut found = of_status(exit, &rows, &states);
-        found.extend(self.of_check(&rows)?);
-        found.extend(self.of_wait("wait --timeout=1ms", &[State::Serving, State::Warning], &states)?);
-        found.extend(self.of_wait("wait --timeout=1ms --fail-on=warning", &[State::Serving], &states)?);
+        let mut found = compare_status(exit, &rows, &states);
+        found.extend(self.compare_check(&rows)?);
+        found.extend(self.compare_wait(
+            "wait --timeout=1ms",
+            &[ObjectState::Serving, ObjectState::Warning],
+            &states,
+        )?);
+        found.extend(self.compare_wait("wait --timeout=1ms --fail-on=warning", &[ObjectState::Serving], &states)?);
         let failed =
             |error| vec![Disagreement { kind: "stats fails", object: String::new(), seen: format!("{error}") }];
-        found.extend(self.of_stats(reports).unwrap_or_else(failed));
+        found.extend(self.compare_stats(reports).unwrap_or_else(failed));
         Ok(found)
     }
 
     /// `wait` lists exactly the objects whose state isn't among those that `pass`.
-    fn of_wait(
+    fn compare_wait(
         &self,
         command: &str,
-        pass: &[State],
-        states: &BTreeMap<String, State>,
+        pass: &[ObjectState],
+        states: &BTreeMap<String, ObjectState>,
     ) -> anyhow::Result<Vec<Disagreement>> {
         let (exit, listed) = self.reports(command, &states.keys().cloned().collect::<Vec<_>>())?;
-        let differs = |(object, state): (&String, &State)| {
-            let passed = exit == Exit::Fine || !listed.contains_key(object);
+        let differs = |(object, state): (&String, &ObjectState)| {
+            let passed = exit == Exit::Success || !listed.contains_key(object);
             let seen = format!("explain: {state:?}; `{command}` {} it", if passed { "passes" } else { "fails" });
             let kind = "wait differs from explain";
             (passed != pass.contains(state)).then(|| Disagreement { kind, object: object.clone(), seen })
@@ -129,7 +134,7 @@ impl Commands {
     }
 
     /// Each flow of `stats` has its object's state, and an object whose traffic fails has a flow.
-    fn of_stats(&self, reports: &Reports) -> anyhow::Result<Vec<Disagreement>> {
+    fn compare_stats(&self, reports: &Reports) -> anyhow::Result<Vec<Disagreement>> {
         let (_, traffic) = self.json("stats --for=1s", &[])?;
         let lists = traffic.iter().flat_map(|it| ["gateways", "routes"].map(|list| it.get(list)?.as_array()));
         let flows: Vec<&Value> = lists.flatten().flatten().collect();
@@ -162,16 +167,16 @@ impl Commands {
     }
 
     /// `check` is as bad as the worst traffic of a Gateway or Route.
-    fn of_check(&self, rows: &[Row]) -> anyhow::Result<Option<Disagreement>> {
+    fn compare_check(&self, rows: &[StatusRow]) -> anyhow::Result<Option<Disagreement>> {
         let (exit, documents) = self.json("check", &[])?;
         let checks = documents.iter().filter_map(|it| it.get("checks")?.as_array()).flatten();
         let has = |state: &str| checks.clone().any(|check| check.get("state").is_some_and(|it| it == state));
         let rows = rows.iter().filter(|row| has_flows(&row.object));
         let worst = rows.clone().filter(|row| row.layer == Some(LayerName::Warming)).map(|row| row.state).min();
         let agrees = match worst {
-            Some(State::Broken) => exit == Exit::Problem && has("bad"),
-            Some(State::Warning) => exit == Exit::Fine && has("doubtful"),
-            _ if rows.clone().all(|row| row.state == State::Serving) => exit == Exit::Fine && !has("doubtful"),
+            Some(ObjectState::Broken) => exit == Exit::Problem && has("bad"),
+            Some(ObjectState::Warning) => exit == Exit::Success && has("doubtful"),
+            _ if rows.clone().all(|row| row.state == ObjectState::Serving) => exit == Exit::Success && !has("doubtful"),
             // `check` doesn't judge the configuration.
             _ => true,
         };
@@ -180,10 +185,11 @@ impl Commands {
     }
 }
 
-fn of_status(exit: Exit, rows: &[Row], states: &BTreeMap<String, State>) -> Vec<Disagreement> {
+fn compare_status(exit: Exit, rows: &[StatusRow], states: &BTreeMap<String, ObjectState>) -> Vec<Disagreement> {
     let mut found = Vec::new();
     for (object, state) in states {
-        let shown: Vec<State> = rows.iter().filter(|row| name(&row.object) == *object).map(|row| row.state).collect();
+        let shown: Vec<ObjectState> =
+            rows.iter().filter(|row| name(&row.object) == *object).map(|row| row.state).collect();
         if shown != [*state] {
             let seen = format!("explain: {state:?}; status: {shown:?}");
             found.push(Disagreement { kind: "status differs from explain", object: object.clone(), seen });
@@ -196,21 +202,21 @@ fn of_status(exit: Exit, rows: &[Row], states: &BTreeMap<String, State>) -> Vec<
     found
 }
 
-fn has_flows(object: &Subject) -> bool {
+fn has_flows(object: &ReportedObject) -> bool {
     object.kind == "Gateway" || object.kind.ends_with("Route")
 }
 
-fn exit_for(states: impl Iterator<Item = State>) -> Exit {
+fn exit_for(states: impl Iterator<Item = ObjectState>) -> Exit {
     let exit = |state| match state {
-        State::Broken => Some(Exit::Problem),
-        State::Unknown => Some(Exit::Undetermined),
+        ObjectState::Broken => Some(Exit::Problem),
+        ObjectState::Unknown => Some(Exit::Undetermined),
         _ => None,
     };
-    states.filter_map(exit).min().unwrap_or(Exit::Fine)
+    states.filter_map(exit).min().unwrap_or(Exit::Success)
 }
 
 /// `KIND/NAME`.
-pub(super) fn name(object: &Subject) -> String {
+pub(super) fn name(object: &ReportedObject) -> String {
     format!("{}/{}", object.kind, object.name)
 }
 
@@ -220,12 +226,12 @@ pub(super) fn findings(report: &Report) -> impl Iterator<Item = &Finding> {
 }
 
 /// The state that a reader of `report` sees.
-pub(super) fn state(report: &Report) -> State {
+pub(super) fn state(report: &Report) -> ObjectState {
     match report.verdict {
-        Verdict::No => State::Broken,
-        _ if report.layers.iter().any(Layer::has_warning) => State::Warning,
-        Verdict::Yes => State::Serving,
-        Verdict::Unknown | Verdict::NotReached => State::Unknown,
+        Verdict::No => ObjectState::Broken,
+        _ if report.layers.iter().any(Layer::has_warning) => ObjectState::Warning,
+        Verdict::Yes => ObjectState::Serving,
+        Verdict::Unknown | Verdict::NotReached => ObjectState::Unknown,
     }
 }
 

@@ -1,6 +1,6 @@
 //! The manifests of these tests. All objects are in the namespace `shop`.
 
-use gateway_tests::oidc::KEYS;
+use gateway_tests::oidc::JWKS;
 
 /// The hostname of the Routes and certificates.
 pub(super) const HOST: &str = "shop.example.com";
@@ -76,7 +76,7 @@ pub(super) fn policy(kind: &str, name: &str, target: &str, spec: &[&str]) -> Str
 
 /// The member `jwt` of a SecurityPolicy that accepts the test tokens, with `more` fields of the provider.
 pub(super) fn jwt(more: &str) -> String {
-    let keys = format!("localJWKS: {{type: Inline, inline: '{KEYS}'}}");
+    let keys = format!("localJWKS: {{type: Inline, inline: '{JWKS}'}}");
     format!("jwt: {{providers: [{{name: id, issuer: 'https://issuer.example.com', {keys}{more}}}]}}")
 }
 

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use anyhow::{Context as _, anyhow};
 use gateway_shared::api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_shared::config::Config;
-use gateway_shared::pipeline::{self, Outcome};
+use gateway_shared::pipeline::{self, PipelineOutput};
 use gateway_shared::resources::Resources;
-use gateway_shared::resources::decode::{self, Decoded};
+use gateway_shared::resources::decode::{self, DecodedFile};
 use gateway_shared::resources::externals::Externals;
 use gateway_shared::translate::status::object::{ObjectStatus, object_statuses};
 
@@ -17,7 +17,7 @@ pub mod mutants;
 
 /// One case.
 #[derive(Debug)]
-pub struct Case {
+pub struct TranslationCase {
     /// What its folder is called.
     pub name: String,
     /// The objects, as a cluster has stored them.
@@ -30,7 +30,7 @@ pub struct Case {
 ///
 /// # Errors
 /// When a file can't be read, or there is none.
-pub fn read(folders: &[PathBuf], only: &str) -> anyhow::Result<Vec<Case>> {
+pub fn read(folders: &[PathBuf], only: &str) -> anyhow::Result<Vec<TranslationCase>> {
     let mut found = Vec::new();
     for folder in folders {
         let entries = fs::read_dir(folder).with_context(|| folder.display().to_string())?;
@@ -38,7 +38,7 @@ pub fn read(folders: &[PathBuf], only: &str) -> anyhow::Result<Vec<Case>> {
         cases.sort();
         let named = |path: &PathBuf| path.file_name().is_some_and(|name| name.to_string_lossy().contains(only));
         for case in cases.iter().filter(|path| named(path) && path.join("in.yaml").is_file()) {
-            found.push(Case::read(case).with_context(|| case.display().to_string())?);
+            found.push(TranslationCase::read(case).with_context(|| case.display().to_string())?);
         }
     }
     if found.is_empty() {
@@ -47,7 +47,7 @@ pub fn read(folders: &[PathBuf], only: &str) -> anyhow::Result<Vec<Case>> {
     Ok(found)
 }
 
-impl Case {
+impl TranslationCase {
     fn read(folder: &Path) -> anyhow::Result<Self> {
         let beside = |name: &str| {
             let file = folder.join(name);
@@ -73,30 +73,30 @@ impl Case {
     }
 
     /// What `manifests` become that a cluster has stored.
-    pub fn translated(&self, manifests: &str) -> Outcome {
+    pub fn translated(&self, manifests: &str) -> PipelineOutput {
         self.outcome(decode::manifests(&self.name, manifests))
     }
 
     /// What `manifests` become that somebody applies: with defaults, and without what breaks the definitions' rules.
-    pub fn applied(&self, manifests: &str) -> Outcome {
+    pub fn applied(&self, manifests: &str) -> PipelineOutput {
         self.outcome(decode::applied(&self.name, manifests))
     }
 
     /// What is said of the objects.
-    pub fn statuses(&self, outcome: &Outcome) -> Vec<ObjectStatus> {
-        object_statuses(&outcome.resources, &self.config, &outcome.translation, None, &outcome.served())
+    pub fn statuses(&self, outcome: &PipelineOutput) -> Vec<ObjectStatus> {
+        object_statuses(&outcome.resources, &self.config, &outcome.translation, None, &outcome.xds_build_report())
     }
 
     /// The same, with what is kept from the translation before.
-    pub fn after(&self, manifests: &str, cache: &mut pipeline::Cache) -> Outcome {
+    pub fn applied_with_cache(&self, manifests: &str, cache: &mut pipeline::Cache) -> PipelineOutput {
         pipeline::run(&self.resources(decode::applied(&self.name, manifests)), &self.config, cache)
     }
 
-    fn outcome(&self, decoded: Decoded) -> Outcome {
+    fn outcome(&self, decoded: DecodedFile) -> PipelineOutput {
         pipeline::run(&self.resources(decoded), &self.config, &mut pipeline::Cache::default())
     }
 
-    fn resources(&self, decoded: Decoded) -> Resources {
+    fn resources(&self, decoded: DecodedFile) -> Resources {
         let mut resources: Resources = decoded.objects.into_iter().map(|decoded| decoded.object).collect();
         if let Some(externals) = &self.externals {
             resources.set_externals(Arc::clone(externals));

@@ -1,16 +1,16 @@
 //! A case with one value replaced by an odd one of its type.
 
-use gateway_shared::pipeline::Outcome;
+use gateway_shared::pipeline::PipelineOutput;
 use gateway_shared::translate::status::object::ObjectStatus;
 
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use crate::cases::Case;
-use crate::dice::Dice;
+use crate::cases::TranslationCase;
+use crate::dice::SeededRng;
 
 /// Kinds of which no other object's routes hear when one of them is wrong.
-const ALONE: [&str; 8] = [
+const ISOLATED_KINDS: [&str; 8] = [
     "HTTPRoute",
     "GRPCRoute",
     "TLSRoute",
@@ -35,9 +35,9 @@ pub struct Mutant {
 impl Mutant {
     /// The routes whose status is another one than without the change, though the change is none of theirs. `outcome` is
     /// what the mutant became.
-    pub fn neighbours_told_otherwise(&self, case: &Case, outcome: &Outcome) -> Vec<String> {
+    pub fn affected_other_routes(&self, case: &TranslationCase, outcome: &PipelineOutput) -> Vec<String> {
         // A policy that goes from one route to another changes both.
-        if !ALONE.contains(&self.kind.as_str()) || self.change.contains(" spec.target") {
+        if !ISOLATED_KINDS.contains(&self.kind.as_str()) || self.change.contains(" spec.target") {
             return Vec::new();
         }
         let (before, after) = (case.statuses(&case.applied(&case.manifests)), case.statuses(outcome));
@@ -161,7 +161,7 @@ const NUMBERS: &[i64] = &[
 const GROUPS: [&str; 3] = ["gateway.networking.k8s.io/", "gateway.envoyproxy.io/", "v1"];
 
 /// `manifests` with one value changed, if there is one that may be.
-pub fn mutant(manifests: &str, dice: &mut Dice) -> Option<Mutant> {
+pub fn mutant(manifests: &str, rng: &mut SeededRng) -> Option<Mutant> {
     let documents = serde_yaml::Deserializer::from_str(manifests);
     let mut objects: Vec<Value> = documents.filter_map(|document| Value::deserialize(document).ok()).collect();
     let written = |object: &Value| {
@@ -169,18 +169,18 @@ pub fn mutant(manifests: &str, dice: &mut Dice) -> Option<Mutant> {
         GROUPS.iter().any(|group| version.starts_with(group)) && object["kind"] != "Namespace"
     };
     let places: Vec<usize> = (0..objects.len()).filter(|at| objects.get(*at).is_some_and(written)).collect();
-    let object = objects.get_mut(*dice.pick(&places)?)?;
+    let object = objects.get_mut(*rng.pick(&places)?)?;
     let (kind, name) = (object["kind"].as_str()?.to_owned(), object.pointer("/metadata/name")?.as_str()?.to_owned());
     let mut fields = Vec::new();
     for part in ["spec", "data", "stringData", "endpoints", "ports"] {
         leaves(object.get(part).unwrap_or(&Value::Null), &format!("/{part}"), &mut fields);
     }
-    let path = dice.pick(&fields)?.clone();
+    let path = rng.pick(&fields)?.clone();
     let value = object.pointer_mut(&path)?;
     *value = match value {
         Value::Bool(it) => Value::Bool(!*it),
-        Value::Number(_) => (*dice.pick(NUMBERS)?).into(),
-        _ => (*dice.pick(TEXTS)?).into(),
+        Value::Number(_) => (*rng.pick(NUMBERS)?).into(),
+        _ => (*rng.pick(TEXTS)?).into(),
     };
     let change = format!("{kind} {name} {} = {value}", path.trim_start_matches('/').replace('/', "."));
     let manifests = objects.iter().map(|object| format!("{object}\n")).collect::<Vec<_>>().join("---\n");

@@ -50,7 +50,7 @@ pub enum Protocol {
 }
 
 /// What the client saw: `Ok` if the attempt succeeded.
-pub type Outcome = Result<String, String>;
+pub type AttemptResult = Result<String, String>;
 
 /// A client. Change its fields with the struct update syntax.
 #[derive(Clone, Debug)]
@@ -76,7 +76,7 @@ pub struct Client {
     /// The size of the request body. With a body, the method is POST.
     pub body: usize,
     /// How long it waits on an open connection before it cancels the attempt.
-    pub patience: Duration,
+    pub timeout: Duration,
 }
 
 trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -97,7 +97,7 @@ impl Client {
             path: if protocol == Protocol::Grpc { "/shop.v1.Cart/Get" } else { "/cart" },
             headers: Vec::new(),
             body: 0,
-            patience: Duration::from_secs(if matches!(protocol, Protocol::Tcp | Protocol::Udp) { 2 } else { 5 }),
+            timeout: Duration::from_secs(if matches!(protocol, Protocol::Tcp | Protocol::Udp) { 2 } else { 5 }),
         }
     }
 
@@ -112,7 +112,7 @@ impl Client {
     ///
     /// # Errors
     /// When the attempt fails, with what the client saw.
-    pub async fn attempt(&self) -> Outcome {
+    pub async fn attempt(&self) -> AttemptResult {
         let result = if self.protocol == Protocol::Udp { self.datagram().await } else { self.connection().await };
         result.map_err(|error| format!("{error:#}"))
     }
@@ -121,7 +121,7 @@ impl Client {
     ///
     /// # Panics
     /// When an attempt panics.
-    pub async fn attempts(&self, count: usize, pause: Duration) -> Vec<Outcome> {
+    pub async fn attempts(&self, count: usize, pause: Duration) -> Vec<AttemptResult> {
         let (mut running, mut outcomes) = (Vec::new(), Vec::new());
         for _ in 0..count {
             let client = self.clone();
@@ -138,7 +138,7 @@ impl Client {
         let socket = UdpSocket::bind((self.from, 0)).await?;
         socket.connect(loopback(self.port)).await?;
         socket.send(b"ping").await?;
-        timeout(self.patience, socket.recv(&mut [0; 64])).await.context("no reply")??;
+        timeout(self.timeout, socket.recv(&mut [0; 64])).await.context("no reply")??;
         Ok("echo".to_owned())
     }
 
@@ -153,7 +153,7 @@ impl Client {
                 _ => self.judge(self.request(stream).await?).await,
             }
         };
-        timeout(self.patience, exchange).await.context("cancelled")?
+        timeout(self.timeout, exchange).await.context("cancelled")?
     }
 
     const fn is_http2(&self) -> bool {
@@ -253,12 +253,12 @@ async fn expect_reply(stream: &mut Box<dyn Stream>, sent: &[u8], expected: &[u8]
 }
 
 /// The distinct outcomes with their counts, such as `8 × failed: 503, 2 × succeeded: 200 ok`.
-pub fn summary(outcomes: &[Outcome]) -> String {
-    let mut counts = std::collections::BTreeMap::<&Outcome, usize>::new();
+pub fn summary(outcomes: &[AttemptResult]) -> String {
+    let mut counts = std::collections::BTreeMap::<&AttemptResult, usize>::new();
     for outcome in outcomes {
         *counts.entry(outcome).or_default() += 1;
     }
-    let line = |(outcome, count): (&Outcome, usize)| match outcome {
+    let line = |(outcome, count): (&AttemptResult, usize)| match outcome {
         Ok(seen) => format!("{count} × succeeded: {seen}"),
         Err(seen) => format!("{count} × failed: {seen}"),
     };

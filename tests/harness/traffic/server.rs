@@ -22,7 +22,7 @@ use tokio_stream::wrappers::ReceiverStream;
 
 use super::client::BODY;
 use super::websocket;
-use crate::certificates::Pair;
+use crate::certificates::CertAndKey;
 use crate::client::loopback;
 use crate::envoy::free_port;
 
@@ -71,7 +71,7 @@ pub enum Behavior {
     /// Only h2c, as most gRPC servers.
     H2c(Script),
     /// HTTP/1.1 and HTTP/2 over TLS.
-    Https(Pair, Script),
+    Https(CertAndKey, Script),
     /// Echoes TCP data.
     Echo,
     /// Echoes UDP datagrams.
@@ -100,7 +100,7 @@ impl Behavior {
     }
 
     /// An HTTPS backend where all requests succeed.
-    pub fn https(pair: Pair) -> Self {
+    pub fn https(pair: CertAndKey) -> Self {
         Self::Https(pair, Arc::new(|_| Reply::Success))
     }
 }

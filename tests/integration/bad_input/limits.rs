@@ -7,7 +7,7 @@ use std::process::Command;
 use kubectl_gateway::exit::Exit;
 use kubectl_gateway::render::style::Environment;
 
-use super::{Told, good, refused, translate};
+use super::{PluginOutput, assert_bad_input, translate, valid_manifests};
 
 const EXPANDED: &str = "YAML aliases expand to more than the limit of 128 MiB";
 const TOO_LARGE: &str = "the file is larger than the limit of 128 MiB";
@@ -28,15 +28,15 @@ const READERS: [&str; 12] = [
     "bundle -f FILE --agent 127.0.0.1:1 -o FILE.tgz",
 ];
 
-fn plugin(words: &str, stdin: &mut dyn Read) -> Told {
-    let words = format!("kubectl-gateway {words}").split(' ').map(OsString::from).collect();
+fn plugin(arguments: &str, stdin: &mut dyn Read) -> PluginOutput {
+    let arguments = format!("kubectl-gateway {arguments}").split(' ').map(OsString::from).collect();
     let (mut out, mut err) = (Vec::new(), Vec::new());
-    let exit = kubectl_gateway::run(words, &Environment::default(), stdin, &mut out, &mut err);
-    Told { exit, out: String::from_utf8(out).unwrap(), err: String::from_utf8(err).unwrap() }
+    let exit = kubectl_gateway::run(arguments, &Environment::default(), stdin, &mut out, &mut err);
+    PluginOutput { exit, out: String::from_utf8(out).unwrap(), err: String::from_utf8(err).unwrap() }
 }
 
 /// A ConfigMap of about 1 MiB that expands to `mebibytes`.
-fn expanding(name: &str, mebibytes: usize) -> String {
+fn config_map_with_aliases(name: &str, mebibytes: usize) -> String {
     let aliases: String = (1..mebibytes).map(|index| format!("  k{index}: *a\n")).collect();
     format!(
         "apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: {name}}}\ndata:\n  k: &a {}\n{aliases}",
@@ -53,8 +53,8 @@ fn is_capped(name: &str) -> bool {
     capped.args(["-c", r#"ulimit -v 2000000 && exec "$0" --exact "$1""#]).env("UNDER_MEMORY_CAP", "1");
     let output =
         capped.arg(std::env::current_exe().unwrap()).arg(format!("bad_input::limits::{name}")).output().unwrap();
-    let said = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success() && said.contains("1 passed"), "{said}");
+    let printed = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success() && printed.contains("1 passed"), "{printed}");
     false
 }
 
@@ -65,36 +65,41 @@ fn every_reader_refuses_large_files_and_aliases_under_a_memory_cap() {
     }
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name).display().to_string();
-    std::fs::write(path("good.yaml"), good()).unwrap();
-    std::fs::write(path("wide.yaml"), expanding("a", 5000)).unwrap();
+    std::fs::write(path("good.yaml"), valid_manifests()).unwrap();
+    std::fs::write(path("wide.yaml"), config_map_with_aliases("a", 5000)).unwrap();
     // It is sparse, and all zeros: a reader that looked at its content would call it binary.
     std::fs::File::create(path("large.yaml")).unwrap().set_len(8 << 30).unwrap();
     for (file, limit) in [("wide.yaml", EXPANDED), ("large.yaml", TOO_LARGE)] {
-        for words in READERS {
-            let told =
-                plugin(&words.replace("FILE", &path(file)).replace("GOOD", &path("good.yaml")), &mut std::io::empty());
+        for arguments in READERS {
+            let output = plugin(
+                &arguments.replace("FILE", &path(file)).replace("GOOD", &path("good.yaml")),
+                &mut std::io::empty(),
+            );
             assert!(
-                told.exit == Exit::BadInput && told.err.contains(limit) && told.err.contains(file),
-                "{words}: {}",
-                told.err
+                output.exit == Exit::BadInput && output.err.contains(limit) && output.err.contains(file),
+                "{arguments}: {}",
+                output.err
             );
         }
     }
-    refused(&plugin("status -f -", &mut std::io::repeat(b'#')), &format!("stdin: {TOO_LARGE}"));
-    refused(&plugin("status -f -", &mut expanding("a", 5000).as_bytes()), &format!("stdin:1: {EXPANDED}"));
+    assert_bad_input(&plugin("status -f -", &mut std::io::repeat(b'#')), &format!("stdin: {TOO_LARGE}"));
+    assert_bad_input(
+        &plugin("status -f -", &mut config_map_with_aliases("a", 5000).as_bytes()),
+        &format!("stdin:1: {EXPANDED}"),
+    );
 }
 
 #[test]
-fn documents_and_files_that_are_each_below_the_limit_are_refused_together() {
-    let twice = format!("{}---\n{}", expanding("a", 70), expanding("b", 70));
-    refused(&translate(twice.as_bytes()), &format!("FILE:75: {EXPANDED}"));
+fn alias_expansion_limit_applies_across_documents_and_files() {
+    let twice = format!("{}---\n{}", config_map_with_aliases("a", 70), config_map_with_aliases("b", 70));
+    assert_bad_input(&translate(twice.as_bytes()), &format!("FILE:75: {EXPANDED}"));
 
     let folder = tempfile::tempdir().unwrap();
     for name in ["a", "b"] {
-        std::fs::write(folder.path().join(format!("{name}.yaml")), expanding(name, 70)).unwrap();
+        std::fs::write(folder.path().join(format!("{name}.yaml")), config_map_with_aliases(name, 70)).unwrap();
     }
-    let told = plugin(&format!("status -f {}", folder.path().display()), &mut std::io::empty());
-    refused(&told, &format!("b.yaml:1: {EXPANDED}"));
+    let output = plugin(&format!("status -f {}", folder.path().display()), &mut std::io::empty());
+    assert_bad_input(&output, &format!("b.yaml:1: {EXPANDED}"));
 }
 
 #[test]
@@ -107,12 +112,12 @@ spec:
   - &rule {backendRefs: [{name: cart, port: 80}]}
   - {<<: *rule, name: second}
 ";
-    let told = super::run(&["status", "-A"], format!("{}\n---\n{route}", good()).as_bytes());
-    assert!(told.out.contains("merged") && !told.err.contains("error"), "{}{}", told.out, told.err);
+    let output = super::run(&["status", "-A"], format!("{}\n---\n{route}", valid_manifests()).as_bytes());
+    assert!(output.out.contains("merged") && !output.err.contains("error"), "{}{}", output.out, output.err);
 }
 
 #[test]
-fn a_bundle_that_unpacks_to_too_much_is_refused_by_its_headers() {
+fn oversized_support_bundle_is_rejected_by_its_tar_headers() {
     let mut header = tar::Header::new_gnu();
     header.set_path("b/objects/httproutes.json").unwrap();
     header.set_size(3 << 30);
@@ -121,6 +126,6 @@ fn a_bundle_that_unpacks_to_too_much_is_refused_by_its_headers() {
     let mut packed = flate2::write::GzEncoder::new(file.as_file(), flate2::Compression::fast());
     packed.write_all(header.as_bytes()).unwrap();
     packed.finish().unwrap();
-    let told = plugin(&format!("status --from {}", file.path().display()), &mut std::io::empty());
-    refused(&told, "it unpacks to more than the limit of 2 GiB");
+    let output = plugin(&format!("status --from {}", file.path().display()), &mut std::io::empty());
+    assert_bad_input(&output, "it unpacks to more than the limit of 2 GiB");
 }

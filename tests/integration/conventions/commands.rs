@@ -14,7 +14,7 @@ const PROGRAM: &str = "kubectl gateway ";
 const PROSE: &[&str] = &["installed", "and", "is", "asks", "can", "with"];
 
 #[test]
-fn every_command_that_is_printed_can_be_typed() {
+fn every_plugin_command_in_sources_and_docs_parses() {
     let mut texts: Vec<(PathBuf, String)> = product_folders().into_iter().flat_map(sources).collect();
     texts.extend(super::links::documents().into_iter().map(|path| {
         let text = std::fs::read_to_string(&path).expect("they are text");
@@ -26,7 +26,7 @@ fn every_command_that_is_printed_can_be_typed() {
         for (number, line) in text.lines().enumerate() {
             for command in line.split(PROGRAM).skip(1).filter(|command| !is_prose(command)) {
                 found += 1;
-                if let Err(why) = typed(command) {
+                if let Err(why) = parse_command(command) {
                     wrong.push(format!("{}:{}: {PROGRAM}{command}\n  {why}", path.display(), number + 1));
                 }
             }
@@ -44,7 +44,7 @@ fn is_prose(command: &str) -> bool {
 
 /// Reads the command that `text` begins with. It ends where a sentence goes on: nobody can tell where, so the longest part
 /// that can be typed counts, if no flag follows it.
-fn typed(text: &str) -> Result<(), String> {
+fn parse_command(text: &str) -> Result<(), String> {
     let text = text.split(['`', '"', '\'', '|', ';', '#', '<', ')', '…']).next().unwrap_or_default();
     let text = text.split(" && ").next().unwrap_or_default().trim_end().trim_end_matches('\\');
     let help = vec!["kubectl-gateway".into(), text.into(), "--help".into()];
@@ -53,7 +53,7 @@ fn typed(text: &str) -> Result<(), String> {
         return Ok(());
     }
     let words: Vec<String> =
-        text.split_whitespace().map(|word| filled(word.trim_end_matches(['.', ',', ':']))).collect();
+        text.split_whitespace().map(|word| fill_placeholders(word.trim_end_matches(['.', ',', ':']))).collect();
     let mut why = String::new();
     for length in (1..=words.len()).rev() {
         let (command, rest) = words.split_at(length);
@@ -68,7 +68,7 @@ fn typed(text: &str) -> Result<(), String> {
 }
 
 /// A word with something in the place of what is filled in.
-fn filled(word: &str) -> String {
+fn fill_placeholders(word: &str) -> String {
     let mut parts = word.split('{');
     let first = parts.next().unwrap_or_default().to_owned();
     parts.fold(first, |filled, part| format!("{filled}x{}", part.split_once('}').map_or("", |(_, rest)| rest)))

@@ -9,7 +9,7 @@ use std::path::Path;
 use crate::conventions::{product_folders, root, sources};
 
 /// The most source files of a folder that can be taken in at a glance.
-const MOST_FILES: usize = 16;
+const MAX_FILES_PER_FOLDER: usize = 16;
 
 /// A module by its names below the crate: `["xds", "cluster"]`.
 type Module = Vec<String>;
@@ -39,7 +39,7 @@ fn paths(code: &str) -> Vec<String> {
         let visible = restricted.or_else(|| line.strip_prefix("pub "));
         let item = visible.unwrap_or(line);
         let Some(tree) = item.strip_prefix("use ") else {
-            paths.extend(written_out(item));
+            paths.extend(inline_paths(item));
             continue;
         };
         let mut tree = tree.to_owned();
@@ -49,20 +49,20 @@ fn paths(code: &str) -> Vec<String> {
         }
         // What is only handed on is no import: the file itself doesn't need it.
         if visible.is_none() {
-            spell_out("", tree.trim_end_matches(';'), &mut paths);
+            expand_use_tree("", tree.trim_end_matches(';'), &mut paths);
         }
     }
     paths
 }
 
 /// The paths from `crate` or `super` in a line.
-fn written_out(line: &str) -> impl Iterator<Item = String> {
+fn inline_paths(line: &str) -> impl Iterator<Item = String> {
     let words = line.split(|sign: char| !sign.is_alphanumeric() && !"_:".contains(sign));
     words.filter(|word| word.starts_with("crate::") || word.starts_with("super::")).map(str::to_owned)
 }
 
 /// `a::{b, c::{d, e}}` as `a::b`, `a::c::d` and `a::c::e`.
-fn spell_out(before: &str, tree: &str, paths: &mut Vec<String>) {
+fn expand_use_tree(before: &str, tree: &str, paths: &mut Vec<String>) {
     let tree = tree.trim();
     let Some((head, inside)) = tree.split_once('{') else {
         let path = tree.split(" as ").next().unwrap_or_default();
@@ -80,7 +80,7 @@ fn spell_out(before: &str, tree: &str, paths: &mut Vec<String>) {
         if sign != ',' || depth > 0 {
             branch.push(sign);
         } else if !branch.trim().is_empty() {
-            spell_out(&before, &std::mem::take(&mut branch), paths);
+            expand_use_tree(&before, &std::mem::take(&mut branch), paths);
         }
     }
 }
@@ -130,7 +130,7 @@ fn imports(folder: &str) -> Imports {
 }
 
 /// The shortest way from `start` over imports back to it, if there is one.
-fn way_back(start: &Module, imports: &Imports) -> Option<Vec<Module>> {
+fn shortest_cycle(start: &Module, imports: &Imports) -> Option<Vec<Module>> {
     let mut ways = VecDeque::from([vec![start.clone()]]);
     let mut seen = BTreeSet::new();
     while let Some(way) = ways.pop_front() {
@@ -147,19 +147,19 @@ fn way_back(start: &Module, imports: &Imports) -> Option<Vec<Module>> {
 }
 
 /// The circles below `folder`, each once.
-fn circles(folder: &str) -> Vec<Vec<Module>> {
+fn cycles(folder: &str) -> Vec<Vec<Module>> {
     let imports = imports(folder);
     let mut seen = BTreeSet::new();
-    let ways = imports.keys().filter_map(|module| way_back(module, &imports));
+    let ways = imports.keys().filter_map(|module| shortest_cycle(module, &imports));
     ways.filter(|way| seen.insert(way.iter().cloned().collect::<BTreeSet<_>>())).collect()
 }
 
 #[test]
-fn no_files_import_each_other() {
+fn source_files_have_no_import_cycles() {
     let mut broken = Vec::new();
     for folder in product_folders() {
-        for circle in circles(&folder) {
-            let names: Vec<String> = circle.iter().chain(circle.first()).map(|module| module.join("::")).collect();
+        for cycle in cycles(&folder) {
+            let names: Vec<String> = cycle.iter().chain(cycle.first()).map(|module| module.join("::")).collect();
             broken.push(format!("{folder}: {}", names.join(" imports ")));
         }
     }
@@ -171,7 +171,7 @@ fn no_files_import_each_other() {
 }
 
 #[test]
-fn a_circle_is_found_round_corners_and_through_every_kind_of_path() {
+fn cycle_check_finds_indirect_cycles_through_every_path_form() {
     let files = [
         ("a.rs", "use std::fmt;\nuse crate::{b::{self as other, c::C}, d};\n"),
         ("b/mod.rs", "pub mod c;\npub use c::C;\n"),
@@ -194,12 +194,12 @@ fn a_circle_is_found_round_corners_and_through_every_kind_of_path() {
     let module = |name: &str| name.split("::").map(str::to_owned).collect::<Module>();
     assert_eq!(names(&mut imports[&module("a")].iter()), ["b", "b::c", "d"]);
     assert_eq!(names(&mut imports[&module("b::c")].iter()), ["d"]);
-    assert_eq!(names(&mut way_back(&module("b::c"), &imports).unwrap().iter()), ["b::c", "d", "a"]);
-    assert_eq!(way_back(&module("b"), &imports), None);
+    assert_eq!(names(&mut shortest_cycle(&module("b::c"), &imports).unwrap().iter()), ["b::c", "d", "a"]);
+    assert_eq!(shortest_cycle(&module("b"), &imports), None);
 }
 
 #[test]
-fn no_folder_is_crowded() {
+fn no_folder_has_more_than_16_source_files() {
     let mut files: BTreeMap<String, usize> = BTreeMap::new();
     for (path, _) in product_folders().into_iter().flat_map(sources) {
         let folder = path.parent().and_then(|folder| folder.strip_prefix(root()).ok()).expect("it is below the root");
@@ -207,8 +207,8 @@ fn no_folder_is_crowded() {
     }
     let crowded: Vec<String> = files
         .iter()
-        .filter(|(_, count)| **count > MOST_FILES)
-        .map(|(folder, count)| format!("{folder} holds {count} source files, more than {MOST_FILES}"))
+        .filter(|(_, count)| **count > MAX_FILES_PER_FOLDER)
+        .map(|(folder, count)| format!("{folder} holds {count} source files, more than {MAX_FILES_PER_FOLDER}"))
         .collect();
     assert!(crowded.is_empty(), "{}", crowded.join("\n"));
 }

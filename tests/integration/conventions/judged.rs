@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use crate::conventions::{pure_folders, root, sources};
 
 /// Who makes resources, and why nothing that Envoy would refuse gets past there.
-const MAKERS: &[(&str, &str)] = &[
+const VALIDATING_FILES: &[(&str, &str)] = &[
     ("shared/xds/src/table/resources.rs", "each one is judged as it is added"),
     ("shared/xds/src/translate.rs", "a route configuration is a row of routes, each judged as its fragment is made"),
     ("shared/xds/src/message/json.rs", "patches are judged where they are applied, and bootstraps by Envoy"),
@@ -20,7 +20,7 @@ const MAKERS: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn resources_are_made_where_they_are_judged() {
+fn xds_resources_are_constructed_only_in_files_that_validate_them() {
     let mut found = BTreeSet::new();
     for (path, text) in pure_folders().into_iter().flat_map(sources) {
         let production = text.split("#[cfg(test)]").next().unwrap_or_default();
@@ -29,7 +29,7 @@ fn resources_are_made_where_they_are_judged() {
         }
     }
     let makers: Vec<&str> = found.iter().map(String::as_str).collect();
-    let mut known: Vec<&str> = MAKERS.iter().map(|(path, _)| *path).collect();
+    let mut known: Vec<&str> = VALIDATING_FILES.iter().map(|(path, _)| *path).collect();
     known.sort_unstable();
     assert_eq!(makers, known, "whoever makes a resource holds it against `xds/message/rules.rs`, and says so here");
 }

@@ -12,7 +12,7 @@ struct Entry {
 }
 
 #[test]
-fn a_known_difference_is_a_row_of_the_compatibility_page_or_about_input_that_no_cluster_stores() {
+fn every_known_golden_difference_has_a_documented_reason() {
     let read = |path: &str| fs::read_to_string(root().join(path)).unwrap();
     let entries: Vec<Entry> = serde_yaml::from_str(&read("tests/golden/known.yaml")).unwrap();
     let page = read("docs/compat.md");

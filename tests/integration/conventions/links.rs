@@ -78,7 +78,7 @@ pub(super) fn documents() -> Vec<PathBuf> {
 }
 
 /// `a/{b,c}.rs` as `a/b.rs` and `a/c.rs`.
-fn spelled_out(path: &str) -> Vec<String> {
+fn expand_braces(path: &str) -> Vec<String> {
     match path.split_once('{').and_then(|(head, rest)| Some((head, rest.split_once('}')?))) {
         Some((head, (names, tail))) => names.split(',').map(|name| format!("{head}{name}{tail}")).collect(),
         None => vec![path.to_owned()],
@@ -101,7 +101,7 @@ fn make_targets() -> BTreeSet<String> {
 }
 
 #[test]
-fn what_documents_point_to_exists() {
+fn links_paths_and_make_targets_in_docs_exist() {
     let targets = make_targets();
     let mut broken = Vec::new();
     for path in documents() {
@@ -125,7 +125,7 @@ fn what_documents_point_to_exists() {
                     fault(format!("`{code}`: the Makefile has no target {target:?}"));
                 }
             }
-            for file in named_file(code).into_iter().flat_map(spelled_out) {
+            for file in named_file(code).into_iter().flat_map(expand_braces) {
                 let places = BASES.iter().map(|base| root().join(base)).chain([folder.to_path_buf()]);
                 if !places.map(|place| place.join(&file)).any(|place| place.exists()) {
                     fault(format!("`{file}` doesn't exist"));

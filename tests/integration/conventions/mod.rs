@@ -64,7 +64,7 @@ fn sources(folder: impl AsRef<str>) -> Vec<(PathBuf, String)> {
 }
 
 #[test]
-fn the_pure_core_reaches_no_io_no_clock_no_environment() {
+fn shared_crates_use_no_io_clock_or_environment() {
     let mut broken = Vec::new();
     for (path, text) in pure_folders().into_iter().flat_map(sources) {
         // Unit tests may read files; they stand at the end.
@@ -79,7 +79,7 @@ fn the_pure_core_reaches_no_io_no_clock_no_environment() {
 }
 
 #[test]
-fn every_file_says_first_what_it_owns() {
+fn every_source_file_has_a_module_doc_and_a_specific_name() {
     let mut broken = Vec::new();
     for folder in ["shared", "agent", "plugin", "tests"] {
         for (path, text) in sources(folder) {
@@ -96,7 +96,7 @@ fn every_file_says_first_what_it_owns() {
 }
 
 #[test]
-fn lints_are_expected_with_a_reason_and_never_just_allowed() {
+fn product_code_has_no_allow_attributes() {
     let mut broken = Vec::new();
     for folder in product_folders() {
         for (path, text) in sources(folder) {

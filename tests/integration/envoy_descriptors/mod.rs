@@ -24,9 +24,9 @@ use prost_reflect::prost_types::{
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../shared/xds/src/message/descriptors");
 
 #[test]
-fn the_files_are_what_the_package_says() {
+fn checked_in_envoy_descriptors_match_the_envoy_types_package() {
     let package = fs::read(package().join("src/generated/types.bin")).unwrap();
-    let set = lean(FileDescriptorSet::decode(package.as_slice()));
+    let set = stripped(FileDescriptorSet::decode(package.as_slice()));
     let files = [
         ("envoy.binpb.gz", set.encode_to_vec()),
         ("rules.txt.gz", rules::table(&package).into_bytes()),
@@ -72,7 +72,7 @@ fn host() -> String {
 }
 
 /// The set without what nobody here reads: comments, and options other than which messages are a map's entries.
-fn lean(set: Result<FileDescriptorSet, prost::DecodeError>) -> FileDescriptorSet {
+fn stripped(set: Result<FileDescriptorSet, prost::DecodeError>) -> FileDescriptorSet {
     let mut set = set.unwrap();
     set.file.push(cel_matchers());
     for file in &mut set.file {

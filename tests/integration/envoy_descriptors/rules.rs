@@ -9,7 +9,7 @@ use prost_reflect::{
 };
 
 /// What nobody is served: Envoy's own start, its answers, and what it tells others.
-const OTHERS: [&str; 8] = [
+const UNSERVED_PACKAGES: [&str; 8] = [
     "envoy.admin.",
     "envoy.config.bootstrap.",
     "envoy.config.metrics.",
@@ -23,7 +23,7 @@ const OTHERS: [&str; 8] = [
 const ANY: &str = "google.protobuf.Any";
 
 /// A message, as far as rules speak of it.
-struct Ruled {
+struct MessageRules {
     /// Lines about fields, each with the message that the field holds.
     fields: Vec<(String, Option<String>)>,
     /// Whether there is a rule here, and not only further down.
@@ -35,18 +35,19 @@ pub(super) fn table(descriptors: &[u8]) -> String {
     let pool = DescriptorPool::decode(descriptors).unwrap();
     let rules = pool.get_extension_by_name("validate.rules").unwrap();
     let required = pool.get_extension_by_name("validate.required").unwrap();
-    let messages: BTreeMap<String, Ruled> = pool
+    let messages: BTreeMap<String, MessageRules> = pool
         .all_messages()
-        .filter(|message| !OTHERS.iter().any(|other| message.full_name().starts_with(other)))
+        .filter(|message| !UNSERVED_PACKAGES.iter().any(|other| message.full_name().starts_with(other)))
         .filter(|message| message.full_name() != ANY)
-        .map(|message| (message.full_name().to_owned(), ruled(&message, &rules, &required)))
+        .map(|message| (message.full_name().to_owned(), message_rules(&message, &rules, &required)))
         .collect();
     let mut kept: BTreeSet<&str> =
         messages.iter().filter(|(_, it)| it.has_rules).map(|(name, _)| name.as_str()).collect();
     kept.insert(ANY);
     loop {
-        let holds =
-            |it: &Ruled| it.fields.iter().any(|(_, held)| held.as_deref().is_some_and(|held| kept.contains(held)));
+        let holds = |it: &MessageRules| {
+            it.fields.iter().any(|(_, held)| held.as_deref().is_some_and(|held| kept.contains(held)))
+        };
         let more: Vec<&str> = messages
             .iter()
             .filter(|(name, it)| !kept.contains(name.as_str()) && holds(it))
@@ -58,7 +59,7 @@ pub(super) fn table(descriptors: &[u8]) -> String {
         kept.extend(more);
     }
     let mut lines = String::new();
-    for (name, Ruled { fields, .. }) in messages.iter().filter(|(name, _)| kept.contains(name.as_str())) {
+    for (name, MessageRules { fields, .. }) in messages.iter().filter(|(name, _)| kept.contains(name.as_str())) {
         let _ = writeln!(lines, "{name}");
         for (line, held) in fields {
             if held.as_deref().is_none_or(|held| kept.contains(held)) || line.contains('=') || line.ends_with(" needed")
@@ -70,12 +71,17 @@ pub(super) fn table(descriptors: &[u8]) -> String {
     lines
 }
 
-fn ruled(message: &MessageDescriptor, rules: &ExtensionDescriptor, required: &ExtensionDescriptor) -> Ruled {
-    let mut ruled = Ruled { fields: Vec::new(), has_rules: false };
+fn message_rules(
+    message: &MessageDescriptor,
+    rules: &ExtensionDescriptor,
+    required: &ExtensionDescriptor,
+) -> MessageRules {
+    let mut ruled = MessageRules { fields: Vec::new(), has_rules: false };
     for field in message.fields() {
         let options = field.options();
         let rules = options.has_extension(rules).then(|| options.get_extension(rules).into_owned());
-        let mut words = rules.as_ref().map(|rules| words(&field, rules.as_message().unwrap())).unwrap_or_default();
+        let mut words =
+            rules.as_ref().map(|rules| field_rules(&field, rules.as_message().unwrap())).unwrap_or_default();
         let skipped = words.iter().any(|word| word == "skipped");
         // Of those of which there can be one, none is needed.
         if field.containing_oneof().is_some() {
@@ -131,7 +137,7 @@ fn kind(field: &FieldDescriptor) -> String {
 }
 
 /// The rules of one field.
-fn words(field: &FieldDescriptor, rules: &DynamicMessage) -> Vec<String> {
+fn field_rules(field: &FieldDescriptor, rules: &DynamicMessage) -> Vec<String> {
     let mut words = Vec::new();
     for (part, value) in rules.fields() {
         let of_part = value.as_message().unwrap();
@@ -152,7 +158,7 @@ fn words(field: &FieldDescriptor, rules: &DynamicMessage) -> Vec<String> {
                         "min_items" => words.push(format!("fewest={}", number(value))),
                         "max_items" => words.push(format!("most={}", number(value))),
                         "unique" => words.push("distinct".to_owned()),
-                        "items" => words.extend(self::words(field, value.as_message().unwrap())),
+                        "items" => words.extend(field_rules(field, value.as_message().unwrap())),
                         other => panic!("{}: {other}", field.full_name()),
                     }
                 }
@@ -167,7 +173,7 @@ fn words(field: &FieldDescriptor, rules: &DynamicMessage) -> Vec<String> {
                     }
                 }
             }
-            _ => words.extend(of_value(field, of_part)),
+            _ => words.extend(scalar_rules(field, of_part)),
         }
     }
     // A pattern may have blanks in it, and ends the line.
@@ -176,7 +182,7 @@ fn words(field: &FieldDescriptor, rules: &DynamicMessage) -> Vec<String> {
 }
 
 /// The rules of a value that is no message.
-fn of_value(field: &FieldDescriptor, rules: &DynamicMessage) -> Vec<String> {
+fn scalar_rules(field: &FieldDescriptor, rules: &DynamicMessage) -> Vec<String> {
     let mut words = Vec::new();
     let flag = |name: &str, otherwise: bool| match rules.has_field_by_name(name) {
         true => rules.get_field_by_name(name).and_then(|value| value.as_bool()).unwrap(),

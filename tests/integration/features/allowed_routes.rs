@@ -1,6 +1,6 @@
 //! `listeners[].allowedRoutes`: which namespaces a listener takes Routes from.
 
-use gateway_tests::agent::{Agent, served};
+use gateway_tests::agent::{Agent, proxy_config_for};
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 
 fn gateway(namespaces: &str) -> String {
@@ -10,11 +10,11 @@ fn gateway(namespaces: &str) -> String {
 async fn domains(namespaces: &str) -> Vec<String> {
     let checkout = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
-    served(&[&gateway(namespaces), &cart, &checkout]).await.domains()
+    proxy_config_for(&[&gateway(namespaces), &cart, &checkout]).await.domains()
 }
 
 #[tokio::test]
-async fn same_is_the_namespace_of_the_gateway() {
+async fn allowed_routes_same_rejects_a_route_in_another_namespace() {
     assert_eq!(domains("{from: Same}").await, [] as [&str; 0]);
     let checkout = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
     let agent =
@@ -33,13 +33,13 @@ parents:
 }
 
 #[tokio::test]
-async fn a_selector_picks_namespaces_by_their_labels() {
+async fn allowed_routes_selector_matches_namespace_labels() {
     assert_eq!(domains("{from: Selector, selector: {matchLabels: {team: shop}}}").await, ["infra/edge/http: *"]);
     assert_eq!(domains("{from: Selector, selector: {matchLabels: {team: other}}}").await, [] as [&str; 0]);
 }
 
 #[tokio::test]
-async fn a_namespace_that_gets_the_label_is_let_in() {
+async fn route_attaches_once_its_namespace_gets_the_selected_label() {
     let checkout = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
     let objects = gateway("{from: Selector, selector: {matchLabels: {open: 'yes'}}}");

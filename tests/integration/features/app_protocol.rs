@@ -1,15 +1,15 @@
 //! `appProtocol` of a Service's port: what is spoken with the backend.
 
-use gateway_tests::agent::served;
+use gateway_tests::agent::proxy_config_for;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 
 #[tokio::test]
-async fn h2c_is_http2_without_tls() {
+async fn h2c_app_protocol_makes_the_cluster_use_http2() {
     let h2c = service("shop", "cart", &[("10.0.0.1", 8080)])
         .replace("protocol: TCP}]\n---", "protocol: TCP, appProtocol: kubernetes.io/h2c}]\n---");
     assert!(h2c.contains("appProtocol"));
     let route = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
-    let proxy = served(&[GATEWAY, &h2c, &route]).await;
+    let proxy = proxy_config_for(&[GATEWAY, &h2c, &route]).await;
     proxy.expect_cluster(
         "httproute/shop/checkout/rule/0",
         "
@@ -20,8 +20,8 @@ typedExtensionProtocolOptions:
 }
 
 #[tokio::test]
-async fn without_it_http1_is_spoken() {
+async fn port_without_app_protocol_keeps_the_http1_default() {
     let route = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
-    let proxy = served(&[GATEWAY, &service("shop", "cart", &[("10.0.0.1", 8080)]), &route]).await;
+    let proxy = proxy_config_for(&[GATEWAY, &service("shop", "cart", &[("10.0.0.1", 8080)]), &route]).await;
     proxy.expect_cluster("httproute/shop/checkout/rule/0", "typedExtensionProtocolOptions: null");
 }

@@ -1,10 +1,10 @@
 //! `backendRefs[].filters`: filters for the requests that go to one of several backends.
 
-use crate::features::route;
+use crate::features::serve_route;
 
 #[tokio::test]
-async fn each_backend_becomes_a_cluster_of_its_own() {
-    let proxy = route(
+async fn backend_ref_filter_gives_each_backend_its_own_cluster() {
+    let proxy = serve_route(
         "
   rules:
   - backendRefs:

@@ -1,6 +1,6 @@
 //! Backend (gateway.envoyproxy.io) as a backend: addresses and host names that are no Service.
 
-use gateway_tests::agent::served;
+use gateway_tests::agent::proxy_config_for;
 use gateway_tests::manifests::{GATEWAY, http_route};
 use gateway_tests::proxy_config::ProxyConfig;
 
@@ -19,24 +19,24 @@ spec: {{endpoints: {endpoints}}}
         "checkout",
         "  rules: [{backendRefs: [{group: gateway.envoyproxy.io, kind: Backend, name: legacy}]}]",
     );
-    served(&[GATEWAY, &backend, &route]).await
+    proxy_config_for(&[GATEWAY, &backend, &route]).await
 }
 
 #[tokio::test]
-async fn addresses() {
+async fn backend_ip_addresses_become_endpoints() {
     let proxy = backend("[{ip: {address: 192.0.2.1, port: 9000}}, {ip: {address: 192.0.2.2, port: 9001}}]").await;
     assert_eq!(proxy.endpoints(CLUSTER), ["192.0.2.1:9000", "192.0.2.2:9001"]);
 }
 
 #[tokio::test]
-async fn a_host_name_is_resolved_by_envoy() {
+async fn backend_fqdn_is_resolved_by_envoy_instead_of_eds() {
     let proxy = backend("[{fqdn: {hostname: legacy.example.com, port: 9000}}]").await;
     assert_eq!(proxy.endpoints(CLUSTER), ["legacy.example.com:9000"]);
     assert_ne!(proxy.cluster(CLUSTER).get("type").and_then(serde_json::Value::as_str), Some("EDS"));
 }
 
 #[tokio::test]
-async fn a_unix_socket_is_not_for_routes() {
+async fn route_to_a_unix_socket_backend_returns_500() {
     let proxy = backend("[{unix: {path: /run/legacy.sock}}]").await;
     proxy.expect_route("*", "{directResponse: {status: 500}, route: null}");
 }

@@ -1,6 +1,6 @@
 //! BackendTLSPolicy: each port of a Service has its own TLS, and its own protocol within.
 
-use gateway_tests::agent::served;
+use gateway_tests::agent::proxy_config_for;
 use gateway_tests::manifests::{GATEWAY, http_route};
 
 const OBJECTS: &str = "
@@ -29,12 +29,12 @@ spec:
 ";
 
 #[tokio::test]
-async fn two_ports_of_three_have_tls_and_that_of_websockets_has_http1_alone() {
+async fn backend_tls_applies_per_port_and_a_wss_port_uses_http1() {
     let rules = "  rules:
   - {matches: [{path: {value: /a}}], backendRefs: [{name: cart, port: 1}]}
   - {matches: [{path: {value: /b}}], backendRefs: [{name: cart, port: 2}]}
   - {matches: [{path: {value: /c}}], backendRefs: [{name: cart, port: 3}]}";
-    let proxy = served(&[GATEWAY, OBJECTS, &http_route("checkout", rules)]).await;
+    let proxy = proxy_config_for(&[GATEWAY, OBJECTS, &http_route("checkout", rules)]).await;
     for (rule, speaks) in [(0, "explicitHttpConfig: {httpProtocolOptions: {}}"), (1, "autoConfig: {}")] {
         let wanted = format!(
             "transportSocketMatches: [{{transportSocket: {{typedConfig: {{sni: cart.example.com}}}}}}]
@@ -46,7 +46,7 @@ typedExtensionProtocolOptions: {{envoy.extensions.upstreams.http.v3.HttpProtocol
 }
 
 #[tokio::test]
-async fn http2_is_offered_neither_for_websockets_nor_with_an_empty_list() {
+async fn backend_alpn_omits_h2_for_websockets_and_for_an_empty_list() {
     let parameters = "  infrastructure: {parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: it}}";
     let gateway = GATEWAY.replace("  listeners:", &format!("{parameters}\n  listeners:"));
     for (list, port, offered) in [("[h2, http/1.1]", 1, "[http/1.1]"), ("[]", 2, "null")] {
@@ -61,7 +61,7 @@ spec: {{backendTLS: {{alpnProtocols: {list}}}}}"
             "transportSocketMatches: [{{transportSocket: {{typedConfig: {{commonTlsContext: {{alpnProtocols: {offered}}}}}}}}}]
 typedExtensionProtocolOptions: {{envoy.extensions.upstreams.http.v3.HttpProtocolOptions: {{autoConfig: null}}}}"
         );
-        served(&[&gateway, &parameters, OBJECTS, &route])
+        proxy_config_for(&[&gateway, &parameters, OBJECTS, &route])
             .await
             .expect_cluster("httproute/shop/checkout/rule/0", &wanted);
     }

@@ -1,33 +1,33 @@
 //! Backends that can't be used: a client is told with 500 that the reference is wrong, with 503 that nobody is there.
 
 use gateway_shared::xds::table::ResourceType;
-use gateway_tests::agent::{Agent, served};
+use gateway_tests::agent::{Agent, proxy_config_for};
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 
-use crate::features::route;
+use crate::features::serve_route;
 
 #[tokio::test]
-async fn a_service_that_is_not_there_is_500() {
-    let proxy = route("  rules: [{backendRefs: [{name: nowhere, port: 80}]}]").await;
+async fn route_to_a_missing_service_returns_500() {
+    let proxy = serve_route("  rules: [{backendRefs: [{name: nowhere, port: 80}]}]").await;
     proxy.expect_route("*", "{directResponse: {status: 500}, route: null}");
     assert_eq!(proxy.names(ResourceType::Cluster), [] as [&str; 0]);
 }
 
 #[tokio::test]
-async fn a_port_the_service_does_not_have_is_500() {
-    let proxy = route("  rules: [{backendRefs: [{name: cart, port: 81}]}]").await;
+async fn route_to_a_missing_service_port_returns_500() {
+    let proxy = serve_route("  rules: [{backendRefs: [{name: cart, port: 81}]}]").await;
     proxy.expect_route("*", "{directResponse: {status: 500}, route: null}");
 }
 
 #[tokio::test]
-async fn a_service_without_endpoints_is_503() {
+async fn route_to_a_service_without_endpoints_returns_503() {
     let checkout = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
-    let proxy = served(&[GATEWAY, &service("shop", "cart", &[]), &checkout]).await;
+    let proxy = proxy_config_for(&[GATEWAY, &service("shop", "cart", &[]), &checkout]).await;
     proxy.expect_route("*", "{route: {cluster: invalid-backend-cluster}}");
 }
 
 #[tokio::test]
-async fn an_endpoint_whose_address_is_none_is_500() {
+async fn route_to_an_endpoint_with_an_invalid_address_returns_500() {
     let checkout = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
     let agent = Agent::start(&[GATEWAY, &service("shop", "cart", &[("cart-1", 80)]), &checkout]).await;
     agent.proxy("infra/edge").await.expect_route("*", "{directResponse: {status: 500}, route: null}");
@@ -36,7 +36,7 @@ async fn an_endpoint_whose_address_is_none_is_500() {
 }
 
 #[tokio::test]
-async fn an_external_name_is_refused() {
+async fn route_to_an_external_name_service_returns_500() {
     let external = "
 apiVersion: v1
 kind: Service
@@ -60,8 +60,8 @@ parents:
 }
 
 #[tokio::test]
-async fn a_broken_one_among_good_ones_costs_its_share() {
-    let proxy = route(
+async fn invalid_backend_returns_500_for_its_weighted_share() {
+    let proxy = serve_route(
         "
   rules:
   - backendRefs:

@@ -4,7 +4,7 @@
 
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
 
-use super::offline::{Translated, translated};
+use super::offline::{TranslatedManifests, translated};
 
 const CLIENT: &str = "ClientTrafficPolicy";
 const BACKEND: &str = "BackendTrafficPolicy";
@@ -21,7 +21,7 @@ spec: {{targetRefs: [{{group: gateway.networking.k8s.io, kind: Gateway, name: ed
 }
 
 /// The Gateway with an EnvoyProxy of this spec, one route, and a policy `rules` of each kind with its settings.
-fn with(behavior: &str, proxy: &str, policies: &[(&str, &str)]) -> Translated {
+fn translate_policies(behavior: &str, proxy: &str, policies: &[(&str, &str)]) -> TranslatedManifests {
     let config = tempfile::NamedTempFile::new().unwrap();
     let head = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: EnvoyGateway\nprovider: {type: Kubernetes}";
     std::fs::write(config.path(), format!("{head}\nbehavior: {behavior}\n")).unwrap();
@@ -38,12 +38,12 @@ fn with(behavior: &str, proxy: &str, policies: &[(&str, &str)]) -> Translated {
     translated(&["--config", &config.path().to_string_lossy()], &documents.join("\n---\n"))
 }
 
-fn has(translated: &Translated, part: &str, text: &str) -> bool {
+fn has(translated: &TranslatedManifests, part: &str, text: &str) -> bool {
     translated.document[part].to_string().contains(text)
 }
 
 #[test]
-fn invalid_values_fail_closed_and_name_their_field() {
+fn invalid_traffic_policy_values_fail_closed_and_name_their_field() {
     let early =
         |mutation: &str| format!("headers: {{earlyRequestHeaders: {{mutations: [{{remove: x-a}}, {mutation}]}}}}");
     let (client, backend) = (
@@ -76,7 +76,7 @@ fn invalid_values_fail_closed_and_name_their_field() {
     );
     let client = client.iter().map(|(settings, field)| (CLIENT, settings.as_str(), *field));
     for (kind, settings, field) in client.chain(backend.map(|(settings, field)| (BACKEND, settings, field))) {
-        let translated = with("v1.9", "{}", &[(kind, settings)]);
+        let translated = translate_policies("v1.9", "{}", &[(kind, settings)]);
         let problems = translated.problems(kind, "rules");
         assert!(problems.starts_with("Accepted=False") && problems.contains(field), "{settings}: {problems}");
         assert_eq!(translated.responses(), [Some(500)], "{settings}");
@@ -84,28 +84,28 @@ fn invalid_values_fail_closed_and_name_their_field() {
 }
 
 #[test]
-fn retry_after_follows_the_policy_and_else_the_behavior() {
+fn retry_after_header_follows_the_policy_else_the_behavior_setting() {
     for (behavior, headers, is_sent) in [
         ("v1.9", "headers: {}", false),
         ("v1.9", "headers: {disableRetryAfterHeader: false}", true),
         ("v1.10", "headers: {}", true),
         ("v1.10", "headers: {disableRetryAfterHeader: true}", false),
     ] {
-        let translated = with(behavior, "{}", &[LIMITED, (CLIENT, headers)]);
+        let translated = translate_policies(behavior, "{}", &[LIMITED, (CLIENT, headers)]);
         assert_eq!(has(&translated, "xds", "enableRetryAfterHeader"), is_sent, "{behavior} {headers}");
     }
 }
 
 #[test]
-fn envoy_1_39_gets_neither_retry_after_nor_the_issuer() {
+fn envoy_1_39_gets_neither_retry_after_nor_the_xfcc_issuer() {
     for (headers, warns) in [("headers: {}", false), ("headers: {disableRetryAfterHeader: false}", true)] {
-        let translated = with("v1.10", OLD_ENVOY, &[LIMITED, (CLIENT, headers)]);
+        let translated = translate_policies("v1.10", OLD_ENVOY, &[LIMITED, (CLIENT, headers)]);
         assert_eq!(translated.responses(), [None]);
         assert!(!has(&translated, "xds", "enableRetryAfterHeader"), "{headers}");
         assert_eq!(has(&translated, "status", "Retry-After needs Envoy 1.40"), warns, "{headers}");
     }
     let issuer = "headers: {xForwardedClientCert: {mode: SanitizeSet, certDetailsToAdd: [DNS, Issuer]}}";
-    let translated = with("v1.9", OLD_ENVOY, &[(CLIENT, issuer)]);
+    let translated = translate_policies("v1.9", OLD_ENVOY, &[(CLIENT, issuer)]);
     let problems = translated.problems(CLIENT, "rules");
     assert!(problems.contains("certDetailsToAdd[1]: Issuer needs Envoy 1.40"), "{problems}");
     assert!(!has(&translated, "xds", "\"issuer\""));
@@ -118,7 +118,7 @@ fn the_route_has_the_buffer_limit_in_mode_limit_only_and_since_1_10() {
         ("v1.10", "requestBuffer: {limit: 1Mi}", true, true),
         ("v1.9", "requestBuffer: {limit: 1Mi, mode: LimitOnly}", true, false),
     ] {
-        let translated = with(behavior, "{}", &[(BACKEND, buffer)]);
+        let translated = translate_policies(behavior, "{}", &[(BACKEND, buffer)]);
         let found = ["requestBodyBufferLimit", "envoy.filters.http.buffer"].map(|text| has(&translated, "xds", text));
         assert_eq!(found, [has_limit, has_filter], "{behavior} {buffer}");
     }
@@ -127,7 +127,7 @@ fn the_route_has_the_buffer_limit_in_mode_limit_only_and_since_1_10() {
 #[test]
 fn the_prometheus_listener_gets_the_compressor_settings() {
     let proxy = "{telemetry: {metrics: {prometheus: {compression: {type: Zstd, zstd: {compressionLevel: 9, strategy: BTOpt}}}}}}";
-    let pod = with("v1.9", proxy, &[]).pod().unwrap().to_string();
+    let pod = translate_policies("v1.9", proxy, &[]).pod().unwrap().to_string();
     for part in ["zstd.compressor.v3.Zstd", "compression_level: 9", "strategy: BTOPT"] {
         assert!(pod.contains(part), "{part}: {pod}");
     }
@@ -136,7 +136,7 @@ fn the_prometheus_listener_gets_the_compressor_settings() {
 #[test]
 fn deprecated_fields_keep_working_and_name_their_replacement() {
     let old = "enableProxyProtocol: true, headers: {preserveXRequestID: true}";
-    let translated = with("v1.10", "{}", &[(CLIENT, old), (BACKEND, "compression: [{type: Gzip}]")]);
+    let translated = translate_policies("v1.10", "{}", &[(CLIENT, old), (BACKEND, "compression: [{type: Gzip}]")]);
     for (replacement, effect) in [
         ("use spec.proxyProtocol", "envoy.filters.listener.proxy_protocol"),
         ("use spec.headers.requestID", "preserveExternalRequestId"),
@@ -147,7 +147,7 @@ fn deprecated_fields_keep_working_and_name_their_replacement() {
 }
 
 #[test]
-fn a_merged_gateway_whose_name_begins_the_same_is_another_gateway() {
+fn merged_gateways_with_a_common_name_prefix_are_distinguished() {
     let class = "gatewayclass-controller, parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: all, namespace: infra}}";
     let others = "apiVersion: gateway.envoyproxy.io/v1alpha1
 kind: EnvoyProxy

@@ -19,7 +19,7 @@ spec:
 }
 
 #[tokio::test]
-async fn the_policy_on_a_listener_counts_and_the_gateways_for_the_others() {
+async fn listener_policy_overrides_gateway_policy_for_that_listener_only() {
     let listener = "  - {name: http, protocol: HTTP, port: 8080, allowedRoutes: {namespaces: {from: All}}}";
     let two = format!("{listener}\n  - {{name: other, protocol: HTTP, port: 8081}}");
     let (own, whole) = (policy("own", ", sectionName: http", 7), policy("whole", "", 9));

@@ -3,7 +3,7 @@
 #![expect(clippy::expect_used, reason = "a test that can't go on has failed")]
 
 use gateway_shared::config::Config;
-use gateway_shared::pipeline::{self, Cache, Outcome};
+use gateway_shared::pipeline::{self, Cache, PipelineOutput};
 use gateway_shared::resources::{Resources, decode};
 use gateway_shared::translate::status::object::object_statuses;
 use gateway_shared::xds::message::json::to_json;
@@ -40,9 +40,9 @@ fn policy(name: &str, target: &str, settings: &str) -> String {
 }
 
 /// The HTTPRoute `shop/checkout` to the Service `cart`, translated with other objects.
-struct Translated(Config, Outcome);
+struct TranslatedRoute(Config, PipelineOutput);
 
-impl Translated {
+impl TranslatedRoute {
     /// `configuration` has the members of the agent's configuration.
     fn new(configuration: &str, more: &[&str]) -> Self {
         let decoded = decode::config("config", &format!("{{{configuration}}}")).expect("a configuration");
@@ -69,7 +69,8 @@ impl Translated {
     /// The types and reasons of a BackendTrafficPolicy's conditions, at all its ancestors.
     fn conditions(&self, name: &str) -> Vec<String> {
         let Self(config, outcome) = self;
-        let statuses = object_statuses(&outcome.resources, config, &outcome.translation, None, &outcome.served());
+        let statuses =
+            object_statuses(&outcome.resources, config, &outcome.translation, None, &outcome.xds_build_report());
         let found = statuses
             .iter()
             .find(|it| it.kind == "BackendTrafficPolicy" && it.metadata.get("name").is_some_and(|it| **it == *name));
@@ -100,7 +101,7 @@ fn the_protocol_of_a_health_check_depends_on_behavior_unless_it_is_set() {
         ),
     ] {
         let check = format!("healthCheck: {{active: {{type: HTTP, http: {{path: /, {protocol}}}}}}}, {more}");
-        let made = Translated::new(&format!("behavior: {behavior}"), &[TLS, &policy("p", ROUTE, &check)]);
+        let made = TranslatedRoute::new(&format!("behavior: {behavior}"), &[TLS, &policy("p", ROUTE, &check)]);
         made.expect(OWN, &format!("healthChecks: [{expected}]"));
     }
 }
@@ -110,16 +111,16 @@ fn a_health_check_does_not_negotiate_on_envoy_1_39() {
     let old = "behavior: v1.10, envoyProxy: {provider: {type: Kubernetes, kubernetes: {envoyDeployment: \
                {container: {image: 'envoyproxy/envoy:distroless-v1.39.6'}}}}}";
     let check = policy("p", ROUTE, "healthCheck: {active: {type: HTTP, http: {path: /, protocol: Auto}}}");
-    let made = Translated::new(old, &[TLS, &check]);
+    let made = TranslatedRoute::new(old, &[TLS, &check]);
     made.expect(OWN, "healthChecks: [{httpHealthCheck: {useAlpnProtocol: null}}]");
     assert_eq!(made.conditions("p"), ["Accepted Accepted"]);
 }
 
 #[test]
-fn zero_ejection_and_remaining_capacity() {
+fn zero_max_ejection_percent_and_remaining_stats_reach_the_cluster() {
     let settings = "healthCheck: {passive: {maxEjectionPercent: 0}}";
     let metrics = "envoyProxy: {telemetry: {metrics: {enableCircuitBreakerRemainingStats: true}}}";
-    let made = Translated::new(metrics, &[&policy("p", ROUTE, settings)]);
+    let made = TranslatedRoute::new(metrics, &[&policy("p", ROUTE, settings)]);
     made.expect(
         OWN,
         "{outlierDetection: {maxEjectionPercent: 0}, circuitBreakers: {thresholds: [{trackRemaining: true}]}}",
@@ -128,7 +129,7 @@ fn zero_ejection_and_remaining_capacity() {
 }
 
 #[test]
-fn client_settings_reach_clusters_unless_a_flag_or_the_backend_policy_says_otherwise() {
+fn client_http1_settings_reach_clusters_unless_overridden_or_disabled() {
     let clients = format!(
         "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: ClientTrafficPolicy\nmetadata: {{name: c, namespace: infra}}\n\
          spec: {{targetRefs: [{EDGE}], http1: {{enableTrailers: true}}}}"
@@ -137,20 +138,20 @@ fn client_settings_reach_clusters_unless_a_flag_or_the_backend_policy_says_other
         let version = format!("explicitHttpConfig: {{httpProtocolOptions: {{enableTrailers: {value}}}}}");
         format!("typedExtensionProtocolOptions: {{{OPTIONS}: {{{version}}}}}")
     };
-    Translated::new("", &[&clients]).expect(OWN, &trailers("true"));
-    Translated::new("", &[&clients, &policy("p", ROUTE, "http1: {}")]).expect(OWN, &trailers("null"));
+    TranslatedRoute::new("", &[&clients]).expect(OWN, &trailers("true"));
+    TranslatedRoute::new("", &[&clients, &policy("p", ROUTE, "http1: {}")]).expect(OWN, &trailers("null"));
     let flag = "runtimeFlags: {enabled: [ApplyClientTrafficPolicyHTTP1SettingsToClientsOnly]}";
-    Translated::new(flag, &[&clients]).expect(OWN, "typedExtensionProtocolOptions: null");
+    TranslatedRoute::new(flag, &[&clients]).expect(OWN, "typedExtensionProtocolOptions: null");
 }
 
 #[test]
 fn http3_is_left_off_with_a_warning_for_a_backend_without_tls() {
     for target in [ROUTE, EDGE] {
         let quic = policy("p", target, "http3: {}, timeout: {tcp: {connectTimeout: 3s}}");
-        let plain = Translated::new("", &[&quic]);
+        let plain = TranslatedRoute::new("", &[&quic]);
         plain.expect(OWN, "{connectTimeout: 3s, transportSocket: null}");
         assert_eq!(plain.conditions("p"), ["Accepted Accepted", "Warning HTTP3NotUsed"]);
-        let encrypted = Translated::new("", &[&quic, TLS]);
+        let encrypted = TranslatedRoute::new("", &[&quic, TLS]);
         encrypted.expect(OWN, "transportSocketMatches: [{transportSocket: {name: envoy.transport_sockets.quic}}]");
         assert_eq!(encrypted.conditions("p"), ["Accepted Accepted"]);
     }
@@ -162,8 +163,8 @@ const LIMITED: &str = "mergeType: JSONMerge, circuitBreaker: {maxConnections: 7}
 fn a_policy_on_a_backend_is_merged_with_that_of_the_gateway() {
     // A broken route setting doesn't withhold the cluster settings.
     let above = policy("above", EDGE, "timeout: {tcp: {connectTimeout: 3s}}, retry: {numRetries: -1}");
-    Translated::new(MERGING, &[&above]).expect(SHARED, "connectTimeout: 3s");
-    let made = Translated::new(MERGING, &[&above, &policy("p", CART, LIMITED)]);
+    TranslatedRoute::new(MERGING, &[&above]).expect(SHARED, "connectTimeout: 3s");
+    let made = TranslatedRoute::new(MERGING, &[&above, &policy("p", CART, LIMITED)]);
     made.expect(SHARED, "{connectTimeout: 3s, circuitBreakers: {thresholds: [{maxConnections: 7}]}}");
     assert_eq!(made.conditions("p"), ["Accepted Accepted", "Merged Merged"]);
     assert_eq!(made.conditions("above"), ["Accepted Invalid"], "no route overrides it");
@@ -173,12 +174,12 @@ fn a_policy_on_a_backend_is_merged_with_that_of_the_gateway() {
 fn a_policy_on_a_backend_needs_a_shared_cluster_and_only_cluster_settings() {
     let unlimited = "circuitBreakers: {thresholds: [{maxConnections: null}]}";
     let limited = policy("p", CART, LIMITED);
-    let unmerged = Translated::new("", &[&limited]);
+    let unmerged = TranslatedRoute::new("", &[&limited]);
     unmerged.expect(OWN, unlimited);
     assert_eq!(unmerged.conditions("p"), ["Accepted NotMerged"]);
 
     let other = http_route("other", "  hostnames: [a.example.com]\n  rules: [{backendRefs: [{name: cart, port: 80}]}]");
-    let partly = Translated::new(MERGING, &[&limited, &other, &policy("own", ROUTE, "tcpKeepalive: {}")]);
+    let partly = TranslatedRoute::new(MERGING, &[&limited, &other, &policy("own", ROUTE, "tcpKeepalive: {}")]);
     partly.expect(OWN, unlimited);
     assert_eq!(partly.conditions("p"), ["Accepted Accepted"]);
 
@@ -188,7 +189,7 @@ fn a_policy_on_a_backend_needs_a_shared_cluster_and_only_cluster_settings() {
         (CART, format!("{LIMITED}, timeout: {{http: {{requestTimeout: 1s}}}}")),
         ("{group: '', kind: Service, name: cart, sectionName: http}", LIMITED.to_owned()),
     ] {
-        let made = Translated::new(MERGING, &[&policy("p", target, &settings)]);
+        let made = TranslatedRoute::new(MERGING, &[&policy("p", target, &settings)]);
         made.expect(SHARED, unlimited);
         assert_eq!(made.conditions("p"), ["Accepted Invalid"], "{settings}");
     }
@@ -200,7 +201,7 @@ fn consistent_hashing_keeps_backends_out_of_shared_clusters_only_in_1_9() {
     let backends = "[{name: cart, port: 80}, {name: stock, port: 80}]";
     let split = http_route("split", &format!("  hostnames: [a.example.com]\n  rules: [{{backendRefs: {backends}}}]"));
     for (behavior, is_shared) in [("v1.9", false), ("v1.10", true)] {
-        let made = Translated::new(&format!("behavior: {behavior}, {MERGING}"), &[&hashed, &split]);
+        let made = TranslatedRoute::new(&format!("behavior: {behavior}, {MERGING}"), &[&hashed, &split]);
         assert_eq!(made.cluster("service/shop/stock/80/http").is_some(), is_shared, "{behavior}");
     }
 }
@@ -210,7 +211,7 @@ fn service_settings_configure_the_cluster_of_the_rate_limit_service() {
     let configuration = "rateLimit: {backend: {type: Redis, redis: {url: 'redis.example:6379'}}, \
                          serviceSettings: {circuitBreaker: {maxParallelRequests: 7}, healthCheck: {passive: {}}}}";
     let limit = policy("p", ROUTE, "rateLimit: {global: {rules: [{limit: {requests: 5, unit: Hour}}]}}");
-    Translated::new(configuration, &[&limit]).expect(
+    TranslatedRoute::new(configuration, &[&limit]).expect(
         gateway_shared::xds::rate_limit_service::CLUSTER,
         "{circuitBreakers: {thresholds: [{maxRequests: 7}]}, outlierDetection: {interval: 3s}}",
     );

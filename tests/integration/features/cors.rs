@@ -2,11 +2,11 @@
 
 use gateway_tests::contains::assert_contains;
 
-use crate::features::route;
+use crate::features::serve_route;
 
 #[tokio::test]
-async fn origins_methods_and_headers() {
-    let proxy = route(
+async fn cors_filter_becomes_a_per_route_cors_policy() {
+    let proxy = serve_route(
         "
   rules:
   - filters:
@@ -47,8 +47,8 @@ typedPerFilterConfig:
 }
 
 #[tokio::test]
-async fn a_route_for_one_method_still_answers_preflight_requests() {
-    let proxy = route(
+async fn cors_rule_with_a_method_match_gets_a_preflight_route() {
+    let proxy = serve_route(
         "
   rules:
   - matches: [{method: GET, path: {value: /list}}]

@@ -3,7 +3,7 @@
 use gateway_shared::xds::table::ResourceType::Listener;
 use gateway_tests::agent::Agent;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
-use gateway_tests::xds_client::Received;
+use gateway_tests::xds_client::ReceivedResources;
 
 const POLICY: &str = "
 apiVersion: gateway.envoyproxy.io/v1alpha1
@@ -15,7 +15,7 @@ spec:
 ";
 
 #[tokio::test]
-async fn the_default_host_follows_the_only_hostname_of_the_routes() {
+async fn http10_default_host_is_set_only_while_routes_have_one_hostname() {
     let route = |name: &str, hostname: &str| {
         http_route(
             name,
@@ -26,7 +26,7 @@ async fn the_default_host_follows_the_only_hostname_of_the_routes() {
     let agent =
         Agent::start(&[GATEWAY, POLICY, &cart, &route("a", "a.example.com"), &route("any", "*.example.com")]).await;
     let mut client = agent.client("infra/edge");
-    let has_host = |received: &Received| {
+    let has_host = |received: &ReceivedResources| {
         let listeners: String = received.of(Listener).map(|(_, value)| value.to_string()).collect();
         listeners.contains(r#""defaultHostForHttp10":"a.example.com""#)
     };

@@ -37,14 +37,14 @@ fn a_gateway_without_its_envoy_proxy_has_no_programmed_listener() {
 }
 
 #[test]
-fn a_text_format_needs_no_type() {
+fn access_log_text_format_works_without_a_type() {
     let log = "telemetry: {accessLog: {settings: [{format: {text: MINE}, sinks: [{type: File, file: {path: /dev/stdout}}]}]}}";
     let translated = translated(&[], &file(&[&with_parameters(), &object("EnvoyProxy", "infra", log)]));
     assert!(translated.document["xds"].to_string().contains("MINE"), "{}", translated.errors);
 }
 
 #[test]
-fn a_filter_that_cannot_apply_to_one_backend_is_refused() {
+fn rule_only_route_filter_on_a_backend_ref_is_rejected() {
     let filter =
         "{type: ExtensionRef, extensionRef: {group: gateway.envoyproxy.io, kind: HTTPRouteFilter, name: edge}}";
     let route =
@@ -82,7 +82,7 @@ fn a_udp_route_hashes_by_the_clients_address() {
 }
 
 #[test]
-fn a_version_1_client_certificate_is_named_as_the_cause() {
+fn x509_v1_certificate_in_a_kubeconfig_is_named_in_the_error() {
     const VERSION_1: &str = "-----BEGIN CERTIFICATE-----
 MIIBGzCBwwIUaDUw20vzpS6JHlRpRQBjHY7X4H4wCgYIKoZIzj0EAwIwEDEOMAwG
 A1UEAwwFYWRtaW4wIBcNMjYxMjI2MTMyNzEzWhgPMjEyNjEyMDIxMzI3MTNaMBAx
@@ -102,15 +102,15 @@ n++odrnGZf1b3DAKBggqhkjOPQQDAgNHADBEAiB5kvb1MPZyILSv5OPRZirXOEmg
          clusters: [{name: c, cluster: {server: 'https://127.0.0.1:1', certificate-authority: tls.crt}}], \
          users: [{name: u, user: {client-certificate: tls.crt, client-key: tls.key}}]}",
     );
-    let said = |more: &[&str]| {
+    let stderr_of = |more: &[&str]| {
         let words = ["kubectl-gateway", "status"].iter().chain(more).chain(&["--kubeconfig"]).map(Into::into);
         let words = words.chain([folder.path().join("config").into()]).collect();
         let mut err = Vec::new();
         kubectl_gateway::run(words, &Environment::default(), &mut &b""[..], &mut Vec::new(), &mut err);
         String::from_utf8(err).unwrap()
     };
-    let refused = said(&[]);
+    let refused = stderr_of(&[]);
     assert!(refused.contains("X.509 version 1") && refused.contains("--token"), "{refused}");
-    let with_token = said(&["--token", "t"]);
+    let with_token = stderr_of(&["--token", "t"]);
     assert!(with_token.contains("can't be reached"), "{with_token}");
 }

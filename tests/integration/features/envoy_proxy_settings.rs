@@ -5,7 +5,7 @@
 use gateway_tests::manifests::{GATEWAY, file};
 use serde_json::{Value, json};
 
-use super::offline::{Translated, told, translated};
+use super::offline::{TranslatedManifests, plugin_output, translated};
 
 /// The Gateway `infra/edge`, whose class has the EnvoyProxy `infra/settings`, and a configuration.
 fn manifests(configuration: &str, spec: &str) -> String {
@@ -18,11 +18,11 @@ fn manifests(configuration: &str, spec: &str) -> String {
     ])
 }
 
-fn of_kind<'t>(made: &'t Translated, list: &str, kind: &str) -> &'t Value {
+fn of_kind<'t>(made: &'t TranslatedManifests, list: &str, kind: &str) -> &'t Value {
     made.document[list].as_array().unwrap().iter().find(|it| it["kind"] == kind).unwrap()
 }
 
-fn conditions(made: &Translated) -> &Value {
+fn conditions(made: &TranslatedManifests) -> &Value {
     &of_kind(made, "status", "EnvoyProxy")["status"]["ancestors"][0]["conditions"]
 }
 
@@ -58,23 +58,23 @@ fn invalid_telemetry_and_filter_order_are_ignored_with_the_behavior_of_1_10() {
     }
     let pod = made.pod().unwrap().to_string();
     assert!(pod.contains("--concurrency") && pod.contains("shopfront") && !pod.contains("lost-collector"), "{pod}");
-    let (_, report) = told(&["explain", "gateway/edge", "-n", "infra", "-o", "json"], &text);
+    let (_, report) = plugin_output(&["explain", "gateway/edge", "-n", "infra", "-o", "json"], &text);
     assert!(report.contains("EGX-2290") && report.contains("EGX-2291"), "{report}");
 }
 
 #[test]
-fn deprecated_and_outdated_values_work_and_are_reported() {
+fn deprecated_envoy_proxy_values_are_accepted_and_reported() {
     let spec = "luaValidation: Strict, dynamicModules: [{name: a, source: {local: {path: a.so}}}]";
     let made = translated(&[], &manifests("behavior: v1.10", spec));
     assert_eq!(conditions(&made)[1]["reason"], "DeprecatedField");
     let text = manifests("", spec);
     assert_eq!(conditions(&translated(&[], &text)).as_array().unwrap().len(), 1);
-    let (_, report) = told(&["explain", "gateway/edge", "-n", "infra", "-o", "json"], &text);
+    let (_, report) = plugin_output(&["explain", "gateway/edge", "-n", "infra", "-o", "json"], &text);
     assert!(report.contains("EGX-2291") && report.contains("EGX-2292"), "{report}");
 }
 
 #[test]
-fn the_shutdown_manager_of_envoy_gateway_can_write_on_a_read_only_file_system() {
+fn envoy_gateway_shutdown_manager_gets_a_tmp_volume_if_read_only() {
     let configuration =
         "provider: {type: Kubernetes, kubernetes: {shutdownManager: {image: 'envoyproxy/gateway:v1.9.0'}}}";
     let spec = "provider: {type: Kubernetes, kubernetes: {envoyDeployment: {container: {securityContext: {readOnlyRootFilesystem: true}}}}}";

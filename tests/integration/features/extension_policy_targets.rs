@@ -3,7 +3,7 @@
 
 use gateway_shared::xds::table::ResourceType::Route;
 use gateway_tests::agent::Agent;
-use gateway_tests::extension_server::{ExtensionServer, Mood};
+use gateway_tests::extension_server::{ExtensionServer, ServerMode};
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::wait;
 
@@ -55,8 +55,8 @@ fn status(kind: &str, accepted: &str) -> String {
 }
 
 #[tokio::test]
-async fn a_virtual_host_comes_with_the_policies_of_its_own_listener() {
-    let server = ExtensionServer::start(([127, 0, 0, 1], 0).into(), Mood::Works).await;
+async fn virtual_host_hook_gets_the_policies_of_its_own_listener() {
+    let server = ExtensionServer::start(([127, 0, 0, 1], 0).into(), ServerMode::Modifies).await;
     let reference = "{group: gateway.envoyproxy.io, kind: EnvoyProxy, name: merged, namespace: infra}";
     let gateway = GATEWAY
         .replace("-controller}", &format!("-controller, parametersRef: {reference}}}"))
@@ -74,7 +74,7 @@ async fn a_virtual_host_comes_with_the_policies_of_its_own_listener() {
         rule("set", "targetRefs", "kind: ListenerSet, name: team"),
         rule("one", "targetRefs", "kind: ListenerSet, name: team, sectionName: one"),
     ];
-    let agent = Agent::configured(&configuration(&server, ""), &documents.each_ref().map(String::as_str)).await;
+    let agent = Agent::start_with_config(&configuration(&server, ""), &documents.each_ref().map(String::as_str)).await;
     let received = agent.client("eg").until("routes", |received| received.of(Route).count() > 0).await;
     let hosts = received.of(Route).filter_map(|(_, routes)| routes.get("virtualHosts")?.as_array()).flatten();
     let mut policies: Vec<(&str, &str)> = hosts
@@ -95,15 +95,15 @@ async fn a_virtual_host_comes_with_the_policies_of_its_own_listener() {
 }
 
 #[tokio::test]
-async fn a_class_needs_merged_gateways_and_a_slow_server_times_out() {
-    let server = ExtensionServer::start(([127, 0, 0, 1], 0).into(), Mood::Sleeps).await;
+async fn class_policy_needs_merge_gateways_and_a_slow_hook_times_out() {
+    let server = ExtensionServer::start(([127, 0, 0, 1], 0).into(), ServerMode::Hangs).await;
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
     let on_class = rule("class", "targetRefs", "kind: GatewayClass, name: eg");
     let documents = [GATEWAY, &cart, &http_route("checkout", ROUTE), &on_class];
-    let agent = Agent::configured(&configuration(&server, ", timeout: 250ms"), &documents).await;
+    let agent = Agent::start_with_config(&configuration(&server, ", timeout: 250ms"), &documents).await;
     agent.expect_status("Rule", "infra/class", &status("GatewayClass", "False")).await;
     wait::until("the timeout", async || {
-        let answers = format!("{:?}", agent.translated().outcome.resources.answers());
+        let answers = format!("{:?}", agent.translated().outcome.resources.hook_responses());
         if answers.contains("no response within 0.25 s") { Ok(()) } else { Err(answers) }
     })
     .await;

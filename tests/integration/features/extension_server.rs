@@ -3,8 +3,8 @@
 use std::ffi::OsString;
 
 use gateway_tests::agent::{Agent, explain};
-use gateway_tests::certificates::{Authority, Pair, secret};
-use gateway_tests::extension_server::{ExtensionServer, Mood};
+use gateway_tests::certificates::{CertAndKey, TestCa, secret};
+use gateway_tests::extension_server::{ExtensionServer, ServerMode};
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
 use gateway_tests::wait;
 use kubectl_gateway::exit::Exit;
@@ -23,7 +23,7 @@ fn configuration(service: &str, hooks: &str) -> String {
 
 const MARK: &str = "apiVersion: example.com/v1\nkind: Mark\nmetadata: {name: mark, namespace: shop}\nspec: {a: 1}\n";
 
-fn marked(name: &str) -> String {
+fn route_with_mark_filter(name: &str) -> String {
     let filter = "{type: ExtensionRef, extensionRef: {group: example.com, kind: Mark, name: mark}}";
     let rule = format!("{{filters: [{filter}], backendRefs: [{{name: cart, port: 80}}]}}");
     http_route(name, &format!("  hostnames: [{name}.example.com]\n  rules: [{rule}]"))
@@ -40,20 +40,20 @@ async fn expect_header(agent: &Agent, host: &str, value: &str) {
 }
 
 #[tokio::test]
-async fn what_stays_as_it_is_is_not_asked_again() {
-    let server = ExtensionServer::start(([127, 0, 0, 1], 0).into(), Mood::Works).await;
+async fn extension_server_is_called_only_for_changed_resources() {
+    let server = ExtensionServer::start(([127, 0, 0, 1], 0).into(), ServerMode::Modifies).await;
     let at = format!("{{ip: {{address: 127.0.0.1, port: {}}}}}", server.port());
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
-    let documents = [GATEWAY, MARK, &cart, &marked("one"), &marked("two")];
-    let agent = Agent::configured(&configuration(&at, "Route, VirtualHost"), &documents).await;
+    let documents = [GATEWAY, MARK, &cart, &route_with_mark_filter("one"), &route_with_mark_filter("two")];
+    let agent = Agent::start_with_config(&configuration(&at, "Route, VirtualHost"), &documents).await;
     expect_header(&agent, "one.example.com", "mark/").await;
-    let mut asked = server.take_asked();
-    asked.sort();
-    assert_eq!(asked, ["host", "host", "route mark/ one.example.com", "route mark/ two.example.com"]);
+    let mut calls = server.take_calls();
+    calls.sort();
+    assert_eq!(calls, ["host", "host", "route mark/ one.example.com", "route mark/ two.example.com"]);
 
-    agent.write("more.yaml", &[&marked("three")]);
+    agent.write("more.yaml", &[&route_with_mark_filter("three")]);
     expect_header(&agent, "three.example.com", "mark/").await;
-    assert_eq!(server.take_asked(), ["route mark/ three.example.com", "host"]);
+    assert_eq!(server.take_calls(), ["route mark/ three.example.com", "host"]);
     // Endpoints come and go without a word to the server.
     agent.write("service.yaml", &[&service("shop", "cart", &[("10.0.0.2", 8080)])]);
     wait::until("the endpoint", async || {
@@ -61,12 +61,12 @@ async fn what_stays_as_it_is_is_not_asked_again() {
         if endpoints == ["10.0.0.2:8080"] { Ok(()) } else { Err(endpoints) }
     })
     .await;
-    assert_eq!(server.take_asked(), Vec::<String>::new());
+    assert_eq!(server.take_calls(), Vec::<String>::new());
     // An object of the server's changes: its routes are asked about anew.
     agent.write("things.yaml", &[&MARK.replace("a: 1", "a: 2")]);
     wait::until("questions", async || {
-        let asked = server.take_asked().len();
-        if asked > 0 { Ok(()) } else { Err(asked) }
+        let calls = server.take_calls().len();
+        if calls > 0 { Ok(()) } else { Err(calls) }
     })
     .await;
 }
@@ -76,17 +76,17 @@ async fn explained(agent: &Agent, kind: &str, name: &str) -> String {
     let report = agent.explain(kind, "shop", name).await;
     let text = |value: &Value, path: &str| value.pointer(path).and_then(Value::as_str).unwrap_or_default().to_owned();
     let layers = report.pointer("/layers").and_then(Value::as_array).into_iter().flatten();
-    let said = layers.take(2).map(|layer| {
+    let reported = layers.take(2).map(|layer| {
         let findings = layer.get("findings").and_then(Value::as_array).into_iter().flatten();
         let causes: String = findings.map(|finding| format!(" [{}]", text(finding, "/cause"))).collect();
         format!("{}: {}{causes}\n", text(layer, "/verdict"), text(layer, "/summary"))
     });
-    format!("{} {}\n{}", text(&report, "/object/kind"), text(&report, "/object/name"), said.collect::<String>())
+    format!("{} {}\n{}", text(&report, "/object/kind"), text(&report, "/object/name"), reported.collect::<String>())
 }
 
 #[tokio::test]
-async fn an_object_of_a_server_is_explained_by_every_name_of_its_kind() {
-    let server = ExtensionServer::start(([127, 0, 0, 1], 0).into(), Mood::Works).await;
+async fn explain_finds_extension_resources_by_every_name_of_their_kind() {
+    let server = ExtensionServer::start(([127, 0, 0, 1], 0).into(), ServerMode::Modifies).await;
     let configuration = configuration(&format!("{{ip: {{address: 127.0.0.1, port: {}}}}}", server.port()), "Route")
         .replace("  hooks", "  policyResources: [{group: example.com, version: v1, kind: Policy}]\n  hooks");
     let target = |kind: &str, name: &str| {
@@ -100,9 +100,9 @@ async fn an_object_of_a_server_is_explained_by_every_name_of_its_kind() {
         &target("HTTPRoute", "one").replace("name: mark", "name: route"),
         &target("Gateway", "edge").replace("name: mark, namespace: shop", "name: route, namespace: infra"),
         &service("shop", "cart", &[("10.0.0.1", 8080)]),
-        &marked("one"),
+        &route_with_mark_filter("one"),
     ];
-    let agent = Agent::configured(&configuration, &documents).await;
+    let agent = Agent::start_with_config(&configuration, &documents).await;
     expect_header(&agent, "one.example.com", "mark/route").await;
     let route = "route httproute/shop/one/rule/0/match/0/one_example_com";
     let taken = format!("yes: extension server extension received it with {route}\n");
@@ -121,44 +121,44 @@ async fn an_object_of_a_server_is_explained_by_every_name_of_its_kind() {
     assert!(unknown.contains("unknown resource type `pod`") && unknown.contains("mark"), "{unknown}");
 
     // What it refuses is closed, and the object that it refuses says so.
-    server.set(Mood::Refuses);
+    server.set_mode(ServerMode::ReturnsError);
     agent.write("things.yaml", &[&MARK.replace("a: 1", "a: 2")]);
     wait::until("the refusal", async || {
-        let said = explained(&agent, "mark", "mark").await;
+        let reported = explained(&agent, "mark", "mark").await;
         let failed = format!(
             "no: extension server extension failed at {route}: no licence (FailedPrecondition); the route returns 500"
         );
-        if said.contains(&failed) { Ok(()) } else { Err(said) }
+        if reported.contains(&failed) { Ok(()) } else { Err(reported) }
     })
     .await;
 }
 
 #[tokio::test]
-async fn what_is_served_without_a_server_that_need_not_be_heard_is_a_warning() {
-    let server = ExtensionServer::start(([127, 0, 0, 1], 0).into(), Mood::Refuses).await;
+async fn failed_fail_open_extension_server_is_a_warning() {
+    let server = ExtensionServer::start(([127, 0, 0, 1], 0).into(), ServerMode::ReturnsError).await;
     let at = format!("{{ip: {{address: 127.0.0.1, port: {}}}}}\n  failOpen: true", server.port());
-    let documents = [GATEWAY, MARK, &service("shop", "cart", &[("10.0.0.1", 8080)]), &marked("one")];
-    let agent = Agent::configured(&configuration(&at, "Route"), &documents).await;
+    let documents = [GATEWAY, MARK, &service("shop", "cart", &[("10.0.0.1", 8080)]), &route_with_mark_filter("one")];
+    let agent = Agent::start_with_config(&configuration(&at, "Route"), &documents).await;
     for (kind, name, layer) in [("HTTPRoute", "one", 2), ("mark", "mark", 1)] {
         wait::until("a warning", async || {
             let report = agent.explain(kind, "shop", name).await;
             let (layer, finding) = (&report["layers"][layer], &report["layers"][layer]["findings"][0]);
             let cause = finding["cause"].as_str().unwrap_or_default();
             let is_warning = layer["verdict"] == "yes" && finding["severity"] == "warning";
-            let is_said = cause.contains("no licence")
+            let is_reported = cause.contains("no licence")
                 && cause.ends_with("the configuration is served without the server's changes");
-            if is_warning && is_said { Ok(()) } else { Err(layer.clone()) }
+            if is_warning && is_reported { Ok(()) } else { Err(layer.clone()) }
         })
         .await;
     }
 }
 
 #[test]
-fn who_asks_nobody_says_which_answers_are_lacking() {
+fn offline_commands_report_that_extension_hooks_were_not_applied() {
     let configuration = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: EnvoyGateway\n".to_owned()
         + &configuration("{unix: {path: /nonexistent}}", "Route");
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
-    let manifests = file(&[&configuration, GATEWAY, MARK, &cart, &marked("one")]);
+    let manifests = file(&[&configuration, GATEWAY, MARK, &cart, &route_with_mark_filter("one")]);
     let ask = |words: &[&str]| {
         let words = ["kubectl-gateway"].iter().chain(words).map(OsString::from).collect();
         let (mut out, mut err) = (Vec::new(), Vec::new());
@@ -166,17 +166,17 @@ fn who_asks_nobody_says_which_answers_are_lacking() {
         (exit, String::from_utf8_lossy(&out).into_owned(), String::from_utf8_lossy(&err).into_owned())
     };
     let (exit, out, err) = ask(&["translate", "-f", "-", "--to", "xds"]);
-    assert_eq!(exit, Exit::Fine, "{err}");
+    assert_eq!(exit, Exit::Success, "{err}");
     assert!(out.contains("one.example.com"), "{out}");
     let lacking =
         "route httproute/shop/one/rule/0/match/0/one_example_com is shown without the changes of extension server";
     assert!(err.contains(lacking) && !err.contains("Mark"), "{err}");
 
     let (exit, out, err) = ask(&["explain", "marks/mark", "-n", "shop", "-f", "-"]);
-    assert!(exit == Exit::Fine && out.contains("rule 0 of HTTPRoute shop/one"), "{out}{err}");
+    assert!(exit == Exit::Success && out.contains("rule 0 of HTTPRoute shop/one"), "{out}{err}");
     assert!(out.contains("IR           unknown, because only files were read"), "{out}");
     let (exit, out, _) = ask(&["status", "marks.example.com", "-f", "-"]);
-    assert!(exit == Exit::Fine && out.contains("Mark") && !out.contains("HTTPRoute  "), "{out}");
+    assert!(exit == Exit::Success && out.contains("Mark") && !out.contains("HTTPRoute  "), "{out}");
     let (exit, _, err) = ask(&["explain", "pod/mark", "-f", "-"]);
     assert!(exit == Exit::Usage && err.contains("unknown resource type `pod`"), "{err}");
     let (exit, _, err) = ask(&["explain", "marks", "-f", "-"]);
@@ -184,31 +184,31 @@ fn who_asks_nobody_says_which_answers_are_lacking() {
 }
 
 #[tokio::test]
-async fn a_server_on_a_socket_is_asked() {
+async fn extension_server_is_called_over_a_unix_socket() {
     let folder = tempfile::tempdir().unwrap();
     let socket = folder.path().join("extension.sock");
     let _server = ExtensionServer::on_socket(&socket);
     let at = format!("{{unix: {{path: '{}'}}}}", socket.display());
-    let documents = [GATEWAY, MARK, &service("shop", "cart", &[("10.0.0.1", 8080)]), &marked("one")];
-    let agent = Agent::configured(&configuration(&at, "Route"), &documents).await;
+    let documents = [GATEWAY, MARK, &service("shop", "cart", &[("10.0.0.1", 8080)]), &route_with_mark_filter("one")];
+    let agent = Agent::start_with_config(&configuration(&at, "Route"), &documents).await;
     expect_header(&agent, "one.example.com", "mark/").await;
 }
 
 #[tokio::test]
-async fn an_encrypted_server_is_asked_with_our_certificate_and_no_other_is() {
-    let authority = Authority::new();
-    let server = ExtensionServer::encrypted(&authority.certificate("localhost"), &authority).await;
+async fn mtls_extension_server_is_called_once_its_ca_secret_exists() {
+    let test_ca = TestCa::new();
+    let server = ExtensionServer::encrypted(&test_ca.certificate("localhost"), &test_ca).await;
     let at = format!(
         "{{fqdn: {{hostname: localhost, port: {}}}, tls: {{certificateRef: {{name: ca}}, clientCertificateRef: {{name: own}}}}}}",
         server.port()
     );
     let namespace = "envoy-gateway-system";
-    let own = authority.certificate("agent");
-    let ca = secret(namespace, "ca", &Pair { certificate: authority.certificate_of_its_own(), ..own.clone() });
+    let own = test_ca.certificate("agent");
+    let ca = secret(namespace, "ca", &CertAndKey { certificate: test_ca.ca_pem(), ..own.clone() });
     let own = secret(namespace, "own", &own);
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
-    let documents = [GATEWAY, MARK, &cart, &marked("one"), &own];
-    let agent = Agent::configured(&configuration(&at, "Route"), &documents).await;
+    let documents = [GATEWAY, MARK, &cart, &route_with_mark_filter("one"), &own];
+    let agent = Agent::start_with_config(&configuration(&at, "Route"), &documents).await;
     let refused = "parents: [{conditions: [{type: Accepted, status: 'False'}, {type: ResolvedRefs, status: 'True'}]}]";
     agent.expect_status("HTTPRoute", "shop/one", refused).await;
     agent.write("ca.yaml", &[&ca]);

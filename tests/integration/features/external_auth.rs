@@ -3,7 +3,7 @@
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
 use kubectl_gateway::exit::Exit;
 
-use crate::features::offline::{told, translated};
+use crate::features::offline::{plugin_output, translated};
 
 const GRANT: &str = "
 apiVersion: gateway.networking.k8s.io/v1
@@ -41,7 +41,7 @@ fn objects(backend: &str, more: &str) -> String {
 }
 
 #[test]
-fn a_service_that_cannot_be_used_closes_the_rule() {
+fn external_auth_with_an_unusable_backend_fails_closed() {
     for (backend, reason) in [
         (FAR, "RefNotPermitted"),
         ("{name: gone, port: 80}", "BackendNotFound"),
@@ -53,20 +53,20 @@ fn a_service_that_cannot_be_used_closes_the_rule() {
         let problems = made.problems("HTTPRoute", "home");
         assert!(problems.contains(&format!("ResolvedRefs=False {reason}")), "{problems}");
     }
-    let (exit, text) = told(&["explain", "httproute/home", "-n", "shop"], &objects(FAR, RESOLVER));
+    let (exit, text) = plugin_output(&["explain", "httproute/home", "-n", "shop"], &objects(FAR, RESOLVER));
     assert!(exit == Exit::Problem && text.contains("filters[0].externalAuth.backendRef"), "{text}");
 }
 
 #[test]
-fn a_grant_allows_a_service_in_another_namespace_and_trace_shows_the_call() {
+fn external_auth_across_namespaces_works_with_a_grant_and_is_traced() {
     let made = translated(&[], &objects(FAR, GRANT));
     assert_eq!((made.responses(), made.problems("HTTPRoute", "home")), (vec![None], String::new()));
-    let (_, text) = told(&["trace", "http://shop.example.com:8080/", "-o", "json"], &objects(FAR, GRANT));
+    let (_, text) = plugin_output(&["trace", "http://shop.example.com:8080/", "-o", "json"], &objects(FAR, GRANT));
     assert!(text.contains("calls the service of the rule's ExternalAuth filter"), "{text}");
 }
 
 #[test]
-fn on_a_backend_reference_it_fails_closed() {
+fn external_auth_on_a_backend_ref_fails_closed() {
     let rules = format!(
         "  rules: [{{backendRefs: [{{name: cart, port: 80, filters: [{}]}}]}}]",
         filter("{name: cart, port: 80}")

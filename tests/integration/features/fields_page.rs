@@ -9,18 +9,18 @@ use std::fmt;
 use gateway_shared::crds;
 use serde_json::Value;
 
-use super::fields_with_effect::{is_whole, said_of_backends, said_of_envoy_proxies};
+use super::fields_with_effect::{is_opaque, reported_backend_fields, reported_envoy_proxy_fields};
 
 /// What becomes of a field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum State {
+enum Support {
     Done,
     Partly,
     No,
     Differs,
 }
 
-impl fmt::Display for State {
+impl fmt::Display for Support {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Done => "done",
@@ -33,72 +33,82 @@ impl fmt::Display for State {
 
 /// The fields that aren't done as in Envoy Gateway, or have no effect there either: kind, path below `spec`, state, and what
 /// happens. What is said of a field holds for those in it.
-const REMARKS: &[(&str, &str, State, &str)] = &[
-    ("Backend", "tls.fingerprints", State::No, "has no effect: fingerprints apply only to clients"),
-    ("BackendTrafficPolicy", "connection.socketBufferLimit", State::No, "has no effect, as in Envoy Gateway"),
-    ("BackendTrafficPolicy", "loadBalancer.dynamicModule", State::No, "has no effect, as in Envoy Gateway"),
-    ("BackendTrafficPolicy", "loadBalancer.type", State::Partly, "`DynamicModule` has no effect, as in Envoy Gateway"),
+const REMARKS: &[(&str, &str, Support, &str)] = &[
+    ("Backend", "tls.fingerprints", Support::No, "has no effect: fingerprints apply only to clients"),
+    ("BackendTrafficPolicy", "connection.socketBufferLimit", Support::No, "has no effect, as in Envoy Gateway"),
+    ("BackendTrafficPolicy", "loadBalancer.dynamicModule", Support::No, "has no effect, as in Envoy Gateway"),
+    (
+        "BackendTrafficPolicy",
+        "loadBalancer.type",
+        Support::Partly,
+        "`DynamicModule` has no effect, as in Envoy Gateway",
+    ),
     (
         "BackendTrafficPolicy",
         "responseOverride.redirect.path.replacePrefixMatch",
-        State::No,
+        Support::No,
         "has no effect, as in Envoy Gateway",
     ),
-    ("BackendTrafficPolicy", "responseOverride.response.header.remove", State::No, "is rejected, as in Envoy Gateway"),
-    ("ClientTrafficPolicy", "connection.socketBufferLimit", State::No, "has no effect, as in Envoy Gateway"),
-    ("EnvoyExtensionPolicy", "extProc.backendRef", State::No, "is rejected, as in Envoy Gateway: use `backendRefs`"),
+    (
+        "BackendTrafficPolicy",
+        "responseOverride.response.header.remove",
+        Support::No,
+        "is rejected, as in Envoy Gateway",
+    ),
+    ("ClientTrafficPolicy", "connection.socketBufferLimit", Support::No, "has no effect, as in Envoy Gateway"),
+    ("EnvoyExtensionPolicy", "extProc.backendRef", Support::No, "is rejected, as in Envoy Gateway: use `backendRefs`"),
     (
         "EnvoyPatchPolicy",
         "jsonPatches",
-        State::Differs,
+        Support::Differs,
         "if one patch fails, none is applied; Envoy Gateway applies the others",
     ),
-    ("EnvoyProxy", "backendTLS.fingerprints", State::No, "has no effect: fingerprints apply only to clients"),
+    ("EnvoyProxy", "backendTLS.fingerprints", Support::No, "has no effect: fingerprints apply only to clients"),
     (
         "EnvoyProxy",
         "provider.host.envoyVersion",
-        State::No,
+        Support::No,
         "has no effect: the agent runs the Envoy it was started with",
     ),
     (
         "EnvoyProxy",
         "telemetry.accessLog.settings.sinks.als.backendRef",
-        State::No,
+        Support::No,
         "is rejected, as in Envoy Gateway: use `backendRefs`",
     ),
     (
         "EnvoyProxy",
         "telemetry.accessLog.settings.sinks.openTelemetry.backendRef",
-        State::No,
+        Support::No,
         "is rejected, as in Envoy Gateway: use `backendRefs`",
     ),
     (
         "EnvoyProxy",
         "telemetry.metrics.prometheus.compression.minContentLength",
-        State::No,
+        Support::No,
         "has no effect: Envoy streams its metrics without a length",
     ),
     (
         "EnvoyProxy",
         "telemetry.metrics.sinks.openTelemetry.backendRef",
-        State::No,
+        Support::No,
         "is rejected, as in Envoy Gateway: use `backendRefs`",
     ),
-    ("EnvoyProxy", "telemetry.metrics.sinks.openTelemetry.backendSettings", State::No, "has no effect"),
+    ("EnvoyProxy", "telemetry.metrics.sinks.openTelemetry.backendSettings", Support::No, "has no effect"),
     (
         "EnvoyProxy",
         "telemetry.tracing.provider.backendRef",
-        State::No,
+        Support::No,
         "is rejected, as in Envoy Gateway: use `backendRefs`",
     ),
-    ("HTTPRouteFilter", "directResponse.header.remove", State::No, "is rejected, as in Envoy Gateway"),
+    ("HTTPRouteFilter", "directResponse.header.remove", Support::No, "is rejected, as in Envoy Gateway"),
     (
         "SecurityPolicy",
         "jwt.providers.remoteJWKS.backendRef",
-        State::No,
+        Support::No,
         "is rejected, as in Envoy Gateway: use `backendRefs`",
     ),
-    ("SecurityPolicy", "oidc.provider.backendRef", State::No, "is rejected, as in Envoy Gateway: use `backendRefs`"),
+    ("SecurityPolicy", "oidc.provider.backendRef", Support::No, "is rejected, as in Envoy Gateway: use `backendRefs`"),
 ];
 
 /// What the documentation of a field without effect says, which `kubectl explain` shows.
@@ -119,7 +129,7 @@ pod settings count as one field each.
 
 struct Field {
     path: String,
-    words: String,
+    description: String,
     has_fields: bool,
 }
 
@@ -141,27 +151,27 @@ fn fields(schema: &Value, within: &str, found: &mut Vec<Field>) {
     let inside = schema.get("items").unwrap_or(schema);
     for (name, schema) in inside.get("properties").and_then(Value::as_object).into_iter().flatten() {
         let path = if within.is_empty() { name.clone() } else { format!("{within}.{name}") };
-        let words = schema.get("description").and_then(Value::as_str).unwrap_or_default().to_owned();
+        let description = schema.get("description").and_then(Value::as_str).unwrap_or_default().to_owned();
         let at = found.len();
-        found.push(Field { path: path.clone(), words, has_fields: false });
-        if !is_whole(&path) {
+        found.push(Field { path: path.clone(), description, has_fields: false });
+        if !is_opaque(&path) {
             fields(schema, &path, found);
         }
         found[at].has_fields = found.len() > at + 1;
     }
 }
 
-fn state(kind: &str, path: &str) -> State {
+fn state(kind: &str, path: &str) -> Support {
     let covers = |field: &str| path.strip_prefix(field).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'));
     let remark = REMARKS.iter().find(|(of, field, ..)| *of == kind && covers(field));
-    remark.map_or(State::Done, |(.., state, _)| *state)
+    remark.map_or(Support::Done, |(.., state, _)| *state)
 }
 
 #[test]
-fn the_page_has_every_field() {
+fn fields_page_lists_every_crd_field() {
     let mut page = INTRODUCTION.to_owned();
-    for (kind, field, state, words) in REMARKS {
-        page.push_str(&format!("| {kind} | `{field}` | {state} | {words} |\n"));
+    for (kind, field, state, description) in REMARKS {
+        page.push_str(&format!("| {kind} | `{field}` | {state} | {description} |\n"));
     }
     for (kind, fields) in kinds() {
         page.push_str(&format!("\n## {kind}\n\n| field | state |\n|---|---|\n"));
@@ -178,21 +188,22 @@ fn the_page_has_every_field() {
 }
 
 #[test]
-fn what_has_no_effect_is_remarked_and_nothing_else_is() {
+fn fields_without_effect_are_marked_on_the_fields_page() {
     let kinds = kinds();
     for (kind, field, ..) in REMARKS {
         assert!(kinds[*kind].iter().any(|it| it.path == *field), "{kind} has no field {field}");
     }
     let documented = kinds.iter().flat_map(|(kind, fields)| {
         let without_effect = fields.iter().filter(|field| {
-            field.words.starts_with("Has no effect") || WITHOUT_EFFECT.iter().any(|words| field.words.contains(words))
+            field.description.starts_with("Has no effect")
+                || WITHOUT_EFFECT.iter().any(|description| field.description.contains(description))
         });
         without_effect.map(move |field| (kind.clone(), field.path.clone()))
     });
-    let of_backends = said_of_backends().into_iter().map(|field| ("Backend", field));
-    let of_proxies = said_of_envoy_proxies().into_iter().map(|field| ("EnvoyProxy", field));
-    let said = of_backends.chain(of_proxies).map(|(kind, field)| (kind.to_owned(), field.to_owned()));
-    for (kind, field) in documented.chain(said) {
-        assert_eq!(state(&kind, &field), State::No, "{kind}: {field}");
+    let of_backends = reported_backend_fields().into_iter().map(|field| ("Backend", field));
+    let of_proxies = reported_envoy_proxy_fields().into_iter().map(|field| ("EnvoyProxy", field));
+    let reported = of_backends.chain(of_proxies).map(|(kind, field)| (kind.to_owned(), field.to_owned()));
+    for (kind, field) in documented.chain(reported) {
+        assert_eq!(state(&kind, &field), Support::No, "{kind}: {field}");
     }
 }

@@ -10,20 +10,20 @@ use gateway_shared::api::envoy_gateway::EnvoyGateway;
 use gateway_shared::config::Config;
 use gateway_shared::crds;
 use gateway_shared::infra::render::render;
-use gateway_shared::infra::settings::Settings;
+use gateway_shared::infra::settings::InfraSettings;
 use gateway_shared::pipeline::{self, Cache};
 use gateway_shared::resources::Resources;
 use gateway_shared::resources::decode::{self, DecodedObject};
 use gateway_shared::translate::backends::backend;
 use gateway_shared::translate::fleets::envoy_proxy;
-use gateway_tests::certificates::{self, Authority};
+use gateway_tests::certificates::{self, TestCa};
 use gateway_tests::manifests::{GATEWAY, file, filter_ref, http_route, service};
 use gateway_tests::proto_descriptors::{GET, authorization, config_map};
 use serde_json::{Value, json};
 
 /// Fields that can't be set to something else: other values are refused with words, or other fields would have to change,
 /// too, or they say of a reference what is clear without them.
-const OF_ONE_VALUE: &[(&str, &[&str])] = &[
+const FIXED_VALUE_FIELDS: &[(&str, &[&str])] = &[
     (
         "Backend",
         &[
@@ -104,7 +104,7 @@ const FILTERS: &[&str] = &[
 ];
 
 /// What goes into pods and Services as it is, and settings that policies have, too: it counts as one field.
-const WHOLE: &[&str] = &[
+const OPAQUE_FIELDS: &[&str] = &[
     "affinity",
     "backendRef",
     "backendRefs",
@@ -222,7 +222,7 @@ fn envoy_proxies() -> Vec<String> {
 }
 
 /// The fields of an EnvoyProxy of which people are told that they have no effect.
-pub(super) fn said_of_envoy_proxies() -> BTreeSet<&'static str> {
+pub(super) fn reported_envoy_proxy_fields() -> BTreeSet<&'static str> {
     // Where Envoys run on a host there is nothing to render.
     let of_host = "{provider: {type: Host, host: {envoyVersion: 1.39.0}}}".to_owned();
     let specs = envoy_proxies().into_iter().chain([of_host]);
@@ -231,16 +231,16 @@ pub(super) fn said_of_envoy_proxies() -> BTreeSet<&'static str> {
 }
 
 /// The same of a Backend.
-pub(super) fn said_of_backends() -> BTreeSet<&'static str> {
+pub(super) fn reported_backend_fields() -> BTreeSet<&'static str> {
     let specs = BACKENDS.iter().map(|text| serde_yaml::from_str(text).expect("a Backend"));
     specs.filter_map(|spec| backend::without_effect(&spec)).collect()
 }
 
 #[test]
-fn of_envoy_proxies() {
+fn every_envoy_proxy_field_has_an_effect_or_is_reported() {
     let examples = envoy_proxies();
     let examples: Vec<&str> = examples.iter().map(String::as_str).collect();
-    let said = said_of_envoy_proxies();
+    let reported = reported_envoy_proxy_fields();
     let route = "  rules:
   - {matches: [{path: {type: PathPrefix, value: /}}], backendRefs: [{name: cart, port: 80}]}
   - matches: [{path: {type: PathPrefix, value: /longer}}]
@@ -249,25 +249,29 @@ fn of_envoy_proxies() {
     - {type: ExtensionRef, extensionRef: {group: gateway.envoyproxy.io, kind: HTTPRouteFilter, name: credential}}
     backendRefs: [{group: gateway.envoyproxy.io, kind: Backend, name: vault}, {name: cart, port: 80}]";
     let idle = without_effect("EnvoyProxy", "envoyproxies", &examples, &http_route("checkout", route));
-    let is_said = |field: &&String| said.iter().any(|said| field.starts_with(said));
-    let unsaid: Vec<&String> = idle.iter().filter(|field| !is_said(field)).collect();
-    assert!(unsaid.is_empty(), "these do nothing, and nobody says so: {unsaid:#?}");
-    let said_idle = |said: &&&str| idle.iter().any(|field| field.starts_with(**said));
-    assert_eq!(said.iter().filter(said_idle).count(), said.len(), "of {said:?} some have an effect");
+    let is_reported = |field: &&String| reported.iter().any(|reported| field.starts_with(reported));
+    let unreported: Vec<&String> = idle.iter().filter(|field| !is_reported(field)).collect();
+    assert!(unreported.is_empty(), "these do nothing, and nobody says so: {unreported:#?}");
+    let is_without_effect = |reported: &&&str| idle.iter().any(|field| field.starts_with(**reported));
+    assert_eq!(
+        reported.iter().filter(is_without_effect).count(),
+        reported.len(),
+        "of {reported:?} some have an effect"
+    );
 }
 
 #[test]
-fn of_backends() {
+fn every_backend_field_has_an_effect_or_is_reported() {
     let route = http_route(
         "checkout",
         "  rules: [{backendRefs: [{group: gateway.envoyproxy.io, kind: Backend, name: example}]}]",
     );
     let idle = without_effect("Backend", "backends", BACKENDS, &route);
-    assert_eq!(idle.iter().map(String::as_str).collect::<BTreeSet<_>>(), said_of_backends());
+    assert_eq!(idle.iter().map(String::as_str).collect::<BTreeSet<_>>(), reported_backend_fields());
 }
 
 #[test]
-fn of_http_route_filters() {
+fn every_http_route_filter_field_has_an_effect() {
     let filter = filter_ref("example");
     let rules = format!(
         "  rules:
@@ -290,35 +294,39 @@ fn without_effect(kind: &str, plural: &str, examples: &[&str], route: &str) -> B
     let schema = &definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
     let mut fields = Vec::new();
     leaves(schema, "", &mut fields);
-    let around = Around::new(kind, route);
+    let fixture = Fixture::new(kind, route);
     let examples: Vec<Value> = examples.iter().map(|text| serde_yaml::from_str(text).expect("YAML")).collect();
-    let sent: Vec<String> =
-        examples.iter().map(|spec| around.sent(kind, spec).unwrap_or_else(|why| panic!("{spec}: {why}"))).collect();
+    let sent: Vec<String> = examples
+        .iter()
+        .map(|spec| fixture.proxy_config(kind, spec).unwrap_or_else(|why| panic!("{spec}: {why}")))
+        .collect();
     let has_effect = |path: &str, schema: &Value| {
         let steps: Vec<&str> = path.split('.').collect();
         examples.iter().zip(&sent).any(|(spec, sent)| {
-            changed(spec, &steps, schema).iter().any(|spec| around.sent(kind, spec).is_ok_and(|other| other != *sent))
+            variations(spec, &steps, schema)
+                .iter()
+                .any(|spec| fixture.proxy_config(kind, spec).is_ok_and(|other| other != *sent))
         })
     };
-    let of_one_value = OF_ONE_VALUE.iter().filter(|(it, _)| *it == kind).flat_map(|(_, fields)| *fields);
-    let of_one_value: BTreeSet<&str> = of_one_value.copied().collect();
+    let fixed_value = FIXED_VALUE_FIELDS.iter().filter(|(it, _)| *it == kind).flat_map(|(_, fields)| *fields);
+    let fixed_value: BTreeSet<&str> = fixed_value.copied().collect();
     let idle = fields.into_iter().filter(|(path, schema)| !has_effect(path, schema)).map(|(path, _)| path);
     let idle: BTreeSet<String> = idle.collect();
-    for field in &of_one_value {
+    for field in &fixed_value {
         assert!(idle.contains(*field), "{kind}: {field} has an effect: take it out of OF_ONE_VALUE");
     }
-    idle.into_iter().filter(|field| !of_one_value.contains(&**field)).collect()
+    idle.into_iter().filter(|field| !fixed_value.contains(&**field)).collect()
 }
 
 /// Whether the field at `path` counts as one, with all that is in it.
-pub(super) fn is_whole(path: &str) -> bool {
-    WHOLE.iter().any(|whole| path.strip_suffix(whole).is_some_and(|rest| rest.ends_with('.')))
+pub(super) fn is_opaque(path: &str) -> bool {
+    OPAQUE_FIELDS.iter().any(|whole| path.strip_suffix(whole).is_some_and(|rest| rest.ends_with('.')))
 }
 
 /// The fields without fields of their own, by their path below `spec`, with what they may hold.
 fn leaves(schema: &Value, within: &str, found: &mut Vec<(String, Value)>) {
     let inside = schema.get("items").unwrap_or(schema);
-    let Some(fields) = inside.get("properties").and_then(Value::as_object).filter(|_| !is_whole(within)) else {
+    let Some(fields) = inside.get("properties").and_then(Value::as_object).filter(|_| !is_opaque(within)) else {
         found.push((within.to_owned(), inside.clone()));
         return;
     };
@@ -328,10 +336,10 @@ fn leaves(schema: &Value, within: &str, found: &mut Vec<(String, Value)>) {
 }
 
 /// `value` with other values of the field at `path`, and without it. Of a list the first item counts.
-fn changed(value: &Value, path: &[&str], schema: &Value) -> Vec<Value> {
+fn variations(value: &Value, path: &[&str], schema: &Value) -> Vec<Value> {
     match (value, path) {
         (Value::Array(items), _) => {
-            let first = items.first().map(|first| changed(first, path, schema)).unwrap_or_default();
+            let first = items.first().map(|first| variations(first, path, schema)).unwrap_or_default();
             first.into_iter().map(|first| [&[first], &items[1..]].concat().into()).collect()
         }
         (Value::Object(fields), [name, rest @ ..]) => {
@@ -343,10 +351,10 @@ fn changed(value: &Value, path: &[&str], schema: &Value) -> Vec<Value> {
                 Value::Object(fields)
             };
             let without = rest.is_empty().then(|| with(None));
-            changed(inside, rest, schema).into_iter().map(|other| with(Some(other))).chain(without).collect()
+            variations(inside, rest, schema).into_iter().map(|other| with(Some(other))).chain(without).collect()
         }
         (Value::Object(fields), []) => {
-            let inside = fields.keys().flat_map(|name| changed(value, &[name], &Value::Null));
+            let inside = fields.keys().flat_map(|name| variations(value, &[name], &Value::Null));
             inside.collect()
         }
         (Value::Bool(value), _) => vec![json!(!value)],
@@ -363,9 +371,9 @@ fn changed(value: &Value, path: &[&str], schema: &Value) -> Vec<Value> {
 }
 
 /// What stands beside the example.
-struct Around {
+struct Fixture {
     config: Config,
-    settings: Settings,
+    settings: InfraSettings,
     text: String,
 }
 
@@ -374,7 +382,7 @@ const CLASS: &str = "gatewayclass-controller,
   parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: example, namespace: infra}}";
 
 /// A backend that speaks TLS, what matters to a route's backends, and a filter that has a place in the chain.
-const BESIDE: &str = "
+const SUPPORTING_OBJECTS: &str = "
 apiVersion: gateway.envoyproxy.io/v1alpha1
 kind: Backend
 metadata: {name: vault, namespace: shop, labels: {team: shop}}
@@ -395,7 +403,7 @@ spec:
 ";
 
 /// A route with code in the way of its requests and a rule about where clients are, for which an EnvoyProxy has to provide.
-const GUARDED: &str = "
+const ROUTES_WITH_EXTENSIONS: &str = "
 apiVersion: gateway.networking.k8s.io/v1
 kind: HTTPRoute
 metadata: {name: guarded, namespace: shop}
@@ -446,28 +454,28 @@ spec:
   clientIPDetection: {xForwardedFor: {numTrustedHops: 1}}
 ";
 
-impl Around {
+impl Fixture {
     fn new(kind: &str, route: &str) -> Self {
-        let authority = Authority::new();
-        let client = certificates::secret("shop", "client", &authority.certificate("client.example.com"));
-        let pem = authority.certificate_of_its_own();
+        let ca = TestCa::new();
+        let client = certificates::secret("shop", "client", &ca.certificate("client.example.com"));
+        let pem = ca.ca_pem();
         let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "authority", "namespace": "shop"},
                          "data": {"ca.crt": pem}});
         let key = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "key", "namespace": "shop"},
                          "stringData": {"credential": "secret"}});
         let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
         let collector = service("infra", "collector", &[("10.0.0.2", 4317)]);
-        let of_fleet = certificates::secret("infra", "client", &authority.certificate("client.example.com"));
+        let of_fleet = certificates::secret("infra", "client", &ca.certificate("client.example.com"));
         // Ports below 1024 are others in containers.
         let gateway = GATEWAY.replace("port: 8080", "port: 80");
         let controller = "gatewayclass-controller}";
         let gateway = if kind == "EnvoyProxy" { gateway.replace(controller, CLASS) } else { gateway };
-        let guarded = if kind == "EnvoyProxy" { GUARDED } else { "" };
+        let guarded = if kind == "EnvoyProxy" { ROUTES_WITH_EXTENSIONS } else { "" };
         let (map, key) = (map.to_string(), key.to_string());
-        let objects = [&gateway, &cart, &collector, &client, &of_fleet, &map, &key, BESIDE, guarded, route];
+        let objects = [&gateway, &cart, &collector, &client, &of_fleet, &map, &key, SUPPORTING_OBJECTS, guarded, route];
         let configuration = "{extensionApis: {enableBackend: true, enableLua: true}, envoyProxy: {telemetry: {requestID: {tracing: Pack}}}}";
         let configuration: EnvoyGateway = serde_yaml::from_str(configuration).expect("a configuration");
-        let settings = Settings {
+        let settings = InfraSettings {
             file: Arc::new(configuration.clone()),
             controller_namespace: "envoy-gateway-system".to_owned(),
             dns_domain: "cluster.local".to_owned(),
@@ -479,7 +487,7 @@ impl Around {
     }
 
     /// What proxies are sent with an object of this specification, unless it is refused.
-    fn sent(&self, kind: &str, spec: &Value) -> Result<String, String> {
+    fn proxy_config(&self, kind: &str, spec: &Value) -> Result<String, String> {
         let namespace = if kind == "EnvoyProxy" { "infra" } else { "shop" };
         let object = json!({"apiVersion": "gateway.envoyproxy.io/v1alpha1", "kind": kind,
                             "metadata": {"name": "example", "namespace": namespace}, "spec": spec});

@@ -3,33 +3,33 @@
 
 use gateway_shared::xds::table::ResourceType::{Cluster, Endpoints};
 use gateway_tests::agent::Agent;
-use gateway_tests::certificates::{Authority, secret};
+use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
 use kubectl_gateway::exit::Exit;
 use serde_json::Value;
 
-use crate::features::offline::told;
-use crate::features::oidc_issuer::{SECRETS, login};
+use crate::features::offline::plugin_output;
+use crate::features::oidc_issuer::{SECRETS, route_with_oidc};
 
-fn behind_certificate(certificate: &str) -> String {
+fn gateway_with_certificate(certificate: &str) -> String {
     let listener = "  - {name: https, protocol: HTTPS, port: 8443, tls: {certificateRefs: [{name: shop}]}}";
     let http = "  - {name: http, protocol: HTTP, port: 8080, allowedRoutes: {namespaces: {from: All}}}";
     file(&[&GATEWAY.replace(http, listener), certificate])
 }
 
 #[test]
-fn certificates_are_judged_by_the_time_it_is_or_the_one_that_is_named() {
-    let authority = Authority::new();
-    let expired = behind_certificate(&secret("infra", "shop", &authority.expired("shop.example.com")));
+fn certificate_expiry_is_checked_against_now_or_the_at_flag() {
+    let authority = TestCa::new();
+    let expired = gateway_with_certificate(&secret("infra", "shop", &authority.expired("shop.example.com")));
     let gateway = ["explain", "gateway/edge", "-n", "infra"];
-    let (exit, text) = told(&gateway, &expired);
+    let (exit, text) = plugin_output(&gateway, &expired);
     assert_eq!(exit, Exit::Problem, "{text}");
     assert!(text.contains("expired"), "{text}");
     let before = [&gateway[..], &["--at", "2001-06-01T00:00:00Z"]].concat();
-    assert_eq!(told(&before, &expired).0, Exit::Fine);
-    let good = behind_certificate(&secret("infra", "shop", &authority.certificate("shop.example.com")));
-    assert_eq!(told(&gateway, &good).0, Exit::Fine);
-    let (exit, text) = told(&["status", "--at", "tomorrow"], &good);
+    assert_eq!(plugin_output(&before, &expired).0, Exit::Success);
+    let good = gateway_with_certificate(&secret("infra", "shop", &authority.certificate("shop.example.com")));
+    assert_eq!(plugin_output(&gateway, &good).0, Exit::Success);
+    let (exit, text) = plugin_output(&["status", "--at", "tomorrow"], &good);
     assert_eq!(exit, Exit::Usage);
     assert!(text.contains("2026-01-31T12:00:00Z"), "{text}");
 }
@@ -38,30 +38,30 @@ const BACKENDS_ON: &str =
     "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: EnvoyGateway\nextensionApis: {enableBackend: true}\n";
 
 #[test]
-fn the_configuration_among_the_files_counts_and_there_is_only_one() {
+fn envoy_gateway_config_in_files_applies_and_a_second_is_rejected() {
     let backend = backend("{ip: {address: 10.0.0.1, port: 8080}}");
     let objects = file(&[GATEWAY, &backend, &http_route("checkout", TO_BACKEND)]);
     let route = ["explain", "httproute/checkout", "-n", "shop"];
-    assert_eq!(told(&route, &objects).0, Exit::Problem, "backends are off by default");
-    let (exit, text) = told(&route, &file(&[BACKENDS_ON, &objects]));
-    assert_eq!(exit, Exit::Fine, "{text}");
-    let (exit, text) = told(&route, &file(&[BACKENDS_ON, BACKENDS_ON, &objects]));
+    assert_eq!(plugin_output(&route, &objects).0, Exit::Problem, "backends are off by default");
+    let (exit, text) = plugin_output(&route, &file(&[BACKENDS_ON, &objects]));
+    assert_eq!(exit, Exit::Success, "{text}");
+    let (exit, text) = plugin_output(&route, &file(&[BACKENDS_ON, BACKENDS_ON, &objects]));
     assert_eq!(exit, Exit::BadInput, "{text}");
     assert!(text.contains("stdin:6: found a second EnvoyGateway (the first is at stdin:1)"), "{text}");
     assert!(text.contains("--config FILE"), "{text}");
 }
 
 #[test]
-fn a_fault_of_the_configuration_has_its_place() {
+fn envoy_gateway_config_error_has_its_line_and_field() {
     let objects = file(&[GATEWAY, &service("shop", "cart", &[])]);
     let broken = BACKENDS_ON.replace("enableBackend: true", "enableBackend: maybe");
-    let (exit, text) = told(&["status"], &file(&[&objects, &broken]));
+    let (exit, text) = plugin_output(&["status"], &file(&[&objects, &broken]));
     assert_eq!(exit, Exit::BadInput, "{text}");
     let line = objects.lines().count() + 5;
     assert!(text.contains(&format!("stdin:{line}: EnvoyGateway: extensionApis.enableBackend: must be")), "{text}");
     let odd = BACKENDS_ON.replace("enableBackend", "enableBackends");
-    let (exit, text) = told(&["status"], &file(&[&objects, &odd]));
-    assert_eq!(exit, Exit::Fine, "{text}");
+    let (exit, text) = plugin_output(&["status"], &file(&[&objects, &odd]));
+    assert_eq!(exit, Exit::Success, "{text}");
     assert!(text.contains(&format!("stdin:{line}: EnvoyGateway: extensionApis.enableBackends")), "{text}");
 }
 
@@ -78,7 +78,7 @@ fn backend(endpoints: &str) -> String {
 const MIXED: &str = "{ip: {address: 10.0.0.2, port: 8080}}, {fqdn: {hostname: cart.example.com, port: 80}}";
 
 #[tokio::test]
-async fn an_edit_a_cluster_would_refuse_leaves_what_was_there() {
+async fn file_edit_that_fails_validation_keeps_the_previous_object() {
     let route = http_route("checkout", TO_BACKEND);
     let agent = Agent::start(&[GATEWAY, &route, &backend("{ip: {address: 10.0.0.1, port: 8080}}")]).await;
     let mut client = agent.client("infra/edge");
@@ -93,13 +93,13 @@ async fn an_edit_a_cluster_would_refuse_leaves_what_was_there() {
 }
 
 #[test]
-fn a_broken_rule_is_told_with_its_place_unless_the_object_was_stored() {
+fn cel_rule_violation_is_reported_with_its_line_unless_as_stored() {
     let objects = file(&[GATEWAY, &backend(MIXED)]);
-    let (exit, text) = told(&["status"], &objects);
+    let (exit, text) = plugin_output(&["status"], &objects);
     assert_eq!(exit, Exit::BadInput, "{text}");
     let line = objects.lines().count();
     assert!(text.contains(&format!("stdin:{line}: Backend shop/cart: spec.endpoints: ")), "{text}");
-    let (exit, text) = told(&["status", "--as-stored"], &objects);
+    let (exit, text) = plugin_output(&["status", "--as-stored"], &objects);
     assert_ne!(exit, Exit::BadInput, "{text}");
 }
 
@@ -110,10 +110,10 @@ fn shop() -> String {
 }
 
 #[test]
-fn a_request_that_comes_to_something_else_than_expected_ends_with_1() {
-    let ask = |words: &[&str]| told(&[&["trace", "http://shop.example.com:8080/"], words].concat(), &shop());
+fn trace_exits_1_if_an_expectation_is_not_met() {
+    let ask = |words: &[&str]| plugin_output(&[&["trace", "http://shop.example.com:8080/"], words].concat(), &shop());
     let (exit, text) = ask(&["--expect", "200", "--expect-route", "shop/checkout"]);
-    assert_eq!(exit, Exit::Fine, "{text}");
+    assert_eq!(exit, Exit::Success, "{text}");
     for (words, wrong) in [
         (["--expect", "404"], "expected status 404, got the response of Service shop/cart:80"),
         (["--expect-route", "shop/other"], "expected Route shop/other, got shop/checkout"),
@@ -125,7 +125,7 @@ fn a_request_that_comes_to_something_else_than_expected_ends_with_1() {
 }
 
 #[test]
-fn a_table_of_requests_is_a_test_suite() {
+fn trace_cases_reports_each_case_as_text_junit_and_json() {
     let folder = tempfile::tempdir().unwrap();
     let (cases, report) = (folder.path().join("cases.yaml"), folder.path().join("report.xml"));
     let text =
@@ -134,13 +134,13 @@ fn a_table_of_requests_is_a_test_suite() {
 ";
     std::fs::write(&cases, text).unwrap();
     let words = ["trace", "--cases", cases.to_str().unwrap()];
-    let (exit, text) = told(&[&words[..], &["--junit", report.to_str().unwrap()]].concat(), &shop());
+    let (exit, text) = plugin_output(&[&words[..], &["--junit", report.to_str().unwrap()]].concat(), &shop());
     assert_eq!(exit, Exit::Problem, "{text}");
     assert!(text.contains("+ the cart  HTTPRoute shop/checkout\nx POST http://shop.example.com:8080/"), "{text}");
     let report = std::fs::read_to_string(report).unwrap();
     assert!(report.contains("tests=\"2\" failures=\"1\""), "{report}");
 
-    let (_, text) = told(&[&words[..], &["-o", "json"]].concat(), &shop());
+    let (_, text) = plugin_output(&[&words[..], &["-o", "json"]].concat(), &shop());
     let document = serde_json::Deserializer::from_str(&text).into_iter::<Value>().next().unwrap().unwrap();
     let wrong: Vec<usize> =
         document.as_array().unwrap().iter().map(|it| it["differences"].as_array().unwrap().len()).collect();
@@ -149,10 +149,10 @@ fn a_table_of_requests_is_a_test_suite() {
 }
 
 #[test]
-fn what_an_agent_would_fetch_is_taken_from_a_file_or_named_as_lacking() {
+fn oidc_discovery_is_read_from_externals_file_or_reported_missing() {
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
-    let manifests = file(&[GATEWAY, SECRETS, &cart, &login("page", "issuer: 'https://login.example'")]);
-    let (_, text) = told(&["translate", "--to=xds"], &manifests);
+    let manifests = file(&[GATEWAY, SECRETS, &cart, &route_with_oidc("page", "issuer: 'https://login.example'")]);
+    let (_, text) = plugin_output(&["translate", "--to=xds"], &manifests);
     assert!(
         text.contains("https://login.example") && text.contains("--externals") && !text.contains("oauth2"),
         "{text}"
@@ -160,6 +160,10 @@ fn what_an_agent_would_fetch_is_taken_from_a_file_or_named_as_lacking() {
     let answers = tempfile::NamedTempFile::new().unwrap();
     let endpoints = "authorizationEndpoint: 'https://login.example/in', tokenEndpoint: 'https://login.example/token'";
     std::fs::write(&answers, format!("oidc: {{'https://login.example': {{{endpoints}}}}}")).unwrap();
-    let (exit, text) = told(&["translate", "--to=xds", "--externals", answers.path().to_str().unwrap()], &manifests);
-    assert!(exit == Exit::Fine && text.contains("https://login.example/in") && !text.contains("--externals"), "{text}");
+    let (exit, text) =
+        plugin_output(&["translate", "--to=xds", "--externals", answers.path().to_str().unwrap()], &manifests);
+    assert!(
+        exit == Exit::Success && text.contains("https://login.example/in") && !text.contains("--externals"),
+        "{text}"
+    );
 }

@@ -1,12 +1,12 @@
 //! GRPCRoutes: calls find their backend by service, method and header, beside HTTPRoutes of the same listener.
 
-use gateway_tests::agent::served;
+use gateway_tests::agent::proxy_config_for;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::proxy_config::ProxyConfig;
 use serde_json::Value;
 
 /// What a proxy is sent for the GRPCRoute `shop/calls` with these rules, beside an HTTPRoute that takes every request.
-async fn calls(rules: &str) -> ProxyConfig {
+async fn serve_grpc_route(rules: &str) -> ProxyConfig {
     let route = format!(
         "
 apiVersion: gateway.networking.k8s.io/v1
@@ -20,12 +20,12 @@ spec:
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
     let stock = service("shop", "stock", &[("10.0.0.2", 8080)]);
     let plain = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
-    served(&[GATEWAY, &cart, &stock, &plain, &route]).await
+    proxy_config_for(&[GATEWAY, &cart, &stock, &plain, &route]).await
 }
 
 #[tokio::test]
-async fn what_is_called_comes_before_every_other_request() {
-    let proxy = calls(
+async fn grpc_method_matches_precede_a_catch_all_http_route() {
+    let proxy = serve_grpc_route(
         "
   - matches:
     - method: {service: shop.Stock, method: Take}
@@ -54,8 +54,8 @@ async fn what_is_called_comes_before_every_other_request() {
 }
 
 #[tokio::test]
-async fn a_listener_with_calls_translates_for_browsers_and_counts() {
-    let proxy = calls("  - {backendRefs: [{name: stock, port: 80}]}").await;
+async fn listener_with_a_grpc_route_gets_grpc_web_and_grpc_stats() {
+    let proxy = serve_grpc_route("  - {backendRefs: [{name: stock, port: 80}]}").await;
     let listener = proxy.listener("infra/edge/http");
     let filters = listener.pointer("/defaultFilterChain/filters/0/typedConfig/httpFilters").and_then(Value::as_array);
     let names: Vec<&str> = filters.into_iter().flatten().filter_map(|filter| filter.get("name")?.as_str()).collect();
@@ -63,8 +63,8 @@ async fn a_listener_with_calls_translates_for_browsers_and_counts() {
 }
 
 #[tokio::test]
-async fn filters_and_sessions_are_those_of_http_routes() {
-    let proxy = calls(
+async fn grpc_route_supports_header_filters_mirrors_and_session_persistence() {
+    let proxy = serve_grpc_route(
         "
   - matches: [{method: {service: shop.Stock}}]
     filters:

@@ -1,10 +1,10 @@
 //! `matches[].headers`: all of them have to agree, by value or by regular expression.
 
-use crate::features::route;
+use crate::features::serve_route;
 
 #[tokio::test]
-async fn by_value_and_by_regular_expression() {
-    let proxy = route(
+async fn header_match_supports_exact_values_and_regular_expressions() {
+    let proxy = serve_route(
         "
   rules:
   - matches:
@@ -26,8 +26,8 @@ match:
 }
 
 #[tokio::test]
-async fn several_matches_are_several_routes() {
-    let proxy = route(
+async fn each_match_of_a_rule_becomes_its_own_envoy_route() {
+    let proxy = serve_route(
         "
   rules:
   - matches:

@@ -1,10 +1,10 @@
 //! `RequestHeaderModifier` and `ResponseHeaderModifier`: set, add and remove headers on the way there and back.
 
-use crate::features::route;
+use crate::features::serve_route;
 
 #[tokio::test]
-async fn on_requests() {
-    let proxy = route(
+async fn request_header_modifier_sets_adds_and_removes_headers() {
+    let proxy = serve_route(
         "
   rules:
   - filters:
@@ -27,8 +27,8 @@ requestHeadersToRemove: [x-gone]",
 }
 
 #[tokio::test]
-async fn on_responses() {
-    let proxy = route(
+async fn response_header_modifier_sets_adds_and_removes_headers() {
+    let proxy = serve_route(
         "
   rules:
   - filters:

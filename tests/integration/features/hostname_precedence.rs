@@ -3,7 +3,7 @@
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
 use serde_json::json;
 
-use crate::features::offline::{told, translated};
+use crate::features::offline::{plugin_output, translated};
 
 const ON: &str = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: EnvoyGateway\nruntimeFlags: {enabled: [RouteHostnamePrecedence]}";
 const OFF: &str = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: EnvoyGateway";
@@ -21,7 +21,7 @@ fn objects(configuration: &str, kind: &str, protocol: &str) -> String {
 }
 
 #[test]
-fn requests_go_to_the_route_with_the_closest_hostname() {
+fn hostname_precedence_flag_orders_routes_by_hostname_specificity() {
     for kind in ["HTTPRoute", "GRPCRoute"] {
         for (configuration, wanted) in [(OFF, ["a", "b", "c"]), (ON, ["c", "b", "a"])] {
             let objects = objects(configuration, kind, "HTTP");
@@ -29,15 +29,17 @@ fn requests_go_to_the_route_with_the_closest_hostname() {
             let places = wanted.map(|name| routes.find(&format!("route/shop/{name}/rule/0/match")).unwrap());
             assert!(places.is_sorted(), "{kind}: {routes}");
             let [winner, .., loser] = wanted;
-            let (_, text) =
-                told(&["explain", &format!("{}/{loser}", kind.to_lowercase()), "-n", "shop", "-o", "json"], &objects);
+            let (_, text) = plugin_output(
+                &["explain", &format!("{}/{loser}", kind.to_lowercase()), "-n", "shop", "-o", "json"],
+                &objects,
+            );
             assert!(text.contains(&format!("{kind} shop/{winner} has the same match")), "{text}");
         }
     }
 }
 
 #[test]
-fn connections_do_too() {
+fn hostname_precedence_flag_picks_the_most_specific_tls_route() {
     for (configuration, winner) in [(OFF, "a"), (ON, "c")] {
         let made = translated(&[], &objects(configuration, "TLSRoute", "TLS, tls: {mode: Passthrough}"));
         let listeners = json!(made.xds("listeners")).to_string();

@@ -1,6 +1,6 @@
 //! `hostnames`: a Route serves the names it has in common with a listener, and listeners keep their names to themselves.
 
-use gateway_tests::agent::served;
+use gateway_tests::agent::proxy_config_for;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 
 const BACKEND: &str = "  rules: [{backendRefs: [{name: cart, port: 80}]}]";
@@ -9,19 +9,19 @@ fn gateway(listeners: &str) -> String {
     GATEWAY.replace("  - {name: http, protocol: HTTP, port: 8080, allowedRoutes: {namespaces: {from: All}}}", listeners)
 }
 
-async fn with(listeners: &str, routes: &[(&str, &str)]) -> gateway_tests::proxy_config::ProxyConfig {
+async fn serve_routes(listeners: &str, routes: &[(&str, &str)]) -> gateway_tests::proxy_config::ProxyConfig {
     let mut documents = vec![gateway(listeners), service("shop", "cart", &[("10.0.0.1", 8080)])];
     documents.extend(
         routes.iter().map(|(name, hostnames)| http_route(name, &format!("  hostnames: {hostnames}\n{BACKEND}"))),
     );
-    served(&documents.iter().map(String::as_str).collect::<Vec<_>>()).await
+    proxy_config_for(&documents.iter().map(String::as_str).collect::<Vec<_>>()).await
 }
 
 const ALL: &str = "allowedRoutes: {namespaces: {from: All}}";
 
 #[tokio::test]
-async fn each_name_is_a_virtual_host_and_a_wildcard_stands_for_one_or_more_labels() {
-    let proxy = with(
+async fn each_route_hostname_becomes_a_virtual_host() {
+    let proxy = serve_routes(
         &format!("  - {{name: http, protocol: HTTP, port: 8080, {ALL}}}"),
         &[("checkout", "[shop.example.com, '*.example.org']")],
     )
@@ -30,8 +30,8 @@ async fn each_name_is_a_virtual_host_and_a_wildcard_stands_for_one_or_more_label
 }
 
 #[tokio::test]
-async fn a_route_without_names_takes_those_of_the_listener() {
-    let proxy = with(
+async fn route_without_hostnames_inherits_the_listener_hostname() {
+    let proxy = serve_routes(
         &format!("  - {{name: http, protocol: HTTP, port: 8080, hostname: '*.example.com', {ALL}}}"),
         &[("checkout", "[]")],
     )
@@ -40,8 +40,8 @@ async fn a_route_without_names_takes_those_of_the_listener() {
 }
 
 #[tokio::test]
-async fn a_wildcard_of_the_listener_narrows_to_the_names_of_the_route() {
-    let proxy = with(
+async fn wildcard_listener_serves_only_the_route_hostnames_it_matches() {
+    let proxy = serve_routes(
         &format!("  - {{name: http, protocol: HTTP, port: 8080, hostname: '*.example.com', {ALL}}}"),
         &[("checkout", "[shop.example.com, other.org]")],
     )
@@ -51,8 +51,8 @@ async fn a_wildcard_of_the_listener_narrows_to_the_names_of_the_route() {
 }
 
 #[tokio::test]
-async fn names_that_do_not_meet_serve_nothing() {
-    let proxy = with(
+async fn route_without_intersecting_hostnames_is_not_served() {
+    let proxy = serve_routes(
         &format!("  - {{name: http, protocol: HTTP, port: 8080, hostname: shop.example.com, {ALL}}}"),
         &[("checkout", "[other.org]")],
     )
@@ -61,8 +61,8 @@ async fn names_that_do_not_meet_serve_nothing() {
 }
 
 #[tokio::test]
-async fn the_listener_with_the_closest_name_has_a_request_to_itself() {
-    let proxy = with(
+async fn hostname_that_matches_two_listeners_gets_one_virtual_host() {
+    let proxy = serve_routes(
         &format!(
             "  - {{name: any, protocol: HTTP, port: 8080, hostname: '*.example.com', {ALL}}}
   - {{name: shop, protocol: HTTP, port: 8080, hostname: shop.example.com, {ALL}}}"

@@ -4,7 +4,7 @@ use gateway_tests::agent::Agent;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 
 #[tokio::test]
-async fn two_protocols_on_one_port() {
+async fn two_protocols_on_one_port_conflict_and_other_listeners_serve() {
     let gateway = GATEWAY.replace(
         "  - {name: http, protocol: HTTP, port: 8080, allowedRoutes: {namespaces: {from: All}}}",
         "  - {name: first, protocol: HTTP, port: 8080, hostname: a.example.com, allowedRoutes: {namespaces: {from: All}}}

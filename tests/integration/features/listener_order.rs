@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 
 use gateway_shared::xds::table::ResourceType;
-use gateway_tests::agent::served;
-use gateway_tests::certificates::{Authority, secret};
+use gateway_tests::agent::proxy_config_for;
+use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::proxy_config::ProxyConfig;
 use proptest::prelude::*;
@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 /// Name, protocol and port.
 const LISTENERS: [(&str, &str, u16); 5] =
     [("a", "HTTPS", 8443), ("b", "HTTPS", 8443), ("c", "HTTPS", 8443), ("d", "HTTP", 8080), ("e", "HTTP", 8080)];
-const OF_CLIENTS: &[&str] = &[
+const CLIENT_POLICY_SPECS: &[&str] = &[
     "path: {}",
     "tcpKeepalive: {probes: 3}, connection: {bufferLimit: 1Mi}",
     "tcpKeepalive: {probes: 5}, proxyProtocol: {optional: true}",
@@ -24,7 +24,7 @@ const OF_CLIENTS: &[&str] = &[
     "http1: {preserveHeaderCase: true}, tls: {fingerprints: [JA4]}",
     "connection: {maxAcceptPerSocketEvent: 4}, timeout: {tcp: {connectionInspectionTimeout: 3s}}",
 ];
-const OF_BACKENDS: &[&str] = &[
+const BACKEND_POLICY_SPECS: &[&str] = &[
     "retry: {}",
     "circuitBreaker: {maxConnections: 5}",
     "useClientProtocol: true, compressor: [{type: Gzip, gzip: {}}, {type: Brotli, brotli: {}}]",
@@ -73,7 +73,7 @@ fn behavior(proxy: &ProxyConfig) -> BTreeMap<String, Value> {
     found
 }
 
-async fn served_in(order: &[usize], settings: &[(&str, &str)], authority: &Authority) -> BTreeMap<String, Value> {
+async fn behavior_in_order(order: &[usize], settings: &[(&str, &str)], authority: &TestCa) -> BTreeMap<String, Value> {
     let mut documents = vec![service("shop", "cart", &[("10.0.0.1", 8080)])];
     documents.push(http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]"));
     let mut listeners = String::new();
@@ -101,7 +101,7 @@ async fn served_in(order: &[usize], settings: &[(&str, &str)], authority: &Autho
     }
     let usual = GATEWAY.lines().find(|line| line.contains("protocol: HTTP")).unwrap();
     documents.push(GATEWAY.replace(usual, &listeners));
-    behavior(&served(&documents.iter().map(String::as_str).collect::<Vec<_>>()).await)
+    behavior(&proxy_config_for(&documents.iter().map(String::as_str).collect::<Vec<_>>()).await)
 }
 
 proptest! {
@@ -110,11 +110,11 @@ proptest! {
     #[test]
     fn the_order_of_listeners_changes_no_behavior(
         order in Just(vec![0, 1, 2, 3, 4]).prop_shuffle(),
-        settings in prop::collection::vec((select(OF_CLIENTS), select(OF_BACKENDS)), LISTENERS.len()),
+        settings in prop::collection::vec((select(CLIENT_POLICY_SPECS), select(BACKEND_POLICY_SPECS)), LISTENERS.len()),
     ) {
-        let (runtime, authority) = (tokio::runtime::Runtime::new().unwrap(), Authority::new());
-        let written = runtime.block_on(served_in(&[0, 1, 2, 3, 4], &settings, &authority));
+        let (runtime, authority) = (tokio::runtime::Runtime::new().unwrap(), TestCa::new());
+        let written = runtime.block_on(behavior_in_order(&[0, 1, 2, 3, 4], &settings, &authority));
         prop_assert_eq!(written.len(), LISTENERS.len());
-        prop_assert_eq!(written, runtime.block_on(served_in(&order, &settings, &authority)));
+        prop_assert_eq!(written, runtime.block_on(behavior_in_order(&order, &settings, &authority)));
     }
 }

@@ -4,7 +4,7 @@ use gateway_tests::agent::Agent;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 
 /// The ListenerSet `shop/NAME` with these listeners, made at `2026-01-0DAY`.
-fn set(name: &str, day: u8, listeners: &str) -> String {
+fn listener_set(name: &str, day: u8, listeners: &str) -> String {
     format!(
         "
 apiVersion: gateway.networking.k8s.io/v1
@@ -38,10 +38,10 @@ fn gateway(from: &str) -> String {
 }
 
 #[tokio::test]
-async fn of_two_sets_with_one_name_and_port_the_older_has_it() {
+async fn older_listener_set_wins_a_hostname_and_port_conflict() {
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
     let listener = "{name: web, protocol: HTTP, port: 9000, hostname: shop.example.com}";
-    let objects = |first: u8, second: u8| [set("a", first, listener), set("b", second, listener)];
+    let objects = |first: u8, second: u8| [listener_set("a", first, listener), listener_set("b", second, listener)];
     let [a, b] = objects(1, 2);
     let agent = Agent::start(&[&gateway("{from: All}"), &cart, &a, &b, &route("of-a", "a"), &route("of-b", "b")]).await;
     let conflict = "conditions: [{type: Accepted, status: 'False', reason: ListenersNotValid}, {type: Programmed, status: 'False'}]";
@@ -59,10 +59,13 @@ async fn of_two_sets_with_one_name_and_port_the_older_has_it() {
 }
 
 #[tokio::test]
-async fn a_listener_that_loses_takes_no_name_from_the_winner() {
+async fn conflicted_listener_does_not_take_a_hostname_from_the_winner() {
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
-    let loser =
-        set("loser", 1, "{name: web, protocol: TLS, port: 8080, hostname: shop.example.com, tls: {mode: Passthrough}}");
+    let loser = listener_set(
+        "loser",
+        1,
+        "{name: web, protocol: TLS, port: 8080, hostname: shop.example.com, tls: {mode: Passthrough}}",
+    );
     let route =
         http_route("checkout", "  hostnames: [shop.example.com]\n  rules: [{backendRefs: [{name: cart, port: 80}]}]");
     let agent = Agent::start(&[&gateway("{from: All}"), &cart, &loser, &route]).await;
@@ -71,9 +74,10 @@ async fn a_listener_that_loses_takes_no_name_from_the_winner() {
 }
 
 #[tokio::test]
-async fn policies_of_a_set_count_for_its_listeners_before_those_of_the_gateway() {
+async fn listener_set_policies_override_gateway_policies() {
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
-    let more = set("more", 1, "{name: one, protocol: HTTP, port: 9000}, {name: two, protocol: HTTP, port: 9001}");
+    let more =
+        listener_set("more", 1, "{name: one, protocol: HTTP, port: 9000}, {name: two, protocol: HTTP, port: 9001}");
     let policy = |name: &str, namespace: &str, target: &str, seconds: u8| {
         format!(
             "
@@ -111,9 +115,9 @@ spec:
 }
 
 #[tokio::test]
-async fn a_gateway_that_says_nothing_takes_no_sets() {
+async fn gateway_without_allowed_listeners_rejects_listener_sets() {
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
-    let more = set("more", 1, "{name: own, protocol: HTTP, port: 9000}");
+    let more = listener_set("more", 1, "{name: own, protocol: HTTP, port: 9000}");
     let agent = Agent::start(&[GATEWAY, &cart, &more, &route("checkout", "more")]).await;
     let refused =
         "conditions: [{type: Accepted, status: 'False', reason: NotAllowed}, {type: Programmed, status: 'False'}]";

@@ -7,11 +7,11 @@ use gateway_tests::manifests::{GATEWAY, http_route, service};
 const RULE: &str = "  rules: [{backendRefs: [{name: cart, port: 80}]}]";
 
 #[tokio::test]
-async fn a_new_route_is_told_cluster_first_and_a_gone_one_cluster_last() {
+async fn cluster_is_sent_before_a_new_route_and_removed_after_a_deleted_one() {
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
     let agent = Agent::start(&[GATEWAY, &cart, &http_route("checkout", RULE)]).await;
     let mut client = agent.client("infra/edge");
-    let routes = |received: &gateway_tests::xds_client::Received| {
+    let routes = |received: &gateway_tests::xds_client::ReceivedResources| {
         received.of(Route).map(|(_, value)| value.to_string()).collect::<String>()
     };
     let start = client.until("the first route", |received| routes(received).contains("shop/checkout/")).await;
@@ -22,7 +22,7 @@ async fn a_new_route_is_told_cluster_first_and_a_gone_one_cluster_last() {
     assert_eq!(came, [Cluster, Endpoints, Route]);
 
     agent.remove("second.yaml");
-    let gone = |received: &gateway_tests::xds_client::Received| {
+    let gone = |received: &gateway_tests::xds_client::ReceivedResources| {
         !routes(received).contains("shop/second/") && received.get(Cluster, "httproute/shop/second/rule/0").is_none()
     };
     let without = client.until("the second route is gone", gone).await;
@@ -32,12 +32,12 @@ async fn a_new_route_is_told_cluster_first_and_a_gone_one_cluster_last() {
 }
 
 #[tokio::test]
-async fn nothing_is_sent_for_a_change_that_changes_nothing() {
+async fn route_label_change_sends_no_cluster_update() {
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
     let agent = Agent::start(&[GATEWAY, &cart, &http_route("checkout", RULE)]).await;
     let mut client = agent.client("infra/edge");
     let cluster = |name: &'static str| {
-        move |received: &gateway_tests::xds_client::Received| received.get(Cluster, name).is_some()
+        move |received: &gateway_tests::xds_client::ReceivedResources| received.get(Cluster, name).is_some()
     };
     client.until("the first route", cluster("httproute/shop/checkout/rule/0")).await;
     let labelled = http_route("checkout", RULE).replace("{name: checkout, ", "{name: checkout, labels: {a: b}, ");
@@ -45,14 +45,14 @@ async fn nothing_is_sent_for_a_change_that_changes_nothing() {
     // A later change that is told shows that the first one has been seen.
     agent.write("second.yaml", &[&http_route("second", RULE)]);
     let after = client.until("the second route", cluster("httproute/shop/second/rule/0")).await;
-    let told: Vec<_> = after.responses.iter().filter(|response| response.kind == Cluster).collect();
-    assert_eq!(told.len(), 2, "{told:?}");
-    assert_eq!(told.last().map(|response| response.updated.len()), Some(1), "{told:?}");
+    let sent: Vec<_> = after.responses.iter().filter(|response| response.kind == Cluster).collect();
+    assert_eq!(sent.len(), 2, "{sent:?}");
+    assert_eq!(sent.last().map(|response| response.updated.len()), Some(1), "{sent:?}");
 }
 
 /// A listener that changes drains its connections.
 #[tokio::test]
-async fn what_more_routes_ask_for_changes_no_listener() {
+async fn more_routes_with_the_same_filters_do_not_update_the_listener() {
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
     let sticky = "  rules: [{sessionPersistence: {sessionName: s}, retry: {attempts: 2}, backendRefs: [{name: cart, port: 80}]}]";
     let limited = |name: &str| {
@@ -71,7 +71,7 @@ spec:
     let agent = Agent::start(&[GATEWAY, &cart, &first[0], &first[1], &http_route("second", RULE)]).await;
     let mut client = agent.client("infra/edge");
     let has = |name: &'static str| {
-        move |received: &gateway_tests::xds_client::Received| {
+        move |received: &gateway_tests::xds_client::ReceivedResources| {
             received.of(Route).any(|(_, routes)| routes.to_string().contains(name))
         }
     };

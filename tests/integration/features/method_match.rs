@@ -1,10 +1,10 @@
 //! `matches[].method`: one HTTP method.
 
-use crate::features::route;
+use crate::features::serve_route;
 
 #[tokio::test]
-async fn one_method() {
-    let proxy = route(
+async fn method_match_becomes_a_method_header_matcher() {
+    let proxy = serve_route(
         "
   rules:
   - matches: [{method: DELETE}]

@@ -3,11 +3,11 @@
 use gateway_tests::agent::Agent;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 
-use crate::features::route;
+use crate::features::serve_route;
 
 #[tokio::test]
-async fn all_requests() {
-    let proxy = route(
+async fn request_mirror_gets_its_own_cluster() {
+    let proxy = serve_route(
         "
   rules:
   - filters: [{type: RequestMirror, requestMirror: {backendRef: {name: stock, port: 80}}}]
@@ -20,8 +20,8 @@ async fn all_requests() {
 }
 
 #[tokio::test]
-async fn some_in_a_hundred_or_any_other_fraction() {
-    let proxy = route(
+async fn mirror_percent_and_fraction_become_runtime_fractions() {
+    let proxy = serve_route(
         "
   rules:
   - filters:
@@ -41,13 +41,13 @@ route:
 }
 
 #[tokio::test]
-async fn without_endpoints_it_is_told_and_the_route_serves() {
+async fn mirror_without_endpoints_is_reported_and_the_route_keeps_serving() {
     let rules = "  rules:
   - filters: [{type: RequestMirror, requestMirror: {backendRef: {name: stock, port: 80}}}]
     backendRefs: [{name: cart, port: 80}]";
     let (cart, stock) = (service("shop", "cart", &[("10.0.0.1", 8080)]), service("shop", "stock", &[]));
     let agent = Agent::start(&[GATEWAY, &cart, &stock, &http_route("checkout", rules)]).await;
-    let told = "parents: [{conditions: [{reason: Accepted}, {reason: ResolvedRefs}, {reason: EndpointsNotFound}]}]";
-    agent.expect_status("HTTPRoute", "shop/checkout", told).await;
+    let status = "parents: [{conditions: [{reason: Accepted}, {reason: ResolvedRefs}, {reason: EndpointsNotFound}]}]";
+    agent.expect_status("HTTPRoute", "shop/checkout", status).await;
     agent.proxy("infra/edge").await.expect_route("*", "route: {cluster: httproute/shop/checkout/rule/0}");
 }

@@ -63,15 +63,15 @@ mod url_rewrite;
 mod version;
 mod weights;
 
-use gateway_tests::agent::served;
+use gateway_tests::agent::proxy_config_for;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::proxy_config::ProxyConfig;
 
 /// What a proxy of `infra/edge` is sent for one HTTPRoute `shop/checkout` with this specification, beside the Services
 /// `cart` (10.0.0.1) and `stock` (10.0.0.2) in its namespace.
-async fn route(spec: &str) -> ProxyConfig {
+async fn serve_route(spec: &str) -> ProxyConfig {
     let route = http_route("checkout", spec);
-    served(&[
+    proxy_config_for(&[
         GATEWAY,
         &service("shop", "cart", &[("10.0.0.1", 8080)]),
         &service("shop", "stock", &[("10.0.0.2", 8080)]),

@@ -1,10 +1,10 @@
 //! `rules[].name`: a name for people, seen in the metadata of what the rule became.
 
-use crate::features::route;
+use crate::features::serve_route;
 
 #[tokio::test]
-async fn the_name_travels_with_the_route() {
-    let proxy = route(
+async fn rule_name_is_in_the_envoy_route_metadata() {
+    let proxy = serve_route(
         "
   rules:
   - name: pay

@@ -9,33 +9,33 @@ use kubectl_gateway::render::style::Environment;
 use serde_json::Value;
 
 /// The plugin's exit code, stdout and stderr for these arguments, with `manifests` on stdin.
-fn run(words: &[&str], manifests: &str) -> (Exit, String, String) {
-    let words = ["kubectl-gateway"].iter().chain(words).chain(&["-f", "-"]).map(OsString::from).collect();
+fn run(arguments: &[&str], manifests: &str) -> (Exit, String, String) {
+    let arguments = ["kubectl-gateway"].iter().chain(arguments).chain(&["-f", "-"]).map(OsString::from).collect();
     let (mut out, mut err) = (Vec::new(), Vec::new());
-    let exit = kubectl_gateway::run(words, &Environment::default(), &mut manifests.as_bytes(), &mut out, &mut err);
+    let exit = kubectl_gateway::run(arguments, &Environment::default(), &mut manifests.as_bytes(), &mut out, &mut err);
     (exit, String::from_utf8_lossy(&out).into_owned(), String::from_utf8_lossy(&err).into_owned())
 }
 
 /// What the plugin says to these words about these manifests, on both of its streams.
-pub(crate) fn told(words: &[&str], manifests: &str) -> (Exit, String) {
-    let (exit, out, err) = run(words, manifests);
+pub(crate) fn plugin_output(arguments: &[&str], manifests: &str) -> (Exit, String) {
+    let (exit, out, err) = run(arguments, manifests);
     (exit, out + &err)
 }
 
 /// The output of `translate`.
-pub(crate) struct Translated {
+pub(crate) struct TranslatedManifests {
     pub(crate) document: Value,
     pub(crate) errors: String,
 }
 
 /// Translates `manifests` to statuses, IR, xDS and Kubernetes objects.
-pub(crate) fn translated(flags: &[&str], manifests: &str) -> Translated {
+pub(crate) fn translated(flags: &[&str], manifests: &str) -> TranslatedManifests {
     let (_, out, errors) =
         run(&[&["translate", "--to", "status,ir,xds,infra", "-o", "json"], flags].concat(), manifests);
-    Translated { document: serde_json::from_str(&out).unwrap_or_else(|_| panic!("{out}{errors}")), errors }
+    TranslatedManifests { document: serde_json::from_str(&out).unwrap_or_else(|_| panic!("{out}{errors}")), errors }
 }
 
-impl Translated {
+impl TranslatedManifests {
     /// The conditions of an object that report a problem, one a line: `Accepted=False Reason: message`.
     pub(crate) fn problems(&self, kind: &str, name: &str) -> String {
         let mut objects = self.document["status"].as_array().unwrap().iter();

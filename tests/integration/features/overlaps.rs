@@ -4,7 +4,7 @@ use gateway_tests::agent::Agent;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 
 #[tokio::test]
-async fn the_first_one_is_served() {
+async fn equal_matches_keep_their_order_and_the_shadowed_route_is_reported() {
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
     let route = |name: &str| {
         http_route(name, "  rules: [{matches: [{path: {value: /same}}], backendRefs: [{name: cart, port: 80}]}]")
@@ -16,6 +16,6 @@ async fn the_first_one_is_served() {
 - {name: httproute/shop/first/rule/0/match/0/*, match: {pathSeparatedPrefix: /same}}
 - {name: httproute/shop/second/rule/0/match/0/*, match: {pathSeparatedPrefix: /same}}",
     );
-    let told = agent.status("HTTPRoute", "shop/second").to_string();
-    assert!(told.contains("RouteRulesOverlap") && told.contains("shop/first"), "{told}");
+    let status = agent.status("HTTPRoute", "shop/second").to_string();
+    assert!(status.contains("RouteRulesOverlap") && status.contains("shop/first"), "{status}");
 }

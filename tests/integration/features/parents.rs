@@ -6,7 +6,7 @@ use gateway_tests::manifests::{GATEWAY, http_route, service};
 const RULES: &str = "  rules: [{backendRefs: [{name: cart, port: 80}]}]";
 
 #[tokio::test]
-async fn two_that_differ_in_their_port_alone_are_two() {
+async fn parent_refs_that_differ_only_in_port_get_separate_statuses() {
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
     for (kind, protocol, names) in [
         ("HTTPRoute", "HTTP", ""),
@@ -27,7 +27,7 @@ async fn two_that_differ_in_their_port_alone_are_two() {
 }
 
 #[tokio::test]
-async fn verdict_and_count_follow_the_hostname_of_the_listener() {
+async fn route_status_and_attached_routes_follow_a_listener_hostname_change() {
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
     let route = http_route("checkout", &format!("  hostnames: [a.example.com]\n{RULES}"));
     let agent = Agent::start(&[GATEWAY, &cart, &route]).await;
@@ -41,7 +41,7 @@ async fn verdict_and_count_follow_the_hostname_of_the_listener() {
 }
 
 #[tokio::test]
-async fn a_class_with_bad_parameters_stops_no_other() {
+async fn gateway_class_with_invalid_parameters_does_not_affect_other_classes() {
     let bad = "apiVersion: gateway.networking.k8s.io/v1
 kind: GatewayClass
 metadata: {name: bad}

@@ -21,7 +21,7 @@ spec:
 }
 
 #[tokio::test]
-async fn to_a_missing_path_by_both_kinds_of_path_and_before_its_resource() {
+async fn patch_policies_fail_separately_and_apply_once_their_resource_exists() {
     let rules = "  rules: [{backendRefs: [{name: cart, port: 80}]}]";
     let agent = Agent::start(&[
         GATEWAY,
@@ -32,21 +32,22 @@ async fn to_a_missing_path_by_both_kinds_of_path_and_before_its_resource() {
         &patch("early", "later", "op: add, path: /alt_stat_name, value: patched"),
     ])
     .await;
-    let told = |reason: &str| format!("ancestors: [{{conditions: [{{}}, {{type: Programmed, reason: {reason}}}]}}]");
+    let programmed =
+        |reason: &str| format!("ancestors: [{{conditions: [{{}}, {{type: Programmed, reason: {reason}}}]}}]");
     for (name, reason) in [("missing", "Invalid"), ("both", "Programmed"), ("early", "ResourceNotFound")] {
-        agent.expect_status("EnvoyPatchPolicy", &format!("infra/{name}"), &told(reason)).await;
+        agent.expect_status("EnvoyPatchPolicy", &format!("infra/{name}"), &programmed(reason)).await;
     }
     let proxy = agent.proxy("infra/edge").await;
     proxy.expect_cluster("httproute/shop/now/rule/0", "circuitBreakers: {thresholds: [{maxRequests: 7}]}");
     agent.write("later.yaml", &[&http_route("later", rules)]);
-    agent.expect_status("EnvoyPatchPolicy", "infra/early", &told("Programmed")).await;
+    agent.expect_status("EnvoyPatchPolicy", "infra/early", &programmed("Programmed")).await;
     let later = "httproute/shop/later/rule/0";
     let after = agent.client("infra/edge").until(later, |received| received.get(Cluster, later).is_some()).await;
     assert_eq!(after.get(Cluster, later).unwrap()["altStatName"], "patched");
 }
 
 #[tokio::test]
-async fn a_target_of_another_kind_is_invalid() {
+async fn patch_policy_with_an_unsupported_target_kind_is_invalid() {
     for kind in ["MyGateway", "HTTPRoute"] {
         let policy = patch("odd", "now", "op: add, path: /alt_stat_name, value: patched");
         let agent = Agent::start(&[GATEWAY, &policy.replace("kind: Gateway,", &format!("kind: {kind},"))]).await;

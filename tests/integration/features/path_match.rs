@@ -1,10 +1,10 @@
 //! `matches[].path`: a whole path, the beginning of one, or a regular expression.
 
-use crate::features::route;
+use crate::features::serve_route;
 
 #[tokio::test]
-async fn exact() {
-    let proxy = route(
+async fn exact_path_match_becomes_an_envoy_path_match() {
+    let proxy = serve_route(
         "
   rules:
   - matches: [{path: {type: Exact, value: /login}}]
@@ -22,8 +22,8 @@ route: {cluster: httproute/shop/checkout/rule/0}",
 }
 
 #[tokio::test]
-async fn a_prefix_ends_at_a_slash() {
-    let proxy = route(
+async fn path_prefix_matches_whole_segments() {
+    let proxy = serve_route(
         "
   rules:
   - matches: [{path: {type: PathPrefix, value: /cart}}]
@@ -34,8 +34,8 @@ async fn a_prefix_ends_at_a_slash() {
 }
 
 #[tokio::test]
-async fn a_slash_at_the_end_of_a_prefix_makes_no_difference() {
-    let proxy = route(
+async fn trailing_slash_of_a_path_prefix_is_ignored() {
+    let proxy = serve_route(
         "
   rules:
   - matches: [{path: {type: PathPrefix, value: /cart/}}]
@@ -46,8 +46,8 @@ async fn a_slash_at_the_end_of_a_prefix_makes_no_difference() {
 }
 
 #[tokio::test]
-async fn no_match_is_every_path() {
-    let proxy = route(
+async fn rule_without_matches_matches_every_path() {
+    let proxy = serve_route(
         "
   rules:
   - backendRefs: [{name: cart, port: 80}]",
@@ -57,8 +57,8 @@ async fn no_match_is_every_path() {
 }
 
 #[tokio::test]
-async fn a_regular_expression() {
-    let proxy = route(
+async fn regex_path_match_becomes_a_safe_regex() {
+    let proxy = serve_route(
         "
   rules:
   - matches: [{path: {type: RegularExpression, value: '/item/[0-9]+'}}]
@@ -69,8 +69,8 @@ async fn a_regular_expression() {
 }
 
 #[tokio::test]
-async fn a_broken_regular_expression_costs_only_its_own_route() {
-    let proxy = route(
+async fn invalid_path_regex_drops_only_its_own_rule() {
+    let proxy = serve_route(
         "
   hostnames: [shop.example.com]
   rules:

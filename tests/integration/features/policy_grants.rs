@@ -1,12 +1,12 @@
 //! What policies refer to in other namespaces: a grant is required, honoured and revoked, and without it nothing is given away.
 
 use gateway_tests::agent::Agent;
-use gateway_tests::certificates::{Authority, config_map, secret};
+use gateway_tests::certificates::{TestCa, config_map, secret};
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::wait;
 
 /// Each kind of reference.
-const ASKS: &[(&str, &str)] = &[
+const REFERENCES: &[(&str, &str)] = &[
     ("SecurityPolicy", "basicAuth: {users: SECRET}"),
     ("SecurityPolicy", "apiKeyAuth: {credentialRefs: [SECRET], extractFrom: [{headers: [x-key]}]}"),
     ("SecurityPolicy", "oidc: {clientID: a, clientSecret: SECRET, provider: {ISSUER}}"),
@@ -57,8 +57,8 @@ spec:
   to: [{group: '', kind: Secret}, {group: '', kind: Service}, {group: gateway.envoyproxy.io, kind: Backend}]";
 
 /// The route `pNUMBER` with its policy.
-fn with_policy(number: usize, kind: &str, asks: &str) -> String {
-    let asks = asks
+fn with_policy(number: usize, kind: &str, spec: &str) -> String {
+    let spec = spec
         .replace("SECRET", "{name: it, namespace: other}")
         .replace("SERVICE", "[{name: it, namespace: other, port: 80}]")
         .replace("ISSUER", ISSUER);
@@ -70,33 +70,41 @@ kind: {kind}
 metadata: {{name: p{number}, namespace: shop}}
 spec:
   targetRefs: [{{group: gateway.networking.k8s.io, kind: HTTPRoute, name: p{number}}}]
-  {asks}
+  {spec}
 ---"
     )
 }
 
 #[tokio::test]
-async fn missing_present_and_removed() {
-    let policies: String = ASKS.iter().enumerate().map(|(number, it)| with_policy(number, it.0, it.1)).collect();
+async fn policy_references_across_namespaces_work_only_while_granted() {
+    let policies: String = REFERENCES.iter().enumerate().map(|(number, it)| with_policy(number, it.0, it.1)).collect();
     let agent = Agent::start(&[GATEWAY, &service("shop", "cart", &[("10.0.0.1", 8080)]), &(policies + OWN)]).await;
-    let told = || -> Vec<String> {
-        ASKS.iter().enumerate().map(|(number, it)| agent.status(it.0, &format!("shop/p{number}")).to_string()).collect()
+    let statuses = || -> Vec<String> {
+        REFERENCES
+            .iter()
+            .enumerate()
+            .map(|(number, it)| agent.status(it.0, &format!("shop/p{number}")).to_string())
+            .collect()
     };
-    let without_targets = told();
+    let without_targets = statuses();
     assert!(without_targets.iter().all(|it| it.contains("ReferenceGrant")), "{without_targets:#?}");
     let target = service("other", "it", &[("10.0.0.2", 8080)]);
     agent.write("other.yaml", &[TARGETS, &target, GRANT]);
     // The Secret has nothing for modules, which shows that it is read, and nothing is fetched.
     let is_read = |it: &String| !it.contains("False") || (it.contains("spec.wasm") && it.contains("other/it has no"));
-    wait::until("the grant to count", async || if told().iter().all(is_read) { Ok(()) } else { Err(told()) }).await;
-    agent.write("other.yaml", &[TARGETS, &target]);
-    wait::until("the same words as before", async || if told() == without_targets { Ok(()) } else { Err(told()) })
+    wait::until("the grant to count", async || if statuses().iter().all(is_read) { Ok(()) } else { Err(statuses()) })
         .await;
+    agent.write("other.yaml", &[TARGETS, &target]);
+    wait::until(
+        "the same words as before",
+        async || if statuses() == without_targets { Ok(()) } else { Err(statuses()) },
+    )
+    .await;
 }
 
 #[tokio::test]
-async fn the_authority_of_clients_needs_one_too() {
-    let authority = Authority::new();
+async fn client_ca_in_another_namespace_needs_a_reference_grant() {
+    let ca = TestCa::new();
     let gateway = GATEWAY.replace("protocol: HTTP,", "protocol: HTTPS, tls: {certificateRefs: [{name: own}]},");
     let policy = "apiVersion: gateway.envoyproxy.io/v1alpha1
 kind: ClientTrafficPolicy
@@ -104,14 +112,19 @@ metadata: {name: it, namespace: infra}
 spec:
   targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: edge}]
   tls: {clientValidation: {caCertificateRefs: [{kind: ConfigMap, name: it, namespace: other}]}}";
-    let agent = Agent::start(&[&gateway, policy, &secret("infra", "own", &authority.certificate("a.example"))]).await;
-    let told = || agent.status("ClientTrafficPolicy", "infra/it").to_string();
-    let without_target = told();
+    let agent = Agent::start(&[&gateway, policy, &secret("infra", "own", &ca.certificate("a.example"))]).await;
+    let statuses = || agent.status("ClientTrafficPolicy", "infra/it").to_string();
+    let without_target = statuses();
     assert!(without_target.contains("ReferenceGrant"), "{without_target}");
     let grant = GRANT.replace("SecurityPolicy, namespace: shop", "ClientTrafficPolicy, namespace: infra");
-    let target = config_map("other", "it", &authority);
+    let target = config_map("other", "it", &ca);
     agent.write("other.yaml", &[&target, &grant.replace("kind: Secret", "kind: ConfigMap")]);
-    wait::until("the grant to count", async || if told().contains("False") { Err(told()) } else { Ok(()) }).await;
+    wait::until("the grant to count", async || if statuses().contains("False") { Err(statuses()) } else { Ok(()) })
+        .await;
     agent.write("other.yaml", &[&target]);
-    wait::until("the same words as before", async || if told() == without_target { Ok(()) } else { Err(told()) }).await;
+    wait::until(
+        "the same words as before",
+        async || if statuses() == without_target { Ok(()) } else { Err(statuses()) },
+    )
+    .await;
 }

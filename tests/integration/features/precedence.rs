@@ -1,14 +1,14 @@
 //! Which of several routes that match is tried first: an exact path before a prefix, the longer path before the shorter,
 //! then more headers, more query parameters, and at last the older Route.
 
-use gateway_tests::agent::served;
+use gateway_tests::agent::proxy_config_for;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 
-use crate::features::route;
+use crate::features::serve_route;
 
 #[tokio::test]
-async fn the_more_specific_match_goes_first_whatever_its_place() {
-    let proxy = route(
+async fn matches_are_ordered_by_specificity_not_by_position() {
+    let proxy = serve_route(
         "
   rules:
   - matches:
@@ -37,14 +37,14 @@ async fn the_more_specific_match_goes_first_whatever_its_place() {
 }
 
 #[tokio::test]
-async fn of_equal_matches_the_older_route_wins_then_the_name() {
+async fn equal_matches_are_ordered_by_route_age_then_name() {
     let dated = |name: &str, created: &str| {
         http_route(name, "  rules: [{backendRefs: [{name: cart, port: 80}]}]").replace(
             &format!("{{name: {name}, namespace: shop}}"),
             &format!("{{name: {name}, namespace: shop, creationTimestamp: {created}}}"),
         )
     };
-    let proxy = served(&[
+    let proxy = proxy_config_for(&[
         GATEWAY,
         &service("shop", "cart", &[("10.0.0.1", 8080)]),
         &dated("a-young", "2026-03-01T00:00:00Z"),

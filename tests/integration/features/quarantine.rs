@@ -4,14 +4,14 @@ use gateway_shared::xds::table::ResourceType::{Listener, Route};
 use gateway_tests::agent::Agent;
 use gateway_tests::manifests::{GATEWAY, http_route};
 use gateway_tests::wait;
-use gateway_tests::xds_client::{Received, XdsClient};
+use gateway_tests::xds_client::{ReceivedResources, XdsClient};
 use serde_json::Value;
 
 /// Words that stand in no object, so that these don't tell whose fault it is.
-const NO: &str = "out of order";
+const NACK_MESSAGE: &str = "out of order";
 
 /// Whether `text` stands anywhere in a resource.
-fn says(resource: &Value, text: &str) -> bool {
+fn contains_text(resource: &Value, text: &str) -> bool {
     resource.to_string().contains(text)
 }
 
@@ -29,15 +29,17 @@ fn routes(values: [&str; 8]) -> String {
 }
 
 /// How often a header has this value in what a client has.
-fn count(received: &Received, value: &str) -> usize {
+fn count(received: &ReceivedResources, value: &str) -> usize {
     received.of(Route).map(|(_, routes)| routes.to_string().matches(&format!("\"value\":\"{value}\"")).count()).sum()
 }
 
 #[tokio::test]
-async fn of_many_that_changed_at_once_the_refused_ones_are_found() {
+async fn only_nacked_routes_are_quarantined_when_many_change_at_once() {
     let agent = Agent::start(&[GATEWAY]).await;
     agent.write("routes.yaml", &[&routes(["old"; 8])]);
-    let mut proxy = XdsClient::refusing(agent.xds(), "infra/edge", |resource| says(resource, "\"odd\"").then_some(NO));
+    let mut proxy = XdsClient::with_nack_rule(agent.xds(), "infra/edge", |resource| {
+        contains_text(resource, "\"odd\"").then_some(NACK_MESSAGE)
+    });
     proxy.until("all routes", |received| count(received, "old") == 8).await;
     let before = agent.status("HTTPRoute", "shop/r0");
 
@@ -61,10 +63,12 @@ async fn of_many_that_changed_at_once_the_refused_ones_are_found() {
 
 /// What an agent finds when it starts: proxies refuse something, and of what they took before nobody knows.
 #[tokio::test]
-async fn where_nothing_was_taken_yet_nobody_is_accused_for_having_changed() {
+async fn changed_routes_are_not_quarantined_before_a_first_ack() {
     let routes = |value| routes([value, value, "odd", value, value, value, value, value]);
     let agent = Agent::start(&[GATEWAY, &routes("first")]).await;
-    let _proxy = XdsClient::refusing(agent.xds(), "infra/edge", |resource| says(resource, "\"odd\"").then_some(NO));
+    let _proxy = XdsClient::with_nack_rule(agent.xds(), "infra/edge", |resource| {
+        contains_text(resource, "\"odd\"").then_some(NACK_MESSAGE)
+    });
     let refused = async |value: &str| {
         wait::until(&format!("the refusal of {value}"), async || {
             let snapshot = agent.snapshots().get("infra/edge").ok_or("no snapshot")?;
@@ -89,7 +93,7 @@ async fn where_nothing_was_taken_yet_nobody_is_accused_for_having_changed() {
 }
 
 #[tokio::test]
-async fn a_route_below_http_is_left_out() {
+async fn nacked_tcp_route_is_quarantined() {
     let gateway = GATEWAY.replace("  - {name: http", "  - {name: db, protocol: TCP, port: 5432}\n  - {name: http");
     let agent = Agent::start(&[&gateway]).await;
     let tcp = |name: &str, namespace: &str| {
@@ -98,8 +102,11 @@ async fn a_route_below_http_is_left_out() {
              spec: {{parentRefs: [{{name: edge, sectionName: db}}], rules: [{{backendRefs: [{{name: db, port: 80}}]}}]}}"
         )
     };
-    let mut proxy = XdsClient::refusing(agent.xds(), "infra/edge", |it| says(it, "tcproute/infra/odd").then_some(NO));
-    let listener = |received: &Received, port: &str| received.of(Listener).any(|(_, it)| says(it, port));
+    let mut proxy = XdsClient::with_nack_rule(agent.xds(), "infra/edge", |it| {
+        contains_text(it, "tcproute/infra/odd").then_some(NACK_MESSAGE)
+    });
+    let listener =
+        |received: &ReceivedResources, port: &str| received.of(Listener).any(|(_, it)| contains_text(it, port));
     proxy.until("the listeners", |received| listener(received, "\"portValue\":5432")).await;
 
     agent.write("odd.yaml", &[&tcp("odd", "infra")]);
@@ -113,7 +120,7 @@ async fn a_route_below_http_is_left_out() {
 }
 
 #[tokio::test]
-async fn settings_of_a_fleet_stay_as_they_were() {
+async fn nacked_envoy_proxy_change_keeps_its_previous_version() {
     let gateway = GATEWAY.replace(
         "gatewayClassName: eg",
         "gatewayClassName: eg\n  infrastructure: {parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: settings}}",
@@ -126,15 +133,17 @@ async fn settings_of_a_fleet_stay_as_they_were() {
     };
     let agent = Agent::start(&[&gateway]).await;
     agent.write("settings.yaml", &[&settings("/dev/stdout")]);
-    let mut proxy = XdsClient::refusing(agent.xds(), "infra/edge", |it| says(it, "/no/such").then_some(NO));
-    let logs = |received: &Received| received.of(Listener).any(|(_, it)| says(it, "/dev/stdout"));
+    let mut proxy = XdsClient::with_nack_rule(agent.xds(), "infra/edge", |it| {
+        contains_text(it, "/no/such").then_some(NACK_MESSAGE)
+    });
+    let logs = |received: &ReceivedResources| received.of(Listener).any(|(_, it)| contains_text(it, "/dev/stdout"));
     proxy.until("the log", logs).await;
 
     agent.write("settings.yaml", &[&settings("/no/such/folder/log")]);
     wait::until("the explanation", async || {
-        let said = agent.explain("Gateway", "infra", "edge").await.to_string();
+        let report = agent.explain("Gateway", "infra", "edge").await.to_string();
         let why = "still serving the previous version of EnvoyProxy infra/settings: rejected by Envoy: out of order";
-        if said.contains(why) { Ok(()) } else { Err(said) }
+        if report.contains(why) { Ok(()) } else { Err(report) }
     })
     .await;
     // All else on the listener goes on changing.

@@ -1,10 +1,10 @@
 //! `matches[].queryParams`: by value or by regular expression.
 
-use crate::features::route;
+use crate::features::serve_route;
 
 #[tokio::test]
-async fn by_value_and_by_regular_expression() {
-    let proxy = route(
+async fn query_match_supports_exact_values_and_regular_expressions() {
+    let proxy = serve_route(
         "
   rules:
   - matches:

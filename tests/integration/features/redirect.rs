@@ -3,11 +3,11 @@
 use gateway_tests::agent::Agent;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 
-use crate::features::route;
+use crate::features::serve_route;
 
 #[tokio::test]
-async fn to_https() {
-    let proxy = route(
+async fn redirect_to_https_sets_the_scheme() {
+    let proxy = serve_route(
         "
   rules:
   - filters: [{type: RequestRedirect, requestRedirect: {scheme: https, statusCode: 301}}]",
@@ -17,8 +17,8 @@ async fn to_https() {
 }
 
 #[tokio::test]
-async fn to_another_host_port_and_path() {
-    let proxy = route(
+async fn redirect_sets_host_port_and_full_path() {
+    let proxy = serve_route(
         "
   rules:
   - matches: [{path: {value: /old}}]
@@ -37,8 +37,8 @@ async fn to_another_host_port_and_path() {
 }
 
 #[tokio::test]
-async fn to_another_prefix() {
-    let proxy = route(
+async fn redirect_replaces_the_prefix_and_keeps_the_listener_port() {
+    let proxy = serve_route(
         "
   rules:
   - matches: [{path: {value: /old}}]
@@ -51,7 +51,7 @@ async fn to_another_prefix() {
 }
 
 #[tokio::test]
-async fn to_a_path_that_envoy_would_refuse() {
+async fn redirect_path_with_a_line_break_closes_only_its_rule() {
     // A text block of YAML ends with a line break.
     let cart = http_route(
         "cart",

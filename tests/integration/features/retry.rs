@@ -1,10 +1,10 @@
 //! `retry`: which failures are tried again, how often, and after what pause.
 
-use crate::features::route;
+use crate::features::serve_route;
 
 #[tokio::test]
-async fn codes_attempts_and_backoff() {
-    let proxy = route(
+async fn rule_retry_sets_status_codes_attempts_and_backoff() {
+    let proxy = serve_route(
         "
   rules:
   - retry: {codes: [500, 503], attempts: 3, backoff: 100ms}

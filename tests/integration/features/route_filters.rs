@@ -28,7 +28,7 @@ fn cart_with(filters: &str) -> String {
 async fn agent(configuration: &str, documents: &[String]) -> Agent {
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
     let all: Vec<&str> = [GATEWAY, &cart].into_iter().chain(documents.iter().map(String::as_str)).collect();
-    let agent = Agent::configured(configuration, &all).await;
+    let agent = Agent::start_with_config(configuration, &all).await;
     agent.proxy("infra/edge").await;
     agent
 }
@@ -47,7 +47,7 @@ fn descriptor_sets_that_envoy_rejects_are_refused() {
     }
     assert!(check(&good(&[]), &["shop.Cart".to_owned()]).unwrap_err().contains(SERVICE));
     let file = |name: &str, more: Vec<u8>| field(1, [field(1, name), more].concat());
-    for (set, says) in [
+    for (set, message) in [
         (b"syntax = \"proto3\";".to_vec(), "not a protobuf descriptor set"),
         (Vec::new(), "not a protobuf descriptor set"),
         (good(&field(3, "google/api/annotations.proto")), "--include_imports"),
@@ -62,7 +62,7 @@ fn descriptor_sets_that_envoy_rejects_are_refused() {
         (authorization(&[(GET, "/a"), (RESPONSE_BODY, "deniedResponse")], &[]), "google.api.HttpBody"),
     ] {
         let found = check(&set, &[]).unwrap_err();
-        assert!(found.contains(says), "{says}: {found}");
+        assert!(found.contains(message), "{message}: {found}");
     }
 }
 
@@ -110,9 +110,9 @@ async fn a_rule_with_a_filter_or_backend_that_cannot_be_used_returns_500() {
     documents.extend(routes.map(|(index, (filters, backends, _))| route(&format!("r{index}"), filters, backends)));
     let agent = agent("", &documents).await;
     let proxy = agent.proxy("infra/edge").await;
-    for (index, (.., says)) in cases.iter().enumerate() {
+    for (index, (.., message)) in cases.iter().enumerate() {
         let status = agent.status("HTTPRoute", &format!("shop/r{index}")).to_string();
-        assert!(status.contains(says), "{says}: {status}");
+        assert!(status.contains(message), "{message}: {status}");
         proxy.expect_route(&format!("r{index}"), "{directResponse: {status: 500}, route: null}");
     }
 }
@@ -149,7 +149,7 @@ async fn a_backend_without_endpoints_is_a_finding() {
 }
 
 #[tokio::test]
-async fn a_service_is_used_through_a_backend_that_names_it() {
+async fn kubernetes_service_backend_uses_the_service_endpoints_with_its_tls() {
     let spec = "type: KubernetesService, kubernetesService: {name: cart, port: 80}, tls: {insecureSkipVerify: true}";
     let agent = agent("", &[backend("secure", spec), route("a", "", &backend_ref("secure"))]).await;
     let proxy = agent.proxy("infra/edge").await;

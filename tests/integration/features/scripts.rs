@@ -5,7 +5,7 @@ use gateway_tests::agent::Agent;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 
 #[tokio::test]
-async fn a_script_of_the_gateway_is_sent_once_for_all_routes() {
+async fn gateway_lua_script_is_sent_once_for_all_routes() {
     let comment = "x".repeat(20 * 1024);
     let policy = format!(
         "apiVersion: gateway.envoyproxy.io/v1alpha1

@@ -1,9 +1,9 @@
 //! SecurityPolicy: what `behavior` and the Envoy version change, and which values make it invalid.
 
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
-use gateway_tests::oidc::KEYS;
+use gateway_tests::oidc::JWKS;
 
-use super::offline::{Translated, told, translated};
+use super::offline::{TranslatedManifests, plugin_output, translated};
 use super::oidc_issuer::SECRETS;
 
 const V1_9: &str = "behavior: v1.9";
@@ -37,7 +37,7 @@ fn manifests(configuration: &str, envoy: &str, above: &str, own: &str) -> String
     ])
 }
 
-fn with(configuration: &str, above: &str, own: &str) -> Translated {
+fn translate_policies(configuration: &str, above: &str, own: &str) -> TranslatedManifests {
     translated(&[], &manifests(configuration, "1.40.2", above, own))
 }
 
@@ -45,7 +45,7 @@ fn with(configuration: &str, above: &str, own: &str) -> Translated {
 const OPEN: &str = "cors: {}";
 
 fn jwt(more: &str) -> String {
-    format!("jwt: {{providers: [{{name: login, localJWKS: {{type: Inline, inline: '{KEYS}'}}, {more}}}]}}")
+    format!("jwt: {{providers: [{{name: login, localJWKS: {{type: Inline, inline: '{JWKS}'}}, {more}}}]}}")
 }
 
 const ISSUER: &str = "issuer: 'https://login.example.com'";
@@ -64,12 +64,12 @@ fn denying(provider: &str) -> String {
 }
 
 #[test]
-fn a_rule_may_name_the_provider_of_a_merged_parent_and_fails_closed_without_any() {
+fn authorization_may_use_a_merged_parents_jwt_provider_else_fails_closed() {
     let merged = format!("mergeType: StrategicMerge, {}", denying("login"));
-    let inherited = with(V1_9, &jwt(ISSUER), &merged);
+    let inherited = translate_policies(V1_9, &jwt(ISSUER), &merged);
     assert_eq!((inherited.problems("SecurityPolicy", "own"), inherited.responses()), (String::new(), vec![None]));
     for (above, own) in [(OPEN.to_owned(), merged), (jwt(ISSUER), denying("login"))] {
-        let without = with(V1_9, &above, &own);
+        let without = translate_policies(V1_9, &above, &own);
         let problems = without.problems("SecurityPolicy", "own");
         assert!(problems.contains("rules[0].principal.jwt.provider: there is no JWT provider login"), "{problems}");
         assert_eq!(without.responses(), [Some(500)]);
@@ -77,9 +77,12 @@ fn a_rule_may_name_the_provider_of_a_merged_parent_and_fails_closed_without_any(
 }
 
 #[test]
-fn a_misspelled_provider_fails_closed_since_1_10() {
+fn misspelled_jwt_provider_in_a_rule_fails_closed_since_1_10() {
     let own = format!("{}, {}", jwt(ISSUER), denying("logon"));
-    assert_eq!([V1_9, V1_10].map(|behavior| with(behavior, OPEN, &own).responses()), [[None], [Some(500)]]);
+    assert_eq!(
+        [V1_9, V1_10].map(|behavior| translate_policies(behavior, OPEN, &own).responses()),
+        [[None], [Some(500)]]
+    );
 }
 
 #[test]
@@ -90,7 +93,7 @@ fn jwt_requirements_are_named_after_their_policies_since_1_10() {
         (V1_10, merged, "shop/own+infra/above\""),
         (V1_10, jwt(ISSUER).as_str(), "shop/own\""),
     ] {
-        let xds = with(behavior, &jwt(ISSUER), own).document["xds"].to_string();
+        let xds = translate_policies(behavior, &jwt(ISSUER), own).document["xds"].to_string();
         for key in ["\"requirementName\":\"", "\"requirementMap\":{\""] {
             assert!(xds.contains(&format!("{key}{name}")), "{key}{name}: {xds}");
         }
@@ -100,7 +103,7 @@ fn jwt_requirements_are_named_after_their_policies_since_1_10() {
 #[test]
 fn a_merged_policy_has_one_ancestor_for_each_parent_since_1_10() {
     for (behavior, count) in [(V1_9, 2), (V1_10, 1)] {
-        let translated = with(behavior, OPEN, "mergeType: StrategicMerge, cors: {}");
+        let translated = translate_policies(behavior, OPEN, "mergeType: StrategicMerge, cors: {}");
         let own = translated.document["status"].as_array().unwrap().iter().find(|it| it["metadata"]["name"] == "own");
         let ancestors = &own.unwrap()["status"]["ancestors"];
         assert_eq!(ancestors.as_array().unwrap().len(), count, "{ancestors}");
@@ -109,7 +112,7 @@ fn a_merged_policy_has_one_ancestor_for_each_parent_since_1_10() {
 }
 
 #[test]
-fn cookies_are_chunked_only_if_it_is_wanted_and_every_proxy_can_read_them() {
+fn oidc_cookie_chunking_needs_its_flag_or_behavior_and_envoy_1_40() {
     let enabled = "runtimeFlags: {enabled: [OIDCTokenCookieChunking]}";
     let disabled = "behavior: v1.10\nruntimeFlags: {disabled: [OIDCTokenCookieChunking]}";
     for (configuration, envoy, chunks) in [
@@ -131,7 +134,7 @@ fn cookies_are_chunked_only_if_it_is_wanted_and_every_proxy_can_read_them() {
 }
 
 #[test]
-fn an_invalid_value_closes_the_route_and_is_named() {
+fn invalid_security_policy_value_fails_closed_and_is_reported() {
     for (own, problem) in [
         (
             "cors: {allowOriginRegexes: ['https://a', 'https://(']}".to_owned(),
@@ -153,14 +156,14 @@ fn an_invalid_value_closes_the_route_and_is_named() {
 }
 
 #[test]
-fn a_plain_issuer_and_a_redirect_without_effect_are_findings() {
+fn http_issuer_and_ineffective_logout_redirect_are_findings() {
     let plain = oidc("logoutPath: /out").replace(ISSUER, "issuer: 'http://login.example.com'");
     for (own, expected) in [
         (oidc("logoutPath: /out"), [false, false]),
         (plain, [true, false]),
         (oidc("postLogoutRedirect: {uri: 'https://shop.example.com/'}"), [false, true]),
     ] {
-        let (_, output) = told(&["analyze", "-o", "json"], &manifests(V1_9, "1.40.2", OPEN, &own));
+        let (_, output) = plugin_output(&["analyze", "-o", "json"], &manifests(V1_9, "1.40.2", OPEN, &own));
         assert_eq!(["EGX-2276", "EGX-2277"].map(|code| output.contains(code)), expected, "{output}");
     }
 }

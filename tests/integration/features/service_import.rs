@@ -1,10 +1,10 @@
 //! ServiceImport (multicluster.x-k8s.io) as a backend: by the endpoints of its slices.
 
-use gateway_tests::agent::served;
+use gateway_tests::agent::proxy_config_for;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 
 #[tokio::test]
-async fn its_endpoints_are_found_by_their_label() {
+async fn service_import_endpoints_are_found_by_the_multicluster_label() {
     let import = "
 apiVersion: multicluster.x-k8s.io/v1alpha1
 kind: ServiceImport
@@ -25,7 +25,7 @@ endpoints: [{addresses: [10.7.0.1], conditions: {ready: true}}]
         "checkout",
         "  rules: [{backendRefs: [{group: multicluster.x-k8s.io, kind: ServiceImport, name: cart, port: 80}]}]",
     );
-    let proxy = served(&[GATEWAY, import, &route]).await;
+    let proxy = proxy_config_for(&[GATEWAY, import, &route]).await;
     assert_eq!(proxy.endpoints("httproute/shop/checkout/rule/0"), ["10.7.0.1:8080"]);
 }
 
@@ -43,7 +43,7 @@ spec: {type: ClusterSetIP, ports: [{name: http, port: 80, protocol: TCP}]}
     let rules = "  rules:
   - {matches: [{path: {value: /a}}], backendRefs: [{name: cart, port: 80}]}
   - backendRefs: [{group: multicluster.x-k8s.io, kind: ServiceImport, name: cart, port: 80}]";
-    let proxy = served(&[GATEWAY, &cart, import, &http_route("checkout", rules)]).await;
+    let proxy = proxy_config_for(&[GATEWAY, &cart, import, &http_route("checkout", rules)]).await;
     for rule in 0..2 {
         assert_eq!(proxy.endpoints(&format!("httproute/shop/checkout/rule/{rule}")), ["10.7.0.1:8080"]);
     }

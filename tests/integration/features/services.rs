@@ -1,6 +1,6 @@
 //! Services as backends: by their endpoints, by their cluster IP where the EnvoyProxy says so, and headless ones.
 
-use gateway_tests::agent::{Agent, served};
+use gateway_tests::agent::{Agent, proxy_config_for};
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 
 const CLUSTER: &str = "httproute/shop/checkout/rule/0";
@@ -10,7 +10,7 @@ fn checkout() -> String {
 }
 
 #[tokio::test]
-async fn the_ready_endpoints_of_all_slices() {
+async fn endpoints_of_all_slices_are_sent_and_unready_ones_drain() {
     let mut cart = service("shop", "cart", &[("10.0.0.1", 8080), ("10.0.0.2", 8081)]);
     cart.push_str(
         "---
@@ -22,7 +22,7 @@ ports: [{name: http, port: 8080, protocol: TCP}]
 endpoints: [{addresses: [10.0.0.3], conditions: {ready: false}}]
 ",
     );
-    let proxy = served(&[GATEWAY, &cart, &checkout()]).await;
+    let proxy = proxy_config_for(&[GATEWAY, &cart, &checkout()]).await;
     proxy.expect_cluster(CLUSTER, "{type: EDS, edsClusterConfig: {serviceName: httproute/shop/checkout/rule/0}}");
     // One that isn't ready is drained: what is under way on it may end.
     gateway_tests::contains::assert_contains(
@@ -37,12 +37,12 @@ endpoints:
 }
 
 #[tokio::test]
-async fn an_endpoint_that_comes_changes_endpoints_and_nothing_else() {
+async fn new_endpoint_sends_only_an_eds_update() {
     let agent = Agent::start(&[GATEWAY, &checkout()]).await;
     agent.write("cart.yaml", &[&service("shop", "cart", &[("10.0.0.1", 8080)])]);
     let mut client = agent.client("infra/edge");
     let endpoints = gateway_shared::xds::table::ResourceType::Endpoints;
-    let text = |received: &gateway_tests::xds_client::Received| {
+    let text = |received: &gateway_tests::xds_client::ReceivedResources| {
         received.get(endpoints, CLUSTER).map(ToString::to_string).unwrap_or_default()
     };
     let before = client.until("one endpoint", |received| text(received).contains("10.0.0.1")).await;
@@ -53,7 +53,7 @@ async fn an_endpoint_that_comes_changes_endpoints_and_nothing_else() {
 }
 
 #[tokio::test]
-async fn by_cluster_ip_where_the_envoy_proxy_says_so_and_there_is_one() {
+async fn routing_type_service_uses_the_cluster_ip_if_there_is_one() {
     let gateway = GATEWAY.replace(
         "  gatewayClassName: eg\n",
         "  gatewayClassName: eg\n  infrastructure: {parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: edge}}\n",
@@ -69,14 +69,14 @@ spec: {routingType: Service}
         [("10.96.0.10", "10.96.0.10:80"), ("None", "10.0.0.1:8080"), ("''", "10.0.0.1:8080"), ("cart", "10.0.0.1:8080")]
     {
         let cart = cart.replace("clusterIP: 10.96.0.10", &format!("clusterIP: {address}"));
-        let proxy = served(&[&gateway, proxy, &cart, &checkout()]).await;
+        let proxy = proxy_config_for(&[&gateway, proxy, &cart, &checkout()]).await;
         assert_eq!(proxy.endpoints(CLUSTER), [endpoint], "{address}");
     }
 }
 
 #[tokio::test]
-async fn a_headless_service_has_nothing_but_endpoints() {
+async fn headless_service_is_routed_by_its_endpoints() {
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]).replace("clusterIP: 10.96.0.10", "clusterIP: None");
-    let proxy = served(&[GATEWAY, &cart, &checkout()]).await;
+    let proxy = proxy_config_for(&[GATEWAY, &cart, &checkout()]).await;
     assert_eq!(proxy.endpoints(CLUSTER), ["10.0.0.1:8080"]);
 }

@@ -3,11 +3,11 @@
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
 
 use crate::features::offline::translated;
-use crate::features::route;
+use crate::features::serve_route;
 
 #[tokio::test]
-async fn by_cookie() {
-    let proxy = route(
+async fn cookie_session_persistence_sets_name_path_and_ttl() {
+    let proxy = serve_route(
         "
   rules:
   - matches: [{path: {value: /cart}}]
@@ -32,8 +32,8 @@ typedPerFilterConfig:
 }
 
 #[tokio::test]
-async fn by_header() {
-    let proxy = route(
+async fn header_session_persistence_sets_the_header_name() {
+    let proxy = serve_route(
         "
   rules:
   - sessionPersistence: {sessionName: x-session, type: Header}
@@ -51,7 +51,7 @@ typedPerFilterConfig:
 }
 
 #[test]
-fn an_empty_name_closes_only_its_rule() {
+fn empty_session_name_closes_only_its_rule() {
     let to_cart = "backendRefs: [{name: cart, port: 80}]";
     let rules = format!(
         "  rules: [{{{to_cart}}}, {{matches: [{{path: {{value: /a}}}}], sessionPersistence: {{sessionName: ''}}, {to_cart}}}]"

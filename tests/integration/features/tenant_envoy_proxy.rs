@@ -7,7 +7,7 @@ use gateway_tests::manifests::{GATEWAY, file, http_route, service};
 use kubectl_gateway::exit::Exit;
 use serde_json::{Value, json};
 
-use crate::features::offline::{Translated, told, translated};
+use crate::features::offline::{TranslatedManifests, plugin_output, translated};
 
 const CONFIGURATION: &str = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: EnvoyGateway\n";
 
@@ -22,7 +22,7 @@ fn provider(kubernetes: &str) -> String {
     format!("{{provider: {{type: Kubernetes, kubernetes: {kubernetes}}}}}")
 }
 
-fn rendered(kubernetes: &str, configuration: &str) -> Translated {
+fn rendered(kubernetes: &str, configuration: &str) -> TranslatedManifests {
     translated(&[], &file(&[&format!("{CONFIGURATION}{configuration}"), &with_proxy(&provider(kubernetes))]))
 }
 
@@ -44,14 +44,14 @@ fn a_security_context_is_merged_on_top_of_the_hardened_one() {
 }
 
 #[test]
-fn a_default_that_kubernetes_refuses_beside_a_written_field_is_left_out() {
+fn security_context_defaults_that_contradict_user_fields_are_dropped() {
     let context = &contexts("{privileged: true, runAsUser: 0}")[0];
     assert_eq!((context.get("allowPrivilegeEscalation"), context.get("runAsNonRoot")), (None, None));
     assert_eq!(context["seccompProfile"]["type"], "RuntimeDefault");
 }
 
 #[test]
-fn the_pods_user_stays_beside_a_written_container_context() {
+fn container_security_context_does_not_override_the_pods_user() {
     let contexts =
         "{pod: {securityContext: {runAsUser: 2000}}, container: {securityContext: {readOnlyRootFilesystem: true}}}";
     let made = rendered(&format!("{{envoyDeployment: {contexts}}}"), "");
@@ -127,7 +127,7 @@ const OBJECT_NAMES: [(&str, &str); 4] = [
 ];
 
 #[test]
-fn objects_of_the_control_plane_are_refused_with_the_field() {
+fn envoy_proxy_that_names_control_plane_objects_is_rejected() {
     let secrets = ["envoy-gateway", "envoy-oidc-hmac", "envoy-rate-limit", "envoy-gateway-before-take-over"];
     let cases: [(&[_], &[&str]); 4] = [
         (&SECRET_REFERENCES, &secrets),
@@ -155,7 +155,7 @@ fn objects_of_the_control_plane_are_refused_with_the_field() {
 const GATEWAY_NAMESPACE: &str = "provider: {type: Kubernetes, kubernetes: {deploy: {type: GatewayNamespace}}}";
 
 #[test]
-fn in_the_gateways_namespace_those_names_are_the_tenants_own() {
+fn reserved_names_are_allowed_outside_the_control_plane_namespace() {
     let kubernetes = SECRET_REFERENCES[0].0.replace("NAME", "envoy-gateway");
     assert!(rendered(&kubernetes, GATEWAY_NAMESPACE).pod().is_some());
     // Unless the control plane runs there too.
@@ -164,7 +164,7 @@ fn in_the_gateways_namespace_those_names_are_the_tenants_own() {
 }
 
 #[test]
-fn patches_can_be_disabled() {
+fn runtime_flag_disables_envoy_proxy_patches() {
     let disabled = "runtimeFlags: {disabled: [EnvoyProxyPatch]}";
     let patch = "patch: {value: {metadata: {annotations: {a: b}}}}";
     for (object, more) in [
@@ -188,7 +188,7 @@ fn patches_can_be_disabled() {
 }
 
 #[test]
-fn pods_dont_get_behind_another_service() {
+fn labels_of_the_control_plane_or_another_fleet_are_rejected() {
     for label in ["control-plane: envoy-gateway", "gateway.envoyproxy.io/owning-gatewayclass: shared"] {
         for kubernetes in [
             format!("{{envoyDeployment: {{pod: {{labels: {{{label}}}}}}}}}"),
@@ -213,14 +213,14 @@ fn pods_dont_get_behind_another_service() {
 
 #[test]
 fn the_client_certificate_of_a_foreign_backend_needs_a_grant() {
-    let authority = gateway_tests::certificates::Authority::new();
+    let authority = gateway_tests::certificates::TestCa::new();
     let key = gateway_tests::certificates::secret("shop", "client", &authority.certificate("shop.example.com"));
     let backend = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: Backend\nmetadata: {name: db, namespace: shop}\n\
                    spec: {endpoints: [{ip: {address: 10.0.0.1, port: 443}}], tls: {insecureSkipVerify: true, clientCertificateRef: {name: client}}}";
     let reference = "{group: gateway.envoyproxy.io, kind: Backend, name: db, namespace: shop}";
     let proxy = with_proxy(&format!("{{telemetry: {{tracing: {{provider: {{backendRefs: [{reference}]}}}}}}}}"));
     let objects = file(&[&format!("{CONFIGURATION}extensionApis: {{enableBackend: true}}"), &proxy, backend, &key]);
-    let has_key = |made: &Translated| made.xds("secrets").iter().any(|it| it["name"] == "shop/client");
+    let has_key = |made: &TranslatedManifests| made.xds("secrets").iter().any(|it| it["name"] == "shop/client");
     let refused = translated(&[], &objects);
     assert!(!has_key(&refused) && refused.problems("Gateway", "edge").contains("a ReferenceGrant in namespace shop"));
     let grant = "apiVersion: gateway.networking.k8s.io/v1\nkind: ReferenceGrant\nmetadata: {name: g, namespace: shop}\n\
@@ -244,7 +244,7 @@ fn proxies_run_a_patched_envoy_that_encrypts_cookies_with_gcm() {
 }
 
 #[test]
-fn arguments_fit_the_behavior_and_the_version_of_the_image() {
+fn envoy_arguments_depend_on_behavior_and_image_version() {
     let has = |behavior: &str, tag: &str| {
         let deployment = format!("{{envoyDeployment: {{container: {{image: 'envoyproxy/envoy:{tag}'}}}}}}");
         let made = rendered(&deployment, &format!("behavior: {behavior}"));
@@ -267,8 +267,8 @@ fn a_bootstrap_without_gcm_is_a_warning_where_there_is_oidc() {
     let warns = |bootstrap: &str, policy: &str| {
         let proxy = with_proxy(&format!("{{bootstrap: {bootstrap}}}"));
         let objects = file(&[&proxy, &route, &cart, crate::features::oidc_issuer::SECRETS, policy]);
-        let (exit, text) = told(&["explain", "gateway/edge", "-n", "infra"], &objects);
-        assert_eq!(exit, Exit::Fine, "{text}");
+        let (exit, text) = plugin_output(&["explain", "gateway/edge", "-n", "infra"], &objects);
+        assert_eq!(exit, Exit::Success, "{text}");
         text.contains("EGX-6105")
     };
     let layer = |keys: &str| format!("'layered_runtime: {{layers: [{{name: mine, static_layer: {{{keys}}}}}]}}'");

@@ -5,19 +5,19 @@ use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::api::raw_object::RawKind;
 use gateway_shared::config::Config;
 use gateway_shared::resources::decode;
-use gateway_shared::translate::status::differences::changed;
-use gateway_shared::translate::status::subjects::{Subject, SubjectKind};
+use gateway_shared::translate::status::differences::takeover_differences;
+use gateway_shared::translate::status::subjects::{StatusSubject, StatusSubjectKind};
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
 use serde_json::{Value, json};
 
-use crate::features::offline::{Translated, translated};
+use crate::features::offline::{TranslatedManifests, translated};
 use crate::features::oidc_issuer::SECRETS;
 
 const BACKENDS: &str =
     "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: EnvoyGateway\nextensionApis: {enableBackend: true}\n";
 const TO_CART: &str = "  rules: [{backendRefs: [{name: cart, port: 80}]}]";
 
-fn to_backend(spec: &str, configuration: &str) -> Translated {
+fn to_backend(spec: &str, configuration: &str) -> TranslatedManifests {
     let backend = format!(
         "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: Backend\nmetadata: {{name: b, namespace: shop}}\nspec: {spec}"
     );
@@ -34,15 +34,15 @@ fn policy(name: &str, spec: &str) -> String {
 }
 
 /// The route `shop/home` behind a SecurityPolicy of the same name.
-fn protected(spec: &str, more: &[&str]) -> Translated {
+fn protected(spec: &str, more: &[&str]) -> TranslatedManifests {
     let (cart, route) = (service("shop", "cart", &[("10.0.0.1", 8080)]), http_route("home", TO_CART));
     translated(&[], &file(&[&[GATEWAY, SECRETS, &cart, &route, &policy("home", spec)], more].concat()))
 }
 
 #[track_caller]
-fn assert_closed(made: &Translated, words: &str) {
+fn assert_closed(made: &TranslatedManifests, message: &str) {
     let problems = made.problems("SecurityPolicy", "home");
-    assert!(problems.contains(words), "{problems}");
+    assert!(problems.contains(message), "{problems}");
     assert_eq!(made.responses(), [Some(500)]);
 }
 
@@ -77,7 +77,7 @@ fn a_dynamic_resolver_filters_loopback_and_metadata_addresses() {
 }
 
 #[test]
-fn no_backend_leads_to_the_proxy_itself() {
+fn backend_with_a_loopback_address_or_name_is_rejected() {
     let ip = |address: &str| format!("ip: {{address: '{address}', port: 19000}}");
     let name = |name: &str| format!("fqdn: {{hostname: {name}, port: 19000}}");
     for endpoint in [ip("127.0.0.2"), ip("0.0.0.0"), ip("0::0"), name("localhost."), name("localhost.localdomain")] {
@@ -97,21 +97,21 @@ fn oidc(issuer: &str, token: &str) -> String {
 }
 
 #[test]
-fn no_url_of_a_policy_leads_to_the_proxy_itself_or_to_a_metadata_service() {
-    for (host, words) in [
+fn policy_url_with_a_loopback_or_metadata_address_fails_closed() {
+    for (host, message) in [
         ("127.0.0.1:19000", "points to the proxy itself"),
         ("[::ffff:127.0.0.1]:19000", "points to the proxy itself"),
         ("localhost:19000", "points to the proxy itself"),
         ("169.254.169.254", "points to a cloud metadata service"),
     ] {
-        assert_closed(&protected(&oidc("https://id.example.com", &format!("http://{host}/t")), &[]), words);
+        assert_closed(&protected(&oidc("https://id.example.com", &format!("http://{host}/t")), &[]), message);
         let jwt = format!("jwt: {{providers: [{{name: p, remoteJWKS: {{uri: 'http://{host}/keys'}}}}]}}");
-        assert_closed(&protected(&jwt, &[]), words);
+        assert_closed(&protected(&jwt, &[]), message);
     }
 }
 
 #[test]
-fn an_issuer_is_a_plain_url() {
+fn oidc_issuer_with_credentials_query_or_fragment_fails_closed() {
     let token = "https://id.example.com/t";
     assert_eq!(protected(&oidc("https://id.example.com/realm", token), &[]).responses(), [None]);
     for issuer in ["https://id.example.com/any?x=", "https://id.example.com/#", "https://ann:secret@id.example.com"] {
@@ -123,7 +123,7 @@ fn an_issuer_is_a_plain_url() {
 }
 
 #[test]
-fn a_grant_for_another_kind_or_group_opens_no_secret() {
+fn grant_for_another_kind_or_group_does_not_permit_a_secret() {
     let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: keys, namespace: infra}\nstringData: {ann: hush}";
     for (to, is_open) in [
         ("group: '', kind: Secret", true),
@@ -142,7 +142,7 @@ fn a_grant_for_another_kind_or_group_opens_no_secret() {
 }
 
 #[test]
-fn the_listeners_api_key_filter_has_no_routes_settings() {
+fn listener_api_key_filter_holds_no_route_settings() {
     let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: keys, namespace: shop}\nstringData: {ann: hush}";
     let spec = "apiKeyAuth: {extractFrom: [{headers: [x-key]}], credentialRefs: [{name: keys}], forwardClientIDHeader: x-user}";
     let made = protected(spec, &[secret]);
@@ -193,7 +193,7 @@ fn a_policy_on_a_route_of_a_conflicted_listener_harms_no_other_listener() {
 }
 
 #[test]
-fn the_check_before_a_take_over_lists_what_the_agent_would_close() {
+fn take_over_check_lists_policies_that_would_fail_closed() {
     let empty = "apiVersion: v1\nkind: Secret\nmetadata: {name: keys, namespace: shop}";
     let gateway = json!({"namespace": "infra", "name": "edge"});
     let config = Config::default();
@@ -201,7 +201,7 @@ fn the_check_before_a_take_over_lists_what_the_agent_would_close() {
         "ancestorRef": gateway, "controllerName": config.controller_name,
         "conditions": [{"type": "Accepted", "status": "True"}],
     }]});
-    let subject = Subject::new(SubjectKind::Raw(RawKind::SecurityPolicy), ObjectKey::new("shop", "home"));
+    let subject = StatusSubject::new(StatusSubjectKind::Raw(RawKind::SecurityPolicy), ObjectKey::new("shop", "home"));
     for (spec, closes) in [
         ("apiKeyAuth: {extractFrom: [{headers: [x-key]}], credentialRefs: [{name: keys}]}", true),
         ("jwt: {providers: [{name: a, localJWKS: {type: Inline, inline: 'no keys'}}]}", true),
@@ -210,7 +210,7 @@ fn the_check_before_a_take_over_lists_what_the_agent_would_close() {
         let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
         let manifests = file(&[GATEWAY, empty, &cart, &http_route("home", TO_CART), &policy("home", spec)]);
         let resources = decode::manifests("f", &manifests).objects.into_iter().map(|found| found.object).collect();
-        let found = changed(resources, &[(subject.clone(), accepted.clone())].into(), &config);
+        let found = takeover_differences(resources, &[(subject.clone(), accepted.clone())].into(), &config);
         assert_eq!(found.iter().any(|it| it.closes && it.object == subject), closes, "{spec}: {found:?}");
     }
 }

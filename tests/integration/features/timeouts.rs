@@ -1,10 +1,10 @@
 //! `timeouts`: how long a request may take in all, and one attempt at a backend.
 
-use crate::features::route;
+use crate::features::serve_route;
 
 #[tokio::test]
-async fn the_whole_request() {
-    let proxy = route(
+async fn request_timeout_becomes_the_route_timeout() {
+    let proxy = serve_route(
         "
   rules:
   - timeouts: {request: 5s}
@@ -15,8 +15,8 @@ async fn the_whole_request() {
 }
 
 #[tokio::test]
-async fn one_attempt_without_retries_is_the_whole_request() {
-    let proxy = route(
+async fn backend_request_timeout_without_retries_becomes_the_route_timeout() {
+    let proxy = serve_route(
         "
   rules:
   - timeouts: {backendRequest: 2s}
@@ -27,8 +27,8 @@ async fn one_attempt_without_retries_is_the_whole_request() {
 }
 
 #[tokio::test]
-async fn zero_switches_the_limit_off() {
-    let proxy = route(
+async fn zero_request_timeout_disables_the_route_timeout() {
+    let proxy = serve_route(
         "
   rules:
   - timeouts: {request: 0s}

@@ -1,8 +1,8 @@
 //! HTTPS listeners: certificates from Secrets, the right one chosen by the name the client asks for.
 
 use gateway_shared::xds::table::ResourceType;
-use gateway_tests::agent::{Agent, served};
-use gateway_tests::certificates::{Authority, Pair, secret};
+use gateway_tests::agent::{Agent, proxy_config_for};
+use gateway_tests::certificates::{CertAndKey, TestCa, secret};
 use gateway_tests::contains::assert_contains;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::wait;
@@ -16,8 +16,8 @@ fn checkout() -> String {
 }
 
 #[tokio::test]
-async fn two_certificates_by_server_name() {
-    let authority = Authority::new();
+async fn https_listeners_on_one_port_select_their_certificate_by_sni() {
+    let ca = TestCa::new();
     let listeners = "
   - name: shop
     protocol: HTTPS
@@ -31,10 +31,10 @@ async fn two_certificates_by_server_name() {
     hostname: help.example.com
     tls: {certificateRefs: [{name: help}]}
     allowedRoutes: {namespaces: {from: All}}";
-    let proxy = served(&[
+    let proxy = proxy_config_for(&[
         &gateway(listeners),
-        &secret("infra", "shop", &authority.certificate("shop.example.com")),
-        &secret("infra", "help", &authority.certificate("help.example.com")),
+        &secret("infra", "shop", &ca.certificate("shop.example.com")),
+        &secret("infra", "help", &ca.certificate("help.example.com")),
         &service("shop", "cart", &[("10.0.0.1", 8080)]),
         &checkout(),
     ])
@@ -52,15 +52,15 @@ filterChains:
 }
 
 #[tokio::test]
-async fn the_certificate_travels_as_a_secret() {
-    let pair = Authority::new().certificate("shop.example.com");
+async fn listener_certificate_is_sent_as_an_sds_secret() {
+    let pair = TestCa::new().certificate("shop.example.com");
     let listeners = "
   - name: shop
     protocol: HTTPS
     port: 8443
     tls: {certificateRefs: [{name: shop}]}
     allowedRoutes: {namespaces: {from: All}}";
-    let proxy = served(&[
+    let proxy = proxy_config_for(&[
         &gateway(listeners),
         &secret("infra", "shop", &pair),
         &service("shop", "cart", &[("10.0.0.1", 8080)]),
@@ -74,10 +74,10 @@ async fn the_certificate_travels_as_a_secret() {
 }
 
 #[tokio::test]
-async fn a_key_that_does_not_fit_costs_only_its_own_listener() {
-    let authority = Authority::new();
-    let (good, other) = (authority.certificate("shop.example.com"), authority.certificate("help.example.com"));
-    let mixed = Pair { certificate: other.certificate, key: good.key.clone() };
+async fn mismatched_private_key_disables_only_its_own_listener() {
+    let ca = TestCa::new();
+    let (good, other) = (ca.certificate("shop.example.com"), ca.certificate("help.example.com"));
+    let mixed = CertAndKey { certificate: other.certificate, key: good.key.clone() };
     let listeners = "
   - name: shop
     protocol: HTTPS
@@ -91,7 +91,7 @@ async fn a_key_that_does_not_fit_costs_only_its_own_listener() {
     hostname: help.example.com
     tls: {certificateRefs: [{name: help}]}
     allowedRoutes: {namespaces: {from: All}}";
-    let proxy = served(&[
+    let proxy = proxy_config_for(&[
         &gateway(listeners),
         &secret("infra", "shop", &good),
         &secret("infra", "help", &mixed),
@@ -104,12 +104,12 @@ async fn a_key_that_does_not_fit_costs_only_its_own_listener() {
 }
 
 #[tokio::test]
-async fn a_secret_that_comes_later_counts_at_once() {
+async fn certificate_secret_created_later_updates_status_and_snapshot() {
     let listeners = "\n  - {name: shop, protocol: HTTPS, port: 8443, tls: {certificateRefs: [{name: shop}]}}";
     let agent = Agent::start(&[&gateway(listeners)]).await;
     let is_refused = || agent.status("Gateway", "infra/edge").to_string().contains("InvalidCertificateRef");
     assert!(is_refused());
-    agent.write("later.yaml", &[&secret("infra", "shop", &Authority::new().certificate("shop.example.com"))]);
+    agent.write("later.yaml", &[&secret("infra", "shop", &TestCa::new().certificate("shop.example.com"))]);
     let is_served = || {
         agent
             .snapshots()

@@ -19,12 +19,12 @@ const RULES: &str = "
   - {matches: [{path: {value: /free}}], backendRefs: [{name: cart, port: 80}]}";
 
 #[tokio::test]
-async fn a_policy_acts_when_it_comes_changes_and_goes() {
+async fn invalid_security_policy_closes_the_rules_it_currently_targets() {
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
     let agent = Agent::start(&[GATEWAY, &cart, &http_route("checkout", RULES)]).await;
     let mut client = agent.client("infra/edge");
     // How many routes answer 500.
-    let closed = |received: &gateway_tests::xds_client::Received| {
+    let closed = |received: &gateway_tests::xds_client::ReceivedResources| {
         let text: String = received.of(Route).map(|(_, value)| value.to_string()).collect();
         (text.contains("shop/checkout/")).then(|| text.matches("\"status\":500").count())
     };

@@ -6,7 +6,7 @@ use gateway_tests::manifests::{GATEWAY, file, http_route, service};
 use kubectl_gateway::exit::Exit;
 use serde_json::json;
 
-use crate::features::offline::{Translated, told, translated};
+use crate::features::offline::{TranslatedManifests, plugin_output, translated};
 
 const TO_CART: &str = "backendRefs: [{name: cart, port: 80}]";
 const FILTERS: &str = "filters: {requests: [{type: ExtensionRef, extensionRef: {group: a.example, kind: A, name: a}}]}";
@@ -15,7 +15,7 @@ fn objects(documents: &[&str]) -> String {
     file(&[documents, &[&service("shop", "cart", &[("10.0.0.1", 8080)])]].concat())
 }
 
-fn stored(documents: &[&str]) -> Translated {
+fn stored(documents: &[&str]) -> TranslatedManifests {
     translated(&["--as-stored"], &objects(documents))
 }
 
@@ -41,7 +41,7 @@ fn a_listener_with_an_unknown_field_keeps_its_hostname_and_fails_closed() {
     }
     for subject in [["httproute/home", "shop"], ["gateway/edge", "infra"]] {
         let words = ["explain", subject[0], "-n", subject[1], "--as-stored"];
-        let (exit, text) = told(&words, &objects(&[&with_listener(FILTERS), &home()]));
+        let (exit, text) = plugin_output(&words, &objects(&[&with_listener(FILTERS), &home()]));
         assert!(exit == Exit::Problem && text.contains("EGX-2207"), "{text}");
     }
     assert_eq!(stored(&[&with_listener("allowedClients: []"), &home()]).responses(), [None, Some(500)]);
@@ -65,7 +65,7 @@ fn the_routability_of_an_address_fails_closed_unless_it_is_empty() {
 }
 
 #[test]
-fn a_field_of_the_whole_gateway_covers_its_listener_sets_and_one_of_a_set_only_the_set() {
+fn unknown_gateway_field_closes_its_sets_and_a_set_field_only_the_set() {
     let gateway = |field: &str| {
         GATEWAY.replace(
             "  listeners:",
@@ -90,7 +90,7 @@ fn a_field_of_the_whole_gateway_covers_its_listener_sets_and_one_of_a_set_only_t
 }
 
 #[test]
-fn a_field_of_a_rule_closes_the_rule_and_one_of_the_route_all_rules() {
+fn unknown_rule_field_closes_the_rule_and_a_route_field_all_rules() {
     for kind in ["HTTPRoute", "GRPCRoute"] {
         let route = |of_route: &str, of_rule: &str| {
             let rules =
@@ -111,7 +111,7 @@ fn a_field_of_a_rule_closes_the_rule_and_one_of_the_route_all_rules() {
 }
 
 #[test]
-fn tcp_tls_and_udp_routes_forward_nothing() {
+fn tcp_tls_and_udp_routes_with_unknown_fields_forward_nothing() {
     for (kind, protocol) in [
         ("TCPRoute", "TCP"),
         ("TLSRoute", "TLS, hostname: a.example.com, tls: {mode: Passthrough}"),
@@ -124,7 +124,7 @@ fn tcp_tls_and_udp_routes_forward_nothing() {
                 .replace("TCP", if kind == "UDPRoute" { "UDP" } else { "TCP" });
             translated(&["--as-stored"], &file(&[&gateway, &route, &cart]))
         };
-        let forwards = |made: &Translated| json!(made.xds("endpoints")).to_string().contains("10.0.0.1");
+        let forwards = |made: &TranslatedManifests| json!(made.xds("endpoints")).to_string().contains("10.0.0.1");
         assert!(forwards(&made("", "")), "{kind}");
         assert!(!forwards(&made("clients: {}, ", "")), "{kind}");
         let closed = made("", "clients: {}, ");
@@ -134,7 +134,7 @@ fn tcp_tls_and_udp_routes_forward_nothing() {
 }
 
 #[test]
-fn filters_backends_and_grants_fail_closed() {
+fn unknown_fields_of_filters_backends_and_grants_fail_closed() {
     let configuration =
         "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: EnvoyGateway\nextensionApis: {enableBackend: true}";
     let far = service("infra", "far", &[("10.0.0.2", 8080)]);
@@ -171,15 +171,16 @@ fn filters_backends_and_grants_fail_closed() {
 }
 
 #[test]
-fn a_harmless_field_only_warns() {
+fn harmless_unknown_field_only_warns() {
     let route = http_route("home", &format!("  rules: [{{{TO_CART}, sessionPersistence: {{url: {{name: s}}}}}}]"));
     assert_eq!(stored(&[GATEWAY, &route]).responses(), [None]);
-    let (exit, text) = told(&["explain", "httproute/home", "-n", "shop", "--as-stored"], &objects(&[GATEWAY, &route]));
-    assert!(exit == Exit::Fine && text.contains("spec.rules[0].sessionPersistence.url"), "{text}");
+    let (exit, text) =
+        plugin_output(&["explain", "httproute/home", "-n", "shop", "--as-stored"], &objects(&[GATEWAY, &route]));
+    assert!(exit == Exit::Success && text.contains("spec.rules[0].sessionPersistence.url"), "{text}");
 }
 
 #[test]
-fn an_object_from_the_api_server_keeps_its_unknown_fields_when_it_is_written_and_read_again() {
+fn unknown_fields_of_a_stored_object_survive_a_round_trip() {
     let listener = json!({"name": "http", "protocol": "HTTP", "port": 80, "filters": [{"type": "ExternalAuth"}]});
     let gateway =
         json!({"metadata": {"name": "edge", "newer": 1}, "spec": {"gatewayClassName": "eg", "listeners": [listener]}});

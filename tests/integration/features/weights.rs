@@ -2,11 +2,11 @@
 
 use gateway_shared::xds::table::ResourceType;
 
-use crate::features::route;
+use crate::features::serve_route;
 
 #[tokio::test]
-async fn two_backends_of_one_cluster_share_by_weight() {
-    let proxy = route(
+async fn backend_weights_become_locality_weights_of_one_cluster() {
+    let proxy = serve_route(
         "
   rules:
   - backendRefs:
@@ -27,8 +27,8 @@ endpoints:
 }
 
 #[tokio::test]
-async fn weight_zero_gets_nothing() {
-    let proxy = route(
+async fn backend_with_weight_zero_gets_no_endpoints() {
+    let proxy = serve_route(
         "
   rules:
   - backendRefs:
@@ -40,7 +40,7 @@ async fn weight_zero_gets_nothing() {
 }
 
 #[tokio::test]
-async fn all_weights_zero_is_an_error_for_the_client() {
-    let proxy = route("  rules: [{backendRefs: [{name: cart, port: 80, weight: 0}]}]").await;
+async fn rule_with_only_zero_weights_returns_500() {
+    let proxy = serve_route("  rules: [{backendRefs: [{name: cart, port: 80, weight: 0}]}]").await;
     proxy.expect_route("*", "{directResponse: {status: 500}, route: null}");
 }

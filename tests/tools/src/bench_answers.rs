@@ -15,8 +15,8 @@ use gateway_shared::proto::v1::{
 use gateway_shared::trace::request::Request;
 use gateway_tests::agent::{self, Agent};
 use gateway_tests::envoy;
-use gateway_tests::host::Host;
-use gateway_tests::measuring::{FRAME, median, millis, route, service, slice};
+use gateway_tests::host::StandaloneAgent;
+use gateway_tests::measuring::{BASE_OBJECTS, endpoint_slice, median, millis, route, service};
 use kubectl_gateway::exit::Exit;
 use kubectl_gateway::render::style::Environment;
 
@@ -32,10 +32,10 @@ const ROUNDS_FROM_FILES: usize = 3;
 /// Asks an agent with one proxy that has all routes.
 pub(crate) fn run() -> anyhow::Result<()> {
     let size = ROUTES;
-    let mut documents = FRAME.map(str::to_owned).to_vec();
-    documents.extend((0..size).flat_map(|index| [route(index, "v"), service(index), slice(index, 0)]));
+    let mut documents = BASE_OBJECTS.map(str::to_owned).to_vec();
+    documents.extend((0..size).flat_map(|index| [route(index, "v"), service(index), endpoint_slice(index, 0)]));
     let documents: Vec<&str> = documents.iter().map(String::as_str).collect();
-    tokio::runtime::Runtime::new()?.block_on(ask(&documents, size))?;
+    tokio::runtime::Runtime::new()?.block_on(measure_queries(&documents, size))?;
     with_envoy(&documents, size)?;
     from_files(&documents, size)?;
     from_exec_to_exit()
@@ -49,7 +49,7 @@ fn with_envoy(documents: &[&str], size: usize) -> anyhow::Result<()> {
     let manifests = documents.join("\n---\n").replacen(r#""port":80"#, &format!(r#""port":{}"#, envoy::free_port()), 1);
     let runtime = tokio::runtime::Runtime::new()?;
     let _within = runtime.enter();
-    let host = Host::start(&agent.to_string_lossy(), &envoy, &[&manifests]);
+    let host = StandaloneAgent::start(&agent.to_string_lossy(), &envoy, &[&manifests]);
     let timed = |words: &str| {
         let (mut plugin, started) = (Command::new(program.with_file_name("kubectl-gateway")), Instant::now());
         let output = plugin.args(words.split(' ')).args(["-n", "bench", "--agent", &host.api()]).output()?;
@@ -114,7 +114,7 @@ fn from_files(documents: &[&str], size: usize) -> anyhow::Result<()> {
             let (mut out, mut err, started) = (Vec::new(), Vec::new(), Instant::now());
             let exit = kubectl_gateway::run(words, &Environment::default(), &mut std::io::empty(), &mut out, &mut err);
             times.push(started.elapsed());
-            ensure!(exit == Exit::Fine, "{question} ends with {}: {}", exit.code(), String::from_utf8_lossy(&err));
+            ensure!(exit == Exit::Success, "{question} ends with {}: {}", exit.code(), String::from_utf8_lossy(&err));
         }
         print(question, &mut times)?;
     }
@@ -127,12 +127,14 @@ fn print(question: &str, times: &mut [Duration]) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn ask(documents: &[&str], size: usize) -> anyhow::Result<()> {
+async fn measure_queries(documents: &[&str], size: usize) -> anyhow::Result<()> {
     let agent = Agent::start(documents).await;
     // It stays connected, as an Envoy does.
     let mut proxy = agent.client("bench/edge");
     proxy
-        .until("everything", |received| agent.snapshots().get("bench/edge").is_some_and(|it| received.is(&it.table)))
+        .until("everything", |received| {
+            agent.snapshots().get("bench/edge").is_some_and(|it| received.equals(&it.table))
+        })
         .await;
     let client = AgentClient::new(agent::channel(&agent.api()).await?).max_decoding_message_size(256 << 20);
     let name = format!("r{}", size / 2);

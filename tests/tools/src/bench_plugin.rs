@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::ensure;
 use gateway_tests::agent::write;
-use gateway_tests::measuring::{FRAME, route, service, slice};
+use gateway_tests::measuring::{BASE_OBJECTS, endpoint_slice, route, service};
 
 use crate::process::{Process, binary};
 
@@ -32,12 +32,13 @@ pub(crate) fn run() -> anyhow::Result<()> {
 
 /// Writes routes, each with a Service and an EndpointSlice. The slice of route 0 is alone in `slice.yaml`.
 pub(crate) fn write_routes(folder: &Path, routes: usize) {
-    write(folder, "frame.yaml", &FRAME);
+    write(folder, "frame.yaml", &BASE_OBJECTS);
     write(folder, "first.yaml", &[&route(0, "v"), &service(0)]);
-    write(folder, "slice.yaml", &[&slice(0, 0)]);
+    write(folder, "slice.yaml", &[&endpoint_slice(0, 0)]);
     for first in (1..routes).step_by(ROUTES_PER_FILE) {
         let indexes = first..routes.min(first + ROUTES_PER_FILE);
-        let documents: Vec<String> = indexes.flat_map(|it| [route(it, "v"), service(it), slice(it, 0)]).collect();
+        let documents: Vec<String> =
+            indexes.flat_map(|it| [route(it, "v"), service(it), endpoint_slice(it, 0)]).collect();
         write(folder, &format!("routes-{first}.yaml"), &[&documents.join("\n---\n")]);
     }
 }

@@ -8,7 +8,7 @@ use futures::future::try_join_all;
 use gateway_shared::xds::table::ResourceType;
 use gateway_tests::agent::{configuration, write};
 use gateway_tests::envoy::free_port;
-use gateway_tests::measuring::slice;
+use gateway_tests::measuring::endpoint_slice;
 use tempfile::TempDir;
 use tokio::time::sleep;
 
@@ -71,7 +71,7 @@ async fn change(agent: &Agent, proxies: &mut [Proxy], first_round: usize) -> any
     sleep(Duration::from_secs(1)).await;
     let before = agent.process.cpu()?;
     for round in first_round..first_round + CHANGES {
-        write(&agent.directory.path().join("objects"), "slice.yaml", &[&slice(0, round)]);
+        write(&agent.directory.path().join("objects"), "slice.yaml", &[&endpoint_slice(0, round)]);
         for proxy in proxies.iter_mut() {
             proxy.receive(ResourceType::Endpoints, 1).await?;
         }

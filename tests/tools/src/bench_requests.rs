@@ -7,12 +7,12 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
-use gateway_tests::certificates::{Authority, secret};
+use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::{get, loopback};
 use gateway_tests::envoy::{self, free_port};
-use gateway_tests::host::Host;
+use gateway_tests::host::StandaloneAgent;
 use gateway_tests::host_admin;
-use gateway_tests::measuring::{FRAME, route, service};
+use gateway_tests::measuring::{BASE_OBJECTS, route, service};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -167,7 +167,7 @@ async fn footprint(args: &Args, title: &str, backend: u16, routes: usize, listen
 
 /// A standalone agent and its Envoy.
 struct Proxy {
-    host: Host,
+    host: StandaloneAgent,
     port: u16,
     agent: Process,
     envoy: Process,
@@ -180,9 +180,10 @@ impl Proxy {
         let flags = if has_log { "" } else { "runtimeFlags: {disabled: [RequestLog]}\n" };
         let (program, settings) = (binary("gateway-agent")?, format!("{ENVOY_PROXY}{flags}"));
         let objects = objects(port, backend, routes, listeners).join("\n---\n");
-        let host = Host::configured(&program.to_string_lossy(), &envoy::find()?, &settings, &[&objects]);
+        let host =
+            StandaloneAgent::start_with_config(&program.to_string_lossy(), &envoy::find()?, &settings, &[&objects]);
         let started = Instant::now();
-        while !get("r0.example.com/200").of(port).await.is_ok_and(|it| it.status == 200) {
+        while !get("r0.example.com/200").send(port).await.is_ok_and(|it| it.status == 200) {
             ensure!(started.elapsed() < Duration::from_mins(2), "nothing serves; {}", last_lines(&host.log()));
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
@@ -273,8 +274,8 @@ fn objects(port: u16, backend: u16, routes: usize, listeners: usize) -> Vec<Stri
         )
     };
     let own = format!(r#""port":{port}}}],"allowedListeners":{{"namespaces":{{"from":"Same"}}}}"#);
-    let mut objects = FRAME.map(|it| it.replace(r#""port":80}]"#, &own)).to_vec();
-    objects.push(secret("bench", "tls", &Authority::new().certificate("example.com")));
+    let mut objects = BASE_OBJECTS.map(|it| it.replace(r#""port":80}]"#, &own)).to_vec();
+    objects.push(secret("bench", "tls", &TestCa::new().certificate("example.com")));
     objects.extend((0..listeners).map(set));
     objects.extend((0..routes).flat_map(|index| [route(index, "v"), service(index), slice(index)]));
     objects

@@ -8,15 +8,15 @@ use anyhow::Context as _;
 use clap::Parser;
 use gateway_agent::infra::host::envoy_binary;
 use gateway_shared::api::envoy_proxy::envoy_version::EnvoyVersion;
-use gateway_shared::pipeline::{self, Outcome};
+use gateway_shared::pipeline::{self, PipelineOutput};
 use gateway_tests::cases::{self, mutants};
-use gateway_tests::dice::Dice;
-use gateway_tests::judge::{Judge, Refusal};
+use gateway_tests::dice::SeededRng;
+use gateway_tests::judge::{EnvoyRejection, EnvoyValidator};
 use gateway_tests::{envoy, invariants};
 
 /// What Envoy says of faults that nobody sees from here: files that only a proxy has, and a backend asked for its health in a
 /// protocol that it isn't said to speak, which costs that backend alone. `docs/reference/limitations.md` lists them.
-const KNOWN: &[&str] = &[
+const KNOWN_REJECTIONS: &[&str] = &[
     "Invalid path: /certs/ca.crt",
     "Failed to load dynamic module: /usr/lib/envoy/modules/",
     "Unable to open Maxmind database file",
@@ -25,7 +25,7 @@ const KNOWN: &[&str] = &[
 
 /// Serves what manifests become to the real Envoy, and says what it refuses.
 #[derive(Debug, Parser)]
-pub(crate) struct Asked {
+pub(crate) struct Args {
     /// Folders of cases, each with an in.yaml and maybe a config.yaml and an externals.yaml
     #[arg(required = true)]
     folders: Vec<PathBuf>,
@@ -44,37 +44,37 @@ pub(crate) struct Asked {
 }
 
 /// Judges everything that is asked for; says how many resources were refused.
-pub(crate) async fn run(asked: &Asked) -> anyhow::Result<usize> {
-    let Asked { folders, only, mutants, seed, keep } = asked;
+pub(crate) async fn run(args: &Args) -> anyhow::Result<usize> {
+    let Args { folders, only, mutants, seed, keep } = args;
     let program = envoy::find()?;
     let version = envoy_binary::find(Some(&program), None)?.version;
     println!("Envoy {version}");
     let version = EnvoyVersion::parse(&version).context("Envoy's version can't be parsed")?;
     let mut cases = cases::read(folders, only)?;
     cases.iter_mut().for_each(|case| case.run_on(version));
-    let mut judge = Judge::start(&program);
+    let mut judge = EnvoyValidator::start(&program);
     let began = Instant::now();
     let mut served = 0;
     let mut refused = 0;
     for case in &cases {
         let outcome = case.translated(&case.manifests);
         served += outcome.snapshots.len();
-        refused += said(&case.name, &outcome);
-        refused += told(&case.name, &judged(&mut judge, &outcome).await);
+        refused += print_violations(&case.name, &outcome);
+        refused += print_rejections(&case.name, &envoy_rejections(&mut judge, &outcome).await);
     }
     println!("{} cases, {served} snapshots, {refused} resources refused, {:.0?}", cases.len(), began.elapsed());
     if *mutants == 0 {
         return Ok(refused);
     }
-    let (began, mut dice, mut of_mutants) = (Instant::now(), Dice::new(*seed), 0);
+    let (began, mut rng, mut of_mutants) = (Instant::now(), SeededRng::new(*seed), 0);
     for number in 0..*mutants {
-        let Some(case) = dice.pick(&cases) else { break };
-        let Some(mutant) = mutants::mutant(&case.manifests, &mut dice) else { continue };
+        let Some(case) = rng.pick(&cases) else { break };
+        let Some(mutant) = mutants::mutant(&case.manifests, &mut rng) else { continue };
         let outcome = case.applied(&mutant.manifests);
-        let refusals = judged(&mut judge, &outcome).await;
+        let refusals = envoy_rejections(&mut judge, &outcome).await;
         let what = format!("mutant {number} of {}, {}", case.name, mutant.change);
-        let mut count = told(&what, &refusals) + said(&what, &outcome);
-        for route in mutant.neighbours_told_otherwise(case, &outcome) {
+        let mut count = print_rejections(&what, &refusals) + print_violations(&what, &outcome);
+        for route in mutant.affected_other_routes(case, &outcome) {
             println!("{what}\n  the status of {route} is another one");
             count += 1;
         }
@@ -92,24 +92,24 @@ pub(crate) async fn run(asked: &Asked) -> anyhow::Result<usize> {
 }
 
 /// What Envoy refuses of the snapshots.
-async fn judged(judge: &mut Judge, outcome: &Outcome) -> Vec<Refusal> {
+async fn envoy_rejections(judge: &mut EnvoyValidator, outcome: &PipelineOutput) -> Vec<EnvoyRejection> {
     let mut refusals = Vec::new();
     for pipeline::Snapshot { table, .. } in outcome.snapshots.values() {
-        refusals.extend(judge.refusals(table).await);
-        refusals.retain(|refusal| !KNOWN.iter().any(|words| refusal.text.contains(words)));
+        refusals.extend(judge.rejections(table).await);
+        refusals.retain(|refusal| !KNOWN_REJECTIONS.iter().any(|words| refusal.text.contains(words)));
     }
     refusals
 }
 
 /// Prints what Envoy takes and is wrong nevertheless; says how much that is.
-fn said(what: &str, outcome: &Outcome) -> usize {
-    let broken = outcome.snapshots.values().flat_map(|snapshot| invariants::broken(&snapshot.table));
+fn print_violations(what: &str, outcome: &PipelineOutput) -> usize {
+    let broken = outcome.snapshots.values().flat_map(|snapshot| invariants::violations(&snapshot.table));
     broken.inspect(|broken| println!("{what}\n  {broken}")).count()
 }
 
 /// Prints what is refused; says how much that is.
-fn told(what: &str, refusals: &[Refusal]) -> usize {
-    for Refusal { kind, name, text } in refusals {
+fn print_rejections(what: &str, refusals: &[EnvoyRejection]) -> usize {
+    for EnvoyRejection { kind, name, text } in refusals {
         println!("{what}\n  {} {name}: {text}", kind.label());
     }
     refusals.len()

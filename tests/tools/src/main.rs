@@ -29,10 +29,10 @@ enum Tool {
     BenchPlugin,
     BenchProxies(bench_proxies::Args),
     BenchRequests(bench_requests::Args),
-    EnvoyAccepts(envoy_accepts::Asked),
-    Fuzz(fuzz::Asked),
+    EnvoyAccepts(envoy_accepts::Args),
+    Fuzz(fuzz::Args),
     Soak(soak::Args),
-    Values(values::Asked),
+    Values(values::Args),
 }
 
 fn main() -> anyhow::Result<ExitCode> {

@@ -7,20 +7,20 @@ use clap::Parser;
 use gateway_shared::values::substitution_format::{check_body_format, check_log_format};
 use gateway_shared::values::{RegularExpression, SubstitutionFormat, cel, tls_parameters};
 use gateway_shared::xds::message::json::from_json;
-use gateway_shared::xds::table::{ResourceType, Table};
-use gateway_tests::certificates::Authority;
-use gateway_tests::dice::Dice;
+use gateway_shared::xds::table::{ResourceType, XdsResources};
+use gateway_tests::certificates::TestCa;
+use gateway_tests::dice::SeededRng;
 use gateway_tests::envoy;
-use gateway_tests::judge::Judge;
+use gateway_tests::judge::EnvoyValidator;
 use gateway_tests::pieces::{CONDITIONS, EXPRESSIONS, FORMATS};
 use serde_json::{Value, json};
 
 /// So many are judged at once: Envoy answers for each of them.
-const AT_ONCE: usize = 50;
+const BATCH_SIZE: usize = 50;
 
 /// Compares our verdicts on values with those of the real Envoy.
 #[derive(Debug, Parser)]
-pub(crate) struct Asked {
+pub(crate) struct Args {
     /// So many values of each kind
     #[arg(long, default_value_t = 2_000)]
     count: usize,
@@ -33,7 +33,7 @@ pub(crate) struct Asked {
 }
 
 /// A kind of value.
-struct Kind {
+struct ValueKind {
     name: &'static str,
     /// What its values are made of.
     pieces: &'static [&'static str],
@@ -43,14 +43,14 @@ struct Kind {
     used: fn(&str) -> Value,
 }
 
-const KINDS: &[Kind] = &[
-    Kind {
+const KINDS: &[ValueKind] = &[
+    ValueKind {
         name: "regular expressions",
         pieces: EXPRESSIONS,
         passes: |text| RegularExpression::new(text).is_ok(),
         used: |text| route(json!({"match": {"safeRegex": {"regex": text}}, "directResponse": {"status": 200}})),
     },
-    Kind {
+    ValueKind {
         name: "formats of headers",
         pieces: FORMATS,
         passes: |text| SubstitutionFormat::new(text).is_ok(),
@@ -60,7 +60,7 @@ const KINDS: &[Kind] = &[
             route(json!({"match": {"prefix": "/"}, "directResponse": answer, "responseHeadersToAdd": [header]}))
         },
     },
-    Kind {
+    ValueKind {
         name: "formats of bodies",
         pieces: FORMATS,
         passes: |text| check_body_format(text).is_ok(),
@@ -69,7 +69,7 @@ const KINDS: &[Kind] = &[
             route(json!({"match": {"prefix": "/"}, "directResponse": answer}))
         },
     },
-    Kind {
+    ValueKind {
         name: "formats of logs",
         pieces: FORMATS,
         passes: |text| check_log_format(text).is_ok(),
@@ -78,7 +78,7 @@ const KINDS: &[Kind] = &[
             log(json!({}), format)
         },
     },
-    Kind {
+    ValueKind {
         name: "conditions (CEL)",
         pieces: CONDITIONS,
         passes: |text| cel::check(text).is_ok(),
@@ -95,9 +95,9 @@ const KINDS: &[Kind] = &[
 type TlsList = (&'static str, fn(&[String]) -> bool);
 
 const TLS_LISTS: &[TlsList] = &[
-    ("cipherSuites", |names| tls_parameters::unknown(names, &[], &[]).is_none()),
-    ("ecdhCurves", |names| tls_parameters::unknown(&[], names, &[]).is_none()),
-    ("signatureAlgorithms", |names| tls_parameters::unknown(&[], &[], names).is_none()),
+    ("cipherSuites", |names| tls_parameters::first_unknown(names, &[], &[]).is_none()),
+    ("ecdhCurves", |names| tls_parameters::first_unknown(&[], names, &[]).is_none()),
+    ("signatureAlgorithms", |names| tls_parameters::first_unknown(&[], &[], names).is_none()),
 ];
 
 /// Names that stand in such lists somewhere, by whatever program they are read.
@@ -197,28 +197,28 @@ fn listener(name: &str, port: usize, manager: Value, transport: Option<Value>) -
 }
 
 /// Whether all verdicts agree.
-pub(crate) async fn run(asked: &Asked) -> anyhow::Result<bool> {
-    let Asked { count, seed, only } = asked;
+pub(crate) async fn run(args: &Args) -> anyhow::Result<bool> {
+    let Args { count, seed, only } = args;
     let program = envoy::find()?;
-    let mut judge = Judge::start(&program);
+    let mut judge = EnvoyValidator::start(&program);
     let mut agree = true;
-    for Kind { name, pieces, passes, used } in KINDS.iter().filter(|kind| kind.name.contains(only)) {
-        let mut dice = Dice::new(*seed);
+    for ValueKind { name, pieces, passes, used } in KINDS.iter().filter(|kind| kind.name.contains(only)) {
+        let mut rng = SeededRng::new(*seed);
         // Each piece alone, too.
         let mut texts: BTreeSet<String> = pieces.iter().map(|&piece| piece.to_owned()).collect();
         for _ in 0..count * 20 {
             if texts.len() >= *count {
                 break;
             }
-            texts.insert(dice.text(pieces));
+            texts.insert(rng.text(pieces));
         }
-        let values: Vec<Judged> = texts
+        let values: Vec<ValueCase> = texts
             .into_iter()
-            .map(|text| Judged { passes: passes(&text), listener: (used(&text), None), text })
+            .map(|text| ValueCase { passes: passes(&text), listener: (used(&text), None), text })
             .collect();
         agree &= compare(name, &values, &mut judge).await?;
     }
-    let certificate = Authority::new().certificate("example.com");
+    let certificate = TestCa::new().certificate("example.com");
     for (list, passes) in TLS_LISTS.iter().filter(|(list, _)| list.contains(only.as_str())) {
         let judged = |name: &&str| {
             let pair = json!({"certificateChain": {"inlineString": certificate.certificate}, "privateKey": {"inlineString": certificate.key}});
@@ -227,7 +227,7 @@ pub(crate) async fn run(asked: &Asked) -> anyhow::Result<bool> {
             let transport = json!({"name": "tls", "typedConfig": {"@type": of_type, "commonTlsContext": common}});
             let manager = route(json!({"match": {"prefix": "/"}, "directResponse": {"status": 200}}));
             let text = (*name).to_owned();
-            Judged { passes: passes(std::slice::from_ref(&text)), listener: (manager, Some(transport)), text }
+            ValueCase { passes: passes(std::slice::from_ref(&text)), listener: (manager, Some(transport)), text }
         };
         agree &= compare(list, &TLS_NAMES.iter().map(judged).collect::<Vec<_>>(), &mut judge).await?;
     }
@@ -235,23 +235,23 @@ pub(crate) async fn run(asked: &Asked) -> anyhow::Result<bool> {
 }
 
 /// A value, our verdict, and the listener that uses it.
-struct Judged {
+struct ValueCase {
     text: String,
     passes: bool,
     listener: (Value, Option<Value>),
 }
 
 /// Asks Envoy about `values`, and prints where it says something else than we do.
-async fn compare(kind: &str, values: &[Judged], judge: &mut Judge) -> anyhow::Result<bool> {
+async fn compare(kind: &str, values: &[ValueCase], judge: &mut EnvoyValidator) -> anyhow::Result<bool> {
     let (began, mut let_through, mut held_back) = (Instant::now(), 0, 0);
-    for batch in values.chunks(AT_ONCE) {
-        let mut table = Table::default();
-        for (at, Judged { listener: (manager, transport), .. }) in batch.iter().enumerate() {
+    for batch in values.chunks(BATCH_SIZE) {
+        let mut table = XdsResources::default();
+        for (at, ValueCase { listener: (manager, transport), .. }) in batch.iter().enumerate() {
             let listener = listener(&format!("value-{at}"), 10_000 + at, manager.clone(), transport.clone());
             table.of_mut(ResourceType::Listener).insert(from_json(ResourceType::Listener, &listener)?.into());
         }
-        let refusals = judge.refusals(&table).await;
-        for (at, Judged { text, passes, .. }) in batch.iter().enumerate() {
+        let refusals = judge.rejections(&table).await;
+        for (at, ValueCase { text, passes, .. }) in batch.iter().enumerate() {
             let name = format!("value-{at}");
             let refused = refusals.iter().find(|refusal| *refusal.name == name);
             match (passes, refused) {

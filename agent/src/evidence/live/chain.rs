@@ -18,14 +18,14 @@ use crate::tls::client::authorities;
 use crate::tls::material::certificates;
 
 /// The CAs that the agent's system trusts.
-static PUBLIC: LazyLock<RootCertStore> = LazyLock::new(|| {
+static SYSTEM_CAS: LazyLock<RootCertStore> = LazyLock::new(|| {
     let mut trusted = RootCertStore::empty();
     trusted.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
     trusted
 });
 
 /// What a chain is verified against.
-pub(super) enum Verifier {
+pub(super) enum ChainVerifier {
     /// Nothing.
     Insecure,
     /// The system's CAs. Clients may trust others too, so an unknown issuer is no failure.
@@ -34,7 +34,7 @@ pub(super) enum Verifier {
     Given(RootCertStore, Vec<CertificateDer<'static>>),
 }
 
-impl Verifier {
+impl ChainVerifier {
     /// The verifier for the CAs in the PEM file `ca`, which may be empty.
     pub(super) fn new(ca: &[u8], insecure: bool) -> Result<Self, String> {
         Ok(match ca {
@@ -80,7 +80,7 @@ impl Verifier {
                 return Some((Verdict::Yes, "it is in --cacert".to_owned()));
             }
             Self::Given(trusted, _) => (trusted, "a CA in --cacert"),
-            Self::Public | Self::Insecure => (&*PUBLIC, "a public CA"),
+            Self::Public | Self::Insecure => (&*SYSTEM_CAS, "a public CA"),
         };
         let algorithms = ring::default_provider().signature_verification_algorithms.all;
         let verified = ParsedCertificate::try_from(leaf).and_then(|leaf| {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use gateway_shared::proto::v1::ClientTls;
-use gateway_shared::trace::live::{Probe, Reply};
+use gateway_shared::trace::live::{LiveProbe, Reply};
 use gateway_shared::trace::report::ServedChain;
 use gateway_shared::trace::request::Request;
 use tokio::io::AsyncWriteExt as _;
@@ -15,34 +15,35 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_rustls::rustls::{self, ClientConfig};
 
-use super::chain::Verifier;
+use super::chain::ChainVerifier;
 use crate::evidence::proxy::Stream;
-use crate::tls::client::{Identity, Trust, cause, client};
+use crate::tls::client::{ClientIdentity, Trust, client, root_cause};
 
 const HTTP2: &[u8] = b"h2";
 const HTTP1: &[u8] = b"http/1.1";
 
 /// The request of a live trace, and how to connect for it. It holds a private key, and only lives for one API call.
-pub struct Client<'r> {
+pub struct ProbeClient<'r> {
     pub(super) request: &'r Request,
     /// The timeout for each proxy.
-    pub(super) patience: Duration,
+    pub(super) timeout: Duration,
     tls: ClientConfig,
-    verifier: Verifier,
+    verifier: ChainVerifier,
 }
 
-impl<'r> Client<'r> {
-    /// The client that sends `request`, and waits `patience` for each proxy.
+impl<'r> ProbeClient<'r> {
+    /// The client that sends `request`, and waits `timeout` for each proxy.
     ///
     /// # Errors
     /// Why the certificate, the key or the CAs can't be used.
-    pub fn new(request: &'r Request, tls: &ClientTls, patience: Duration) -> Result<Self, String> {
+    pub fn new(request: &'r Request, tls: &ClientTls, timeout: Duration) -> Result<Self, String> {
         let ClientTls { certificate, key, ca, insecure } = tls;
-        let identity = (!certificate.is_empty()).then_some(Identity { certificate, key });
+        let identity = (!certificate.is_empty()).then_some(ClientIdentity { certificate, key });
         // The chain is verified after the handshake, so that the trace can show it whatever the result.
-        let tls = client(Trust::Anybody, identity, &[]).map_err(|why| format!("can't use --cert and --key: {why}"))?;
-        let verifier = Verifier::new(ca, *insecure).map_err(|why| format!("can't use --cacert: {why}"))?;
-        Ok(Self { request, patience, tls, verifier })
+        let tls =
+            client(Trust::AnyCertificate, identity, &[]).map_err(|why| format!("can't use --cert and --key: {why}"))?;
+        let verifier = ChainVerifier::new(ca, *insecure).map_err(|why| format!("can't use --cacert: {why}"))?;
+        Ok(Self { request, timeout, tls, verifier })
     }
 
     /// Sends a header of version 1 of the PROXY protocol, and returns the source address in it.
@@ -64,13 +65,13 @@ impl<'r> Client<'r> {
     pub(super) async fn handshake(
         &self,
         stream: Box<dyn Stream>,
-        probe: &Probe,
+        probe: &LiveProbe,
     ) -> Result<(Box<dyn Stream>, Option<ServedChain>), Reply> {
         let request = self.request;
-        let is_call = *probe == Probe::Request && request.is_grpc();
+        let is_call = *probe == LiveProbe::Request && request.is_grpc();
         let protocols: &[&[u8]] = match probe {
-            Probe::Request if is_call => &[HTTP2],
-            Probe::Request => &[HTTP1],
+            LiveProbe::Request if is_call => &[HTTP2],
+            LiveProbe::Request => &[HTTP1],
             _ if request.protocol.is_http() => &[HTTP2, HTTP1],
             _ => &[],
         };
@@ -109,6 +110,6 @@ pub(super) fn failure(what: &str, error: &(dyn Error + 'static)) -> Reply {
         None if error.downcast_ref::<io::Error>().is_some_and(|it| it.kind() == io::ErrorKind::UnexpectedEof) => {
             Reply::Closed(format!("{what}: unexpected end of stream"))
         }
-        None => Reply::Closed(format!("{what}: {}", cause(error))),
+        None => Reply::Closed(format!("{what}: {}", root_cause(error))),
     }
 }

@@ -10,46 +10,46 @@ use tokio::time::{Instant, timeout};
 
 use super::client::failure;
 use crate::evidence::admin::by_name;
-use crate::evidence::proxy::{Proxy, Stream};
+use crate::evidence::proxy::{ReachableProxy, Stream};
 
 /// How long to wait for data, or for the end of a connection.
-const QUIET: Duration = Duration::from_secs(1);
+const DATA_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long to wait for an alert after a handshake. With TLS 1.3, a server rejects a client only then.
-const ALERT_LIMIT: Duration = Duration::from_millis(300);
+const ALERT_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// How long to wait for a proxy's admin interface.
-const ADMIN_LIMIT: Duration = Duration::from_secs(1);
+const ADMIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The payload of a UDP probe. Envoy drops empty datagrams.
 const DATAGRAM: &[u8] = b"\n";
 
 /// One counter of a proxy, and its value before the probe.
 pub(super) struct Counter<'p> {
-    proxy: &'p Proxy<'p>,
+    proxy: &'p ReachableProxy<'p>,
     name: String,
     before: u64,
 }
 
 impl<'p> Counter<'p> {
     /// The counter of the connections that were established for clients, in the cluster with this statistics prefix.
-    pub(super) async fn of_connections(proxy: &'p Proxy<'p>, cluster: &str) -> Option<Self> {
+    pub(super) async fn of_connections(proxy: &'p ReachableProxy<'p>, cluster: &str) -> Option<Self> {
         Self::new(proxy, format!("{cluster}.upstream_rq_total")).await
     }
 
-    async fn new(proxy: &'p Proxy<'p>, name: String) -> Option<Self> {
+    async fn new(proxy: &'p ReachableProxy<'p>, name: String) -> Option<Self> {
         Some(Self { before: Self::read(proxy, &name).await?, proxy, name })
     }
 
     /// Its value; 0 if Envoy hasn't created it yet.
-    async fn read(proxy: &Proxy<'_>, name: &str) -> Option<u64> {
+    async fn read(proxy: &ReachableProxy<'_>, name: &str) -> Option<u64> {
         let mut value = 0;
         let each = |line: &str| {
             let found = line.rsplit_once(": ").filter(|(other, _)| *other == name);
             value = found.and_then(|(_, number)| number.trim().parse().ok()).unwrap_or(value);
         };
         let query = by_name("/stats?usedonly&filter=", std::iter::once(name));
-        timeout(ADMIN_LIMIT, async { proxy.admin().await?.lines(&query, each).await }).await.ok()?.ok()?;
+        timeout(ADMIN_TIMEOUT, async { proxy.admin().await?.lines(&query, each).await }).await.ok()?.ok()?;
         Some(value)
     }
 
@@ -66,7 +66,7 @@ pub(super) async fn connection(
 ) -> Reply {
     let closed = "the connection closed without data";
     loop {
-        match timeout(QUIET, stream.read(&mut [0; 1024])).await {
+        match timeout(DATA_TIMEOUT, stream.read(&mut [0; 1024])).await {
             Ok(Ok(0)) => return Reply::Closed(closed.to_owned()),
             Ok(Ok(_)) => return Reply::Reached("connected, and the backend sent data".to_owned()),
             Ok(Err(error)) => return failure(closed, &error),
@@ -74,10 +74,10 @@ pub(super) async fn connection(
         }
         match &established {
             Some(counter) if counter.has_risen().await => {
-                drop(timeout(ALERT_LIMIT, stream.shutdown()).await);
+                drop(timeout(ALERT_TIMEOUT, stream.shutdown()).await);
                 return Reply::Reached("the backend accepted the connection; no data was sent".to_owned());
             }
-            Some(_) if Instant::now() + QUIET < deadline => {}
+            Some(_) if Instant::now() + DATA_TIMEOUT < deadline => {}
             _ => {
                 let why = "the proxy accepted the connection, and its statistics show no connection to the backend";
                 return Reply::Inconclusive(why.to_owned());
@@ -88,17 +88,17 @@ pub(super) async fn connection(
 
 /// The result of a TLS handshake that the backend has completed.
 pub(super) async fn after_handshake(mut stream: Box<dyn Stream>) -> Reply {
-    if let Ok(Err(error)) = timeout(ALERT_LIMIT, stream.read(&mut [0; 1024])).await
+    if let Ok(Err(error)) = timeout(ALERT_TIMEOUT, stream.read(&mut [0; 1024])).await
         && let alert @ Reply::Alert(_) = failure("TLS handshake failed", &error)
     {
         return alert;
     }
-    drop(timeout(ALERT_LIMIT, stream.shutdown()).await);
+    drop(timeout(ALERT_TIMEOUT, stream.shutdown()).await);
     Reply::Reached("the backend completed the TLS handshake; no data was sent".to_owned())
 }
 
 /// Sends one datagram to `port` of a proxy on this host.
-pub(super) async fn datagram(proxy: &Proxy<'_>, port: u16, cluster: &str) -> Result<Reply, Reply> {
+pub(super) async fn datagram(proxy: &ReachableProxy<'_>, port: u16, cluster: &str) -> Result<Reply, Reply> {
     let refusals = Counter::new(proxy, format!("{cluster}.udp.sess_rx_errors")).await;
     let exchange = async {
         let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).await?;
@@ -106,7 +106,7 @@ pub(super) async fn datagram(proxy: &Proxy<'_>, port: u16, cluster: &str) -> Res
         socket.send(DATAGRAM).await?;
         socket.recv(&mut [0; 1024]).await
     };
-    if let Ok(received) = timeout(QUIET, exchange).await {
+    if let Ok(received) = timeout(DATA_TIMEOUT, exchange).await {
         received.map_err(|error| Reply::Failed(format!("can't send to local UDP port {port}: {error}")))?;
         return Ok(Reply::Reached("the backend replied to a datagram".to_owned()));
     }

@@ -20,7 +20,7 @@ use super::client::failure;
 use crate::evidence::proxy::Stream;
 
 /// How long to keep reading the response body.
-const BODY_LIMIT: Duration = Duration::from_secs(1);
+const BODY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// An uncompressed gRPC message of length 0, which protobuf decodes as any message type.
 const EMPTY_MESSAGE: &[u8] = &[0; 5];
@@ -28,22 +28,22 @@ const EMPTY_MESSAGE: &[u8] = &[0; 5];
 /// A masked WebSocket close frame with the status 1000, normal closure (RFC 6455 section 5.5.1).
 const CLOSE_FRAME: &[u8] = &[0x88, 0x82, 0, 0, 0, 0, 0x03, 0xe8];
 
-/// Sends `asked` with `mark` as its user agent, unless it has one. `None` if no response begins before `deadline`.
+/// Sends `traced` with `mark` as its user agent, unless it has one. `None` if no response begins before `deadline`.
 pub(super) async fn exchange(
     stream: Box<dyn Stream>,
-    asked: &Asked,
+    traced: &Asked,
     mark: &str,
     deadline: Instant,
 ) -> Result<Option<Response>, Reply> {
-    let broke_off = |error: hyper::Error| failure("the connection closed without a response", &error);
-    let (request, io) = (request(asked, mark)?, TokioIo::new(stream));
+    let connection_failure = |error: hyper::Error| failure("the connection closed without a response", &error);
+    let (request, io) = (request(traced, mark)?, TokioIo::new(stream));
     let started = Instant::now();
-    let (answer, connection) = if asked.is_grpc() {
-        let (mut sender, connection) = http2::handshake(TokioExecutor::new(), io).await.map_err(broke_off)?;
+    let (answer, connection) = if traced.is_grpc() {
+        let (mut sender, connection) = http2::handshake(TokioExecutor::new(), io).await.map_err(connection_failure)?;
         let connection = AbortOnDropHandle::new(tokio::spawn(connection));
         (timeout_at(deadline, sender.send_request(request)).await, connection)
     } else {
-        let (mut sender, connection) = http1::handshake(io).await.map_err(broke_off)?;
+        let (mut sender, connection) = http1::handshake(io).await.map_err(connection_failure)?;
         let connection = AbortOnDropHandle::new(tokio::spawn(connection.with_upgrades()));
         (timeout_at(deadline, sender.send_request(request)).await, connection)
     };
@@ -52,8 +52,8 @@ pub(super) async fn exchange(
         Ok(Ok(answer)) => answer,
         // The request only learns that it was canceled. The connection has the reason.
         Ok(Err(error)) => {
-            let reason = timeout(BODY_LIMIT, connection).await.ok().and_then(Result::ok).and_then(Result::err);
-            return Err(broke_off(reason.unwrap_or(error)));
+            let reason = timeout(BODY_TIMEOUT, connection).await.ok().and_then(Result::ok).and_then(Result::err);
+            return Err(connection_failure(reason.unwrap_or(error)));
         }
     };
     let mut response = Response {
@@ -65,7 +65,7 @@ pub(super) async fn exchange(
     };
     if answer.status() == StatusCode::SWITCHING_PROTOCOLS {
         // The handshake has succeeded, however the connection ends.
-        drop(timeout(BODY_LIMIT, close(answer, asked.is_websocket())).await);
+        drop(timeout(BODY_TIMEOUT, close(answer, traced.is_websocket())).await);
         return Ok(Some(response));
     }
     // Drain the body, so that the proxy doesn't see a client disconnect.
@@ -75,22 +75,22 @@ pub(super) async fn exchange(
             response.grpc_status = frame.trailers_ref().and_then(grpc_status).or(response.grpc_status);
         }
     };
-    let unfinished = timeout(BODY_LIMIT, rest).await.is_err();
+    let unfinished = timeout(BODY_TIMEOUT, rest).await.is_err();
     Ok(Some(Response { unfinished, ..response }))
 }
 
-fn request(asked: &Asked, mark: &str) -> Result<Request<Full<Bytes>>, Reply> {
-    let request = Request::builder().method(asked.method.as_str());
-    let (mut request, body) = if asked.is_grpc() {
-        let scheme = if asked.secure { "https" } else { "http" };
-        (request.uri(format!("{scheme}://{}{}", asked.authority, asked.path)), EMPTY_MESSAGE)
+fn request(traced: &Asked, mark: &str) -> Result<Request<Full<Bytes>>, Reply> {
+    let request = Request::builder().method(traced.method.as_str());
+    let (mut request, body) = if traced.is_grpc() {
+        let scheme = if traced.secure { "https" } else { "http" };
+        (request.uri(format!("{scheme}://{}{}", traced.authority, traced.path)), EMPTY_MESSAGE)
     } else {
-        (request.uri(&asked.path).header(HOST, &asked.authority), [].as_slice())
+        (request.uri(&traced.path).header(HOST, &traced.authority), [].as_slice())
     };
-    for (name, value) in &asked.headers {
+    for (name, value) in &traced.headers {
         request = request.header(name, value);
     }
-    if !asked.headers.iter().any(|(name, _)| name == USER_AGENT.as_str()) {
+    if !traced.headers.iter().any(|(name, _)| name == USER_AGENT.as_str()) {
         request = request.header(USER_AGENT, mark);
     }
     request.body(Full::from(body)).map_err(|error| Reply::Failed(format!("can't send the request: {error}")))

@@ -8,25 +8,25 @@ mod http;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
 
-use gateway_shared::pipeline::Outcome;
-use gateway_shared::trace::live::access_log::{AccessLog, Entry};
-use gateway_shared::trace::live::{Probe, ProbeResult, Reply, Target};
+use gateway_shared::pipeline::PipelineOutput;
+use gateway_shared::trace::live::access_log::{AccessLog, AccessLogEntry};
+use gateway_shared::trace::live::{LiveProbe, LiveTarget, ProbeResult, Reply};
 use gateway_shared::trace::report::{Response, ServedChain};
 use tokio::io::{AsyncReadExt as _, AsyncSeekExt as _};
 use tokio::time::{Instant, timeout_at};
 
-pub use self::client::Client;
+pub use self::client::ProbeClient;
 use super::EvidenceSources;
-use super::proxy::{Open, Proxy};
+use super::proxy::{ProxyConnection, ReachableProxy};
 
 /// How long to wait for the access log line after a flush.
-const LOG_LIMIT: Duration = Duration::from_secs(2);
+const LOG_TIMEOUT: Duration = Duration::from_secs(2);
 const LOG_POLL: Duration = Duration::from_millis(100);
 /// How many times the log is polled between flushes.
-const LOOKS: usize = 5;
+const POLLS_PER_FLUSH: usize = 5;
 
 /// How many proxies of a fleet a request is sent through at most.
-const PROXIES: usize = 8;
+const MAX_PROXIES: usize = 8;
 
 /// The most that is read of a log for one request, in bytes.
 const LOG_BYTES: u64 = 4 * 1024 * 1024;
@@ -38,21 +38,21 @@ impl EvidenceSources {
     /// Why there is no proxy to send it through.
     pub async fn send(
         &self,
-        outcome: &Outcome,
-        target: &Target,
-        client: &Client<'_>,
+        outcome: &PipelineOutput,
+        target: &LiveTarget,
+        client: &ProbeClient<'_>,
         all: bool,
     ) -> Result<Vec<ProbeResult>, String> {
-        if self.pods.is_some() && matches!(target.probe, Probe::Datagram(_)) {
+        if self.pods.is_some() && matches!(target.probe, LiveProbe::Datagram(_)) {
             return Err("the agent reaches proxy pods by port forwarding, which doesn't carry UDP".to_owned());
         }
         let mut proxies = self.reachable(outcome, &target.ir_key).await?;
-        proxies.truncate(if all { PROXIES } else { 1 });
-        let asked = proxies.into_iter().map(|(name, proxy)| async move {
-            let _room = self.room.acquire().await;
-            one(name, proxy, target, client).await
+        proxies.truncate(if all { MAX_PROXIES } else { 1 });
+        let probes = proxies.into_iter().map(|(name, proxy)| async move {
+            let _room = self.permits.acquire().await;
+            probe_proxy(name, proxy, target, client).await
         });
-        Ok(futures::future::join_all(asked).await)
+        Ok(futures::future::join_all(probes).await)
     }
 }
 
@@ -66,7 +66,12 @@ struct Progress {
 }
 
 /// The result of one probe through one proxy.
-async fn one(name: String, proxy: Proxy<'_>, target: &Target, client: &Client<'_>) -> ProbeResult {
+async fn probe_proxy(
+    name: String,
+    proxy: ReachableProxy<'_>,
+    target: &LiveTarget,
+    client: &ProbeClient<'_>,
+) -> ProbeResult {
     let mut progress = Progress::default();
     let before = proxy.log_length().await;
     let answer = probe(&proxy, target, client, &mut progress).await.unwrap_or_else(|failure| failure);
@@ -85,20 +90,20 @@ async fn one(name: String, proxy: Proxy<'_>, target: &Target, client: &Client<'_
 
 /// Connects and sends the probe.
 async fn probe(
-    proxy: &Proxy<'_>,
-    target: &Target,
-    client: &Client<'_>,
+    proxy: &ReachableProxy<'_>,
+    target: &LiveTarget,
+    client: &ProbeClient<'_>,
     Progress { marks, chain, has_sent_request }: &mut Progress,
 ) -> Result<Reply, Reply> {
-    let deadline = Instant::now() + client.patience;
-    let late = |what: &str| Reply::Failed(format!("{what} within {} s", client.patience.as_secs()));
+    let deadline = Instant::now() + client.timeout;
+    let late = |what: &str| Reply::Failed(format!("{what} within {} s", client.timeout.as_secs()));
     let connections = match &target.probe {
-        Probe::Datagram(cluster) => return forwarded::datagram(proxy, target.port, cluster).await,
-        Probe::Connection(cluster) => forwarded::Counter::of_connections(proxy, cluster).await,
-        Probe::Request | Probe::Handshake => None,
+        LiveProbe::Datagram(cluster) => return forwarded::datagram(proxy, target.port, cluster).await,
+        LiveProbe::Connection(cluster) => forwarded::Counter::of_connections(proxy, cluster).await,
+        LiveProbe::Request | LiveProbe::Handshake => None,
     };
     let open = timeout_at(deadline, proxy.open(target.port)).await.map_err(|_| late("no connection to the proxy"))?;
-    let Open { mut stream, address, forwarding: _forwarding } = open.map_err(Reply::Failed)?;
+    let ProxyConnection { mut stream, address, forwarding: _forwarding } = open.map_err(Reply::Failed)?;
     marks.extend(address);
     if client.request.proxy_header {
         marks.push(client.send_proxy_header(&mut stream).await?);
@@ -108,8 +113,8 @@ async fn probe(
         (stream, *chain) = handshake.map_err(|_| late("the TLS handshake didn't complete"))??;
     }
     match &target.probe {
-        Probe::Request => {
-            let mark = mark();
+        LiveProbe::Request => {
+            let mark = unique_user_agent();
             marks.push(mark.clone());
             *has_sent_request = true;
             let response =
@@ -117,56 +122,58 @@ async fn probe(
             let certificate = chain.as_ref().map(|chain| chain.certificate.clone());
             Ok(Reply::Response(Response { certificate, ..response }))
         }
-        Probe::Handshake => Ok(forwarded::after_handshake(stream).await),
-        Probe::Connection(_) | Probe::Datagram(_) => Ok(forwarded::connection(stream, connections, deadline).await),
+        LiveProbe::Handshake => Ok(forwarded::after_handshake(stream).await),
+        LiveProbe::Connection(_) | LiveProbe::Datagram(_) => {
+            Ok(forwarded::connection(stream, connections, deadline).await)
+        }
     }
 }
 
 /// A unique user agent, which identifies the request in the access log.
-fn mark() -> String {
+fn unique_user_agent() -> String {
     static SENT: AtomicU64 = AtomicU64::new(0);
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_nanos();
     format!("gateway-trace/{now:x}-{}", SENT.fetch_add(1, Ordering::Relaxed))
 }
 
-impl Proxy<'_> {
+impl ReachableProxy<'_> {
     /// The current length of the log file; 0 for a pod.
     async fn log_length(&self) -> u64 {
         match self {
-            Self::Here { log, .. } => tokio::fs::metadata(log).await.map_or(0, |file| file.len()),
+            Self::Local { log, .. } => tokio::fs::metadata(log).await.map_or(0, |file| file.len()),
             Self::Pod { .. } => 0,
         }
     }
 
     /// The line of the access log for the request with one of `marks`.
-    async fn line(&self, log: &AccessLog, before: u64, marks: &[String]) -> Result<Entry, String> {
+    async fn line(&self, log: &AccessLog, before: u64, marks: &[String]) -> Result<AccessLogEntry, String> {
         let search = async {
             loop {
                 // Envoy buffers lines for up to ten seconds. Reopening the logs flushes them.
-                self.write_logs().await?;
-                for _ in 0..LOOKS {
+                self.flush_logs().await?;
+                for _ in 0..POLLS_PER_FLUSH {
                     tokio::time::sleep(LOG_POLL).await;
                     if let Some(entry) = log.find(&self.lines(before).await?, marks) {
-                        return Ok::<Entry, String>(entry);
+                        return Ok::<AccessLogEntry, String>(entry);
                     }
                 }
             }
         };
-        match tokio::time::timeout(LOG_LIMIT, search).await {
+        match tokio::time::timeout(LOG_TIMEOUT, search).await {
             Ok(Ok(entry)) => Ok(entry),
             Ok(Err(why)) => Err(format!("can't read the access log: {why}")),
             Err(_) => Err("the access log has no entry for the request: a filter may exclude it".to_owned()),
         }
     }
 
-    async fn write_logs(&self) -> Result<(), String> {
+    async fn flush_logs(&self) -> Result<(), String> {
         self.admin().await?.post("/reopen_logs").await.map(drop)
     }
 
     /// What was logged since `before`.
     async fn lines(&self, before: u64) -> Result<String, String> {
         match self {
-            Self::Here { log, .. } => {
+            Self::Local { log, .. } => {
                 let read = async {
                     let mut file = tokio::fs::File::open(log).await?;
                     // A file that has shrunk was rotated, so read from the start.

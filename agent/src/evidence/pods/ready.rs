@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use gateway_shared::names::{FLEET_COMPONENT, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE};
-use gateway_shared::reports::facts::evidence::{InfraFacts, Known, ProxyFacts};
+use gateway_shared::reports::facts::evidence::{InfraFacts, MaybeKnown, ProxyFacts};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::api::ListParams;
 use kube::{Api, Client};
 
 /// The timeout for the API server. It is short because a user is waiting.
-const ANSWER_LIMIT: Duration = Duration::from_secs(2);
+const LIST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The names of the ready pods, by IR key. A fleet whose EndpointSlices couldn't be listed is absent.
 pub(in crate::evidence) type ReadyPods = BTreeMap<String, BTreeSet<String>>;
@@ -23,7 +23,7 @@ pub(super) async fn list(client: &Client, namespaces: BTreeSet<String>) -> Ready
     let wanted = &ListParams::default().labels(&format!("{}={}", FLEET_COMPONENT.0, FLEET_COMPONENT.1));
     let lists = namespaces.iter().map(|namespace| async move {
         let slices: Api<EndpointSlice> = Api::namespaced(client.clone(), namespace);
-        tokio::time::timeout(ANSWER_LIMIT, slices.list(wanted)).await.ok()?.ok()
+        tokio::time::timeout(LIST_TIMEOUT, slices.list(wanted)).await.ok()?.ok()
     });
     by_fleet(join_all(lists).await.into_iter().flatten().flatten())
 }
@@ -45,7 +45,7 @@ fn by_fleet(slices: impl Iterator<Item = EndpointSlice>) -> ReadyPods {
 /// The `ready` pods of a fleet that aren't among the `connected`. If their names are unknown, it compares counts.
 pub(in crate::evidence) fn not_connected(
     ready: Option<&BTreeSet<String>>,
-    infra: &Known<InfraFacts>,
+    infra: &MaybeKnown<InfraFacts>,
     connected: &[ProxyFacts],
 ) -> Vec<ProxyFacts> {
     match (ready, infra) {
@@ -53,8 +53,8 @@ pub(in crate::evidence) fn not_connected(
             let absent = ready.iter().filter(|pod| connected.iter().all(|proxy| proxy.node != **pod));
             absent.map(|pod| ProxyFacts { node: pod.clone(), ..ProxyFacts::default() }).collect()
         }
-        (None, Known::Is(infra)) => vec![ProxyFacts::default(); infra.ready.saturating_sub(connected.len())],
-        (None, Known::Unknown(_)) => Vec::new(),
+        (None, MaybeKnown::Is(infra)) => vec![ProxyFacts::default(); infra.ready.saturating_sub(connected.len())],
+        (None, MaybeKnown::Unknown(_)) => Vec::new(),
     }
 }
 
@@ -85,7 +85,7 @@ mod tests {
     #[test]
     fn the_stream_of_a_deleted_pod_does_not_replace_that_of_a_ready_one() {
         let connected = ["a", "deleted"].map(|pod| ProxyFacts { node: pod.to_owned(), ..ProxyFacts::default() });
-        let infra = |ready| Known::Is(InfraFacts { ready, ..InfraFacts::default() });
+        let infra = |ready| MaybeKnown::Is(InfraFacts { ready, ..InfraFacts::default() });
         let absent = not_connected(Some(&["a".to_owned(), "b".to_owned()].into()), &infra(2), &connected);
         assert_eq!(absent.iter().map(|proxy| proxy.node.as_str()).collect::<Vec<_>>(), ["b"]);
         assert_eq!(not_connected(None, &infra(3), &connected).len(), 1);

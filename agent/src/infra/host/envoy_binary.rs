@@ -38,9 +38,9 @@ pub fn find(named: Option<&Path>, search_path: Option<&std::ffi::OsStr>) -> anyh
     let output = Command::new(&path).arg("--version").output().map_err(|error| {
         anyhow::anyhow!("can't run the Envoy binary {}: {error}; pass another with --envoy-binary", path.display())
     })?;
-    let said = String::from_utf8_lossy(&output.stdout);
-    let version = version_in(&said).ok_or_else(|| {
-        anyhow::anyhow!("{} --version did not print an Envoy version: {}", path.display(), said.trim())
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    let version = version_in(&stdout).ok_or_else(|| {
+        anyhow::anyhow!("{} --version did not print an Envoy version: {}", path.display(), stdout.trim())
     })?;
     Ok(EnvoyBinary { path, version })
 }
@@ -63,7 +63,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_program_is_explained() {
+    fn missing_envoy_binary_error_names_the_flag() {
         let error = find(None, Some(std::ffi::OsStr::new("/nowhere"))).err().map(|error| error.to_string());
         assert!(error.is_some_and(|text| text.contains("--envoy-binary")));
     }

@@ -24,7 +24,7 @@ impl EnvoyLog {
     }
 
     fn level_of(&mut self, is_stderr: bool, line: &str) -> Level {
-        if let Some(level) = stated(line) {
+        if let Some(level) = level_in_line(line) {
             self.level = if is_stderr { Some(level) } else { self.level };
             return level;
         }
@@ -46,7 +46,7 @@ impl EnvoyLog {
 }
 
 /// The level in the first line of a message: `[time][thread][level][component] [file:line] text`.
-fn stated(line: &str) -> Option<Level> {
+fn level_in_line(line: &str) -> Option<Level> {
     match line.strip_prefix('[')?.split("][").nth(2)? {
         "critical" | "error" => Some(Level::ERROR),
         "warning" => Some(Level::WARN),

@@ -21,7 +21,7 @@ use tokio::sync::{broadcast, mpsc, watch};
 
 use super::envoy_log::SKIPPED;
 use super::launch::{InstanceDir, Launch};
-use super::lease::{Command, Event, Phase, State, receive, send};
+use super::lease::{EnvoyState, GuardCommand, GuardEvent, Phase, receive, send};
 use super::log_file::LogFile;
 use crate::infra::admin_client::{AdminAddress, AdminClient};
 use crate::program::waiting::Backoff;
@@ -66,7 +66,7 @@ pub fn run(directory: &Path) -> anyhow::Result<()> {
 
 /// Why Envoy has to stop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Reason {
+enum StopReason {
     Asked,
     Terminated,
     Abandoned,
@@ -75,7 +75,7 @@ enum Reason {
 struct Guard {
     dir: InstanceDir,
     launch: Arc<Launch>,
-    state: watch::Sender<State>,
+    state: watch::Sender<EnvoyState>,
     lines: broadcast::Sender<(bool, String)>,
     log: Arc<LogFile>,
 }
@@ -86,7 +86,7 @@ impl Guard {
         Ok(Self {
             dir,
             launch: Arc::new(launch),
-            state: watch::channel(State::default()).0,
+            state: watch::channel(EnvoyState::default()).0,
             lines: broadcast::channel(LINES_KEPT).0,
             log: Arc::new(log),
         })
@@ -97,7 +97,7 @@ impl Guard {
         drop(std::fs::remove_file(self.dir.socket()));
         let listener = UnixListener::bind(self.dir.socket()).context("can't listen on the guard's socket")?;
         let (leases, lease_count) = watch::channel(0_usize);
-        let (commands, mut asked) = mpsc::channel(1);
+        let (commands, mut stop_commands) = mpsc::channel(1);
         let serving =
             tokio::spawn(serve(listener, Arc::new(leases), commands, self.state.subscribe(), self.lines.clone()));
         let mut stop = StopReasons {
@@ -114,24 +114,24 @@ impl Guard {
                 Ok(mut child) => {
                     let reading = tokio::spawn(admin_address(self.dir.clone(), self.state.clone()));
                     let ended = tokio::select! {
-                        status = child.wait() => words(status),
-                        reason = stop.next(&mut asked) => {
+                        status = child.wait() => describe_exit(status),
+                        reason = stop.next(&mut stop_commands) => {
                             reading.abort();
                             self.stop(&mut child, reason).await;
                             break 'envoy reason;
                         }
                     };
                     reading.abort();
-                    self.went(format!("Envoy exited unexpectedly: {ended}"));
+                    self.record_exit(format!("Envoy exited unexpectedly: {ended}"));
                 }
-                Err(error) => self.went(format!("can't start Envoy: {error:#}")),
+                Err(error) => self.record_exit(format!("can't start Envoy: {error:#}")),
             }
             if started.elapsed() > Duration::from_secs(60) {
                 backoff.reset();
             }
             tokio::select! {
                 () = tokio::time::sleep(backoff.next_delay()) => {}
-                reason = stop.next(&mut asked) => break reason,
+                reason = stop.next(&mut stop_commands) => break reason,
             }
             self.state.send_modify(|state| state.restarts = state.restarts.saturating_add(1));
         };
@@ -148,11 +148,11 @@ impl Guard {
     }
 
     /// Records that Envoy exited or failed to start.
-    fn went(&self, why: String) {
+    fn record_exit(&self, why: String) {
         self.log.line(&format!("guard: {why}"));
         drop(self.lines.send((true, why.clone())));
         self.state.send_modify(|state| {
-            *state = State {
+            *state = EnvoyState {
                 phase: Phase::BackingOff,
                 pid: None,
                 admin: None,
@@ -196,7 +196,7 @@ impl Guard {
     }
 
     /// Stops Envoy: drains its connections, then sends SIGTERM, then SIGKILL.
-    async fn stop(&self, child: &mut Child, reason: Reason) {
+    async fn stop(&self, child: &mut Child, reason: StopReason) {
         self.log.line(&format!("guard: stopping Envoy ({reason:?})"));
         self.state.send_modify(|state| state.phase = Phase::Draining);
         let admin = self.state.borrow().admin.clone();
@@ -228,7 +228,7 @@ struct StopReasons {
 
 impl StopReasons {
     /// Waits for the first reason to stop.
-    async fn next(&mut self, asked: &mut mpsc::Receiver<Command>) -> Reason {
+    async fn next(&mut self, stop_commands: &mut mpsc::Receiver<GuardCommand>) -> StopReason {
         loop {
             self.alone_since = match *self.lease_count.borrow_and_update() {
                 0 => self.alone_since.or_else(|| Some(tokio::time::Instant::now())),
@@ -242,10 +242,10 @@ impl StopReasons {
                 }
             };
             tokio::select! {
-                Some(Command::Stop) = asked.recv() => return Reason::Asked,
-                _ = self.terminate.recv() => return Reason::Terminated,
+                Some(GuardCommand::Stop) = stop_commands.recv() => return StopReason::Asked,
+                _ = self.terminate.recv() => return StopReason::Terminated,
                 Ok(()) = self.lease_count.changed() => {}
-                () = abandoned => return Reason::Abandoned,
+                () = abandoned => return StopReason::Abandoned,
             }
         }
     }
@@ -268,13 +268,13 @@ async fn drain(admin: AdminClient, limit: Duration) {
 }
 
 /// Waits for Envoy to write its admin address file.
-async fn admin_address(dir: InstanceDir, state: watch::Sender<State>) {
+async fn admin_address(dir: InstanceDir, state: watch::Sender<EnvoyState>) {
     loop {
-        let said = std::fs::read_to_string(dir.admin_address()).unwrap_or_default();
-        let address = match said.trim().parse() {
+        let text = std::fs::read_to_string(dir.admin_address()).unwrap_or_default();
+        let address = match text.trim().parse() {
             Ok(address) => Some(AdminAddress::Port(address)),
             // A socket path is relative to our working directory.
-            Err(_) => std::path::absolute(said.trim()).ok().map(AdminAddress::Socket),
+            Err(_) => std::path::absolute(text.trim()).ok().map(AdminAddress::Socket),
         };
         if let Some(address) = address {
             state.send_modify(|state| {
@@ -308,8 +308,8 @@ async fn relay<R: AsyncRead + Unpin>(
 async fn serve(
     listener: UnixListener,
     leases: Arc<watch::Sender<usize>>,
-    commands: mpsc::Sender<Command>,
-    state: watch::Receiver<State>,
+    commands: mpsc::Sender<GuardCommand>,
+    state: watch::Receiver<EnvoyState>,
     lines: broadcast::Sender<(bool, String)>,
 ) {
     loop {
@@ -321,16 +321,16 @@ async fn serve(
         let (leases, commands, state) = (Arc::clone(&leases), commands.clone(), state.clone());
         let lines = lines.subscribe();
         tokio::spawn(async move {
-            converse(stream, commands, state, lines).await;
+            serve_agent(stream, commands, state, lines).await;
             leases.send_modify(|count| *count = count.saturating_sub(1));
         });
     }
 }
 
-async fn converse(
+async fn serve_agent(
     stream: UnixStream,
-    commands: mpsc::Sender<Command>,
-    mut state: watch::Receiver<State>,
+    commands: mpsc::Sender<GuardCommand>,
+    mut state: watch::Receiver<EnvoyState>,
     mut lines: broadcast::Receiver<(bool, String)>,
 ) {
     let (read, mut write) = stream.into_split();
@@ -338,7 +338,7 @@ async fn converse(
     state.mark_changed();
     loop {
         let event = tokio::select! {
-            command = receive::<Command>(&mut incoming) => match command {
+            command = receive::<GuardCommand>(&mut incoming) => match command {
                 Some(command) => {
                     let _ = commands.send(command).await;
                     continue;
@@ -346,12 +346,12 @@ async fn converse(
                 None => return,
             },
             changed = state.changed() => match changed {
-                Ok(()) => Event::State(state.borrow_and_update().clone()),
+                Ok(()) => GuardEvent::State(state.borrow_and_update().clone()),
                 Err(_) => return,
             },
             line = lines.recv() => match line {
-                Ok((error, line)) => Event::Log { error, line },
-                Err(broadcast::error::RecvError::Lagged(missed)) => Event::Log {
+                Ok((error, line)) => GuardEvent::Log { error, line },
+                Err(broadcast::error::RecvError::Lagged(missed)) => GuardEvent::Log {
                     error: true,
                     line: format!("{missed} {SKIPPED}"),
                 },
@@ -365,7 +365,7 @@ async fn converse(
 }
 
 /// Describes how a process exited.
-fn words(status: std::io::Result<ExitStatus>) -> String {
+fn describe_exit(status: std::io::Result<ExitStatus>) -> String {
     match status {
         Ok(status) => match (status.code(), status.signal()) {
             (Some(code), _) => format!("exit code {code}"),
@@ -380,7 +380,7 @@ fn words(status: std::io::Result<ExitStatus>) -> String {
 ///
 /// # Errors
 /// Whenever it returns: Envoy was not started.
-pub fn become_envoy(guard: u32, program: &Path, arguments: &[std::ffi::OsString]) -> anyhow::Error {
+pub fn exec_envoy(guard: u32, program: &Path, arguments: &[std::ffi::OsString]) -> anyhow::Error {
     if let Err(error) = rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL)) {
         return anyhow::anyhow!("can't set Envoy's parent-death signal: {error}");
     }

@@ -13,18 +13,18 @@ use tracing::{debug, info, warn};
 
 use super::envoy_log::EnvoyLog;
 use super::launch::{InstanceDir, Launch};
-use super::lease::{Command, Event, Lease, Phase, State};
+use super::lease::{EnvoyState, GuardCommand, GuardConnection, GuardEvent, Phase};
 use crate::infra::admin_client::AdminClient;
 use crate::program::waiting::Backoff;
 
 /// How long a guard has to answer on its socket after its start.
-const GUARD_START: Duration = Duration::from_secs(5);
+const GUARD_START_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The status of one instance.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct InstanceStatus {
     /// The state reported by its guard.
-    pub state: State,
+    pub state: EnvoyState,
     /// Whether Envoy reports that it is ready for traffic.
     pub ready: bool,
     /// Why it can't be run, if it can't.
@@ -46,7 +46,7 @@ pub(super) async fn run(
     status.send_modify(|status| status.log = dir.envoy_log());
     let mut backoff = Backoff::new(Duration::from_millis(200), Duration::from_secs(30));
     while !stop.is_cancelled() {
-        let lease = match Lease::take(&dir.socket()).await {
+        let lease = match GuardConnection::connect(&dir.socket()).await {
             Ok(lease) => {
                 info!(ir_key = %launch.ir_key, dir = %dir.path().display(), "adopting a running Envoy process");
                 Ok(lease)
@@ -76,7 +76,7 @@ pub(super) async fn run(
 }
 
 /// Starts a guard and takes its lease.
-async fn start(program: &std::path::Path, dir: &InstanceDir, launch: &Launch) -> anyhow::Result<Lease> {
+async fn start(program: &std::path::Path, dir: &InstanceDir, launch: &Launch) -> anyhow::Result<GuardConnection> {
     std::fs::create_dir_all(dir.path()).with_context(|| format!("can't create {}", dir.path().display()))?;
     let unfinished = dir.launch().with_extension("new");
     std::fs::write(&unfinished, serde_json::to_vec_pretty(launch)?)
@@ -95,22 +95,22 @@ async fn start(program: &std::path::Path, dir: &InstanceDir, launch: &Launch) ->
     let mut child = tokio::process::Command::from(command)
         .spawn()
         .with_context(|| format!("can't start the guard process {}", program.display()))?;
-    let deadline = tokio::time::Instant::now() + GUARD_START;
+    let deadline = tokio::time::Instant::now() + GUARD_START_TIMEOUT;
     loop {
-        if let Ok(lease) = Lease::take(&dir.socket()).await {
+        if let Ok(lease) = GuardConnection::connect(&dir.socket()).await {
             info!(ir_key = %launch.ir_key, dir = %dir.path().display(), "Envoy process started");
             // The lease detects the guard's exit; this wait only reaps the process, to avoid a zombie.
             tokio::spawn(async move { child.wait().await });
             return Ok(lease);
         }
         if let Some(status) = child.try_wait()? {
-            let said = std::fs::read_to_string(dir.guard_log()).unwrap_or_default();
-            let last = said.lines().last().unwrap_or("no output");
+            let output = std::fs::read_to_string(dir.guard_log()).unwrap_or_default();
+            let last = output.lines().last().unwrap_or("no output");
             anyhow::bail!("the guard process exited immediately ({status}): {last}");
         }
         if tokio::time::Instant::now() > deadline {
             drop(child.kill().await);
-            anyhow::bail!("the guard process did not respond within {} s", GUARD_START.as_secs());
+            anyhow::bail!("the guard process did not respond within {} s", GUARD_START_TIMEOUT.as_secs());
         }
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
@@ -118,47 +118,47 @@ async fn start(program: &std::path::Path, dir: &InstanceDir, launch: &Launch) ->
 
 /// Holds the lease until the guard exits. Sends it the stop command once `stop` is cancelled.
 async fn hold(
-    mut lease: Lease,
+    mut lease: GuardConnection,
     dir: &InstanceDir,
     launch: &Launch,
     status: &watch::Sender<InstanceStatus>,
     stop: &CancellationToken,
 ) {
-    let (mut told, mut log) = (None, EnvoyLog::default());
+    let (mut stop_sent_at, mut log) = (None, EnvoyLog::default());
     // The guard's own timeouts are shorter; this one covers a guard that hangs.
-    let patience = Duration::from_millis(launch.drain_timeout_ms) + Duration::from_secs(15);
+    let stop_timeout = Duration::from_millis(launch.drain_timeout_ms) + Duration::from_secs(15);
     let mut polling = tokio::time::interval(Duration::from_millis(100));
     polling.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
         tokio::select! {
             event = lease.next() => match event {
-                Some(Event::Log { error, line }) => log.relay(&launch.ir_key, error, &line),
-                Some(Event::State(state)) => {
+                Some(GuardEvent::Log { error, line }) => log.relay(&launch.ir_key, error, &line),
+                Some(GuardEvent::State(state)) => {
                     if state.phase == Phase::BackingOff {
                         log = EnvoyLog::default();
                     }
-                    changed(&launch.ir_key, state, status);
+                    record_state(&launch.ir_key, state, status);
                 }
                 None => {
                     status.send_modify(|status| {
-                        status.state = State { phase: Phase::Stopped, ..State::default() };
+                        status.state = EnvoyState { phase: Phase::Stopped, ..EnvoyState::default() };
                         status.ready = false;
                     });
                     return;
                 }
             },
-            () = stop.cancelled(), if told.is_none() => {
-                told = Some(tokio::time::Instant::now());
-                if lease.say(Command::Stop).await.is_err() {
+            () = stop.cancelled(), if stop_sent_at.is_none() => {
+                stop_sent_at = Some(tokio::time::Instant::now());
+                if lease.send(GuardCommand::Stop).await.is_err() {
                     return;
                 }
             }
-            () = tokio::time::sleep_until(told.unwrap_or_else(tokio::time::Instant::now) + patience), if told.is_some() => {
+            () = tokio::time::sleep_until(stop_sent_at.unwrap_or_else(tokio::time::Instant::now) + stop_timeout), if stop_sent_at.is_some() => {
                 warn!(ir_key = %launch.ir_key, "the guard process did not stop Envoy in time; killing it");
                 kill(dir);
                 return;
             }
-            _ = polling.tick(), if told.is_none() => {
+            _ = polling.tick(), if stop_sent_at.is_none() => {
                 let admin = status.borrow().state.admin.clone();
                 let ready = match admin {
                     Some(address) =>
@@ -184,7 +184,7 @@ fn kill(dir: &InstanceDir) {
     }
 }
 
-fn changed(ir_key: &str, state: State, status: &watch::Sender<InstanceStatus>) {
+fn record_state(ir_key: &str, state: EnvoyState, status: &watch::Sender<InstanceStatus>) {
     match (state.phase, &state.last_exit) {
         (Phase::BackingOff, Some(why)) => warn!(ir_key, restarts = state.restarts, "{why}"),
         (phase, _) => debug!(ir_key, ?phase, pid = state.pid, "Envoy"),

@@ -113,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_makes_a_difference_makes_another_instance() {
+    fn launch_digest_depends_on_argument_boundaries() {
         let launch = Launch {
             ir_key: "default/eg".to_owned(),
             envoy: PathBuf::from("/usr/bin/envoy"),

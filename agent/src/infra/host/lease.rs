@@ -14,7 +14,7 @@ use crate::program::private_files;
 /// From the agent to the guard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub enum Command {
+pub enum GuardCommand {
     /// Drain and stop Envoy, then exit.
     Stop,
 }
@@ -39,9 +39,9 @@ pub enum Phase {
 /// From the guard to the agent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", tag = "event")]
-pub enum Event {
+pub enum GuardEvent {
     /// The state, sent first on every connection and then on each change.
-    State(State),
+    State(EnvoyState),
     /// A line Envoy wrote.
     Log {
         /// Whether it came on standard error, where Envoy's own log goes.
@@ -54,7 +54,7 @@ pub enum Event {
 /// The state of one Envoy.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct State {
+pub struct EnvoyState {
     /// Its phase.
     pub phase: Phase,
     /// Its process id, while it runs.
@@ -69,23 +69,23 @@ pub struct State {
 
 /// The agent's end of the connection to a guard.
 #[derive(Debug)]
-pub struct Lease {
+pub struct GuardConnection {
     events: Lines<BufReader<OwnedReadHalf>>,
     commands: OwnedWriteHalf,
 }
 
-impl Lease {
+impl GuardConnection {
     /// Takes a lease on the guard that listens on `socket`.
     ///
     /// # Errors
     /// When no guard listens there.
-    pub async fn take(socket: &Path) -> std::io::Result<Self> {
+    pub async fn connect(socket: &Path) -> std::io::Result<Self> {
         let (read, commands) = private_files::connect(socket).await?.into_split();
         Ok(Self { events: BufReader::new(read).lines(), commands })
     }
 
     /// The next event; `None` when the guard has gone.
-    pub async fn next(&mut self) -> Option<Event> {
+    pub async fn next(&mut self) -> Option<GuardEvent> {
         receive(&mut self.events).await
     }
 
@@ -93,7 +93,7 @@ impl Lease {
     ///
     /// # Errors
     /// When the guard has gone.
-    pub async fn say(&mut self, command: Command) -> std::io::Result<()> {
+    pub async fn send(&mut self, command: GuardCommand) -> std::io::Result<()> {
         send(&mut self.commands, &command).await
     }
 }

@@ -30,8 +30,8 @@ use self::envoy_binary::EnvoyBinary;
 pub use self::fleet::FleetStatus;
 pub use self::instance::InstanceStatus;
 use self::launch::{InstanceDir, Launch};
-use self::lease::{Command, Lease};
-pub use self::proxy::Proxy;
+use self::lease::{GuardCommand, GuardConnection};
+pub use self::proxy::HostProxy;
 use crate::program::private_files::private_folder;
 
 /// The hidden subcommand that runs this program as a guard.
@@ -54,9 +54,9 @@ pub struct HostConfig {
 
 /// The fleets that should run.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Desired {
+pub struct DesiredFleets {
     /// Every fleet whose Envoy could be planned.
-    pub proxies: Vec<Proxy>,
+    pub proxies: Vec<HostProxy>,
     /// Fleets that can't be planned now (invalid is not absent): their running Envoys are left as they are.
     pub unknown: BTreeSet<String>,
     /// Whether all input was read. While part of it can't be read, no fleet is taken down.
@@ -74,7 +74,7 @@ pub struct HostStatus {
 #[derive(Debug)]
 pub struct Host {
     envoy_version: Option<EnvoyVersion>,
-    desired: watch::Sender<Option<Desired>>,
+    desired: watch::Sender<Option<DesiredFleets>>,
     status: watch::Receiver<HostStatus>,
     stop: mpsc::Sender<()>,
     task: JoinHandle<()>,
@@ -105,7 +105,7 @@ impl Host {
         let (stop, stopped) = mpsc::channel(1);
         let envoy_version = EnvoyVersion::parse(&config.envoy.version);
         let task = tokio::spawn(async move {
-            Reconciler::new(config, status_sender).run(desired_seen, stopped).await;
+            HostReconciler::new(config, status_sender).run(desired_seen, stopped).await;
             drop(lock);
         });
         Ok(Self { envoy_version, desired, status, stop, task })
@@ -117,7 +117,7 @@ impl Host {
     }
 
     /// Makes the host run these fleets and no others. Returns at once; the latest wins.
-    pub fn apply(&self, desired: Desired) {
+    pub fn apply(&self, desired: DesiredFleets) {
         self.desired.send_if_modified(|old| {
             let differs = old.as_ref() != Some(&desired);
             *old = Some(desired);
@@ -131,7 +131,7 @@ impl Host {
     }
 
     /// Leaves every Envoy running under its guard for the next agent; returns when the state directory is unlocked.
-    pub async fn leave(self) {
+    pub async fn detach(self) {
         let Self { envoy_version: _, desired, status: _, stop, task } = self;
         drop((desired, stop));
         drop(task.await);
@@ -156,7 +156,7 @@ struct FleetHandle {
     status: watch::Receiver<FleetStatus>,
 }
 
-struct Reconciler {
+struct HostReconciler {
     config: HostConfig,
     status: watch::Sender<HostStatus>,
     fleets: BTreeMap<String, FleetHandle>,
@@ -164,11 +164,11 @@ struct Reconciler {
     /// Whether instances left by an earlier agent still have to be cleaned up.
     strays: bool,
     /// Whether the first reconcile is still to come.
-    begins: bool,
+    is_first_reconcile: bool,
     changes: watch::Sender<()>,
 }
 
-impl Reconciler {
+impl HostReconciler {
     fn new(config: HostConfig, status: watch::Sender<HostStatus>) -> Self {
         Self {
             config,
@@ -176,22 +176,22 @@ impl Reconciler {
             fleets: BTreeMap::new(),
             tasks: JoinSet::new(),
             strays: true,
-            begins: true,
+            is_first_reconcile: true,
             changes: watch::channel(()).0,
         }
     }
 
-    async fn run(mut self, mut desired: watch::Receiver<Option<Desired>>, mut stopped: mpsc::Receiver<()>) {
+    async fn run(mut self, mut desired: watch::Receiver<Option<DesiredFleets>>, mut stopped: mpsc::Receiver<()>) {
         let mut changed = self.changes.subscribe();
         loop {
             tokio::select! {
-                told = stopped.recv() => match told {
+                request = stopped.recv() => match request {
                     Some(()) => break,
-                    None => return self.leave(),
+                    None => return self.detach(),
                 },
                 result = desired.changed() => {
                     if result.is_err() {
-                        return self.leave();
+                        return self.detach();
                     }
                     let latest = desired.borrow_and_update().clone();
                     if let Some(latest) = latest {
@@ -226,19 +226,19 @@ impl Reconciler {
     }
 
     /// The handle was dropped without a stop request: the Envoys are left to their guards, as after a kill.
-    fn leave(mut self) {
+    fn detach(mut self) {
         // Abort before the fleet handles are dropped, which would make these tasks stop their Envoys.
         self.tasks.abort_all();
     }
 
-    fn reconcile(&mut self, desired: &Desired) {
-        let Desired { proxies, unknown, complete } = desired;
-        self.take_over(desired);
+    fn reconcile(&mut self, desired: &DesiredFleets) {
+        let DesiredFleets { proxies, unknown, complete } = desired;
+        self.adopt_running(desired);
         let mut wanted = BTreeSet::new();
         for proxy in proxies {
             wanted.insert(proxy.ir_key.as_str());
             let launch = proxy.launch(&self.config.envoy, self.config.grace);
-            self.want(&proxy.ir_key, launch);
+            self.set_desired(&proxy.ir_key, launch);
         }
         if *complete {
             for (key, fleet) in &self.fleets {
@@ -256,21 +256,21 @@ impl Reconciler {
 
     /// Adopts the Envoys of an earlier agent unchanged, unless they are certainly no longer desired: without a lease
     /// their guards would stop them.
-    fn take_over(&mut self, desired: &Desired) {
-        if !std::mem::take(&mut self.begins) {
+    fn adopt_running(&mut self, desired: &DesiredFleets) {
+        if !std::mem::take(&mut self.is_first_reconcile) {
             return;
         }
-        let Desired { proxies, unknown, complete } = desired;
+        let DesiredFleets { proxies, unknown, complete } = desired;
         let stays = |key: &String| !complete || unknown.contains(key) || proxies.iter().any(|it| it.ir_key == *key);
         for dir in InstanceDir::all(&self.config.state_dir).into_iter().filter(has_guard) {
             let launch = std::fs::read(dir.launch()).ok().and_then(|text| serde_json::from_slice::<Launch>(&text).ok());
             if let Some(launch) = launch.filter(|launch| stays(&launch.ir_key)) {
-                self.want(&launch.ir_key.clone(), launch);
+                self.set_desired(&launch.ir_key.clone(), launch);
             }
         }
     }
 
-    fn want(&mut self, ir_key: &str, launch: Launch) {
+    fn set_desired(&mut self, ir_key: &str, launch: Launch) {
         if let Some(fleet) = self.fleets.get(ir_key)
             && !fleet.desired.is_closed()
         {
@@ -323,10 +323,10 @@ async fn stop_strays(state_dir: &std::path::Path, keep: &BTreeSet<String>) {
         if key.as_ref().is_some_and(|key| keep.contains(key)) {
             continue;
         }
-        match Lease::take(&dir.socket()).await {
+        match GuardConnection::connect(&dir.socket()).await {
             Ok(mut lease) => {
                 info!(ir_key = key, "stopping an Envoy process left by a previous agent: no Gateway needs it");
-                drop(lease.say(Command::Stop).await);
+                drop(lease.send(GuardCommand::Stop).await);
                 while lease.next().await.is_some() {}
             }
             Err(_) => info!(dir = %dir.path().display(), "cleaning up after an Envoy process that has exited"),

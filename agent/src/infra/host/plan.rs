@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use gateway_shared::api::envoy_gateway::behavior::Conventions;
 use gateway_shared::api::envoy_proxy::{EnvoyProxySpec, IpFamily};
-use gateway_shared::infra::bootstrap::{Options, bootstrap, customize, telemetry};
+use gateway_shared::infra::bootstrap::{BootstrapOptions, bootstrap, customize, telemetry};
 use gateway_shared::infra::{LogLevels, log_levels};
 use gateway_shared::ir::infra::ProxyInfra;
 
-use super::proxy::Proxy;
+use super::proxy::HostProxy;
 
 /// Plans the Envoy for `fleet`, with its xDS server at `xds`, or on the state directory's socket if `None`. Also
 /// returns messages about settings that could not be applied.
@@ -18,12 +18,12 @@ pub fn plan(
     conventions: Conventions,
     xds: Option<SocketAddr>,
     drain_timeout: Duration,
-) -> (Proxy, Vec<String>) {
+) -> (HostProxy, Vec<String>) {
     let nothing = EnvoyProxySpec::default();
     let spec = fleet.config.as_ref().map_or(&nothing, |config| &config.spec);
-    let options = Options::of_host_agent(xds);
-    let options = Options { claim_headers_guard: conventions.claim_headers_guard, ..options };
-    let options = telemetry::on_this_host(options, fleet, spec);
+    let options = BootstrapOptions::for_standalone_agent(xds);
+    let options = BootstrapOptions { claim_headers_guard: conventions.claim_headers_guard, ..options };
+    let options = telemetry::with_standalone_settings(options, fleet, spec);
     let customized = spec.bootstrap.as_ref().map(|said| customize::customized(bootstrap(&options), Some(said)));
     let (bootstrap_override, left_out) = match customized.transpose() {
         Ok(document) => (document, Vec::new()),
@@ -33,7 +33,7 @@ pub fn plan(
         }
     };
     let LogLevels { default, components } = log_levels(spec);
-    let proxy = Proxy {
+    let proxy = HostProxy {
         ir_key: fleet.name.clone(),
         bootstrap: options,
         bootstrap_override,
@@ -58,7 +58,7 @@ mod tests {
     use gateway_shared::api::envoy_proxy::envoy_version::EnvoyVersion;
     use serde_json::json;
 
-    fn planned(spec: serde_json::Value) -> (Proxy, Vec<String>) {
+    fn planned(spec: serde_json::Value) -> (HostProxy, Vec<String>) {
         let fleet = json!({
             "name": "default/eg",
             "config": { "spec": spec },
@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_of_the_bootstrap_is_made_to_what_this_host_needs() {
+    fn bootstrap_patch_applies_to_the_standalone_bootstrap() {
         let change = json!([{ "op": "add", "path": "/admin/profile_path", "value": "/tmp/profile" }]);
         let (proxy, left_out) = planned(json!({
             "telemetry": { "metrics": {} },
@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_that_can_not_be_made_is_told_and_the_default_runs() {
+    fn invalid_bootstrap_override_is_reported_and_default_is_used() {
         let (proxy, left_out) = planned(json!({ "bootstrap": { "type": "Merge", "value": "admin: 1" } }));
         assert_eq!(proxy.bootstrap_override, None);
         assert!(left_out.iter().all(|said| said.starts_with("spec.bootstrap.value: invalid bootstrap: ")));

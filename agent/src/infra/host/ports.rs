@@ -8,8 +8,8 @@ use envoy_types::pb::envoy::config::core::v3::address::Address;
 use envoy_types::pb::envoy::config::core::v3::socket_address::{PortSpecifier, Protocol};
 use envoy_types::pb::envoy::config::listener::v3::Listener;
 use gateway_shared::pipeline::Snapshot;
-use gateway_shared::xds::Problem;
-use gateway_shared::xds::table::{Resource, ResourceType, Table};
+use gateway_shared::xds::XdsProblem;
+use gateway_shared::xds::table::{Resource, ResourceType, XdsResources};
 use prost::Message as _;
 use tracing::warn;
 
@@ -23,13 +23,13 @@ type Port = String;
 
 /// Which fleet owns which port.
 #[derive(Clone, Debug, Default)]
-pub struct Ports {
+pub struct PortOwners {
     owners: BTreeMap<Port, Arc<str>>,
     /// Where the owners are persisted for the next agent.
     state_dir: PathBuf,
 }
 
-impl Ports {
+impl PortOwners {
     /// Loads the owners that an earlier agent saved in this state directory.
     pub fn read(state_dir: PathBuf) -> Self {
         let text = std::fs::read(state_dir.join(FILE)).unwrap_or_default();
@@ -39,15 +39,15 @@ impl Ports {
     /// Removes from `snapshots` the listeners whose port another fleet owns. A fleet keeps a port as long as it uses
     /// it; a free port goes to the first fleet in key order. `keeps` decides whether a fleet without a snapshot keeps
     /// its ports.
-    pub fn share_out(&mut self, snapshots: &mut BTreeMap<Arc<str>, Snapshot>, keeps: impl Fn(&str) -> bool) {
-        let asked: BTreeMap<Arc<str>, Vec<(Arc<str>, Port)>> =
+    pub fn assign(&mut self, snapshots: &mut BTreeMap<Arc<str>, Snapshot>, keeps: impl Fn(&str) -> bool) {
+        let requested: BTreeMap<Arc<str>, Vec<(Arc<str>, Port)>> =
             snapshots.iter().map(|(key, snapshot)| (Arc::clone(key), ports(&snapshot.table))).collect();
         let before = self.owners.clone();
-        self.owners.retain(|port, owner| match asked.get(owner) {
-            Some(ports) => ports.iter().any(|(_, asked)| asked == port),
+        self.owners.retain(|port, owner| match requested.get(owner) {
+            Some(ports) => ports.iter().any(|(_, requested)| requested == port),
             None => keeps(owner),
         });
-        for (key, listeners) in &asked {
+        for (key, listeners) in &requested {
             for (name, port) in listeners {
                 let owner = self.owners.entry(port.clone()).or_insert_with(|| Arc::clone(key));
                 if let Some(snapshot) = snapshots.get_mut(key).filter(|_| owner != key) {
@@ -75,12 +75,12 @@ fn withhold(snapshot: &mut Snapshot, name: &Arc<str>, port: &str, owner: &str) {
         "port {port} is already in use by {owner}: give the listener another port, or share one Envoy with \
          mergeGateways"
     );
-    let problem = Problem { object: Arc::clone(name), feature: "port", message };
+    let problem = XdsProblem { object: Arc::clone(name), feature: "port", message };
     snapshot.problems = snapshot.problems.iter().cloned().chain([problem]).collect();
 }
 
 /// The listeners of a table with their ports.
-fn ports(table: &Table) -> Vec<(Arc<str>, Port)> {
+fn ports(table: &XdsResources) -> Vec<(Arc<str>, Port)> {
     let listeners = table.of(ResourceType::Listener).iter();
     listeners.filter_map(|resource| Some((Arc::clone(&resource.name), port(resource)?))).collect()
 }
@@ -111,7 +111,7 @@ mod tests {
             Arc::new(Resource::new(port.to_string(), Listener { address, ..Listener::default() }.encode_to_vec()))
         };
         let snapshot = |ports: &[u32]| {
-            let mut table = Table::default();
+            let mut table = XdsResources::default();
             ports.iter().for_each(|port| table.of_mut(ResourceType::Listener).insert(listener(*port)));
             let (problems, patched) = (Arc::from([]), Arc::from([]));
             let (questions, open) = (Arc::default(), Arc::from([]));
@@ -120,9 +120,9 @@ mod tests {
         fleets.iter().map(|(key, ports)| (Arc::from(*key), snapshot(ports))).collect()
     }
 
-    fn shared_out(ports: &mut Ports, fleets: &[(&str, &[u32])]) -> String {
+    fn assigned(ports: &mut PortOwners, fleets: &[(&str, &[u32])]) -> String {
         let mut snapshots = snapshots(fleets);
-        ports.share_out(&mut snapshots, |key| key == "kept");
+        ports.assign(&mut snapshots, |key| key == "kept");
         let words = snapshots.iter().map(|(key, snapshot)| {
             let names: Vec<&str> = snapshot.table.of(ResourceType::Listener).iter().map(|it| &*it.name).collect();
             format!("{key} {} -{}", names.join(" "), snapshot.problems.len())
@@ -131,18 +131,18 @@ mod tests {
     }
 
     #[test]
-    fn who_has_a_port_keeps_it() {
+    fn fleet_keeps_its_port_against_others_and_across_restarts() {
         let folder = tempfile::tempdir().unwrap();
-        let mut ports = Ports::read(folder.path().to_owned());
-        assert_eq!(shared_out(&mut ports, &[("b", &[80, 81])]), "b 80 81 -0");
-        assert_eq!(shared_out(&mut ports, &[("a", &[80, 82]), ("b", &[80, 81])]), "a 82 -1, b 80 81 -0");
+        let mut ports = PortOwners::read(folder.path().to_owned());
+        assert_eq!(assigned(&mut ports, &[("b", &[80, 81])]), "b 80 81 -0");
+        assert_eq!(assigned(&mut ports, &[("a", &[80, 82]), ("b", &[80, 81])]), "a 82 -1, b 80 81 -0");
         // The agent that comes next knows it, too.
-        let mut ports = Ports::read(folder.path().to_owned());
-        assert_eq!(shared_out(&mut ports, &[("a", &[80, 82]), ("b", &[80, 81])]), "a 82 -1, b 80 81 -0");
-        assert_eq!(shared_out(&mut ports, &[("a", &[80, 82]), ("b", &[81])]), "a 80 82 -0, b 81 -0");
-        assert_eq!(shared_out(&mut ports, &[("c", &[82])]), "c 82 -0");
+        let mut ports = PortOwners::read(folder.path().to_owned());
+        assert_eq!(assigned(&mut ports, &[("a", &[80, 82]), ("b", &[80, 81])]), "a 82 -1, b 80 81 -0");
+        assert_eq!(assigned(&mut ports, &[("a", &[80, 82]), ("b", &[81])]), "a 80 82 -0, b 81 -0");
+        assert_eq!(assigned(&mut ports, &[("c", &[82])]), "c 82 -0");
         // Of a fleet that nothing is said about its ports are its own.
-        assert_eq!(shared_out(&mut ports, &[("kept", &[90])]), "kept 90 -0");
-        assert_eq!(shared_out(&mut ports, &[("a", &[90])]), "a  -1");
+        assert_eq!(assigned(&mut ports, &[("kept", &[90])]), "kept 90 -0");
+        assert_eq!(assigned(&mut ports, &[("a", &[90])]), "a  -1");
     }
 }

@@ -2,18 +2,18 @@
 
 use std::time::Duration;
 
-use gateway_shared::infra::bootstrap::{Options, bootstrap, to_yaml};
+use gateway_shared::infra::bootstrap::{BootstrapOptions, bootstrap, to_yaml};
 
 use super::envoy_binary::EnvoyBinary;
 use super::launch::Launch;
 
 /// The settings of a fleet's Envoy on this host.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Proxy {
+pub struct HostProxy {
     /// The fleet's IR key; Envoy's `node.cluster`.
     pub ir_key: String,
     /// The bootstrap options.
-    pub bootstrap: Options,
+    pub bootstrap: BootstrapOptions,
     /// A bootstrap document (YAML) that takes the place of ours.
     pub bootstrap_override: Option<String>,
     /// Whether its listeners take both IP families.
@@ -30,7 +30,7 @@ pub struct Proxy {
     pub drain_timeout: Duration,
 }
 
-impl Proxy {
+impl HostProxy {
     /// The launch parameters for running it with the binary `envoy`.
     pub fn launch(&self, envoy: &EnvoyBinary, grace: Duration) -> Launch {
         let Self {

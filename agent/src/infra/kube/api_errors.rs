@@ -2,21 +2,21 @@
 
 use kube::core::Status;
 
-use super::kinds::Id;
+use super::kinds::InfraObjectId;
 
 /// The message for an object that could not be `done` (applied, deleted, looked up).
-pub(super) fn refused(id: &Id, done: &str, error: &kube::Error) -> String {
+pub(super) fn request_failed(id: &InfraObjectId, done: &str, error: &kube::Error) -> String {
     match error {
-        kube::Error::Api(status) => format!("{id} can't be {done}: {}{}", said(status), remedy(id, status)),
+        kube::Error::Api(status) => format!("{id} can't be {done}: {}{}", status_message(status), remedy(id, status)),
         other => format!("{id} can't be {done}: no response from the API server ({other}); retrying"),
     }
 }
 
-fn said(status: &Status) -> &str {
+fn status_message(status: &Status) -> &str {
     if status.message.is_empty() { &status.reason } else { &status.message }
 }
 
-fn remedy(id: &Id, status: &Status) -> String {
+fn remedy(id: &InfraObjectId, status: &Status) -> String {
     match status.code {
         403 if status.message.contains("being terminated") => {
             format!(". The namespace {} is being deleted, along with its Gateways", id.namespace)
@@ -36,7 +36,7 @@ fn remedy(id: &Id, status: &Status) -> String {
 }
 
 /// The message for a failing watch.
-pub(super) fn unseen(what: &str, error: &kube::runtime::watcher::Error) -> String {
+pub(super) fn watch_failed(what: &str, error: &kube::runtime::watcher::Error) -> String {
     format!(
         "the agent can't watch {what}, so proxy infrastructure is not updated: {error}. If RBAC permissions are \
          missing, `kubectl gateway install` grants them"

@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 pub(super) type Mismatches = BTreeMap<String, String>;
 
 /// The merge keys that identify list items, most specific first.
-const KEYS: [&str; 6] = ["mountPath", "containerPort", "port", "name", "uid", "topologyKey"];
+const MERGE_KEYS: [&str; 6] = ["mountPath", "containerPort", "port", "name", "uid", "topologyKey"];
 
 /// Every field of `rendered` that is missing or different in `live`.
 pub(super) fn mismatches(rendered: &Value, live: &Value) -> Mismatches {
@@ -63,7 +63,7 @@ fn compare_item(path: &str, index: usize, item: &Value, live: &[Value], found: &
         compare("", item, Some(candidate), &mut found);
         found.is_empty()
     };
-    let counterpart = || match KEYS.into_iter().find_map(|key| Some((key, item.get(key)?))) {
+    let counterpart = || match MERGE_KEYS.into_iter().find_map(|key| Some((key, item.get(key)?))) {
         Some((key, value)) => live.iter().find(|candidate| candidate.get(key) == Some(value)),
         None => live.get(index),
     };
@@ -85,8 +85,8 @@ fn is_empty(value: &Value) -> bool {
 /// Whether `labels` has all of the selector's `matchLabels`. A selector with `matchExpressions` never matches.
 pub(super) fn selector_matches(selector: &Value, labels: &Value) -> bool {
     let none = Map::new();
-    let asked = selector.get("matchLabels").and_then(Value::as_object).unwrap_or(&none);
-    asked.iter().all(|(name, value)| labels.get(name) == Some(value))
+    let required = selector.get("matchLabels").and_then(Value::as_object).unwrap_or(&none);
+    required.iter().all(|(name, value)| labels.get(name) == Some(value))
         && selector.get("matchExpressions").and_then(Value::as_array).is_none_or(Vec::is_empty)
 }
 
@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn defaults_and_what_others_add_are_no_difference() {
+    fn defaults_and_foreign_fields_are_not_drift() {
         let rendered = json!({
             "apiVersion": "apps/v1",
             "metadata": {"name": "a", "labels": {"x": "1"}, "annotations": {}},
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_changed_by_hand_is_named() {
+    fn drift_lists_each_changed_path_with_its_live_value() {
         let rendered = json!({
             "metadata": {"labels": {"x": "1"}},
             "spec": {"replicas": 2, "containers": [{"name": "a", "image": "v1", "args": ["1", "2"]}, {"name": "b"}]},
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn ports_of_the_same_number_are_told_apart() {
+    fn reordered_ports_with_the_same_number_are_not_drift() {
         let port = |name: &str, protocol: &str| json!({"name": name, "port": 443, "protocol": protocol});
         let rendered = json!({"spec": {"ports": [port("https", "TCP"), port("https-h3", "UDP")]}});
         let live = json!({"spec": {"ports": [port("https-h3", "UDP"), port("https", "TCP")]}});
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn a_selector_asks_for_all_its_labels() {
+    fn selector_matches_only_if_all_its_labels_are_present() {
         let selector = json!({"matchLabels": {"a": "1"}});
         assert!(selector_matches(&selector, &json!({"a": "1", "b": "2"})));
         assert!(!selector_matches(&selector, &json!({"b": "2"})));

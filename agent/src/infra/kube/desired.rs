@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use gateway_shared::infra::object::{InfraKind, InfraObject};
 use gateway_shared::infra::render::render;
-use gateway_shared::infra::settings::Settings;
+use gateway_shared::infra::settings::InfraSettings;
 use gateway_shared::ir::infra::ProxyInfra;
 use gateway_shared::translate::fleets::classes::ClassDecision;
 use gateway_shared::translate::fleets::fleet::Fleet;
@@ -12,14 +12,14 @@ use serde_json::{Value, json};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::existing::fleet_of_content;
-use super::kinds::Id;
+use super::kinds::InfraObjectId;
 use super::replicas;
 
 /// The desired state of one fleet.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Wanted {
+pub(super) enum DesiredState {
     /// These objects and no others, in the order they are applied.
-    Objects(Arc<[Rendered]>),
+    Objects(Arc<[RenderedObject]>),
     /// Keep the existing objects: the fleet can't be rendered, has nothing to serve, or its Gateway isn't accepted
     /// (design §6 rules 3 and 25). Holds the reason if it isn't reported elsewhere.
     Keep(Option<String>),
@@ -27,9 +27,9 @@ pub(super) enum Wanted {
 
 /// One desired object.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Rendered {
+pub(super) struct RenderedObject {
     /// Its name.
-    pub(super) id: Id,
+    pub(super) id: InfraObjectId,
     /// The whole object, including its owner reference.
     pub(super) content: Arc<Value>,
     /// A hash of `content`.
@@ -40,39 +40,43 @@ pub(super) struct Rendered {
 
 /// The inputs for rendering a fleet, other than its InfraIR.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Surroundings {
+pub(super) struct RenderContext {
     /// The render settings.
-    pub(super) settings: Settings,
+    pub(super) settings: InfraSettings,
     /// Whether fleets run in the namespaces of their Gateways.
     pub(super) gateway_namespace_mode: bool,
 }
 
 /// Computes the desired state of `fleet`.
-pub(super) fn wanted(fleet: &Fleet, class: Option<&ClassDecision>, surroundings: &Surroundings) -> Wanted {
-    if fleet.stays_as_it_is() {
-        return Wanted::Keep(None);
+pub(super) fn desired_state(
+    fleet: &Fleet,
+    class: Option<&ClassDecision>,
+    surroundings: &RenderContext,
+) -> DesiredState {
+    if fleet.keeps_current_config() {
+        return DesiredState::Keep(None);
     }
     let Some(proxy) = fleet.infra.proxy.as_ref().filter(|proxy| !proxy.listeners.is_empty()) else {
-        return Wanted::Keep(None);
+        return DesiredState::Keep(None);
     };
     let faults = fleet.infra.validate();
     if !faults.is_empty() {
-        return Wanted::Keep(Some(unrenderable(&faults)));
+        return DesiredState::Keep(Some(unrenderable(&faults)));
     }
     let Some(owner) = owner(proxy, fleet, class) else {
-        return Wanted::Keep(Some(
+        return DesiredState::Keep(Some(
             "the owner of the proxies' objects has no UID yet: it does not exist in the cluster".to_owned(),
         ));
     };
     if surroundings.gateway_namespace_mode && surroundings.settings.ca_certificate.is_none() {
-        return Wanted::Keep(Some(format!(
+        return DesiredState::Keep(Some(format!(
             "the Secret {}/envoy, which holds the CA that proxies trust, is missing or has no `ca.crt`: create it \
              with `gateway-agent certgen`",
             surroundings.settings.controller_namespace
         )));
     }
     match render(&fleet.infra, &surroundings.settings) {
-        Err(faults) => Wanted::Keep(Some(unrenderable(&faults))),
+        Err(faults) => DesiredState::Keep(Some(unrenderable(&faults))),
         // In a Gateway's namespace, the ServiceAccount is the fleet's identity at the xDS server.
         Ok(objects) => finish(objects, &owner, fleet, names_account(proxy) && !surroundings.gateway_namespace_mode),
     }
@@ -85,12 +89,12 @@ fn names_account(proxy: &ProxyInfra) -> bool {
 }
 
 /// Adds the owner reference and the replicas annotation to rendered objects, and hashes them.
-fn finish(objects: Vec<InfraObject>, owner: &Value, fleet: &Fleet, account_may_exist: bool) -> Wanted {
+fn finish(objects: Vec<InfraObject>, owner: &Value, fleet: &Fleet, account_may_exist: bool) -> DesiredState {
     let mut rendered = Vec::new();
     for mut object in objects {
-        let id = Id::of(&object);
+        let id = InfraObjectId::of(&object);
         if fleet_of_content(&object.content).is_none_or(|named| named != fleet.ir_key) {
-            return Wanted::Keep(Some(format!(
+            return DesiredState::Keep(Some(format!(
                 "the labels of {id} would assign it to another Gateway: remove gateway.envoyproxy.io/owning-… labels \
                  from the EnvoyProxy and from spec.infrastructure of the Gateway"
             )));
@@ -103,27 +107,30 @@ fn finish(objects: Vec<InfraObject>, owner: &Value, fleet: &Fleet, account_may_e
         }
         let hash = xxh3_64(object.content.to_string().as_bytes());
         let may_exist = account_may_exist && id.kind == InfraKind::ServiceAccount;
-        rendered.push(Rendered { id, content: Arc::new(object.content), hash, may_exist });
+        rendered.push(RenderedObject { id, content: Arc::new(object.content), hash, may_exist });
     }
     rendered.sort_by_key(|object| object.id.kind);
-    Wanted::Objects(rendered.into())
+    DesiredState::Objects(rendered.into())
 }
 
 /// The owner reference of the fleet's objects: its Gateway if they are in the Gateway's namespace, else its
 /// GatewayClass.
 fn owner(proxy: &ProxyInfra, fleet: &Fleet, class: Option<&ClassDecision>) -> Option<Value> {
-    let said = proxy.metadata.as_ref()?.owner_reference.as_ref()?;
-    let uid = if said.kind == "Gateway" {
+    let reference = proxy.metadata.as_ref()?.owner_reference.as_ref()?;
+    let uid = if reference.kind == "Gateway" {
         let mut gateways = fleet.gateways.iter().map(|context| &context.gateway.metadata);
-        gateways.find(|metadata| metadata.name == said.name && metadata.namespace.as_ref() == Some(&proxy.namespace))?
+        gateways
+            .find(|metadata| metadata.name == reference.name && metadata.namespace.as_ref() == Some(&proxy.namespace))?
     } else {
         &class?.class.metadata
     };
     let uid = uid.uid.as_ref()?;
-    Some(json!({"apiVersion": "gateway.networking.k8s.io/v1", "kind": said.kind, "name": said.name, "uid": uid}))
+    Some(
+        json!({"apiVersion": "gateway.networking.k8s.io/v1", "kind": reference.kind, "name": reference.name, "uid": uid}),
+    )
 }
 
 fn unrenderable(faults: &[gateway_shared::diagnostic::Diagnostic]) -> String {
-    let said: Vec<String> = faults.iter().map(ToString::to_string).collect();
-    format!("the proxy infrastructure is not updated because its settings are invalid: {}", said.join("; "))
+    let messages: Vec<String> = faults.iter().map(ToString::to_string).collect();
+    format!("the proxy infrastructure is not updated because its settings are invalid: {}", messages.join("; "))
 }

@@ -11,52 +11,52 @@ use serde_json::{Value, json};
 use tokio::sync::watch;
 use tracing::info;
 
-use super::diff::{self, Action, Apply, Why};
-use super::existing::{Existing, FIELD_MANAGER, made_for};
-use super::kinds::{Id, resource};
+use super::diff::{self, Action, Apply, ApplyReason};
+use super::existing::{FIELD_MANAGER, LiveObject, is_owned_by_fleet};
+use super::kinds::{InfraObjectId, resource};
 use super::metrics::InfraMetrics;
-use super::owner::{self, Verdict};
+use super::owner::{self, DeletionVerdict};
 use super::{api_errors, replicas};
 use crate::telemetry::trace::Trace;
 
 /// The field manager that holds `spec.replicas` while ownership passes from us to an external scaler.
 const HAND_OVER_MANAGER: &str = "envoy-gateway-replicas";
 /// The timeout for one action's API requests.
-const ANSWER_LIMIT: Duration = Duration::from_secs(30);
+const ACTION_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The result of executing a fleet's actions.
 #[derive(Debug)]
-pub(super) struct Report {
+pub(super) struct ReconcileResult {
     /// Its IR key.
     pub(super) fleet: Arc<str>,
     /// The steps that succeeded.
-    pub(super) done: Vec<Done>,
+    pub(super) done: Vec<CompletedStep>,
     /// The error that stopped the remaining steps.
     pub(super) failure: Option<String>,
 }
 
 /// One successful step.
 #[derive(Debug)]
-pub(super) enum Done {
+pub(super) enum CompletedStep {
     /// An object was applied.
     Applied {
         /// Its name.
-        id: Id,
+        id: InfraObjectId,
         /// The hash of what was rendered.
         hash: u64,
         /// Why it was applied.
-        why: Why,
+        why: ApplyReason,
         /// The object as the API server returned it.
-        existing: Box<Existing>,
+        existing: Box<LiveObject>,
     },
     /// Someone else's object has this name, and is used as it is.
-    Borrowed(Id),
+    Borrowed(InfraObjectId),
     /// The fleet turned out not to be ours.
-    LeftAlone,
+    NotOurs,
     /// An object was deleted, or its deletion has begun.
     Deleted {
         /// Its name.
-        id: Id,
+        id: InfraObjectId,
         /// Its uid.
         uid: Box<str>,
     },
@@ -64,19 +64,24 @@ pub(super) enum Done {
 
 /// The dependencies for executing actions.
 #[derive(Clone)]
-pub(super) struct Context {
+pub(super) struct ReconcileContext {
     /// The API server.
     pub(super) client: Client,
     /// Which GatewayClasses and namespaces we manage.
-    pub(super) scope: Arc<owner::Scope>,
+    pub(super) scope: Arc<owner::ManagedScope>,
     /// Whether this replica is the leader.
-    pub(super) leads: watch::Receiver<bool>,
+    pub(super) is_leader: watch::Receiver<bool>,
     /// The apply and delete metrics.
     pub(super) metrics: InfraMetrics,
 }
 
 /// Executes `actions` in order, until one fails.
-pub(super) async fn carry_out(mut context: Context, fleet: Arc<str>, actions: Vec<Action>, trace: Trace) -> Report {
+pub(super) async fn execute_actions(
+    mut context: ReconcileContext,
+    fleet: Arc<str>,
+    actions: Vec<Action>,
+    trace: Trace,
+) -> ReconcileResult {
     let mut span = trace.span("infrastructure.apply", Instant::now());
     span.text("gateway.fleet", &fleet);
     let work = context.clone();
@@ -84,19 +89,19 @@ pub(super) async fn carry_out(mut context: Context, fleet: Arc<str>, actions: Ve
     let mut failure = None;
     for action in actions {
         let step = async {
-            tokio::time::timeout(ANSWER_LIMIT, act(&work, &fleet, action))
+            tokio::time::timeout(ACTION_TIMEOUT, execute_action(&work, &fleet, action))
                 .await
                 .unwrap_or_else(|_| Err("no response from the API server within 30 s; retrying".to_owned()))
         };
         let step = tokio::select! {
             biased;
             // Cancel the request in flight: another leader may already be at work.
-            () = lost(&mut context.leads) => Err("this replica lost leadership".to_owned()),
+            () = leadership_lost(&mut context.is_leader) => Err("this replica lost leadership".to_owned()),
             step = step => step,
         };
         match step {
             Ok(Some(step)) => {
-                let ends = matches!(step, Done::LeftAlone);
+                let ends = matches!(step, CompletedStep::NotOurs);
                 done.push(step);
                 if ends {
                     break;
@@ -109,29 +114,34 @@ pub(super) async fn carry_out(mut context: Context, fleet: Arc<str>, actions: Ve
             }
         }
     }
-    let written = done.iter().filter(|step| matches!(step, Done::Applied { .. } | Done::Deleted { .. }));
+    let written =
+        done.iter().filter(|step| matches!(step, CompletedStep::Applied { .. } | CompletedStep::Deleted { .. }));
     span.count("gateway.objects", written.count());
     if let Some(failure) = &failure {
         span.fail(failure);
     }
-    Report { fleet, done, failure }
+    ReconcileResult { fleet, done, failure }
 }
 
 /// Resolves when leadership is lost.
-async fn lost(leads: &mut watch::Receiver<bool>) {
-    if leads.wait_for(|leads| !leads).await.is_err() {
+async fn leadership_lost(is_leader: &mut watch::Receiver<bool>) {
+    if is_leader.wait_for(|is_leader| !is_leader).await.is_err() {
         std::future::pending().await
     }
 }
 
-async fn act(context: &Context, fleet: &str, action: Action) -> Result<Option<Done>, String> {
-    let Context { client, scope, leads: _, metrics } = context;
+async fn execute_action(
+    context: &ReconcileContext,
+    fleet: &str,
+    action: Action,
+) -> Result<Option<CompletedStep>, String> {
+    let ReconcileContext { client, scope, is_leader: _, metrics } = context;
     match action {
-        Action::Confirm { known } => match owner::ask(client, fleet, known, scope).await? {
-            Verdict::TakeDown => Ok(None),
-            Verdict::LeaveAlone => {
+        Action::Confirm { known } => match owner::confirm_deletion(client, fleet, known, scope).await? {
+            DeletionVerdict::Delete => Ok(None),
+            DeletionVerdict::NotOurs => {
                 info!(ir_key = fleet, "ignoring proxy infrastructure that belongs or belonged to another controller");
-                Ok(Some(Done::LeftAlone))
+                Ok(Some(CompletedStep::NotOurs))
             }
         },
         Action::Apply(apply) => {
@@ -146,57 +156,61 @@ async fn act(context: &Context, fleet: &str, action: Action) -> Result<Option<Do
             metrics.deleted(&id, started.elapsed(), deleted.is_ok());
             deleted?;
             info!(ir_key = fleet, object = %id, "deleted an object that the proxies no longer need");
-            Ok(Some(Done::Deleted { id, uid }))
+            Ok(Some(CompletedStep::Deleted { id, uid }))
         }
     }
 }
 
-async fn apply_object(client: &Client, fleet: &str, apply: Apply) -> Result<Done, String> {
+async fn apply_object(client: &Client, fleet: &str, apply: Apply) -> Result<CompletedStep, String> {
     let api = api(client, &apply.id);
-    let mut there = None;
-    if matches!(apply.why, Why::Missing | Why::MissingOrForeign) || apply.id.kind == InfraKind::Deployment {
-        there =
-            api.get_opt(&apply.id.name).await.map_err(|error| api_errors::refused(&apply.id, "looked up", &error))?;
+    let mut live = None;
+    if matches!(apply.why, ApplyReason::Missing | ApplyReason::MissingOrForeign)
+        || apply.id.kind == InfraKind::Deployment
+    {
+        live = api
+            .get_opt(&apply.id.name)
+            .await
+            .map_err(|error| api_errors::request_failed(&apply.id, "looked up", &error))?;
     }
-    let found = there.is_some();
-    let replicas = there.as_ref().filter(|_| apply.leaves_replicas_open).and_then(replicas::to_hand_over);
-    let content = match &there {
-        Some(there) if apply.id.kind == InfraKind::Deployment => replicas::respected(&apply.content, there),
+    let found = live.is_some();
+    let replicas = live.as_ref().filter(|_| apply.leaves_replicas_open).and_then(replicas::to_hand_over);
+    let content = match &live {
+        Some(live) if apply.id.kind == InfraKind::Deployment => replicas::preserve_external_scale(&apply.content, live),
         _ => Arc::clone(&apply.content),
     };
-    if let Some(there) = there.filter(|there| !made_for(there, fleet)) {
-        if apply.why == Why::MissingOrForeign {
-            return Ok(Done::Borrowed(apply.id));
+    if let Some(live) = live.filter(|live| !is_owned_by_fleet(live, fleet)) {
+        if apply.why == ApplyReason::MissingOrForeign {
+            return Ok(CompletedStep::Borrowed(apply.id));
         }
-        let whose = Existing::read(apply.id.kind, there).and_then(|(_, existing)| existing.fleet);
-        return Err(diff::foreign(&apply.id, whose.as_deref().filter(|owner| *owner != fleet)));
+        let whose = LiveObject::read(apply.id.kind, live).and_then(|(_, existing)| existing.fleet);
+        return Err(diff::name_conflict_message(&apply.id, whose.as_deref().filter(|owner| *owner != fleet)));
     }
-    if let Some(uid) = &apply.instead_of {
+    if let Some(uid) = &apply.delete_first {
         info!(ir_key = fleet, object = %apply.id, "recreating the object because its selector is immutable");
         delete(&api, &apply.id, uid).await?;
     } else if let Some(replicas) = replicas {
-        server_side_apply(&api, &apply.id, HAND_OVER_MANAGER, &replicas_alone(&apply.id, replicas)).await?;
+        server_side_apply(&api, &apply.id, HAND_OVER_MANAGER, &replicas_patch(&apply.id, replicas)).await?;
     }
     let object = server_side_apply(&api, &apply.id, FIELD_MANAGER, &content).await?;
-    let Apply { id, hash, why, content: _, instead_of: _, leaves_replicas_open: _ } = apply;
+    let Apply { id, hash, why, content: _, delete_first: _, leaves_replicas_open: _ } = apply;
     match &why {
-        Why::Missing | Why::MissingOrForeign if found => {
+        ApplyReason::Missing | ApplyReason::MissingOrForeign if found => {
             info!(ir_key = fleet, object = %id, "restored the object's missing labels")
         }
-        Why::Missing | Why::MissingOrForeign => info!(ir_key = fleet, object = %id, "created"),
-        Why::Changed => info!(ir_key = fleet, object = %id, "applied"),
-        Why::Drifted(fields) => {
+        ApplyReason::Missing | ApplyReason::MissingOrForeign => info!(ir_key = fleet, object = %id, "created"),
+        ApplyReason::Changed => info!(ir_key = fleet, object = %id, "applied"),
+        ApplyReason::Drifted(fields) => {
             let fields: Vec<&str> = fields.keys().map(String::as_str).collect();
             info!(ir_key = fleet, object = %id, fields = fields.join(", "), "reverted an external change to the object");
         }
     }
     let (_, existing) =
-        Existing::read(id.kind, object).ok_or_else(|| format!("the API server returned {id} without a name"))?;
-    Ok(Done::Applied { id, hash, why, existing: Box::new(existing) })
+        LiveObject::read(id.kind, object).ok_or_else(|| format!("the API server returned {id} without a name"))?;
+    Ok(CompletedStep::Applied { id, hash, why, existing: Box::new(existing) })
 }
 
 /// A patch with only `spec.replicas`, applied under another field manager to hand that field over.
-fn replicas_alone(id: &Id, replicas: i64) -> Value {
+fn replicas_patch(id: &InfraObjectId, replicas: i64) -> Value {
     json!({
         "apiVersion": "apps/v1",
         "kind": "Deployment",
@@ -207,26 +221,26 @@ fn replicas_alone(id: &Id, replicas: i64) -> Value {
 
 pub(super) async fn server_side_apply(
     api: &Api<DynamicObject>,
-    id: &Id,
+    id: &InfraObjectId,
     manager: &str,
     content: &Value,
 ) -> Result<DynamicObject, String> {
     let parameters = PatchParams::apply(manager).force();
     let applied = api.patch(&id.name, &parameters, &Patch::Apply(content)).await;
-    applied.map_err(|error| api_errors::refused(id, "applied", &error))
+    applied.map_err(|error| api_errors::request_failed(id, "applied", &error))
 }
 
-pub(super) async fn delete(api: &Api<DynamicObject>, id: &Id, uid: &str) -> Result<(), String> {
+pub(super) async fn delete(api: &Api<DynamicObject>, id: &InfraObjectId, uid: &str) -> Result<(), String> {
     let preconditions = Preconditions { uid: Some(uid.to_owned()), resource_version: None };
     match api.delete(&id.name, &DeleteParams::background().preconditions(preconditions)).await {
         Ok(_) => Ok(()),
         // Already deleted, or replaced by an object with another uid.
         Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409) => Ok(()),
-        Err(error) => Err(api_errors::refused(id, "deleted", &error)),
+        Err(error) => Err(api_errors::request_failed(id, "deleted", &error)),
     }
 }
 
-pub(super) fn api(client: &Client, id: &Id) -> Api<DynamicObject> {
+pub(super) fn api(client: &Client, id: &InfraObjectId) -> Api<DynamicObject> {
     Api::namespaced_with(client.clone(), &id.namespace, &resource(id.kind))
 }
 
@@ -235,8 +249,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nothing_but_the_number_of_replicas_is_handed_over() {
-        let id = Id { kind: InfraKind::Deployment, namespace: "n".into(), name: "a".into() };
-        assert_eq!(replicas_alone(&id, 5).pointer("/spec"), Some(&json!({"replicas": 5})));
+    fn handover_patch_has_only_spec_replicas() {
+        let id = InfraObjectId { kind: InfraKind::Deployment, namespace: "n".into(), name: "a".into() };
+        assert_eq!(replicas_patch(&id, 5).pointer("/spec"), Some(&json!({"replicas": 5})));
     }
 }

@@ -9,14 +9,14 @@ use gateway_shared::status::live::{LiveAddress, LiveWorkload};
 use kube::core::DynamicObject;
 use serde_json::{Map, Value, json};
 
-use super::kinds::Id;
+use super::kinds::InfraObjectId;
 
 /// The field manager for fleet objects. It is the same as Envoy Gateway's, so either can take over the other's objects.
 pub(super) const FIELD_MANAGER: &str = "envoy-gateway";
 
 /// One live object.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Existing {
+pub(super) struct LiveObject {
     /// Its uid.
     pub(super) uid: Box<str>,
     /// Its `resourceVersion`; newer ones are greater.
@@ -29,12 +29,12 @@ pub(super) struct Existing {
     /// value.
     document: Box<str>,
     /// The data that status needs from it.
-    pub(super) facts: Facts,
+    pub(super) facts: StatusFields,
 }
 
 /// The data that status needs from an object.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Facts {
+pub(super) enum StatusFields {
     /// Nothing.
     Nothing,
     /// A Service's addresses.
@@ -74,17 +74,17 @@ pub(super) fn fleet_of_content(content: &Value) -> Option<Arc<str>> {
     fleet_of(|name| content.pointer("/metadata/labels")?.get(name)?.as_str().map(ToOwned::to_owned))
 }
 
-impl Existing {
+impl LiveObject {
     /// Reduces an object from the API server to the fields we need. `None` when it has no name.
-    pub(super) fn read(kind: InfraKind, object: DynamicObject) -> Option<(Id, Self)> {
+    pub(super) fn read(kind: InfraKind, object: DynamicObject) -> Option<(InfraObjectId, Self)> {
         let DynamicObject { types: _, metadata, data } = object;
-        let id = Id {
+        let id = InfraObjectId {
             kind,
             namespace: metadata.namespace.unwrap_or_default().into(),
             name: metadata.name.filter(|name| !name.is_empty())?.into(),
         };
         let labels = metadata.labels.unwrap_or_default();
-        let facts = facts(kind, &data);
+        let facts = status_fields(kind, &data);
         let mut document = match data {
             Value::Object(fields) => fields,
             _ => Map::new(),
@@ -119,7 +119,7 @@ impl Existing {
 
 /// Whether we created an object that the watch doesn't show: our labels were removed, or the watch hasn't caught up
 /// yet. False for objects of other fleets and other controllers.
-pub(super) fn made_for(object: &DynamicObject, fleet: &str) -> bool {
+pub(super) fn is_owned_by_fleet(object: &DynamicObject, fleet: &str) -> bool {
     let labels = object.metadata.labels.as_ref();
     let label = |name: &str| labels.and_then(|labels| labels.get(name)).cloned();
     let applied_by_us = || {
@@ -136,27 +136,27 @@ pub(super) fn made_for(object: &DynamicObject, fleet: &str) -> bool {
     }
 }
 
-fn facts(kind: InfraKind, data: &Value) -> Facts {
+fn status_fields(kind: InfraKind, data: &Value) -> StatusFields {
     let number = |pointer: &str| {
         let number = data.pointer(pointer).and_then(Value::as_i64);
         number.and_then(|number| i32::try_from(number).ok()).unwrap_or_default()
     };
     match kind {
-        InfraKind::Deployment => Facts::Workload(LiveWorkload {
+        InfraKind::Deployment => StatusFields::Workload(LiveWorkload {
             desired: if data.pointer("/spec/replicas").is_some() { number("/spec/replicas") } else { 1 },
             existing: number("/status/replicas"),
             available: number("/status/availableReplicas"),
         }),
-        InfraKind::DaemonSet => Facts::Workload(LiveWorkload {
+        InfraKind::DaemonSet => StatusFields::Workload(LiveWorkload {
             desired: number("/status/desiredNumberScheduled"),
             existing: number("/status/currentNumberScheduled"),
             available: number("/status/numberAvailable"),
         }),
-        InfraKind::Service => Facts::Service(service_facts(data)),
+        InfraKind::Service => StatusFields::Service(service_facts(data)),
         InfraKind::ServiceAccount
         | InfraKind::ConfigMap
         | InfraKind::HorizontalPodAutoscaler
-        | InfraKind::PodDisruptionBudget => Facts::Nothing,
+        | InfraKind::PodDisruptionBudget => StatusFields::Nothing,
     }
 }
 
@@ -167,11 +167,12 @@ fn service_facts(data: &Value) -> ServiceFacts {
         values.filter_map(Value::as_str).map(ToOwned::to_owned).collect()
     };
     let balancers = || data.pointer("/status/loadBalancer/ingress").and_then(Value::as_array).into_iter().flatten();
-    let said = |entry: &Value, field| entry.get(field)?.as_str().filter(|text| !text.is_empty()).map(ToOwned::to_owned);
-    let ips = balancers().filter_map(|entry| said(entry, "ip")).map(LiveAddress::Ip);
+    let text_of =
+        |entry: &Value, field| entry.get(field)?.as_str().filter(|text| !text.is_empty()).map(ToOwned::to_owned);
+    let ips = balancers().filter_map(|entry| text_of(entry, "ip")).map(LiveAddress::Ip);
     let names = balancers()
-        .filter(|entry| said(entry, "ip").is_none())
-        .filter_map(|entry| said(entry, "hostname"))
+        .filter(|entry| text_of(entry, "ip").is_none())
+        .filter_map(|entry| text_of(entry, "hostname"))
         .map(LiveAddress::Hostname);
     let usable = |ip: &String| !ip.is_empty() && ip != "None";
     ServiceFacts {
@@ -186,19 +187,19 @@ fn service_facts(data: &Value) -> ServiceFacts {
 
 /// All objects of fleets.
 #[derive(Debug, Default)]
-pub(super) struct Store {
-    objects: BTreeMap<Id, Existing>,
-    by_fleet: BTreeMap<Arc<str>, BTreeSet<Id>>,
+pub(super) struct LiveObjects {
+    objects: BTreeMap<InfraObjectId, LiveObject>,
+    by_fleet: BTreeMap<Arc<str>, BTreeSet<InfraObjectId>>,
 }
 
-impl Store {
+impl LiveObjects {
     /// One object.
-    pub(super) fn get(&self, id: &Id) -> Option<&Existing> {
+    pub(super) fn get(&self, id: &InfraObjectId) -> Option<&LiveObject> {
         self.objects.get(id)
     }
 
     /// The objects labelled as belonging to `fleet`, in apply order.
-    pub(super) fn of_fleet(&self, fleet: &str) -> impl DoubleEndedIterator<Item = (&Id, &Existing)> {
+    pub(super) fn of_fleet(&self, fleet: &str) -> impl DoubleEndedIterator<Item = (&InfraObjectId, &LiveObject)> {
         self.by_fleet
             .get(fleet)
             .into_iter()
@@ -212,12 +213,12 @@ impl Store {
     }
 
     /// Every object.
-    pub(super) fn ids(&self) -> impl Iterator<Item = &Id> {
+    pub(super) fn ids(&self) -> impl Iterator<Item = &InfraObjectId> {
         self.objects.keys()
     }
 
     /// Stores an object, unless a newer version is already cached. Returns the affected fleets.
-    pub(super) fn set(&mut self, id: Id, existing: Existing) -> Vec<Arc<str>> {
+    pub(super) fn set(&mut self, id: InfraObjectId, existing: LiveObject) -> Vec<Arc<str>> {
         if self.objects.get(&id).is_some_and(|old| old.uid == existing.uid && old.version > existing.version) {
             return Vec::new();
         }
@@ -231,7 +232,7 @@ impl Store {
     }
 
     /// Removes an object; with `uid`, only if its uid matches. Returns the affected fleets.
-    pub(super) fn remove(&mut self, id: &Id, uid: Option<&str>) -> Vec<Arc<str>> {
+    pub(super) fn remove(&mut self, id: &InfraObjectId, uid: Option<&str>) -> Vec<Arc<str>> {
         if uid.is_some_and(|uid| self.objects.get(id).is_some_and(|existing| &*existing.uid != uid)) {
             return Vec::new();
         }
@@ -257,8 +258,8 @@ mod tests {
     }
 
     #[test]
-    fn a_service_says_where_it_is_reached() {
-        let (id, existing) = Existing::read(
+    fn live_service_keeps_its_fleet_and_addresses_only() {
+        let (id, existing) = LiveObject::read(
             InfraKind::Service,
             object(json!({
                 "metadata": {"name": "a", "namespace": "n", "uid": "u", "resourceVersion": "12", "labels": {
@@ -274,7 +275,7 @@ mod tests {
         assert_eq!(id.to_string(), "Service n/a");
         assert_eq!((existing.version, existing.fleet.as_deref()), (12, Some("n/g")));
         assert!(!existing.document.contains("managedFields") && !existing.document.contains("loadBalancer\":{"));
-        let Facts::Service(facts) = existing.facts else { panic!("not a Service") };
+        let StatusFields::Service(facts) = existing.facts else { panic!("not a Service") };
         assert_eq!(facts.cluster_ips, ["10.0.0.1"]);
         assert!(facts.local);
         assert_eq!(
@@ -288,9 +289,9 @@ mod tests {
         let version = |version: &str, uid: &str| {
             let json = json!({"metadata": {"name": "a", "namespace": "n", "uid": uid, "resourceVersion": version,
                 "labels": {OWNING_GATEWAY_CLASS: "eg"}}});
-            Existing::read(InfraKind::ConfigMap, object(json)).unwrap()
+            LiveObject::read(InfraKind::ConfigMap, object(json)).unwrap()
         };
-        let mut store = Store::default();
+        let mut store = LiveObjects::default();
         let (id, newer) = version("9", "u");
         store.set(id.clone(), newer);
         let (_, older) = version("8", "u");
@@ -306,11 +307,11 @@ mod tests {
     }
 
     #[test]
-    fn only_what_we_made_for_the_fleet_is_ours() {
+    fn ownership_is_decided_by_fleet_labels_or_field_manager() {
         let made = |labels: Value, manager: &str| {
             let fields = json!([{"manager": manager, "operation": "Apply"}]);
             let json = json!({"metadata": {"name": "a", "labels": labels, "managedFields": fields}});
-            made_for(&object(json), "n/g")
+            is_owned_by_fleet(&object(json), "n/g")
         };
         let owned =
             json!({OWNING_GATEWAY_NAMESPACE: "n", OWNING_GATEWAY_NAME: "g", FLEET_MANAGED_BY.0: FLEET_MANAGED_BY.1});

@@ -19,7 +19,7 @@ pub(super) const KINDS: [InfraKind; 7] = [
 
 /// The kind, namespace and name of one object.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct Id {
+pub(super) struct InfraObjectId {
     /// Its kind.
     pub(super) kind: InfraKind,
     /// Its namespace.
@@ -28,7 +28,7 @@ pub(super) struct Id {
     pub(super) name: Arc<str>,
 }
 
-impl Id {
+impl InfraObjectId {
     /// The identifier of a rendered object.
     pub(super) fn of(object: &InfraObject) -> Self {
         let InfraObject { kind, namespace, name, content: _ } = object;
@@ -36,14 +36,14 @@ impl Id {
     }
 }
 
-impl fmt::Display for Id {
+impl fmt::Display for InfraObjectId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}/{}", word(self.kind), self.namespace, self.name)
+        write!(f, "{} {}/{}", kind_name(self.kind), self.namespace, self.name)
     }
 }
 
 /// The Kubernetes name of a kind.
-pub(super) const fn word(kind: InfraKind) -> &'static str {
+pub(super) const fn kind_name(kind: InfraKind) -> &'static str {
     match kind {
         InfraKind::ServiceAccount => "ServiceAccount",
         InfraKind::ConfigMap => "ConfigMap",
@@ -63,22 +63,22 @@ pub(super) fn resource(kind: InfraKind) -> ApiResource {
         InfraKind::HorizontalPodAutoscaler => ("autoscaling", "v2"),
         InfraKind::PodDisruptionBudget => ("policy", "v1"),
     };
-    ApiResource::from_gvk(&GroupVersionKind::gvk(group, version, word(kind)))
+    ApiResource::from_gvk(&GroupVersionKind::gvk(group, version, kind_name(kind)))
 }
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::install::rbac::table::{NEEDS, Scope};
+    use gateway_shared::install::rbac::table::{RBAC_REQUIREMENTS, RbacScope};
 
     use super::*;
 
     #[test]
-    fn an_installation_may_make_every_kind_of_a_fleet() {
+    fn installed_rbac_allows_managing_every_fleet_kind() {
         for kind in KINDS {
             let resource = resource(kind);
             for verb in ["get", "list", "watch", "create", "patch", "delete"] {
-                let given = NEEDS.iter().any(|need| {
-                    need.scope == Scope::Fleet
+                let given = RBAC_REQUIREMENTS.iter().any(|need| {
+                    need.scope == RbacScope::Fleet
                         && need.group == resource.group
                         && need.resources().contains(&resource.plural)
                         && need.verbs.contains(&verb)

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use gateway_shared::infra::object::InfraKind;
 use gateway_shared::status::live::{LiveAddress, LiveFleet, LiveService};
 
-use super::existing::{Facts, ServiceFacts, Store};
-use super::kinds::Id;
-use super::nodes::{Endpoints, NodeAddresses};
+use super::existing::{LiveObjects, ServiceFacts, StatusFields};
+use super::kinds::InfraObjectId;
+use super::nodes::{NodeAddresses, ServiceNodes};
 
 /// Nodes, and the EndpointSlices of fleets' Services.
 #[derive(Debug, Default)]
@@ -15,21 +15,26 @@ pub(super) struct Nodes {
     /// Nodes by name.
     pub(super) nodes: BTreeMap<String, NodeAddresses>,
     /// EndpointSlices by namespace and name.
-    pub(super) endpoints: BTreeMap<(String, String), Endpoints>,
+    pub(super) endpoints: BTreeMap<(String, String), ServiceNodes>,
 }
 
 /// The live status of one fleet. `names` returns whether an object is one of the fleet's desired objects.
-pub(super) fn fleet(key: &str, names: impl Fn(&Id) -> bool, store: &Store, nodes: &Nodes) -> LiveFleet {
+pub(super) fn fleet(
+    key: &str,
+    names: impl Fn(&InfraObjectId) -> bool,
+    store: &LiveObjects,
+    nodes: &Nodes,
+) -> LiveFleet {
     let mut live = LiveFleet::default();
     let mut chosen = (false, false);
     for (id, existing) in store.of_fleet(key).filter(|(_, existing)| !existing.deleting) {
         let wanted = names(id);
         match &existing.facts {
-            Facts::Service(facts) if live.service.is_none() || (wanted && !chosen.0) => {
+            StatusFields::Service(facts) if live.service.is_none() || (wanted && !chosen.0) => {
                 live.service = Some(service(id, facts, nodes));
                 chosen.0 = wanted;
             }
-            Facts::Workload(workload) if live.workload.is_none() || (wanted && !chosen.1) => {
+            StatusFields::Workload(workload) if live.workload.is_none() || (wanted && !chosen.1) => {
                 live.workload = Some(*workload);
                 chosen.1 = wanted;
             }
@@ -40,7 +45,7 @@ pub(super) fn fleet(key: &str, names: impl Fn(&Id) -> bool, store: &Store, nodes
 }
 
 /// A Service's addresses, chosen as Envoy Gateway does.
-fn service(id: &Id, facts: &ServiceFacts, nodes: &Nodes) -> LiveService {
+fn service(id: &InfraObjectId, facts: &ServiceFacts, nodes: &Nodes) -> LiveService {
     let ServiceFacts { r#type, cluster_ips, external_ips, families, local, ingress } = facts;
     let ips = |ips: &[String]| ips.iter().cloned().map(LiveAddress::Ip).collect();
     let addresses = match &**r#type {
@@ -54,7 +59,7 @@ fn service(id: &Id, facts: &ServiceFacts, nodes: &Nodes) -> LiveService {
     LiveService { addresses, fixed: fixed.clone() }
 }
 
-fn node_addresses(id: &Id, families: &[String], local: bool, nodes: &Nodes) -> Vec<LiveAddress> {
+fn node_addresses(id: &InfraObjectId, families: &[String], local: bool, nodes: &Nodes) -> Vec<LiveAddress> {
     let serving: BTreeSet<&String> = nodes
         .endpoints
         .iter()
@@ -69,11 +74,11 @@ fn node_addresses(id: &Id, families: &[String], local: bool, nodes: &Nodes) -> V
 }
 
 /// Whether any Service is a NodePort Service, which needs node addresses.
-pub(super) fn needs_nodes(store: &Store) -> bool {
+pub(super) fn needs_nodes(store: &LiveObjects) -> bool {
     store.ids().filter(|id| id.kind == InfraKind::Service).any(|id| {
         store.get(id).is_some_and(|existing| match &existing.facts {
-            Facts::Service(facts) => &*facts.r#type == "NodePort",
-            Facts::Nothing | Facts::Workload(_) => false,
+            StatusFields::Service(facts) => &*facts.r#type == "NodePort",
+            StatusFields::Nothing | StatusFields::Workload(_) => false,
         })
     })
 }

@@ -8,11 +8,11 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 
-use super::kinds::{Id, word};
+use super::kinds::{InfraObjectId, kind_name};
 
 /// The metric labels of one object.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Object {
+struct ObjectLabels {
     kind: &'static str,
     namespace: String,
     name: String,
@@ -20,7 +20,7 @@ struct Object {
 
 /// The metric labels of one object and an operation's result.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Outcome {
+struct ResultLabels {
     kind: &'static str,
     namespace: String,
     name: String,
@@ -30,10 +30,10 @@ struct Outcome {
 /// Metrics for applying and deleting fleet objects. Clones share the same metrics.
 #[derive(Clone, Debug)]
 pub(super) struct InfraMetrics {
-    applied: Family<Outcome, Counter>,
-    apply_seconds: Family<Object, Histogram>,
-    deleted: Family<Outcome, Counter>,
-    delete_seconds: Family<Object, Histogram>,
+    applied: Family<ResultLabels, Counter>,
+    apply_seconds: Family<ObjectLabels, Histogram>,
+    deleted: Family<ResultLabels, Counter>,
+    delete_seconds: Family<ObjectLabels, Histogram>,
 }
 
 impl InfraMetrics {
@@ -70,27 +70,27 @@ impl InfraMetrics {
     }
 
     /// Records an attempt to apply an object.
-    pub(super) fn applied(&self, id: &Id, took: Duration, well: bool) {
-        self.applied.get_or_create(&outcome(id, well)).inc();
-        if well {
+    pub(super) fn applied(&self, id: &InfraObjectId, took: Duration, succeeded: bool) {
+        self.applied.get_or_create(&outcome(id, succeeded)).inc();
+        if succeeded {
             self.apply_seconds.get_or_create(&object(id)).observe(took.as_secs_f64());
         }
     }
 
     /// Records an attempt to delete an object.
-    pub(super) fn deleted(&self, id: &Id, took: Duration, well: bool) {
-        self.deleted.get_or_create(&outcome(id, well)).inc();
-        if well {
+    pub(super) fn deleted(&self, id: &InfraObjectId, took: Duration, succeeded: bool) {
+        self.deleted.get_or_create(&outcome(id, succeeded)).inc();
+        if succeeded {
             self.delete_seconds.get_or_create(&object(id)).observe(took.as_secs_f64());
         }
     }
 }
 
-fn object(id: &Id) -> Object {
-    Object { kind: word(id.kind), namespace: id.namespace.to_string(), name: id.name.to_string() }
+fn object(id: &InfraObjectId) -> ObjectLabels {
+    ObjectLabels { kind: kind_name(id.kind), namespace: id.namespace.to_string(), name: id.name.to_string() }
 }
 
-fn outcome(id: &Id, well: bool) -> Outcome {
-    let Object { kind, namespace, name } = object(id);
-    Outcome { kind, namespace, name, status: if well { "success" } else { "failure" } }
+fn outcome(id: &InfraObjectId, succeeded: bool) -> ResultLabels {
+    let ObjectLabels { kind, namespace, name } = object(id);
+    ResultLabels { kind, namespace, name, status: if succeeded { "success" } else { "failure" } }
 }

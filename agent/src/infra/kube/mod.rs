@@ -25,7 +25,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Instant;
 
-use gateway_shared::infra::settings::Settings;
+use gateway_shared::infra::settings::InfraSettings;
 use gateway_shared::status::live::LiveFleets;
 use kube::Client;
 use tokio::sync::{mpsc, watch};
@@ -33,19 +33,19 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use self::desired::Surroundings;
-use self::execute::{Context, carry_out};
-use self::owner::Scope;
-use self::state::State;
+use self::desired::RenderContext;
+use self::execute::{ReconcileContext, execute_actions};
+use self::owner::ManagedScope;
+use self::state::ReconcilerState;
 use self::watches::Watches;
 use crate::metrics::Metrics;
 use crate::program::tasks::Tasks;
 use crate::program::waiting::{changed, sleep_until};
 use crate::telemetry::trace::Trace;
-use crate::translation::Latest;
+use crate::translation::LatestTranslation;
 
 /// How many fleets are reconciled concurrently.
-const AT_ONCE: usize = 8;
+const MAX_CONCURRENT_FLEETS: usize = 8;
 
 /// Everything the reconciler reads.
 #[derive(Clone)]
@@ -53,11 +53,11 @@ pub struct Reconciler {
     /// The API server.
     pub client: Client,
     /// The render settings.
-    pub settings: Settings,
+    pub settings: InfraSettings,
     /// Whether this replica is the leader: only the leader writes, every replica watches.
-    pub leads: watch::Receiver<bool>,
+    pub is_leader: watch::Receiver<bool>,
     /// The latest translation.
-    pub latest: Latest,
+    pub latest: LatestTranslation,
     /// The agent's metrics.
     pub metrics: Metrics,
 }
@@ -69,49 +69,49 @@ impl Reconciler {
         let remote = self.settings.file.infra_is_remote();
         if remote {
             // The provider owns the objects. We only watch its Services, for their addresses.
-            self.leads = watch::channel(false).1;
+            self.is_leader = watch::channel(false).1;
         }
-        let limits = rate_limit::keep(self.client.clone(), self.settings.clone(), self.leads.clone());
-        tasks.endless("rate limit service reconciler", limits);
+        let limits = rate_limit::run(self.client.clone(), self.settings.clone(), self.is_leader.clone());
+        tasks.spawn_endless("rate limit service reconciler", limits);
         let (publish, receiver) = watch::channel(None);
-        let (tell, seen) = mpsc::channel(256);
+        let (sender, events) = mpsc::channel(256);
         let watches = Watches {
             client: self.client.clone(),
             namespaces: namespaces(&self.settings),
             remote,
-            tell,
+            sender,
             tasks: TaskTracker::clone(tasks),
             stop,
         };
-        tasks.endless("proxy infrastructure reconciler", self.run(watches, seen, publish));
+        tasks.spawn_endless("proxy infrastructure reconciler", self.run(watches, events, publish));
         receiver
     }
 
     async fn run(
         mut self,
         watches: Watches,
-        mut seen: mpsc::Receiver<watches::WatchEvent>,
+        mut events: mpsc::Receiver<watches::WatchEvent>,
         publish: watch::Sender<Option<Arc<LiveFleets>>>,
     ) {
         let gateway_namespace_mode = self.settings.file.gateway_namespace_mode();
         let sources = watches.fleets();
         if gateway_namespace_mode {
-            watches.authority(&self.settings.controller_namespace);
+            watches.ca_secret(&self.settings.controller_namespace);
         }
-        let surroundings = Surroundings { settings: self.settings.clone(), gateway_namespace_mode };
-        let mut state = State::new(surroundings, sources);
-        let (mut sees_nodes, mut led) = (false, false);
-        let context = Context {
+        let surroundings = RenderContext { settings: self.settings.clone(), gateway_namespace_mode };
+        let mut state = ReconcilerState::new(surroundings, sources);
+        let (mut sees_nodes, mut was_leader) = (false, false);
+        let context = ReconcileContext {
             client: self.client.clone(),
-            scope: Arc::new(Scope {
+            scope: Arc::new(ManagedScope {
                 controller: self.settings.file.controller_name().to_owned(),
                 labels: self.settings.file.watched_labels().cloned(),
             }),
-            leads: self.leads.clone(),
+            is_leader: self.is_leader.clone(),
             metrics: self.metrics.with_registry(metrics::InfraMetrics::new),
         };
         let mut work = JoinSet::new();
-        let mut at_work = HashMap::new();
+        let mut in_progress = HashMap::new();
         // The trace of a new translation, for the actions that start because of it.
         let mut trace = Trace::default();
         self.latest.mark_changed();
@@ -120,46 +120,46 @@ impl Reconciler {
                 sees_nodes = true;
                 watches.nodes();
             }
-            let leads = *self.leads.borrow_and_update();
-            if leads && !led {
-                state.lead();
+            let is_leader = *self.is_leader.borrow_and_update();
+            if is_leader && !was_leader {
+                state.on_leadership();
             }
-            led = leads;
+            was_leader = is_leader;
             let cause = std::mem::take(&mut trace);
-            if leads {
-                let free = AT_ONCE.saturating_sub(work.len());
+            if is_leader {
+                let free = MAX_CONCURRENT_FLEETS.saturating_sub(work.len());
                 for (fleet, actions) in state.next(Instant::now(), free) {
-                    let task = work.spawn(carry_out(context.clone(), Arc::clone(&fleet), actions, cause.clone()));
-                    at_work.insert(task.id(), fleet);
+                    let task = work.spawn(execute_actions(context.clone(), Arc::clone(&fleet), actions, cause.clone()));
+                    in_progress.insert(task.id(), fleet);
                 }
             }
-            if let Some(news) = state.news() {
+            if let Some(news) = state.changed_status() {
                 publish.send_replace(Some(Arc::new(news)));
             }
-            let wake_at = state.wake_at().filter(|_| leads && work.len() < AT_ONCE);
+            let wake_at = state.wake_at().filter(|_| is_leader && work.len() < MAX_CONCURRENT_FLEETS);
             tokio::select! {
-                Some(event) = seen.recv() => {
-                    state.see(event);
-                    while let Ok(event) = seen.try_recv() {
-                        state.see(event);
+                Some(event) = events.recv() => {
+                    state.on_watch_event(event);
+                    while let Ok(event) = events.try_recv() {
+                        state.on_watch_event(event);
                     }
                 }
                 () = changed(&mut self.latest) => {
                     let translated = self.latest.borrow_and_update().clone();
                     if let Some(translated) = translated {
-                        state.translated(&translated.outcome.translation, translated.loaded.complete);
+                        state.on_translation(&translated.outcome.translation, translated.loaded.complete);
                         trace = translated.trace.clone();
                     }
                 }
-                () = changed(&mut self.leads) => {}
+                () = changed(&mut self.is_leader) => {}
                 Some(ended) = work.join_next_with_id() => match ended {
                     Ok((task, report)) => {
-                        at_work.remove(&task);
+                        in_progress.remove(&task);
                         state.done(report, Instant::now());
                     }
                     Err(broken) => {
-                        if let Some(fleet) = at_work.remove(&broken.id()) {
-                            state.broke_off(fleet, &broken.to_string(), Instant::now());
+                        if let Some(fleet) = in_progress.remove(&broken.id()) {
+                            state.on_task_panic(fleet, &broken.to_string(), Instant::now());
                         }
                     }
                 },
@@ -170,7 +170,7 @@ impl Reconciler {
 }
 
 /// The namespaces in which fleets run; empty means all.
-fn namespaces(settings: &Settings) -> BTreeSet<String> {
+fn namespaces(settings: &InfraSettings) -> BTreeSet<String> {
     if !settings.file.gateway_namespace_mode() {
         return [settings.controller_namespace.clone()].into();
     }

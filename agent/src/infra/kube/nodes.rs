@@ -16,7 +16,7 @@ impl NodeAddresses {
     /// The external addresses of a node, or its internal ones when it has none.
     pub(super) fn read(object: DynamicObject) -> Option<(String, Self)> {
         let DynamicObject { types: _, metadata, data } = object;
-        let said = |r#type: &str| {
+        let addresses_of = |r#type: &str| {
             let mut found = Self::default();
             let entries = data.pointer("/status/addresses").and_then(Value::as_array).into_iter().flatten();
             for entry in entries.filter(|entry| entry.get("type").and_then(Value::as_str) == Some(r#type)) {
@@ -28,22 +28,22 @@ impl NodeAddresses {
             }
             found
         };
-        let external = said("ExternalIP");
-        let addresses = if external == Self::default() { said("InternalIP") } else { external };
+        let external = addresses_of("ExternalIP");
+        let addresses = if external == Self::default() { addresses_of("InternalIP") } else { external };
         Some((metadata.name?, addresses))
     }
 }
 
 /// Where the pods of one EndpointSlice are.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Endpoints {
+pub(super) struct ServiceNodes {
     /// The Service.
     pub(super) service: String,
     /// The nodes with a ready pod.
     pub(super) nodes: Vec<String>,
 }
 
-impl Endpoints {
+impl ServiceNodes {
     /// Reads an EndpointSlice, keyed by namespace and name.
     pub(super) fn read(object: DynamicObject) -> Option<((String, String), Self)> {
         let DynamicObject { types: _, metadata, data } = object;
@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn internal_addresses_count_where_there_are_no_others() {
+    fn node_internal_ips_are_used_only_without_external_ips() {
         let node = |addresses: Value| {
             let object = json!({"metadata": {"name": "a"}, "status": {"addresses": addresses}});
             NodeAddresses::read(serde_json::from_value(object).unwrap()).unwrap().1
@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pod_that_says_nothing_is_ready() {
+    fn endpoint_without_ready_condition_counts_as_ready() {
         let slice = json!({
             "metadata": {"name": "s-1", "namespace": "n", "labels": {"kubernetes.io/service-name": "s"}},
             "endpoints": [
@@ -84,7 +84,7 @@ mod tests {
                 {"nodeName": "c", "conditions": {"ready": true}},
             ],
         });
-        let (_, endpoints) = Endpoints::read(serde_json::from_value(slice).unwrap()).unwrap();
+        let (_, endpoints) = ServiceNodes::read(serde_json::from_value(slice).unwrap()).unwrap();
         assert_eq!((endpoints.service.as_str(), endpoints.nodes), ("s", vec!["a".to_owned(), "c".to_owned()]));
     }
 }

@@ -11,16 +11,16 @@ use serde_json::Value;
 
 /// Whether a fleet may be deleted, according to the API server.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum DeletionVerdict {
     /// No Gateway or GatewayClass that we manage needs it.
-    TakeDown,
+    Delete,
     /// It was never ours, as far as we know.
-    LeaveAlone,
+    NotOurs,
 }
 
 /// Which GatewayClasses and namespaces we manage.
 #[derive(Clone, Debug)]
-pub(super) struct Scope {
+pub(super) struct ManagedScope {
     /// The `controllerName` of classes that are ours.
     pub(super) controller: String,
     /// The label selector for the namespaces whose Gateways we manage.
@@ -31,20 +31,25 @@ pub(super) struct Scope {
 ///
 /// # Errors
 /// A message, when a request fails or the fleet is still needed.
-pub(super) async fn ask(client: &Client, key: &str, known: bool, scope: &Scope) -> Result<Verdict, String> {
+pub(super) async fn confirm_deletion(
+    client: &Client,
+    key: &str,
+    known: bool,
+    scope: &ManagedScope,
+) -> Result<DeletionVerdict, String> {
     let class = match key.split_once('/') {
         None => key.to_owned(),
         Some((namespace, name)) => {
             let gateways = Api::namespaced_with(client.clone(), namespace, &gateway_api("Gateway"));
             match get(&gateways, name).await? {
-                None => return Ok(Verdict::TakeDown),
+                None => return Ok(DeletionVerdict::Delete),
                 Some(gateway) => text(&gateway, "/spec/gatewayClassName").to_owned(),
             }
         }
     };
     let class = get(&Api::all_with(client.clone(), &gateway_api("GatewayClass")), &class).await?;
-    let said = class.as_ref().map(|class| text(class, "/spec/controllerName"));
-    let ours = said.map(|said| said == scope.controller);
+    let controller = class.as_ref().map(|class| text(class, "/spec/controllerName"));
+    let ours = controller.map(|controller| controller == scope.controller);
     let mut selected = true;
     if let (Some(true), Some(labels), Some((namespace, _))) = (ours, &scope.labels, key.split_once('/')) {
         let namespaces = ApiResource::from_gvk(&GroupVersionKind::gvk("", "v1", "Namespace"));
@@ -56,16 +61,16 @@ pub(super) async fn ask(client: &Client, key: &str, known: bool, scope: &Scope) 
 
 /// Decides about a fleet whose Gateway exists, or that belongs to a GatewayClass. `ours` is whether the class is ours,
 /// `None` if it is gone. `selected` is whether the namespace matches our label selector.
-fn verdict(key: &str, known: bool, ours: Option<bool>, selected: bool) -> Result<Verdict, String> {
+fn verdict(key: &str, known: bool, ours: Option<bool>, selected: bool) -> Result<DeletionVerdict, String> {
     match ours {
-        Some(true) if !selected => Ok(Verdict::TakeDown),
+        Some(true) if !selected => Ok(DeletionVerdict::Delete),
         Some(true) => Err(format!(
             "no watched object needs the proxies of {key}, but their owner still exists in the API server: keeping \
              them and checking again later. Check that its namespace is watched"
         )),
-        None if !key.contains('/') => Ok(Verdict::TakeDown),
-        Some(false) | None if known => Ok(Verdict::TakeDown),
-        Some(false) | None => Ok(Verdict::LeaveAlone),
+        None if !key.contains('/') => Ok(DeletionVerdict::Delete),
+        Some(false) | None if known => Ok(DeletionVerdict::Delete),
+        Some(false) | None => Ok(DeletionVerdict::NotOurs),
     }
 }
 
@@ -97,21 +102,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_fleet_goes_only_when_its_owner_is_gone_or_another_controllers() {
+    fn fleet_is_deleted_only_if_its_class_is_gone_or_no_longer_ours() {
         let (gateway, class) = ("n/g", "merged");
         let verdict = |key, known, ours| verdict(key, known, ours, true);
         assert!(verdict(gateway, true, Some(true)).is_err(), "we only don't see it");
-        assert_eq!(verdict(gateway, true, Some(false)), Ok(Verdict::TakeDown));
-        assert_eq!(verdict(gateway, true, None), Ok(Verdict::TakeDown), "its class is gone");
-        assert_eq!(verdict(gateway, false, Some(false)), Ok(Verdict::LeaveAlone));
-        assert_eq!(verdict(gateway, false, None), Ok(Verdict::LeaveAlone));
-        assert_eq!(verdict(class, false, None), Ok(Verdict::TakeDown));
-        assert_eq!(verdict(class, false, Some(false)), Ok(Verdict::LeaveAlone));
+        assert_eq!(verdict(gateway, true, Some(false)), Ok(DeletionVerdict::Delete));
+        assert_eq!(verdict(gateway, true, None), Ok(DeletionVerdict::Delete), "its class is gone");
+        assert_eq!(verdict(gateway, false, Some(false)), Ok(DeletionVerdict::NotOurs));
+        assert_eq!(verdict(gateway, false, None), Ok(DeletionVerdict::NotOurs));
+        assert_eq!(verdict(class, false, None), Ok(DeletionVerdict::Delete));
+        assert_eq!(verdict(class, false, Some(false)), Ok(DeletionVerdict::NotOurs));
     }
 
     #[test]
-    fn a_fleet_goes_when_its_namespace_is_no_longer_selected() {
-        assert_eq!(verdict("n/g", true, Some(true), false), Ok(Verdict::TakeDown));
-        assert_eq!(verdict("n/g", false, Some(true), false), Ok(Verdict::TakeDown), "an earlier agent made it");
+    fn fleet_is_deleted_when_its_namespace_is_no_longer_selected() {
+        assert_eq!(verdict("n/g", true, Some(true), false), Ok(DeletionVerdict::Delete));
+        assert_eq!(verdict("n/g", false, Some(true), false), Ok(DeletionVerdict::Delete), "an earlier agent made it");
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use gateway_shared::infra::object::{InfraKind, InfraObject};
 use gateway_shared::infra::rate_limit::{LABELS, render};
-use gateway_shared::infra::settings::Settings;
+use gateway_shared::infra::settings::InfraSettings;
 use kube::Client;
 use kube::api::{Api, ListParams};
 use kube::core::DynamicObject;
@@ -14,7 +14,7 @@ use tracing::{info, warn};
 
 use super::execute::{api, delete, server_side_apply};
 use super::existing::FIELD_MANAGER;
-use super::kinds::{Id, KINDS, resource};
+use super::kinds::{InfraObjectId, KINDS, resource};
 use super::{api_errors, replicas};
 use crate::program::waiting::Backoff;
 
@@ -24,7 +24,7 @@ const PERIOD: Duration = Duration::from_mins(1);
 const OWNER: &str = "envoy-gateway";
 
 /// Reconciles the objects until the future is dropped.
-pub(super) async fn keep(client: Client, settings: Settings, mut leads: watch::Receiver<bool>) {
+pub(super) async fn run(client: Client, settings: InfraSettings, mut is_leader: watch::Receiver<bool>) {
     let objects = match render(&settings) {
         Ok(objects) => objects,
         Err(faults) => {
@@ -35,18 +35,18 @@ pub(super) async fn keep(client: Client, settings: Settings, mut leads: watch::R
     };
     let mut backoff = Backoff::new(Duration::from_secs(1), PERIOD);
     loop {
-        if leads.wait_for(|leads| *leads).await.is_err() {
+        if is_leader.wait_for(|is_leader| *is_leader).await.is_err() {
             return std::future::pending().await;
         }
         let outcome = tokio::select! {
             // Cancel the request in flight: another leader may already be at work.
-            _ = leads.wait_for(|leads| !leads) => continue,
-            outcome = put_right(&client, &settings.controller_namespace, &objects) => outcome,
+            _ = is_leader.wait_for(|is_leader| !is_leader) => continue,
+            outcome = reconcile(&client, &settings.controller_namespace, &objects) => outcome,
         };
         let wait = match outcome {
             // Nothing recreates deleted objects, so no resync is needed.
             Ok(()) if objects.is_empty() => {
-                drop(leads.wait_for(|leads| !leads).await);
+                drop(is_leader.wait_for(|is_leader| !is_leader).await);
                 continue;
             }
             Ok(()) => {
@@ -62,7 +62,7 @@ pub(super) async fn keep(client: Client, settings: Settings, mut leads: watch::R
     }
 }
 
-async fn put_right(client: &Client, namespace: &str, objects: &[InfraObject]) -> Result<(), String> {
+async fn reconcile(client: &Client, namespace: &str, objects: &[InfraObject]) -> Result<(), String> {
     let owner = if objects.is_empty() { None } else { owner(client, namespace).await? };
     for object in objects {
         apply(client, object, owner.as_ref()).await?;
@@ -70,14 +70,14 @@ async fn put_right(client: &Client, namespace: &str, objects: &[InfraObject]) ->
     let labels = LABELS.map(|(name, value)| format!("{name}={value}")).join(",");
     for kind in KINDS {
         let all = Api::<DynamicObject>::namespaced_with(client.clone(), namespace, &resource(kind));
-        let there = all.list(&ListParams::default().labels(&labels)).await;
-        let there = there.map_err(|error| format!("can't list them: {error}"))?;
-        for DynamicObject { metadata, .. } in there {
+        let live = all.list(&ListParams::default().labels(&labels)).await;
+        let live = live.map_err(|error| format!("can't list them: {error}"))?;
+        for DynamicObject { metadata, .. } in live {
             let (Some(name), Some(uid)) = (metadata.name, metadata.uid) else { continue };
             if objects.iter().any(|object| object.kind == kind && object.name == name) {
                 continue;
             }
-            let id = Id { kind, namespace: namespace.into(), name: name.into() };
+            let id = InfraObjectId { kind, namespace: namespace.into(), name: name.into() };
             delete(&all, &id, &uid).await?;
             info!(object = %id, "deleted an object that the rate limit service no longer needs");
         }
@@ -86,7 +86,7 @@ async fn put_right(client: &Client, namespace: &str, objects: &[InfraObject]) ->
 }
 
 async fn apply(client: &Client, object: &InfraObject, owner: Option<&Value>) -> Result<(), String> {
-    let id = Id::of(object);
+    let id = InfraObjectId::of(object);
     let api = api(client, &id);
     let mut content = object.content.clone();
     if let (Some(Value::Object(metadata)), Some(owner)) = (content.get_mut("metadata"), owner) {
@@ -97,9 +97,9 @@ async fn apply(client: &Client, object: &InfraObject, owner: Option<&Value>) -> 
     }
     let mut content = content.into();
     if id.kind == InfraKind::Deployment {
-        let there = api.get_opt(&id.name).await.map_err(|error| api_errors::refused(&id, "looked up", &error))?;
-        if let Some(there) = there {
-            content = replicas::respected(&content, &there);
+        let live = api.get_opt(&id.name).await.map_err(|error| api_errors::request_failed(&id, "looked up", &error))?;
+        if let Some(live) = live {
+            content = replicas::preserve_external_scale(&content, &live);
         }
     }
     server_side_apply(&api, &id, FIELD_MANAGER, &content).await.map(drop)

@@ -10,42 +10,42 @@ use serde_json::{Map, Value};
 use super::existing::FIELD_MANAGER;
 
 /// The annotation that records the replica count we last rendered for a Deployment.
-pub(super) const ASKED: &str = "gateway.envoyproxy.io/asked-replicas";
+pub(super) const REPLICAS_ANNOTATION: &str = "gateway.envoyproxy.io/asked-replicas";
 /// The path of the replicas field.
 pub(super) const FIELD: &str = "spec.replicas";
 /// The JSON pointer of the replicas field.
 const POINTER: &str = "/spec/replicas";
 /// The annotation's value when our own autoscaler sets the count.
-const OPEN: &str = "autoscaled";
+const AUTOSCALED: &str = "autoscaled";
 
 /// The annotation's value for a rendered Deployment.
-fn asked(content: &Value) -> String {
-    content.pointer(POINTER).map_or_else(|| OPEN.to_owned(), ToString::to_string)
+fn annotation_value(content: &Value) -> String {
+    content.pointer(POINTER).map_or_else(|| AUTOSCALED.to_owned(), ToString::to_string)
 }
 
 /// Records the replica count of a rendered Deployment among its annotations.
 pub(super) fn annotate(content: &mut Value) {
-    let asked = asked(content);
+    let asked = annotation_value(content);
     let Some(metadata) = content.get_mut("metadata").and_then(Value::as_object_mut) else { return };
     if let Value::Object(annotations) = metadata.entry("annotations").or_insert_with(|| Value::Object(Map::new())) {
-        annotations.insert(ASKED.to_owned(), asked.into());
+        annotations.insert(REPLICAS_ANNOTATION.to_owned(), asked.into());
     }
 }
 
 /// The object to apply to an existing Deployment: `content`, but with the live replica count if it was scaled
 /// externally and our own count hasn't changed.
-pub(super) fn respected(content: &Arc<Value>, there: &DynamicObject) -> Arc<Value> {
-    let (Some(asked), Some(now)) = (content.pointer(POINTER), there.data.pointer(POINTER)) else {
+pub(super) fn preserve_external_scale(content: &Arc<Value>, live: &DynamicObject) -> Arc<Value> {
+    let (Some(asked), Some(now)) = (content.pointer(POINTER), live.data.pointer(POINTER)) else {
         return Arc::clone(content);
     };
     let is_asked = |noted: &String| noted.parse().is_ok_and(|noted: i64| asked.as_i64() == Some(noted));
-    let noted = there.metadata.annotations.as_ref().and_then(|annotations| annotations.get(ASKED));
-    let somebody_scaled = match noted {
+    let noted = live.metadata.annotations.as_ref().and_then(|annotations| annotations.get(REPLICAS_ANNOTATION));
+    let is_scaled_externally = match noted {
         Some(noted) => is_asked(noted),
         // Created before the annotation existed.
-        None => !said_by_us(there),
+        None => !owns_replicas(live),
     };
-    if asked == now || !somebody_scaled {
+    if asked == now || !is_scaled_externally {
         return Arc::clone(content);
     }
     let mut content = Value::clone(content);
@@ -57,22 +57,22 @@ pub(super) fn respected(content: &Arc<Value>, there: &DynamicObject) -> Arc<Valu
 
 /// The replica count to hand over to another field manager: only if we own the field and it isn't 1, the default it
 /// falls back to without an owner. A count set by an autoscaler is owned by it, and newer than ours.
-pub(super) fn to_hand_over(there: &DynamicObject) -> Option<i64> {
-    said_by_us(there).then_some(())?;
-    there.data.pointer(POINTER).and_then(Value::as_i64).filter(|replicas| *replicas != 1)
+pub(super) fn to_hand_over(live: &DynamicObject) -> Option<i64> {
+    owns_replicas(live).then_some(())?;
+    live.data.pointer(POINTER).and_then(Value::as_i64).filter(|replicas| *replicas != 1)
 }
 
 /// Whether our field manager owns `spec.replicas`.
-fn said_by_us(there: &DynamicObject) -> bool {
-    let managers = there.metadata.managed_fields.iter().flatten();
-    let said = |entry: &ManagedFieldsEntry| {
+fn owns_replicas(live: &DynamicObject) -> bool {
+    let managers = live.metadata.managed_fields.iter().flatten();
+    let has_replicas = |entry: &ManagedFieldsEntry| {
         let fields = entry.fields_v1.as_ref().map(|fields| &fields.0);
         fields.is_some_and(|fields| fields.pointer("/f:spec/f:replicas").is_some())
     };
     let ours = |entry: &ManagedFieldsEntry| {
         entry.manager.as_deref() == Some(FIELD_MANAGER) && entry.operation.as_deref() == Some("Apply")
     };
-    managers.into_iter().any(|entry| ours(entry) && said(entry))
+    managers.into_iter().any(|entry| ours(entry) && has_replicas(entry))
 }
 
 #[cfg(test)]
@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     fn deployment(replicas: i64, noted: Option<&str>, managers: Value) -> DynamicObject {
-        let annotations = noted.map(|noted| json!({ASKED: noted}));
+        let annotations = noted.map(|noted| json!({REPLICAS_ANNOTATION: noted}));
         let metadata = json!({"name": "a", "managedFields": managers, "annotations": annotations});
         serde_json::from_value(json!({"metadata": metadata, "spec": {"replicas": replicas}, "status": {}})).unwrap()
     }
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn a_number_of_replicas_is_handed_over_by_whoever_said_it() {
+    fn replicas_are_handed_over_only_if_we_own_a_non_default_count() {
         let ours = json!([manager(FIELD_MANAGER, "Apply")]);
         assert_eq!(to_hand_over(&deployment(5, None, ours.clone())), Some(5));
         assert_eq!(to_hand_over(&deployment(1, None, ours)), None, "it would be one all the same");
@@ -102,24 +102,27 @@ mod tests {
     }
 
     #[test]
-    fn who_scales_a_fleet_is_right_until_the_fleet_is_asked_to_have_another_number() {
-        let applied = |asked: i64, there: &DynamicObject| {
-            let content = respected(&Arc::new(json!({"spec": {"replicas": asked}})), there);
+    fn external_scaling_is_kept_until_the_configured_count_changes() {
+        let applied = |asked: i64, live: &DynamicObject| {
+            let content = preserve_external_scale(&Arc::new(json!({"spec": {"replicas": asked}})), live);
             content.pointer(POINTER).and_then(Value::as_i64)
         };
         let theirs = || json!([manager("kubectl", "Update")]);
         assert_eq!(applied(2, &deployment(12, Some("2"), theirs())), Some(12), "in the middle of a peak");
         assert_eq!(applied(3, &deployment(12, Some("2"), theirs())), Some(3));
-        assert_eq!(applied(2, &deployment(12, Some(OPEN), theirs())), Some(2), "our autoscaler was taken away");
+        assert_eq!(applied(2, &deployment(12, Some(AUTOSCALED), theirs())), Some(2), "our autoscaler was taken away");
         assert_eq!(applied(2, &deployment(12, None, theirs())), Some(12), "taken over from an Envoy Gateway");
         assert_eq!(applied(3, &deployment(2, None, json!([manager(FIELD_MANAGER, "Apply")]))), Some(3));
-        assert_eq!((asked(&json!({"spec": {"replicas": 2}})), asked(&json!({}))), ("2".to_owned(), OPEN.to_owned()));
+        assert_eq!(
+            (annotation_value(&json!({"spec": {"replicas": 2}})), annotation_value(&json!({}))),
+            ("2".to_owned(), AUTOSCALED.to_owned())
+        );
     }
 
     #[test]
-    fn other_annotations_stay() {
+    fn replicas_annotation_keeps_other_annotations() {
         let mut content = json!({"metadata": {"annotations": {"team": "edge"}}, "spec": {"replicas": 2}});
         annotate(&mut content);
-        assert_eq!(content["metadata"]["annotations"], json!({"team": "edge", ASKED: "2"}));
+        assert_eq!(content["metadata"]["annotations"], json!({"team": "edge", REPLICAS_ANNOTATION: "2"}));
     }
 }

@@ -8,29 +8,29 @@ use gateway_shared::infra::object::InfraKind;
 use serde_json::{Value, json};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::desired::{Rendered, Wanted};
-use super::diff::{self, Action, Applied, Decision, RETIREMENT, Situation, Why};
-use super::existing::{Existing, Store};
-use super::kinds::{Id, KINDS};
+use super::desired::{DesiredState, RenderedObject};
+use super::diff::{self, Action, ApplyReason, DiffInput, FleetActions, LastApplied, REPLACEMENT_TIMEOUT};
+use super::existing::{LiveObject, LiveObjects};
+use super::kinds::{InfraObjectId, KINDS};
 
 const FLEET: &str = "n/g";
 
 /// One fleet and the time, with everything that is known of it.
 struct World {
-    wanted: Wanted,
-    store: Store,
-    applied: BTreeMap<Id, Applied>,
-    claims: BTreeMap<Id, Arc<str>>,
+    wanted: DesiredState,
+    store: LiveObjects,
+    applied: BTreeMap<InfraObjectId, LastApplied>,
+    claims: BTreeMap<InfraObjectId, Arc<str>>,
     complete: bool,
     now: Instant,
 }
 
 impl World {
-    fn new(objects: Vec<Rendered>) -> Self {
+    fn new(objects: Vec<RenderedObject>) -> Self {
         let claims = objects.iter().map(|object| (object.id.clone(), Arc::from(FLEET))).collect();
         Self {
-            wanted: Wanted::Objects(objects.into()),
-            store: Store::default(),
+            wanted: DesiredState::Objects(objects.into()),
+            store: LiveObjects::default(),
             applied: BTreeMap::new(),
             claims,
             complete: true,
@@ -38,10 +38,10 @@ impl World {
         }
     }
 
-    fn decide(&self) -> Decision {
+    fn decide(&self) -> FleetActions {
         let Self { wanted, store, applied, claims, complete, now } = self;
         let (complete, now) = (*complete, *now);
-        diff::decide(&Situation { fleet: FLEET, wanted, store, applied, claims, complete, now })
+        diff::decide(&DiffInput { fleet: FLEET, wanted, store, applied, claims, complete, now })
     }
 
     /// Words for what is decided.
@@ -50,14 +50,14 @@ impl World {
     }
 
     /// Makes the cluster so as everything says that is decided.
-    fn carry_out(&mut self) {
+    fn execute(&mut self) {
         for action in self.decide().actions {
             match action {
                 Action::Apply(apply) => {
                     let (uid, hash) = (Box::from("uid"), apply.hash);
-                    self.there(&apply.id, FLEET, Value::clone(&apply.content));
+                    self.put_live(&apply.id, FLEET, Value::clone(&apply.content));
                     let rewritten = BTreeMap::new();
-                    self.applied.insert(apply.id, Applied { uid, hash, rewritten, repairs: 0, at: self.now });
+                    self.applied.insert(apply.id, LastApplied { uid, hash, rewritten, repairs: 0, at: self.now });
                 }
                 Action::Delete { id, .. } => drop(self.store.remove(&id, None)),
                 Action::Confirm { .. } => {}
@@ -66,7 +66,7 @@ impl World {
     }
 
     /// Puts an object into the cluster.
-    fn there(&mut self, id: &Id, fleet: &str, mut content: Value) {
+    fn put_live(&mut self, id: &InfraObjectId, fleet: &str, mut content: Value) {
         let (namespace, name) = fleet.split_once('/').unwrap();
         let metadata = json!({
             "name": &*id.name, "namespace": &*id.namespace, "uid": "uid", "labels": {
@@ -75,7 +75,7 @@ impl World {
             },
         });
         content["metadata"] = metadata;
-        let (id, existing) = Existing::read(id.kind, serde_json::from_value(content).unwrap()).unwrap();
+        let (id, existing) = LiveObject::read(id.kind, serde_json::from_value(content).unwrap()).unwrap();
         self.store.set(id, existing);
     }
 }
@@ -86,31 +86,33 @@ fn step(action: &Action) -> String {
         Action::Confirm { known } => format!("confirm, known: {known}"),
         Action::Apply(apply) => {
             let why = match &apply.why {
-                Why::Missing | Why::MissingOrForeign => "make".to_owned(),
-                Why::Changed => "change".to_owned(),
-                Why::Drifted(fields) => format!("restore {} of", fields.keys().cloned().collect::<Vec<_>>().join(",")),
+                ApplyReason::Missing | ApplyReason::MissingOrForeign => "make".to_owned(),
+                ApplyReason::Changed => "change".to_owned(),
+                ApplyReason::Drifted(fields) => {
+                    format!("restore {} of", fields.keys().cloned().collect::<Vec<_>>().join(","))
+                }
             };
-            let anew = if apply.instead_of.is_some() { " anew" } else { "" };
+            let anew = if apply.delete_first.is_some() { " anew" } else { "" };
             format!("{why} {}{anew}", apply.id)
         }
     }
 }
 
-fn id(kind: InfraKind, name: &str) -> Id {
-    Id { kind, namespace: "n".into(), name: name.into() }
+fn id(kind: InfraKind, name: &str) -> InfraObjectId {
+    InfraObjectId { kind, namespace: "n".into(), name: name.into() }
 }
 
-fn object(kind: InfraKind, name: &str, content: Value) -> Rendered {
+fn object(kind: InfraKind, name: &str, content: Value) -> RenderedObject {
     let hash = xxh3_64(content.to_string().as_bytes());
-    Rendered { id: id(kind, name), content: Arc::new(content), hash, may_exist: false }
+    RenderedObject { id: id(kind, name), content: Arc::new(content), hash, may_exist: false }
 }
 
-fn of_every_kind() -> Vec<Rendered> {
+fn of_every_kind() -> Vec<RenderedObject> {
     KINDS.map(|kind| object(kind, "a", json!({"spec": {"x": 1}}))).into()
 }
 
 #[test]
-fn a_new_fleet_is_made_in_order_and_then_left_alone() {
+fn new_fleet_is_created_in_kind_order_then_needs_no_action() {
     let mut world = World::new(of_every_kind());
     assert_eq!(
         world.steps(),
@@ -124,26 +126,26 @@ fn a_new_fleet_is_made_in_order_and_then_left_alone() {
             "make PodDisruptionBudget n/a",
         ]
     );
-    world.carry_out();
-    assert_eq!(world.decide(), Decision::default());
+    world.execute();
+    assert_eq!(world.decide(), FleetActions::default());
 }
 
 #[test]
-fn who_begins_to_lead_applies_everything_once() {
+fn new_leader_applies_every_object_once() {
     let mut world = World::new(of_every_kind());
-    world.carry_out();
+    world.execute();
     world.applied.clear();
     assert_eq!(world.steps().len(), 7);
     assert!(world.steps().iter().all(|step| step.starts_with("change")));
-    world.carry_out();
+    world.execute();
     assert!(world.steps().is_empty());
 }
 
 #[test]
-fn a_hand_edited_deployment_is_put_right() {
+fn drifted_deployment_is_reverted_unless_the_server_normalized_it() {
     let mut world = World::new(vec![object(InfraKind::Deployment, "a", json!({"spec": {"image": "v1"}}))]);
-    world.carry_out();
-    world.there(&id(InfraKind::Deployment, "a"), FLEET, json!({"spec": {"image": "v2", "more": true}}));
+    world.execute();
+    world.put_live(&id(InfraKind::Deployment, "a"), FLEET, json!({"spec": {"image": "v2", "more": true}}));
     assert_eq!(world.steps(), ["restore spec.image of Deployment n/a"]);
     // What the API server itself writes in another way is no reason.
     let applied = world.applied.get_mut(&id(InfraKind::Deployment, "a")).unwrap();
@@ -152,22 +154,22 @@ fn a_hand_edited_deployment_is_put_right() {
 }
 
 #[test]
-fn a_deployment_that_somebody_scales_is_left_so() {
+fn externally_scaled_deployment_is_not_drift() {
     let mut world =
         World::new(vec![object(InfraKind::Deployment, "a", json!({"spec": {"replicas": 2, "image": "v1"}}))]);
-    world.carry_out();
-    world.there(&id(InfraKind::Deployment, "a"), FLEET, json!({"spec": {"replicas": 12, "image": "v1"}}));
+    world.execute();
+    world.put_live(&id(InfraKind::Deployment, "a"), FLEET, json!({"spec": {"replicas": 12, "image": "v1"}}));
     assert!(world.steps().is_empty());
-    world.there(&id(InfraKind::Deployment, "a"), FLEET, json!({"spec": {"replicas": 12, "image": "v2"}}));
+    world.put_live(&id(InfraKind::Deployment, "a"), FLEET, json!({"spec": {"replicas": 12, "image": "v2"}}));
     assert_eq!(world.steps(), ["restore spec.image of Deployment n/a"]);
 }
 
 #[test]
-fn against_somebody_who_keeps_changing_it_we_get_slower_and_say_so() {
+fn repeated_drift_backs_off_and_reports_a_conflict() {
     let mut world = World::new(vec![object(InfraKind::Deployment, "a", json!({"spec": {"image": "v1"}}))]);
-    world.carry_out();
-    world.there(&id(InfraKind::Deployment, "a"), FLEET, json!({"spec": {"image": "v2"}}));
-    let drifted = Why::Drifted(BTreeMap::new());
+    world.execute();
+    world.put_live(&id(InfraKind::Deployment, "a"), FLEET, json!({"spec": {"image": "v2"}}));
+    let drifted = ApplyReason::Drifted(BTreeMap::new());
     let mut repairs = Vec::new();
     for _ in 0..6 {
         let applied = world.applied.get_mut(&id(InfraKind::Deployment, "a")).unwrap();
@@ -175,7 +177,7 @@ fn against_somebody_who_keeps_changing_it_we_get_slower_and_say_so() {
         applied.at = world.now;
         let decision = world.decide();
         assert!(decision.actions.is_empty());
-        repairs.push(decision.again_at.unwrap().duration_since(world.now).as_millis());
+        repairs.push(decision.requeue_at.unwrap().duration_since(world.now).as_millis());
         world.now += Duration::from_secs(30);
         assert_eq!(world.steps().len(), 1, "later it is put right all the same");
     }
@@ -186,13 +188,13 @@ fn against_somebody_who_keeps_changing_it_we_get_slower_and_say_so() {
 }
 
 #[test]
-fn objects_of_others_are_left_alone_and_what_they_stand_in_the_way_of_stays() {
+fn foreign_object_blocks_a_rename_and_the_old_object_stays() {
     let mut world = World::new(vec![object(InfraKind::Service, "old", json!({}))]);
-    world.carry_out();
-    world.wanted = Wanted::Objects([object(InfraKind::Service, "new", json!({}))].into());
+    world.execute();
+    world.wanted = DesiredState::Objects([object(InfraKind::Service, "new", json!({}))].into());
     world.claims.clear();
-    world.there(&id(InfraKind::Service, "new"), "n/other", json!({}));
-    let Decision { actions, problem, .. } = world.decide();
+    world.put_live(&id(InfraKind::Service, "new"), "n/other", json!({}));
+    let FleetActions { actions, problem, .. } = world.decide();
     assert!(actions.is_empty(), "the old Service stays: {actions:?}");
     assert!(
         problem.unwrap().starts_with("Service n/new exists and belongs to n/other, so the agent does not modify it")
@@ -200,19 +202,19 @@ fn objects_of_others_are_left_alone_and_what_they_stand_in_the_way_of_stays() {
 }
 
 #[test]
-fn of_two_fleets_that_want_one_name_one_has_it() {
+fn name_claimed_by_another_fleet_is_reported_and_not_applied() {
     let mut world = World::new(vec![object(InfraKind::Service, "edge", json!({}))]);
     world.claims = [(id(InfraKind::Service, "edge"), Arc::from("n/first"))].into();
-    let Decision { actions, problem, .. } = world.decide();
+    let FleetActions { actions, problem, .. } = world.decide();
     assert!(actions.is_empty());
     assert!(problem.unwrap().contains("belongs to the proxies of n/first"));
 }
 
 #[test]
-fn a_rename_makes_the_new_one_first() {
+fn rename_creates_the_new_object_before_deleting_the_old() {
     let mut world = World::new(vec![object(InfraKind::Service, "old", json!({}))]);
-    world.carry_out();
-    world.wanted = Wanted::Objects([object(InfraKind::Service, "new", json!({}))].into());
+    world.execute();
+    world.wanted = DesiredState::Objects([object(InfraKind::Service, "new", json!({}))].into());
     world.claims = [(id(InfraKind::Service, "new"), Arc::from(FLEET))].into();
     assert_eq!(world.steps(), ["make Service n/new", "delete Service n/old"]);
     world.complete = false;
@@ -223,39 +225,39 @@ fn a_rename_makes_the_new_one_first() {
 }
 
 #[test]
-fn a_deployment_and_what_it_needs_stay_until_the_daemon_set_in_its_place_serves() {
+fn replaced_deployment_stays_until_daemon_set_is_available_or_timeout() {
     let kinds = [InfraKind::ConfigMap, InfraKind::Deployment, InfraKind::Service, InfraKind::HorizontalPodAutoscaler];
     let mut world = World::new(kinds.map(|kind| object(kind, "old", json!({}))).into());
-    world.carry_out();
-    world.wanted = Wanted::Objects([object(InfraKind::DaemonSet, "a", json!({}))].into());
+    world.execute();
+    world.wanted = DesiredState::Objects([object(InfraKind::DaemonSet, "a", json!({}))].into());
     world.claims.clear();
-    let Decision { actions, again_at, .. } = world.decide();
+    let FleetActions { actions, requeue_at, .. } = world.decide();
     let steps = actions.iter().map(step).collect::<Vec<_>>();
     assert_eq!(steps, ["make DaemonSet n/a", "delete HorizontalPodAutoscaler n/old"], "what its pods need stays, too");
-    assert!(again_at.is_some());
-    world.carry_out();
+    assert!(requeue_at.is_some());
+    world.execute();
     assert!(world.steps().is_empty(), "it has no pod yet");
     let all = ["delete ConfigMap n/old", "delete Deployment n/old", "delete Service n/old"];
-    world.now += RETIREMENT;
+    world.now += REPLACEMENT_TIMEOUT;
     assert_eq!(world.steps(), all, "but it isn't waited for forever");
-    world.now -= RETIREMENT;
-    world.there(&id(InfraKind::DaemonSet, "a"), FLEET, json!({"status": {"numberAvailable": 1}}));
+    world.now -= REPLACEMENT_TIMEOUT;
+    world.put_live(&id(InfraKind::DaemonSet, "a"), FLEET, json!({"status": {"numberAvailable": 1}}));
     assert_eq!(world.steps(), all);
 }
 
 #[test]
-fn a_fleet_that_cant_be_made_keeps_what_it_has() {
+fn unrenderable_fleet_keeps_its_objects() {
     let mut world = World::new(of_every_kind());
-    world.carry_out();
-    world.wanted = Wanted::Keep(Some("why".to_owned()));
+    world.execute();
+    world.wanted = DesiredState::Keep(Some("why".to_owned()));
     world.claims.clear();
-    assert_eq!(world.decide(), Decision { problem: Some("why".to_owned()), ..Decision::default() });
+    assert_eq!(world.decide(), FleetActions { problem: Some("why".to_owned()), ..FleetActions::default() });
 }
 
 #[test]
-fn a_fleet_that_is_gone_goes_from_the_outside_in() {
+fn fleet_is_deleted_in_reverse_apply_order() {
     let mut world = World::new(of_every_kind());
-    world.carry_out();
+    world.execute();
     let steps: Vec<String> = diff::tear_down(FLEET, &world.store).iter().map(step).collect();
     assert_eq!(
         steps,
@@ -272,41 +274,41 @@ fn a_fleet_that_is_gone_goes_from_the_outside_in() {
 }
 
 #[test]
-fn a_selector_is_kept_where_it_finds_the_new_pods_and_else_the_workload_is_made_anew() {
+fn live_selector_is_kept_if_it_matches_or_else_workload_is_recreated() {
     let workload = |selector: Value, labels: Value| json!({"spec": {"selector": {"matchLabels": selector}, "template": {"metadata": {"labels": labels}}}});
     let there = workload(json!({"a": "1", "b": "2"}), json!({"a": "1", "b": "2"}));
     let labels = json!({"a": "1", "b": "2", "c": "3"});
     let mut world = World::new(vec![object(InfraKind::Deployment, "a", workload(json!({"a": "1"}), labels))]);
-    world.there(&id(InfraKind::Deployment, "a"), FLEET, there.clone());
+    world.put_live(&id(InfraKind::Deployment, "a"), FLEET, there.clone());
     let Some(Action::Apply(apply)) = world.decide().actions.pop() else { panic!("nothing to apply") };
     assert_eq!(apply.content.pointer("/spec/selector/matchLabels"), Some(&json!({"a": "1", "b": "2"})));
-    assert_eq!(apply.instead_of, None);
+    assert_eq!(apply.delete_first, None);
 
     let mut world =
         World::new(vec![object(InfraKind::Deployment, "a", workload(json!({"a": "1"}), json!({"a": "1"})))]);
-    world.there(&id(InfraKind::Deployment, "a"), FLEET, there);
+    world.put_live(&id(InfraKind::Deployment, "a"), FLEET, there);
     assert_eq!(world.steps(), ["change Deployment n/a anew"]);
 }
 
 #[test]
-fn a_deployment_keeps_its_pods_when_an_autoscaler_comes() {
+fn deployment_without_replicas_is_marked_for_handover() {
     let mut world = World::new(vec![object(InfraKind::Deployment, "a", json!({"spec": {"replicas": 5}}))]);
-    world.carry_out();
-    world.wanted = Wanted::Objects([object(InfraKind::Deployment, "a", json!({"spec": {}}))].into());
+    world.execute();
+    world.wanted = DesiredState::Objects([object(InfraKind::Deployment, "a", json!({"spec": {}}))].into());
     let Some(Action::Apply(apply)) = world.decide().actions.pop() else { panic!("nothing to apply") };
     assert!(apply.leaves_replicas_open, "so it is looked who said how many there are");
-    world.wanted = Wanted::Objects([object(InfraKind::Deployment, "a", json!({"spec": {"replicas": 6}}))].into());
+    world.wanted = DesiredState::Objects([object(InfraKind::Deployment, "a", json!({"spec": {"replicas": 6}}))].into());
     let Some(Action::Apply(apply)) = world.decide().actions.pop() else { panic!("nothing to apply") };
     assert!(!apply.leaves_replicas_open);
 }
 
 #[test]
-fn what_is_being_deleted_is_waited_for() {
+fn terminating_object_is_not_applied() {
     let mut world = World::new(vec![object(InfraKind::Service, "a", json!({}))]);
     let json = json!({"metadata": {"name": "a", "namespace": "n", "deletionTimestamp": "2026-01-01T00:00:00Z", "labels": {
         "gateway.envoyproxy.io/owning-gateway-namespace": "n", "gateway.envoyproxy.io/owning-gateway-name": "g",
     }}});
-    let (id, existing) = Existing::read(InfraKind::Service, serde_json::from_value(json).unwrap()).unwrap();
+    let (id, existing) = LiveObject::read(InfraKind::Service, serde_json::from_value(json).unwrap()).unwrap();
     world.store.set(id, existing);
     assert!(world.steps().is_empty());
 }

@@ -16,9 +16,9 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::api_errors;
-use super::existing::Existing;
-use super::kinds::{Id, KINDS, resource, word};
-use super::nodes::{Endpoints, NodeAddresses};
+use super::existing::LiveObject;
+use super::kinds::{InfraObjectId, KINDS, kind_name, resource};
+use super::nodes::{NodeAddresses, ServiceNodes};
 use crate::cluster::watching;
 
 /// The Secret in our namespace with the proxies' xDS certificates, as created by `gateway-agent certgen`.
@@ -28,18 +28,18 @@ const PROXY_SECRET: &str = "envoy";
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum WatchEvent {
     /// Objects of fleets.
-    Objects(Source, Change<Id, Existing>),
+    Objects(WatchId, WatchChange<InfraObjectId, LiveObject>),
     /// The CA certificate that proxies trust (PEM).
-    Authority(Change<(), String>),
+    Ca(WatchChange<(), String>),
     /// Nodes, by name.
-    Nodes(Change<String, NodeAddresses>),
+    Nodes(WatchChange<String, NodeAddresses>),
     /// EndpointSlices of fleets' Services.
-    Endpoints(Source, Change<(String, String), Endpoints>),
+    Endpoints(WatchId, WatchChange<(String, String), ServiceNodes>),
 }
 
 /// One watch: a kind, in one namespace or in all.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Source {
+pub(super) struct WatchId {
     /// The kind; `None` for objects that are not part of a fleet.
     pub(super) kind: Option<InfraKind>,
     /// The namespace.
@@ -48,15 +48,15 @@ pub(super) struct Source {
 
 /// What changed.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Change<K, V> {
+pub(super) enum WatchChange<K, V> {
     /// A complete list.
-    All(Vec<(K, V)>),
+    Listed(Vec<(K, V)>),
     /// An object was added or modified.
     Set(K, V),
     /// An object was deleted.
-    Gone(K),
+    Deleted(K),
     /// The watch is failing, with this message.
-    Blind(String),
+    Failed(String),
 }
 
 /// Starts the watches for fleets.
@@ -69,7 +69,7 @@ pub(super) struct Watches {
     /// Whether a remote infrastructure provider creates the objects. Only its Services are watched then.
     pub(super) remote: bool,
     /// Where events are sent.
-    pub(super) tell: mpsc::Sender<WatchEvent>,
+    pub(super) sender: mpsc::Sender<WatchEvent>,
     /// Tracks the watch tasks.
     pub(super) tasks: TaskTracker,
     /// Stops the watches.
@@ -78,19 +78,19 @@ pub(super) struct Watches {
 
 impl Watches {
     /// Starts watching fleet objects. Returns the watches it started.
-    pub(super) fn fleets(&self) -> Vec<Source> {
+    pub(super) fn fleets(&self) -> Vec<WatchId> {
         let mut sources = Vec::new();
         for kind in KINDS.into_iter().filter(|kind| !self.remote || *kind == InfraKind::Service) {
             for namespace in self.scopes() {
-                let source = Source { kind: Some(kind), namespace };
+                let source = WatchId { kind: Some(kind), namespace };
                 sources.push(source.clone());
                 self.follow(
                     &resource(kind),
                     source.namespace.clone().as_deref(),
-                    self.ours(),
-                    move |object| Existing::read(kind, object),
+                    self.label_selector(),
+                    move |object| LiveObject::read(kind, object),
                     move |change| WatchEvent::Objects(source.clone(), change),
-                    word(kind),
+                    kind_name(kind),
                 );
             }
         }
@@ -98,7 +98,7 @@ impl Watches {
     }
 
     /// Watches the CA certificate, which proxies outside our namespace need a copy of.
-    pub(super) fn authority(&self, namespace: &str) {
+    pub(super) fn ca_secret(&self, namespace: &str) {
         let only = watching::config().fields(&format!("metadata.name={PROXY_SECRET}"));
         let read = |object: DynamicObject| {
             let encoded = object.data.pointer("/data/ca.crt")?.as_str()?;
@@ -106,7 +106,7 @@ impl Watches {
             Some(((), String::from_utf8(bytes).ok()?))
         };
         let secrets = core("Secret");
-        self.follow(&secrets, Some(namespace), only, read, WatchEvent::Authority, "the Secret envoy");
+        self.follow(&secrets, Some(namespace), only, read, WatchEvent::Ca, "the Secret envoy");
     }
 
     /// Watches Nodes and EndpointSlices, from which NodePort Services get their addresses.
@@ -115,13 +115,13 @@ impl Watches {
         let slices =
             ApiResource::from_gvk(&kube::core::GroupVersionKind::gvk("discovery.k8s.io", "v1", "EndpointSlice"));
         for namespace in self.scopes() {
-            let source = Source { kind: None, namespace };
+            let source = WatchId { kind: None, namespace };
             // EndpointSlices carry the labels of their Service.
             self.follow(
                 &slices,
                 source.namespace.clone().as_deref(),
-                self.ours(),
-                Endpoints::read,
+                self.label_selector(),
+                ServiceNodes::read,
                 move |change| WatchEvent::Endpoints(source.clone(), change),
                 "EndpointSlices",
             );
@@ -130,7 +130,7 @@ impl Watches {
 
     /// Selects the proxy objects with Envoy Gateway's labels, whichever controller created them. A remote provider only
     /// has to set the labels that name the owner, which differ between fleets.
-    fn ours(&self) -> watcher::Config {
+    fn label_selector(&self) -> watcher::Config {
         if self.remote {
             return watching::config();
         }
@@ -148,14 +148,14 @@ impl Watches {
         namespace: Option<&str>,
         config: watcher::Config,
         read: impl Fn(DynamicObject) -> Option<(K, V)> + Send + 'static,
-        seen: impl Fn(Change<K, V>) -> WatchEvent + Send + 'static,
+        to_event: impl Fn(WatchChange<K, V>) -> WatchEvent + Send + 'static,
         what: &'static str,
     ) {
         let api: Api<DynamicObject> = match namespace {
             Some(namespace) => Api::namespaced_with(self.client.clone(), namespace, resource),
             None => Api::all_with(self.client.clone(), resource),
         };
-        let (tell, stop) = (self.tell.clone(), self.stop.clone());
+        let (sender, stop) = (self.sender.clone(), self.stop.clone());
         self.tasks.spawn(async move {
             let mut events = pin!(watching::follow(api, config));
             let mut listed = Vec::new();
@@ -174,18 +174,18 @@ impl Watches {
                         listed.extend(read(trimmed(object)));
                         continue;
                     }
-                    Some(Ok(Event::InitDone)) => Change::All(std::mem::take(&mut listed)),
+                    Some(Ok(Event::InitDone)) => WatchChange::Listed(std::mem::take(&mut listed)),
                     Some(Ok(Event::Apply(object))) => match read(trimmed(object)) {
-                        Some((key, value)) => Change::Set(key, value),
+                        Some((key, value)) => WatchChange::Set(key, value),
                         None => continue,
                     },
                     Some(Ok(Event::Delete(object))) => match read(trimmed(object)) {
-                        Some((key, _)) => Change::Gone(key),
+                        Some((key, _)) => WatchChange::Deleted(key),
                         None => continue,
                     },
-                    Some(Err(error)) => Change::Blind(api_errors::unseen(what, &error)),
+                    Some(Err(error)) => WatchChange::Failed(api_errors::watch_failed(what, &error)),
                 };
-                if tell.send(seen(change)).await.is_err() {
+                if sender.send(to_event(change)).await.is_err() {
                     return;
                 }
             }
@@ -218,15 +218,15 @@ mod tests {
 
     use super::*;
 
-    /// An API server that is away for so many lists and has nothing then. The queries of watches go to `asked`.
-    fn away_for(lists: usize, asked: Arc<Mutex<Vec<String>>>) -> Client {
+    /// An API server that is away for so many lists and has nothing then. The queries of watches go to `queries`.
+    fn unavailable_for(lists: usize, queries: Arc<Mutex<Vec<String>>>) -> Client {
         let left = Arc::new(AtomicUsize::new(lists));
         let answer = move |request: Request<Body>| {
-            let (left, asked) = (Arc::clone(&left), Arc::clone(&asked));
+            let (left, queries) = (Arc::clone(&left), Arc::clone(&queries));
             async move {
                 let query = request.uri().query().unwrap_or_default().to_owned();
                 if query.contains("watch=") {
-                    asked.lock().unwrap().push(query);
+                    queries.lock().unwrap().push(query);
                     std::future::pending::<()>().await;
                 }
                 let away = left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok();
@@ -243,21 +243,21 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn after_an_outage_fleets_are_seen_as_soon_as_what_they_are_made_from() {
-        let asked = Arc::default();
-        let (tell, mut told) = mpsc::channel(16);
+    async fn infra_watch_resumes_within_seconds_after_api_server_outage() {
+        let queries = Arc::default();
+        let (sender, mut received) = mpsc::channel(16);
         let watches = Watches {
-            client: away_for(4, Arc::clone(&asked)),
+            client: unavailable_for(4, Arc::clone(&queries)),
             namespaces: BTreeSet::new(),
             remote: false,
-            tell,
+            sender,
             tasks: TaskTracker::new(),
             stop: CancellationToken::new(),
         };
-        watches.authority("gateway-system");
+        watches.ca_secret("gateway-system");
         let listed = async {
-            while let Some(seen) = told.recv().await {
-                if matches!(seen, WatchEvent::Authority(Change::All(_))) {
+            while let Some(seen) = received.recv().await {
+                if matches!(seen, WatchEvent::Ca(WatchChange::Listed(_))) {
                     return;
                 }
             }
@@ -265,12 +265,12 @@ mod tests {
         // Four waits: 0.1, 0.2, 0.4 and 0.8 s, each up to half as long again.
         tokio::time::timeout(Duration::from_secs(4), listed).await.expect("it isn't tried again soon");
         let watching = async {
-            while asked.lock().unwrap().is_empty() {
+            while queries.lock().unwrap().is_empty() {
                 tokio::task::yield_now().await;
             }
         };
         tokio::time::timeout(Duration::from_secs(4), watching).await.expect("it isn't watched");
-        let asked = asked.lock().unwrap();
-        assert!(asked[0].contains("timeoutSeconds=120"), "{asked:?}");
+        let queries = queries.lock().unwrap();
+        assert!(queries[0].contains("timeoutSeconds=120"), "{queries:?}");
     }
 }

@@ -17,38 +17,38 @@ use tokio::sync::watch;
 use tonic::Code;
 
 use self::settings::RemoteSettings;
-use self::state::{Call, Method, State};
-use self::status::Results;
-use crate::extension_servers::connection::{Connection, TlsSecrets, in_words};
+use self::state::{Call, Method, ProviderState};
+use self::status::RemoteResults;
+use crate::extension_servers::connection::{GrpcClient, TlsSecrets, error_message};
 use crate::program::waiting::{changed, sleep_until};
-use crate::translation::{Latest, Translated};
+use crate::translation::{LatestTranslation, PublishedTranslation};
 
 /// The gRPC service that providers implement.
 const SERVICE: &str = "envoygateway.remoteinfra.EnvoyGatewayRemoteInfrastructureProvider";
 
 /// The timeout of one attempt.
-const TIME_LIMIT: Duration = Duration::from_mins(1);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// Calls the provider while this replica `leads`, and publishes the results, until the future is dropped.
+/// Calls the provider while this replica `leadership`, and publishes the results, until the future is dropped.
 pub async fn run(
     RemoteSettings { server, rate_limit }: RemoteSettings,
-    mut latest: Latest,
-    mut leads: watch::Receiver<bool>,
-    publish: watch::Sender<Option<Arc<Results>>>,
+    mut latest: LatestTranslation,
+    mut leadership: watch::Receiver<bool>,
+    publish: watch::Sender<Option<Arc<RemoteResults>>>,
 ) {
-    let mut state = State::new(rate_limit, Instant::now());
+    let mut state = ProviderState::new(rate_limit, Instant::now());
     // `None` until the first translation, which has the TLS Secrets.
-    let mut client: Option<(TlsSecrets, Result<Connection, String>)> = None;
+    let mut client: Option<(TlsSecrets, Result<GrpcClient, String>)> = None;
     let mut in_flight = FuturesUnordered::new();
-    let mut led = *leads.borrow();
+    let mut was_leader = *leadership.borrow();
     latest.mark_changed();
     loop {
         let now = Instant::now();
-        let is_leader = *leads.borrow_and_update();
-        if !std::mem::replace(&mut led, is_leader) {
-            state.follow(now);
+        let is_leader = *leadership.borrow_and_update();
+        if !std::mem::replace(&mut was_leader, is_leader) {
+            state.forget_old_deletions(now);
             if is_leader {
-                state.lead(now);
+                state.on_leadership(now);
             }
         }
         let connection = client.as_ref().filter(|_| is_leader).map(|(_, connection)| connection);
@@ -56,7 +56,7 @@ pub async fn run(
             // Cancel the call in flight: another leader may already be at work.
             None => in_flight.clear(),
             Some(connection) if in_flight.is_empty() => {
-                in_flight.extend(state.next(now).map(|call| make(call, connection.clone())));
+                in_flight.extend(state.next(now).map(|call| call_provider(call, connection.clone())));
             }
             Some(_) => {}
         }
@@ -70,16 +70,16 @@ pub async fn run(
         tokio::select! {
             () = changed(&mut latest) => {
                 let translated = latest.borrow_and_update().clone();
-                if let Some(Translated { outcome, loaded, at: _, trace }) = translated.as_deref() {
-                    state.translated(&outcome.translation, loaded.complete, trace, Instant::now());
+                if let Some(PublishedTranslation { outcome, loaded, at: _, trace }) = translated.as_deref() {
+                    state.on_translation(&outcome.translation, loaded.complete, trace, Instant::now());
                     let secrets = TlsSecrets::of(&server, &outcome.resources);
                     if client.as_ref().is_none_or(|(used, _)| *used != secrets) {
-                        let connection = Connection::new(&server, &secrets).map_err(|error| format!("{error:#}"));
-                        client = Some((secrets, connection.map(|it| it.with_time_limit(TIME_LIMIT))));
+                        let connection = GrpcClient::new(&server, &secrets).map_err(|error| format!("{error:#}"));
+                        client = Some((secrets, connection.map(|it| it.with_time_limit(ATTEMPT_TIMEOUT))));
                     }
                 }
             }
-            () = changed(&mut leads) => {}
+            () = changed(&mut leadership) => {}
             Some((call, result)) = in_flight.next() => state.done(call, result, Instant::now()),
             () = sleep_until(wake_at) => {}
         }
@@ -87,7 +87,7 @@ pub async fn run(
 }
 
 /// Makes one call, with the retries of `service.retry`.
-async fn make(call: Call, connection: Result<Connection, String>) -> (Call, Result<(), String>) {
+async fn call_provider(call: Call, connection: Result<GrpcClient, String>) -> (Call, Result<(), String>) {
     let Call { target, method, request, trace } = &call;
     let mut span = trace.span("infrastructure.remote", Instant::now());
     span.text("rpc.method", method.name());
@@ -100,7 +100,7 @@ async fn make(call: Call, connection: Result<Connection, String>) -> (Call, Resu
                 // There is nothing to delete.
                 (Method::DeleteProxies | Method::DeleteRateLimit, Code::NotFound)
                 | (Method::DeleteRateLimit, Code::Unimplemented) => Ok(()),
-                _ => Err(in_words(&status, "method")),
+                _ => Err(error_message(&status, "method")),
             },
         },
         Err(error) => Err(error),

@@ -3,7 +3,7 @@
 use anyhow::Context as _;
 use gateway_shared::api::envoy_gateway::EnvoyGateway;
 
-use crate::extension_servers::settings::Server;
+use crate::extension_servers::settings::ServerSettings;
 
 const FIELD: &str = "provider.custom.infrastructure.remote";
 
@@ -11,7 +11,7 @@ const FIELD: &str = "provider.custom.infrastructure.remote";
 #[derive(Clone, Debug, PartialEq)]
 pub struct RemoteSettings {
     /// Its address, TLS and retry settings.
-    pub server: Server,
+    pub server: ServerSettings,
     /// Whether it has to run a rate limit service.
     pub rate_limit: bool,
 }
@@ -28,7 +28,7 @@ impl RemoteSettings {
         let infrastructure = file.provider.as_ref().and_then(|it| it.custom.as_ref()?.infrastructure.as_ref());
         let service = infrastructure.and_then(|it| it.remote.as_ref()?.service.as_ref());
         let service = service.with_context(|| format!("{FIELD}.service is missing: set the provider's address"))?;
-        let server = Server::of_service("remote infrastructure provider", service, namespace).context(FIELD)?;
+        let server = ServerSettings::of_service("remote infrastructure provider", service, namespace).context(FIELD)?;
         Ok(Some(Self { server, rate_limit: file.rate_limit.is_some() }))
     }
 }

@@ -10,7 +10,7 @@ use gateway_shared::translate::translate::Translation;
 use tracing::{info, warn};
 
 use super::request;
-use super::status::Results;
+use super::status::RemoteResults;
 use crate::program::waiting::Backoff;
 use crate::telemetry::trace::Trace;
 
@@ -21,7 +21,7 @@ const RETRY: (Duration, Duration) = (Duration::from_millis(500), Duration::from_
 const GRACE: Duration = Duration::from_secs(10);
 
 /// How long a replica that doesn't lead remembers a deleted fleet, in case the leader fails before it deletes it.
-const REMEMBERED: Duration = Duration::from_mins(10);
+const DELETION_RETENTION: Duration = Duration::from_mins(10);
 
 /// The methods of the provider.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,12 +44,12 @@ impl Method {
 }
 
 /// The IR key of a fleet; `None` for the rate limit service.
-type Target = Option<Arc<str>>;
+type CallTarget = Option<Arc<str>>;
 
 /// One call.
 #[derive(Clone, Debug)]
 pub(super) struct Call {
-    pub(super) target: Target,
+    pub(super) target: CallTarget,
     pub(super) method: Method,
     pub(super) request: Bytes,
     /// The trace of the change that caused it.
@@ -58,7 +58,7 @@ pub(super) struct Call {
 
 /// The state of one target.
 #[derive(Debug)]
-struct Entry {
+struct TargetState {
     /// The call that brings the provider up to date; `None` for a fleet that has only been seen invalid.
     method: Option<Method>,
     request: Bytes,
@@ -73,7 +73,7 @@ struct Entry {
     result: Option<Result<(), String>>,
 }
 
-impl Entry {
+impl TargetState {
     fn new(request: Bytes, now: Instant) -> Self {
         Self {
             method: None,
@@ -108,28 +108,32 @@ impl Entry {
 
 /// What the provider should run, and what it has confirmed.
 #[derive(Debug)]
-pub(super) struct State {
-    entries: BTreeMap<Target, Entry>,
+pub(super) struct ProviderState {
+    entries: BTreeMap<CallTarget, TargetState>,
 }
 
-impl State {
+impl ProviderState {
     /// A state without fleets. `rate_limit` is whether the provider has to run a rate limit service.
     pub(super) fn new(rate_limit: bool, now: Instant) -> Self {
-        let mut entry = Entry::new(Bytes::new(), now);
+        let mut entry = TargetState::new(Bytes::new(), now);
         let method = if rate_limit { Method::UpdateRateLimit } else { Method::DeleteRateLimit };
         entry.schedule(method, &Trace::default(), now);
         Self { entries: [(None, entry)].into() }
     }
 
     /// Applies a translation. `complete` is whether it was made from all input: otherwise nothing is deleted.
-    pub(super) fn translated(&mut self, translation: &Translation, complete: bool, trace: &Trace, now: Instant) {
+    pub(super) fn on_translation(&mut self, translation: &Translation, complete: bool, trace: &Trace, now: Instant) {
         for (key, infra) in translation.infra() {
             let Some(fleet) = &infra.proxy else { continue };
             let entry = self.entries.entry(Some(Arc::clone(key)));
-            let entry = entry.or_insert_with(|| Entry::new(request::encode(fleet), now));
+            let entry = entry.or_insert_with(|| TargetState::new(request::encode(fleet), now));
             let is_same = entry.source.as_ref().is_some_and(|source| Arc::ptr_eq(source, infra));
             // A fleet that is invalid or has no listener keeps its proxies as they are.
-            if is_same || translation.keeps(key) || fleet.listeners.is_empty() || !infra.validate().is_empty() {
+            if is_same
+                || translation.keeps_current_config(key)
+                || fleet.listeners.is_empty()
+                || !infra.validate().is_empty()
+            {
                 continue;
             }
             entry.source = Some(Arc::clone(infra));
@@ -140,7 +144,8 @@ impl State {
             }
         }
         for (target, entry) in &mut self.entries {
-            let is_gone = |key: &str| complete && !translation.fleets.contains_key(key) && !translation.keeps(key);
+            let is_gone =
+                |key: &str| complete && !translation.fleets.contains_key(key) && !translation.keeps_current_config(key);
             if entry.method != Some(Method::DeleteProxies) && target.as_deref().is_some_and(is_gone) {
                 entry.source = None;
                 entry.schedule(Method::DeleteProxies, trace, now);
@@ -149,12 +154,13 @@ impl State {
     }
 
     /// Forgets the fleets that were deleted long ago, on a replica that doesn't lead.
-    pub(super) fn follow(&mut self, now: Instant) {
-        self.entries.retain(|_, entry| entry.method != Some(Method::DeleteProxies) || now < entry.since + REMEMBERED);
+    pub(super) fn forget_old_deletions(&mut self, now: Instant) {
+        self.entries
+            .retain(|_, entry| entry.method != Some(Method::DeleteProxies) || now < entry.since + DELETION_RETENTION);
     }
 
     /// Makes all calls due on becoming leader: it is unknown what the previous leader has sent.
-    pub(super) fn lead(&mut self, now: Instant) {
+    pub(super) fn on_leadership(&mut self, now: Instant) {
         for entry in self.entries.values_mut() {
             entry.result = None;
             if let Some(method) = entry.method {
@@ -163,10 +169,10 @@ impl State {
         }
     }
 
-    /// The call that has been due the longest. The caller must report its result to [`State::done`].
+    /// The call that has been due the longest. The caller must report its result to [`ProviderState::done`].
     pub(super) fn next(&self, now: Instant) -> Option<Call> {
         let due = self.entries.iter().filter(|(_, entry)| entry.due.is_some_and(|due| due <= now));
-        let (target, Entry { method, request, trace, .. }) = due.min_by_key(|(_, entry)| entry.due)?;
+        let (target, TargetState { method, request, trace, .. }) = due.min_by_key(|(_, entry)| entry.due)?;
         Some(Call { target: target.clone(), method: (*method)?, request: request.clone(), trace: trace.clone() })
     }
 
@@ -200,8 +206,8 @@ impl State {
     }
 
     /// The results for the fleets. The confirmation of an older request applies only during the grace period.
-    pub(super) fn results(&self, now: Instant) -> Results {
-        let result = |(target, entry): (&Target, &Entry)| {
+    pub(super) fn results(&self, now: Instant) -> RemoteResults {
+        let result = |(target, entry): (&CallTarget, &TargetState)| {
             let is_recent = entry.due.is_none() || entry.grace_until(now).is_some();
             Some((target.clone()?, entry.result.clone().filter(|result| result.is_err() || is_recent)?))
         };
@@ -228,7 +234,7 @@ mod tests {
     use super::*;
 
     /// Applies a translation of the Gateway `n/g` on `port`, or of no Gateway.
-    fn translate(state: &mut State, port: Option<u16>, complete: bool, now: Instant) {
+    fn translate(state: &mut ProviderState, port: Option<u16>, complete: bool, now: Instant) {
         let class = json!({"metadata": {"name": "eg"}, "spec": {"controllerName": CONTROLLER_NAME}});
         let mut objects: Vec<AnyObject> = vec![serde_json::from_value::<GatewayClass>(class).unwrap().into()];
         if let Some(port) = port {
@@ -239,11 +245,11 @@ mod tests {
         }
         let resources = objects.into_iter().collect();
         let outcome = pipeline::run(&resources, &Config::default(), &mut pipeline::Cache::default());
-        state.translated(&outcome.translation, complete, &Trace::default(), now);
+        state.on_translation(&outcome.translation, complete, &Trace::default(), now);
     }
 
     /// Confirms every call that is due, and returns their methods.
-    fn confirm(state: &mut State, now: Instant) -> Vec<Method> {
+    fn confirm(state: &mut ProviderState, now: Instant) -> Vec<Method> {
         let mut methods = Vec::new();
         while let Some(call) = state.next(now) {
             methods.push(call.method);
@@ -253,8 +259,8 @@ mod tests {
     }
 
     /// A state in which the provider runs `n/g` on port 80.
-    fn running(now: Instant) -> State {
-        let mut state = State::new(true, now);
+    fn running(now: Instant) -> ProviderState {
+        let mut state = ProviderState::new(true, now);
         translate(&mut state, Some(80), true, now);
         assert!(!state.is_settled(now));
         assert_eq!(confirm(&mut state, now), [Method::UpdateRateLimit, Method::UpdateProxies]);
@@ -311,13 +317,13 @@ mod tests {
     fn a_new_leader_repeats_all_calls_and_recent_deletions() {
         let now = Instant::now();
         let mut state = running(now);
-        state.lead(now);
+        state.on_leadership(now);
         assert_eq!(confirm(&mut state, now), [Method::UpdateRateLimit, Method::UpdateProxies]);
-        for (later, deletes) in [(Duration::from_secs(15), true), (REMEMBERED, false)] {
+        for (later, deletes) in [(Duration::from_secs(15), true), (DELETION_RETENTION, false)] {
             let mut state = running(now);
             translate(&mut state, None, true, now);
-            state.follow(now + later);
-            state.lead(now + later);
+            state.forget_old_deletions(now + later);
+            state.on_leadership(now + later);
             assert_eq!(confirm(&mut state, now + later).contains(&Method::DeleteProxies), deletes);
         }
     }

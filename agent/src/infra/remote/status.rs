@@ -13,18 +13,18 @@ use crate::program::waiting::changed;
 pub const UNCONFIRMED: &str = "the remote infrastructure provider has not confirmed the proxies yet";
 
 /// The result of each fleet's last request, by IR key. A fleet that is missing is unconfirmed.
-pub type Results = BTreeMap<Arc<str>, Result<(), String>>;
+pub type RemoteResults = BTreeMap<Arc<str>, Result<(), String>>;
 
 /// A watch of the results. It is `None` on a replica that doesn't lead, and during the first requests of a new leader.
-pub type RemoteStatus = watch::Receiver<Option<Arc<Results>>>;
+pub type RemoteStatus = watch::Receiver<Option<Arc<RemoteResults>>>;
 
-type Live = watch::Receiver<Option<Arc<LiveFleets>>>;
+type LiveFleetsWatch = watch::Receiver<Option<Arc<LiveFleets>>>;
 
 /// Adds the provider's results to the `observed` Services of fleets. The watch is `None` until both are known, so that a
 /// new leader doesn't revert the statuses that the previous one wrote.
-pub fn with_results(mut observed: Live, mut status: RemoteStatus, tasks: &Tasks) -> Live {
+pub fn with_results(mut observed: LiveFleetsWatch, mut status: RemoteStatus, tasks: &Tasks) -> LiveFleetsWatch {
     let (publish, live) = watch::channel(None);
-    tasks.endless("remote infrastructure status", async move {
+    tasks.spawn_endless("remote infrastructure status", async move {
         loop {
             let (fleets, results) = (observed.borrow_and_update().clone(), status.borrow_and_update().clone());
             publish.send_replace(fleets.zip(results).map(|(fleets, results)| Arc::new(merged(&fleets, &results))));
@@ -37,7 +37,7 @@ pub fn with_results(mut observed: Live, mut status: RemoteStatus, tasks: &Tasks)
     live
 }
 
-fn merged(observed: &LiveFleets, results: &Results) -> LiveFleets {
+fn merged(observed: &LiveFleets, results: &RemoteResults) -> LiveFleets {
     let mut live = observed.clone();
     for (key, fleet) in &mut live {
         match results.get(key) {

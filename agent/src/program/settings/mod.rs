@@ -17,14 +17,14 @@ use gateway_shared::infra::rate_limit::{CONFIGURATION_PORT, check, render};
 use gateway_shared::install::API_PORT;
 use gateway_shared::install::values::DEFAULT_IMAGE;
 use gateway_shared::names::HOST_STATE;
-use gateway_shared::resources::decode::{self, DecodedConfig, Finding};
+use gateway_shared::resources::decode::{self, DecodedConfig, ManifestFinding};
 use gateway_shared::translate::policies::cluster_settings::of_rate_limit_service;
 
 use self::logging::{log_format, log_level};
 pub use self::providers::HostSettings;
 use self::providers::{host_settings, providers, runs_in_cluster};
 use crate::cluster::ClusterSettings;
-use crate::extension_servers::settings::Server;
+use crate::extension_servers::settings::ServerSettings;
 use crate::externals::start::ExternalsSettings;
 use crate::infra::remote::settings::RemoteSettings;
 use crate::program::args::{Args, LogFormat};
@@ -72,7 +72,7 @@ pub struct Settings {
     /// The global rate limit service; `None` if none is configured.
     pub rate_limit: Option<RateLimitSettings>,
     /// The extension servers, in the order they are called.
-    pub extension_servers: Vec<Server>,
+    pub extension_servers: Vec<ServerSettings>,
     /// The settings for fetching external data: OIDC discovery documents and Wasm modules.
     pub externals: ExternalsSettings,
     /// The largest request the xDS server accepts, in bytes.
@@ -96,12 +96,12 @@ pub struct Settings {
     /// The log format.
     pub log_format: LogFormat,
     /// Warnings about the configuration file, such as unknown fields.
-    pub warnings: Vec<Finding>,
+    pub warnings: Vec<ManifestFinding>,
 }
 
 /// The settings that come from the process environment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Surroundings {
+pub struct ProcessEnvironment {
     /// The user's home directory.
     pub home: Option<PathBuf>,
     /// The namespace of our pod.
@@ -118,7 +118,7 @@ pub struct Surroundings {
     pub certificates: Option<PathBuf>,
 }
 
-impl Surroundings {
+impl ProcessEnvironment {
     /// Reads this process's environment. The variable names are those Envoy Gateway's Deployment sets.
     pub fn of_process() -> Self {
         let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
@@ -139,7 +139,7 @@ impl Settings {
     ///
     /// # Errors
     /// When the file can't be read or asks for what this agent can't do.
-    pub fn read(args: &Args, surroundings: &Surroundings) -> anyhow::Result<Self> {
+    pub fn read(args: &Args, environment: &ProcessEnvironment) -> anyhow::Result<Self> {
         let name = args.config.display().to_string();
         let text = super::input_file::read(&args.config)
             .and_then(|bytes| String::from_utf8(bytes).map_err(std::io::Error::other))
@@ -148,16 +148,16 @@ impl Settings {
             let lines: Vec<String> = findings.iter().map(ToString::to_string).collect();
             anyhow::anyhow!("invalid configuration file:\n  {}", lines.join("\n  "))
         })?;
-        Self::new(args, decoded, surroundings).with_context(|| format!("invalid configuration file {name}"))
+        Self::new(args, decoded, environment).with_context(|| format!("invalid configuration file {name}"))
     }
 
-    fn new(args: &Args, decoded: DecodedConfig, surroundings: &Surroundings) -> anyhow::Result<Self> {
+    fn new(args: &Args, decoded: DecodedConfig, environment: &ProcessEnvironment) -> anyhow::Result<Self> {
         let DecodedConfig { config, extras, mut warnings } = decoded;
         let mut translation = Config::new(&config);
-        if let Some(namespace) = surroundings.namespace.clone().or(extras.namespace) {
+        if let Some(namespace) = environment.namespace.clone().or(extras.namespace) {
             translation.controller_namespace = namespace;
         }
-        if let Some(domain) = surroundings.dns_domain.clone().or(extras.dns_domain) {
+        if let Some(domain) = environment.dns_domain.clone().or(extras.dns_domain) {
             translation.dns_domain = domain;
         }
         warnings.extend(checks::warnings(&args.config.display().to_string(), &config, &translation)?);
@@ -166,14 +166,14 @@ impl Settings {
             file: Arc::new(config.clone()),
             controller_namespace: translation.controller_namespace.clone(),
             dns_domain: translation.dns_domain.clone(),
-            ipv6_cluster: surroundings.ipv6_cluster,
-            image: surroundings.image.clone(),
-            pod: surroundings.pod.clone(),
+            ipv6_cluster: environment.ipv6_cluster,
+            image: environment.image.clone(),
+            pod: environment.pod.clone(),
         });
         cluster.as_ref().map_or(Ok(()), ClusterSettings::check_election)?;
         let (files, host) = if cluster.is_some() { (Vec::new(), None) } else { providers(&config)? };
         let host =
-            host.map(|host| host_settings(args, host.unwrap_or_default(), surroundings.home.as_deref())).transpose()?;
+            host.map(|host| host_settings(args, host.unwrap_or_default(), environment.home.as_deref())).transpose()?;
         let metrics_off = config
             .telemetry
             .as_ref()
@@ -183,8 +183,8 @@ impl Settings {
         let in_cluster = cluster.is_some();
         // In a pod, listen on all interfaces; on a host, only on loopback.
         let here = |port| SocketAddr::new(if in_cluster { sockets::ANY } else { Ipv4Addr::LOCALHOST.into() }, port);
-        translation.ipv6_cluster = in_cluster && surroundings.ipv6_cluster;
-        let mounted = surroundings.certificates.clone().filter(|_| in_cluster);
+        translation.ipv6_cluster = in_cluster && environment.ipv6_cluster;
+        let mounted = environment.certificates.clone().filter(|_| in_cluster);
         let certificates = args.certs_dir.clone().or(mounted);
         // When Envoys run on this host, the default is a Unix socket.
         let listens = |named: Option<SocketAddr>, port| named.or_else(|| host.is_none().then(|| here(port)));
@@ -205,12 +205,12 @@ impl Settings {
             let namespace = &translation.controller_namespace;
             check_rate_limit(rate_limit, cluster.as_ref(), namespace, certificates.is_some())?;
         }
-        let extension_servers = Server::all(&config, &translation.controller_namespace)?;
+        let extension_servers = ServerSettings::all(&config, &translation.controller_namespace)?;
         let externals = ExternalsSettings {
             modules: if in_cluster {
                 Some(PathBuf::from(CLUSTER_MODULES))
             } else {
-                let home = || surroundings.home.as_ref().map(|home| home.join(HOST_STATE));
+                let home = || environment.home.as_ref().map(|home| home.join(HOST_STATE));
                 let state = host.as_ref().map(|host| host.state_dir.clone()).or_else(|| args.state_dir.clone());
                 state.or_else(home).map(|state| state.join(HOST_MODULES))
             },
@@ -251,7 +251,7 @@ impl Settings {
             },
             metrics_address: (!metrics_off).then_some(args.metrics_address.unwrap_or_else(|| here(METRICS_PORT))),
             health_address: args.health_address.or_else(|| in_cluster.then(|| here(HEALTH_PORT))),
-            telemetry: TelemetrySettings::new(&config, &surroundings.pod)?,
+            telemetry: TelemetrySettings::new(&config, &environment.pod)?,
             log_level: args.log_level.clone().unwrap_or_else(|| log_level(&config)),
             log_format: args.log_format.unwrap_or_else(|| log_format(&config)),
             warnings,

@@ -24,7 +24,11 @@ fn settings(text: &str, arguments: &[&str]) -> anyhow::Result<Settings> {
     Settings::new(
         &args,
         decode::config("c.yaml", text).unwrap(),
-        &Surroundings { home: Some("/home/me".into()), certificates: Some("/certs".into()), ..Surroundings::default() },
+        &ProcessEnvironment {
+            home: Some("/home/me".into()),
+            certificates: Some("/certs".into()),
+            ..ProcessEnvironment::default()
+        },
     )
 }
 
@@ -42,7 +46,7 @@ fn the_command_line_wins_over_the_file_and_the_file_over_defaults() {
 }
 
 #[test]
-fn an_empty_file_means_a_cluster() {
+fn empty_configuration_defaults_to_the_kubernetes_provider() {
     let cluster = settings("kind: EnvoyGateway\n", &[]).unwrap();
     assert!(cluster.cluster.is_some() && cluster.host.is_none());
     assert_eq!(cluster.xds_address, Some("[::]:18000".parse().unwrap()));
@@ -84,8 +88,8 @@ fn a_remote_provider_works_with_files_and_with_a_cluster() {
 
 #[test]
 fn an_election_that_lets_two_replicas_write_is_refused() {
-    let elected = |said: &str| {
-        let election = format!("leaderElection: {{{said}}}");
+    let elected = |fields: &str| {
+        let election = format!("leaderElection: {{{fields}}}");
         let text = format!("kind: EnvoyGateway\nprovider: {{type: Kubernetes, kubernetes: {{{election}}}}}\n");
         settings(&text, &[]).map(|_| ()).map_err(|error| error.to_string())
     };
@@ -104,7 +108,7 @@ fn in_a_cluster_plain_text_stays_on_loopback() {
     let bare = |arguments: &[&str]| {
         let args = Cli::parse_from(["gateway-agent", "--config", "c.yaml"].iter().chain(arguments)).agent.unwrap();
         let decoded = decode::config("c.yaml", "kind: EnvoyGateway\n").unwrap();
-        Settings::new(&args, decoded, &Surroundings::default()).map(|settings| settings.certificates)
+        Settings::new(&args, decoded, &ProcessEnvironment::default()).map(|settings| settings.certificates)
     };
     let refused = bare(&[]).unwrap_err().to_string();
     assert!(refused.contains("[::]:18000 in plain text") && refused.contains("certgen"), "{refused}");

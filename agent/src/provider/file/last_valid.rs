@@ -6,28 +6,28 @@ use std::path::{Path, PathBuf};
 use tracing::warn;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::scan::whole;
+use super::scan::absolute_path;
 use crate::program::private_files::replace;
 
 /// The saved copies. They include Secrets, and are as private as the rest of the state directory.
 #[derive(Clone, Debug, Default)]
-pub struct Memory {
+pub struct LastValidFiles {
     folder: Option<PathBuf>,
 }
 
-impl Memory {
+impl LastValidFiles {
     /// Keeps the copies in `folder`.
     pub const fn new(folder: PathBuf) -> Self {
         Self { folder: Some(folder) }
     }
 
     /// The last valid content of `path`.
-    pub(super) fn recall(&self, path: &Path) -> Option<Vec<u8>> {
+    pub(super) fn load(&self, path: &Path) -> Option<Vec<u8>> {
         std::fs::read(self.folder.as_ref()?.join(name(path))).ok()
     }
 
     /// Saves the content of `path`.
-    pub(super) fn keep(&self, path: &Path, content: &[u8]) {
+    pub(super) fn save(&self, path: &Path, content: &[u8]) {
         let Some(folder) = &self.folder else { return };
         if let Err(error) = replace(folder, &name(path), content) {
             warn!(path = %path.display(), %error, "can't save the last valid copy of the file; a restarted agent can't fall back to it");
@@ -35,7 +35,7 @@ impl Memory {
     }
 
     /// Deletes the copy of a file that is gone.
-    pub(super) fn forget(&self, path: &Path) {
+    pub(super) fn remove(&self, path: &Path) {
         if let Some(folder) = &self.folder {
             drop(std::fs::remove_file(folder.join(name(path))));
         }
@@ -43,5 +43,5 @@ impl Memory {
 }
 
 fn name(path: &Path) -> String {
-    format!("{:016x}", xxh3_64(whole(path).as_os_str().as_encoded_bytes()))
+    format!("{:016x}", xxh3_64(absolute_path(path).as_os_str().as_encoded_bytes()))
 }

@@ -12,30 +12,30 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use gateway_shared::api::envoy_gateway::extension::GroupVersionKind;
-pub use last_valid::Memory;
-pub use scans::Scans;
+pub use last_valid::LastValidFiles;
+pub use scans::ScanRequests;
 use tokio::sync::watch::{Receiver, channel};
 use tokio_util::sync::CancellationToken;
 
 use crate::program::tasks::Tasks;
-use crate::provider::Loaded;
+use crate::provider::LoadedObjects;
 
 /// Watches `paths` as one of `tasks`, until `stop`. Publishes the first value once the files have been read, then one
 /// per change.
 ///
 /// In a directory, files ending in `.yaml`, `.yml` and `.json` are read; subdirectories and hidden files are not. A
-/// path that doesn't exist yet is waited for. `memory` provides the last valid content of a file that is broken at
-/// startup. `known` lists the kinds of extension servers. `scans` requests a scan at any time.
+/// path that doesn't exist yet is waited for. `last_valid` provides the last valid content of a file that is broken at
+/// startup. `extension_kinds` lists the kinds of extension servers. `scans` requests a scan at any time.
 pub fn start(
     paths: Vec<PathBuf>,
-    known: Vec<GroupVersionKind>,
-    memory: Memory,
-    scans: Scans,
+    extension_kinds: Vec<GroupVersionKind>,
+    last_valid: LastValidFiles,
+    scans: ScanRequests,
     tasks: &Tasks,
     stop: CancellationToken,
-) -> Receiver<Option<Arc<Loaded>>> {
+) -> Receiver<Option<Arc<LoadedObjects>>> {
     let (sender, receiver) = channel(None);
-    tasks.essential("file watcher", watch::run(paths, known, memory, scans, sender, stop));
+    tasks.spawn_essential("file watcher", watch::run(paths, extension_kinds, last_valid, scans, sender, stop));
     receiver
 }
 

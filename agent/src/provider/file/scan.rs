@@ -7,23 +7,23 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 /// A file modified this shortly before it was read may change again without its mtime changing.
-const TIME_GRAIN: Duration = Duration::from_millis(50);
+const MTIME_RESOLUTION: Duration = Duration::from_millis(50);
 
 /// The file metadata used to detect a change without reading the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Stamp {
+pub(super) struct FileStamp {
     device: u64,
     inode: u64,
     length: u64,
     seconds: i64,
     nanoseconds: i64,
     /// The file had only just been modified: read it again next time.
-    young: bool,
+    is_recent: bool,
 }
 
-impl Stamp {
+impl FileStamp {
     /// The stamp of a path that can't be inspected: it counts as present, and is reread on every scan.
-    const UNREADABLE: Self = Self { device: 0, inode: 0, length: 0, seconds: 0, nanoseconds: 0, young: true };
+    const UNREADABLE: Self = Self { device: 0, inode: 0, length: 0, seconds: 0, nanoseconds: 0, is_recent: true };
 
     /// The stamp of the file behind `path`, through symbolic links; `None` when there is none.
     fn of(path: &Path) -> Option<Self> {
@@ -31,65 +31,65 @@ impl Stamp {
             Ok(metadata) => metadata,
             Err(error) => return (!is_absence(&error)).then_some(Self::UNREADABLE),
         };
-        let young = metadata
-            .modified()
-            .is_ok_and(|modified| SystemTime::now().duration_since(modified).map_or(true, |age| age < TIME_GRAIN));
+        let is_recent = metadata.modified().is_ok_and(|modified| {
+            SystemTime::now().duration_since(modified).map_or(true, |age| age < MTIME_RESOLUTION)
+        });
         metadata.is_file().then(|| Self {
             device: metadata.dev(),
             inode: metadata.ino(),
             length: metadata.len(),
             seconds: metadata.mtime(),
             nanoseconds: metadata.mtime_nsec(),
-            young,
+            is_recent,
         })
     }
 
     /// Whether a file with this stamp, seen before as `earlier`, has to be read again.
     pub(super) fn differs(&self, earlier: &Self) -> bool {
-        earlier.young || Self { young: false, ..*self } != Self { young: false, ..*earlier }
+        earlier.is_recent || Self { is_recent: false, ..*self } != Self { is_recent: false, ..*earlier }
     }
 }
 
 /// What was found under some paths.
 #[derive(Debug, Default)]
-pub(super) struct Found {
+pub(super) struct FileListing {
     /// Every file that counts, with its stamp.
-    pub(super) files: BTreeMap<PathBuf, Stamp>,
+    pub(super) files: BTreeMap<PathBuf, FileStamp>,
     /// Directories that are unreadable or missing, so their content is unknown.
-    pub(super) closed: BTreeSet<PathBuf>,
+    pub(super) unreadable: BTreeSet<PathBuf>,
     /// Paths that don't exist.
     pub(super) absent: BTreeSet<PathBuf>,
 }
 
-impl Found {
+impl FileListing {
     /// Whether `path`, which was not found, is gone, as far as can be told.
     pub(super) fn is_gone(&self, path: &Path) -> bool {
-        !self.files.contains_key(path) && path.parent().is_none_or(|folder| !self.closed.contains(folder))
+        !self.files.contains_key(path) && path.parent().is_none_or(|folder| !self.unreadable.contains(folder))
     }
 }
 
 /// Looks for files under `paths`.
-pub(super) fn look(paths: &[PathBuf]) -> Found {
-    let mut found = Found::default();
+pub(super) fn list_files(paths: &[PathBuf]) -> FileListing {
+    let mut found = FileListing::default();
     for path in paths {
         match std::fs::read_dir(path).and_then(Iterator::collect::<Result<Vec<_>, _>>) {
             Ok(entries) => {
-                let files = entries.into_iter().map(|entry| entry.path()).filter(|path| counts(path));
-                found.files.extend(files.filter_map(|path| Stamp::of(&path).map(|stamp| (path, stamp))));
+                let files = entries.into_iter().map(|entry| entry.path()).filter(|path| is_watched_file(path));
+                found.files.extend(files.filter_map(|path| FileStamp::of(&path).map(|stamp| (path, stamp))));
             }
             Err(error) if is_absence(&error) && is_manifest(path) => {
                 // A removed file counts as deleted; a missing directory may only be moved or unmounted.
                 found.absent.insert(path.clone());
-                found.closed.extend(path.parent().filter(|folder| is_missing(folder)).map(Path::to_owned));
+                found.unreadable.extend(path.parent().filter(|folder| is_missing(folder)).map(Path::to_owned));
             }
             Err(error) if error.kind() != ErrorKind::NotADirectory => {
                 found.absent.extend(is_absence(&error).then(|| path.clone()));
-                found.closed.insert(path.clone());
+                found.unreadable.insert(path.clone());
                 // Reading it will report the error.
-                found.files.insert(path.clone(), Stamp::UNREADABLE);
+                found.files.insert(path.clone(), FileStamp::UNREADABLE);
             }
             Err(_) => {
-                found.files.extend(Stamp::of(path).map(|stamp| (path.clone(), stamp)));
+                found.files.extend(FileStamp::of(path).map(|stamp| (path.clone(), stamp)));
             }
         }
     }
@@ -107,7 +107,7 @@ fn is_missing(folder: &Path) -> bool {
 }
 
 /// Whether a file in a watched directory is read: it has a manifest extension and isn't hidden or an editor's backup.
-fn counts(path: &Path) -> bool {
+fn is_watched_file(path: &Path) -> bool {
     let hidden = path.file_name().and_then(|name| name.to_str()).is_none_or(|name| name.starts_with('.'));
     !hidden && is_manifest(path)
 }
@@ -132,6 +132,6 @@ pub(super) fn folders(paths: &[PathBuf]) -> BTreeMap<PathBuf, (u64, u64)> {
 }
 
 /// The absolute path, as used in events. Configured paths may be relative, and stay relative in messages.
-pub(super) fn whole(path: &Path) -> PathBuf {
+pub(super) fn absolute_path(path: &Path) -> PathBuf {
     std::path::absolute(path).unwrap_or_else(|_| path.to_owned())
 }

@@ -4,26 +4,26 @@ use std::sync::Arc;
 
 use tokio::sync::watch::{Receiver, Sender};
 
-use crate::provider::Loaded;
+use crate::provider::LoadedObjects;
 
 /// The objects that a scan found, or why they may change without another edit.
-pub(super) type Scanned = Result<Arc<Loaded>, String>;
+pub(super) type ScanResult = Result<Arc<LoadedObjects>, String>;
 
 /// The requests for scans, and the last result. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub struct Scans {
+pub struct ScanRequests {
     /// The number of requests so far.
     requested: Sender<u64>,
     /// The result of the last requested scan, with the number of requests before it began.
-    finished: Sender<Option<(u64, Scanned)>>,
+    finished: Sender<Option<(u64, ScanResult)>>,
 }
 
-impl Scans {
+impl ScanRequests {
     /// The objects of a scan that begins after this call.
     ///
     /// # Errors
     /// When a file is being written, or objects that have left the files are still served.
-    pub async fn now(&self) -> Result<Arc<Loaded>, String> {
+    pub async fn scan(&self) -> Result<Arc<LoadedObjects>, String> {
         let mut ours = 0;
         self.requested.send_modify(|count| {
             *count = count.saturating_add(1);
@@ -41,7 +41,7 @@ impl Scans {
     }
 
     /// Answers the first `count` requests.
-    pub(super) fn finish(&self, count: u64, scanned: Scanned) {
+    pub(super) fn finish(&self, count: u64, scanned: ScanResult) {
         self.finished.send_replace(Some((count, scanned)));
     }
 }

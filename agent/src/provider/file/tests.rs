@@ -9,43 +9,43 @@ use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use tokio::sync::watch::Receiver;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::store::SETTLED;
+use super::store::REMOVAL_DELAY;
 use super::watch::Watcher;
-use super::{Loaded, Memory, start};
+use super::{LastValidFiles, LoadedObjects, start};
 use crate::program::tasks::Tasks;
 
-struct Watched {
-    loaded: Receiver<Option<Arc<Loaded>>>,
+struct RunningProvider {
+    loaded: Receiver<Option<Arc<LoadedObjects>>>,
     _stop: DropGuard,
 }
 
-async fn watched(path: &Path) -> Watched {
-    remembering(path, Memory::default()).await
+async fn start_provider(path: &Path) -> RunningProvider {
+    start_with_last_valid(path, LastValidFiles::default()).await
 }
 
-async fn remembering(path: &Path, memory: Memory) -> Watched {
+async fn start_with_last_valid(path: &Path, memory: LastValidFiles) -> RunningProvider {
     let stop = CancellationToken::new();
     let mut loaded = start(
         vec![path.to_owned()],
         Vec::new(),
         memory,
-        super::Scans::default(),
+        super::ScanRequests::default(),
         &Tasks::new(stop.clone()),
         stop.clone(),
     );
     loaded.wait_for(Option::is_some).await.unwrap();
-    Watched { loaded, _stop: stop.drop_guard() }
+    RunningProvider { loaded, _stop: stop.drop_guard() }
 }
 
 fn namespace(name: &str) -> String {
     format!("apiVersion: v1\nkind: Namespace\nmetadata: {{name: {name}}}\n---\n")
 }
 
-fn names(loaded: &Loaded) -> Vec<String> {
+fn names(loaded: &LoadedObjects) -> Vec<String> {
     loaded.resources.namespaces().iter().map(|namespace| namespace.metadata.name.clone()).collect()
 }
 
-impl Watched {
+impl RunningProvider {
     /// Stops watching, and waits until no scan is under way any more.
     async fn end(self) {
         let Self { mut loaded, _stop: stop } = self;
@@ -54,7 +54,7 @@ impl Watched {
     }
 
     /// Waits until the Namespaces are exactly these.
-    async fn has(&mut self, wanted: &[&str]) -> Arc<Loaded> {
+    async fn wait_for(&mut self, wanted: &[&str]) -> Arc<LoadedObjects> {
         let deadline = tokio::time::sleep(Duration::from_secs(5));
         tokio::pin!(deadline);
         loop {
@@ -77,33 +77,33 @@ fn replace(path: &Path, content: &str) {
 }
 
 #[tokio::test]
-async fn files_come_change_and_go() {
+async fn created_changed_renamed_and_deleted_files_update_the_objects() {
     let folder = tempfile::tempdir().unwrap();
-    let mut watched = watched(folder.path()).await;
+    let mut watched = start_provider(folder.path()).await;
     let file = folder.path().join("a.yaml");
     std::fs::write(&file, namespace("one")).unwrap();
-    watched.has(&["one"]).await;
+    watched.wait_for(&["one"]).await;
     std::fs::write(&file, namespace("two")).unwrap();
-    watched.has(&["two"]).await;
+    watched.wait_for(&["two"]).await;
     replace(&file, &namespace("three"));
-    watched.has(&["three"]).await;
+    watched.wait_for(&["three"]).await;
     std::fs::write(
         folder.path().join("b.json"),
         r#"{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"json"}}"#,
     )
     .unwrap();
-    watched.has(&["json", "three"]).await;
+    watched.wait_for(&["json", "three"]).await;
     std::fs::rename(&file, folder.path().join("c.yaml")).unwrap();
-    watched.has(&["json", "three"]).await;
+    watched.wait_for(&["json", "three"]).await;
     std::fs::remove_file(folder.path().join("c.yaml")).unwrap();
-    watched.has(&["json"]).await;
+    watched.wait_for(&["json"]).await;
     std::fs::write(folder.path().join(".hidden.yaml"), namespace("hidden")).unwrap();
     std::fs::write(folder.path().join("z.yaml"), namespace("z")).unwrap();
-    watched.has(&["json", "z"]).await;
+    watched.wait_for(&["json", "z"]).await;
 }
 
 #[tokio::test]
-async fn a_volume_of_a_config_map_is_swapped_as_a_whole() {
+async fn config_map_volume_symlink_swap_is_detected() {
     let folder = tempfile::tempdir().unwrap();
     let version = |name: &str, content: &str| {
         let directory = folder.path().join(name);
@@ -114,10 +114,10 @@ async fn a_volume_of_a_config_map_is_swapped_as_a_whole() {
     };
     version("..1", &namespace("old"));
     std::os::unix::fs::symlink("..data/gateway.yaml", folder.path().join("gateway.yaml")).unwrap();
-    let mut watched = watched(folder.path()).await;
-    watched.has(&["old"]).await;
+    let mut watched = start_provider(folder.path()).await;
+    watched.wait_for(&["old"]).await;
     version("..2", &namespace("new"));
-    watched.has(&["new"]).await;
+    watched.wait_for(&["new"]).await;
 }
 
 #[tokio::test]
@@ -126,56 +126,59 @@ async fn a_broken_file_keeps_its_last_good_objects_and_no_others() {
     let (a, b) = (folder.path().join("a.yaml"), folder.path().join("b.yaml"));
     std::fs::write(&a, namespace("a1") + &namespace("a2")).unwrap();
     std::fs::write(&b, namespace("b")).unwrap();
-    let mut watched = watched(folder.path()).await;
-    watched.has(&["a1", "a2", "b"]).await;
+    let mut watched = start_provider(folder.path()).await;
+    watched.wait_for(&["a1", "a2", "b"]).await;
 
     replace(&a, "kind: [");
     replace(&b, &namespace("b2"));
-    let loaded = watched.has(&["a1", "a2", "b2"]).await;
+    let loaded = watched.wait_for(&["a1", "a2", "b2"]).await;
     let errors: Vec<String> = loaded.errors.iter().map(ToString::to_string).collect();
     assert!(errors.iter().any(|error| error.starts_with(&format!("{}:", a.display()))), "{errors:?}");
     assert!(loaded.origins.len() == 3 && loaded.warnings.is_empty(), "{:?}", loaded.warnings);
 
     replace(&a, &namespace("a1"));
-    let loaded = watched.has(&["a1", "b2"]).await;
+    let loaded = watched.wait_for(&["a1", "b2"]).await;
     assert!(loaded.errors.is_empty());
 }
 
 #[tokio::test]
-async fn beside_a_file_that_was_never_whole_nobody_knows_what_is_missing() {
+async fn load_is_incomplete_while_a_file_has_never_been_valid() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("a.yaml"), "kind: [").unwrap();
     std::fs::write(folder.path().join("b.yaml"), namespace("b")).unwrap();
-    let mut watched = watched(folder.path()).await;
-    assert!(!watched.has(&["b"]).await.complete);
+    let mut watched = start_provider(folder.path()).await;
+    assert!(!watched.wait_for(&["b"]).await.complete);
 }
 
 #[tokio::test]
-async fn of_two_definitions_the_last_file_counts_and_the_other_waits() {
+async fn duplicate_object_uses_the_last_file_and_falls_back_to_the_other() {
     let folder = tempfile::tempdir().unwrap();
     // What copies are called stands before the name of the file.
     let (copy, file) = (folder.path().join("routes copy.yaml"), folder.path().join("routes.yaml"));
     std::fs::write(&file, namespace("same")).unwrap();
     std::fs::write(&copy, namespace("same")).unwrap();
-    let mut watched = watched(folder.path()).await;
-    let loaded = watched.has(&["same"]).await;
-    let said: Vec<String> = loaded.warnings.iter().map(ToString::to_string).collect();
-    assert!(said.iter().any(|it| it.contains("copy.yaml:1") && it.contains("routes.yaml:1, which")), "{said:?}");
+    let mut watched = start_provider(folder.path()).await;
+    let loaded = watched.wait_for(&["same"]).await;
+    let warnings: Vec<String> = loaded.warnings.iter().map(ToString::to_string).collect();
+    assert!(
+        warnings.iter().any(|it| it.contains("copy.yaml:1") && it.contains("routes.yaml:1, which")),
+        "{warnings:?}"
+    );
     std::fs::remove_file(&file).unwrap();
     std::fs::write(folder.path().join("c.yaml"), namespace("other")).unwrap();
-    let loaded = watched.has(&["other", "same"]).await;
+    let loaded = watched.wait_for(&["other", "same"]).await;
     assert!(loaded.warnings.is_empty());
 }
 
 #[tokio::test]
-async fn an_object_that_did_not_change_stays_the_same_value() {
+async fn unchanged_object_keeps_its_arc_when_its_file_changes() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("a.yaml");
     std::fs::write(&file, namespace("a") + &namespace("b")).unwrap();
-    let mut watched = watched(folder.path()).await;
-    let before = watched.has(&["a", "b"]).await;
+    let mut watched = start_provider(folder.path()).await;
+    let before = watched.wait_for(&["a", "b"]).await;
     replace(&file, &(namespace("a") + &namespace("b") + &namespace("c")));
-    let after = watched.has(&["a", "b", "c"]).await;
+    let after = watched.wait_for(&["a", "b", "c"]).await;
     for (old, new) in before.resources.namespaces().iter().zip(after.resources.namespaces().iter()) {
         assert!(Arc::ptr_eq(old, new));
     }
@@ -187,61 +190,61 @@ async fn a_file_is_not_read_while_it_is_being_written() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("a.yaml");
     std::fs::write(&path, namespace("a") + &namespace("b")).unwrap();
-    let mut watched = watched(folder.path()).await;
-    watched.has(&["a", "b"]).await;
+    let mut watched = start_provider(folder.path()).await;
+    watched.wait_for(&["a", "b"]).await;
     let mut file = std::fs::File::create(&path).unwrap();
     for name in ["a", "b"] {
         // Whole documents, so that nothing but the open file says that there is more to come.
-        tokio::time::sleep(SETTLED.mul_f32(0.7)).await;
+        tokio::time::sleep(REMOVAL_DELAY.mul_f32(0.7)).await;
         file.write_all(namespace(name).as_bytes()).unwrap();
         file.flush().unwrap();
         assert_eq!(names(watched.loaded.borrow().as_ref().unwrap()), ["a", "b"]);
     }
     file.write_all(namespace("c").as_bytes()).unwrap();
     drop(file);
-    watched.has(&["a", "b", "c"]).await;
+    watched.wait_for(&["a", "b", "c"]).await;
 }
 
 #[tokio::test]
 async fn a_path_that_is_not_there_yet_is_waited_for() {
     let folder = tempfile::tempdir().unwrap();
     let path: PathBuf = folder.path().join("later");
-    let mut watched = watched(&path).await;
-    watched.has(&[]).await;
+    let mut watched = start_provider(&path).await;
+    watched.wait_for(&[]).await;
     std::fs::create_dir(&path).unwrap();
     std::fs::write(path.join("a.yaml"), namespace("a")).unwrap();
-    watched.has(&["a"]).await;
+    watched.wait_for(&["a"]).await;
 }
 
 #[tokio::test]
-async fn a_folder_that_is_moved_away_takes_nothing_along() {
+async fn objects_are_kept_while_their_folder_is_moved_away() {
     let above = tempfile::tempdir().unwrap();
     let (folder, aside) = (above.path().join("objects"), above.path().join("aside"));
     std::fs::create_dir(&folder).unwrap();
     std::fs::write(folder.join("a.yaml"), namespace("a")).unwrap();
     for path in [folder.clone(), folder.join("a.yaml")] {
-        let mut watched = watched(&path).await;
-        watched.has(&["a"]).await;
+        let mut watched = start_provider(&path).await;
+        watched.wait_for(&["a"]).await;
         std::fs::rename(&folder, &aside).unwrap();
         // Longer than between two looks at everything, and than a file may be away.
-        tokio::time::sleep(Duration::from_secs(2) + SETTLED.mul_f32(1.5)).await;
-        let loaded = watched.has(&["a"]).await;
+        tokio::time::sleep(Duration::from_secs(2) + REMOVAL_DELAY.mul_f32(1.5)).await;
+        let loaded = watched.wait_for(&["a"]).await;
         assert_eq!(loaded.errors.is_empty(), path != folder, "{:?}", loaded.errors);
         std::fs::rename(&aside, &folder).unwrap();
         std::fs::write(folder.join("a.yaml"), namespace("b")).unwrap();
-        let loaded = watched.has(&["b"]).await;
+        let loaded = watched.wait_for(&["b"]).await;
         assert!(path != folder || loaded.errors.is_empty(), "{:?}", loaded.errors);
         std::fs::write(folder.join("a.yaml"), namespace("a")).unwrap();
     }
 }
 
 #[tokio::test]
-async fn a_burst_ends_in_its_last_state_and_holds_nobody_up() {
+async fn write_burst_publishes_intermediate_states_and_the_last() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("a.yaml");
     std::fs::write(&file, namespace("n")).unwrap();
-    let mut watched = watched(folder.path()).await;
-    watched.has(&["n"]).await;
+    let mut watched = start_provider(folder.path()).await;
+    watched.wait_for(&["n"]).await;
     let mut published = 0_u32;
     for round in 0..200 {
         replace(&file, &namespace(&format!("n{round}")));
@@ -252,47 +255,47 @@ async fn a_burst_ends_in_its_last_state_and_holds_nobody_up() {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
     let last = Instant::now();
-    watched.has(&["n199"]).await;
+    watched.wait_for(&["n199"]).await;
     assert!(published > 0, "changes that go on must not starve their readers");
     eprintln!("{published} of 200 states were published; the last one after {:?}", last.elapsed());
 }
 
 /// `(sleep 2; cat objects) > a.yaml`, and a writer that opens its file twice.
 #[tokio::test]
-async fn a_file_that_is_empty_keeps_what_it_had_and_says_so() {
+async fn emptied_file_keeps_its_objects_and_reports_an_error() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("a.yaml");
     std::fs::write(&path, namespace("a") + &namespace("b")).unwrap();
-    let mut watched = watched(folder.path()).await;
-    watched.has(&["a", "b"]).await;
+    let mut watched = start_provider(folder.path()).await;
+    watched.wait_for(&["a", "b"]).await;
     std::fs::write(&path, "").unwrap();
-    tokio::time::sleep(SETTLED.mul_f32(1.5)).await;
-    let loaded = watched.has(&["a", "b"]).await;
+    tokio::time::sleep(REMOVAL_DELAY.mul_f32(1.5)).await;
+    let loaded = watched.wait_for(&["a", "b"]).await;
     let errors: Vec<String> = loaded.errors.iter().map(ToString::to_string).collect();
     assert!(
         errors.iter().any(|error| error.contains("a.yaml:1: the file no longer contains any objects")),
         "{errors:?}"
     );
     std::fs::write(&path, namespace("a")).unwrap();
-    tokio::time::sleep(SETTLED / 2).await;
+    tokio::time::sleep(REMOVAL_DELAY / 2).await;
     assert_eq!(names(watched.loaded.borrow().as_ref().unwrap()), ["a", "b"], "it may be half of it");
-    let loaded = watched.has(&["a"]).await;
+    let loaded = watched.wait_for(&["a"]).await;
     assert!(loaded.errors.is_empty());
     std::fs::remove_file(&path).unwrap();
-    watched.has(&[]).await;
+    watched.wait_for(&[]).await;
 }
 
 #[tokio::test]
-async fn a_file_taken_away_for_a_moment_takes_nothing_along() {
+async fn briefly_missing_or_unreadable_file_keeps_its_objects() {
     let folder = tempfile::tempdir().unwrap();
     let (path, aside) = (folder.path().join("a.yaml"), folder.path().join("a.yaml~"));
     std::fs::write(&path, namespace("a")).unwrap();
     std::fs::write(folder.path().join("b.yaml"), namespace("b")).unwrap();
-    let mut watched = watched(folder.path()).await;
-    watched.has(&["a", "b"]).await;
+    let mut watched = start_provider(folder.path()).await;
+    watched.wait_for(&["a", "b"]).await;
     // As editors do it; then as people do it.
     std::fs::rename(&path, &aside).unwrap();
-    tokio::time::sleep(SETTLED / 3).await;
+    tokio::time::sleep(REMOVAL_DELAY / 3).await;
     std::fs::write(&path, namespace("a") + &namespace("c")).unwrap();
     let mut seen = BTreeSet::new();
     while seen.last() != Some(&3) {
@@ -303,48 +306,48 @@ async fn a_file_taken_away_for_a_moment_takes_nothing_along() {
     // A file that can't be read is no file without objects.
     std::fs::remove_file(&path).unwrap();
     std::os::unix::fs::symlink("a.yaml", &path).unwrap();
-    tokio::time::sleep(SETTLED.mul_f32(1.5)).await;
-    let loaded = watched.has(&["a", "b", "c"]).await;
+    tokio::time::sleep(REMOVAL_DELAY.mul_f32(1.5)).await;
+    let loaded = watched.wait_for(&["a", "b", "c"]).await;
     assert!(loaded.errors.iter().any(|error| error.message.contains("can't read the file")), "{:?}", loaded.errors);
 }
 
 #[tokio::test]
-async fn what_moves_to_another_file_counts_there_at_once() {
+async fn object_moved_to_another_file_takes_effect_at_once() {
     let folder = tempfile::tempdir().unwrap();
     let (a, b) = (folder.path().join("a.yaml"), folder.path().join("b.yaml"));
     let labelled =
         |label: &str| format!("apiVersion: v1\nkind: Namespace\nmetadata: {{name: n, labels: {{l: {label}}}}}\n");
     std::fs::write(&a, labelled("old")).unwrap();
-    let mut watched = watched(folder.path()).await;
-    watched.has(&["n"]).await;
+    let mut watched = start_provider(folder.path()).await;
+    watched.wait_for(&["n"]).await;
     std::fs::remove_file(&a).unwrap();
     std::fs::write(&b, labelled("new")).unwrap();
-    tokio::time::sleep(SETTLED / 2).await;
-    let loaded = watched.has(&["n"]).await;
+    tokio::time::sleep(REMOVAL_DELAY / 2).await;
+    let loaded = watched.wait_for(&["n"]).await;
     let labels = loaded.resources.namespaces().iter().next().unwrap().metadata.labels.clone();
     assert_eq!(labels.get("l").map(AsRef::as_ref), Some("new"));
     assert!(loaded.warnings.is_empty(), "{:?}", loaded.warnings);
 }
 
 #[tokio::test]
-async fn an_object_whose_kind_is_mistyped_stays_what_it_was() {
+async fn object_with_mistyped_kind_keeps_its_previous_version() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("a.yaml");
     std::fs::write(&path, namespace("a") + &namespace("b")).unwrap();
-    let mut watched = watched(folder.path()).await;
-    watched.has(&["a", "b"]).await;
+    let mut watched = start_provider(folder.path()).await;
+    watched.wait_for(&["a", "b"]).await;
     replace(&path, &(namespace("a").replace("Namespace", "Namespice") + &namespace("b")));
-    tokio::time::sleep(SETTLED.mul_f32(1.5)).await;
-    watched.has(&["a", "b"]).await;
+    tokio::time::sleep(REMOVAL_DELAY.mul_f32(1.5)).await;
+    watched.wait_for(&["a", "b"]).await;
     replace(&path, &(namespace("a") + &namespace("b")).replace("Namespace", "NameSpace"));
-    tokio::time::sleep(SETTLED.mul_f32(1.5)).await;
-    let loaded = watched.has(&["a", "b"]).await;
+    tokio::time::sleep(REMOVAL_DELAY.mul_f32(1.5)).await;
+    let loaded = watched.wait_for(&["a", "b"]).await;
     assert!(loaded.errors.is_empty(), "the file isn't empty: {:?}", loaded.errors);
 }
 
 /// A typing error in a timeout is no reason to close every route of a Gateway.
 #[tokio::test]
-async fn a_policy_that_a_cluster_would_refuse_stays_what_it_was() {
+async fn policy_that_fails_validation_keeps_its_previous_version() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("a.yaml");
     let policy = |name: &str, timeout: &str| {
@@ -356,13 +359,13 @@ async fn a_policy_that_a_cluster_would_refuse_stays_what_it_was() {
     };
     let good = policy("old", "requestReceivedTimeout: 30s");
     std::fs::write(&path, namespace("a") + &good).unwrap();
-    let mut watched = watched(folder.path()).await;
-    let spec = |loaded: &Loaded, name: &str| {
+    let mut watched = start_provider(folder.path()).await;
+    let spec = |loaded: &LoadedObjects, name: &str| {
         let policies = loaded.resources.raw_objects();
         let found = policies.iter().find(|it| *it.id.key.name == *name).map(|it| it.spec.to_string());
         found.unwrap_or_default()
     };
-    let loaded = watched.has(&["a"]).await;
+    let loaded = watched.wait_for(&["a"]).await;
     let before = spec(&loaded, "old");
     // Beside what can't be read nothing else goes.
     for (name, there, mistake) in [
@@ -370,32 +373,32 @@ async fn a_policy_that_a_cluster_would_refuse_stays_what_it_was() {
         ("c", &["a", "b", "c"][..], "requestRecievedTimeout: 30s"),
     ] {
         replace(&path, &(namespace(name) + &policy("old", mistake) + &policy("new", mistake)));
-        let loaded = watched.has(there).await;
+        let loaded = watched.wait_for(there).await;
         assert_eq!(spec(&loaded, "old"), before);
         assert_eq!(loaded.errors.len(), 1, "{:?}", loaded.errors);
         assert!(!spec(&loaded, "new").is_empty(), "nobody knows what it may protect");
     }
     replace(&path, &(namespace("d") + &policy("old", "requestReceivedTimeout: 7s")));
-    let loaded = watched.has(&["d"]).await;
+    let loaded = watched.wait_for(&["d"]).await;
     assert!(spec(&loaded, "old").contains("7s") && loaded.errors.is_empty(), "{:?}", loaded.errors);
 }
 
 #[tokio::test]
-async fn an_agent_that_starts_beside_a_writer_takes_nothing_for_all_there_is() {
+async fn load_is_incomplete_until_files_settle_after_start() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("a.yaml");
     std::fs::write(&path, "").unwrap();
-    let mut watched = watched(folder.path()).await;
-    assert!(!watched.has(&[]).await.complete);
+    let mut watched = start_provider(folder.path()).await;
+    assert!(!watched.wait_for(&[]).await.complete);
     std::fs::write(&path, namespace("a")).unwrap();
-    assert!(!watched.has(&["a"]).await.complete, "there may be more to come");
+    assert!(!watched.wait_for(&["a"]).await.complete, "there may be more to come");
     let complete = watched.loaded.wait_for(|loaded| loaded.as_ref().is_some_and(|loaded| loaded.complete));
     tokio::time::timeout(Duration::from_secs(5), complete).await.unwrap().unwrap();
 }
 
 /// Otherwise each look at the files would be a reason for the next one.
 #[tokio::test]
-async fn to_read_files_is_no_event() {
+async fn reading_files_triggers_no_watch_event() {
     let above = tempfile::tempdir().unwrap();
     let folder = above.path().join("objects");
     std::fs::create_dir(&folder).unwrap();
@@ -412,30 +415,30 @@ async fn to_read_files_is_no_event() {
 }
 
 #[test]
-fn events_name_a_relative_path_as_we_do() {
-    assert_eq!(super::scan::whole(Path::new("./a.yaml")), std::env::current_dir().unwrap().join("a.yaml"));
+fn relative_path_is_made_absolute_as_in_watch_events() {
+    assert_eq!(super::scan::absolute_path(Path::new("./a.yaml")), std::env::current_dir().unwrap().join("a.yaml"));
 }
 
 #[tokio::test]
-async fn a_file_that_is_broken_when_an_agent_starts_has_what_an_earlier_one_read() {
+async fn file_that_is_invalid_at_start_uses_its_last_valid_copy() {
     let folder = tempfile::tempdir().unwrap();
     let (path, other) = (folder.path().join("a.yaml"), folder.path().join("b.yaml"));
-    let memory = Memory::new(folder.path().join("state"));
+    let memory = LastValidFiles::new(folder.path().join("state"));
     replace(&path, &(namespace("a") + &namespace("b")));
     replace(&other, &namespace("c"));
-    let mut first = remembering(folder.path(), memory.clone()).await;
-    first.has(&["a", "b", "c"]).await;
+    let mut first = start_with_last_valid(folder.path(), memory.clone()).await;
+    first.wait_for(&["a", "b", "c"]).await;
     first.end().await;
     replace(&path, "kind: {");
     replace(&other, &namespace("d"));
-    let mut second = remembering(folder.path(), memory.clone()).await;
-    let loaded = second.has(&["a", "b", "d"]).await;
+    let mut second = start_with_last_valid(folder.path(), memory.clone()).await;
+    let loaded = second.wait_for(&["a", "b", "d"]).await;
     assert_eq!(loaded.errors.len(), 1);
     let earlier = loaded.earlier.as_ref().unwrap();
     assert!(earlier.get("Namespace", &ObjectKey::new("", "c")).is_some() && earlier.len() == 3);
     second.end().await;
     replace(&path, &namespace("b"));
-    remembering(folder.path(), memory).await.has(&["b", "d"]).await;
+    start_with_last_valid(folder.path(), memory).await.wait_for(&["b", "d"]).await;
 }
 
 #[tokio::test]
@@ -443,10 +446,11 @@ async fn a_file_that_exceeds_a_limit_keeps_its_previous_objects() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("a.yaml");
     std::fs::write(&file, namespace("one")).unwrap();
-    let mut watched = watched(folder.path()).await;
+    let mut watched = start_provider(folder.path()).await;
     let mut refused_with = async |limit: &str| {
-        let is_refused =
-            |now: &Option<Arc<Loaded>>| now.iter().flat_map(|it| it.errors.iter()).any(|it| it.message.contains(limit));
+        let is_refused = |now: &Option<Arc<LoadedObjects>>| {
+            now.iter().flat_map(|it| it.errors.iter()).any(|it| it.message.contains(limit))
+        };
         let now = tokio::time::timeout(Duration::from_secs(60), watched.loaded.wait_for(is_refused)).await;
         assert_eq!(names(now.unwrap().unwrap().as_ref().unwrap()), ["one"]);
     };

@@ -13,50 +13,50 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
-use super::Loaded;
-use super::last_valid::Memory;
-use super::scan::{self, Stamp, folders, whole};
-use super::scans::{Scanned, Scans};
-use super::store::Store;
+use super::LoadedObjects;
+use super::last_valid::LastValidFiles;
+use super::scan::{self, FileStamp, absolute_path, folders};
+use super::scans::{ScanRequests, ScanResult};
+use super::store::FileStore;
 use crate::program::waiting::sleep_until;
 
 /// How long events are batched before the files are scanned.
-const GATHER: Duration = Duration::from_millis(3);
+const BATCH_DELAY: Duration = Duration::from_millis(3);
 /// How long after its last write a file that is open for writing is skipped. Most writers close the file, which causes
 /// an event; this timeout is for those that don't.
-const WRITING: Duration = Duration::from_secs(5);
+const WRITE_IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a file is skipped at most, even if writes continue.
-const WRITING_LIMIT: Duration = Duration::from_secs(30);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The interval of full rescans, for file systems without events and for symlinks to unwatched places.
-const RESCAN: Duration = Duration::from_secs(2);
+const RESCAN_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Watches until `stop`.
 pub(super) async fn run(
     paths: Vec<PathBuf>,
-    known: Vec<GroupVersionKind>,
-    memory: Memory,
-    scans: Scans,
-    out: watch::Sender<Option<Arc<Loaded>>>,
+    extension_kinds: Vec<GroupVersionKind>,
+    last_valid: LastValidFiles,
+    scans: ScanRequests,
+    out: watch::Sender<Option<Arc<LoadedObjects>>>,
     stop: CancellationToken,
 ) {
     // Unbounded: events are small and drained at once, and their rate is limited by how fast files can be written.
     let (sender, mut events) = mpsc::unbounded_channel();
     let mut watcher = Watcher::new(sender);
-    let mut scanner = Scanner::new(&paths, known.clone(), memory.clone());
-    let mut writing = Writing::default();
+    let mut scanner = Scanner::new(&paths, extension_kinds.clone(), last_valid.clone());
+    let mut writing = OpenWrites::default();
     let mut touched = BTreeSet::new();
-    let mut rescan = tokio::time::interval(RESCAN);
+    let mut rescan = tokio::time::interval(RESCAN_INTERVAL);
     rescan.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let (mut requests, mut answered) = (scans.requests(), 0);
     loop {
-        let next = writing.next_deadline().into_iter().chain(scanner.look_again_at).min();
+        let next = writing.next_deadline().into_iter().chain(scanner.rescan_at).min();
         tokio::select! {
             () = stop.cancelled() => return,
             Some(event) = events.recv() => {
-                note(event, &mut touched, &mut writing);
-                tokio::time::sleep(GATHER).await;
+                record_event(event, &mut touched, &mut writing);
+                tokio::time::sleep(BATCH_DELAY).await;
                 while let Ok(event) = events.try_recv() {
-                    note(event, &mut touched, &mut writing);
+                    record_event(event, &mut touched, &mut writing);
                 }
             }
             () = sleep_until(next) => {}
@@ -66,18 +66,18 @@ pub(super) async fn run(
         let requested = *requests.borrow_and_update();
         if requested > answered {
             while let Ok(event) = events.try_recv() {
-                note(event, &mut touched, &mut writing);
+                record_event(event, &mut touched, &mut writing);
             }
             // Two edits in quick succession may leave the same size and time.
             scanner.stamps.clear();
         }
-        writing.settle(Instant::now());
-        let leave_alone = writing.paths();
+        writing.expire(Instant::now());
+        let being_written = writing.paths();
         let now = std::mem::take(&mut touched);
         // A skipped file is scanned once its write is finished.
-        touched.extend(now.intersection(&leave_alone).cloned());
+        touched.extend(now.intersection(&being_written).cloned());
         let result = tokio::task::spawn_blocking(move || {
-            let news = scanner.look(&now, &leave_alone);
+            let news = scanner.scan(&now, &being_written);
             (scanner, news)
         })
         .await;
@@ -95,27 +95,27 @@ pub(super) async fn run(
             }
             Err(error) => {
                 warn!(%error, "internal error while reading the files; reloading all files");
-                scanner = Scanner::new(&paths, known.clone(), memory.clone());
+                scanner = Scanner::new(&paths, extension_kinds.clone(), last_valid.clone());
             }
         }
     }
 }
 
 /// Whether an event may indicate a change. Reads cause events too, and rescanning on those would loop forever.
-fn is_news(kind: EventKind) -> bool {
+fn may_be_change(kind: EventKind) -> bool {
     !matches!(kind, EventKind::Access(access) if access != AccessKind::Close(AccessMode::Write))
 }
 
 /// Records which files an event is about, and whether they are still being written.
-fn note(event: notify::Event, touched: &mut BTreeSet<PathBuf>, writing: &mut Writing) {
+fn record_event(event: notify::Event, touched: &mut BTreeSet<PathBuf>, writing: &mut OpenWrites) {
     let now = Instant::now();
     for path in event.paths {
         match event.kind {
-            EventKind::Modify(ModifyKind::Data(_) | ModifyKind::Any) => writing.begun(&path, now),
-            EventKind::Access(AccessKind::Close(AccessMode::Write)) | EventKind::Remove(_) => writing.over(&path),
+            EventKind::Modify(ModifyKind::Data(_) | ModifyKind::Any) => writing.start(&path, now),
+            EventKind::Access(AccessKind::Close(AccessMode::Write)) | EventKind::Remove(_) => writing.finish(&path),
             // A file created by a link or a rename is complete; one that was just opened for writing is still empty.
             EventKind::Create(_) if std::fs::metadata(&path).is_ok_and(|file| file.len() == 0) => {
-                writing.begun(&path, now);
+                writing.start(&path, now);
             }
             _ => {}
         }
@@ -125,19 +125,19 @@ fn note(event: notify::Event, touched: &mut BTreeSet<PathBuf>, writing: &mut Wri
 
 /// The files that are being written: reading one now would give half of it.
 #[derive(Debug, Default)]
-struct Writing(BTreeMap<PathBuf, (Instant, Instant)>);
+struct OpenWrites(BTreeMap<PathBuf, (Instant, Instant)>);
 
-impl Writing {
-    fn begun(&mut self, path: &Path, now: Instant) {
+impl OpenWrites {
+    fn start(&mut self, path: &Path, now: Instant) {
         self.0.entry(path.to_owned()).or_insert((now, now)).1 = now;
     }
 
-    fn over(&mut self, path: &Path) {
+    fn finish(&mut self, path: &Path) {
         self.0.remove(path);
     }
 
     /// Forgets files with no recent write, or that have been written to for too long.
-    fn settle(&mut self, now: Instant) {
+    fn expire(&mut self, now: Instant) {
         self.0.retain(|_, (first, last)| now < deadline(*first, *last));
     }
 
@@ -151,7 +151,7 @@ impl Writing {
 }
 
 fn deadline(first: Instant, last: Instant) -> Instant {
-    (last + WRITING).min(first + WRITING_LIMIT)
+    (last + WRITE_IDLE_TIMEOUT).min(first + WRITE_TIMEOUT)
 }
 
 /// The operating system's events, for as many of the folders as it can watch.
@@ -164,12 +164,12 @@ impl Watcher {
     pub(super) fn new(events: mpsc::UnboundedSender<notify::Event>) -> Self {
         let made = notify::recommended_watcher(move |event: notify::Result<notify::Event>| {
             // A queue overflow event has no path; the next full rescan covers it.
-            if let Some(event) = event.ok().filter(|event| is_news(event.kind)) {
+            if let Some(event) = event.ok().filter(|event| may_be_change(event.kind)) {
                 drop(events.send(event));
             }
         });
         if let Err(error) = &made {
-            warn!(%error, "file change notifications are unavailable; polling every {} s", RESCAN.as_secs());
+            warn!(%error, "file change notifications are unavailable; polling every {} s", RESCAN_INTERVAL.as_secs());
         }
         Self { notify: made.ok(), watched: BTreeMap::new() }
     }
@@ -180,17 +180,17 @@ impl Watcher {
         let folders = folders(paths);
         for gone in self.watched.keys().filter(|folder| folders.get(*folder) != self.watched.get(*folder)) {
             // The watch ended with its folder, or will now.
-            drop(notify.unwatch(&whole(gone)));
+            drop(notify.unwatch(&absolute_path(gone)));
         }
         self.watched.retain(|folder, identity| folders.get(folder) == Some(identity));
         for (folder, identity) in folders {
             if self.watched.contains_key(&folder) {
                 continue;
             }
-            match notify.watch(&whole(&folder), RecursiveMode::NonRecursive) {
+            match notify.watch(&absolute_path(&folder), RecursiveMode::NonRecursive) {
                 Ok(()) => drop(self.watched.insert(folder, identity)),
                 Err(error) => {
-                    warn!(folder = %folder.display(), %error, "can't watch the directory; polling every {} s", RESCAN.as_secs())
+                    warn!(folder = %folder.display(), %error, "can't watch the directory; polling every {} s", RESCAN_INTERVAL.as_secs())
                 }
             }
         }
@@ -202,73 +202,74 @@ struct Scanner {
     paths: Vec<PathBuf>,
     /// The configured paths that have not existed so far.
     awaited: BTreeSet<PathBuf>,
-    store: Store,
-    memory: Memory,
-    stamps: BTreeMap<PathBuf, Stamp>,
+    store: FileStore,
+    last_valid: LastValidFiles,
+    stamps: BTreeMap<PathBuf, FileStamp>,
     /// The objects an earlier agent read, kept until the current set is complete.
     earlier: Option<Arc<Resources>>,
     /// Whether the last published set was complete.
     complete: Option<bool>,
     /// When the next rescan is due, even without an event.
-    look_again_at: Option<Instant>,
+    rescan_at: Option<Instant>,
     /// A file that the last scan skipped because it is being written.
     skipped: Option<PathBuf>,
 }
 
 impl Scanner {
-    fn new(paths: &[PathBuf], known: Vec<GroupVersionKind>, memory: Memory) -> Self {
+    fn new(paths: &[PathBuf], extension_kinds: Vec<GroupVersionKind>, last_valid: LastValidFiles) -> Self {
         Self {
-            memory,
+            last_valid,
             paths: paths.to_vec(),
             awaited: paths.iter().cloned().collect(),
-            store: Store::new(known, Instant::now()),
+            store: FileStore::new(extension_kinds, Instant::now()),
             stamps: BTreeMap::new(),
             earlier: None,
             complete: None,
-            look_again_at: None,
+            rescan_at: None,
             skipped: None,
         }
     }
 
     /// The `loaded` objects, if the last scan left nothing for later.
-    fn result(&self, loaded: Option<Arc<Loaded>>) -> Scanned {
+    fn result(&self, loaded: Option<Arc<LoadedObjects>>) -> ScanResult {
         if let Some(path) = &self.skipped {
             return Err(format!("{} is still being written", path.display()));
         }
-        let loaded = loaded.filter(|_| self.look_again_at.is_none());
+        let loaded = loaded.filter(|_| self.rescan_at.is_none());
         loaded.ok_or_else(|| "the agent is waiting a moment for further changes of the files".to_owned())
     }
 
-    /// Reads the files that may have changed, except those in `leave_alone`. Returns the new set if anything changed,
+    /// Reads the files that may have changed, except those in `being_written`. Returns the new set if anything changed,
     /// and always on the first call.
-    fn look(&mut self, touched: &BTreeSet<PathBuf>, leave_alone: &BTreeSet<PathBuf>) -> Option<Loaded> {
-        let mut news = false;
-        let found = scan::look(&self.paths);
+    fn scan(&mut self, touched: &BTreeSet<PathBuf>, being_written: &BTreeSet<PathBuf>) -> Option<LoadedObjects> {
+        let mut has_changed = false;
+        let found = scan::list_files(&self.paths);
         let now = Instant::now();
         self.awaited.retain(|path| found.absent.contains(path));
         let gone: Vec<PathBuf> = self
             .store
             .paths()
-            .filter(|path| found.is_gone(path) && !leave_alone.contains(&whole(path)))
+            .filter(|path| found.is_gone(path) && !being_written.contains(&absolute_path(path)))
             .cloned()
             .collect();
         for path in gone {
-            news |= self.store.gone(&path, now);
-            self.memory.forget(&path);
+            has_changed |= self.store.file_removed(&path, now);
+            self.last_valid.remove(&path);
             self.stamps.remove(&path);
         }
         let mut files: Vec<_> = found.files.into_iter().collect();
-        self.skipped = files.iter().map(|(path, _)| path).find(|path| leave_alone.contains(&whole(path))).cloned();
+        self.skipped =
+            files.iter().map(|(path, _)| path).find(|path| being_written.contains(&absolute_path(path))).cloned();
         files.retain(|(path, stamp)| {
-            let name = whole(path);
+            let name = absolute_path(path);
             let same = self.stamps.get(path).is_some_and(|earlier| !stamp.differs(earlier));
-            !leave_alone.contains(&name) && (!same || touched.contains(&name) || self.store.is_due(path, now))
+            !being_written.contains(&name) && (!same || touched.contains(&name) || self.store.is_due(path, now))
         });
         for (path, _) in &files {
             if !self.store.knows(path)
-                && let Some(earlier) = self.memory.recall(path)
+                && let Some(earlier) = self.last_valid.load(path)
             {
-                self.store.recall(path, &earlier, now);
+                self.store.load_last_valid(path, &earlier, now);
             }
         }
         if self.complete.is_none() && !self.store.resources().is_empty() {
@@ -277,25 +278,25 @@ impl Scanner {
         for (path, stamp) in files {
             let content = crate::program::input_file::read(&path);
             let differs = self.store.read(&path, content.as_deref().map_err(ToString::to_string), now);
-            if differs && let Some(content) = content.ok().filter(|_| self.store.is_whole(&path)) {
-                self.memory.keep(&path, &content);
+            if differs && let Some(content) = content.ok().filter(|_| self.store.is_valid(&path)) {
+                self.last_valid.save(&path, &content);
             }
-            news |= differs;
+            has_changed |= differs;
             self.stamps.insert(path, stamp);
         }
-        self.look_again_at = self.store.look_again_at(now);
+        self.rescan_at = self.store.rescan_at(now);
         // A path that doesn't exist yet may hold objects that an earlier agent read.
         let complete = self.awaited.is_empty() && self.store.is_complete(now);
-        news |= self.complete.replace(complete) != Some(complete);
+        has_changed |= self.complete.replace(complete) != Some(complete);
         if complete {
             self.earlier = None;
         }
-        news.then(|| Loaded { earlier: self.earlier.clone(), ..self.store.loaded(complete) })
+        has_changed.then(|| LoadedObjects { earlier: self.earlier.clone(), ..self.store.loaded(complete) })
     }
 }
 
 /// Logs new errors and warnings about the files.
-fn report(before: Option<&Loaded>, now: &Loaded) {
+fn report(before: Option<&LoadedObjects>, now: &LoadedObjects) {
     for error in now.errors.iter() {
         if !before.is_some_and(|before| before.errors.contains(error)) {
             tracing::error!(target: "files", "{error}; keeping the file's last valid objects, if any");

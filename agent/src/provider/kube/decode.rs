@@ -6,42 +6,42 @@ use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::api::raw_object::extension_key;
-use gateway_shared::resources::decode::{self, Fault};
-use gateway_shared::resources::references::named_in;
+use gateway_shared::resources::decode::{self, ObjectDecodeError};
+use gateway_shared::resources::references::referenced_by_manifest;
 use serde_json::Value;
 
-use super::registry::Watched;
-use super::secrets::Version;
-use super::status_cache::SeenObject;
+use super::registry::WatchedKind;
+use super::secrets::ResourceVersion;
+use super::status_cache::CachedStatus;
 
 /// The annotation in which `kubectl apply` stores a full copy of the object.
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// One decoded object.
 #[derive(Debug)]
-pub(super) struct Decoded {
+pub(super) struct WatchedObject {
     /// Which object it is.
     pub(super) key: ObjectKey,
     /// Its version and status, for kinds whose statuses we write.
-    pub(super) seen: Option<SeenObject>,
+    pub(super) status: Option<CachedStatus>,
     /// Its version.
-    pub(super) version: Version,
+    pub(super) version: ResourceVersion,
     /// The Secrets it may refer to.
     pub(super) secrets: BTreeSet<ObjectKey>,
     /// The object without unused fields, or the decoding fault.
-    pub(super) result: Result<AnyObject, Fault>,
+    pub(super) result: Result<AnyObject, ObjectDecodeError>,
 }
 
 /// Decodes an object of the kind `watched`. `None` if it has no name.
-pub(super) fn decode(watched: &Watched, mut value: Value) -> Option<Decoded> {
+pub(super) fn decode(watched: &WatchedKind, mut value: Value) -> Option<WatchedObject> {
     let key = key_of(watched, &value)?;
-    let version: Version = trim(&mut value).unwrap_or_default().into();
+    let version: ResourceVersion = trim(&mut value).unwrap_or_default().into();
     let status = value.as_object_mut().and_then(|object| object.remove("status"));
     if let Some(trim) = watched.trim {
         trim(&mut value);
     }
-    let seen = watched.status.then(|| SeenObject::new(&version, status.as_ref()));
-    let secrets = named_in(watched.row, &value, ObjectKind::Secret);
+    let seen = watched.status.then(|| CachedStatus::new(&version, status.as_ref()));
+    let secrets = referenced_by_manifest(watched.row, &value, ObjectKind::Secret);
     if watched.extension.is_some()
         && let Some(object) = value.as_object_mut()
     {
@@ -54,11 +54,11 @@ pub(super) fn decode(watched: &Watched, mut value: Value) -> Option<Decoded> {
     for field in result.iter().flat_map(|object| object.metadata().unknown_fields.all()) {
         tracing::warn!(kind = watched.kind, object = %key, field, "unknown field: this agent version does not support it");
     }
-    Some(Decoded { key, seen, version, secrets, result })
+    Some(WatchedObject { key, status: seen, version, secrets, result })
 }
 
 /// Which object this is.
-pub(super) fn key_of(watched: &Watched, value: &Value) -> Option<ObjectKey> {
+pub(super) fn key_of(watched: &WatchedKind, value: &Value) -> Option<ObjectKey> {
     let metadata = value.get("metadata")?;
     let name = metadata.get("name")?.as_str()?;
     if watched.extension.is_some() {

@@ -4,33 +4,33 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use gateway_shared::api::envoy_gateway::extension::GroupVersionKind;
-use gateway_shared::resources::decode::Finding;
+use gateway_shared::resources::decode::ManifestFinding;
 use kube::api::ListParams;
 use kube::{Client, Error};
 
-use super::raw::Raw;
-use super::registry::{INFRASTRUCTURE, Presence, WATCHED, Watched, for_extension};
-use super::source::Source;
+use super::raw::UntypedObject;
+use super::registry::{INFRASTRUCTURE, KindPresence, WATCHED, WatchedKind, for_extension};
+use super::source::WatchScope;
 
 /// The kinds an API server has: plurals, by group and version.
-pub(super) type Served = BTreeMap<(&'static str, &'static str), BTreeSet<String>>;
+pub(super) type ServedKinds = BTreeMap<(&'static str, &'static str), BTreeSet<String>>;
 
 /// What to watch.
 #[derive(Default)]
-pub(super) struct Plan {
+pub(super) struct WatchPlan {
     /// Every watch, and the version it watches.
-    pub(super) watches: BTreeMap<Source, (&'static Watched, &'static str)>,
+    pub(super) watches: BTreeMap<WatchScope, (&'static WatchedKind, &'static str)>,
     /// Findings about missing CRDs.
-    pub(super) missing: Vec<Finding>,
+    pub(super) missing: Vec<ManifestFinding>,
 }
 
 /// Queries the API server for which of our kinds it serves.
 ///
 /// # Errors
 /// When a request fails: the kinds are then unknown, not absent.
-pub(super) async fn served(client: &Client) -> Result<Served, Error> {
-    let mut served = Served::new();
-    for (group, version) in asked() {
+pub(super) async fn served(client: &Client) -> Result<ServedKinds, Error> {
+    let mut served = ServedKinds::new();
+    for (group, version) in optional_group_versions() {
         match client.list_api_group_resources(&format!("{group}/{version}")).await {
             Ok(list) => {
                 // A subresource has a slash in its name.
@@ -48,21 +48,24 @@ pub(super) async fn served(client: &Client) -> Result<Served, Error> {
 ///
 /// # Errors
 /// When the request fails.
-pub(super) async fn of_extension(client: &Client, known: &GroupVersionKind) -> Result<Option<&'static Watched>, Error> {
-    let GroupVersionKind { group, version, kind } = known;
+pub(super) async fn of_extension(
+    client: &Client,
+    gvk: &GroupVersionKind,
+) -> Result<Option<&'static WatchedKind>, Error> {
+    let GroupVersionKind { group, version, kind } = gvk;
     match client.list_api_group_resources(&format!("{group}/{version}")).await {
         Ok(list) => {
             let found = list.resources.iter().find(|resource| resource.kind == *kind && !resource.name.contains('/'));
-            Ok(found.map(|resource| for_extension(known, &resource.name, resource.namespaced)))
+            Ok(found.map(|resource| for_extension(gvk, &resource.name, resource.namespaced)))
         }
         Err(Error::Api(status)) if status.code == 404 => Ok(None),
         Err(error) => Err(error),
     }
 }
 
-impl Plan {
+impl WatchPlan {
     /// Adds an extension server's kind.
-    pub(super) fn add(&mut self, watched: &'static Watched, namespaces: &[Arc<str>]) {
+    pub(super) fn add(&mut self, watched: &'static WatchedKind, namespaces: &[Arc<str>]) {
         let Some(version) = watched.versions.first() else { return };
         let everywhere = !watched.namespaced || namespaces.is_empty();
         let places: Vec<Option<Arc<str>>> =
@@ -72,15 +75,15 @@ impl Plan {
 
     /// Also watches the infrastructure kinds in `namespace`, unless they are watched everywhere.
     pub(super) fn add_infrastructure(&mut self, namespace: &Arc<str>) {
-        let is_limited = |source: &Source| source.namespace.is_some() && INFRASTRUCTURE.contains(&source.kind);
+        let is_limited = |source: &WatchScope| source.namespace.is_some() && INFRASTRUCTURE.contains(&source.kind);
         let limited: Vec<_> = self.watches.iter().filter(|(source, _)| is_limited(source)).map(|(_, it)| *it).collect();
         self.watches.extend(limited.into_iter().map(|it| (it.0.source(Some(Arc::clone(namespace))), it)));
     }
 
     /// Records that an extension server's kind is missing.
-    pub(super) fn miss(&mut self, known: &GroupVersionKind) {
-        let GroupVersionKind { group, version, kind } = known;
-        self.missing.push(finding(&format!("the extension server for {group}/{version}"), &[kind]));
+    pub(super) fn add_missing(&mut self, gvk: &GroupVersionKind) {
+        let GroupVersionKind { group, version, kind } = gvk;
+        self.missing.push(missing_crd_finding(&format!("the extension server for {group}/{version}"), &[kind]));
     }
 }
 
@@ -92,8 +95,8 @@ impl Plan {
 /// When the API server doesn't respond.
 pub(super) async fn retain_listable_kinds(
     client: &Client,
-    served: &mut Served,
-    watched: impl Iterator<Item = (&Source, &'static Watched, &'static str)>,
+    served: &mut ServedKinds,
+    watched: impl Iterator<Item = (&WatchScope, &'static WatchedKind, &'static str)>,
 ) -> Result<(), Error> {
     let mut gone: BTreeSet<&str> = BTreeSet::new();
     for (source, watched, version) in watched {
@@ -101,7 +104,7 @@ pub(super) async fn retain_listable_kinds(
         if is_listed || watched.fixed_version().is_some() || gone.contains(watched.kind) {
             continue;
         }
-        match watched.api::<Raw>(client, version, source).list(&ListParams::default().limit(1)).await {
+        match watched.api::<UntypedObject>(client, version, source).list(&ListParams::default().limit(1)).await {
             Err(Error::Api(status)) if status.code == 404 => {
                 gone.insert(watched.kind);
             }
@@ -115,21 +118,21 @@ pub(super) async fn retain_listable_kinds(
 }
 
 /// The groups and versions that may be missing.
-fn asked() -> BTreeSet<(&'static str, &'static str)> {
-    let optional = WATCHED.iter().filter(|watched| watched.presence != Presence::Always);
+fn optional_group_versions() -> BTreeSet<(&'static str, &'static str)> {
+    let optional = WATCHED.iter().filter(|watched| watched.presence != KindPresence::Always);
     optional.flat_map(|watched| watched.versions.iter().map(|version| (watched.group, *version))).collect()
 }
 
 /// Plans the watches for the served kinds: in `namespaces`, or cluster-wide if that is empty.
-pub(super) fn plan(served: &Served, namespaces: &[Arc<str>]) -> Plan {
-    let mut plan = Plan::default();
+pub(super) fn plan(served: &ServedKinds, namespaces: &[Arc<str>]) -> WatchPlan {
+    let mut plan = WatchPlan::default();
     let mut missing: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for watched in WATCHED.iter() {
-        let Some(version) = watched.fixed_version().or_else(|| best(watched, served)) else {
+        let Some(version) = watched.fixed_version().or_else(|| preferred_version(watched, served)) else {
             match watched.presence {
-                Presence::GatewayApi => missing.entry("the Gateway API").or_default().push(watched.kind),
-                Presence::EnvoyGateway => missing.entry("Envoy Gateway").or_default().push(watched.kind),
-                Presence::Always | Presence::Optional | Presence::Foreign => {}
+                KindPresence::GatewayApi => missing.entry("the Gateway API").or_default().push(watched.kind),
+                KindPresence::EnvoyGateway => missing.entry("Envoy Gateway").or_default().push(watched.kind),
+                KindPresence::Always | KindPresence::Optional | KindPresence::Foreign => {}
             }
             continue;
         };
@@ -142,25 +145,25 @@ pub(super) fn plan(served: &Served, namespaces: &[Arc<str>]) -> Plan {
             watch(None);
         }
     }
-    plan.missing = missing.into_iter().map(|(whose, kinds)| finding(whose, &kinds)).collect();
+    plan.missing = missing.into_iter().map(|(whose, kinds)| missing_crd_finding(whose, &kinds)).collect();
     plan
 }
 
 /// The most preferred version in which a kind is served.
-fn best(watched: &Watched, served: &Served) -> Option<&'static str> {
+fn preferred_version(watched: &WatchedKind, served: &ServedKinds) -> Option<&'static str> {
     let there = |version: &&&'static str| {
         served.get(&(watched.group, **version)).is_some_and(|plurals| plurals.contains(watched.plural))
     };
     watched.versions.iter().find(there).copied()
 }
 
-fn finding(whose: &str, kinds: &[&str]) -> Finding {
+fn missing_crd_finding(whose: &str, kinds: &[&str]) -> ManifestFinding {
     let (verb, them) = if kinds.len() == 1 { ("is", "it is") } else { ("are", "they are") };
     let message = format!(
         "{} {verb} not installed: install the CRDs of {whose}; {them} then watched automatically",
         kinds.join(", ")
     );
-    Finding {
+    ManifestFinding {
         file: "the cluster".to_owned(),
         line: 0,
         document: 0,
@@ -177,13 +180,13 @@ mod tests {
 
     const GATEWAY_API: &str = "gateway.networking.k8s.io";
 
-    fn served(versions: &[(&'static str, &[&str])]) -> Served {
+    fn served(versions: &[(&'static str, &[&str])]) -> ServedKinds {
         let plurals = |plurals: &[&str]| plurals.iter().map(|plural| (*plural).to_owned()).collect();
         versions.iter().map(|(version, names)| ((GATEWAY_API, *version), plurals(names))).collect()
     }
 
-    fn version(plan: &Plan, kind: &'static str, namespace: Option<&str>) -> Option<&'static str> {
-        let source = Source { kind, extension: None, namespace: namespace.map(Arc::from) };
+    fn version(plan: &WatchPlan, kind: &'static str, namespace: Option<&str>) -> Option<&'static str> {
+        let source = WatchScope { kind, extension: None, namespace: namespace.map(Arc::from) };
         plan.watches.get(&source).map(|(_, version)| *version)
     }
 
@@ -206,8 +209,8 @@ mod tests {
     }
 
     #[test]
-    fn missing_crds_are_said_once_for_those_who_bring_them_and_core_kinds_are_watched_all_the_same() {
-        let plan = plan(&Served::new(), &[]);
+    fn missing_crds_are_reported_per_project_and_core_kinds_are_watched() {
+        let plan = plan(&ServedKinds::new(), &[]);
         let messages: Vec<&str> = plan.missing.iter().map(|finding| finding.message.as_str()).collect();
         assert_eq!(messages.len(), 2, "{messages:?}");
         assert!(messages.iter().any(|it| it.starts_with("GatewayClass, Gateway, HTTPRoute, ReferenceGrant are not")));
@@ -216,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn namespaces_split_the_watches_of_kinds_that_are_in_namespaces() {
+    fn namespace_list_gives_namespaced_kinds_one_watch_each() {
         let plan = plan(&served(&[("v1", &["gatewayclasses", "httproutes"])]), &["a".into(), "b".into()]);
         assert_eq!(version(&plan, "GatewayClass", None), Some("v1"));
         assert_eq!(version(&plan, "HTTPRoute", None), None);

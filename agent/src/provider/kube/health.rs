@@ -7,11 +7,11 @@ use kube::Error as ClientError;
 use kube::runtime::watcher::Error as WatchError;
 use tracing::{info, warn};
 
-use super::source::Source;
+use super::source::WatchScope;
 
 /// Why a watch fails.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Trouble {
+pub(super) enum WatchFailure {
     /// There is no answer from the API server.
     Unreachable(String),
     /// The API server doesn't know the kind: its CRD is gone.
@@ -28,7 +28,7 @@ pub(super) enum Trouble {
     Refused(String),
 }
 
-impl Trouble {
+impl WatchFailure {
     /// Classifies a watch error. `streaming` is whether the watch was to begin with a streamed list.
     pub(super) fn of(error: &WatchError, streaming: bool) -> Self {
         let client = match error {
@@ -38,11 +38,11 @@ impl Trouble {
             WatchError::WatchError(status) => return Self::of_status(status.code, &status.message, streaming),
             WatchError::NoResourceVersion => return Self::Refused(error.to_string()),
         };
-        Self::of_answer(client, streaming)
+        Self::of_request(client, streaming)
     }
 
     /// Classifies the error of one request.
-    pub(super) fn of_answer(error: &ClientError, streaming: bool) -> Self {
+    pub(super) fn of_request(error: &ClientError, streaming: bool) -> Self {
         match error {
             ClientError::Api(status) => Self::of_status(status.code, &status.message, streaming),
             other => Self::Unreachable(cause(other)),
@@ -73,15 +73,15 @@ fn cause(error: &dyn std::error::Error) -> String {
 
 /// The health of all watches. Clones share the same state.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Health(Arc<Mutex<State>>);
+pub(super) struct WatchHealth(Arc<Mutex<HealthState>>);
 
 #[derive(Debug, Default)]
-struct State {
+struct HealthState {
     unreachable: bool,
-    troubles: BTreeMap<Source, Trouble>,
+    failures: BTreeMap<WatchScope, WatchFailure>,
 }
 
-impl Health {
+impl WatchHealth {
     /// Records that the API server is unreachable. Logs one line for all watches.
     fn unreachable(&self, why: &str) {
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -99,57 +99,62 @@ impl Health {
     }
 
     /// Records that a watch fails.
-    pub(super) fn trouble(&self, source: &Source, trouble: Trouble) {
-        if let Trouble::Unreachable(why) = &trouble {
+    pub(super) fn record_failure(&self, source: &WatchScope, failure: WatchFailure) {
+        if let WatchFailure::Unreachable(why) = &failure {
             return self.unreachable(why);
         }
         self.reached();
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_known = match &trouble {
+        let is_known = match &failure {
             // The message may differ on each attempt, and all watches of one kind fail together.
-            Trouble::Failing(_) => state.is_failing(source.kind),
-            trouble => state.troubles.get(source) == Some(trouble),
+            WatchFailure::Failing(_) => state.is_failing(source.kind),
+            failure => state.failures.get(source) == Some(failure),
         };
         if !is_known {
-            say(source, &trouble);
+            log_failure(source, &failure);
         }
-        state.troubles.insert(source.clone(), trouble);
+        state.failures.insert(source.clone(), failure);
     }
 
     /// Records that a watch works.
-    pub(super) fn well(&self, source: &Source) {
+    pub(super) fn record_success(&self, source: &WatchScope) {
         self.reached();
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let goes_on = match state.troubles.remove(source) {
-            Some(Trouble::Forbidden(_) | Trouble::Refused(_)) => true,
-            Some(Trouble::Failing(_)) => !state.is_failing(source.kind),
-            Some(Trouble::Unreachable(_) | Trouble::NoSuchKind | Trouble::Expired | Trouble::NoStreaming) | None => {
-                false
-            }
+        let has_resumed = match state.failures.remove(source) {
+            Some(WatchFailure::Forbidden(_) | WatchFailure::Refused(_)) => true,
+            Some(WatchFailure::Failing(_)) => !state.is_failing(source.kind),
+            Some(
+                WatchFailure::Unreachable(_)
+                | WatchFailure::NoSuchKind
+                | WatchFailure::Expired
+                | WatchFailure::NoStreaming,
+            )
+            | None => false,
         };
-        if goes_on {
+        if has_resumed {
             info!(kind = source.name(), "watch resumed");
         }
     }
 }
 
-impl State {
+impl HealthState {
     fn is_failing(&self, kind: &str) -> bool {
-        self.troubles.iter().any(|(source, trouble)| source.kind == kind && matches!(trouble, Trouble::Failing(_)))
+        self.failures.iter().any(|(source, failure)| source.kind == kind && matches!(failure, WatchFailure::Failing(_)))
     }
 }
 
-fn say(source: &Source, trouble: &Trouble) {
+fn log_failure(source: &WatchScope, failure: &WatchFailure) {
     let kind = source.name();
     let place = source.namespace.as_deref().map_or_else(String::new, |namespace| format!(" in {namespace}"));
-    match trouble {
-        Trouble::Forbidden(message) => warn!(
+    match failure {
+        WatchFailure::Forbidden(message) => warn!(
             "not allowed to watch {kind}{place}: {message}; grant the agent's ServiceAccount get, list and watch on it"
         ),
-        Trouble::Failing(message) | Trouble::Refused(message) => {
+        WatchFailure::Failing(message) | WatchFailure::Refused(message) => {
             warn!("can't watch {kind}{place}: {message}; serving the last known state and retrying")
         }
-        Trouble::Unreachable(_) | Trouble::NoSuchKind | Trouble::Expired | Trouble::NoStreaming => {}
+        WatchFailure::Unreachable(_) | WatchFailure::NoSuchKind | WatchFailure::Expired | WatchFailure::NoStreaming => {
+        }
     }
 }
 
@@ -158,40 +163,40 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_says_what_to_do_next() {
-        for (code, streaming, trouble) in [
-            (410, false, Trouble::Expired),
-            (404, true, Trouble::NoSuchKind),
-            (422, true, Trouble::NoStreaming),
-            (500, true, Trouble::NoStreaming),
-            (422, false, Trouble::Refused("m (422)".to_owned())),
-            (403, true, Trouble::Forbidden("m".to_owned())),
-            (500, false, Trouble::Failing("m (500)".to_owned())),
-            (503, true, Trouble::Failing("m (503)".to_owned())),
+    fn watch_error_is_classified_by_status_code() {
+        for (code, streaming, failure) in [
+            (410, false, WatchFailure::Expired),
+            (404, true, WatchFailure::NoSuchKind),
+            (422, true, WatchFailure::NoStreaming),
+            (500, true, WatchFailure::NoStreaming),
+            (422, false, WatchFailure::Refused("m (422)".to_owned())),
+            (403, true, WatchFailure::Forbidden("m".to_owned())),
+            (500, false, WatchFailure::Failing("m (500)".to_owned())),
+            (503, true, WatchFailure::Failing("m (503)".to_owned())),
         ] {
-            assert_eq!(Trouble::of_status(code, "m", streaming), trouble, "{code}");
+            assert_eq!(WatchFailure::of_status(code, "m", streaming), failure, "{code}");
         }
     }
 
     #[test]
-    fn a_kind_that_is_broken_makes_nobody_say_that_the_server_is_away_and_comes_back() {
-        let health = Health::default();
-        let source = |kind, namespace: &str| Source { kind, extension: None, namespace: Some(namespace.into()) };
+    fn failing_kind_does_not_mark_the_api_server_unreachable() {
+        let health = WatchHealth::default();
+        let source = |kind, namespace: &str| WatchScope { kind, extension: None, namespace: Some(namespace.into()) };
         let is_away = || health.0.lock().unwrap().unreachable;
         let is_failing = |kind| health.0.lock().unwrap().is_failing(kind);
         for namespace in ["a", "b"] {
-            let trouble = Trouble::of_status(500, "conversion webhook failed", false);
-            health.trouble(&source("HTTPRoute", namespace), trouble);
+            let failure = WatchFailure::of_status(500, "conversion webhook failed", false);
+            health.record_failure(&source("HTTPRoute", namespace), failure);
         }
-        health.well(&source("Gateway", "a"));
+        health.record_success(&source("Gateway", "a"));
         assert_eq!((is_away(), is_failing("HTTPRoute"), is_failing("Gateway")), (false, true, false));
-        health.well(&source("HTTPRoute", "a"));
+        health.record_success(&source("HTTPRoute", "a"));
         assert!(is_failing("HTTPRoute"), "in the other namespace it goes on");
-        health.well(&source("HTTPRoute", "b"));
+        health.record_success(&source("HTTPRoute", "b"));
         assert!(!is_failing("HTTPRoute"));
-        health.trouble(&source("Gateway", "a"), Trouble::Unreachable("no answer".to_owned()));
+        health.record_failure(&source("Gateway", "a"), WatchFailure::Unreachable("no answer".to_owned()));
         assert!(is_away());
-        health.trouble(&source("Gateway", "a"), Trouble::of_status(503, "not yet", false));
+        health.record_failure(&source("Gateway", "a"), WatchFailure::of_status(503, "not yet", false));
         assert_eq!((is_away(), is_failing("Gateway")), (false, true), "that is an answer");
     }
 }

@@ -33,15 +33,15 @@ use tokio_util::sync::CancellationToken;
 
 pub use reader::{first_outdated, unread_secrets};
 pub use registry::api_resource;
-pub use status_cache::{SeenChanges, SeenObject, StatusCache};
+pub use status_cache::{CachedStatus, StatusCache, StatusChanges};
 
-use super::Loaded;
-use crate::extension_servers::settings::Server;
+use super::LoadedObjects;
+use crate::extension_servers::settings::ServerSettings;
 use crate::infra::remote::settings::RemoteSettings;
 use crate::program::checks;
 use crate::program::tasks::Tasks;
-use reader::Reader;
-use store::Store;
+use reader::SecretReader;
+use store::ObjectStore;
 use supervisor::Supervisor;
 
 /// The capacity of the store's event queue. When it is full, the watches block, and so does the API server's stream.
@@ -66,10 +66,10 @@ impl WatchSettings {
     /// The Secrets that are referenced by the configuration rather than by objects.
     fn secrets(&self) -> BTreeSet<ObjectKey> {
         // Errors in this configuration were already reported at startup.
-        let servers = Server::all(&self.file, &self.controller_namespace).unwrap_or_default();
+        let servers = ServerSettings::all(&self.file, &self.controller_namespace).unwrap_or_default();
         let remote = RemoteSettings::new(&self.file, &self.controller_namespace).unwrap_or_default();
         let tls = servers.into_iter().chain(remote.map(|remote| remote.server)).filter_map(|server| server.tls);
-        tls.flat_map(|tls| [tls.authority].into_iter().chain(tls.identity)).collect()
+        tls.flat_map(|tls| [tls.ca].into_iter().chain(tls.identity)).collect()
     }
 }
 
@@ -81,21 +81,21 @@ pub fn start(
     seen: StatusCache,
     tasks: &Tasks,
     stop: CancellationToken,
-) -> Receiver<Option<Arc<Loaded>>> {
+) -> Receiver<Option<Arc<LoadedObjects>>> {
     let (sender, receiver) = channel(None);
     let (events, inbox) = mpsc::channel(QUEUE);
     let (namespaces, selector) = settings.scope();
-    let reader = Reader::new(client.clone(), events.downgrade());
-    let mut store = Store::new(selector, &settings.controller_namespace, seen.clone());
-    store.also_needs(settings.secrets());
+    let reader = SecretReader::new(client.clone(), events.downgrade());
+    let mut store = ObjectStore::new(selector, &settings.controller_namespace, seen.clone());
+    store.require_secrets(settings.secrets());
     // An error in this setting was already reported at startup.
     let debounce = checks::debounce(&settings.file).unwrap_or_default();
-    tasks.essential("watch event processor", publish::run(inbox, store, reader, debounce, sender, stop.clone()));
+    tasks.spawn_essential("watch event processor", publish::run(inbox, store, reader, debounce, sender, stop.clone()));
     let mut supervisor = Supervisor::new(client, namespaces, seen, events);
     supervisor.controller_namespace = Some(settings.controller_namespace.as_str().into());
     supervisor.extensions =
         Config::new(&settings.file).extension_kinds().into_iter().map(|kind| (kind, None)).collect();
-    tasks.essential("cluster watcher", supervisor.run(stop));
+    tasks.spawn_essential("cluster watcher", supervisor.run(stop));
     receiver
 }
 

@@ -9,34 +9,34 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tracing::{error, info, warn};
 
-use super::reader::Reader;
-use super::store::{Event, Store};
+use super::reader::SecretReader;
+use super::store::{ObjectStore, StoreEvent};
 use crate::program::checks::Batching;
-use crate::provider::Loaded;
+use crate::provider::LoadedObjects;
 
 /// How long changes are batched after the first: long enough to catch related changes, too short to be noticed.
-const GATHER: Batching = Batching { after: Duration::from_millis(3), max: Duration::from_millis(3) };
+const DEFAULT_BATCHING: Batching = Batching { after: Duration::from_millis(3), max: Duration::from_millis(3) };
 /// How long to wait before logging what the initial sync still lacks.
-const SAY_WHAT_IS_MISSING: Duration = Duration::from_secs(10);
+const SYNC_WARNING_DELAY: Duration = Duration::from_secs(10);
 
 /// Applies events to `store` and publishes its objects until `stop`; `reader` fetches the Secrets that the store needs.
 /// Nothing is published before the store is complete.
 pub(super) async fn run(
-    mut events: mpsc::Receiver<Event>,
-    mut store: Store,
-    reader: Reader,
+    mut events: mpsc::Receiver<StoreEvent>,
+    mut store: ObjectStore,
+    reader: SecretReader,
     debounce: Option<Batching>,
-    out: watch::Sender<Option<Arc<Loaded>>>,
+    out: watch::Sender<Option<Arc<LoadedObjects>>>,
     stop: CancellationToken,
 ) {
     let mut complete = false;
-    let mut told = Instant::now() + SAY_WHAT_IS_MISSING;
+    let mut warn_at = Instant::now() + SYNC_WARNING_DELAY;
     loop {
         let event = tokio::select! {
             () = stop.cancelled() => return,
-            () = tokio::time::sleep_until(told), if !complete => {
-                say_missing(&store);
-                told = Instant::now() + 6 * SAY_WHAT_IS_MISSING;
+            () = tokio::time::sleep_until(warn_at), if !complete => {
+                log_pending_sync(&store);
+                warn_at = Instant::now() + 6 * SYNC_WARNING_DELAY;
                 continue;
             }
             event = events.recv() => match event {
@@ -52,7 +52,7 @@ pub(super) async fn run(
         if !apply(event) {
             continue;
         }
-        let batching = debounce.filter(|_| complete).unwrap_or(GATHER);
+        let batching = debounce.filter(|_| complete).unwrap_or(DEFAULT_BATCHING);
         if stop.run_until_cancelled(gather(&mut events, batching, apply)).await.is_none() {
             return;
         }
@@ -88,13 +88,13 @@ async fn gather<E>(
 }
 
 /// Starts fetching the referenced Secrets.
-fn read_secrets(store: &mut Store, reader: &Reader) {
+fn read_secrets(store: &mut ObjectStore, reader: &SecretReader) {
     for (key, version) in store.secrets_to_read() {
         reader.read(key, version);
     }
 }
 
-fn say_missing(store: &Store) {
+fn log_pending_sync(store: &ObjectStore) {
     let missing: Vec<&str> = store.missing().map(|source| source.kind).collect();
     if missing.is_empty() && store.is_planned() {
         return warn!("not serving yet: some referenced Secrets could not be read");
@@ -104,7 +104,7 @@ fn say_missing(store: &Store) {
 }
 
 /// Logs new errors about the objects.
-fn report(before: Option<&Loaded>, now: &Loaded) {
+fn report(before: Option<&LoadedObjects>, now: &LoadedObjects) {
     let before = before.map(|before| &before.errors);
     if before.is_some_and(|before| Arc::ptr_eq(before, &now.errors)) {
         return;
@@ -121,7 +121,7 @@ mod tests {
     use super::*;
 
     /// How long a batch lasts while events never stop.
-    async fn lasts(after: Duration, max: Duration, are_changes: bool) -> Duration {
+    async fn batch_duration(after: Duration, max: Duration, are_changes: bool) -> Duration {
         let (sender, mut events) = mpsc::channel(1);
         sender.try_send(()).unwrap();
         let started = Instant::now();
@@ -132,7 +132,7 @@ mod tests {
     #[tokio::test]
     async fn only_changes_extend_a_batch_and_only_to_its_limit() {
         let (after, max, long) = (Duration::from_millis(20), Duration::from_millis(100), Duration::from_secs(30));
-        assert!((max..long).contains(&lasts(after, max, true).await));
-        assert!((after..long).contains(&lasts(after, long, false).await));
+        assert!((max..long).contains(&batch_duration(after, max, true).await));
+        assert!((after..long).contains(&batch_duration(after, long, false).await));
     }
 }

@@ -11,12 +11,12 @@ use serde_json::{Map, Value};
 
 /// The object as JSON, and the metadata that watches need.
 #[derive(Clone)]
-pub(super) struct Raw {
+pub(super) struct UntypedObject {
     metadata: ObjectMeta,
     pub(super) value: Value,
 }
 
-impl From<PartialObjectMeta<Self>> for Raw {
+impl From<PartialObjectMeta<Self>> for UntypedObject {
     fn from(object: PartialObjectMeta<Self>) -> Self {
         let metadata = object.metadata;
         // Metadata that was parsed from JSON always serializes.
@@ -26,15 +26,15 @@ impl From<PartialObjectMeta<Self>> for Raw {
 }
 
 /// Shows only the name, since the object may be a Secret.
-impl fmt::Debug for Raw {
+impl fmt::Debug for UntypedObject {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Raw").field("name", &self.metadata.name).finish_non_exhaustive()
     }
 }
 
-impl<'de> Deserialize<'de> for Raw {
+impl<'de> Deserialize<'de> for UntypedObject {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let value = Without(&["metadata", "managedFields"]).deserialize(deserializer)?;
+        let value = SkipField(&["metadata", "managedFields"]).deserialize(deserializer)?;
         let text = |field| Some(value.get("metadata")?.get(field)?.as_str()?.to_owned());
         let metadata = ObjectMeta {
             name: text("name"),
@@ -47,9 +47,9 @@ impl<'de> Deserialize<'de> for Raw {
 }
 
 /// Parses a JSON object, and skips the field at this path. `managedFields` is often larger than the rest.
-struct Without(&'static [&'static str]);
+struct SkipField(&'static [&'static str]);
 
-impl<'de> DeserializeSeed<'de> for Without {
+impl<'de> DeserializeSeed<'de> for SkipField {
     type Value = Value;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
@@ -57,7 +57,7 @@ impl<'de> DeserializeSeed<'de> for Without {
     }
 }
 
-impl<'de> Visitor<'de> for Without {
+impl<'de> Visitor<'de> for SkipField {
     type Value = Value;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -81,7 +81,7 @@ impl<'de> Visitor<'de> for Without {
     }
 }
 
-impl kube::Resource for Raw {
+impl kube::Resource for UntypedObject {
     type DynamicType = ApiResource;
     type Scope = DynamicResourceScope;
 

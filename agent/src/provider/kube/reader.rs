@@ -10,53 +10,53 @@ use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_shared::api::kubernetes::secret::Secret;
 use gateway_shared::resources::Resources;
-use gateway_shared::resources::references::named_by;
+use gateway_shared::resources::references::referenced_by_object;
 use kube::Client;
 use tokio::sync::{Semaphore, mpsc};
 
-use super::decode::{Decoded, decode};
-use super::health::{Health, Trouble};
-use super::raw::Raw;
-use super::registry::{WATCHED, Watched};
-use super::secrets::Version;
-use super::source::Source;
+use super::decode::{WatchedObject, decode};
+use super::health::{WatchFailure, WatchHealth};
+use super::raw::UntypedObject;
+use super::registry::{WATCHED, WatchedKind};
+use super::secrets::ResourceVersion;
+use super::source::WatchScope;
 use super::status_cache::StatusCache;
-use super::store::Event;
+use super::store::StoreEvent;
 
 /// How many are read at once.
-const AT_ONCE: usize = 16;
+const MAX_CONCURRENT_READS: usize = 16;
 /// How long to wait after a failure.
-const PAUSE: Duration = Duration::from_millis(500);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// The timeout for one read.
-const LIMIT: Duration = Duration::from_secs(10);
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Fetches Secrets and sends them to the store.
-pub(super) struct Reader {
+pub(super) struct SecretReader {
     client: Client,
     /// The store's event channel; weak, so that it closes when the watches end.
-    events: mpsc::WeakSender<Event>,
-    room: Arc<Semaphore>,
-    health: Health,
+    events: mpsc::WeakSender<StoreEvent>,
+    permits: Arc<Semaphore>,
+    health: WatchHealth,
 }
 
-impl Reader {
-    pub(super) fn new(client: Client, events: mpsc::WeakSender<Event>) -> Self {
-        Self { client, events, room: Arc::new(Semaphore::new(AT_ONCE)), health: Health::default() }
+impl SecretReader {
+    pub(super) fn new(client: Client, events: mpsc::WeakSender<StoreEvent>) -> Self {
+        Self { client, events, permits: Arc::new(Semaphore::new(MAX_CONCURRENT_READS)), health: WatchHealth::default() }
     }
 
     /// Starts fetching a Secret last seen at `version`. The store gets an event even on failure, and then retries.
-    pub(super) fn read(&self, key: ObjectKey, version: Version) {
+    pub(super) fn read(&self, key: ObjectKey, version: ResourceVersion) {
         let Some(watched) = WATCHED.iter().find(|watched| watched.kind == Secret::KIND) else { return };
         let (client, events, health) = (self.client.clone(), self.events.clone(), self.health.clone());
-        let room = Arc::clone(&self.room);
+        let permits = Arc::clone(&self.permits);
         tokio::spawn(async move {
-            let Ok(_room) = room.acquire().await else { return };
+            let Ok(_room) = permits.acquire().await else { return };
             let read = read(&client, watched, &key, &health).await;
             if read.is_none() {
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(RETRY_DELAY).await;
             }
             if let Some(events) = events.upgrade() {
-                drop(events.send(Event::Read(key, version, read)).await);
+                drop(events.send(StoreEvent::Read(key, version, read)).await);
             }
         });
     }
@@ -65,15 +65,15 @@ impl Reader {
 /// Fetches the existing Secrets that `objects` refer to and that `known` lacks because nothing referred to them before.
 pub async fn unread_secrets(client: &Client, objects: &[AnyObject], known: &Resources) -> Vec<AnyObject> {
     let Some(watched) = WATCHED.iter().find(|watched| watched.kind == Secret::KIND) else { return Vec::new() };
-    let named = objects.iter().flat_map(|object| named_by(object, ObjectKind::Secret));
+    let named = objects.iter().flat_map(|object| referenced_by_object(object, ObjectKind::Secret));
     let unread: BTreeSet<ObjectKey> = named.filter(|key| known.secrets().get(key).is_none()).collect();
     let read = unread.into_iter().map(|key| async move {
         let source = watched.source(Some(Arc::clone(&key.namespace)));
-        let api = watched.api::<Raw>(client, watched.fixed_version()?, &source);
-        let found = tokio::time::timeout(LIMIT, api.get_opt(&key.name)).await.ok()?.ok()??;
+        let api = watched.api::<UntypedObject>(client, watched.fixed_version()?, &source);
+        let found = tokio::time::timeout(READ_TIMEOUT, api.get_opt(&key.name)).await.ok()?.ok()??;
         decode(watched, found.value)?.result.ok()
     });
-    futures::stream::iter(read).buffer_unordered(AT_ONCE).filter_map(std::future::ready).collect().await
+    futures::stream::iter(read).buffer_unordered(MAX_CONCURRENT_READS).filter_map(std::future::ready).collect().await
 }
 
 /// Says which of `objects`, or of the Secrets and ConfigMaps that they refer to, differs between `known` and the API
@@ -81,22 +81,22 @@ pub async fn unread_secrets(client: &Client, objects: &[AnyObject], known: &Reso
 /// that is recreated starts at 1 again.
 pub async fn first_outdated(
     client: &Client,
-    seen: &StatusCache,
+    status_cache: &StatusCache,
     known: &Resources,
     mut objects: BTreeSet<(ObjectKind, ObjectKey)>,
 ) -> Option<String> {
     let stored: Vec<AnyObject> = objects.iter().filter_map(|(kind, key)| known.get(kind.names().kind, key)).collect();
     for kind in [ObjectKind::Secret, ObjectKind::ConfigMap] {
-        let named = stored.iter().flat_map(|object| named_by(object, kind));
+        let named = stored.iter().flat_map(|object| referenced_by_object(object, kind));
         // One that is missing is an error of the object that refers to it.
         objects.extend(named.filter(|key| known.get(kind.names().kind, key).is_some()).map(|key| (kind, key)));
     }
     let compared = objects.into_iter().map(|(kind, key)| async move {
         let watched = WATCHED.iter().find(|watched| watched.row == kind && kind != ObjectKind::Extension)?;
-        let version = watched.fixed_version().or_else(|| seen.version(watched.kind))?;
+        let version = watched.fixed_version().or_else(|| status_cache.version(watched.kind))?;
         let source = watched.source(watched.namespaced.then(|| Arc::clone(&key.namespace)));
-        let (api, name) = (watched.api::<Raw>(client, version, &source), watched.kind);
-        let current = match tokio::time::timeout(LIMIT, api.get_opt(&key.name)).await {
+        let (api, name) = (watched.api::<UntypedObject>(client, version, &source), watched.kind);
+        let current = match tokio::time::timeout(READ_TIMEOUT, api.get_opt(&key.name)).await {
             Ok(Ok(found)) => found.and_then(|raw| decode(watched, raw.value)?.result.ok()),
             Ok(Err(error)) => return Some(format!("the agent can't read {name} {key}: {error}")),
             Err(_) => return Some(format!("the API server did not send {name} {key} to the agent in time")),
@@ -104,24 +104,24 @@ pub async fn first_outdated(
         (current != known.get(name, &key))
             .then(|| format!("the agent hasn't seen the latest version of {name} {key} yet"))
     });
-    let outdated = futures::stream::iter(compared).buffered(AT_ONCE).filter_map(std::future::ready);
+    let outdated = futures::stream::iter(compared).buffered(MAX_CONCURRENT_READS).filter_map(std::future::ready);
     std::pin::pin!(outdated).next().await
 }
 
 /// Fetches one Secret; `None` if the request fails or the Secret was deleted, which the watch will report.
-async fn read(client: &Client, watched: &Watched, key: &ObjectKey, health: &Health) -> Option<Decoded> {
-    let source = Source { kind: watched.kind, extension: None, namespace: Some(Arc::clone(&key.namespace)) };
-    let api = watched.api::<Raw>(client, watched.fixed_version()?, &source);
-    match tokio::time::timeout(LIMIT, api.get(&key.name)).await.ok()? {
+async fn read(client: &Client, watched: &WatchedKind, key: &ObjectKey, health: &WatchHealth) -> Option<WatchedObject> {
+    let source = WatchScope { kind: watched.kind, extension: None, namespace: Some(Arc::clone(&key.namespace)) };
+    let api = watched.api::<UntypedObject>(client, watched.fixed_version()?, &source);
+    match tokio::time::timeout(READ_TIMEOUT, api.get(&key.name)).await.ok()? {
         Ok(raw) => {
-            health.well(&source);
+            health.record_success(&source);
             decode(watched, raw.value)
         }
         Err(error) => {
-            match Trouble::of_answer(&error, false) {
+            match WatchFailure::of_request(&error, false) {
                 // The watches already report this.
-                Trouble::Unreachable(_) => {}
-                trouble => health.trouble(&source, trouble),
+                WatchFailure::Unreachable(_) => {}
+                failure => health.record_failure(&source, failure),
             }
             None
         }

@@ -8,32 +8,45 @@ use kube::core::{ApiResource, DynamicResourceScope};
 use kube::{Api, Client, Resource};
 use serde_json::Value;
 
-use super::source::Source;
+use super::source::WatchScope;
 
 /// The kinds, in the order in which people ask about them.
-pub(super) static WATCHED: LazyLock<Vec<Watched>> =
+pub(super) static WATCHED: LazyLock<Vec<WatchedKind>> =
     LazyLock::new(|| ObjectKind::ALL.iter().map(|kind| watched(*kind)).collect());
 
 /// How a kind is watched.
-fn watched(row: ObjectKind) -> Watched {
+fn watched(row: ObjectKind) -> WatchedKind {
     let KindNames { group, kind, plural, short: _, versions, namespaced, status, capabilities: _ } = row.names();
-    let (fields, by_name, trim): (_, _, Option<fn(&mut Value)>) = match row {
-        ObjectKind::EndpointSlice => (None, false, Some(unread_of_slices)),
-        ObjectKind::Secret => (Some(GATEWAY_SECRETS), true, Some(unread_of_secrets)),
-        ObjectKind::ConfigMap => (None, false, Some(unread_of_config_maps)),
+    let (fields, metadata_only, trim): (_, _, Option<fn(&mut Value)>) = match row {
+        ObjectKind::EndpointSlice => (None, false, Some(trim_endpoint_slice)),
+        ObjectKind::Secret => (Some(GATEWAY_SECRETS), true, Some(trim_secret)),
+        ObjectKind::ConfigMap => (None, false, Some(trim_config_map)),
         _ => (None, false, None),
     };
     let presence = presence(row);
     let extension = None;
-    Watched { row, group, kind, extension, plural, namespaced, versions, presence, status, fields, by_name, trim }
+    WatchedKind {
+        row,
+        group,
+        kind,
+        extension,
+        plural,
+        namespaced,
+        versions,
+        presence,
+        status,
+        fields,
+        metadata_only,
+        trim,
+    }
 }
 
 /// How to watch an extension server's kind. The configuration names it, so the result is leaked to last as long as the
 /// program.
-pub(super) fn for_extension(known: &GroupVersionKind, plural: &str, namespaced: bool) -> &'static Watched {
+pub(super) fn for_extension(known: &GroupVersionKind, plural: &str, namespaced: bool) -> &'static WatchedKind {
     let keep = |text: String| -> &'static str { Box::leak(text.into_boxed_str()) };
     let GroupVersionKind { group, version, kind } = known;
-    Box::leak(Box::new(Watched {
+    Box::leak(Box::new(WatchedKind {
         row: ObjectKind::Extension,
         group: keep(group.clone()),
         kind: keep(kind.clone()),
@@ -41,24 +54,24 @@ pub(super) fn for_extension(known: &GroupVersionKind, plural: &str, namespaced: 
         plural: keep(plural.to_owned()),
         namespaced,
         versions: Box::leak(Box::new([keep(version.clone())])),
-        presence: Presence::Optional,
+        presence: KindPresence::Optional,
         status: true,
         fields: None,
-        by_name: false,
+        metadata_only: false,
         trim: None,
     }))
 }
 
 /// Whether a kind can be missing from a cluster.
-fn presence(row: ObjectKind) -> Presence {
+fn presence(row: ObjectKind) -> KindPresence {
     match (row, row.names().group) {
-        (ObjectKind::ServiceImport | ObjectKind::ClusterTrustBundle, _) => Presence::Foreign,
+        (ObjectKind::ServiceImport | ObjectKind::ClusterTrustBundle, _) => KindPresence::Foreign,
         (ObjectKind::GatewayClass | ObjectKind::Gateway | ObjectKind::HttpRoute | ObjectKind::ReferenceGrant, _) => {
-            Presence::GatewayApi
+            KindPresence::GatewayApi
         }
-        (_, GATEWAY_API) => Presence::Optional,
-        (_, ENVOY_GATEWAY) => Presence::EnvoyGateway,
-        _ => Presence::Always,
+        (_, GATEWAY_API) => KindPresence::Optional,
+        (_, ENVOY_GATEWAY) => KindPresence::EnvoyGateway,
+        _ => KindPresence::Always,
     }
 }
 
@@ -72,7 +85,7 @@ pub(super) const INFRASTRUCTURE: &[&str] =
     &["Service", "EndpointSlice", "ConfigMap", "Secret", "EnvoyProxy", "Backend", "BackendTLSPolicy"];
 
 /// How objects of one kind are watched.
-pub(super) struct Watched {
+pub(super) struct WatchedKind {
     /// Its row in the table of kinds.
     pub(super) row: ObjectKind,
     /// API group; empty for the core group.
@@ -88,20 +101,20 @@ pub(super) struct Watched {
     /// The versions it is read in, best first.
     pub(super) versions: &'static [&'static str],
     /// Whether it can be missing.
-    pub(super) presence: Presence,
+    pub(super) presence: KindPresence,
     /// Whether we write statuses of it, which are kept in [`StatusCache`](super::StatusCache).
     pub(super) status: bool,
     /// The field selector of the watch.
     pub(super) fields: Option<&'static str>,
     /// Whether the watch is metadata-only.
-    pub(super) by_name: bool,
+    pub(super) metadata_only: bool,
     /// Removes unused fields.
     pub(super) trim: Option<fn(&mut Value)>,
 }
 
 /// When a cluster has a kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Presence {
+pub(super) enum KindPresence {
     /// Every API server has it.
     Always,
     /// It comes with the CRDs of the Gateway API.
@@ -114,14 +127,14 @@ pub(super) enum Presence {
     Foreign,
 }
 
-impl Watched {
+impl WatchedKind {
     /// The version to watch without discovery, for kinds that every API server has.
     pub(super) fn fixed_version(&self) -> Option<&'static str> {
-        (self.presence == Presence::Always).then_some(self.versions).and_then(|versions| versions.first().copied())
+        (self.presence == KindPresence::Always).then_some(self.versions).and_then(|versions| versions.first().copied())
     }
 
     /// The API for its objects in `version`, in the scope of `source`. `K` selects full objects or only metadata.
-    pub(super) fn api<K>(&self, client: &Client, version: &str, source: &Source) -> Api<K>
+    pub(super) fn api<K>(&self, client: &Client, version: &str, source: &WatchScope) -> Api<K>
     where
         K: Resource<DynamicType = ApiResource, Scope = DynamicResourceScope>,
     {
@@ -133,8 +146,8 @@ impl Watched {
     }
 
     /// A watch of it, everywhere or in one namespace.
-    pub(super) fn source(&self, namespace: Option<Arc<str>>) -> Source {
-        Source { kind: self.row.names().kind, extension: self.extension, namespace }
+    pub(super) fn source(&self, namespace: Option<Arc<str>>) -> WatchScope {
+        WatchScope { kind: self.row.names().kind, extension: self.extension, namespace }
     }
 
     /// The name of its CustomResourceDefinition.
@@ -156,7 +169,7 @@ pub fn api_resource(group: &str, version: &str, kind: &str, plural: &str) -> Api
 
 /// Removes an EndpointSlice's pod and node references and change timestamps, which would double the number of changes
 /// in a rolling update.
-fn unread_of_slices(slice: &mut Value) {
+fn trim_endpoint_slice(slice: &mut Value) {
     if let Some(metadata) = slice.get_mut("metadata").and_then(Value::as_object_mut) {
         metadata.remove("annotations");
         metadata.remove("ownerReferences");
@@ -170,7 +183,7 @@ fn unread_of_slices(slice: &mut Value) {
 }
 
 /// Removes all of a Secret's metadata except name and namespace: annotations can hold copies of whole Secrets.
-fn unread_of_secrets(secret: &mut Value) {
+fn trim_secret(secret: &mut Value) {
     if let Some(metadata) = secret.get_mut("metadata").and_then(Value::as_object_mut) {
         metadata.retain(|field, _| field == "name" || field == "namespace");
     }
@@ -184,7 +197,7 @@ const SMALL_VALUE: usize = 4096;
 
 /// Empties a ConfigMap's large values, except those of the well-known keys and of the first key, which is the fallback.
 /// Most ConfigMaps in a cluster are unrelated, and large.
-fn unread_of_config_maps(map: &mut Value) {
+fn trim_config_map(map: &mut Value) {
     let Some(data) = map.get_mut("data").and_then(Value::as_object_mut) else { return };
     let first = data.keys().min().cloned();
     for (key, value) in data.iter_mut() {
@@ -197,40 +210,42 @@ fn unread_of_config_maps(map: &mut Value) {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::install::rbac::table::{NEEDS, Scope};
+    use gateway_shared::install::rbac::table::{RBAC_REQUIREMENTS, RbacScope};
     use serde_json::json;
 
     use super::*;
 
     #[test]
-    fn of_a_config_map_only_values_that_somebody_can_read_are_kept() {
+    fn large_config_map_values_are_dropped_except_first_and_known_keys() {
         let large = "x".repeat(SMALL_VALUE + 1);
         let mut map = json!({"data": {"b": large, "a": large, "c": "small", "ca.crt": large}});
-        unread_of_config_maps(&mut map);
+        trim_config_map(&mut map);
         assert_eq!(map, json!({"data": {"b": "", "a": large, "c": "small", "ca.crt": large}}));
     }
 
     #[test]
-    fn of_a_slice_neither_pods_nodes_nor_the_time_of_its_last_change_are_kept() {
+    fn endpoint_slice_drops_pod_refs_node_names_and_annotations() {
         let mut slice = json!({
             "metadata": {"name": "s", "annotations": {"endpoints.kubernetes.io/last-change-trigger-time": "t"}},
             "endpoints": [{"addresses": ["10.0.0.1"], "nodeName": "n", "targetRef": {"kind": "Pod"}, "zone": "z"}],
         });
-        unread_of_slices(&mut slice);
+        trim_endpoint_slice(&mut slice);
         let left = json!({"metadata": {"name": "s"}, "endpoints": [{"addresses": ["10.0.0.1"], "zone": "z"}]});
         assert_eq!(slice, left);
     }
 
-    fn given(scope: Scope, group: &str, resource: &str, verb: &str) -> bool {
-        let needs = || NEEDS.iter().filter(|need| need.scope == scope && need.group == group);
+    fn is_granted(scope: RbacScope, group: &str, resource: &str, verb: &str) -> bool {
+        let needs = || RBAC_REQUIREMENTS.iter().filter(|need| need.scope == scope && need.group == group);
         needs().any(|need| need.resources().iter().any(|it| it == resource) && need.verbs.contains(&verb))
     }
 
     #[test]
-    fn an_installation_may_watch_infrastructure_in_its_own_namespace() {
+    fn installed_rbac_allows_watching_infrastructure_in_own_namespace() {
         for watched in WATCHED.iter().filter(|watched| INFRASTRUCTURE.contains(&watched.kind)) {
             let may = |resource: &str, verb| {
-                [Scope::Controller, Scope::Fleet].into_iter().any(|scope| given(scope, watched.group, resource, verb))
+                [RbacScope::Controller, RbacScope::Fleet]
+                    .into_iter()
+                    .any(|scope| is_granted(scope, watched.group, resource, verb))
             };
             assert!(may(watched.plural, "watch"), "{}", watched.plural);
             assert!(!watched.status || may(&format!("{}/status", watched.plural), "update"), "{}", watched.plural);
@@ -238,19 +253,19 @@ mod tests {
     }
 
     #[test]
-    fn an_installation_may_watch_every_kind() {
+    fn installed_rbac_allows_watching_every_kind_and_writing_status() {
         for watched in WATCHED.iter() {
-            let scope = if watched.namespaced { Scope::Watched } else { Scope::Cluster };
+            let scope = if watched.namespaced { RbacScope::Watched } else { RbacScope::Cluster };
             for verb in ["get", "list", "watch"] {
                 assert!(
-                    given(scope, watched.group, watched.plural, verb),
+                    is_granted(scope, watched.group, watched.plural, verb),
                     "{verb} {}.{}",
                     watched.plural,
                     watched.group
                 );
             }
             let status = format!("{}/status", watched.plural);
-            assert!(!watched.status || given(scope, watched.group, &status, "update"), "update {status}");
+            assert!(!watched.status || is_granted(scope, watched.group, &status, "update"), "update {status}");
         }
     }
 }

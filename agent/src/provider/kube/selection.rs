@@ -14,7 +14,7 @@ use super::registry::INFRASTRUCTURE;
 
 /// The namespace selector and the namespaces it selects.
 #[derive(Debug)]
-pub(super) struct Selection {
+pub(super) struct NamespaceSelection {
     selector: LabelSelector,
     controller_namespace: Arc<str>,
     selected: BTreeSet<Arc<str>>,
@@ -22,7 +22,7 @@ pub(super) struct Selection {
     of_classes: BTreeSet<Arc<str>>,
 }
 
-impl Selection {
+impl NamespaceSelection {
     pub(super) fn new(selector: LabelSelector, controller_namespace: &str) -> Self {
         let controller_namespace = controller_namespace.into();
         Self { selector, controller_namespace, selected: BTreeSet::new(), of_classes: BTreeSet::new() }

@@ -6,7 +6,7 @@ use gateway_shared::api::kubernetes::metadata::ObjectKey;
 
 /// One watch: the objects of a kind, everywhere or in one namespace.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub(super) struct Source {
+pub(super) struct WatchScope {
     /// Kind, as in a manifest.
     pub(super) kind: &'static str,
     /// For extension servers' kinds: the prefix of their objects' keys.
@@ -15,7 +15,7 @@ pub(super) struct Source {
     pub(super) namespace: Option<Arc<str>>,
 }
 
-impl Source {
+impl WatchScope {
     /// Whether this watch covers the object `key`, assuming it is of the watch's kind.
     pub(super) fn covers(&self, key: &ObjectKey) -> bool {
         self.namespace.as_ref().is_none_or(|namespace| *namespace == key.namespace)

@@ -4,11 +4,11 @@ use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, Weak};
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::reports::facts::stale::Observed;
+use gateway_shared::reports::facts::stale::ObservedGenerations;
 use serde_json::Value;
 use tokio::sync::Notify;
 
-use crate::provider::Identity;
+use crate::provider::ObjectIdentity;
 
 /// The watched objects' current statuses in the cluster. The status writer compares with them, and finds other
 /// controllers' entries in them. Clones share the same cache.
@@ -27,23 +27,23 @@ struct Objects {
     /// The version and plural of extension servers' kinds, by the prefix of their objects' keys.
     extensions: HashMap<&'static str, (&'static str, &'static str)>,
     /// The subscribers to changes.
-    listeners: Vec<Weak<Changed>>,
+    listeners: Vec<Weak<ChangedObjects>>,
 }
 
 /// The objects whose status changed since the subscriber last took them.
 #[derive(Debug, Default)]
-struct Changed {
-    objects: Mutex<HashSet<Identity>>,
+struct ChangedObjects {
+    objects: Mutex<HashSet<ObjectIdentity>>,
     more: Notify,
 }
 
 /// A subscription to status changes, whoever made them.
 #[derive(Debug)]
-pub struct SeenChanges(Arc<Changed>);
+pub struct StatusChanges(Arc<ChangedObjects>);
 
-impl SeenChanges {
+impl StatusChanges {
     /// Waits for changed objects and takes them: each object once, however often it changed.
-    pub async fn next(&mut self) -> HashSet<Identity> {
+    pub async fn next(&mut self) -> HashSet<ObjectIdentity> {
         loop {
             let more = self.0.more.notified();
             let objects = std::mem::take(&mut *self.0.objects.lock().unwrap_or_else(PoisonError::into_inner));
@@ -57,17 +57,17 @@ impl SeenChanges {
 
 /// One object as our watches saw it last.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SeenObject {
+pub struct CachedStatus {
     /// Its `resourceVersion`.
     pub resource_version: Box<str>,
-    /// Its status as JSON text; empty where it has none. [`SeenObject::status`] reads it.
+    /// Its status as JSON text; empty where it has none. [`CachedStatus::status`] reads it.
     status: Box<[u8]>,
 }
 
 /// JSON text takes a tenth of the memory of a parsed value, and there are thousands of entries.
-type Entry = SeenObject;
+type Entry = CachedStatus;
 
-impl SeenObject {
+impl CachedStatus {
     /// An object of this version and with this status.
     pub fn new(resource_version: &str, status: Option<&Value>) -> Self {
         let status = status.and_then(|status| serde_json::to_vec(status).ok()).unwrap_or_default();
@@ -81,13 +81,13 @@ impl SeenObject {
 
     /// The latest generation that `controller` has observed, according to the status.
     pub fn observed_by(&self, controller: &str) -> Option<i64> {
-        serde_json::from_slice::<Observed>(&self.status).ok()?.by(controller)
+        serde_json::from_slice::<ObservedGenerations>(&self.status).ok()?.by(controller)
     }
 }
 
 impl StatusCache {
     /// The object of `kind` (as in a manifest) under `key`; `None` if our watches don't know it.
-    pub fn get(&self, kind: &str, key: &ObjectKey) -> Option<SeenObject> {
+    pub fn get(&self, kind: &str, key: &ObjectKey) -> Option<CachedStatus> {
         self.0.read().unwrap_or_else(PoisonError::into_inner).by_kind.get(kind)?.get(key).cloned()
     }
 
@@ -126,16 +126,16 @@ impl StatusCache {
     }
 
     /// Subscribes to all status changes from now on.
-    pub fn changes(&self) -> SeenChanges {
-        let changed = Arc::<Changed>::default();
+    pub fn changes(&self) -> StatusChanges {
+        let changed = Arc::<ChangedObjects>::default();
         let mut objects = self.0.write().unwrap_or_else(PoisonError::into_inner);
         objects.listeners.retain(|listener| listener.strong_count() > 0);
         objects.listeners.push(Arc::downgrade(&changed));
-        SeenChanges(changed)
+        StatusChanges(changed)
     }
 
     /// Stores an object's current version and status. Tests of readers use it, too.
-    pub fn put(&self, kind: &'static str, key: ObjectKey, object: SeenObject) {
+    pub fn put(&self, kind: &'static str, key: ObjectKey, object: CachedStatus) {
         let mut objects = self.0.write().unwrap_or_else(PoisonError::into_inner);
         let of_kind = objects.by_kind.entry(kind).or_default();
         // A new object counts as a change. If it replaces an equal one, no translation reports it.
@@ -165,42 +165,42 @@ mod tests {
     use super::*;
 
     #[test]
-    fn clones_see_what_one_of_them_puts_in() {
-        let (seen, key) = (StatusCache::default(), ObjectKey::new("shop", "cart"));
-        let reader = seen.clone();
+    fn status_cache_clones_share_updates_and_removals() {
+        let (cache, key) = (StatusCache::default(), ObjectKey::new("shop", "cart"));
+        let reader = cache.clone();
         assert!(!reader.exists("HTTPRoute", &key));
         let status = json!({"parents": [{"controllerName": "other"}]});
-        seen.put("HTTPRoute", key.clone(), SeenObject::new("7", Some(&status)));
+        cache.put("HTTPRoute", key.clone(), CachedStatus::new("7", Some(&status)));
         assert_eq!(reader.status("HTTPRoute", &key), Some(status));
-        seen.put("HTTPRoute", key.clone(), SeenObject::new("8", None));
+        cache.put("HTTPRoute", key.clone(), CachedStatus::new("8", None));
         assert_eq!(reader.get("HTTPRoute", &key).map(|it| it.resource_version), Some("8".into()));
         assert_eq!(reader.status("HTTPRoute", &key), None);
-        seen.remove("HTTPRoute", &key);
+        cache.remove("HTTPRoute", &key);
         assert!(!reader.exists("HTTPRoute", &key));
     }
 
     #[tokio::test]
     async fn an_object_that_is_recreated_without_a_status_is_reported() {
-        let (seen, key) = (StatusCache::default(), ObjectKey::new("shop", "cart"));
-        seen.put("HTTPRoute", key.clone(), SeenObject::new("1", Some(&json!({"parents": []}))));
-        let mut changes = seen.changes();
-        seen.remove("HTTPRoute", &key);
-        seen.put("HTTPRoute", key.clone(), SeenObject::new("3", None));
-        seen.put("Gateway", key.clone(), SeenObject::new("4", Some(&json!({}))));
+        let (cache, key) = (StatusCache::default(), ObjectKey::new("shop", "cart"));
+        cache.put("HTTPRoute", key.clone(), CachedStatus::new("1", Some(&json!({"parents": []}))));
+        let mut changes = cache.changes();
+        cache.remove("HTTPRoute", &key);
+        cache.put("HTTPRoute", key.clone(), CachedStatus::new("3", None));
+        cache.put("Gateway", key.clone(), CachedStatus::new("4", Some(&json!({}))));
         assert_eq!(changes.next().await, [("HTTPRoute", key.clone()), ("Gateway", key)].into());
     }
 
     #[tokio::test]
-    async fn a_status_that_changes_is_told_of_once_and_a_version_is_not() {
-        let (seen, key) = (StatusCache::default(), ObjectKey::new("shop", "cart"));
-        seen.put("HTTPRoute", key.clone(), SeenObject::new("1", None));
-        let mut changes = seen.changes();
-        seen.put("HTTPRoute", key.clone(), SeenObject::new("2", None));
+    async fn subscriber_gets_status_changes_once_and_no_version_changes() {
+        let (cache, key) = (StatusCache::default(), ObjectKey::new("shop", "cart"));
+        cache.put("HTTPRoute", key.clone(), CachedStatus::new("1", None));
+        let mut changes = cache.changes();
+        cache.put("HTTPRoute", key.clone(), CachedStatus::new("2", None));
         for version in ["3", "4"] {
-            seen.put("Gateway", key.clone(), SeenObject::new(version, Some(&json!({ "n": version }))));
+            cache.put("Gateway", key.clone(), CachedStatus::new(version, Some(&json!({ "n": version }))));
         }
         assert_eq!(changes.next().await, [("Gateway", key.clone())].into());
-        seen.put("HTTPRoute", key.clone(), SeenObject::new("5", Some(&json!({}))));
+        cache.put("HTTPRoute", key.clone(), CachedStatus::new("5", Some(&json!({}))));
         assert_eq!(changes.next().await, [("HTTPRoute", key)].into());
     }
 }

@@ -11,14 +11,14 @@ use gateway_shared::api::kubernetes::metadata::{Object as _, ObjectKey, ObjectMe
 use gateway_shared::api::kubernetes::secret::Secret;
 use gateway_shared::names::{OIDC_HMAC_SECRET, PROXY_SECRET};
 use gateway_shared::resources::Resources;
-use gateway_shared::resources::decode::{Fault, Finding};
+use gateway_shared::resources::decode::{ManifestFinding, ObjectDecodeError};
 
-use super::decode::Decoded;
-use super::secrets::{Secrets, Version};
-use super::selection::Selection;
-use super::source::Source;
+use super::decode::WatchedObject;
+use super::secrets::{ResourceVersion, SecretTracker};
+use super::selection::NamespaceSelection;
+use super::source::WatchScope;
 use super::status_cache::StatusCache;
-use crate::provider::{Identity, Loaded};
+use crate::provider::{LoadedObjects, ObjectIdentity};
 
 /// Stands for a kind where the agent itself needs a Secret. No object has this kind, so no deletion ends the need.
 const AGENT: &str = "the agent";
@@ -28,81 +28,82 @@ const CLUSTER: &str = "the cluster";
 
 /// An input to the store.
 #[derive(Debug)]
-pub(super) enum Event {
+pub(super) enum StoreEvent {
     /// The full set of watches from now on, and findings about missing CRDs.
-    Planned(BTreeSet<Source>, Vec<Finding>),
+    Planned(BTreeSet<WatchScope>, Vec<ManifestFinding>),
     /// A watch starts to list or relist.
-    Restarted(Source),
+    Restarted(WatchScope),
     /// An object is in that list.
-    Listed(Source, Decoded),
+    Listed(WatchScope, WatchedObject),
     /// The list is complete.
-    ListedAll(Source),
+    ListedAll(WatchScope),
     /// There will be no list: stop waiting for this watch.
-    Forgone(Source),
+    GaveUp(WatchScope),
     /// An object is new or has changed.
-    Changed(Source, Decoded),
+    Changed(WatchScope, WatchedObject),
     /// An object is gone.
-    Deleted(Source, ObjectKey),
+    Deleted(WatchScope, ObjectKey),
     /// The result of fetching a Secret last seen at this version; `None` if the fetch failed.
-    Read(ObjectKey, Version, Option<Decoded>),
+    Read(ObjectKey, ResourceVersion, Option<WatchedObject>),
 }
 
 /// The objects of all watches. An object that arrives unchanged keeps its allocation, so that translation can compare
 /// it by pointer, and nothing is published.
 #[derive(Debug)]
-pub(super) struct Store {
+pub(super) struct ObjectStore {
     resources: Resources,
-    selection: Option<Selection>,
+    selection: Option<NamespaceSelection>,
     /// Objects of namespaces that aren't selected.
-    aside: BTreeMap<Identity, AnyObject>,
+    unselected: BTreeMap<ObjectIdentity, AnyObject>,
     /// The running watches; `None` until discovery has finished.
-    planned: Option<BTreeSet<Source>>,
+    planned: Option<BTreeSet<WatchScope>>,
     /// The watches that have finished their initial list.
-    complete: BTreeSet<Source>,
+    complete: BTreeSet<WatchScope>,
     /// The keys received so far by each list in progress.
-    listing: BTreeMap<Source, HashSet<ObjectKey>>,
-    faults: BTreeMap<Identity, Finding>,
-    errors: Arc<[Finding]>,
-    warnings: Arc<[Finding]>,
-    seen: StatusCache,
-    secrets: Secrets,
+    listing: BTreeMap<WatchScope, HashSet<ObjectKey>>,
+    faults: BTreeMap<ObjectIdentity, ManifestFinding>,
+    errors: Arc<[ManifestFinding]>,
+    warnings: Arc<[ManifestFinding]>,
+    status_cache: StatusCache,
+    secrets: SecretTracker,
     /// Objects that refer to an existing Secret that isn't fetched yet. Their previous version is used until it is.
-    waiting: BTreeMap<Identity, Waiting>,
+    waiting: BTreeMap<ObjectIdentity, WaitingObject>,
 }
 
 /// An object that waits for Secrets.
 #[derive(Debug)]
-struct Waiting {
+struct WaitingObject {
     object: AnyObject,
     secrets: BTreeSet<ObjectKey>,
 }
 
-impl Store {
+impl ObjectStore {
     /// An empty store. Without a selector, objects of every namespace are included.
-    pub(super) fn new(selector: Option<LabelSelector>, controller_namespace: &str, seen: StatusCache) -> Self {
-        let selection = selector.map(|selector| Selection::new(selector, controller_namespace));
+    pub(super) fn new(selector: Option<LabelSelector>, controller_namespace: &str, status_cache: StatusCache) -> Self {
+        let selection = selector.map(|selector| NamespaceSelection::new(selector, controller_namespace));
         let mut store = Self {
             resources: Resources::default(),
             selection,
-            aside: BTreeMap::new(),
+            unselected: BTreeMap::new(),
             planned: None,
             complete: BTreeSet::new(),
             listing: BTreeMap::new(),
             faults: BTreeMap::new(),
             errors: Arc::from([]),
             warnings: Arc::from([]),
-            seen,
-            secrets: Secrets::default(),
+            status_cache,
+            secrets: SecretTracker::default(),
             waiting: BTreeMap::new(),
         };
         // Every OIDC login needs the first, and every call to one of our services the second.
-        store
-            .also_needs([OIDC_HMAC_SECRET, PROXY_SECRET].map(|name| ObjectKey::new(controller_namespace, name)).into());
+        store.require_secrets(
+            [OIDC_HMAC_SECRET, PROXY_SECRET].map(|name| ObjectKey::new(controller_namespace, name)).into(),
+        );
         store
     }
 
     /// Requests these Secrets even though no object refers to them.
-    pub(super) fn also_needs(&mut self, secrets: BTreeSet<ObjectKey>) {
+    pub(super) fn require_secrets(&mut self, secrets: BTreeSet<ObjectKey>) {
         for key in secrets {
             self.secrets.refer((AGENT, key.clone()), BTreeSet::from([key]));
         }
@@ -120,18 +121,18 @@ impl Store {
     }
 
     /// The watches that haven't finished their initial list.
-    pub(super) fn missing(&self) -> impl Iterator<Item = &Source> {
+    pub(super) fn missing(&self) -> impl Iterator<Item = &WatchScope> {
         self.planned.iter().flatten().filter(|source| !self.complete.contains(*source))
     }
 
     /// The Secrets to be read now, with the version that is known of each.
-    pub(super) fn secrets_to_read(&mut self) -> Vec<(ObjectKey, Version)> {
-        self.secrets.ask()
+    pub(super) fn secrets_to_read(&mut self) -> Vec<(ObjectKey, ResourceVersion)> {
+        self.secrets.start_due_reads()
     }
 
     /// The current objects, errors and warnings.
-    pub(super) fn loaded(&self) -> Loaded {
-        Loaded {
+    pub(super) fn loaded(&self) -> LoadedObjects {
+        LoadedObjects {
             resources: Arc::new(self.resources.clone()),
             origins: imbl::OrdMap::new(),
             errors: Arc::clone(&self.errors),
@@ -141,44 +142,46 @@ impl Store {
         }
     }
 
-    /// Applies an event. Returns whether [`Store::loaded`] or [`Store::is_complete`] may have changed.
-    pub(super) fn apply(&mut self, event: Event) -> bool {
+    /// Applies an event. Returns whether [`ObjectStore::loaded`] or [`ObjectStore::is_complete`] may have changed.
+    pub(super) fn apply(&mut self, event: StoreEvent) -> bool {
         match event {
-            Event::Planned(sources, missing) => self.plan(sources, missing),
-            Event::Restarted(source) => {
+            StoreEvent::Planned(sources, missing) => self.plan(sources, missing),
+            StoreEvent::Restarted(source) => {
                 self.listing.insert(source, HashSet::new());
                 false
             }
-            Event::Listed(source, decoded) => {
+            StoreEvent::Listed(source, decoded) => {
                 if let Some(listing) = self.listing.get_mut(&source) {
                     listing.insert(decoded.key.clone());
                 }
                 self.put(source.kind, decoded)
             }
-            Event::ListedAll(source) => self.finish_list(source),
-            Event::Forgone(source) => self.complete.insert(source),
-            Event::Changed(source, decoded) => self.put(source.kind, decoded),
-            Event::Deleted(source, key) => self.take(source.kind, &key),
-            Event::Read(key, asked, decoded) => {
+            StoreEvent::ListedAll(source) => self.finish_list(source),
+            StoreEvent::GaveUp(source) => self.complete.insert(source),
+            StoreEvent::Changed(source, decoded) => self.put(source.kind, decoded),
+            StoreEvent::Deleted(source, key) => self.remove(source.kind, &key),
+            StoreEvent::Read(key, requested, decoded) => {
                 let version = decoded.as_ref().map(|decoded| decoded.version.clone());
-                let counts = self.secrets.was_read(&key, &asked, version);
+                let counts = self.secrets.finish_read(&key, &requested, version);
                 let Some(decoded) = decoded.filter(|_| counts) else { return false };
                 // Fetching the last outstanding Secret is a change, too.
-                self.place(Secret::KIND, decoded.key, decoded.result) | self.settle() | !self.secrets.any_unread()
+                self.place(Secret::KIND, decoded.key, decoded.result)
+                    | self.release_waiting()
+                    | !self.secrets.any_unread()
             }
         }
     }
 
     /// Sets the running watches, and drops the objects of watches that stopped because their kind is gone.
-    fn plan(&mut self, sources: BTreeSet<Source>, missing: Vec<Finding>) -> bool {
+    fn plan(&mut self, sources: BTreeSet<WatchScope>, missing: Vec<ManifestFinding>) -> bool {
         let before = self.planned.replace(sources).unwrap_or_default();
         let planned = self.planned.clone().unwrap_or_default();
         let mut changed = before != planned;
         for gone in before.difference(&planned) {
             self.complete.remove(gone);
             self.listing.remove(gone);
-            for key in self.known(gone) {
-                changed |= self.take(gone.kind, &key);
+            for key in self.keys_of(gone) {
+                changed |= self.remove(gone.kind, &key);
             }
         }
         if *self.warnings != *missing {
@@ -189,21 +192,24 @@ impl Store {
     }
 
     /// Finishes a list. Cached objects that it didn't contain were deleted while the watch was down, and are removed.
-    fn finish_list(&mut self, source: Source) -> bool {
+    fn finish_list(&mut self, source: WatchScope) -> bool {
         let Some(listed) = self.listing.remove(&source) else { return false };
         let mut changed = false;
-        for key in self.known(&source) {
+        for key in self.keys_of(&source) {
             if !listed.contains(&key) {
-                changed |= self.take(source.kind, &key);
+                changed |= self.remove(source.kind, &key);
             }
         }
         changed | self.complete.insert(source)
     }
 
     /// The keys of all objects from a watch, including those that are unselected, invalid or waiting.
-    fn known(&self, source: &Source) -> BTreeSet<ObjectKey> {
+    fn keys_of(&self, source: &WatchScope) -> BTreeSet<ObjectKey> {
         let first = (source.kind, ObjectKey::new("", ""));
-        fn of<'a, T>(map: &'a BTreeMap<Identity, T>, first: &Identity) -> impl Iterator<Item = ObjectKey> + use<'a, T> {
+        fn of<'a, T>(
+            map: &'a BTreeMap<ObjectIdentity, T>,
+            first: &ObjectIdentity,
+        ) -> impl Iterator<Item = ObjectKey> + use<'a, T> {
             let kind = first.0;
             map.range(first.clone()..)
                 .take_while(move |((found, _), _)| *found == kind)
@@ -211,15 +217,15 @@ impl Store {
         }
         let keys = self.resources.keys(source.kind).into_iter();
         let unread = self.secrets.keys().filter(|_| source.kind == Secret::KIND).cloned();
-        let others = of(&self.aside, &first).chain(of(&self.faults, &first)).chain(of(&self.waiting, &first));
+        let others = of(&self.unselected, &first).chain(of(&self.faults, &first)).chain(of(&self.waiting, &first));
         keys.chain(others).chain(unread).filter(|key| source.covers(key)).collect()
     }
 
     /// Adds or updates an object. If it can't be decoded, its previous version stays.
-    fn put(&mut self, kind: &'static str, decoded: Decoded) -> bool {
-        let Decoded { key, seen, version, secrets, result } = decoded;
-        if let Some(seen) = seen {
-            self.seen.put(kind, key.clone(), seen);
+    fn put(&mut self, kind: &'static str, decoded: WatchedObject) -> bool {
+        let WatchedObject { key, status, version, secrets, result } = decoded;
+        if let Some(status) = status {
+            self.status_cache.put(kind, key.clone(), status);
         }
         // Only a Secret's metadata is watched. A referenced Secret is added once it is fetched, and stays unchanged
         // until the next fetch.
@@ -230,23 +236,23 @@ impl Store {
         let identity = (kind, key);
         if self.secrets.are_read(&secrets) {
             self.waiting.remove(&identity);
-            let forsaken = self.refer(identity.clone(), secrets);
-            return self.place(kind, identity.1, Ok(object)) | forsaken;
+            let unreferenced = self.refer(identity.clone(), secrets);
+            return self.place(kind, identity.1, Ok(object)) | unreferenced;
         }
         // Its previous version still needs the Secrets it referred to.
         self.secrets.refer_also(&identity, &secrets);
-        self.waiting.insert(identity, Waiting { object, secrets });
+        self.waiting.insert(identity, WaitingObject { object, secrets });
         false
     }
 
     /// Stores the waiting objects whose Secrets are no longer outstanding.
-    fn settle(&mut self) -> bool {
-        let ready = |waiting: &Waiting| self.secrets.are_read(&waiting.secrets);
-        let ready: Vec<Identity> =
+    fn release_waiting(&mut self) -> bool {
+        let ready = |waiting: &WaitingObject| self.secrets.are_read(&waiting.secrets);
+        let ready: Vec<ObjectIdentity> =
             self.waiting.iter().filter(|(_, waiting)| ready(waiting)).map(|(identity, _)| identity.clone()).collect();
         let mut changed = false;
         for identity in ready {
-            if let Some(Waiting { object, secrets }) = self.waiting.remove(&identity) {
+            if let Some(WaitingObject { object, secrets }) = self.waiting.remove(&identity) {
                 changed |= self.refer(identity.clone(), secrets);
                 changed |= self.place(identity.0, identity.1, Ok(object));
             }
@@ -255,15 +261,15 @@ impl Store {
     }
 
     /// Sets the Secrets an object refers to, and drops the data of Secrets that are no longer referenced.
-    fn refer(&mut self, object: Identity, secrets: BTreeSet<ObjectKey>) -> bool {
-        let forsaken = self.secrets.refer(object, secrets);
-        forsaken
+    fn refer(&mut self, object: ObjectIdentity, secrets: BTreeSet<ObjectKey>) -> bool {
+        let unreferenced = self.secrets.refer(object, secrets);
+        unreferenced
             .into_iter()
-            .fold(false, |changed, key| changed | self.place(Secret::KIND, key.clone(), Ok(unread(&key))))
+            .fold(false, |changed, key| changed | self.place(Secret::KIND, key.clone(), Ok(name_only_secret(&key))))
     }
 
     /// Stores an object, setting it aside if its namespace isn't selected, or records its fault.
-    fn place(&mut self, kind: &'static str, key: ObjectKey, result: Result<AnyObject, Fault>) -> bool {
+    fn place(&mut self, kind: &'static str, key: ObjectKey, result: Result<AnyObject, ObjectDecodeError>) -> bool {
         let object = match result {
             Ok(object) => object,
             Err(fault) => return self.put_fault(kind, key, fault),
@@ -275,35 +281,35 @@ impl Store {
                 changed = true;
             }
         } else {
-            self.aside.insert((kind, key.clone()), object);
+            self.unselected.insert((kind, key.clone()), object);
         }
         changed | self.select(kind, &key)
     }
 
     /// Removes an object.
-    fn take(&mut self, kind: &'static str, key: &ObjectKey) -> bool {
-        self.seen.remove(kind, key);
+    fn remove(&mut self, kind: &'static str, key: &ObjectKey) -> bool {
+        self.status_cache.remove(kind, key);
         let identity = (kind, key.clone());
         // Keep a deleted EnvoyProxy's Secrets: fleets keep using it while Gateways refer to it.
-        let forsaken = kind != EnvoyProxy::KIND && self.refer(identity.clone(), BTreeSet::new());
+        let unreferenced = kind != EnvoyProxy::KIND && self.refer(identity.clone(), BTreeSet::new());
         self.waiting.remove(&identity);
-        self.aside.remove(&identity);
-        let mut changed = self.clear_fault(&identity) | self.resources.remove_key(kind, key) | forsaken;
+        self.unselected.remove(&identity);
+        let mut changed = self.clear_fault(&identity) | self.resources.remove_key(kind, key) | unreferenced;
         if kind == Secret::KIND {
-            self.secrets.gone(key);
-            changed |= self.settle() | !self.secrets.any_unread();
+            self.secrets.remove(key);
+            changed |= self.release_waiting() | !self.secrets.any_unread();
         }
         changed | self.select(kind, key)
     }
 
     /// Notes that an object can't be read.
-    fn put_fault(&mut self, kind: &'static str, key: ObjectKey, fault: Fault) -> bool {
-        let Fault { path, message } = fault;
+    fn put_fault(&mut self, kind: &'static str, key: ObjectKey, fault: ObjectDecodeError) -> bool {
+        let ObjectDecodeError { path, message } = fault;
         let identity = (kind, key);
-        let earlier = self.aside.contains_key(&identity) || self.resources.get(kind, &identity.1).is_some();
+        let earlier = self.unselected.contains_key(&identity) || self.resources.get(kind, &identity.1).is_some();
         let consequence =
             if earlier { "its previous version stays in effect" } else { "the object is ignored until it is fixed" };
-        let finding = Finding {
+        let finding = ManifestFinding {
             file: CLUSTER.to_owned(),
             line: 0,
             document: 0,
@@ -320,7 +326,7 @@ impl Store {
         true
     }
 
-    fn clear_fault(&mut self, identity: &Identity) -> bool {
+    fn clear_fault(&mut self, identity: &ObjectIdentity) -> bool {
         if self.faults.remove(identity).is_none() {
             return false;
         }
@@ -334,8 +340,8 @@ impl Store {
         let mut changed = false;
         for namespace in selection.update(kind, key, &self.resources) {
             let is_selected =
-                |(kind, key): &Identity| key.namespace == namespace && selection.selects(kind, &namespace);
-            for (_, object) in self.aside.extract_if(.., |identity, _| is_selected(identity)) {
+                |(kind, key): &ObjectIdentity| key.namespace == namespace && selection.selects(kind, &namespace);
+            for (_, object) in self.unselected.extract_if(.., |identity, _| is_selected(identity)) {
                 self.resources.insert(object);
                 changed = true;
             }
@@ -344,7 +350,7 @@ impl Store {
                 for key in self.resources.keys_in(kind, &namespace) {
                     if let Some(object) = self.resources.get(kind, &key) {
                         self.resources.remove_key(kind, &key);
-                        self.aside.insert((kind, key), object);
+                        self.unselected.insert((kind, key), object);
                         changed = true;
                     }
                 }
@@ -355,7 +361,7 @@ impl Store {
 }
 
 /// A Secret of which nothing but the name is known.
-fn unread(key: &ObjectKey) -> AnyObject {
+fn name_only_secret(key: &ObjectKey) -> AnyObject {
     let metadata =
         ObjectMeta { name: key.name.to_string(), namespace: Some(key.namespace.to_string()), ..ObjectMeta::default() };
     Secret { metadata, ..Secret::default() }.into()

@@ -17,23 +17,23 @@ use tokio_stream::StreamExt as _;
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, info};
 
-use super::discovery::{self, Plan};
-use super::health::{Health, Trouble};
-use super::registry::{WATCHED, Watched};
-use super::source::Source;
+use super::discovery::{self, WatchPlan};
+use super::health::{WatchFailure, WatchHealth};
+use super::registry::{WATCHED, WatchedKind};
+use super::source::WatchScope;
 use super::status_cache::StatusCache;
-use super::store::Event;
-use super::watch::{REFUSALS, Watch};
+use super::store::StoreEvent;
+use super::watch::{FORBIDDEN_LIMIT, Watch};
 use crate::cluster::watching;
 
 /// The discovery interval while the watch on CRDs works.
-const SELDOM: Duration = Duration::from_mins(1);
+const SLOW_DISCOVERY: Duration = Duration::from_mins(1);
 /// The discovery interval while it doesn't, for lack of permission to watch CRDs.
-const OFTEN: Duration = Duration::from_secs(5);
+const FALLBACK_DISCOVERY: Duration = Duration::from_secs(5);
 /// The discovery interval after an error or a CRD change: the API server's discovery lags behind its CRDs.
-const SOON: Duration = Duration::from_secs(1);
+const FAST_DISCOVERY: Duration = Duration::from_secs(1);
 /// How many times discovery is repeated at the short interval after a CRD change.
-const TIMES: u32 = 5;
+const FAST_DISCOVERY_ROUNDS: u32 = 5;
 /// When a kind is listed again after its CRD has changed. For a few seconds the API server still prunes the objects in
 /// open watches by the old schema, and never sends the pruned fields.
 const RELIST_AFTER: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(6)];
@@ -41,7 +41,7 @@ const RELIST_AFTER: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs
 const STREAMS_LISTS: u32 = 32;
 
 /// Discovery errors are reported as those of a watch on CRDs.
-const KINDS: Source = Source { kind: "CustomResourceDefinition", extension: None, namespace: None };
+const KINDS: WatchScope = WatchScope { kind: "CustomResourceDefinition", extension: None, namespace: None };
 
 /// Keeps the watches running.
 pub(super) struct Supervisor {
@@ -52,21 +52,21 @@ pub(super) struct Supervisor {
     /// The control plane's namespace, where some kinds are watched even if it isn't among `namespaces`.
     pub(super) controller_namespace: Option<Arc<str>>,
     /// Records which versions are watched.
-    pub(super) seen: StatusCache,
+    pub(super) status_cache: StatusCache,
     /// The store.
-    pub(super) events: mpsc::Sender<Event>,
+    pub(super) events: mpsc::Sender<StoreEvent>,
     /// The extension servers' kinds, each with how to watch it once it is discovered.
-    pub(super) extensions: BTreeMap<GroupVersionKind, Option<&'static Watched>>,
-    running: BTreeMap<Source, Running>,
+    pub(super) extensions: BTreeMap<GroupVersionKind, Option<&'static WatchedKind>>,
+    running: BTreeMap<WatchScope, RunningWatch>,
     /// The CRDs whose kinds must be listed again.
     redefined: BTreeSet<String>,
     streaming: bool,
-    health: Health,
+    health: WatchHealth,
     discover: Arc<Notify>,
 }
 
-struct Running {
-    watched: &'static Watched,
+struct RunningWatch {
+    watched: &'static WatchedKind,
     version: &'static str,
     task: JoinHandle<()>,
 }
@@ -75,20 +75,20 @@ impl Supervisor {
     pub(super) fn new(
         client: Client,
         namespaces: Vec<Arc<str>>,
-        seen: StatusCache,
-        events: mpsc::Sender<Event>,
+        status_cache: StatusCache,
+        events: mpsc::Sender<StoreEvent>,
     ) -> Self {
         Self {
             client,
             namespaces,
-            seen,
+            status_cache,
             events,
             extensions: BTreeMap::new(),
             running: BTreeMap::new(),
             controller_namespace: None,
             redefined: BTreeSet::new(),
             streaming: false,
-            health: Health::default(),
+            health: WatchHealth::default(),
             discover: Arc::default(),
         }
     }
@@ -102,39 +102,39 @@ impl Supervisor {
         let crds = tokio::spawn(watch_crds(self.client.clone(), groups, discover, redefine, Arc::clone(&sees_crds)));
         tokio::select! {
             () = stop.cancelled() => {}
-            () = self.keep(&sees_crds, redefined) => {}
+            () = self.discovery_loop(&sees_crds, redefined) => {}
         }
         crds.abort();
-        for (_, Running { task, .. }) in std::mem::take(&mut self.running) {
+        for (_, RunningWatch { task, .. }) in std::mem::take(&mut self.running) {
             task.abort();
         }
     }
 
     /// Repeats discovery, and watches the kinds it finds.
-    async fn keep(&mut self, sees_crds: &AtomicBool, mut redefined: mpsc::UnboundedReceiver<String>) {
+    async fn discovery_loop(&mut self, sees_crds: &AtomicBool, mut redefined: mpsc::UnboundedReceiver<String>) {
         let mut soon = 0_u32;
         let mut known_version = false;
         loop {
-            let wait = match self.look(&mut known_version).await {
-                Ok(()) if soon > 0 => SOON,
-                Ok(()) if sees_crds.load(Ordering::Relaxed) => SELDOM,
-                Ok(()) => OFTEN,
+            let wait = match self.discover_once(&mut known_version).await {
+                Ok(()) if soon > 0 => FAST_DISCOVERY,
+                Ok(()) if sees_crds.load(Ordering::Relaxed) => SLOW_DISCOVERY,
+                Ok(()) => FALLBACK_DISCOVERY,
                 Err(error) => {
-                    self.health.trouble(&KINDS, Trouble::of_answer(&error, false));
-                    SOON
+                    self.health.record_failure(&KINDS, WatchFailure::of_request(&error, false));
+                    FAST_DISCOVERY
                 }
             };
             soon = soon.saturating_sub(1);
             tokio::select! {
                 () = tokio::time::sleep(wait) => {}
-                () = self.discover.notified() => soon = TIMES,
+                () = self.discover.notified() => soon = FAST_DISCOVERY_ROUNDS,
                 Some(crd) = redefined.recv() => self.redefined.extend([crd]),
                 () = self.events.closed() => return,
             }
         }
     }
 
-    async fn look(&mut self, known_version: &mut bool) -> Result<(), kube::Error> {
+    async fn discover_once(&mut self, known_version: &mut bool) -> Result<(), kube::Error> {
         if !*known_version {
             let version = self.client.apiserver_version().await?;
             // Some providers write "32+".
@@ -157,19 +157,19 @@ impl Supervisor {
             }
             match watched {
                 Some(watched) => plan.add(watched, &self.namespaces),
-                None => plan.miss(known),
+                None => plan.add_missing(known),
             }
         }
-        self.health.well(&KINDS);
+        self.health.record_success(&KINDS);
         self.adjust(plan).await;
         Ok(())
     }
 
     /// Stops the watches that aren't in the plan, and starts those that are new in it.
-    async fn adjust(&mut self, plan: Plan) {
-        let Plan { watches, missing } = plan;
+    async fn adjust(&mut self, plan: WatchPlan) {
+        let WatchPlan { watches, missing } = plan;
         let redefined = std::mem::take(&mut self.redefined);
-        let stays = |source: &Source, running: &Running| {
+        let stays = |source: &WatchScope, running: &RunningWatch| {
             watches.get(source).is_some_and(|(_, version)| *version == running.version)
                 && !running.task.is_finished()
                 && !redefined.contains(&running.watched.crd())
@@ -178,7 +178,7 @@ impl Supervisor {
             std::mem::take(&mut self.running).into_iter().partition(|(source, running)| stays(source, running));
         let unchanged = stopped.is_empty() && watches.len() == stay.len();
         self.running = stay;
-        for (source, Running { watched: _, version, task }) in stopped {
+        for (source, RunningWatch { watched: _, version, task }) in stopped {
             info!(kind = source.kind, version, "stopping a watch: its CRD was changed or removed");
             task.abort();
             // Wait for it to end, so that none of its events arrives after the new plan.
@@ -189,7 +189,7 @@ impl Supervisor {
             for finding in &missing {
                 info!("{}", finding.message);
             }
-            let planned = Event::Planned(watches.keys().cloned().collect(), missing);
+            let planned = StoreEvent::Planned(watches.keys().cloned().collect(), missing);
             if self.events.send(planned).await.is_err() {
                 return;
             }
@@ -200,8 +200,8 @@ impl Supervisor {
             }
             debug!(kind = source.name(), namespace = source.namespace.as_deref(), version, "watching");
             match watched.extension {
-                Some(prefix) => self.seen.extension_watched_in(prefix, version, watched.plural),
-                None => self.seen.watched_in(source.kind, version),
+                Some(prefix) => self.status_cache.extension_watched_in(prefix, version, watched.plural),
+                None => self.status_cache.watched_in(source.kind, version),
             }
             let watch = Watch {
                 client: self.client.clone(),
@@ -211,24 +211,24 @@ impl Supervisor {
                 streaming: self.streaming,
                 health: self.health.clone(),
                 discover: Arc::clone(&self.discover),
-                patience: REFUSALS,
+                forbidden_limit: FORBIDDEN_LIMIT,
                 events: self.events.clone(),
             };
-            self.running.insert(source, Running { watched, version, task: tokio::spawn(watch.run()) });
+            self.running.insert(source, RunningWatch { watched, version, task: tokio::spawn(watch.run()) });
         }
     }
 }
 
-/// Triggers discovery when one of our CRDs changes, or one whose name ends with one of `groups`. Sets `seen` to whether
+/// Triggers discovery when one of our CRDs changes, or one whose name ends with one of `groups`. Sets `is_working` to whether
 /// this watch works, and sends the name of a CRD whose spec has changed to `redefine`.
 async fn watch_crds(
     client: Client,
     groups: Vec<String>,
     discover: Arc<Notify>,
     redefine: mpsc::UnboundedSender<String>,
-    seen: Arc<AtomicBool>,
+    is_working: Arc<AtomicBool>,
 ) {
-    let ours: Vec<String> = WATCHED.iter().map(Watched::crd).collect();
+    let ours: Vec<String> = WATCHED.iter().map(WatchedKind::crd).collect();
     let is_ours = |name: &String| ours.contains(name) || groups.iter().any(|group| name.ends_with(group.as_str()));
     let mut generations = BTreeMap::new();
     let api: Api<PartialObjectMeta<CustomResourceDefinition>> = Api::all(client);
@@ -250,18 +250,18 @@ async fn watch_crds(
         }
         match event {
             Ok(watcher::Event::Apply(crd) | watcher::Event::Delete(crd)) => {
-                seen.store(true, Ordering::Relaxed);
+                is_working.store(true, Ordering::Relaxed);
                 if is_ours(&crd.name_any()) {
                     discover.notify_one();
                 }
             }
             Ok(watcher::Event::InitDone) => {
-                seen.store(true, Ordering::Relaxed);
+                is_working.store(true, Ordering::Relaxed);
                 discover.notify_one();
             }
             Ok(watcher::Event::Init | watcher::Event::InitApply(_)) => {}
             Err(error) => {
-                seen.store(false, Ordering::Relaxed);
+                is_working.store(false, Ordering::Relaxed);
                 debug!(%error, "can't watch CRDs; polling API discovery every few seconds");
             }
         }
@@ -281,14 +281,14 @@ mod tests {
 
     /// What an API server knows: the kinds it lists, and the kinds whose objects it has.
     #[derive(Clone, Default)]
-    struct Server {
+    struct MockApiServer {
         lists: Arc<Mutex<BTreeSet<&'static str>>>,
         has: Arc<Mutex<BTreeSet<&'static str>>>,
     }
 
     const PATH: &str = "/apis/gateway.networking.k8s.io/v1";
 
-    impl Server {
+    impl MockApiServer {
         fn client(&self) -> Client {
             let server = self.clone();
             let answer = move |request: Request<Body>| {
@@ -329,64 +329,64 @@ mod tests {
     }
 
     /// The kinds that are planned in each of the plans that were told.
-    fn plans(events: &mut mpsc::Receiver<Event>) -> Vec<BTreeSet<&'static str>> {
+    fn plans(events: &mut mpsc::Receiver<StoreEvent>) -> Vec<BTreeSet<&'static str>> {
         std::iter::from_fn(|| events.try_recv().ok())
             .filter_map(|event| match event {
-                Event::Planned(sources, _) => Some(sources.into_iter().map(|source| source.kind).collect()),
+                StoreEvent::Planned(sources, _) => Some(sources.into_iter().map(|source| source.kind).collect()),
                 _ => None,
             })
             .collect()
     }
 
     #[tokio::test]
-    async fn a_kind_is_gone_when_its_objects_are_and_not_when_a_server_that_starts_has_not_listed_it_yet() {
-        let server = Server::default();
+    async fn kind_missing_from_discovery_is_dropped_only_if_list_returns_404() {
+        let server = MockApiServer::default();
         let both = BTreeSet::from(["gateways", "httproutes"]);
         *server.lists.lock().unwrap() = both.clone();
         *server.has.lock().unwrap() = both;
-        let (events, mut told) = mpsc::channel(256);
+        let (events, mut received) = mpsc::channel(256);
         let mut supervisor = Supervisor::new(server.client(), Vec::new(), StatusCache::default(), events);
         let mut known_version = false;
 
-        supervisor.look(&mut known_version).await.unwrap();
-        let planned = plans(&mut told);
+        supervisor.discover_once(&mut known_version).await.unwrap();
+        let planned = plans(&mut received);
         assert!(planned.iter().any(|kinds| kinds.is_superset(&["Gateway", "HTTPRoute"].into())), "{planned:?}");
 
         server.lists.lock().unwrap().clear();
-        supervisor.look(&mut known_version).await.unwrap();
-        assert_eq!(plans(&mut told), [], "nothing has changed");
+        supervisor.discover_once(&mut known_version).await.unwrap();
+        assert_eq!(plans(&mut received), [], "nothing has changed");
 
         server.has.lock().unwrap().remove("httproutes");
-        supervisor.look(&mut known_version).await.unwrap();
-        let planned = plans(&mut told);
+        supervisor.discover_once(&mut known_version).await.unwrap();
+        let planned = plans(&mut received);
         assert_eq!(planned.len(), 1);
         assert!(planned[0].contains("Gateway") && !planned[0].contains("HTTPRoute"), "{planned:?}");
     }
 
     #[tokio::test]
     async fn a_kind_is_listed_again_after_its_crd_has_changed() {
-        let server = Server::default();
+        let server = MockApiServer::default();
         *server.lists.lock().unwrap() = BTreeSet::from(["gateways", "httproutes"]);
         let (events, _told) = mpsc::channel(256);
         let mut supervisor = Supervisor::new(server.client(), Vec::new(), StatusCache::default(), events);
         let task = |supervisor: &Supervisor, kind: &str| {
             supervisor.running.iter().find(|(source, _)| source.kind == kind).unwrap().1.task.id()
         };
-        supervisor.look(&mut false).await.unwrap();
+        supervisor.discover_once(&mut false).await.unwrap();
         let (gateways, routes) = (task(&supervisor, "Gateway"), task(&supervisor, "HTTPRoute"));
         supervisor.redefined.insert("httproutes.gateway.networking.k8s.io".to_owned());
-        supervisor.look(&mut true).await.unwrap();
+        supervisor.discover_once(&mut true).await.unwrap();
         assert_eq!(task(&supervisor, "Gateway"), gateways);
         assert_ne!(task(&supervisor, "HTTPRoute"), routes);
     }
 
     #[tokio::test]
-    async fn it_is_noted_in_which_version_a_kind_is_watched() {
-        let server = Server::default();
+    async fn status_cache_records_the_watched_version_of_a_kind() {
+        let server = MockApiServer::default();
         let seen = StatusCache::default();
         let (events, _told) = mpsc::channel(256);
         let mut supervisor = Supervisor::new(server.client(), Vec::new(), seen.clone(), events);
-        let served = discovery::Served::from([(
+        let served = discovery::ServedKinds::from([(
             ("gateway.networking.k8s.io", "v1alpha2"),
             BTreeSet::from(["tcproutes".to_owned()]),
         )]);

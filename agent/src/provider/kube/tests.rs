@@ -8,18 +8,18 @@ use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::api::raw_object::extension_key;
 use serde_json::{Value, json};
 
-use super::decode::{Decoded, decode};
-use super::registry::{WATCHED, Watched, for_extension};
-use super::source::Source;
+use super::decode::{WatchedObject, decode};
+use super::registry::{WATCHED, WatchedKind, for_extension};
+use super::source::WatchScope;
 use super::status_cache::StatusCache;
-use super::store::{Event, Store};
+use super::store::{ObjectStore, StoreEvent};
 
-fn watched(kind: &str) -> &'static Watched {
+fn watched(kind: &str) -> &'static WatchedKind {
     WATCHED.iter().find(|watched| watched.kind == kind).unwrap()
 }
 
-fn source(kind: &str) -> Source {
-    Source { kind: watched(kind).kind, extension: None, namespace: None }
+fn source(kind: &str) -> WatchScope {
+    WatchScope { kind: watched(kind).kind, extension: None, namespace: None }
 }
 
 fn route(name: &str, hostname: &str) -> Value {
@@ -31,76 +31,76 @@ fn route(name: &str, hostname: &str) -> Value {
     })
 }
 
-fn read(kind: &str, object: Value) -> Decoded {
+fn read(kind: &str, object: Value) -> WatchedObject {
     decode(watched(kind), object).unwrap()
 }
 
-fn changed(kind: &str, object: Value) -> Event {
-    Event::Changed(source(kind), read(kind, object))
+fn changed(kind: &str, object: Value) -> StoreEvent {
+    StoreEvent::Changed(source(kind), read(kind, object))
 }
 
-fn deleted(kind: &str, namespace: &str, name: &str) -> Event {
-    Event::Deleted(source(kind), ObjectKey::new(namespace, name))
+fn deleted(kind: &str, namespace: &str, name: &str) -> StoreEvent {
+    StoreEvent::Deleted(source(kind), ObjectKey::new(namespace, name))
 }
 
-fn list(store: &mut Store, kind: &str, objects: Vec<Value>) -> bool {
-    let mut changed = store.apply(Event::Restarted(source(kind)));
+fn list(store: &mut ObjectStore, kind: &str, objects: Vec<Value>) -> bool {
+    let mut changed = store.apply(StoreEvent::Restarted(source(kind)));
     for object in objects {
-        changed |= store.apply(Event::Listed(source(kind), read(kind, object)));
+        changed |= store.apply(StoreEvent::Listed(source(kind), read(kind, object)));
     }
-    changed | store.apply(Event::ListedAll(source(kind)))
+    changed | store.apply(StoreEvent::ListedAll(source(kind)))
 }
 
 /// A store that watches these kinds, all of them still empty.
-fn store(kinds: &[&str]) -> (Store, StatusCache) {
+fn store(kinds: &[&str]) -> (ObjectStore, StatusCache) {
     let seen = StatusCache::default();
-    let mut store = Store::new(None, "gateway-system", seen.clone());
-    store.apply(Event::Planned(kinds.iter().map(|kind| source(kind)).collect(), Vec::new()));
+    let mut store = ObjectStore::new(None, "gateway-system", seen.clone());
+    store.apply(StoreEvent::Planned(kinds.iter().map(|kind| source(kind)).collect(), Vec::new()));
     (store, seen)
 }
 
-fn names(store: &Store) -> Vec<String> {
+fn names(store: &ObjectStore) -> Vec<String> {
     store.loaded().resources.http_routes().iter().map(|route| route.metadata.name.clone()).collect()
 }
 
 #[test]
 fn nothing_is_complete_before_every_kind_was_listed_once() {
     let (mut store, _) = store(&["HTTPRoute", "Gateway"]);
-    assert!(!Store::new(None, "x", StatusCache::default()).is_complete());
+    assert!(!ObjectStore::new(None, "x", StatusCache::default()).is_complete());
     list(&mut store, "HTTPRoute", vec![route("a", "a.example")]);
     assert!(!store.is_complete());
     assert_eq!(store.missing().map(|source| source.kind).collect::<Vec<_>>(), ["Gateway"]);
     assert!(list(&mut store, "Gateway", vec![]));
     assert!(store.is_complete());
     // A list that begins again takes nothing away.
-    store.apply(Event::Restarted(source("Gateway")));
+    store.apply(StoreEvent::Restarted(source("Gateway")));
     assert!(store.is_complete());
 }
 
 #[test]
-fn a_new_list_neither_loses_nor_doubles_and_takes_out_what_was_deleted_meanwhile() {
+fn relist_removes_deleted_objects_only_when_it_completes() {
     let (mut store, seen) = store(&["HTTPRoute"]);
     list(&mut store, "HTTPRoute", vec![route("a", "a.example"), route("b", "b.example"), route("c", "c.example")]);
     let before = store.loaded();
-    store.apply(Event::Restarted(source("HTTPRoute")));
+    store.apply(StoreEvent::Restarted(source("HTTPRoute")));
     assert_eq!(names(&store), ["a", "b", "c"]);
-    assert!(!store.apply(Event::Listed(source("HTTPRoute"), read("HTTPRoute", route("a", "a.example")))));
+    assert!(!store.apply(StoreEvent::Listed(source("HTTPRoute"), read("HTTPRoute", route("a", "a.example")))));
     // The list breaks off and begins again.
-    store.apply(Event::Restarted(source("HTTPRoute")));
-    store.apply(Event::Listed(source("HTTPRoute"), read("HTTPRoute", route("c", "c.example"))));
-    store.apply(Event::Listed(source("HTTPRoute"), read("HTTPRoute", route("d", "d.example"))));
+    store.apply(StoreEvent::Restarted(source("HTTPRoute")));
+    store.apply(StoreEvent::Listed(source("HTTPRoute"), read("HTTPRoute", route("c", "c.example"))));
+    store.apply(StoreEvent::Listed(source("HTTPRoute"), read("HTTPRoute", route("d", "d.example"))));
     assert_eq!(names(&store), ["a", "b", "c", "d"]);
-    assert!(store.apply(Event::ListedAll(source("HTTPRoute"))));
+    assert!(store.apply(StoreEvent::ListedAll(source("HTTPRoute"))));
     assert_eq!(names(&store), ["c", "d"]);
     assert!(!seen.exists("HTTPRoute", &ObjectKey::new("shop", "a")));
-    let kept = |loaded: &crate::provider::Loaded| {
+    let kept = |loaded: &crate::provider::LoadedObjects| {
         loaded.resources.http_routes().get(&ObjectKey::new("shop", "c")).map(Arc::clone).unwrap()
     };
     assert!(Arc::ptr_eq(&kept(&before), &kept(&store.loaded())));
 }
 
 #[test]
-fn a_change_of_a_status_or_of_bookkeeping_changes_nothing_but_what_is_seen() {
+fn status_or_managed_fields_change_updates_only_the_status_cache() {
     let (mut store, seen) = store(&["HTTPRoute"]);
     list(&mut store, "HTTPRoute", vec![route("a", "a.example")]);
     let before = store.loaded();
@@ -117,7 +117,7 @@ fn a_change_of_a_status_or_of_bookkeeping_changes_nothing_but_what_is_seen() {
 }
 
 #[test]
-fn an_object_that_does_not_decode_is_one_finding_and_keeps_what_it_was() {
+fn undecodable_object_is_reported_once_and_keeps_its_previous_version() {
     let (mut store, _) = store(&["HTTPRoute"]);
     list(&mut store, "HTTPRoute", vec![route("a", "a.example")]);
     let broken = |name: &str| {
@@ -148,44 +148,44 @@ fn an_object_that_does_not_decode_is_one_finding_and_keeps_what_it_was() {
 }
 
 #[test]
-fn a_kind_that_goes_takes_its_objects_along_and_says_what_is_missing() {
+fn removed_kind_drops_its_objects_and_is_relisted_when_it_returns() {
     let (mut store, seen) = store(&["HTTPRoute", "Gateway"]);
     list(&mut store, "Gateway", vec![]);
     list(&mut store, "HTTPRoute", vec![route("a", "a.example")]);
-    assert!(store.apply(Event::Planned(BTreeSet::from([source("Gateway")]), Vec::new())));
+    assert!(store.apply(StoreEvent::Planned(BTreeSet::from([source("Gateway")]), Vec::new())));
     assert!(names(&store).is_empty() && store.is_complete());
     assert!(!seen.exists("HTTPRoute", &ObjectKey::new("shop", "a")));
     // It comes back, and has to be listed.
-    store.apply(Event::Planned(BTreeSet::from([source("Gateway"), source("HTTPRoute")]), Vec::new()));
+    store.apply(StoreEvent::Planned(BTreeSet::from([source("Gateway"), source("HTTPRoute")]), Vec::new()));
     assert!(!store.is_complete());
     assert!(list(&mut store, "HTTPRoute", vec![route("a", "a.example")]));
     assert_eq!(names(&store), ["a"]);
 }
 
 #[test]
-fn a_watch_of_one_namespace_speaks_for_no_other() {
+fn relist_of_one_namespace_keeps_objects_of_others() {
     let seen = StatusCache::default();
-    let mut store = Store::new(None, "gateway-system", seen);
-    let of = |namespace: &str| Source { kind: "HTTPRoute", extension: None, namespace: Some(namespace.into()) };
+    let mut store = ObjectStore::new(None, "gateway-system", seen);
+    let of = |namespace: &str| WatchScope { kind: "HTTPRoute", extension: None, namespace: Some(namespace.into()) };
     let mut till = route("till", "till.example");
     till["metadata"]["namespace"] = "bank".into();
-    store.apply(Event::Planned([of("shop"), of("bank")].into(), Vec::new()));
+    store.apply(StoreEvent::Planned([of("shop"), of("bank")].into(), Vec::new()));
     for (namespace, object) in [("shop", route("a", "a.example")), ("bank", till)] {
-        store.apply(Event::Restarted(of(namespace)));
-        store.apply(Event::Listed(of(namespace), read("HTTPRoute", object)));
-        store.apply(Event::ListedAll(of(namespace)));
+        store.apply(StoreEvent::Restarted(of(namespace)));
+        store.apply(StoreEvent::Listed(of(namespace), read("HTTPRoute", object)));
+        store.apply(StoreEvent::ListedAll(of(namespace)));
     }
     assert_eq!(names(&store), ["till", "a"]);
-    store.apply(Event::Restarted(of("shop")));
-    store.apply(Event::ListedAll(of("shop")));
+    store.apply(StoreEvent::Restarted(of("shop")));
+    store.apply(StoreEvent::ListedAll(of("shop")));
     assert_eq!(names(&store), ["till"]);
 }
 
 #[test]
-fn objects_count_while_their_namespace_is_selected() {
+fn objects_are_loaded_only_while_their_namespace_is_selected() {
     let selector = serde_json::from_value(json!({"matchLabels": {"gateway": "on"}})).unwrap();
-    let mut store = Store::new(Some(selector), "gateway-system", StatusCache::default());
-    store.apply(Event::Planned(["HTTPRoute", "Namespace", "Service"].map(source).into(), Vec::new()));
+    let mut store = ObjectStore::new(Some(selector), "gateway-system", StatusCache::default());
+    store.apply(StoreEvent::Planned(["HTTPRoute", "Namespace", "Service"].map(source).into(), Vec::new()));
     let namespace = |label: &str| json!({"metadata": {"name": "shop", "labels": {"gateway": label}}});
     let service = |namespace: &str| json!({"metadata": {"name": "s", "namespace": namespace}, "spec": {}});
     list(&mut store, "HTTPRoute", vec![route("a", "a.example")]);
@@ -205,11 +205,11 @@ fn objects_count_while_their_namespace_is_selected() {
 }
 
 #[test]
-fn the_parameters_of_a_class_count_whatever_the_selector() {
+fn gateway_class_parameters_are_loaded_despite_namespace_selector() {
     let selector = serde_json::from_value(json!({"matchLabels": {"gateway": "on"}})).unwrap();
-    let mut store = Store::new(Some(selector), "gateway-system", StatusCache::default());
+    let mut store = ObjectStore::new(Some(selector), "gateway-system", StatusCache::default());
     let proxy = |namespace: &str| json!({"metadata": {"name": "p", "namespace": namespace}, "spec": {}});
-    let proxies = |store: &Store| store.loaded().resources.envoy_proxies().len();
+    let proxies = |store: &ObjectStore| store.loaded().resources.envoy_proxies().len();
     list(&mut store, "EnvoyProxy", vec![proxy("gateway-system"), proxy("shop"), proxy("other")]);
     list(&mut store, "HTTPRoute", vec![route("a", "a.example")]);
     assert_eq!(proxies(&store), 1);
@@ -226,12 +226,12 @@ fn secret(name: &str, version: &str) -> Value {
     json!({"metadata": {"namespace": "shop", "name": name, "resourceVersion": version}})
 }
 
-/// What reading it gives, asked when `asked` was its version.
-fn content(name: &str, asked: &str, version: &str, text: &str) -> Event {
+/// What reading it gives, asked when `requested` was its version.
+fn secret_read(name: &str, requested: &str, version: &str, text: &str) -> StoreEvent {
     let mut object = secret(name, version);
     object["metadata"]["annotations"] = json!({"note": "large"});
     object["stringData"] = json!({"tls.crt": text});
-    Event::Read(ObjectKey::new("shop", name), asked.into(), Some(read("Secret", object)))
+    StoreEvent::Read(ObjectKey::new("shop", name), requested.into(), Some(read("Secret", object)))
 }
 
 fn gateway(secret: &str) -> Value {
@@ -243,12 +243,12 @@ fn gateway(secret: &str) -> Value {
     })
 }
 
-fn to_read(store: &mut Store) -> Vec<String> {
+fn to_read(store: &mut ObjectStore) -> Vec<String> {
     store.secrets_to_read().into_iter().map(|(key, version)| format!("{} {version}", key.name)).collect()
 }
 
 /// What the certificates of `shop` hold: nothing where they aren't read.
-fn held(store: &Store) -> Vec<(String, String)> {
+fn secret_contents(store: &ObjectStore) -> Vec<(String, String)> {
     let loaded = store.loaded();
     let held = loaded.resources.secrets().iter().map(|secret| {
         let value = secret.value("tls.crt").map(|value| String::from_utf8_lossy(value).into_owned());
@@ -262,14 +262,14 @@ fn pairs(expected: &[(&str, &str)]) -> Vec<(String, String)> {
 }
 
 /// The certificate that the Gateway names, as far as it is known.
-fn named(store: &Store) -> Option<String> {
+fn referenced_certificate(store: &ObjectStore) -> Option<String> {
     let loaded = store.loaded();
     let gateway = loaded.resources.gateways().iter().next()?;
     Some(gateway.spec.listeners.first()?.tls.as_ref()?.certificate_refs.first()?.name.clone())
 }
 
 #[test]
-fn an_object_counts_when_the_secrets_it_refers_to_are_read_and_they_are_forgotten_when_nothing_does() {
+fn object_waits_for_its_secrets_and_unreferenced_data_is_dropped() {
     let (mut store, _) = store(&["Secret", "Gateway"]);
     list(&mut store, "Secret", vec![secret("a", "1"), secret("b", "1")]);
     list(&mut store, "Gateway", vec![]);
@@ -277,33 +277,45 @@ fn an_object_counts_when_the_secrets_it_refers_to_are_read_and_they_are_forgotte
 
     assert!(!store.apply(changed("Gateway", gateway("a"))));
     assert_eq!((to_read(&mut store), to_read(&mut store)), (vec!["a 1".to_owned()], vec![]));
-    assert_eq!((named(&store), held(&store)), (None, pairs(&[("a", ""), ("b", "")])));
-    assert!(store.apply(content("a", "1", "1", "one")));
-    assert_eq!((named(&store), held(&store)), (Some("a".to_owned()), pairs(&[("a", "one"), ("b", "")])));
+    assert_eq!((referenced_certificate(&store), secret_contents(&store)), (None, pairs(&[("a", ""), ("b", "")])));
+    assert!(store.apply(secret_read("a", "1", "1", "one")));
+    assert_eq!(
+        (referenced_certificate(&store), secret_contents(&store)),
+        (Some("a".to_owned()), pairs(&[("a", "one"), ("b", "")]))
+    );
 
     // What a Secret held goes on until its next version is read. A list that begins anew changes nothing.
     assert!(!store.apply(changed("Secret", secret("a", "2"))));
-    assert_eq!((to_read(&mut store), held(&store)), (vec!["a 2".to_owned()], pairs(&[("a", "one"), ("b", "")])));
-    assert!(store.apply(content("a", "2", "3", "three")));
+    assert_eq!(
+        (to_read(&mut store), secret_contents(&store)),
+        (vec!["a 2".to_owned()], pairs(&[("a", "one"), ("b", "")]))
+    );
+    assert!(store.apply(secret_read("a", "2", "3", "three")));
     list(&mut store, "Secret", vec![secret("a", "3"), secret("b", "1")]);
-    assert_eq!((to_read(&mut store), held(&store)), (vec![], pairs(&[("a", "three"), ("b", "")])));
+    assert_eq!((to_read(&mut store), secret_contents(&store)), (vec![], pairs(&[("a", "three"), ("b", "")])));
 
     // So does an object that refers to another one now. Reading that fails once.
     assert!(!store.apply(changed("Gateway", gateway("b"))));
     for _ in 0..2 {
         assert_eq!(to_read(&mut store), ["b 1"]);
-        assert!(!store.apply(Event::Read(ObjectKey::new("shop", "b"), "1".into(), None)));
-        assert_eq!((named(&store), held(&store)), (Some("a".to_owned()), pairs(&[("a", "three"), ("b", "")])));
+        assert!(!store.apply(StoreEvent::Read(ObjectKey::new("shop", "b"), "1".into(), None)));
+        assert_eq!(
+            (referenced_certificate(&store), secret_contents(&store)),
+            (Some("a".to_owned()), pairs(&[("a", "three"), ("b", "")]))
+        );
     }
     to_read(&mut store);
-    assert!(store.apply(content("b", "1", "1", "one")));
-    assert_eq!((named(&store), held(&store)), (Some("b".to_owned()), pairs(&[("a", ""), ("b", "one")])));
+    assert!(store.apply(secret_read("b", "1", "1", "one")));
+    assert_eq!(
+        (referenced_certificate(&store), secret_contents(&store)),
+        (Some("b".to_owned()), pairs(&[("a", ""), ("b", "one")]))
+    );
     assert!(store.apply(deleted("Gateway", "shop", "edge")));
-    assert_eq!(held(&store), pairs(&[("a", ""), ("b", "")]));
+    assert_eq!(secret_contents(&store), pairs(&[("a", ""), ("b", "")]));
 }
 
 #[test]
-fn a_secret_is_there_once_it_is_read_and_what_was_read_of_its_predecessor_says_nothing() {
+fn late_read_of_a_deleted_or_recreated_secret_is_ignored() {
     let (mut store, _) = store(&["Secret", "Gateway"]);
     list(&mut store, "Gateway", vec![gateway("a")]);
     list(&mut store, "Secret", vec![secret("a", "1")]);
@@ -311,13 +323,13 @@ fn a_secret_is_there_once_it_is_read_and_what_was_read_of_its_predecessor_says_n
     assert_eq!(to_read(&mut store), ["a 1"]);
     assert!(store.apply(deleted("Secret", "shop", "a")));
     assert!(store.is_complete(), "it is missing, for certain");
-    assert!(!store.apply(content("a", "1", "1", "old")));
+    assert!(!store.apply(secret_read("a", "1", "1", "old")));
     store.apply(changed("Secret", secret("a", "5")));
     assert_eq!(to_read(&mut store), ["a 5"]);
-    assert!(!store.apply(content("a", "1", "1", "old")));
-    assert_eq!(held(&store), []);
-    assert!(store.apply(content("a", "5", "5", "new")));
-    assert_eq!(held(&store), pairs(&[("a", "new")]));
+    assert!(!store.apply(secret_read("a", "1", "1", "old")));
+    assert_eq!(secret_contents(&store), []);
+    assert!(store.apply(secret_read("a", "5", "5", "new")));
+    assert_eq!(secret_contents(&store), pairs(&[("a", "new")]));
     // One that goes while nobody watches is gone, read or not.
     store.apply(deleted("Secret", "shop", "a"));
     store.apply(changed("Secret", secret("a", "6")));
@@ -326,19 +338,19 @@ fn a_secret_is_there_once_it_is_read_and_what_was_read_of_its_predecessor_says_n
 }
 
 #[test]
-fn a_secret_that_the_agent_needs_is_read_again_when_it_is_made_anew() {
+fn secret_required_by_the_agent_is_read_again_when_recreated() {
     let (mut store, _) = store(&["Secret"]);
-    store.also_needs([ObjectKey::new("shop", "a")].into());
+    store.require_secrets([ObjectKey::new("shop", "a")].into());
     list(&mut store, "Secret", vec![secret("a", "1")]);
     assert_eq!(to_read(&mut store), ["a 1"]);
-    store.apply(content("a", "1", "1", "old"));
+    store.apply(secret_read("a", "1", "1", "old"));
     store.apply(deleted("Secret", "shop", "a"));
     store.apply(changed("Secret", secret("a", "2")));
     assert_eq!(to_read(&mut store), ["a 2"]);
 }
 
 #[test]
-fn fleets_that_go_on_with_a_deleted_envoy_proxy_keep_its_certificate() {
+fn secret_of_a_deleted_envoy_proxy_stays_loaded() {
     let (mut store, _) = store(&["Secret", "EnvoyProxy"]);
     let proxy = json!({
         "metadata": {"namespace": "shop", "name": "p"},
@@ -347,32 +359,33 @@ fn fleets_that_go_on_with_a_deleted_envoy_proxy_keep_its_certificate() {
     list(&mut store, "EnvoyProxy", vec![proxy]);
     list(&mut store, "Secret", vec![secret("a", "1")]);
     to_read(&mut store);
-    store.apply(content("a", "1", "1", "one"));
+    store.apply(secret_read("a", "1", "1", "one"));
     store.apply(deleted("EnvoyProxy", "shop", "p"));
-    assert_eq!(held(&store), pairs(&[("a", "one")]));
+    assert_eq!(secret_contents(&store), pairs(&[("a", "one")]));
 }
 
 #[test]
-fn objects_for_extension_servers_stand_under_their_kind_and_go_with_it() {
+fn extension_objects_are_keyed_and_relisted_per_kind() {
     let known = |kind: &str| {
         let kind = GroupVersionKind { group: "example.com".into(), version: "v1".into(), kind: kind.into() };
         for_extension(&kind, "plural", true)
     };
     let (widget, gadget) = (known("Widget"), known("Gadget"));
     let seen = StatusCache::default();
-    let mut store = Store::new(None, "gateway-system", seen.clone());
+    let mut store = ObjectStore::new(None, "gateway-system", seen.clone());
     let sources = BTreeSet::from([widget, gadget].map(|kind| kind.source(None)));
-    store.apply(Event::Planned(sources, Vec::new()));
-    let list = |store: &mut Store, kind: &'static Watched, names: &[&str]| {
-        store.apply(Event::Restarted(kind.source(None)));
+    store.apply(StoreEvent::Planned(sources, Vec::new()));
+    let list = |store: &mut ObjectStore, kind: &'static WatchedKind, names: &[&str]| {
+        store.apply(StoreEvent::Restarted(kind.source(None)));
         for name in names {
             let object = json!({"metadata": {"name": name, "namespace": "shop", "resourceVersion": "1"}, "data": 1, "status": {}});
-            store.apply(Event::Listed(kind.source(None), decode(kind, object).unwrap()));
+            store.apply(StoreEvent::Listed(kind.source(None), decode(kind, object).unwrap()));
         }
-        store.apply(Event::ListedAll(kind.source(None)));
+        store.apply(StoreEvent::ListedAll(kind.source(None)));
     };
-    let all =
-        |store: &Store| store.loaded().resources.raw_objects().iter().map(|it| it.id.to_string()).collect::<Vec<_>>();
+    let all = |store: &ObjectStore| {
+        store.loaded().resources.raw_objects().iter().map(|it| it.id.to_string()).collect::<Vec<_>>()
+    };
     list(&mut store, widget, &["a", "b"]);
     list(&mut store, gadget, &["a"]);
     assert!(store.is_complete());

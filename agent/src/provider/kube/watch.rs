@@ -12,50 +12,50 @@ use tokio_stream::StreamExt as _;
 use tracing::{debug, warn};
 
 use super::decode::{decode, key_of};
-use super::health::{Health, Trouble};
-use super::raw::Raw;
-use super::registry::{Presence, Watched};
-use super::source::Source;
-use super::store::Event;
-use crate::cluster::watching::{self, Retries, follow};
+use super::health::{WatchFailure, WatchHealth};
+use super::raw::UntypedObject;
+use super::registry::{KindPresence, WatchedKind};
+use super::source::WatchScope;
+use super::store::StoreEvent;
+use crate::cluster::watching::{self, RetryBackoff, follow};
 
 /// How many consecutive authorization errors (more than ten seconds' worth) mean that a namespace can't be read, rather
 /// than that a starting API server hasn't loaded its RBAC roles yet.
-pub(super) const REFUSALS: u32 = 10;
+pub(super) const FORBIDDEN_LIMIT: u32 = 10;
 
 /// The warning for a namespace that can't be read.
 const UNREADABLE: &str = "can't read this namespace, so its objects are ignored: remove it from provider.kubernetes.watch.namespaces if \
      it was deleted, or grant the agent's ServiceAccount RBAC permissions in it";
 
 /// The store is gone because the agent is shutting down.
-struct Gone;
+struct StoreClosed;
 
 /// A watch of one kind, everywhere or in one namespace.
 pub(super) struct Watch {
     /// The API server.
     pub(super) client: Client,
     /// What is watched.
-    pub(super) watched: &'static Watched,
+    pub(super) watched: &'static WatchedKind,
     /// In which version.
     pub(super) version: &'static str,
     /// The watch's scope, and its identity in the store.
-    pub(super) source: Source,
+    pub(super) source: WatchScope,
     /// Whether to use streamed lists, until one fails.
     pub(super) streaming: bool,
     /// Where errors are reported.
-    pub(super) health: Health,
+    pub(super) health: WatchHealth,
     /// Triggers discovery.
     pub(super) discover: Arc<Notify>,
     /// After how many consecutive authorization errors the store stops waiting for a namespace.
-    pub(super) patience: u32,
+    pub(super) forbidden_limit: u32,
     /// The store.
-    pub(super) events: mpsc::Sender<Event>,
+    pub(super) events: mpsc::Sender<StoreEvent>,
 }
 
 impl Watch {
     /// Watches until the store is gone.
     pub(super) async fn run(self) {
-        let mut lists = Retries::default();
+        let mut lists = RetryBackoff::default();
         let mut streaming = self.streaming;
         let mut refusals = 0_u32;
         loop {
@@ -65,44 +65,47 @@ impl Watch {
                     Ok(event) => {
                         // `Init` proves nothing: it is emitted before any request is made.
                         if !matches!(event, watcher::Event::Init) {
-                            self.health.well(&self.source);
+                            self.health.record_success(&self.source);
                             refusals = 0;
                         }
-                        if self.tell(event).await.is_err() {
+                        if self.forward(event).await.is_err() {
                             return;
                         }
                         continue;
                     }
                     Err(error) => error,
                 };
-                let trouble = Trouble::of(&error, streaming);
-                refusals = if matches!(trouble, Trouble::Forbidden(_)) { refusals.saturating_add(1) } else { 0 };
+                let failure = WatchFailure::of(&error, streaming);
+                refusals = if matches!(failure, WatchFailure::Forbidden(_)) { refusals.saturating_add(1) } else { 0 };
                 // Stop waiting for this list; objects listed earlier stay. Otherwise one deleted namespace, whose RBAC
                 // went with it, would block all others forever.
-                let gives_up = refusals == self.patience && self.source.namespace.is_some();
+                let gives_up = refusals == self.forbidden_limit && self.source.namespace.is_some();
                 if gives_up {
                     warn!(kind = self.watched.kind, namespace = self.source.namespace.as_deref(), "{UNREADABLE}");
                 }
-                if gives_up || (refusals == 1 && self.watched.presence == Presence::Foreign) {
-                    drop(self.events.send(Event::Forgone(self.source.clone())).await);
+                if gives_up || (refusals == 1 && self.watched.presence == KindPresence::Foreign) {
+                    drop(self.events.send(StoreEvent::GaveUp(self.source.clone())).await);
                 }
-                match self.report(trouble) {
-                    Next::GoOn => continue,
-                    Next::List => tokio::time::sleep(lists.wait(Instant::now())).await,
-                    Next::ListByPage => streaming = false,
+                match self.report(failure) {
+                    Recovery::Retry => continue,
+                    Recovery::Relist => tokio::time::sleep(lists.wait(Instant::now())).await,
+                    Recovery::RelistPaginated => streaming = false,
                 }
                 break;
             }
         }
     }
 
-    fn stream(&self, config: watcher::Config) -> BoxStream<'static, Result<watcher::Event<Raw>, watcher::Error>> {
+    fn stream(
+        &self,
+        config: watcher::Config,
+    ) -> BoxStream<'static, Result<watcher::Event<UntypedObject>, watcher::Error>> {
         let Self { client, watched, version, source, .. } = self;
-        if watched.by_name {
-            let objects = watched.api::<PartialObjectMeta<Raw>>(client, version, source);
-            return Box::pin(follow(objects, config).map(|event| event.map(whole)));
+        if watched.metadata_only {
+            let objects = watched.api::<PartialObjectMeta<UntypedObject>>(client, version, source);
+            return Box::pin(follow(objects, config).map(|event| event.map(from_metadata)));
         }
-        Box::pin(follow(watched.api::<Raw>(client, version, source), config))
+        Box::pin(follow(watched.api::<UntypedObject>(client, version, source), config))
     }
 
     fn config(&self, streaming: bool) -> watcher::Config {
@@ -112,55 +115,58 @@ impl Watch {
     }
 
     /// Sends an event to the store.
-    async fn tell(&self, event: watcher::Event<Raw>) -> Result<(), Gone> {
+    async fn forward(&self, event: watcher::Event<UntypedObject>) -> Result<(), StoreClosed> {
         let source = self.source.clone();
         let event = match event {
-            watcher::Event::Init => Event::Restarted(source),
-            watcher::Event::InitDone => Event::ListedAll(source),
+            watcher::Event::Init => StoreEvent::Restarted(source),
+            watcher::Event::InitDone => StoreEvent::ListedAll(source),
             watcher::Event::InitApply(raw) => match decode(self.watched, raw.value) {
-                Some(decoded) => Event::Listed(source, decoded),
-                None => return self.nameless(),
+                Some(decoded) => StoreEvent::Listed(source, decoded),
+                None => return self.skip_nameless(),
             },
             watcher::Event::Apply(raw) => match decode(self.watched, raw.value) {
-                Some(decoded) => Event::Changed(source, decoded),
-                None => return self.nameless(),
+                Some(decoded) => StoreEvent::Changed(source, decoded),
+                None => return self.skip_nameless(),
             },
             watcher::Event::Delete(raw) => match key_of(self.watched, &raw.value) {
-                Some(key) => Event::Deleted(source, key),
-                None => return self.nameless(),
+                Some(key) => StoreEvent::Deleted(source, key),
+                None => return self.skip_nameless(),
             },
         };
-        self.events.send(event).await.map_err(|_| Gone)
+        self.events.send(event).await.map_err(|_| StoreClosed)
     }
 
-    fn nameless(&self) -> Result<(), Gone> {
+    fn skip_nameless(&self) -> Result<(), StoreClosed> {
         warn!(kind = self.watched.kind, "ignoring an object without a name from the API server");
         Ok(())
     }
 
     /// Reports an error, and returns what to do next.
-    fn report(&self, trouble: Trouble) -> Next {
-        let next = match &trouble {
-            Trouble::NoStreaming => {
+    fn report(&self, failure: WatchFailure) -> Recovery {
+        let next = match &failure {
+            WatchFailure::NoStreaming => {
                 debug!(
                     kind = self.watched.kind,
                     "the API server does not support streaming lists; using a paginated list"
                 );
-                Next::ListByPage
+                Recovery::RelistPaginated
             }
-            Trouble::NoSuchKind => {
+            WatchFailure::NoSuchKind => {
                 self.discover.notify_one();
-                Next::GoOn
+                Recovery::Retry
             }
-            Trouble::Expired => Next::List,
-            Trouble::Unreachable(_) | Trouble::Forbidden(_) | Trouble::Failing(_) | Trouble::Refused(_) => Next::GoOn,
+            WatchFailure::Expired => Recovery::Relist,
+            WatchFailure::Unreachable(_)
+            | WatchFailure::Forbidden(_)
+            | WatchFailure::Failing(_)
+            | WatchFailure::Refused(_) => Recovery::Retry,
         };
-        self.health.trouble(&self.source, trouble);
+        self.health.record_failure(&self.source, failure);
         next
     }
 }
 
-fn whole(event: watcher::Event<PartialObjectMeta<Raw>>) -> watcher::Event<Raw> {
+fn from_metadata(event: watcher::Event<PartialObjectMeta<UntypedObject>>) -> watcher::Event<UntypedObject> {
     match event {
         watcher::Event::Init => watcher::Event::Init,
         watcher::Event::InitDone => watcher::Event::InitDone,
@@ -171,13 +177,13 @@ fn whole(event: watcher::Event<PartialObjectMeta<Raw>>) -> watcher::Event<Raw> {
 }
 
 /// What to do after an error.
-enum Next {
+enum Recovery {
     /// Try the same again.
-    GoOn,
+    Retry,
     /// Wait a moment and list everything anew.
-    List,
+    Relist,
     /// List everything anew, at once and page by page.
-    ListByPage,
+    RelistPaginated,
 }
 
 #[cfg(test)]
@@ -190,7 +196,7 @@ mod tests {
 
     use super::super::registry::WATCHED;
     use super::super::status_cache::StatusCache;
-    use super::super::store::Store;
+    use super::super::store::ObjectStore;
     use super::*;
 
     /// An API server that has empty namespaces, and lets nobody into the namespace `gone`.
@@ -215,13 +221,16 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_namespace_that_cant_be_read_holds_up_no_other() {
-        let (events, mut told) = mpsc::channel(256);
+    async fn forbidden_namespace_does_not_block_the_initial_sync() {
+        let (events, mut received) = mpsc::channel(256);
         let watched = WATCHED.iter().find(|watched| watched.kind == "Gateway").unwrap();
-        let sources =
-            ["here", "gone"].map(|name| Source { kind: watched.kind, extension: None, namespace: Some(name.into()) });
-        let mut store = Store::new(None, "gateway-system", StatusCache::default());
-        store.apply(Event::Planned(BTreeSet::from(sources.clone()), Vec::new()));
+        let sources = ["here", "gone"].map(|name| WatchScope {
+            kind: watched.kind,
+            extension: None,
+            namespace: Some(name.into()),
+        });
+        let mut store = ObjectStore::new(None, "gateway-system", StatusCache::default());
+        store.apply(StoreEvent::Planned(BTreeSet::from(sources.clone()), Vec::new()));
         for source in sources {
             let watch = Watch {
                 client: server(),
@@ -229,16 +238,16 @@ mod tests {
                 version: "v1",
                 source,
                 streaming: false,
-                health: Health::default(),
+                health: WatchHealth::default(),
                 discover: Arc::default(),
-                patience: 3,
+                forbidden_limit: 3,
                 events: events.clone(),
             };
             tokio::spawn(watch.run());
         }
         let started = Instant::now();
         while !store.is_complete() {
-            store.apply(told.recv().await.unwrap());
+            store.apply(received.recv().await.unwrap());
         }
         assert!(started.elapsed().as_millis() >= 300, "an API server that starts is given time");
     }

@@ -8,21 +8,25 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use envoy_types::pb::envoy::config::listener::v3::Listener;
-use gateway_shared::xds::table::{Resource, TypeTable};
+use gateway_shared::xds::table::{Resource, ResourcesOfType};
 use prost::Message as _;
 
 /// What has to happen before listeners can be sent.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Moves {
+pub(super) struct AddressConflicts {
     /// Listeners that are removed first and sent again afterwards.
-    pub(super) leave_first: Vec<Arc<str>>,
+    pub(super) remove_first: Vec<Arc<str>>,
     /// Listeners that must wait, each with the listener that holds its address and can't be updated yet.
     pub(super) wait: Vec<(Arc<str>, Arc<str>)>,
 }
 
 /// Finds the address conflicts that listener `updates` and `removals` cause on a proxy that has `known`.
-pub(super) fn moves(known: &TypeTable, updates: &[Arc<Resource>], removals: &[Arc<str>]) -> Moves {
-    let mut moves = Moves::default();
+pub(super) fn address_conflicts(
+    known: &ResourcesOfType,
+    updates: &[Arc<Resource>],
+    removals: &[Arc<str>],
+) -> AddressConflicts {
+    let mut moves = AddressConflicts::default();
     if updates.is_empty() || known.is_empty() {
         return moves;
     }
@@ -33,8 +37,8 @@ pub(super) fn moves(known: &TypeTable, updates: &[Arc<Resource>], removals: &[Ar
         let Some(holder) = holder.filter(|holder| **holder != update.name) else { continue };
         if !updates.iter().any(|it| it.name == *holder) {
             moves.wait.push((Arc::clone(&update.name), Arc::clone(holder)));
-        } else if !moves.leave_first.contains(holder) {
-            moves.leave_first.push(Arc::clone(holder));
+        } else if !moves.remove_first.contains(holder) {
+            moves.remove_first.push(Arc::clone(holder));
         }
     }
     moves
@@ -63,24 +67,24 @@ mod tests {
         Arc::new(Resource::new(name, body.encode_to_vec()))
     }
 
-    fn judged(known: &[(&str, u32)], updates: &[(&str, u32)], removals: &[&str]) -> (String, String) {
-        let mut table = TypeTable::default();
+    fn conflicts(known: &[(&str, u32)], updates: &[(&str, u32)], removals: &[&str]) -> (String, String) {
+        let mut table = ResourcesOfType::default();
         known.iter().for_each(|(name, port)| table.insert(listener(name, *port)));
         let updates: Vec<_> = updates.iter().map(|(name, port)| listener(name, *port)).collect();
         let removals: Vec<_> = removals.iter().map(|name| Arc::from(*name)).collect();
-        let Moves { leave_first, wait } = moves(&table, &updates, &removals);
+        let AddressConflicts { remove_first, wait } = address_conflicts(&table, &updates, &removals);
         let wait: Vec<_> = wait.iter().map(|(who, whom)| format!("{who} for {whom}")).collect();
-        (leave_first.join(" "), wait.join(" "))
+        (remove_first.join(" "), wait.join(" "))
     }
 
     #[test]
-    fn who_moves_away_leaves_before_another_comes() {
+    fn listener_is_removed_before_another_takes_its_address() {
         let nothing = (String::new(), String::new());
-        assert_eq!(judged(&[("web", 80)], &[("web", 443)], &[]), nothing);
-        assert_eq!(judged(&[("web", 80)], &[("plain", 80)], &["web"]), nothing);
-        assert_eq!(judged(&[("web", 80)], &[("plain", 80), ("web", 443)], &[]), ("web".to_owned(), String::new()));
-        let (both, _) = judged(&[("a", 80), ("b", 81)], &[("a", 81), ("b", 80)], &[]);
+        assert_eq!(conflicts(&[("web", 80)], &[("web", 443)], &[]), nothing);
+        assert_eq!(conflicts(&[("web", 80)], &[("plain", 80)], &["web"]), nothing);
+        assert_eq!(conflicts(&[("web", 80)], &[("plain", 80), ("web", 443)], &[]), ("web".to_owned(), String::new()));
+        let (both, _) = conflicts(&[("a", 80), ("b", 81)], &[("a", 81), ("b", 80)], &[]);
         assert_eq!(both, "b a");
-        assert_eq!(judged(&[("web", 80)], &[("plain", 80)], &[]), (String::new(), "plain for web".to_owned()));
+        assert_eq!(conflicts(&[("web", 80)], &[("plain", 80)], &[]), (String::new(), "plain for web".to_owned()));
     }
 }

@@ -7,17 +7,17 @@ use bytes::Bytes;
 use envoy_types::pb::envoy::service::discovery::v3::DeltaDiscoveryRequest;
 use gateway_shared::xds::table::{Resource, ResourceType};
 
-use crate::xds::protocol::stream::{Event, Stream};
+use crate::xds::protocol::stream::{ProxyReply, XdsStream};
 
 /// Handles one request for `kind`.
 pub fn on_request(
-    stream: &mut Stream,
+    stream: &mut XdsStream,
     kind: ResourceType,
     request: &DeltaDiscoveryRequest,
     now: Instant,
-) -> Option<Event> {
+) -> Option<ProxyReply> {
     let snapshot = stream.snapshot.clone();
-    let (state, first) = stream.touch(kind);
+    let (state, first) = stream.type_state(kind);
     let shift =
         state.subscription.change(kind, first, &request.resource_names_subscribe, &request.resource_names_unsubscribe);
     let resumed = first && !request.initial_resource_versions.is_empty();
@@ -32,21 +32,21 @@ pub fn on_request(
         }
         // Envoy resets its reconnect backoff only on receiving a message, so an up-to-date proxy gets an empty
         // response. Otherwise each stream that ends without one would double its next reconnect delay (up to 30 s).
-        state.owes_answer = state.subscription.is_wildcard();
+        state.owes_response = state.subscription.is_wildcard();
     } else if shift.wildcard_began {
-        state.owes_answer = true;
+        state.owes_response = true;
     }
     for name in &shift.added {
         // A name that is asked for again has to be answered again: the client may have forgotten it.
         if !(resumed && state.known.get(name).is_some()) {
-            state.asked.insert(Arc::clone(name));
+            state.requested.insert(Arc::clone(name));
             state.rejected.remove(name);
         }
     }
     if resumed {
         stream.resumed_at.get_or_insert(now);
     }
-    stream.shift(kind, shift);
+    stream.apply_subscription_change(kind, shift);
     if first {
         stream.catch_up(kind);
     }
@@ -54,7 +54,7 @@ pub fn on_request(
         return None;
     }
     let error = request.error_detail.as_ref().map(|status| status.message.as_str());
-    Some(stream.answer(kind, &request.response_nonce, error, now))
+    Some(stream.on_reply(kind, &request.response_nonce, error, now))
 }
 
 /// A placeholder for a resource the client reports having. Its content is known only if its version is the one we would

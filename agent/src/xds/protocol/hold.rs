@@ -12,14 +12,14 @@ pub struct Hold {
     /// Whether the change is a removal.
     pub removal: bool,
     /// What it waits for.
-    pub because: Because,
+    pub because: HoldReason,
     /// When the wait ends at the latest; `None` if only a content change ends it.
     pub until: Option<Instant>,
 }
 
 /// What a change waits for.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Because {
+pub enum HoldReason {
     /// It uses a cluster that was sent and is not acknowledged: Envoy is still warming it.
     ClusterNotAcknowledged(Arc<str>),
     /// It uses a cluster that was rejected and doesn't exist in the proxy.
@@ -36,7 +36,7 @@ pub enum Because {
     AddressInUse(Arc<str>),
 }
 
-impl fmt::Display for Because {
+impl fmt::Display for HoldReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::ClusterNotAcknowledged(name) => write!(f, "cluster {name} is not acknowledged yet"),

@@ -4,12 +4,12 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use gateway_shared::xds::table::{Change, TypeTable};
+use gateway_shared::xds::table::{ResourcesOfType, XdsResourceChange};
 
 /// The names of `table`, with `more` and without `fewer`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct NameSet {
-    table: TypeTable,
+    table: ResourcesOfType,
     more: BTreeSet<Arc<str>>,
     fewer: BTreeSet<Arc<str>>,
 }
@@ -45,12 +45,12 @@ impl NameSet {
     }
 
     /// Stores the same set as its difference from `newer`. The cost is proportional to the changes of the table.
-    pub(super) fn rebase(&mut self, newer: &TypeTable) {
+    pub(super) fn rebase(&mut self, newer: &ResourcesOfType) {
         for change in self.table.changes(newer) {
             let (name, listed, unlisted) = match change {
-                Change::Updated(resource) if self.table.get(&resource.name).is_some() => continue,
-                Change::Updated(resource) => (&resource.name, &mut self.more, &mut self.fewer),
-                Change::Removed(name) => (name, &mut self.fewer, &mut self.more),
+                XdsResourceChange::Updated(resource) if self.table.get(&resource.name).is_some() => continue,
+                XdsResourceChange::Updated(resource) => (&resource.name, &mut self.more, &mut self.fewer),
+                XdsResourceChange::Removed(name) => (name, &mut self.fewer, &mut self.more),
             };
             if !listed.remove(name) {
                 unlisted.insert(Arc::clone(name));
@@ -69,8 +69,8 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_is_a_set_whatever_the_table(steps: Vec<(u8, u8)>, content in any::<u8>()) {
-            let (mut names, mut plain, mut table) = (NameSet::default(), BTreeSet::new(), TypeTable::default());
+        fn name_set_behaves_like_a_plain_set_across_rebases(steps: Vec<(u8, u8)>, content in any::<u8>()) {
+            let (mut names, mut plain, mut table) = (NameSet::default(), BTreeSet::new(), ResourcesOfType::default());
             for (step, number) in steps {
                 let name = (number % 6).to_string();
                 match step % 5 {

@@ -3,19 +3,19 @@
 //! On an ordered stream (ADS) clusters and endpoints are never held. A listener or route configuration that mentions a
 //! cluster which was sent and is not acknowledged waits for the acknowledgement: Envoy gives it once the cluster is
 //! warm. Removals of clusters wait until everything that could still use them has been replaced and acknowledged. Every
-//! wait on the proxy ends after [`Behaviour::hold_limit`](crate::xds::protocol::stream::Behaviour::hold_limit).
+//! wait on the proxy ends after [`StreamOptions::hold_limit`](crate::xds::protocol::stream::Behaviour::hold_limit).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use gateway_shared::xds::table::{Resource, ResourceType, TypeTable};
+use gateway_shared::xds::table::{Resource, ResourceType, ResourcesOfType};
 
 use crate::xds::cache::Snapshot;
-use crate::xds::protocol::addresses::{Moves, moves};
-use crate::xds::protocol::hold::{Because, Hold};
+use crate::xds::protocol::addresses::{AddressConflicts, address_conflicts};
+use crate::xds::protocol::hold::{Hold, HoldReason};
 use crate::xds::protocol::references::{may_mention, mentioned};
-use crate::xds::protocol::stream::{Dialect, Flight, Item, Stream, TypeState, Usage};
+use crate::xds::protocol::stream::{InFlightResponse, SentChange, TypeState, Usage, XdsStream, XdsVariant};
 
 /// How long removals wait after a reconnect for the proxy to report all its resources: it requests one type after
 /// another.
@@ -41,34 +41,34 @@ pub struct Push {
 
 /// The waits that apply to one type right now.
 #[derive(Default)]
-struct Gate {
+struct PushGate {
     /// Clusters that listeners and routes must not rely on yet.
-    unready: BTreeMap<Arc<str>, (Because, Instant)>,
+    unready: BTreeMap<Arc<str>, (HoldReason, Instant)>,
     /// A hold on all removals.
-    removals: Option<(Because, Option<Instant>)>,
+    removals: Option<(HoldReason, Option<Instant>)>,
     /// Old versions the proxy still uses because it rejected their replacement. Resources they mention can't be
     /// removed.
     still_used: Vec<Usage>,
     /// Clusters that are being removed, with the deadline of that wait. Their endpoints are kept until then.
     leaving: BTreeMap<Arc<str>, Option<Instant>>,
     /// The route configurations that the proxy has, where a listener may need another one.
-    routes: Option<TypeTable>,
+    routes: Option<ResourcesOfType>,
 }
 
-impl Stream {
+impl XdsStream {
     /// The next response, if anything can be sent now. Call until it returns `None`, after every request, every
     /// snapshot and at [`Self::next_deadline`].
     pub fn poll(&mut self, now: Instant) -> Option<Push> {
-        self.types.values_mut().for_each(|state| state.try_again(now));
+        self.types.values_mut().for_each(|state| state.retry_due(now));
         self.follow_startup(now);
         loop {
-            let before = self.open_ends();
+            let before = self.dirty_count();
             for kind in ResourceType::ALL {
                 if let Some(push) = self.push(kind, now) {
                     return Some(push);
                 }
             }
-            if self.open_ends() == before {
+            if self.dirty_count() == before {
                 self.snapshot.iter().filter(|_| self.is_quiet()).for_each(|snapshot| snapshot.mark_applied());
                 return None;
             }
@@ -78,13 +78,13 @@ impl Stream {
     /// Resends the clusters that keep a starting proxy from listening.
     fn follow_startup(&mut self, now: Instant) {
         let Some(clusters) = self.types.get_mut(&ResourceType::Cluster) else { return };
-        let is_acknowledged = self.snapshot.is_some() && !clusters.owes_answer && clusters.in_flight.is_empty();
+        let is_acknowledged = self.snapshot.is_some() && !clusters.owes_response && clusters.in_flight.is_empty();
         let again = self.startup.advance(&clusters.known, is_acknowledged, now);
-        clusters.asked.extend(again.iter().cloned());
+        clusters.requested.extend(again.iter().cloned());
         clusters.dirty.extend(again);
     }
 
-    fn open_ends(&self) -> usize {
+    fn dirty_count(&self) -> usize {
         self.types.values().map(|state| state.dirty.len()).sum()
     }
 
@@ -92,36 +92,36 @@ impl Stream {
     fn push(&mut self, kind: ResourceType, now: Instant) -> Option<Push> {
         let snapshot = Arc::clone(self.snapshot.as_ref()?);
         let state = self.types.get_mut(&kind)?;
-        if state.dirty.is_empty() && !state.owes_answer {
+        if state.dirty.is_empty() && !state.owes_response {
             state.held.clear();
             state.known.share(snapshot.table.of(kind));
             return None;
         }
-        let gate = if self.behaviour.ordered {
-            Gate { still_used: self.usages(kind), ..self.gate(kind, &snapshot, now) }
+        let gate = if self.options.ordered {
+            PushGate { still_used: self.usages(kind), ..self.gate(kind, &snapshot, now) }
         } else {
-            Gate::default()
+            PushGate::default()
         };
-        let dialect = self.behaviour.dialect;
+        let variant = self.options.variant;
         let state = self.types.get_mut(&kind)?;
-        let (mut updates, mut removals) = state.sort(kind, &snapshot, &gate, dialect);
+        let (mut updates, mut removals) = state.classify_dirty(kind, &snapshot, &gate, variant);
         if kind == ResourceType::Listener && !removals.is_empty() && state.held.values().any(|hold| !hold.removal) {
             // One listener may take over another's address, so the removal and the addition go in one response.
             let until = state.held.values().filter_map(|hold| hold.until).min();
             // A listener from an earlier stream may have any address.
             if let Some(holder) = removals.iter().find(|it| state.known.get(it).is_some_and(|it| it.body.is_empty())) {
-                let hold = Hold { removal: false, because: Because::AddressInUse(Arc::clone(holder)), until };
+                let hold = Hold { removal: false, because: HoldReason::AddressInUse(Arc::clone(holder)), until };
                 state.held.extend(updates.drain(..).map(|it| (Arc::clone(&it.name), hold.clone())));
             }
             for name in removals.drain(..) {
-                state.held.insert(name, Hold { removal: true, because: Because::AdditionsWait, until });
+                state.held.insert(name, Hold { removal: true, because: HoldReason::AdditionsWait, until });
             }
         }
         let left =
             if kind == ResourceType::Listener { state.clear_addresses(&mut updates, &removals) } else { Vec::new() };
         removals.extend(left.iter().cloned());
-        state.set_suspects_apart(&mut updates, removals.is_empty(), dialect);
-        let owed = state.owes_answer && state.held.values().all(|hold| hold.removal);
+        state.isolate_suspects(&mut updates, removals.is_empty(), variant);
+        let owed = state.owes_response && state.held.values().all(|hold| hold.removal);
         if updates.is_empty() && removals.is_empty() && !owed {
             return None;
         }
@@ -135,12 +135,12 @@ impl Stream {
     fn commit(
         &mut self,
         kind: ResourceType,
-        table: &TypeTable,
+        table: &ResourcesOfType,
         updates: Vec<Arc<Resource>>,
         removals: Vec<Arc<str>>,
         now: Instant,
     ) -> Option<Push> {
-        let Shape { delta, full } = Shape::of(self.behaviour.dialect, kind);
+        let ResponseShape { delta, full } = ResponseShape::of(self.options.variant, kind);
         let state = self.types.get_mut(&kind)?;
         let mut items = Vec::with_capacity(updates.len().saturating_add(removals.len()));
         for resource in &updates {
@@ -150,24 +150,24 @@ impl Stream {
             let before = state.known.get(&name).cloned();
             state.known.insert(Arc::clone(resource));
             let rejections = rejected.map_or(0, |it| it.times);
-            items.push(Item { name, before, after: Some(Arc::clone(resource)), rejections });
+            items.push(SentChange { name, before, after: Some(Arc::clone(resource)), rejections });
         }
         for name in &removals {
             state.settle(name);
             state.rejected.remove(name);
             let before = state.known.get(name).cloned();
             state.known.remove(name);
-            items.push(Item { name: Arc::clone(name), before, after: None, rejections: 0 });
+            items.push(SentChange { name: Arc::clone(name), before, after: None, rejections: 0 });
         }
         if items.iter().any(|it| it.before.is_none()) {
             // There are new names that an old version may mention.
             self.usages.clear();
         }
-        if !delta && !full && updates.is_empty() && !state.owes_answer {
+        if !delta && !full && updates.is_empty() && !state.owes_response {
             // SotW can't say that an endpoint, route or secret is gone.
             return None;
         }
-        state.owes_answer = false;
+        state.owes_response = false;
         self.responses = self.responses.saturating_add(1);
         let nonce = self.responses.to_string();
         let version_info = if delta { table.version_info() } else { state.known.version_info() };
@@ -177,7 +177,7 @@ impl Stream {
         let replaced: Vec<_> = items.iter().filter_map(|it| replaces_unknown(kind, it)).collect();
         let mut resources = if full { state.known.iter().cloned().collect() } else { updates };
         resources.iter_mut().filter(|_| kind == ResourceType::Cluster).for_each(|it| self.startup.adapt(it));
-        let flight = Flight { nonce: nonce.clone(), version: version_info.clone(), sent_at: now, items };
+        let flight = InFlightResponse { nonce: nonce.clone(), version: version_info.clone(), sent_at: now, items };
         state.in_flight.push_back(flight);
         self.send_again(ResourceType::Endpoints, &warming);
         self.send_again(ResourceType::Secret, &replaced);
@@ -199,7 +199,7 @@ impl Stream {
             let lookup = |name: &str| state.known.get(name).map(|it| Arc::clone(&it.name));
             for name in mentioned(&user.body, lookup) {
                 if snapshot.table.of(kind).get(&name).is_some() {
-                    state.asked.insert(Arc::clone(&name));
+                    state.requested.insert(Arc::clone(&name));
                     state.dirty.insert(name);
                 }
             }
@@ -220,14 +220,14 @@ impl Stream {
             && let Some(secrets) = self.types.get_mut(&kind)
         {
             let names: Vec<_> = secrets.known.iter().map(|secret| Arc::clone(&secret.name)).collect();
-            secrets.asked.extend(names.iter().cloned());
+            secrets.requested.extend(names.iter().cloned());
             secrets.dirty.extend(names);
         }
     }
 
     /// The waits that apply to `kind`.
-    fn gate(&self, kind: ResourceType, snapshot: &Snapshot, now: Instant) -> Gate {
-        let mut gate = Gate::default();
+    fn gate(&self, kind: ResourceType, snapshot: &Snapshot, now: Instant) -> PushGate {
+        let mut gate = PushGate::default();
         match kind {
             ResourceType::Cluster => {
                 gate.removals = self
@@ -235,13 +235,13 @@ impl Stream {
                     .or_else(|| self.unsettled(ResourceType::Listener, now))
                     .or_else(|| self.unsettled(ResourceType::Route, now));
             }
-            ResourceType::Endpoints => gate.leaving = self.leaving(snapshot, now),
+            ResourceType::Endpoints => gate.leaving = self.leaving_clusters(snapshot, now),
             ResourceType::Listener => {
-                gate.unready = self.unready(snapshot, now);
+                gate.unready = self.unready_clusters(snapshot, now);
                 gate.routes = self.types.get(&ResourceType::Route).map(|state| state.known.clone());
             }
             ResourceType::Route => {
-                gate.unready = self.unready(snapshot, now);
+                gate.unready = self.unready_clusters(snapshot, now);
                 gate.removals = self.unsettled(ResourceType::Listener, now);
             }
             ResourceType::Secret => {
@@ -253,17 +253,17 @@ impl Stream {
         gate
     }
 
-    fn resume_pause(&self, now: Instant) -> Option<(Because, Option<Instant>)> {
+    fn resume_pause(&self, now: Instant) -> Option<(HoldReason, Option<Instant>)> {
         let until = self.resumed_at? + RESUME_PAUSE;
-        (now < until).then_some((Because::JustReconnected, Some(until)))
+        (now < until).then_some((HoldReason::JustReconnected, Some(until)))
     }
 
     /// The clusters whose removal is not yet sent, or sent and not yet acknowledged.
-    fn leaving(&self, snapshot: &Snapshot, now: Instant) -> BTreeMap<Arc<str>, Option<Instant>> {
+    fn leaving_clusters(&self, snapshot: &Snapshot, now: Instant) -> BTreeMap<Arc<str>, Option<Instant>> {
         let mut leaving = BTreeMap::new();
         let Some(clusters) = self.types.get(&ResourceType::Cluster) else { return leaving };
         for flight in &clusters.in_flight {
-            let until = flight.sent_at + self.behaviour.hold_limit;
+            let until = flight.sent_at + self.options.hold_limit;
             let removed = flight.items.iter().filter(|it| it.after.is_none() && now < until);
             leaving.extend(removed.map(|it| (Arc::clone(&it.name), Some(until))));
         }
@@ -275,19 +275,19 @@ impl Stream {
     }
 
     /// Whether changes of `kind` are pending, or in flight within the hold limit.
-    fn unsettled(&self, kind: ResourceType, now: Instant) -> Option<(Because, Option<Instant>)> {
+    fn unsettled(&self, kind: ResourceType, now: Instant) -> Option<(HoldReason, Option<Instant>)> {
         let state = self.types.get(&kind)?;
-        let flights = state.in_flight.iter().map(|flight| flight.sent_at + self.behaviour.hold_limit);
+        let flights = state.in_flight.iter().map(|flight| flight.sent_at + self.options.hold_limit);
         let until = flights.filter(|until| now < *until).max();
         // A dirty resource is either sent in this round, or held until its own wait ends.
-        (until.is_some() || !state.dirty.is_empty()).then_some((Because::NotReplacedYet(kind), until))
+        (until.is_some() || !state.dirty.is_empty()).then_some((HoldReason::NotReplacedYet(kind), until))
     }
 
     /// The clusters that traffic must not be routed to yet.
-    fn unready(&self, snapshot: &Snapshot, now: Instant) -> BTreeMap<Arc<str>, (Because, Instant)> {
+    fn unready_clusters(&self, snapshot: &Snapshot, now: Instant) -> BTreeMap<Arc<str>, (HoldReason, Instant)> {
         let mut unready = BTreeMap::new();
         let Some(clusters) = self.types.get(&ResourceType::Cluster) else { return unready };
-        let limit = self.behaviour.hold_limit;
+        let limit = self.options.hold_limit;
         // Envoy ACKs no cluster while any is warming. Once one is stuck, a missing ACK proves nothing about the others,
         // so the ACK of their endpoints is used instead.
         let hangs = clusters.in_flight.iter().any(|flight| now >= flight.sent_at + limit);
@@ -298,7 +298,7 @@ impl Stream {
             }
             for item in flight.items.iter().filter(|it| it.after.is_some()) {
                 if !(hangs && self.has_endpoints(snapshot, &item.name)) {
-                    let because = Because::ClusterNotAcknowledged(Arc::clone(&item.name));
+                    let because = HoldReason::ClusterNotAcknowledged(Arc::clone(&item.name));
                     unready.insert(Arc::clone(&item.name), (because, until));
                 }
             }
@@ -308,7 +308,7 @@ impl Stream {
         let suspects = clusters.suspects.iter().flat_map(|group| group.names.iter().map(|name| (name, group.since)));
         for (name, since) in suspects {
             if now < since + limit && clusters.known.get(name).is_none() {
-                unready.insert(Arc::clone(name), (Because::ClusterRejected(Arc::clone(name)), since + limit));
+                unready.insert(Arc::clone(name), (HoldReason::ClusterRejected(Arc::clone(name)), since + limit));
             }
         }
         unready
@@ -321,28 +321,28 @@ impl Stream {
         }
         self.types.get(&ResourceType::Endpoints).is_some_and(|state| {
             state.known.get(name).is_some()
-                && !state.asked.contains(name)
+                && !state.requested.contains(name)
                 && !state.in_flight.iter().any(|flight| flight.items.iter().any(|it| &*it.name == name))
         })
     }
 }
 
 /// The new version of a resource that can refer to secrets, if the proxy got the old one on an earlier stream.
-fn replaces_unknown(kind: ResourceType, item: &Item) -> Option<Arc<Resource>> {
+fn replaces_unknown(kind: ResourceType, item: &SentChange) -> Option<Arc<Resource>> {
     let uses_secrets = matches!(kind, ResourceType::Listener | ResourceType::Cluster | ResourceType::Route);
     item.after.clone().filter(|_| uses_secrets && item.before.as_ref().is_some_and(|before| before.body.is_empty()))
 }
 
 /// The form of a type's responses in Delta or SotW.
-struct Shape {
+struct ResponseShape {
     delta: bool,
     /// Every response carries all resources.
     full: bool,
 }
 
-impl Shape {
-    fn of(dialect: Dialect, kind: ResourceType) -> Self {
-        let delta = dialect == Dialect::Delta;
+impl ResponseShape {
+    fn of(variant: XdsVariant, kind: ResourceType) -> Self {
+        let delta = variant == XdsVariant::Delta;
         Self { delta, full: !delta && kind.is_wildcard_by_default() }
     }
 }
@@ -350,21 +350,21 @@ impl Shape {
 impl TypeState {
     /// Splits the dirty resources into updates and removals that can be sent now, and changes that are held. Clears
     /// those that need no change.
-    fn sort(
+    fn classify_dirty(
         &mut self,
         kind: ResourceType,
         snapshot: &Snapshot,
-        gate: &Gate,
-        dialect: Dialect,
+        gate: &PushGate,
+        variant: XdsVariant,
     ) -> (Vec<Arc<Resource>>, Vec<Arc<str>>) {
         let (mut updates, mut removals) = (Vec::new(), Vec::new());
         self.held.clear();
         for name in self.dirty.iter().cloned().collect::<Vec<_>>() {
             let wanted = snapshot.table.of(kind).get(&name).filter(|_| self.subscription.wants(&name));
-            let asked = self.asked.contains(&name);
+            let asked = self.requested.contains(&name);
             match (wanted, self.known.get(&name)) {
                 (Some(wanted), known) => {
-                    if self.rejected.get(&name).is_some_and(|it| it.stands_against(wanted.version)) {
+                    if self.rejected.get(&name).is_some_and(|it| it.blocks(wanted.version)) {
                         self.settle(&name);
                     } else if !asked && known.is_some_and(|known| known.version == wanted.version) {
                         self.rejected.remove(&name);
@@ -381,7 +381,7 @@ impl TypeState {
                 },
                 (None, None) => {
                     self.rejected.remove(&name);
-                    if asked && dialect == Dialect::Delta {
+                    if asked && variant == XdsVariant::Delta {
                         // Report that the resource doesn't exist, so that the proxy doesn't wait for it until its
                         // timeout.
                         removals.push(name);
@@ -397,19 +397,19 @@ impl TypeState {
     /// Removes from `updates` the listeners that must be removed first because others take their addresses, and returns
     /// their names. Listeners whose address isn't free yet are held.
     fn clear_addresses(&mut self, updates: &mut Vec<Arc<Resource>>, removals: &[Arc<str>]) -> Vec<Arc<str>> {
-        let Moves { leave_first, wait } = moves(&self.known, updates, removals);
+        let AddressConflicts { remove_first, wait } = address_conflicts(&self.known, updates, removals);
         for (name, holder) in wait {
             let until = self.held.get(&holder).and_then(|hold| hold.until);
             updates.retain(|it| it.name != name);
-            self.held.insert(name, Hold { removal: false, because: Because::AddressInUse(holder), until });
+            self.held.insert(name, Hold { removal: false, because: HoldReason::AddressInUse(holder), until });
         }
-        updates.retain(|it| !leave_first.contains(&it.name));
-        leave_first
+        updates.retain(|it| !remove_first.contains(&it.name));
+        remove_first
     }
 
     /// Keeps suspects out of `updates` while there is anything else to send, then lets one group through, so that a
     /// second rejection can only be about that group.
-    fn set_suspects_apart(&mut self, updates: &mut Vec<Arc<Resource>>, no_removals: bool, dialect: Dialect) {
+    fn isolate_suspects(&mut self, updates: &mut Vec<Arc<Resource>>, no_removals: bool, variant: XdsVariant) {
         self.suspects.retain(|group| group.names.iter().any(|name| self.dirty.contains(name)));
         if self.suspects.is_empty() {
             return;
@@ -418,21 +418,21 @@ impl TypeState {
         let others = updates.iter().any(|it| suspect(it).is_none()) || !no_removals;
         // A SotW client answers only the latest response, so two groups must not be in flight together.
         let turn = updates.iter().filter_map(suspect).min();
-        let turn = turn.filter(|_| !others && (dialect == Dialect::Delta || self.in_flight.is_empty()));
+        let turn = turn.filter(|_| !others && (variant == XdsVariant::Delta || self.in_flight.is_empty()));
         updates.retain(|it| suspect(it).is_none_or(|group| Some(group) == turn));
     }
 
     /// Nothing has to be done about `name` any more.
     fn settle(&mut self, name: &Arc<str>) {
         self.dirty.remove(name);
-        self.asked.remove(name);
+        self.requested.remove(name);
         for group in &mut self.suspects {
             group.names.remove(name);
         }
     }
 }
 
-impl Gate {
+impl PushGate {
     /// The hold on an update, if any. `replaces` is whether the proxy has an older version, which serves until this one
     /// can.
     fn holds_update(
@@ -469,9 +469,9 @@ impl Gate {
             return hold(because.clone(), *until);
         }
         if let Some(until) = self.leaving.get(name) {
-            return hold(Because::NotReplacedYet(ResourceType::Cluster), *until);
+            return hold(HoldReason::NotReplacedYet(ResourceType::Cluster), *until);
         }
         let user = self.still_used.iter().find(|user| user.covers(name))?;
-        hold(Because::StillUsed(user.kind, Arc::clone(&user.name)), None)
+        hold(HoldReason::StillUsed(user.kind, Arc::clone(&user.name)), None)
     }
 }

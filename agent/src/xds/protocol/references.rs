@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn anything_at_all_can_be_walked() {
+    fn malformed_protobuf_yields_no_references() {
         for bytes in [&b""[..], b"\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff", b"\x0a\xff", b"\x00", b"\x0a\x05abc"] {
             assert!(mentioned(bytes, |name| (name == "abc").then(|| Arc::from(name))).is_empty(), "{bytes:?}");
         }

@@ -6,42 +6,47 @@ use gateway_shared::reports::layers::nack::taken_address;
 
 /// What can be read from the text of a rejection.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Verdict {
+pub struct ParsedNack {
     /// The resources of the response that the text names as rejected. Empty: it names none.
-    pub guilty: Vec<Arc<str>>,
+    pub rejected_names: Vec<Arc<str>>,
     /// Whether Envoy applied the rest of the response. It does so for clusters and listeners that it rejects one by one;
     /// in every other case nothing after the first error was looked at.
     pub rest_applied: bool,
 }
 
 /// The prefixes of Envoy's error when it processed a response resource by resource (`cds_api_helper.cc`, `lds_api.cc`).
-const ONE_BY_ONE: [&str; 2] = ["Error adding/updating cluster(s) ", "Error adding/updating listener(s) "];
+const PER_RESOURCE_PREFIXES: [&str; 2] = ["Error adding/updating cluster(s) ", "Error adding/updating listener(s) "];
 
 /// The suffix Envoy appends when it truncates an error longer than 4,096 bytes (`Utility::truncateGrpcStatusMessage`).
-const CUT_OFF: &str = "...(truncated)";
+const TRUNCATION_SUFFIX: &str = "...(truncated)";
 
 /// Parses `text`, Envoy's error message for a response that carried `names`.
-pub fn read(text: &str, names: &[Arc<str>]) -> Verdict {
+pub fn read(text: &str, names: &[Arc<str>]) -> ParsedNack {
     if let [only] = names {
-        return Verdict { guilty: vec![Arc::clone(only)], rest_applied: true };
+        return ParsedNack { rejected_names: vec![Arc::clone(only)], rest_applied: true };
     }
-    let list = ONE_BY_ONE.iter().find_map(|start| text.trim_start().strip_prefix(start));
+    let list = PER_RESOURCE_PREFIXES.iter().find_map(|start| text.trim_start().strip_prefix(start));
     if let Some(list) = list {
         // Each entry is `NAME: message`, separated by ", " or a line break; a message may contain either.
-        let guilty: Vec<_> = names.iter().filter(|name| is_entry(list, name)).cloned().collect();
-        if !guilty.is_empty() {
+        let rejected_names: Vec<_> = names.iter().filter(|name| is_entry(list, name)).cloned().collect();
+        if !rejected_names.is_empty() {
             // A truncated list may omit further rejected resources.
-            return Verdict { guilty, rest_applied: !text.ends_with(CUT_OFF) };
+            return ParsedNack { rejected_names, rest_applied: !text.ends_with(TRUNCATION_SUFFIX) };
         }
     }
-    Verdict { guilty: names.iter().filter(|name| is_word(text, name)).cloned().collect(), rest_applied: false }
+    ParsedNack {
+        rejected_names: names.iter().filter(|name| is_word(text, name)).cloned().collect(),
+        rest_applied: false,
+    }
 }
 
 /// Whether `text` rejects the listener `name` because its port is in use, which may be temporary.
-pub fn lacks_port(text: &str, name: &str) -> bool {
+pub fn is_port_in_use(text: &str, name: &str) -> bool {
     // Each listener has a line of its own, unless there is only one.
     let mut lines = text.lines().filter(|line| taken_address(line).is_some());
-    lines.any(|line| is_word(line, name) || !ONE_BY_ONE.iter().any(|start| text.trim_start().starts_with(start)))
+    lines.any(|line| {
+        is_word(line, name) || !PER_RESOURCE_PREFIXES.iter().any(|start| text.trim_start().starts_with(start))
+    })
 }
 
 /// Whether `name` heads one of the entries of `list`.
@@ -71,56 +76,56 @@ fn around(text: &str, at: usize, length: usize) -> (&str, &str) {
 mod tests {
     use super::*;
 
-    fn verdict(text: &str, names: &[&str]) -> (Vec<String>, bool) {
+    fn parse(text: &str, names: &[&str]) -> (Vec<String>, bool) {
         let names: Vec<Arc<str>> = names.iter().map(|it| Arc::from(*it)).collect();
-        let Verdict { guilty, rest_applied } = read(text, &names);
-        (guilty.iter().map(ToString::to_string).collect(), rest_applied)
+        let ParsedNack { rejected_names, rest_applied } = read(text, &names);
+        (rejected_names.iter().map(ToString::to_string).collect(), rest_applied)
     }
 
     #[test]
-    fn envoy_names_listeners_and_clusters() {
+    fn per_resource_nack_identifies_listeners_and_clusters() {
         let text = "Error adding/updating listener(s) infra/edge/http: duplicate address\n\
                     infra/edge/https: bad key\n";
         assert_eq!(
-            verdict(text, &["infra/edge/http", "infra/edge/https", "infra/edge/tcp"]),
+            parse(text, &["infra/edge/http", "infra/edge/https", "infra/edge/tcp"]),
             (vec!["infra/edge/http".into(), "infra/edge/https".into()], true)
         );
         let text = "Error adding/updating cluster(s) a/b: no such host, c: unknown";
-        assert_eq!(verdict(text, &["a", "a/b", "b", "c", "d"]), (vec!["a/b".into(), "c".into()], true));
+        assert_eq!(parse(text, &["a", "a/b", "b", "c", "d"]), (vec!["a/b".into(), "c".into()], true));
     }
 
     #[test]
-    fn half_a_list_acquits_nobody() {
+    fn truncated_nack_does_not_prove_the_rest_was_applied() {
         let text = "Error adding/updating listener(s) a: bad key\nb: ba...(truncated)";
-        assert_eq!(verdict(text, &["a", "b", "c"]), (vec!["a".into(), "b".into()], false));
+        assert_eq!(parse(text, &["a", "b", "c"]), (vec!["a".into(), "b".into()], false));
     }
 
     #[test]
-    fn one_resource_needs_no_name() {
-        assert_eq!(verdict("missing closing ): a(", &["infra/edge/http"]), (vec!["infra/edge/http".into()], true));
+    fn nack_of_a_single_resource_blames_it_without_its_name() {
+        assert_eq!(parse("missing closing ): a(", &["infra/edge/http"]), (vec!["infra/edge/http".into()], true));
     }
 
     #[test]
-    fn a_name_in_other_words_is_guilty_but_the_rest_was_not_applied() {
+    fn name_in_free_text_nack_is_blamed_and_the_rest_is_not_applied() {
         assert_eq!(
-            verdict("route config infra/edge/http is bad.", &["infra/edge", "infra/edge/http"]).0,
+            parse("route config infra/edge/http is bad.", &["infra/edge", "infra/edge/http"]).0,
             ["infra/edge/http"]
         );
-        assert_eq!(verdict("duplicate cluster a.", &["a", "b"]), (vec!["a".into()], false));
+        assert_eq!(parse("duplicate cluster a.", &["a", "b"]), (vec!["a".into()], false));
     }
 
     #[test]
-    fn a_port_that_is_taken_is_told_from_other_faults() {
+    fn port_in_use_is_distinguished_from_other_listener_errors() {
         let text = "Error adding/updating listener(s) infra/edge/http: cannot bind '0.0.0.0:10080': Address already in use\n\
                     infra/edge/https: bad key\n";
-        assert!(lacks_port(text, "infra/edge/http"));
-        assert!(!lacks_port(text, "infra/edge/https"));
-        assert!(lacks_port("cannot bind '0.0.0.0:10080': Address already in use", "infra/edge/http"));
-        assert!(!lacks_port("cannot bind '0.0.0.0:80': Permission denied", "infra/edge/http"));
+        assert!(is_port_in_use(text, "infra/edge/http"));
+        assert!(!is_port_in_use(text, "infra/edge/https"));
+        assert!(is_port_in_use("cannot bind '0.0.0.0:10080': Address already in use", "infra/edge/http"));
+        assert!(!is_port_in_use("cannot bind '0.0.0.0:80': Permission denied", "infra/edge/http"));
     }
 
     #[test]
-    fn words_without_a_name_accuse_nobody() {
-        assert_eq!(verdict("missing closing ): a(b", &["r1", "r2"]), (vec![], false));
+    fn nack_without_a_name_blames_none_of_several_resources() {
+        assert_eq!(parse("missing closing ): a(b", &["r1", "r2"]), (vec![], false));
     }
 }

@@ -6,11 +6,16 @@ use std::time::Instant;
 use envoy_types::pb::envoy::service::discovery::v3::DiscoveryRequest;
 use gateway_shared::xds::table::ResourceType;
 
-use crate::xds::protocol::stream::{Event, Stream};
+use crate::xds::protocol::stream::{ProxyReply, XdsStream};
 
 /// Handles one request for `kind`.
-pub fn on_request(stream: &mut Stream, kind: ResourceType, request: &DiscoveryRequest, now: Instant) -> Option<Event> {
-    let (state, first) = stream.touch(kind);
+pub fn on_request(
+    stream: &mut XdsStream,
+    kind: ResourceType,
+    request: &DiscoveryRequest,
+    now: Instant,
+) -> Option<ProxyReply> {
+    let (state, first) = stream.type_state(kind);
     let fresh = request.response_nonce.is_empty() || request.response_nonce == state.last_nonce;
     let answered = !request.response_nonce.is_empty() && !first;
     if first || fresh {
@@ -22,8 +27,8 @@ pub fn on_request(stream: &mut Stream, kind: ResourceType, request: &DiscoveryRe
         } else if first && !request.version_info.is_empty() {
             state.resumes = Some(request.version_info.clone());
         }
-        state.owes_answer |= shift.wildcard_began;
-        stream.shift(kind, shift);
+        state.owes_response |= shift.wildcard_began;
+        stream.apply_subscription_change(kind, shift);
         stream.resume(kind);
         if first {
             stream.catch_up(kind);
@@ -33,10 +38,10 @@ pub fn on_request(stream: &mut Stream, kind: ResourceType, request: &DiscoveryRe
         return None;
     }
     let error = request.error_detail.as_ref().map(|status| status.message.as_str());
-    Some(stream.answer(kind, &request.response_nonce, error, now))
+    Some(stream.on_reply(kind, &request.response_nonce, error, now))
 }
 
-impl Stream {
+impl XdsStream {
     /// Sends nothing to a client that reconnects with the current version of the whole type.
     fn resume(&mut self, kind: ResourceType) {
         let Some(snapshot) = self.snapshot.clone() else { return };

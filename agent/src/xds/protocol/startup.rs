@@ -8,7 +8,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use gateway_shared::xds::table::{Resource, TypeTable};
+use gateway_shared::xds::table::{Resource, ResourcesOfType};
 use gateway_shared::xds::without_dns_wait;
 
 /// How long a starting proxy waits for DNS. Envoy repeats a lost query after 5 s.
@@ -29,7 +29,12 @@ pub(super) enum Startup {
 
 impl Startup {
     /// Advances to `now`, and returns which of the proxy's `clusters` to resend.
-    pub(super) fn advance(&mut self, clusters: &TypeTable, are_acknowledged: bool, now: Instant) -> Vec<Arc<str>> {
+    pub(super) fn advance(
+        &mut self,
+        clusters: &ResourcesOfType,
+        are_acknowledged: bool,
+        now: Instant,
+    ) -> Vec<Arc<str>> {
         match *self {
             Self::Loading if are_acknowledged => *self = Self::Warming(now + DNS_WAIT),
             Self::Warming(until) if until <= now => {

@@ -9,19 +9,19 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use gateway_shared::xds::table::{Change, Resource, ResourceType, TypeTable};
+use gateway_shared::xds::table::{Resource, ResourceType, ResourcesOfType, XdsResourceChange};
 
 use crate::xds::cache::Snapshot;
 use crate::xds::protocol::hold::Hold;
-use crate::xds::protocol::rejection::{self, Verdict};
+use crate::xds::protocol::rejection::{self, ParsedNack};
 use crate::xds::protocol::startup::Startup;
-use crate::xds::protocol::subscription::{Shift, Subscription};
+use crate::xds::protocol::subscription::{Subscription, SubscriptionChange};
 
 /// How a stream behaves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Behaviour {
+pub struct StreamOptions {
     /// The dialect spoken.
-    pub dialect: Dialect,
+    pub variant: XdsVariant,
     /// Whether several types share the stream (ADS) and are pushed make-before-break.
     pub ordered: bool,
     /// How long a push may wait for a cluster that was sent and not acknowledged, or was rejected.
@@ -30,7 +30,7 @@ pub struct Behaviour {
 
 /// The two dialects of xDS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Dialect {
+pub enum XdsVariant {
     /// Incremental: responses carry what changed.
     Delta,
     /// State of the world: responses for listeners and clusters carry all of them.
@@ -39,7 +39,7 @@ pub enum Dialect {
 
 /// The ACK or NACK that a request carried.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Event {
+pub enum ProxyReply {
     /// The proxy accepted a response.
     Accepted {
         /// The type of the response.
@@ -67,7 +67,7 @@ pub enum Event {
 
 /// A resource the proxy rejected. It isn't resent until its content changes or the cause may have gone away.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Rejected {
+pub struct RejectedVersion {
     /// The version that was rejected.
     pub version: u64,
     /// When.
@@ -75,14 +75,14 @@ pub struct Rejected {
     /// Envoy's error message.
     pub text: Arc<str>,
     /// Whether the same version is retried.
-    pub retry: Retry,
+    pub retry: ResendPolicy,
     /// How often this version was rejected.
     pub times: u32,
 }
 
 /// Whether a rejected resource is resent unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Retry {
+pub enum ResendPolicy {
     /// It would be rejected again.
     Never,
     /// The cause may be temporary: retry at this time.
@@ -95,33 +95,37 @@ pub enum Retry {
 const PORT_PAUSE: Duration = Duration::from_secs(1);
 const PORT_PAUSE_LIMIT: Duration = Duration::from_secs(30);
 
-impl Rejected {
+impl RejectedVersion {
     /// The rejection of `after`, which had already been rejected `before` times.
     fn new(after: &Resource, text: &Arc<str>, before: u32, now: Instant) -> Self {
         let pause = PORT_PAUSE.saturating_mul(1 << before.min(5)).min(PORT_PAUSE_LIMIT);
-        let retry = if rejection::lacks_port(text, &after.name) { Retry::At(now + pause) } else { Retry::Never };
+        let retry = if rejection::is_port_in_use(text, &after.name) {
+            ResendPolicy::At(now + pause)
+        } else {
+            ResendPolicy::Never
+        };
         let times = before.saturating_add(1);
         Self { version: after.version, at: now, text: Arc::clone(text), retry, times }
     }
 
     /// Whether `version` is the rejected one and no retry is due.
-    pub(super) fn stands_against(&self, version: u64) -> bool {
-        self.version == version && self.retry != Retry::Due
+    pub(super) fn blocks(&self, version: u64) -> bool {
+        self.version == version && self.retry != ResendPolicy::Due
     }
 }
 
 /// A response in flight.
 #[derive(Clone, Debug)]
-pub(super) struct Flight {
+pub(super) struct InFlightResponse {
     pub(super) nonce: String,
     pub(super) version: String,
     pub(super) sent_at: Instant,
-    pub(super) items: Vec<Item>,
+    pub(super) items: Vec<SentChange>,
 }
 
 /// What a response changes for one resource.
 #[derive(Clone, Debug)]
-pub(super) struct Item {
+pub(super) struct SentChange {
     pub(super) name: Arc<str>,
     pub(super) before: Option<Arc<Resource>>,
     pub(super) after: Option<Arc<Resource>>,
@@ -142,15 +146,15 @@ pub(super) struct Suspects {
 pub(super) struct TypeState {
     pub(super) subscription: Subscription,
     /// The resources the proxy has once everything in flight is ACKed.
-    pub(super) known: TypeTable,
+    pub(super) known: ResourcesOfType,
     /// Names where `known` may differ from what is wanted.
     pub(super) dirty: BTreeSet<Arc<str>>,
     /// Names that need a response even if the resource is unchanged or doesn't exist.
-    pub(super) asked: BTreeSet<Arc<str>>,
+    pub(super) requested: BTreeSet<Arc<str>>,
     /// A response is owed even if it is empty (first wildcard request).
-    pub(super) owes_answer: bool,
-    pub(super) in_flight: VecDeque<Flight>,
-    pub(super) rejected: BTreeMap<Arc<str>, Rejected>,
+    pub(super) owes_response: bool,
+    pub(super) in_flight: VecDeque<InFlightResponse>,
+    pub(super) rejected: BTreeMap<Arc<str>, RejectedVersion>,
     pub(super) suspects: VecDeque<Suspects>,
     pub(super) held: BTreeMap<Arc<str>, Hold>,
     /// The version a SotW wildcard client reconnected with, until it has been compared with a snapshot.
@@ -178,8 +182,8 @@ impl Usage {
 
 /// The state machine of one stream.
 #[derive(Debug)]
-pub struct Stream {
-    pub(in crate::xds) behaviour: Behaviour,
+pub struct XdsStream {
+    pub(in crate::xds) options: StreamOptions,
     pub(in crate::xds) snapshot: Option<Arc<Snapshot>>,
     pub(super) types: BTreeMap<ResourceType, TypeState>,
     /// When the proxy reconnected with resources from an earlier stream, if it did.
@@ -192,18 +196,18 @@ pub struct Stream {
     pub(super) startup: Startup,
 }
 
-impl Stream {
+impl XdsStream {
     /// A new stream, before any request.
-    pub const fn new(behaviour: Behaviour) -> Self {
+    pub const fn new(options: StreamOptions) -> Self {
         Self {
-            behaviour,
+            options,
             snapshot: None,
             types: BTreeMap::new(),
             resumed_at: None,
             has_replaced_unknown: false,
             responses: 0,
             usages: Vec::new(),
-            startup: if behaviour.ordered { Startup::Loading } else { Startup::Done },
+            startup: if options.ordered { Startup::Loading } else { Startup::Done },
         }
     }
 
@@ -211,9 +215,9 @@ impl Stream {
     pub fn on_snapshot(&mut self, snapshot: Arc<Snapshot>) {
         for (kind, state) in &mut self.types {
             let newer = snapshot.table.of(*kind);
-            state.subscription.follow(newer);
+            state.subscription.rebase(newer);
             match &self.snapshot {
-                Some(old) => state.mark(old.table.of(*kind).changes(newer)),
+                Some(old) => state.mark_dirty(old.table.of(*kind).changes(newer)),
                 None => state.compare_all(newer),
             }
         }
@@ -224,7 +228,7 @@ impl Stream {
     pub fn next_deadline(&self) -> Option<Instant> {
         let held = self.types.values().flat_map(|state| state.held.values()).filter_map(|hold| hold.until);
         let rejected = self.types.values().flat_map(|state| state.rejected.values());
-        let retries = rejected.filter_map(|it| if let Retry::At(at) = it.retry { Some(at) } else { None });
+        let retries = rejected.filter_map(|it| if let ResendPolicy::At(at) = it.retry { Some(at) } else { None });
         let start = if let Startup::Warming(until) = self.startup { Some(until) } else { None };
         held.chain(retries).chain(start).min()
     }
@@ -235,7 +239,7 @@ impl Stream {
     }
 
     /// What the proxy rejected and still has in an older version, or not at all.
-    pub fn rejected(&self, kind: ResourceType) -> impl Iterator<Item = (&Arc<str>, &Rejected)> {
+    pub fn rejected(&self, kind: ResourceType) -> impl Iterator<Item = (&Arc<str>, &RejectedVersion)> {
         self.types.get(&kind).into_iter().flat_map(|state| state.rejected.iter())
     }
 
@@ -258,8 +262,9 @@ impl Stream {
     /// A proxy that reconnects up to date gets there without any ACK on this stream.
     pub fn settled(&self, kind: ResourceType) -> Option<String> {
         let state = self.types.get(&kind)?;
-        let TypeState { dirty, asked, owes_answer, in_flight, rejected, suspects, held, resumes, .. } = state;
-        let open = !dirty.is_empty() || !asked.is_empty() || *owes_answer || resumes.is_some() || !held.is_empty();
+        let TypeState { dirty, requested, owes_response, in_flight, rejected, suspects, held, resumes, .. } = state;
+        let open =
+            !dirty.is_empty() || !requested.is_empty() || *owes_response || resumes.is_some() || !held.is_empty();
         let disputed = !in_flight.is_empty() || !rejected.is_empty() || suspects.iter().any(|it| !it.names.is_empty());
         let snapshot = self.snapshot.as_ref().filter(|_| !open && !disputed)?;
         Some(snapshot.table.of(kind).version_info())
@@ -271,7 +276,7 @@ impl Stream {
     }
 
     /// The state of `kind`, and whether this is the first request for it on this stream.
-    pub(super) fn touch(&mut self, kind: ResourceType) -> (&mut TypeState, bool) {
+    pub(super) fn type_state(&mut self, kind: ResourceType) -> (&mut TypeState, bool) {
         let first = !self.types.contains_key(&kind);
         if first {
             // The new type adds names that other resources may mention.
@@ -284,12 +289,12 @@ impl Stream {
     }
 
     /// Applies a subscription change: marks newly subscribed names dirty and forgets unsubscribed ones.
-    pub(super) fn shift(&mut self, kind: ResourceType, shift: Shift) {
+    pub(super) fn apply_subscription_change(&mut self, kind: ResourceType, shift: SubscriptionChange) {
         let Some(state) = self.types.get_mut(&kind) else { return };
         let table = self.snapshot.as_ref().map(|snapshot| snapshot.table.of(kind));
-        let Shift { added, removed, wildcard_began, wildcard_ended } = shift;
+        let SubscriptionChange { added, removed, wildcard_began, wildcard_ended } = shift;
         if let (Some(table), false) = (table, added.is_empty()) {
-            state.subscription.follow(table);
+            state.subscription.rebase(table);
         }
         if wildcard_ended {
             let gone: Vec<_> = state.known.iter().map(|it| Arc::clone(&it.name)).collect();
@@ -302,7 +307,7 @@ impl Stream {
             if state.subscription.is_wildcard() {
                 // The client can't know whether the wildcard still covers this name: resend the resource, or its
                 // removal.
-                state.asked.insert(Arc::clone(&name));
+                state.requested.insert(Arc::clone(&name));
                 state.dirty.insert(name);
             } else {
                 state.forget(&name);
@@ -315,41 +320,47 @@ impl Stream {
     }
 
     /// Handles an ACK of the response `nonce`, or a NACK if `error` is set.
-    pub(super) fn answer(&mut self, kind: ResourceType, nonce: &str, error: Option<&str>, now: Instant) -> Event {
-        let dialect = self.behaviour.dialect;
-        let Some(state) = self.types.get_mut(&kind) else { return Event::Stale { kind } };
+    pub(super) fn on_reply(
+        &mut self,
+        kind: ResourceType,
+        nonce: &str,
+        error: Option<&str>,
+        now: Instant,
+    ) -> ProxyReply {
+        let variant = self.options.variant;
+        let Some(state) = self.types.get_mut(&kind) else { return ProxyReply::Stale { kind } };
         let Some(position) = state.in_flight.iter().position(|flight| flight.nonce == nonce) else {
-            return Event::Stale { kind };
+            return ProxyReply::Stale { kind };
         };
-        if dialect == Dialect::Sotw {
+        if variant == XdsVariant::Sotw {
             // An answer in SotW is about the whole state, so it settles the responses before it as well.
             state.in_flight.drain(..position);
         }
-        let position = if dialect == Dialect::Sotw { 0 } else { position };
-        let Some(flight) = state.in_flight.remove(position) else { return Event::Stale { kind } };
+        let position = if variant == XdsVariant::Sotw { 0 } else { position };
+        let Some(flight) = state.in_flight.remove(position) else { return ProxyReply::Stale { kind } };
         match error {
             None => {
                 if matches!(kind, ResourceType::Listener | ResourceType::Cluster) {
                     self.offer_secrets_again();
                 }
-                Event::Accepted { kind, version: flight.version }
+                ProxyReply::Accepted { kind, version: flight.version }
             }
             Some(text) => {
                 let version = flight.version.clone();
                 let guilty = state.reject(flight, text, now);
-                Event::Rejected { kind, version, text: text.to_owned(), guilty }
+                ProxyReply::Rejected { kind, version, text: text.to_owned(), guilty }
             }
         }
     }
 }
 
-impl Stream {
+impl XdsStream {
     /// Retries rejected secrets. Envoy validates a secret together with the TLS settings that use it, and those may
     /// have just changed.
     fn offer_secrets_again(&mut self) {
         let Some(secrets) = self.types.get_mut(&ResourceType::Secret) else { return };
         for (name, rejected) in &mut secrets.rejected {
-            rejected.retry = Retry::Due;
+            rejected.retry = ResendPolicy::Due;
             secrets.dirty.insert(Arc::clone(name));
         }
     }
@@ -357,11 +368,11 @@ impl Stream {
 
 impl TypeState {
     /// Marks the changed resources that the client subscribes to as dirty.
-    fn mark<'a>(&mut self, changes: impl Iterator<Item = Change<'a>>) {
+    fn mark_dirty<'a>(&mut self, changes: impl Iterator<Item = XdsResourceChange<'a>>) {
         for change in changes {
             let name = match change {
-                Change::Updated(resource) => &resource.name,
-                Change::Removed(name) => name,
+                XdsResourceChange::Updated(resource) => &resource.name,
+                XdsResourceChange::Removed(name) => name,
             };
             if self.subscription.wants(name) {
                 self.dirty.insert(Arc::clone(name));
@@ -371,23 +382,23 @@ impl TypeState {
 
     /// Marks as dirty everything in which the client differs from `table`; used on its first request and on the first
     /// snapshot.
-    pub(super) fn compare_all(&mut self, table: &TypeTable) {
+    pub(super) fn compare_all(&mut self, table: &ResourcesOfType) {
         if self.resumes.take().is_some_and(|version| version == table.version_info()) {
             self.known = table.clone();
-            self.owes_answer = false;
+            self.owes_response = false;
             self.dirty.clear();
             return;
         }
         self.recognise(table);
         let known = std::mem::take(&mut self.known);
-        self.mark(known.changes(table));
+        self.mark_dirty(known.changes(table));
         self.known = known;
         // Requested names that don't exist still need a response.
-        self.dirty.extend(self.asked.iter().cloned());
+        self.dirty.extend(self.requested.iter().cloned());
     }
 
     /// Fills in the content of resources the client has from an earlier stream, where `table` has the same version.
-    pub(super) fn recognise(&mut self, table: &TypeTable) {
+    pub(super) fn recognise(&mut self, table: &ResourcesOfType) {
         let unknown = self.known.iter().filter(|it| it.body.is_empty());
         let same = |it: &Arc<Resource>| table.get(&it.name).filter(|ours| ours.version == it.version).cloned();
         for ours in unknown.filter_map(same).collect::<Vec<_>>() {
@@ -396,10 +407,10 @@ impl TypeState {
     }
 
     /// Marks rejected resources whose retry is due as dirty.
-    pub(super) fn try_again(&mut self, now: Instant) {
+    pub(super) fn retry_due(&mut self, now: Instant) {
         for (name, rejected) in &mut self.rejected {
-            if matches!(rejected.retry, Retry::At(at) if at <= now) {
-                rejected.retry = Retry::Due;
+            if matches!(rejected.retry, ResendPolicy::At(at) if at <= now) {
+                rejected.retry = ResendPolicy::Due;
                 self.dirty.insert(Arc::clone(name));
             }
         }
@@ -409,7 +420,7 @@ impl TypeState {
     fn forget(&mut self, name: &Arc<str>) {
         self.known.remove(name);
         self.dirty.remove(name);
-        self.asked.remove(name);
+        self.requested.remove(name);
         self.rejected.remove(name);
         self.held.remove(name);
         for group in &mut self.suspects {
@@ -419,17 +430,17 @@ impl TypeState {
 
     /// Handles a NACK of `flight`: the client keeps what it had. Returns the resources that the NACK names as the
     /// cause.
-    fn reject(&mut self, flight: Flight, text: &str, now: Instant) -> Vec<Arc<str>> {
-        let Flight { nonce: _, version: _, sent_at: _, items } = flight;
+    fn reject(&mut self, flight: InFlightResponse, text: &str, now: Instant) -> Vec<Arc<str>> {
+        let InFlightResponse { nonce: _, version: _, sent_at: _, items } = flight;
         let updated: Vec<_> = items.iter().filter(|it| it.after.is_some()).map(|it| Arc::clone(&it.name)).collect();
         if updated.is_empty() {
             return Vec::new();
         }
-        let Verdict { guilty, rest_applied } = rejection::read(text, &updated);
+        let ParsedNack { rejected_names, rest_applied } = rejection::read(text, &updated);
         let text: Arc<str> = Arc::from(text);
         let mut unsettled = Vec::new();
         for item in items {
-            let is_guilty = guilty.contains(&item.name);
+            let is_guilty = rejected_names.contains(&item.name);
             if rest_applied && !is_guilty {
                 continue;
             }
@@ -440,7 +451,7 @@ impl TypeState {
             if sent_since {
                 // A newer response with this resource is in flight; its ACK or NACK decides.
             } else if let (true, Some(after)) = (is_guilty, &item.after) {
-                let rejected = Rejected::new(after, &text, item.rejections, now);
+                let rejected = RejectedVersion::new(after, &text, item.rejections, now);
                 self.rejected.insert(Arc::clone(&item.name), rejected);
             } else {
                 self.dirty.insert(Arc::clone(&item.name));
@@ -450,17 +461,17 @@ impl TypeState {
             }
             self.revert(item);
         }
-        if guilty.is_empty() {
+        if rejected_names.is_empty() {
             let half = unsettled.len().div_ceil(2).max(1);
             for names in unsettled.chunks(half) {
                 self.suspects.push_back(Suspects { names: names.iter().cloned().collect(), since: now });
             }
         }
-        guilty
+        rejected_names
     }
 
     /// Takes back what a rejected response changed, unless a later one already changed it again.
-    fn revert(&mut self, item: Item) {
+    fn revert(&mut self, item: SentChange) {
         let later = self.in_flight.iter_mut().flat_map(|flight| &mut flight.items).find(|it| it.name == item.name);
         if let Some(later) = later {
             later.before = item.before;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use gateway_shared::xds::table::{ResourceType, TypeTable};
+use gateway_shared::xds::table::{ResourceType, ResourcesOfType};
 
 use super::names::NameSet;
 
@@ -21,7 +21,7 @@ pub struct Subscription {
 
 /// How a subscription changed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Shift {
+pub struct SubscriptionChange {
     /// Newly subscribed names; in Delta also names that were subscribed again.
     pub added: Vec<Arc<str>>,
     /// Names that were unsubscribed.
@@ -49,7 +49,7 @@ impl Subscription {
     }
 
     /// Shares the memory of the names with `table`, the latest of this type.
-    pub fn follow(&mut self, table: &TypeTable) {
+    pub fn rebase(&mut self, table: &ResourcesOfType) {
         if !self.wildcard {
             self.names.rebase(table);
         }
@@ -57,8 +57,14 @@ impl Subscription {
 
     /// Applies a Delta request. `first` is true for the stream's first request of this type; without names, that is a
     /// wildcard subscription for the types that have the legacy wildcard.
-    pub fn change(&mut self, kind: ResourceType, first: bool, subscribe: &[String], unsubscribe: &[String]) -> Shift {
-        let mut shift = Shift::default();
+    pub fn change(
+        &mut self,
+        kind: ResourceType,
+        first: bool,
+        subscribe: &[String],
+        unsubscribe: &[String],
+    ) -> SubscriptionChange {
+        let mut shift = SubscriptionChange::default();
         let before = self.wildcard;
         if first && subscribe.is_empty() && kind.is_wildcard_by_default() {
             self.wildcard = true;
@@ -84,8 +90,8 @@ impl Subscription {
 
     /// A SotW request: `names` is all that is asked for. An empty list means everything for listeners and clusters as
     /// long as the stream never gave a name, and nothing otherwise.
-    pub fn replace(&mut self, kind: ResourceType, names: &[String]) -> Shift {
-        let mut shift = Shift::default();
+    pub fn replace(&mut self, kind: ResourceType, names: &[String]) -> SubscriptionChange {
+        let mut shift = SubscriptionChange::default();
         let before = self.wildcard;
         self.ever_named |= !names.is_empty();
         self.wildcard = if names.is_empty() {

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use gateway_shared::xds::table::{Resource, ResourceType};
 
 use crate::xds::protocol::references::mentioned;
-use crate::xds::protocol::stream::{Stream, Usage};
+use crate::xds::protocol::stream::{Usage, XdsStream};
 
 /// The types that can refer to resources of `kind`.
 const fn users_of(kind: ResourceType) -> &'static [ResourceType] {
@@ -21,7 +21,7 @@ const fn users_of(kind: ResourceType) -> &'static [ResourceType] {
     }
 }
 
-impl Stream {
+impl XdsStream {
     /// The old versions of rejected resources that may keep resources of `kind` in use.
     pub(super) fn usages(&mut self, kind: ResourceType) -> Vec<Usage> {
         let kept = |user: &ResourceType| {
@@ -55,22 +55,22 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::xds::client::{Client, Cluster, Route};
-    use crate::xds::protocol::stream::Dialect;
+    use crate::xds::client::{Cluster, FakeEnvoy, Route};
+    use crate::xds::protocol::stream::XdsVariant;
 
     /// Clusters come and go while one route configuration stays rejected: it is walked once, and again when a cluster is
     /// new that it may mention.
     #[test]
-    fn names_are_found_once_a_resource() {
-        let mut client = Client::new(Dialect::Delta);
+    fn references_of_a_rejected_resource_are_cached_until_new_names_appear() {
+        let mut client = FakeEnvoy::new(XdsVariant::Delta);
         client.publish(&["cluster a 1", "cluster b 1", "route r 1 a"]);
-        client.ask(Cluster, &[]);
-        client.ask(Route, &["r"]);
+        client.subscribe(Cluster, &[]);
+        client.subscribe(Route, &["r"]);
         client.ack_all();
         client.publish(&["cluster a 1", "cluster b 1", "route r bad a"]);
         client.nack(Route, "bad");
         let found =
-            |client: &mut Client| client.stream.usages(Cluster).first().and_then(|it| it.names.clone()).unwrap();
+            |client: &mut FakeEnvoy| client.stream.usages(Cluster).first().and_then(|it| it.names.clone()).unwrap();
         let first = found(&mut client);
         assert_eq!(first.iter().map(|it| &**it).collect::<Vec<_>>(), ["a"]);
         assert_eq!(client.publish(&["route r bad a"]), ["cluster -b"]);

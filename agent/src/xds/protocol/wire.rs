@@ -10,10 +10,10 @@ use gateway_shared::xds::table::{Resource, ResourceType};
 use prost::Message as _;
 
 use super::push::Push;
-use super::stream::Dialect;
+use super::stream::XdsVariant;
 
 /// Small resources are copied into pieces of about this size, in bytes.
-const PIECE: usize = 16 * 1024;
+const CHUNK_BYTES: usize = 16 * 1024;
 
 /// The field `resources` of both kinds of response.
 const RESOURCES: u32 = 2;
@@ -29,7 +29,7 @@ const ROUTE_CONFIGURATION_NAME: u32 = 1;
 
 /// The pieces of one response.
 #[derive(Debug)]
-pub struct Pieces {
+pub struct ResponseChunks {
     layout: Layout,
     /// The start of the next piece.
     buffer: Vec<u8>,
@@ -41,18 +41,20 @@ pub struct Pieces {
 /// What surrounds each resource of a response.
 #[derive(Clone, Copy, Debug)]
 struct Layout {
-    dialect: Dialect,
+    variant: XdsVariant,
     kind: ResourceType,
 }
 
-impl Pieces {
+impl ResponseChunks {
     /// The message for `push`; `None` if it exceeds gRPC's limit of 4 GiB.
-    pub fn of(push: Push, dialect: Dialect) -> Option<Self> {
+    pub fn of(push: Push, variant: XdsVariant) -> Option<Self> {
         let Push { kind, nonce, version_info, resources, removals } = push;
         let type_url = kind.type_url().to_owned();
-        let head = match dialect {
-            Dialect::Sotw => DiscoveryResponse { version_info, type_url, nonce, ..Default::default() }.encode_to_vec(),
-            Dialect::Delta => DeltaDiscoveryResponse {
+        let head = match variant {
+            XdsVariant::Sotw => {
+                DiscoveryResponse { version_info, type_url, nonce, ..Default::default() }.encode_to_vec()
+            }
+            XdsVariant::Delta => DeltaDiscoveryResponse {
                 system_version_info: version_info,
                 removed_resources: removals.iter().map(ToString::to_string).collect(),
                 type_url,
@@ -61,9 +63,9 @@ impl Pieces {
             }
             .encode_to_vec(),
         };
-        let layout = Layout { dialect, kind };
+        let layout = Layout { variant, kind };
         let length = head.len() + resources.iter().map(|it| field_len(RESOURCES, layout.entry_len(it))).sum::<usize>();
-        let mut buffer = Vec::with_capacity(length.min(PIECE) + 5);
+        let mut buffer = Vec::with_capacity(length.min(CHUNK_BYTES) + 5);
         // It is not compressed.
         buffer.push(0);
         buffer.extend(u32::try_from(length).ok()?.to_be_bytes());
@@ -72,15 +74,15 @@ impl Pieces {
     }
 
     /// A message that is already encoded; `None` if it exceeds gRPC's limit.
-    pub fn encoded(message: &[u8], dialect: Dialect) -> Option<Self> {
+    pub fn encoded(message: &[u8], variant: XdsVariant) -> Option<Self> {
         let buffer = [&[0], u32::try_from(message.len()).ok()?.to_be_bytes().as_slice(), message].concat();
         // Without resources, the layout is never used.
-        let layout = Layout { dialect, kind: ResourceType::Runtime };
+        let layout = Layout { variant, kind: ResourceType::Runtime };
         Some(Self { layout, buffer, shared: None, resources: Vec::new().into_iter() })
     }
 }
 
-impl Iterator for Pieces {
+impl Iterator for ResponseChunks {
     type Item = Bytes;
 
     fn next(&mut self) -> Option<Bytes> {
@@ -88,11 +90,11 @@ impl Iterator for Pieces {
             return Some(body);
         }
         let mut piece = std::mem::take(&mut self.buffer);
-        while piece.len() < PIECE
+        while piece.len() < CHUNK_BYTES
             && let Some(resource) = self.resources.next()
         {
             self.layout.put_before(&resource, &mut piece);
-            if resource.body.len() >= PIECE {
+            if resource.body.len() >= CHUNK_BYTES {
                 self.shared = Some(resource.body.clone());
                 self.layout.put_after(&resource, &mut self.buffer);
                 break;
@@ -121,9 +123,9 @@ impl Layout {
     }
 
     fn entry_len(self, resource: &Resource) -> usize {
-        match self.dialect {
-            Dialect::Sotw => self.any_len(resource),
-            Dialect::Delta => {
+        match self.variant {
+            XdsVariant::Sotw => self.any_len(resource),
+            XdsVariant::Delta => {
                 field_len(VERSION, resource.version_info().len())
                     + field_len(NAME, resource.name.len())
                     + field_len(RESOURCE, self.any_len(resource))
@@ -133,7 +135,7 @@ impl Layout {
 
     fn put_before(self, resource: &Resource, buffer: &mut Vec<u8>) {
         put_field_head(buffer, RESOURCES, self.entry_len(resource));
-        if self.dialect == Dialect::Delta {
+        if self.variant == XdsVariant::Delta {
             put_field(buffer, VERSION, resource.version_info().as_bytes());
             put_field(buffer, NAME, resource.name.as_bytes());
             put_field_head(buffer, RESOURCE, self.any_len(resource));
@@ -154,21 +156,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_pieces_make_the_response_and_share_large_bodies() {
-        let sizes = [0, 200, PIECE - 1, PIECE, 3, 5 * PIECE, 5 * PIECE];
+    fn chunks_decode_to_the_response_and_share_large_bodies() {
+        let sizes = [0, 200, CHUNK_BYTES - 1, CHUNK_BYTES, 3, 5 * CHUNK_BYTES, 5 * CHUNK_BYTES];
         let resources: Vec<_> = sizes.iter().map(|size| Arc::new(Resource::new("r", vec![7; *size]))).collect();
         for (kind, appended) in [(ResourceType::Cluster, &b""[..]), (ResourceType::Route, b"\x0a\x01r")] {
-            let message = |dialect| {
+            let message = |variant| {
                 let (nonce, version_info, removals) = ("1".to_owned(), "v".to_owned(), vec!["gone".into()]);
                 let push = Push { kind, nonce, version_info, resources: resources.clone(), removals };
-                let pieces: Vec<Bytes> = Pieces::of(push, dialect).unwrap().collect();
+                let pieces: Vec<Bytes> = ResponseChunks::of(push, variant).unwrap().collect();
                 assert!(pieces.iter().any(|piece| piece.as_ptr() == resources[5].body.as_ptr()));
                 let bytes = pieces.concat();
                 assert_eq!(bytes[..5], (bytes.len() as u64 - 5).to_be_bytes()[3..]);
                 bytes[5..].to_vec()
             };
-            let sotw = DiscoveryResponse::decode(&*message(Dialect::Sotw)).unwrap();
-            let delta = DeltaDiscoveryResponse::decode(&*message(Dialect::Delta)).unwrap();
+            let sotw = DiscoveryResponse::decode(&*message(XdsVariant::Sotw)).unwrap();
+            let delta = DeltaDiscoveryResponse::decode(&*message(XdsVariant::Delta)).unwrap();
             assert_eq!([sotw.nonce, sotw.version_info, delta.nonce, delta.system_version_info], ["1", "v", "1", "v"]);
             assert_eq!((sotw.resources.len(), delta.resources.len()), (sizes.len(), sizes.len()));
             assert_eq!(delta.removed_resources, ["gone"]);

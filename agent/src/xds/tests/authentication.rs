@@ -12,7 +12,7 @@ use tokio::net::TcpListener;
 use tonic::transport::Channel;
 use tonic::{Code, Request, Status};
 
-use crate::xds::authentication::{Answer, Authentication, Bearer, Refusal};
+use crate::xds::authentication::{BoxedFuture, ProxyAuthenticator, TokenError, TokenIdentity};
 use crate::xds::cache::SnapshotCache;
 use crate::xds::ledger::Ledger;
 use crate::xds::metrics::XdsMetrics;
@@ -20,11 +20,13 @@ use crate::xds::service::{XdsOptions, XdsServer};
 
 /// A server that knows one token: that of the pod `edge-1` of the Gateway `shop/edge`.
 async fn server() -> (Channel, Ledger) {
-    let review = |token: String| -> Answer<Result<Result<Bearer, Refusal>, String>> {
-        let known = Bearer { namespace: "shop".into(), account: "edge".into(), pod: Some("edge-1".into()) };
-        Box::pin(async move { Ok(if token == "good" { Ok(known) } else { Err(Refusal::Invalid("signature".into())) }) })
+    let review = |token: String| -> BoxedFuture<Result<Result<TokenIdentity, TokenError>, String>> {
+        let known = TokenIdentity { namespace: "shop".into(), account: "edge".into(), pod: Some("edge-1".into()) };
+        Box::pin(
+            async move { Ok(if token == "good" { Ok(known) } else { Err(TokenError::Invalid("signature".into())) }) },
+        )
     };
-    let authentication = Some(Authentication::new(Arc::new(review), Arc::new(|_: &str| None)));
+    let authentication = Some(ProxyAuthenticator::new(Arc::new(review), Arc::new(|_: &str| None)));
     let options = XdsOptions { authentication, ..XdsOptions::default() };
     let (ledger, metrics) = (Ledger::new(), XdsMetrics::new(&mut Registry::default()));
     let server = XdsServer::new(SnapshotCache::new(), ledger.clone(), metrics, options);
@@ -47,7 +49,7 @@ fn with_token<M>(message: M, token: Option<&str>) -> Request<tokio_stream::Iter<
 }
 
 /// How the stream of each service and dialect ends.
-async fn endings(channel: &Channel, token: Option<&str>, ir_key: &str) -> Vec<Result<(), Code>> {
+async fn stream_results(channel: &Channel, token: Option<&str>, ir_key: &str) -> Vec<Result<(), Code>> {
     let type_url = ResourceType::Cluster.type_url().to_owned();
     let sotw = || DiscoveryRequest { node: node(ir_key), type_url: type_url.clone(), ..DiscoveryRequest::default() };
     let delta =
@@ -68,12 +70,12 @@ async fn endings(channel: &Channel, token: Option<&str>, ir_key: &str) -> Vec<Re
 }
 
 #[tokio::test]
-async fn no_stream_of_any_service_gets_around_the_token() {
+async fn ads_and_cds_streams_need_a_valid_token_for_their_fleet() {
     let (channel, ledger) = server().await;
     let refused = vec![Err(Code::Unauthenticated); 4];
-    assert_eq!(endings(&channel, None, "shop/edge").await, refused);
-    assert_eq!(endings(&channel, Some("forged"), "shop/edge").await, refused);
-    assert_eq!(endings(&channel, Some("good"), "bank/vault").await, refused);
+    assert_eq!(stream_results(&channel, None, "shop/edge").await, refused);
+    assert_eq!(stream_results(&channel, Some("forged"), "shop/edge").await, refused);
+    assert_eq!(stream_results(&channel, Some("good"), "bank/vault").await, refused);
     assert!(ledger.read().is_empty(), "who was refused was never connected");
-    assert_eq!(endings(&channel, Some("good"), "shop/edge").await, vec![Ok(()); 4]);
+    assert_eq!(stream_results(&channel, Some("good"), "shop/edge").await, vec![Ok(()); 4]);
 }

@@ -3,32 +3,32 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::super::client::{Client, Cluster, Endpoints, Listener, Route, Secret};
-use crate::xds::protocol::stream::{Dialect, Event};
+use super::super::client::{Cluster, Endpoints, FakeEnvoy, Listener, Route, Secret};
+use crate::xds::protocol::stream::{ProxyReply, XdsVariant};
 
-fn client() -> Client {
-    Client::new(Dialect::Delta)
+fn client() -> FakeEnvoy {
+    FakeEnvoy::new(XdsVariant::Delta)
 }
 
 const NONE: [&str; 0] = [];
 
 /// An early Envoy waits for the first snapshot; it gets neither an error nor an emptiness that would clear it.
 #[test]
-fn nothing_is_said_before_the_first_snapshot() {
+fn nothing_is_sent_before_the_first_snapshot() {
     let mut client = client();
-    assert_eq!(client.ask(Cluster, &[]), NONE);
-    assert_eq!(client.ask(Endpoints, &["a"]), NONE);
+    assert_eq!(client.subscribe(Cluster, &[]), NONE);
+    assert_eq!(client.subscribe(Endpoints, &["a"]), NONE);
     assert_eq!(client.publish(&["cluster a 1", "endpoints a 1"]), ["cluster +a", "endpoints +a"]);
 }
 
 /// The first request for everything is answered even if there is nothing, or Envoy would never start.
 #[test]
-fn a_wildcard_gets_an_answer_even_if_it_is_empty() {
+fn wildcard_subscription_gets_a_response_even_if_it_is_empty() {
     let mut client = client();
     client.publish(&[]);
-    assert_eq!(client.ask(Cluster, &[]), ["cluster"]);
+    assert_eq!(client.subscribe(Cluster, &[]), ["cluster"]);
     assert_eq!(client.ack(Cluster), NONE);
-    assert_eq!(client.ask(Listener, &["*"]), ["listener"]);
+    assert_eq!(client.subscribe(Listener, &["*"]), ["listener"]);
     assert_eq!(client.ack(Listener), NONE);
 }
 
@@ -37,13 +37,13 @@ fn a_wildcard_gets_an_answer_even_if_it_is_empty() {
 fn no_names_mean_everything_for_listeners_and_clusters_only() {
     let mut client = client();
     client.publish(&["cluster a 1", "listener l 1", "route r 1", "endpoints a 1", "secret s 1"]);
-    assert_eq!(client.ask(Cluster, &[]), ["cluster +a"]);
+    assert_eq!(client.subscribe(Cluster, &[]), ["cluster +a"]);
     client.ack(Cluster);
-    assert_eq!(client.ask(Listener, &[]), ["listener +l"]);
+    assert_eq!(client.subscribe(Listener, &[]), ["listener +l"]);
     for kind in [Route, Endpoints, Secret] {
-        assert_eq!(client.ask(kind, &[]), NONE);
+        assert_eq!(client.subscribe(kind, &[]), NONE);
     }
-    assert_eq!(client.ask(Secret, &["*"]), ["secret +s"]);
+    assert_eq!(client.subscribe(Secret, &["*"]), ["secret +s"]);
 }
 
 /// Responses carry what changed, and nothing that didn't.
@@ -51,7 +51,7 @@ fn no_names_mean_everything_for_listeners_and_clusters_only() {
 fn only_changes_are_sent() {
     let mut client = client();
     client.publish(&["cluster a 1", "cluster b 1"]);
-    client.ask(Cluster, &[]);
+    client.subscribe(Cluster, &[]);
     client.ack(Cluster);
     assert_eq!(client.publish(&["cluster a 1", "cluster b 2", "cluster c 1"]), ["cluster +b +c"]);
     client.ack(Cluster);
@@ -63,10 +63,10 @@ fn only_changes_are_sent() {
 
 /// A change that is undone before it was sent is none.
 #[test]
-fn the_latest_snapshot_wins() {
+fn change_reverted_before_it_is_sent_causes_no_response() {
     let mut client = client();
     client.publish(&["endpoints a 1"]);
-    client.ask(Endpoints, &["a"]);
+    client.subscribe(Endpoints, &["a"]);
     client.ack(Endpoints);
     let back = super::super::client::table(&["endpoints a 1"]);
     let snapshot = |table| {
@@ -83,7 +83,7 @@ fn the_latest_snapshot_wins() {
 fn named_subscriptions_get_their_names() {
     let mut client = client();
     client.publish(&["route r 1", "route s 1"]);
-    assert_eq!(client.ask(Route, &["r"]), ["route +r"]);
+    assert_eq!(client.subscribe(Route, &["r"]), ["route +r"]);
     client.ack(Route);
     assert_eq!(client.publish(&["route r 1", "route s 2"]), NONE);
     assert_eq!(client.change(Route, &["s"], &["r"]), ["route +s"]);
@@ -95,10 +95,10 @@ fn named_subscriptions_get_their_names() {
 /// A name that doesn't exist is answered as removed, once, so that the proxy doesn't wait for its time-out; and it is
 /// sent when it comes into being.
 #[test]
-fn what_does_not_exist_is_reported_removed() {
+fn missing_resource_is_reported_as_removed_and_sent_once_it_exists() {
     let mut client = client();
     client.publish(&["endpoints a 1"]);
-    assert_eq!(client.ask(Endpoints, &["a", "b"]), ["endpoints +a -b"]);
+    assert_eq!(client.subscribe(Endpoints, &["a", "b"]), ["endpoints +a -b"]);
     assert_eq!(client.ack(Endpoints), NONE);
     assert_eq!(client.publish(&["endpoints a 1", "endpoints b 1"]), ["endpoints +b"]);
 }
@@ -108,17 +108,17 @@ fn what_does_not_exist_is_reported_removed() {
 fn a_repeated_subscription_is_answered_again() {
     let mut client = client();
     client.publish(&["route r 1"]);
-    client.ask(Route, &["r"]);
+    client.subscribe(Route, &["r"]);
     client.ack(Route);
-    assert_eq!(client.ask(Route, &["r"]), ["route +r"]);
+    assert_eq!(client.subscribe(Route, &["r"]), ["route +r"]);
 }
 
 /// Wildcard and names together: leaving the name keeps the resource, and says so.
 #[test]
-fn a_name_left_under_a_wildcard_is_told_again() {
+fn name_unsubscribed_under_a_wildcard_is_resent() {
     let mut client = client();
     client.publish(&["cluster a 1"]);
-    assert_eq!(client.ask(Cluster, &["*", "a", "gone"]), ["cluster +a -gone"]);
+    assert_eq!(client.subscribe(Cluster, &["*", "a", "gone"]), ["cluster +a -gone"]);
     client.ack(Cluster);
     assert_eq!(client.change(Cluster, &[], &["a"]), ["cluster +a"]);
     client.ack(Cluster);
@@ -135,20 +135,20 @@ fn a_name_left_under_a_wildcard_is_told_again() {
 fn names_are_added_to_a_wildcard() {
     let mut client = client();
     client.publish(&["cluster a 1"]);
-    client.ask(Cluster, &[]);
+    client.subscribe(Cluster, &[]);
     client.ack(Cluster);
-    assert_eq!(client.ask(Cluster, &["b"]), ["cluster -b"]);
+    assert_eq!(client.subscribe(Cluster, &["b"]), ["cluster -b"]);
     client.ack(Cluster);
     assert_eq!(client.publish(&["cluster a 1", "cluster b 1", "cluster c 1"]), ["cluster +b +c"]);
 }
 
 /// On reconnect nothing is sent that is there, but an answer: what changed is sent, what is gone is removed.
 #[test]
-fn initial_versions_are_believed() {
+fn reconnect_sends_only_what_differs_from_initial_versions() {
     let mut client = client();
     client.publish(&["cluster a 1", "cluster b 1", "endpoints a 1", "endpoints b 1"]);
-    client.ask(Cluster, &[]);
-    client.ask(Endpoints, &["a", "b"]);
+    client.subscribe(Cluster, &[]);
+    client.subscribe(Endpoints, &["a", "b"]);
     client.ack_all();
     assert_eq!(client.reconnect(), ["cluster"]);
     client.ack_all();
@@ -173,11 +173,11 @@ fn initial_versions_are_believed() {
 
 /// A version nobody could have sent is another version.
 #[test]
-fn foreign_versions_are_replaced() {
+fn resource_with_an_unknown_initial_version_is_resent() {
     let mut client = client();
-    client.has.insert(Cluster, BTreeMap::from([("a".to_owned(), "v7".to_owned())]));
+    client.loaded.insert(Cluster, BTreeMap::from([("a".to_owned(), "v7".to_owned())]));
     client.publish(&["cluster a 1"]);
-    assert_eq!(client.ask(Cluster, &[]), ["cluster +a"]);
+    assert_eq!(client.subscribe(Cluster, &[]), ["cluster +a"]);
 }
 
 /// An answer to a response that isn't under way counts for nothing; subscriptions in it do.
@@ -185,9 +185,9 @@ fn foreign_versions_are_replaced() {
 fn stale_nonces_are_ignored() {
     let mut client = client();
     client.publish(&["route r 1", "route s 1"]);
-    client.ask(Route, &["r"]);
+    client.subscribe(Route, &["r"]);
     let event = client.request(Route, &["s"], &[], Some("77".into()), Some("no"));
-    assert_eq!(event, Some(Event::Stale { kind: Route }));
+    assert_eq!(event, Some(ProxyReply::Stale { kind: Route }));
     assert_eq!(client.stream.rejected(Route).count(), 0);
     assert_eq!(client.sent(), ["route +s"]);
 }
@@ -197,7 +197,7 @@ fn stale_nonces_are_ignored() {
 fn a_rejected_version_is_not_repeated() {
     let mut client = client();
     client.publish(&["route r 1"]);
-    client.ask(Route, &["r"]);
+    client.subscribe(Route, &["r"]);
     client.ack(Route);
     client.publish(&["route r 2"]);
     assert_eq!(client.nack(Route, "bad"), NONE);
@@ -215,20 +215,20 @@ fn a_rejected_version_is_not_repeated() {
 
 /// Envoy applies the clusters it doesn't name, so they are not sent again.
 #[test]
-fn a_rejection_by_name_leaves_the_others() {
+fn nack_that_names_a_cluster_does_not_resend_the_others() {
     let mut client = client();
     client.publish(&["cluster a 1", "cluster b 1", "cluster c 1"]);
-    client.ask(Cluster, &[]);
+    client.subscribe(Cluster, &[]);
     assert_eq!(client.nack(Cluster, "Error adding/updating cluster(s) b: bad"), NONE);
     assert_eq!(client.publish(&["cluster a 1", "cluster b 2", "cluster c 1"]), ["cluster +b"]);
 }
 
 /// A rejection without a name costs the innocent a few more responses, never their update.
 #[test]
-fn the_guilty_one_is_found_by_halving() {
+fn unnamed_rejected_resource_is_found_by_bisection() {
     let mut client = client();
     client.publish(&["route a 1", "route b 1", "route c 1", "route d 1"]);
-    assert_eq!(client.ask(Route, &["a", "b", "c", "d"]), ["route +a +b +c +d"]);
+    assert_eq!(client.subscribe(Route, &["a", "b", "c", "d"]), ["route +a +b +c +d"]);
     assert_eq!(client.nack(Route, "missing closing )"), ["route +a +b", "route +c +d"]);
     assert_eq!(client.ack(Route), NONE);
     assert_eq!(client.nack(Route, "missing closing )"), ["route +c", "route +d"]);
@@ -240,10 +240,10 @@ fn the_guilty_one_is_found_by_halving() {
 
 /// What was sent in place of a rejected version decides: the rejection says nothing about it.
 #[test]
-fn a_rejection_is_over_when_something_else_was_sent_since() {
+fn nack_of_a_superseded_version_is_not_recorded() {
     let mut client = client();
     client.publish(&["route r 1"]);
-    client.ask(Route, &["r"]);
+    client.subscribe(Route, &["r"]);
     client.ack(Route);
     client.publish(&["route r 2"]);
     client.publish(&["route r 3"]);
@@ -255,10 +255,10 @@ fn a_rejection_is_over_when_something_else_was_sent_since() {
 
 /// A later response is not undone by the rejection of an earlier one.
 #[test]
-fn a_rejection_does_not_touch_what_was_sent_since() {
+fn nack_does_not_revert_a_later_response() {
     let mut client = client();
     client.publish(&["route r 1"]);
-    client.ask(Route, &["r"]);
+    client.subscribe(Route, &["r"]);
     client.ack(Route);
     client.publish(&["route r 2"]);
     assert_eq!(client.publish(&["route r 3"]), ["route +r"]);

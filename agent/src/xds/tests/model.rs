@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use gateway_shared::xds::table::{ResourceType, Table};
+use gateway_shared::xds::table::{ResourceType, XdsResources};
 use proptest::prelude::*;
 
-use super::super::client::{Client, Cluster, Endpoints, LIMIT, Listener, Route, table};
-use crate::xds::protocol::stream::Dialect;
+use super::super::client::{Cluster, Endpoints, FakeEnvoy, HOLD_LIMIT, Listener, Route, table};
+use crate::xds::protocol::stream::XdsVariant;
 
 #[derive(Clone, Debug)]
 enum Step {
@@ -50,18 +50,18 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     prop::collection::vec(step, 0..40)
 }
 
-fn expected(table: &Table, kind: ResourceType, asked: &[&str]) -> BTreeMap<String, String> {
+fn expected(table: &XdsResources, kind: ResourceType, asked: &[&str]) -> BTreeMap<String, String> {
     let wanted = |name: &str| matches!(kind, Cluster | Listener) || asked.contains(&name);
     let resources = table.of(kind).iter().filter(|it| wanted(&it.name));
     resources.map(|it| (it.name.to_string(), it.version_info())).collect()
 }
 
-fn run(dialect: Dialect, steps: &[Step]) -> Result<(), TestCaseError> {
-    let mut client = Client::new(dialect);
+fn run(variant: XdsVariant, steps: &[Step]) -> Result<(), TestCaseError> {
+    let mut client = FakeEnvoy::new(variant);
     let mut asked: BTreeMap<ResourceType, Vec<&str>> = BTreeMap::new();
     let mut rejected = false;
-    client.ask(Cluster, &[]);
-    client.ask(Listener, &[]);
+    client.subscribe(Cluster, &[]);
+    client.subscribe(Listener, &[]);
     let mut last = table(&[]);
     client.publish_table(last.clone());
     for step in steps {
@@ -90,7 +90,7 @@ fn run(dialect: Dialect, steps: &[Step]) -> Result<(), TestCaseError> {
                 list.retain(|it| *it != name);
                 if matches!(step, Step::Ask(..)) {
                     list.push(name);
-                    client.ask(*kind, &[name]);
+                    client.subscribe(*kind, &[name]);
                 } else {
                     client.change(*kind, &[], &[name]);
                 }
@@ -113,14 +113,14 @@ fn run(dialect: Dialect, steps: &[Step]) -> Result<(), TestCaseError> {
     }
     for _ in 0..8 {
         client.ack_all();
-        client.wait(LIMIT);
+        client.wait(HOLD_LIMIT);
     }
     prop_assert!(client.held().is_empty(), "{:?}", client.held());
     for kind in [Cluster, Listener, Endpoints, Route] {
         let names = asked.get(&kind).cloned().unwrap_or_default();
         let want = expected(&last, kind, &names);
-        let mut has = client.has.get(&kind).cloned().unwrap_or_default();
-        if dialect == Dialect::Sotw {
+        let mut has = client.loaded.get(&kind).cloned().unwrap_or_default();
+        if variant == XdsVariant::Sotw {
             // Such a client isn't told that an endpoint or route is gone.
             has.retain(|name, _| matches!(kind, Cluster | Listener) || want.contains_key(name));
         }
@@ -134,11 +134,11 @@ proptest! {
 
     #[test]
     fn a_delta_client_ends_with_the_last_table(steps in steps()) {
-        run(Dialect::Delta, &steps)?;
+        run(XdsVariant::Delta, &steps)?;
     }
 
     #[test]
     fn a_sotw_client_ends_with_the_last_table(steps in steps()) {
-        run(Dialect::Sotw, &steps)?;
+        run(XdsVariant::Sotw, &steps)?;
     }
 }

@@ -2,28 +2,28 @@
 
 use std::time::Duration;
 
-use super::super::client::{Client, Cluster, Endpoints, LIMIT, Listener, Route, Secret};
-use crate::xds::protocol::stream::Dialect;
+use super::super::client::{Cluster, Endpoints, FakeEnvoy, HOLD_LIMIT, Listener, Route, Secret};
+use crate::xds::protocol::stream::XdsVariant;
 
 const NONE: [&str; 0] = [];
 const BEFORE: [&str; 4] = ["cluster a 1", "endpoints a 1", "listener l 1", "route r 1 a"];
 const AFTER: [&str; 4] = ["cluster b 1", "endpoints b 1", "listener l 1", "route r 1 b"];
 
 /// A client that has everything in `lines`, as Envoy would come to it.
-fn settled(dialect: Dialect, lines: &[&str]) -> Client {
-    let mut client = Client::new(dialect);
+fn settled(variant: XdsVariant, lines: &[&str]) -> FakeEnvoy {
+    let mut client = FakeEnvoy::new(variant);
     client.publish(lines);
-    client.ask(Cluster, &[]);
+    client.subscribe(Cluster, &[]);
     client.ack(Cluster);
     let names = |kind: &str| -> Vec<String> {
         lines.iter().filter_map(|it| it.strip_prefix(kind)?.split(' ').nth(1)).map(str::to_owned).collect()
     };
     for (kind, word) in [(Endpoints, "endpoints"), (Route, "route")] {
         let names = names(word);
-        client.ask(kind, &names.iter().map(String::as_str).collect::<Vec<_>>());
+        client.subscribe(kind, &names.iter().map(String::as_str).collect::<Vec<_>>());
         client.ack(kind);
     }
-    client.ask(Listener, &[]);
+    client.subscribe(Listener, &[]);
     client.ack(Listener);
     assert_eq!(client.sent(), NONE);
     client
@@ -31,10 +31,10 @@ fn settled(dialect: Dialect, lines: &[&str]) -> Client {
 
 /// New cluster, its endpoints at once, the acknowledgement, then the route, its acknowledgement, then the removal.
 #[test]
-fn a_backend_is_switched_without_a_gap() {
-    let mut client = settled(Dialect::Delta, &BEFORE);
+fn backend_switch_sends_cluster_then_route_then_removal() {
+    let mut client = settled(XdsVariant::Delta, &BEFORE);
     assert_eq!(client.publish(&AFTER), ["cluster +b"]);
-    assert_eq!(client.ask(Endpoints, &["b"]), ["endpoints +b"]);
+    assert_eq!(client.subscribe(Endpoints, &["b"]), ["endpoints +b"]);
     assert_eq!(client.ack(Endpoints), NONE);
     assert_eq!(
         client.held(),
@@ -54,9 +54,9 @@ fn a_backend_is_switched_without_a_gap() {
 /// In SotW the cluster that is still used stays in the full state until the route is acknowledged.
 #[test]
 fn sotw_keeps_the_old_cluster_in_between() {
-    let mut client = settled(Dialect::Sotw, &BEFORE);
+    let mut client = settled(XdsVariant::Sotw, &BEFORE);
     assert_eq!(client.publish(&AFTER), ["cluster +a +b"]);
-    assert_eq!(client.ask(Endpoints, &["b"]), ["endpoints +b"]);
+    assert_eq!(client.subscribe(Endpoints, &["b"]), ["endpoints +b"]);
     client.ack(Endpoints);
     assert_eq!(client.ack(Cluster), ["route +r"]);
     assert_eq!(client.ack(Route), ["cluster +b"]);
@@ -68,7 +68,7 @@ fn sotw_keeps_the_old_cluster_in_between() {
 #[test]
 fn only_dependants_of_a_warming_cluster_wait() {
     let old = ["cluster a 1", "endpoints a 1", "route r 1 a", "route s 1 a", "listener l 1"];
-    let mut client = settled(Dialect::Delta, &old);
+    let mut client = settled(XdsVariant::Delta, &old);
     let new = ["cluster a 1", "cluster b 1", "endpoints a 2", "route r 2 a", "route s 2 a b", "listener l 2"];
     assert_eq!(client.publish(&new), ["cluster +b", "endpoints +a", "listener +l", "route +r"]);
     client.ack(Endpoints);
@@ -81,33 +81,33 @@ fn only_dependants_of_a_warming_cluster_wait() {
 /// Nobody waits longer than the limit.
 #[test]
 fn a_cluster_that_never_warms_is_not_waited_for_for_ever() {
-    let mut client = settled(Dialect::Delta, &BEFORE);
+    let mut client = settled(XdsVariant::Delta, &BEFORE);
     assert_eq!(client.publish(&AFTER), ["cluster +b"]);
-    assert_eq!(client.stream.next_deadline(), Some(client.now + LIMIT));
-    assert_eq!(client.wait(LIMIT - Duration::from_millis(1)), NONE);
+    assert_eq!(client.stream.next_deadline(), Some(client.now + HOLD_LIMIT));
+    assert_eq!(client.wait(HOLD_LIMIT - Duration::from_millis(1)), NONE);
     assert_eq!(client.wait(Duration::from_millis(1)), ["route +r"]);
     // The old cluster stays until the route is acknowledged, or that takes too long as well.
-    assert_eq!(client.stream.next_deadline(), Some(client.now + LIMIT));
-    assert_eq!(client.wait(LIMIT), ["cluster -a"]);
+    assert_eq!(client.stream.next_deadline(), Some(client.now + HOLD_LIMIT));
+    assert_eq!(client.wait(HOLD_LIMIT), ["cluster -a"]);
 }
 
 /// Envoy acknowledges no cluster while one of them hangs: afterwards acknowledged endpoints are enough.
 #[test]
 fn a_hanging_cluster_does_not_slow_down_later_ones() {
-    let mut client = settled(Dialect::Delta, &BEFORE);
+    let mut client = settled(XdsVariant::Delta, &BEFORE);
     client.publish(&["cluster a 1", "cluster hangs 1", "endpoints a 1", "route r 1 a", "listener l 1"]);
-    client.wait(LIMIT);
+    client.wait(HOLD_LIMIT);
     let clusters = ["cluster a 1", "cluster hangs 1", "cluster b 1"];
     let new = [&clusters[..], &["endpoints a 1", "endpoints b 1", "route r 2 b", "listener l 1"]].concat();
     assert_eq!(client.publish(&new), ["cluster +b"]);
-    assert_eq!(client.ask(Endpoints, &["b"]), ["endpoints +b"]);
+    assert_eq!(client.subscribe(Endpoints, &["b"]), ["endpoints +b"]);
     assert_eq!(client.ack(Endpoints), ["route +r"]);
 }
 
 /// Nobody waits for a cluster that was rejected: the other routes of the configuration count at once.
 #[test]
-fn a_rejected_cluster_holds_nobody_else_up() {
-    let mut client = settled(Dialect::Delta, &BEFORE);
+fn route_does_not_wait_for_a_rejected_cluster() {
+    let mut client = settled(XdsVariant::Delta, &BEFORE);
     client.publish(&["cluster a 1", "cluster b bad", "endpoints a 1", "route r 2 b", "listener l 1"]);
     assert_eq!(client.nack(Cluster, "Error adding/updating cluster(s) b: bad"), ["route +r"]);
 }
@@ -115,7 +115,7 @@ fn a_rejected_cluster_holds_nobody_else_up() {
 /// Where several clusters were sent and Envoy names none, those that are all right come first.
 #[test]
 fn routes_wait_for_clusters_that_were_rejected_along_with_another() {
-    let mut client = settled(Dialect::Delta, &BEFORE);
+    let mut client = settled(XdsVariant::Delta, &BEFORE);
     let new = ["cluster a 1", "cluster b bad", "cluster c 1", "endpoints a 1", "route r 2 c", "listener l 1"];
     client.publish(&new);
     assert_eq!(client.nack(Cluster, "bad"), ["cluster +b", "cluster +c"]);
@@ -126,8 +126,8 @@ fn routes_wait_for_clusters_that_were_rejected_along_with_another() {
 
 /// A listener that asks for other routes keeps the old ones until the clusters of the new ones are warm.
 #[test]
-fn a_listener_waits_for_what_its_new_routes_wait_for() {
-    let mut client = settled(Dialect::Delta, &["cluster a 1", "endpoints a 1", "listener l 1 r~1", "route r~1 1 a"]);
+fn listener_waits_for_the_clusters_of_its_new_routes() {
+    let mut client = settled(XdsVariant::Delta, &["cluster a 1", "endpoints a 1", "listener l 1 r~1", "route r~1 1 a"]);
     let new = ["cluster a 1", "cluster b 1", "endpoints a 1", "listener l 2 r~2", "route r~2 1 b"];
     assert_eq!(client.publish(&new), ["cluster +b"]);
     assert_eq!(client.ack(Cluster), ["listener +l"]);
@@ -136,8 +136,8 @@ fn a_listener_waits_for_what_its_new_routes_wait_for() {
 
 /// A rejected change of a cluster that exists holds nothing: the old one serves.
 #[test]
-fn a_rejected_update_leaves_the_old_cluster_to_rely_on() {
-    let mut client = settled(Dialect::Delta, &BEFORE);
+fn route_is_sent_when_an_update_of_its_cluster_is_rejected() {
+    let mut client = settled(XdsVariant::Delta, &BEFORE);
     client.publish(&["cluster a 2", "endpoints a 1", "route r 2 a", "listener l 1"]);
     client.ack(Endpoints);
     assert_eq!(client.nack(Cluster, "bad"), ["route +r"]);
@@ -146,11 +146,11 @@ fn a_rejected_update_leaves_the_old_cluster_to_rely_on() {
 /// The proxy keeps its old route if it rejects the new one, so the clusters of the old one stay.
 #[test]
 fn a_rejected_route_keeps_its_clusters() {
-    let mut client = settled(Dialect::Delta, &BEFORE);
+    let mut client = settled(XdsVariant::Delta, &BEFORE);
     client.publish(&["cluster b 1", "listener l 1", "route r bad b", "endpoints a 1"]);
     assert_eq!(client.ack(Cluster), ["route +r"]);
     assert_eq!(client.nack(Route, "missing closing )"), NONE);
-    assert_eq!(client.wait(LIMIT * 10), NONE);
+    assert_eq!(client.wait(HOLD_LIMIT * 10), NONE);
     assert_eq!(
         client.held(),
         ["cluster -a: the proxy rejected the new version of route configuration r, and its old version uses this"]
@@ -161,10 +161,10 @@ fn a_rejected_route_keeps_its_clusters() {
 
 /// Envoy builds a changed cluster anew and waits for its endpoints, though they are the same.
 #[test]
-fn endpoints_follow_a_changed_cluster() {
+fn unchanged_endpoints_are_resent_after_their_cluster_changes() {
     let changed = ["cluster a 2 a", "endpoints a 1", "listener l 1", "route r 1 a"];
-    for (dialect, cluster) in [(Dialect::Delta, "cluster +a"), (Dialect::Sotw, "cluster +a")] {
-        let mut client = settled(dialect, &["cluster a 1 a", "endpoints a 1", "listener l 1", "route r 1 a"]);
+    for (variant, cluster) in [(XdsVariant::Delta, "cluster +a"), (XdsVariant::Sotw, "cluster +a")] {
+        let mut client = settled(variant, &["cluster a 1 a", "endpoints a 1", "listener l 1", "route r 1 a"]);
         assert_eq!(client.publish(&changed), [cluster, "endpoints +a"]);
     }
 }
@@ -178,15 +178,15 @@ fn clusters_that_changed_while_a_proxy_was_away_get_their_endpoints() {
     let delta = vec!["cluster +a", "endpoints +a", "listener"];
     // Nobody knows which clusters such a client has.
     let sotw = vec!["cluster +a +b", "endpoints +a +b"];
-    for (dialect, expected) in [(Dialect::Delta, delta), (Dialect::Sotw, sotw)] {
-        let mut client = settled(dialect, &before);
-        assert_eq!(client.come_back_to(&after), expected);
+    for (variant, expected) in [(XdsVariant::Delta, delta), (XdsVariant::Sotw, sotw)] {
+        let mut client = settled(variant, &before);
+        assert_eq!(client.reconnect_to(&after), expected);
         client.ack_all();
         assert_eq!(client.stream.subscribed(Endpoints), Some(2));
         assert!(client.held().is_empty());
 
         // An agent that has just started gets its first snapshot when all questions are there.
-        let mut client = settled(dialect, &before);
+        let mut client = settled(variant, &before);
         client.stream.snapshot = None;
         assert_eq!(client.reconnect(), NONE);
         assert_eq!(client.publish(&after), expected);
@@ -199,34 +199,34 @@ const REJECTED_CLUSTER_USE: [&str; 1] =
 /// What a proxy brought along counts with the content of the same version.
 #[test]
 fn a_rejected_route_keeps_its_clusters_after_a_reconnect() {
-    let mut client = settled(Dialect::Delta, &BEFORE);
+    let mut client = settled(XdsVariant::Delta, &BEFORE);
     client.reconnect();
     client.ack_all();
     client.wait(Duration::from_secs(5));
     client.publish(&["cluster b 1", "listener l 1", "route r bad b", "endpoints a 1"]);
     assert_eq!(client.ack(Cluster), ["route +r"]);
     assert_eq!(client.nack(Route, "missing closing )"), NONE);
-    assert_eq!(client.wait(LIMIT * 10), NONE);
+    assert_eq!(client.wait(HOLD_LIMIT * 10), NONE);
     assert_eq!(client.held(), REJECTED_CLUSTER_USE);
 }
 
 /// Nobody knows what a version uses that was replaced while the proxy was away: everything stays.
 #[test]
-fn a_route_that_nobody_knows_any_more_keeps_all_clusters() {
-    let mut client = settled(Dialect::Delta, &BEFORE);
-    client.come_back_to(&["cluster b 1", "listener l 1", "route r bad b", "endpoints a 1"]);
+fn rejected_route_with_unknown_old_content_keeps_all_clusters() {
+    let mut client = settled(XdsVariant::Delta, &BEFORE);
+    client.reconnect_to(&["cluster b 1", "listener l 1", "route r bad b", "endpoints a 1"]);
     assert_eq!(client.ack(Cluster), ["route +r"]);
     assert_eq!(client.nack(Route, "missing closing )"), NONE);
     client.ack_all();
-    assert_eq!(client.wait(LIMIT * 10), NONE);
+    assert_eq!(client.wait(HOLD_LIMIT * 10), NONE);
     assert_eq!(client.held(), REJECTED_CLUSTER_USE);
 }
 
 /// Envoy rejects a secret for the settings of a listener that uses it: when that is another one, the secret is sent again.
 #[test]
 fn a_rejected_secret_is_sent_again_when_its_listener_changes() {
-    let mut client = settled(Dialect::Delta, &["listener l 1 s", "secret s 1"]);
-    assert_eq!(client.ask(Secret, &["s"]), ["secret +s"]);
+    let mut client = settled(XdsVariant::Delta, &["listener l 1 s", "secret s 1"]);
+    assert_eq!(client.subscribe(Secret, &["s"]), ["secret +s"]);
     assert_eq!(client.nack(Secret, "no such curve"), NONE);
     assert_eq!(client.publish(&["listener l 2 s", "secret s 1"]), ["listener +l"]);
     assert_eq!(client.ack(Listener), ["secret +s"]);
@@ -237,8 +237,8 @@ fn a_rejected_secret_is_sent_again_when_its_listener_changes() {
 /// A secret stays as long as a listener uses it whose replacement was rejected.
 #[test]
 fn a_rejected_listener_keeps_its_secrets() {
-    let mut client = settled(Dialect::Delta, &["listener l 1 s", "secret s 1"]);
-    client.ask(Secret, &["s"]);
+    let mut client = settled(XdsVariant::Delta, &["listener l 1 s", "secret s 1"]);
+    client.subscribe(Secret, &["s"]);
     client.ack(Secret);
     assert_eq!(client.publish(&["listener l bad"]), ["listener +l"]);
     assert_eq!(client.nack(Listener, "bad"), NONE);
@@ -250,12 +250,12 @@ fn a_rejected_listener_keeps_its_secrets() {
 
 /// A port that is taken may come free: the listener is tried again, less and less often.
 #[test]
-fn a_listener_without_its_port_is_tried_again() {
+fn listener_whose_port_is_in_use_is_retried_with_backoff() {
     let taken = "Error adding/updating listener(s) l: cannot bind '0.0.0.0:10080': Address already in use\n";
-    for dialect in [Dialect::Delta, Dialect::Sotw] {
-        let mut client = Client::new(dialect);
+    for variant in [XdsVariant::Delta, XdsVariant::Sotw] {
+        let mut client = FakeEnvoy::new(variant);
         client.publish(&["listener l 1"]);
-        assert_eq!(client.ask(Listener, &[]), ["listener +l"]);
+        assert_eq!(client.subscribe(Listener, &[]), ["listener +l"]);
         for pause in [1, 2, 4, 8, 16, 30, 30] {
             assert_eq!(client.nack(Listener, taken), NONE);
             assert_eq!(client.stream.next_deadline(), Some(client.now + Duration::from_secs(pause)));
@@ -270,8 +270,8 @@ fn a_listener_without_its_port_is_tried_again() {
 
 /// Listeners that change places do so in one response, or the address would be taken.
 #[test]
-fn listeners_change_places_together() {
-    let mut client = settled(Dialect::Delta, &["cluster a 1", "listener old 1 a"]);
+fn listener_removal_and_addition_go_in_one_response() {
+    let mut client = settled(XdsVariant::Delta, &["cluster a 1", "listener old 1 a"]);
     assert_eq!(client.publish(&["cluster a 1", "cluster b 1", "listener new 1 b"]), ["cluster +b"]);
     assert_eq!(client.ack(Cluster), ["listener +new -old"]);
 }
@@ -279,17 +279,17 @@ fn listeners_change_places_together() {
 /// Streams of one type have no order to keep.
 #[test]
 fn single_type_streams_wait_for_nothing() {
-    let mut client = Client::new(Dialect::Delta).unordered();
+    let mut client = FakeEnvoy::new(XdsVariant::Delta).unordered();
     client.publish(&["route r 1 a"]);
-    client.ask(Route, &["r"]);
+    client.subscribe(Route, &["r"]);
     client.ack(Route);
     assert_eq!(client.publish(&["route r 2 b"]), ["route +r"]);
 }
 
 /// An emptied fleet loses its listeners first, then the clusters.
 #[test]
-fn removal_of_everything_goes_backwards() {
-    let mut client = settled(Dialect::Delta, &BEFORE);
+fn empty_snapshot_removes_listeners_routes_clusters_then_endpoints() {
+    let mut client = settled(XdsVariant::Delta, &BEFORE);
     assert_eq!(client.publish(&[]), ["listener -l"]);
     assert_eq!(client.ack(Listener), ["route -r"]);
     assert_eq!(client.ack(Route), ["cluster -a"]);
@@ -299,8 +299,8 @@ fn removal_of_everything_goes_backwards() {
 /// The new listener `b` may have the address of `a`, which the agent no longer knows.
 #[test]
 fn no_listener_is_added_before_the_removal_of_one_from_an_earlier_stream() {
-    let mut client = settled(Dialect::Delta, &["cluster x 1", "listener a 1"]);
-    let sent = client.come_back_to(&["cluster x 1", "cluster y 1", "listener b 1", "listener tcp 1 y"]);
+    let mut client = settled(XdsVariant::Delta, &["cluster x 1", "listener a 1"]);
+    let sent = client.reconnect_to(&["cluster x 1", "cluster y 1", "listener b 1", "listener tcp 1 y"]);
     assert!(sent.iter().all(|line| !line.starts_with("listener")), "{sent:?}");
     assert_eq!(client.ack(Cluster), ["listener +b +tcp -a"]);
 }

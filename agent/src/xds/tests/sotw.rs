@@ -1,10 +1,10 @@
 //! The rules of the state-of-the-world dialect.
 
-use super::super::client::{Client, Cluster, Endpoints, Listener, Route};
-use crate::xds::protocol::stream::{Dialect, Event};
+use super::super::client::{Cluster, Endpoints, FakeEnvoy, Listener, Route};
+use crate::xds::protocol::stream::{ProxyReply, XdsVariant};
 
-fn client() -> Client {
-    Client::new(Dialect::Sotw)
+fn client() -> FakeEnvoy {
+    FakeEnvoy::new(XdsVariant::Sotw)
 }
 
 const NONE: [&str; 0] = [];
@@ -14,24 +14,24 @@ const NONE: [&str; 0] = [];
 fn clusters_and_listeners_are_sent_in_full() {
     let mut client = client();
     client.publish(&["cluster a 1", "cluster b 1"]);
-    assert_eq!(client.ask(Cluster, &[]), ["cluster +a +b"]);
+    assert_eq!(client.subscribe(Cluster, &[]), ["cluster +a +b"]);
     client.ack(Cluster);
     assert_eq!(client.publish(&["cluster a 2", "cluster b 1"]), ["cluster +a +b"]);
     client.ack(Cluster);
     assert_eq!(client.publish(&["cluster b 1"]), ["cluster +b"]);
     client.ack(Cluster);
     assert_eq!(client.publish(&["cluster b 1"]), NONE);
-    assert_eq!(client.ask(Listener, &[]), ["listener"]);
+    assert_eq!(client.subscribe(Listener, &[]), ["listener"]);
 }
 
 /// Other types carry what changed of what is asked for.
 #[test]
-fn other_types_are_sent_as_they_change() {
+fn endpoints_are_sent_only_when_subscribed_and_changed() {
     let mut client = client();
     client.publish(&["endpoints a 1", "endpoints b 1"]);
-    assert_eq!(client.ask(Endpoints, &["a"]), ["endpoints +a"]);
+    assert_eq!(client.subscribe(Endpoints, &["a"]), ["endpoints +a"]);
     client.ack(Endpoints);
-    assert_eq!(client.ask(Endpoints, &["b"]), ["endpoints +b"]);
+    assert_eq!(client.subscribe(Endpoints, &["b"]), ["endpoints +b"]);
     client.ack(Endpoints);
     assert_eq!(client.publish(&["endpoints a 2", "endpoints b 1"]), ["endpoints +a"]);
     client.ack(Endpoints);
@@ -42,19 +42,19 @@ fn other_types_are_sent_as_they_change() {
 
 /// What doesn't exist is not answered, and sent once it exists.
 #[test]
-fn what_does_not_exist_is_waited_for() {
+fn missing_resource_gets_no_response_until_it_exists() {
     let mut client = client();
     client.publish(&[]);
-    assert_eq!(client.ask(Route, &["r"]), NONE);
+    assert_eq!(client.subscribe(Route, &["r"]), NONE);
     assert_eq!(client.publish(&["route r 1"]), ["route +r"]);
 }
 
 /// An empty list means everything only as long as no name was ever given.
 #[test]
-fn an_empty_list_after_names_means_nothing() {
+fn empty_name_list_after_named_subscription_is_no_wildcard() {
     let mut client = client();
     client.publish(&["cluster a 1", "cluster b 1"]);
-    assert_eq!(client.ask(Cluster, &["a"]), ["cluster +a"]);
+    assert_eq!(client.subscribe(Cluster, &["a"]), ["cluster +a"]);
     client.ack(Cluster);
     assert_eq!(client.change(Cluster, &["*"], &[]), ["cluster +a +b"]);
     client.ack(Cluster);
@@ -67,7 +67,7 @@ fn an_empty_list_after_names_means_nothing() {
 fn an_acknowledgement_is_not_answered() {
     let mut client = client();
     client.publish(&["cluster a 1"]);
-    client.ask(Cluster, &[]);
+    client.subscribe(Cluster, &[]);
     assert_eq!(client.ack(Cluster), NONE);
 }
 
@@ -76,8 +76,8 @@ fn an_acknowledgement_is_not_answered() {
 fn a_reconnect_with_the_current_version_gets_only_what_it_names() {
     let mut client = client();
     client.publish(&["cluster a 1", "endpoints a 1", "endpoints b 1"]);
-    client.ask(Cluster, &[]);
-    client.ask(Endpoints, &["a"]);
+    client.subscribe(Cluster, &[]);
+    client.subscribe(Endpoints, &["a"]);
     client.ack_all();
     assert_eq!(client.reconnect(), ["endpoints +a"]);
     client.stream.snapshot = None;
@@ -91,13 +91,13 @@ fn a_reconnect_with_the_current_version_gets_only_what_it_names() {
 
 /// The version of a client says nothing of what it has thrown away since.
 #[test]
-fn what_was_dropped_and_asked_for_again_comes_after_a_reconnect() {
+fn resubscribed_resource_is_resent_after_a_reconnect() {
     let mut client = client();
     client.publish(&["endpoints a 1"]);
-    client.ask(Endpoints, &["a"]);
+    client.subscribe(Endpoints, &["a"]);
     client.ack_all();
     client.change(Endpoints, &[], &["a"]);
-    client.ask(Endpoints, &["a"]);
+    client.subscribe(Endpoints, &["a"]);
     assert_eq!(client.reconnect(), ["endpoints +a"]);
 }
 
@@ -106,7 +106,7 @@ fn what_was_dropped_and_asked_for_again_comes_after_a_reconnect() {
 fn a_reconnect_with_an_old_version_gets_everything() {
     let mut client = client();
     client.publish(&["cluster a 1", "cluster b 1"]);
-    client.ask(Cluster, &[]);
+    client.subscribe(Cluster, &[]);
     client.ack(Cluster);
     client.stream.snapshot = None;
     client.reconnect();
@@ -118,24 +118,24 @@ fn a_reconnect_with_an_old_version_gets_everything() {
 fn a_stale_request_changes_nothing() {
     let mut client = client();
     client.publish(&["route r 1", "route s 1"]);
-    client.ask(Route, &["r"]);
+    client.subscribe(Route, &["r"]);
     client.ack(Route);
     client.change(Route, &[], &["r"]);
     let event = client.request(Route, &[], &[], Some("0".into()), None);
-    assert_eq!(event, Some(Event::Stale { kind: Route }));
+    assert_eq!(event, Some(ProxyReply::Stale { kind: Route }));
     client.change(Route, &["s"], &[]);
     client.ack(Route);
     let event = client.request(Route, &[], &[], Some("1".into()), Some("no"));
-    assert_eq!(event, Some(Event::Stale { kind: Route }));
+    assert_eq!(event, Some(ProxyReply::Stale { kind: Route }));
     assert_eq!(client.publish(&["route r 1", "route s 2"]), ["route +s"]);
 }
 
 /// The full state after a rejection has the rejected resource as the client last accepted it.
 #[test]
-fn the_full_state_leaves_out_what_was_rejected() {
+fn full_state_response_omits_a_rejected_new_cluster() {
     let mut client = client();
     client.publish(&["cluster a 1"]);
-    client.ask(Cluster, &[]);
+    client.subscribe(Cluster, &[]);
     client.ack(Cluster);
     client.publish(&["cluster a 1", "cluster b 1"]);
     assert_eq!(client.nack(Cluster, "bad"), NONE);

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use gateway_shared::xds::message::json::from_json;
 use serde_json::json;
 
-use super::super::client::{Client, Cluster, Listener, table};
+use super::super::client::{Cluster, FakeEnvoy, Listener, table};
 use crate::xds::protocol::startup::DNS_WAIT;
-use crate::xds::protocol::stream::Dialect;
+use crate::xds::protocol::stream::XdsVariant;
 
 /// A proxy that has acknowledged the clusters `dns`, `pinned` and `static`.
-fn with_clusters() -> Client {
+fn with_clusters() -> FakeEnvoy {
     let mut table = table(&["listener l 1"]);
     for cluster in [
         json!({"name": "dns", "cluster_type": {"name": "envoy.cluster.dns"}}),
@@ -19,9 +19,9 @@ fn with_clusters() -> Client {
     ] {
         table.of_mut(Cluster).insert(Arc::new(from_json(Cluster, &cluster).unwrap()));
     }
-    let mut client = Client::new(Dialect::Delta);
+    let mut client = FakeEnvoy::new(XdsVariant::Delta);
     client.publish_table(table);
-    client.ask(Cluster, &[]);
+    client.subscribe(Cluster, &[]);
     assert!(client.wait(DNS_WAIT * 2).is_empty() && client.ack(Cluster).is_empty());
     client
 }
@@ -29,16 +29,16 @@ fn with_clusters() -> Client {
 #[test]
 fn a_proxy_that_requests_no_listeners_gets_its_dns_clusters_again_once() {
     let mut client = with_clusters();
-    let versions = client.has.clone();
+    let versions = client.loaded.clone();
     assert_eq!(client.stream.next_deadline(), Some(client.now + DNS_WAIT));
     assert_eq!(client.wait(DNS_WAIT), ["cluster +dns"]);
     assert!(client.ack(Cluster).is_empty() && client.wait(DNS_WAIT * 2).is_empty());
-    assert_eq!((client.stream.next_deadline(), &client.has), (None, &versions));
+    assert_eq!((client.stream.next_deadline(), &client.loaded), (None, &versions));
 }
 
 #[test]
 fn a_proxy_that_requests_listeners_in_time_keeps_its_clusters() {
     let mut client = with_clusters();
-    assert_eq!(client.ask(Listener, &[]), ["listener +l"]);
+    assert_eq!(client.subscribe(Listener, &[]), ["listener +l"]);
     assert!(client.wait(DNS_WAIT * 2).is_empty());
 }

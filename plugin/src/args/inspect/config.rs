@@ -3,8 +3,8 @@
 use clap::{Args, ValueEnum};
 
 use crate::args::output::Format;
-use crate::args::selection::Scope;
-use crate::args::source::Agent;
+use crate::args::selection::ScopeFlags;
+use crate::args::source::AgentFlags;
 
 /// What `config` is asked.
 #[derive(Debug, Args)]
@@ -27,7 +27,7 @@ The agent queries the proxies, so you need no RBAC permissions on pods. Proxies 
 pub struct Config {
     /// Envoy resource type
     #[arg(value_enum, value_name = "TYPE")]
-    pub resource: Resource,
+    pub resource: ConfigResourceType,
 
     /// A Gateway, or a proxy name from `proxies` [default: the proxies of all Gateways you can read]
     #[arg(value_name = "GATEWAY|PROXY")]
@@ -35,7 +35,7 @@ pub struct Config {
 
     /// Among which.
     #[command(flatten)]
-    pub scope: Scope,
+    pub scope: ScopeFlags,
 
     /// Show only the differences from the agent's snapshot, field by field
     #[arg(long)]
@@ -43,7 +43,7 @@ pub struct Config {
 
     /// The agent to ask.
     #[command(flatten)]
-    pub agent: Agent,
+    pub agent: AgentFlags,
 
     /// Output format
     #[arg(short, long, value_enum, default_value_t = Format::Table, value_name = "FORMAT")]
@@ -52,7 +52,7 @@ pub struct Config {
 
 /// A type of resource that proxies have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Resource {
+pub enum ConfigResourceType {
     /// Listeners and their ports
     #[value(aliases = ["listeners", "l"])]
     Listener,

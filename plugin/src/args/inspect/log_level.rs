@@ -6,8 +6,8 @@ use clap::Args;
 use gateway_shared::api::duration;
 
 use crate::args::output::Format;
-use crate::args::selection::Namespace;
-use crate::args::source::Agent;
+use crate::args::selection::NamespaceFlag;
+use crate::args::source::AgentFlags;
 
 /// What `log-level` is asked.
 #[derive(Debug, Args)]
@@ -38,7 +38,7 @@ pub struct LogLevel {
 
     /// Which namespace.
     #[command(flatten)]
-    pub namespace: Namespace,
+    pub namespace: NamespaceFlag,
 
     /// How long the change lasts, such as 30s or 10m
     #[arg(long = "for", value_name = "DURATION", default_value = "10m", value_parser = duration::from_flag)]
@@ -50,7 +50,7 @@ pub struct LogLevel {
 
     /// The agent to ask.
     #[command(flatten)]
-    pub agent: Agent,
+    pub agent: AgentFlags,
 
     /// Output format
     #[arg(short, long, value_enum, default_value_t = Format::Table, value_name = "FORMAT")]

@@ -5,8 +5,8 @@ use std::time::Duration;
 use clap::Args;
 use gateway_shared::api::duration;
 
-use crate::args::selection::Namespace;
-use crate::args::source::Agent;
+use crate::args::selection::NamespaceFlag;
+use crate::args::source::AgentFlags;
 
 /// What `logs` is asked.
 #[derive(Debug, Args)]
@@ -31,7 +31,7 @@ pub struct Logs {
 
     /// Which namespace.
     #[command(flatten)]
-    pub namespace: Namespace,
+    pub namespace: NamespaceFlag,
 
     /// Stream new log lines
     #[arg(short, long)]
@@ -47,5 +47,5 @@ pub struct Logs {
 
     /// The agent to ask.
     #[command(flatten)]
-    pub agent: Agent,
+    pub agent: AgentFlags,
 }

@@ -3,8 +3,8 @@
 use clap::Args;
 
 use crate::args::output::Format;
-use crate::args::selection::Scope;
-use crate::args::source::{Agent, Files};
+use crate::args::selection::ScopeFlags;
+use crate::args::source::{AgentFlags, FileFlags};
 
 /// What `snapshot` is asked.
 #[derive(Debug, Args)]
@@ -25,15 +25,15 @@ pub struct Snapshot {
 
     /// Among which.
     #[command(flatten)]
-    pub scope: Scope,
+    pub scope: ScopeFlags,
 
     /// Manifests to ask.
     #[command(flatten)]
-    pub files: Files,
+    pub files: FileFlags,
 
     /// The agent to ask.
     #[command(flatten)]
-    pub agent: Agent,
+    pub agent: AgentFlags,
 
     /// Output format
     #[arg(short, long, value_enum, default_value_t = Format::Table, value_name = "FORMAT")]

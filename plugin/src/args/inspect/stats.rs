@@ -6,8 +6,8 @@ use clap::Args;
 use gateway_shared::api::duration;
 
 use crate::args::output::Format;
-use crate::args::selection::Scope;
-use crate::args::source::Agent;
+use crate::args::selection::ScopeFlags;
+use crate::args::source::AgentFlags;
 
 /// What `stats` is asked.
 #[derive(Debug, Args)]
@@ -32,7 +32,7 @@ pub struct Stats {
 
     /// Among which.
     #[command(flatten)]
-    pub scope: Scope,
+    pub scope: ScopeFlags,
 
     /// How long to measure, such as 10s or 1m
     #[arg(long = "for", value_name = "DURATION", default_value = "5s", value_parser = duration::from_flag)]
@@ -44,7 +44,7 @@ pub struct Stats {
 
     /// The agent to ask.
     #[command(flatten)]
-    pub agent: Agent,
+    pub agent: AgentFlags,
 
     /// Output format
     #[arg(short, long, value_enum, default_value_t = Format::Table, value_name = "FORMAT")]

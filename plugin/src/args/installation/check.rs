@@ -3,7 +3,7 @@
 use clap::Args;
 
 use crate::args::output::Format;
-use crate::args::source::Agent;
+use crate::args::source::AgentFlags;
 
 /// What `check` is asked.
 #[derive(Debug, Args)]
@@ -31,7 +31,7 @@ pub struct Check {
 
     /// The agent, and its cluster.
     #[command(flatten)]
-    pub agent: Agent,
+    pub agent: AgentFlags,
 
     /// Output format
     #[arg(short, long, value_enum, default_value_t = Format::Table, value_name = "FORMAT")]

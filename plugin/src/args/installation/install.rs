@@ -6,8 +6,8 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use gateway_shared::api::duration;
 
-use crate::args::connection::Connection;
-use crate::args::output::Document;
+use crate::args::connection::ConnectionFlags;
+use crate::args::output::DocumentFormat;
 use crate::args::source::CONTROL_PLANE_NAMESPACE;
 
 /// What `install` is asked.
@@ -32,7 +32,7 @@ Examples:
 pub struct Install {
     /// What is installed.
     #[command(flatten)]
-    pub settings: Settings,
+    pub settings: InstallFlags,
 
     /// Replace a running Envoy Gateway 1.9 or 1.10. Its object names, Secrets, configuration and CRDs are kept, and
     /// its proxies keep serving. Undo with `uninstall --restore`
@@ -42,11 +42,11 @@ pub struct Install {
     /// Print the objects instead of applying them, without contacting a cluster. With --dry-run, print the preflight
     /// results and the objects that would be served differently
     #[arg(short, long, value_enum, value_name = "FORMAT")]
-    pub output: Option<Document>,
+    pub output: Option<DocumentFormat>,
 
     /// How it is done.
     #[command(flatten)]
-    pub doing: Doing,
+    pub doing: ApplyFlags,
 }
 
 /// What `upgrade` is asked.
@@ -65,16 +65,16 @@ Examples:
 pub struct Upgrade {
     /// What is installed instead.
     #[command(flatten)]
-    pub settings: Settings,
+    pub settings: InstallFlags,
 
     /// How it is done.
     #[command(flatten)]
-    pub doing: Doing,
+    pub doing: ApplyFlags,
 }
 
 /// What is installed.
 #[derive(Clone, Debug, Default, Args)]
-pub struct Settings {
+pub struct InstallFlags {
     /// Namespace of the agent
     #[arg(short, long, value_name = "NAMESPACE", default_value = CONTROL_PLANE_NAMESPACE)]
     pub namespace: String,
@@ -88,11 +88,11 @@ pub struct Settings {
     pub replicas: Option<i32>,
 
     /// Resource requests for each agent pod [default: cpu=100m,memory=128Mi]
-    #[arg(long, value_name = "cpu=…,memory=…", value_delimiter = ',', value_parser = amount)]
+    #[arg(long, value_name = "cpu=…,memory=…", value_delimiter = ',', value_parser = parse_resource_quantity)]
     pub requests: Vec<(String, String)>,
 
     /// Resource limits for each agent pod [default: memory=1024Mi]
-    #[arg(long, value_name = "cpu=…,memory=…", value_delimiter = ',', value_parser = amount)]
+    #[arg(long, value_name = "cpu=…,memory=…", value_delimiter = ',', value_parser = parse_resource_quantity)]
     pub limits: Vec<(String, String)>,
 
     /// Whether proxies run in the agent's namespace or in their Gateway's [default: ControllerNamespace]
@@ -100,7 +100,7 @@ pub struct Settings {
     pub namespace_mode: Option<NamespaceMode>,
 
     /// Namespaces that the agent watches and gets RBAC permissions in, or `*` for all [default: all]
-    #[arg(long, value_name = "NAMESPACE,…", value_delimiter = ',', value_parser = watched)]
+    #[arg(long, value_name = "NAMESPACE,…", value_delimiter = ',', value_parser = parse_watched_namespace)]
     pub watch_namespaces: Option<Vec<String>>,
 
     /// Create a GatewayClass with this name
@@ -135,7 +135,7 @@ pub struct Settings {
 
 /// How it is done.
 #[derive(Clone, Debug, Args)]
-pub struct Doing {
+pub struct ApplyFlags {
     /// Make no changes. `client` lists the objects, and `server` runs a server-side dry run for each
     #[arg(long, value_enum, value_name = "HOW", num_args = 0..=1, require_equals = true, default_missing_value = "client")]
     pub dry_run: Option<DryRun>,
@@ -150,7 +150,7 @@ pub struct Doing {
 
     /// The cluster.
     #[command(flatten)]
-    pub connection: Connection,
+    pub connection: ConnectionFlags,
 }
 
 /// Whose namespace proxies run in.
@@ -183,14 +183,14 @@ pub enum DryRun {
 }
 
 /// An empty name is a variable that isn't set, and hardly means all namespaces.
-fn watched(text: &str) -> Result<String, String> {
+fn parse_watched_namespace(text: &str) -> Result<String, String> {
     if text.is_empty() {
         return Err("the namespace name is empty; use `*` for all namespaces".to_owned());
     }
     Ok(text.to_owned())
 }
 
-fn amount(text: &str) -> Result<(String, String), String> {
+fn parse_resource_quantity(text: &str) -> Result<(String, String), String> {
     match text.split_once('=') {
         Some((resource, amount)) if !resource.is_empty() && !amount.is_empty() => {
             Ok((resource.to_owned(), amount.to_owned()))
@@ -204,8 +204,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_name_is_no_namespace() {
-        assert_eq!(watched("shop"), Ok("shop".to_owned()));
-        assert!(watched("").is_err_and(|why| why.contains("use `*`")));
+    fn empty_watch_namespace_is_rejected() {
+        assert_eq!(parse_watched_namespace("shop"), Ok("shop".to_owned()));
+        assert!(parse_watched_namespace("").is_err_and(|why| why.contains("use `*`")));
     }
 }

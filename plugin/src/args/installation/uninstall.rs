@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::Args;
 use gateway_shared::api::duration;
 
-use crate::args::connection::Connection;
+use crate::args::connection::ConnectionFlags;
 use crate::args::source::CONTROL_PLANE_NAMESPACE;
 
 /// What `uninstall` is asked.
@@ -52,5 +52,5 @@ pub struct Uninstall {
 
     /// The cluster.
     #[command(flatten)]
-    pub connection: Connection,
+    pub connection: ConnectionFlags,
 }

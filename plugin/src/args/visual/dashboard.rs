@@ -2,7 +2,7 @@
 
 use clap::Args;
 
-use crate::args::source::Agent;
+use crate::args::source::AgentFlags;
 
 /// What `dashboard` is asked.
 #[derive(Debug, Args)]
@@ -25,5 +25,5 @@ pub struct Dashboard {
 
     /// The agent to ask.
     #[command(flatten)]
-    pub agent: Agent,
+    pub agent: AgentFlags,
 }

@@ -2,8 +2,8 @@
 
 use clap::{Args, ValueEnum};
 
-use crate::args::selection::Scope;
-use crate::args::source::{Agent, Files};
+use crate::args::selection::ScopeFlags;
+use crate::args::source::{AgentFlags, FileFlags};
 
 /// What `graph` is asked.
 #[derive(Debug, Args)]
@@ -25,7 +25,7 @@ pub struct Graph {
 
     /// Among which.
     #[command(flatten)]
-    pub scope: Scope,
+    pub scope: ScopeFlags,
 
     /// Show all objects. By default, at most 30 of each kind are shown, problems first. JSON output always has all
     #[arg(long)]
@@ -33,20 +33,20 @@ pub struct Graph {
 
     /// Manifests to ask.
     #[command(flatten)]
-    pub files: Files,
+    pub files: FileFlags,
 
     /// The agent to ask.
     #[command(flatten)]
-    pub agent: Agent,
+    pub agent: AgentFlags,
 
     /// Output format
-    #[arg(short, long, value_enum, default_value_t = Drawing::Tree, value_name = "FORMAT")]
-    pub output: Drawing,
+    #[arg(short, long, value_enum, default_value_t = GraphFormat::Tree, value_name = "FORMAT")]
+    pub output: GraphFormat,
 }
 
 /// The forms of a graph.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Drawing {
+pub enum GraphFormat {
     /// An indented tree
     #[value(aliases = ["table", "wide"])]
     Tree,

@@ -12,7 +12,7 @@ use crate::tunnel::PORT;
 
 /// Why no agent answers.
 #[derive(Debug)]
-pub(in crate::client) struct Absence {
+pub(in crate::client) struct AgentAbsence {
     /// What a query to the agent fails with.
     pub(in crate::client) failure: Failure,
     /// Whether the controller is an agent, rather than Envoy Gateway or unknown.
@@ -23,7 +23,10 @@ pub(in crate::client) struct Absence {
 ///
 /// # Errors
 /// When the API server is unreachable or doesn't accept the user.
-pub(in crate::client) async fn uninstalled(cluster: &Cluster, namespace: &str) -> Result<Option<Absence>, Failure> {
+pub(in crate::client) async fn check_agent_installed(
+    cluster: &Cluster,
+    namespace: &str,
+) -> Result<Option<AgentAbsence>, Failure> {
     let [authority, service] = [AUTHORITY_CONFIG_MAP, CONTROL_PLANE].map(|name| ObjectKey::new(namespace, name));
     let (authority, service) = tokio::join!(
         object(cluster, ObjectKind::ConfigMap, &authority),
@@ -44,7 +47,7 @@ pub(in crate::client) async fn uninstalled(cluster: &Cluster, namespace: &str) -
         Ok(Some(_)) if !is_theirs => return Ok(None),
         Ok(_) | Err(_) => format!("no agent is installed in namespace {namespace}"),
     };
-    Ok(Some(Absence { failure: Failure::new(Exit::Undetermined, message), is_installed: false }))
+    Ok(Some(AgentAbsence { failure: Failure::new(Exit::Undetermined, message), is_installed: false }))
 }
 
 #[cfg(test)]
@@ -52,28 +55,28 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::installation::fake_cluster::{answering, response};
+    use crate::installation::fake_cluster::{response, with_handler};
 
     /// What is said if the ConfigMap is answered with `code`, and the Service has `port` or is forbidden.
-    async fn said(code: u16, port: Option<&'static str>) -> Result<Option<String>, Failure> {
-        let cluster = answering(move |request| {
+    async fn absence_message(code: u16, port: Option<&'static str>) -> Result<Option<String>, Failure> {
+        let cluster = with_handler(move |request| {
             let code = if request.uri().path().contains("/services/") { port.map_or(403, |_| 200) } else { code };
             let found = json!({"metadata": {"name": "it"}, "spec": {"ports": [{"name": port}]}});
             let status = json!({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure", "message": "no", "code": code});
             response(code, if code == 200 { found } else { status }.to_string())
         });
-        Ok(uninstalled(&cluster, "gw").await?.map(|absence| absence.failure.to_string()))
+        Ok(check_agent_installed(&cluster, "gw").await?.map(|absence| absence.failure.to_string()))
     }
 
     #[tokio::test]
-    async fn envoy_gateway_is_told_from_an_agent_whatever_the_user_may_read() {
-        assert_eq!(said(200, Some("api")).await.unwrap(), None);
-        assert_eq!(said(200, None).await.unwrap(), None);
+    async fn agent_is_distinguished_from_envoy_gateway_even_with_forbidden_reads() {
+        assert_eq!(absence_message(200, Some("api")).await.unwrap(), None);
+        assert_eq!(absence_message(200, None).await.unwrap(), None);
         for (code, port) in [(404, Some("grpc")), (200, Some("grpc")), (403, Some("grpc")), (404, None)] {
-            assert_eq!(said(code, port).await.unwrap().unwrap(), "no agent is installed in namespace gw");
+            assert_eq!(absence_message(code, port).await.unwrap().unwrap(), "no agent is installed in namespace gw");
         }
-        let hidden = said(403, None).await.unwrap().unwrap();
+        let hidden = absence_message(403, None).await.unwrap().unwrap();
         assert!(hidden.contains("you may not get ConfigMap gw/envoy-gateway-ca"), "{hidden}");
-        assert!(said(401, None).await.unwrap_err().to_string().contains("can't authenticate you"));
+        assert!(absence_message(401, None).await.unwrap_err().to_string().contains("can't authenticate you"));
     }
 }

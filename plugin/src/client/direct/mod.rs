@@ -15,62 +15,64 @@ use gateway_shared::api::kinds::{Capability, ObjectKind};
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::inspect::levels::LogLevelList;
 use gateway_shared::inspect::resources::ResourceList;
-use gateway_shared::inspect::traffic::Silent;
+use gateway_shared::inspect::traffic::UnresponsiveProxy;
 use gateway_shared::preview::report::Preview;
 use gateway_shared::proto::v1::{
     BootstrapRequest, GraphRequest, LogLevelsRequest, ProxiesRequest, RepresentationRequest, ResourcesRequest,
     StatusRequest, Target, VersionResponse,
 };
 use gateway_shared::reports::direct::preview::preview;
-use gateway_shared::reports::direct::reading::{ObjectId, Reading};
+use gateway_shared::reports::direct::reading::{ClusterRead, ObjectId};
 use gateway_shared::reports::explain;
-use gateway_shared::reports::extension_kind::meant;
-use gateway_shared::reports::facts::concern::{self, Concern};
-use gateway_shared::reports::facts::evidence::{FleetEvidence, Known, LiveEvidence, RateLimitFacts, SnapshotFacts};
+use gateway_shared::reports::extension_kind::parse_type_and_name;
+use gateway_shared::reports::facts::concern::{self, EvidenceScope};
+use gateway_shared::reports::facts::evidence::{
+    FleetEvidence, LiveEvidence, MaybeKnown, RateLimitFacts, SnapshotFacts,
+};
 use gateway_shared::reports::filter::Filter;
-use gateway_shared::reports::graph::{Graph, Readable, Selection};
+use gateway_shared::reports::graph::{Graph, ReadableObjects, Selection};
 use gateway_shared::reports::proxies::ProxyList;
-use gateway_shared::reports::question::{Kind, Question};
-use gateway_shared::reports::report::{Report, Source, Subject};
+use gateway_shared::reports::question::{ExplainKind, ExplainQuery};
+use gateway_shared::reports::report::{Report, ReportSource, ReportedObject};
 use gateway_shared::reports::status::{StatusList, status};
 use gateway_shared::reports::words::list;
-use gateway_shared::trace::direct::qualified;
+use gateway_shared::trace::direct::with_uncertainty;
 use gateway_shared::trace::report::Trace;
 use gateway_shared::trace::request::Request;
 use serde_json::Value;
 
-use self::absence::Absence;
-use self::loaded::Loaded;
+use self::absence::AgentAbsence;
+use self::loaded::TranslatedCluster;
 use super::local;
 use super::queries::Queries;
-use crate::args::source::Agent;
+use crate::args::source::AgentFlags;
 use crate::cluster::{self, Cluster};
 use crate::exit::{Exit, Failure};
 use crate::installation::differences::{self, Differences};
 use crate::offline;
-use crate::stored::{Wanted, at_once};
+use crate::stored::{ReadScope, concurrently};
 
 /// A cluster in which no agent answers.
-pub(crate) struct Direct<'a> {
-    asked: &'a Agent,
-    absence: Absence,
+pub(crate) struct DirectClient<'a> {
+    flags: &'a AgentFlags,
+    absence: AgentAbsence,
     /// The namespaces in which the user may have permissions.
     namespaces: BTreeSet<String>,
     /// The last reading, which later queries of the same command share.
-    loaded: RefCell<Option<Rc<Loaded>>>,
+    loaded: RefCell<Option<Rc<TranslatedCluster>>>,
     /// The fleets of that reading whose proxies were queried.
     fleets: RefCell<BTreeMap<Arc<str>, FleetEvidence>>,
 }
 
-impl std::fmt::Debug for Direct<'_> {
+impl std::fmt::Debug for DirectClient<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Direct").field("absence", &self.absence).finish_non_exhaustive()
     }
 }
 
-impl<'a> Direct<'a> {
-    pub(super) fn new(asked: &'a Agent, absence: Absence, namespaces: BTreeSet<String>) -> Self {
-        Self { asked, absence, namespaces, loaded: RefCell::default(), fleets: RefCell::default() }
+impl<'a> DirectClient<'a> {
+    pub(super) fn new(flags: &'a AgentFlags, absence: AgentAbsence, namespaces: BTreeSet<String>) -> Self {
+        Self { flags, absence, namespaces, loaded: RefCell::default(), fleets: RefCell::default() }
     }
 
     /// The failure of a query that needs an agent.
@@ -79,7 +81,7 @@ impl<'a> Direct<'a> {
     }
 
     /// Makes the next query read the cluster again.
-    pub(super) fn forget(&self) {
+    pub(super) fn clear_cache(&self) {
         self.loaded.take();
         self.fleets.take();
     }
@@ -97,25 +99,30 @@ impl<'a> Direct<'a> {
             return Err(Failure::new(Exit::Undetermined, why));
         }
         cluster::block_on(async {
-            let cluster = Cluster::connect(&self.asked.connection).await?;
-            differences::among(&cluster, &loaded.stored, &loaded.configuration).await.map(Some)
+            let cluster = Cluster::connect(&self.flags.connection).await?;
+            differences::compare(&cluster, &loaded.stored, &loaded.configuration).await.map(Some)
         })
     }
 
     /// The cluster, including the objects `named` and those that `manifests` refer to.
-    fn loaded(&self, named: Vec<ObjectId>, manifests: &[(ObjectKind, Value)]) -> Result<Rc<Loaded>, Failure> {
-        let has_all = |loaded: &Rc<Loaded>| manifests.is_empty() && !named.iter().any(|id| loaded.stored.lacks(id));
+    fn loaded(
+        &self,
+        named: Vec<ObjectId>,
+        manifests: &[(ObjectKind, Value)],
+    ) -> Result<Rc<TranslatedCluster>, Failure> {
+        let has_all =
+            |loaded: &Rc<TranslatedCluster>| manifests.is_empty() && !named.iter().any(|id| loaded.stored.lacks(id));
         if let Some(loaded) = self.loaded.borrow().clone().filter(has_all) {
             return Ok(loaded);
         }
         let more = named.iter().map(|(_, key)| key.namespace.to_string()).filter(|namespace| !namespace.is_empty());
         let namespaces = self.namespaces.iter().cloned().chain(more).collect();
-        let wanted = Wanted { namespaces, objects: named.into_iter().collect() };
+        let wanted = ReadScope { namespaces, objects: named.into_iter().collect() };
         let loaded = Rc::new(cluster::block_on(async {
-            let cluster = Cluster::connect(&self.asked.connection).await?;
-            Ok(Loaded::read(&cluster, &self.asked.control_plane_namespace, wanted, manifests).await)
+            let cluster = Cluster::connect(&self.flags.connection).await?;
+            Ok(TranslatedCluster::read(&cluster, &self.flags.control_plane_namespace, wanted, manifests).await)
         })?);
-        self.forget();
+        self.clear_cache();
         self.loaded.replace(Some(Rc::clone(&loaded)));
         Ok(loaded)
     }
@@ -126,9 +133,9 @@ impl<'a> Direct<'a> {
         targets: &[Target],
         namespace: Option<&String>,
         selector: &str,
-    ) -> Result<(Rc<Loaded>, Filter), Failure> {
+    ) -> Result<(Rc<TranslatedCluster>, Filter), Failure> {
         let named = targets.iter().filter_map(|target| {
-            let (kind, name) = meant(&target.kind, target.name.as_deref());
+            let (kind, name) = parse_type_and_name(&target.kind, target.name.as_deref());
             let key = kind.key(namespace.map_or("", String::as_str), &name?);
             (namespace.is_some() || !kind.is_namespaced()).then(|| (kind.row(), key))
         });
@@ -137,31 +144,31 @@ impl<'a> Direct<'a> {
         Ok((loaded, filter))
     }
 
-    /// The live state of all fleets, in which the proxies of those `asked` for are queried.
+    /// The live state of all fleets, in which the proxies of those `wanted_fleets` for are queried.
     fn evidence<'k>(
         &self,
-        loaded: &Loaded,
-        asked: impl Iterator<Item = &'k Arc<str>>,
+        loaded: &TranslatedCluster,
+        wanted_fleets: impl Iterator<Item = &'k Arc<str>>,
     ) -> Result<LiveEvidence, Failure> {
         let outcome = &loaded.outcome;
         let of_fleet = |ir_key: &Arc<str>, found: Result<_, String>| {
             let table = outcome.snapshots.get(ir_key).map(|it| (*it.table).clone()).unwrap_or_default();
             let (proxies, infra) = match found {
-                Ok((proxies, infra)) => (Known::Is(proxies), Known::Is(infra)),
-                Err(why) => (Known::Unknown(why.clone()), Known::Unknown(why)),
+                Ok((proxies, infra)) => (MaybeKnown::Is(proxies), MaybeKnown::Is(infra)),
+                Err(why) => (MaybeKnown::Unknown(why.clone()), MaybeKnown::Unknown(why)),
             };
-            let snapshot = Known::Is(SnapshotFacts { table, held_back: None });
+            let snapshot = MaybeKnown::Is(SnapshotFacts { table, held_back: None });
             (Arc::clone(ir_key), FleetEvidence { snapshot, proxies, infra })
         };
-        let new = asked.filter(|ir_key| !self.fleets.borrow().contains_key(*ir_key));
+        let new = wanted_fleets.filter(|ir_key| !self.fleets.borrow().contains_key(*ir_key));
         let new: Vec<_> = new
             .filter_map(|ir_key| outcome.translation.fleets.get(ir_key).zip(outcome.snapshots.get(ir_key)))
             .collect();
         if !new.is_empty() {
             let answers = cluster::block_on(async {
-                let cluster = Cluster::connect(&self.asked.connection).await?;
-                Ok(at_once(&new, |(fleet, snapshot)| {
-                    proxies::of(&cluster, loaded, fleet, &snapshot.table, self.absence.is_installed)
+                let cluster = Cluster::connect(&self.flags.connection).await?;
+                Ok(concurrently(&new, |(fleet, snapshot)| {
+                    proxies::query_fleet(&cluster, loaded, fleet, &snapshot.table, self.absence.is_installed)
                 })
                 .await)
             })?;
@@ -171,7 +178,7 @@ impl<'a> Direct<'a> {
         let others: Vec<_> = outcome.snapshots.keys().filter(|ir_key| !fleets.contains_key(*ir_key)).collect();
         fleets.extend(others.into_iter().map(|ir_key| of_fleet(ir_key, Err("its proxies weren't queried".to_owned()))));
         let rate_limits = outcome.config.rate_limit_service.map(|service| RateLimitFacts {
-            connected: Known::unknown("only an agent knows whether the rate limit service is connected"),
+            connected: MaybeKnown::unknown("only an agent knows whether the rate limit service is connected"),
             refused: None,
             fail_closed: service.fail_closed,
         });
@@ -180,60 +187,64 @@ impl<'a> Direct<'a> {
     }
 
     /// The source of an answer that is undetermined for the reasons `unknown`.
-    fn source(&self, loaded: &Loaded, unknown: impl IntoIterator<Item = String>) -> Option<Source> {
+    fn source(&self, loaded: &TranslatedCluster, unknown: impl IntoIterator<Item = String>) -> Option<ReportSource> {
         let unread = loaded.sources.cluster.as_ref().map(|reading| reading.unread.missing()).unwrap_or_default();
         let unknown = unknown.into_iter().chain(loaded.stored.failure.as_ref().map(ToString::to_string)).collect();
-        Some(Source { kind: "cluster".to_owned(), why: self.absence.failure.to_string(), unread, unknown })
+        Some(ReportSource { kind: "cluster".to_owned(), why: self.absence.failure.to_string(), unread, unknown })
     }
 }
 
-impl Queries for Direct<'_> {
-    fn explain(&self, questions: &[Question]) -> Result<Vec<Report>, Failure> {
+impl Queries for DirectClient<'_> {
+    fn explain(&self, questions: &[ExplainQuery]) -> Result<Vec<Report>, Failure> {
         let loaded = self.loaded(questions.iter().map(|it| (it.kind.row(), it.key.clone())).collect(), &[])?;
         let questions = local::questions(questions, &loaded.outcome.config)?;
-        let live = self.evidence(&loaded, concern::of_questions(&loaded.facts(None), &questions).keys())?;
-        let (facts, source) = (loaded.facts(Some(&live)), self.source(&loaded, None));
-        Ok(questions.iter().map(|question| Report { source: source.clone(), ..explain(question, &facts) }).collect())
+        let live = self.evidence(&loaded, concern::of_questions(&loaded.context(None), &questions).keys())?;
+        let (context, source) = (loaded.context(Some(&live)), self.source(&loaded, None));
+        Ok(questions.iter().map(|question| Report { source: source.clone(), ..explain(question, &context) }).collect())
     }
 
     fn status(&self, request: StatusRequest) -> Result<StatusList, Failure> {
         let StatusRequest { targets, namespace, selector, at_once } = &request;
         let (loaded, filter) = self.selected(targets, namespace.as_ref(), selector)?;
-        let facts = loaded.facts(None);
-        let concern =
-            if *at_once { Concern::new() } else { concern::of_objects(&facts, concern::objects(&facts, &filter)) };
+        let context = loaded.context(None);
+        let concern = if *at_once {
+            EvidenceScope::new()
+        } else {
+            concern::of_objects(&context, concern::objects(&context, &filter))
+        };
         let live = self.evidence(&loaded, concern.keys())?;
-        let facts = loaded.facts(Some(&live));
-        let found = status(&facts, &filter);
+        let context = loaded.context(Some(&live));
+        let found = status(&context, &filter);
         let source = self.source(&loaded, None);
-        Ok(StatusList { hidden: hidden(facts.reading(), &filter), source, ..found })
+        Ok(StatusList { hidden: hidden(context.cluster_read(), &filter), source, ..found })
     }
 
     fn graph(&self, request: GraphRequest) -> Result<Graph, Failure> {
         let GraphRequest { targets, namespace, limit, selector } = &request;
         let (loaded, filter) = self.selected(targets, namespace.as_ref(), selector)?;
-        let facts = loaded.facts(None);
-        let concern = concern::of_objects(&facts, Selection::new(&facts, &filter, Readable::Everything).objects());
+        let context = loaded.context(None);
+        let concern =
+            concern::of_objects(&context, Selection::new(&context, &filter, ReadableObjects::Everything).objects());
         let live = self.evidence(&loaded, concern.keys())?;
-        let facts = loaded.facts(Some(&live));
-        let (drawn, hidden) = (local::graph(&facts, &filter, *limit), hidden(facts.reading(), &filter));
+        let context = loaded.context(Some(&live));
+        let (drawn, hidden) = (local::graph(&context, &filter, *limit), hidden(context.cluster_read(), &filter));
         let unknown = hidden.first().filter(|_| drawn.nodes.is_empty()).cloned();
         Ok(Graph { hidden, source: self.source(&loaded, unknown), ..drawn })
     }
 
     fn trace(&self, request: &Request, gateway: Option<&ObjectKey>) -> Result<Trace, Failure> {
         let loaded = self.loaded(gateway.map(|key| (ObjectKind::Gateway, key.clone())).into_iter().collect(), &[])?;
-        let facts = loaded.facts(None);
-        let live = match local::trace(&facts, request, gateway) {
+        let context = loaded.context(None);
+        let live = match local::trace(&context, request, gateway) {
             Ok(first) if gateway.is_some() || request.address.parse::<IpAddr>().is_err() => {
                 let passed = first.winner().and_then(|route| route.object.as_ref()).into_iter().chain(&first.gateway);
-                self.evidence(&loaded, concern::of_objects(&facts, passed.filter_map(asked)).keys())?
+                self.evidence(&loaded, concern::of_objects(&context, passed.filter_map(kind_and_key)).keys())?
             }
             // The addresses of the Gateways may decide.
             Ok(_) | Err(_) => self.evidence(&loaded, loaded.outcome.snapshots.keys())?,
         };
-        let facts = loaded.facts(Some(&live));
-        let (trace, unknown) = qualified(&facts, local::trace(&facts, request, gateway)?);
+        let context = loaded.context(Some(&live));
+        let (trace, unknown) = with_uncertainty(&context, local::trace(&context, request, gateway)?);
         Ok(Trace { source: self.source(&loaded, unknown), ..trace })
     }
 
@@ -256,7 +267,7 @@ impl Queries for Direct<'_> {
         Err(self.needs_agent())
     }
 
-    fn bootstraps(&self, _: BootstrapRequest) -> Result<(BTreeMap<String, Value>, Vec<Silent>), Failure> {
+    fn bootstraps(&self, _: BootstrapRequest) -> Result<(BTreeMap<String, Value>, Vec<UnresponsiveProxy>), Failure> {
         Err(self.needs_agent())
     }
 
@@ -269,15 +280,16 @@ impl Queries for Direct<'_> {
     }
 }
 
-fn asked(object: &Subject) -> Option<(Kind, ObjectKey)> {
-    Some((Kind::parse(&object.kind)?, ObjectKey::new(&object.namespace, &object.name)))
+fn kind_and_key(object: &ReportedObject) -> Option<(ExplainKind, ObjectKey)> {
+    Some((ExplainKind::parse(&object.kind)?, ObjectKey::new(&object.namespace, &object.name)))
 }
 
 /// What `filter` asks for and may exist without having been read, one sentence each.
-fn hidden(reading: Option<&Reading>, filter: &Filter) -> Vec<String> {
-    let Some(Reading { unread, .. }) = reading else { return Vec::new() };
+fn hidden(reading: Option<&ClusterRead>, filter: &Filter) -> Vec<String> {
+    let Some(ClusterRead { unread, .. }) = reading else { return Vec::new() };
     let namespace = filter.namespace.as_deref();
-    let usual = Kind::every().filter(|kind| filter.objects.is_empty() && kind.is_listed()).map(|kind| (kind, None));
+    let usual =
+        ExplainKind::every().filter(|kind| filter.objects.is_empty() && kind.is_listed()).map(|kind| (kind, None));
     let (mut hidden, mut unlisted) = (Vec::new(), Vec::new());
     for (kind, name) in filter.objects.iter().cloned().chain(usual) {
         match name.filter(|_| namespace.is_some() || !kind.is_namespaced()) {

@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::kubernetes::metadata::{Object as _, ObjectKey};
-use gateway_shared::inspect::admin::clusters::Statuses;
-use gateway_shared::inspect::admin::config_dump::{ALL_ROUTES, Dump, LISTENERS, WARMING_CLUSTERS, facts};
+use gateway_shared::inspect::admin::clusters::ClusterStatuses;
+use gateway_shared::inspect::admin::config_dump::{ALL_ROUTES, ConfigDump, LISTENERS, WARMING_CLUSTERS, admin_facts};
 use gateway_shared::names::{FLEET_COMPONENT, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE};
-use gateway_shared::reports::direct::presence::under_our_names;
+use gateway_shared::reports::direct::presence::with_our_resource_names;
 use gateway_shared::reports::direct::translation::key_of;
-use gateway_shared::reports::facts::evidence::{AdminFacts, Detached, InfraFacts, Known, ProxyFacts};
+use gateway_shared::reports::facts::evidence::{AdminFacts, DetachedProxy, InfraFacts, MaybeKnown, ProxyFacts};
 use gateway_shared::reports::facts::requests::RuleId;
 use gateway_shared::translate::fleets::fleet::Fleet;
-use gateway_shared::xds::table::Table;
+use gateway_shared::xds::table::XdsResources;
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper::body::Bytes;
 use hyper::client::conn::http1::{SendRequest, handshake};
@@ -23,31 +23,31 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
 use serde_json::Value;
 
-use super::loaded::Loaded;
-use crate::cluster::{Cluster, causes};
-use crate::installation::live::labelled;
-use crate::stored::in_brief;
+use super::loaded::TranslatedCluster;
+use crate::cluster::{Cluster, error_chain};
+use crate::installation::live::list_typed;
+use crate::stored::short_reason;
 use crate::tunnel::{Bidirectional, is_ready};
 
 /// The port of Envoy's admin interface in its pod, as the default bootstrap says.
 const ADMIN_PORT: u16 = 19000;
 
 /// The maximum number of proxies queried per fleet. They are alike, and each sends all its routes.
-const QUERIED: usize = 2;
+const MAX_QUERIED_PROXIES: usize = 2;
 
 /// The gauge that says whether Envoy has an xDS stream.
-const CONNECTED: &str = "control_plane.connected_state";
+const CONNECTED_GAUGE: &str = "control_plane.connected_state";
 
 /// The maximum size of a response, in bytes.
-const BYTES: usize = 128 << 20;
+const MAX_RESPONSE_BYTES: usize = 128 << 20;
 
 /// The proxies of `fleet` and their infrastructure, or why they are unknown. `table` is its local translation.
 /// `has_agent` says that an agent is installed, and doesn't respond.
-pub(super) async fn of(
+pub(super) async fn query_fleet(
     cluster: &Cluster,
-    loaded: &Loaded,
+    loaded: &TranslatedCluster,
     fleet: &Fleet,
-    table: &Table,
+    table: &XdsResources,
     has_agent: bool,
 ) -> Result<(Vec<ProxyFacts>, InfraFacts), String> {
     let gateway = fleet.gateways.first().ok_or("no Gateway uses these proxies")?.gateway.key();
@@ -70,10 +70,10 @@ pub(super) async fn of(
             pod.metadata.name.as_deref().unwrap_or_default(),
         );
         // A pod that is starting has no configuration yet, and gets no traffic.
-        let (admin, detached) = if index < ready.clamp(1, QUERIED) {
-            match forwarded(cluster, &key, table, has_agent).await {
-                Ok((admin, detached)) => (Some(Known::Is(admin)), detached),
-                Err(why) => (Some(Known::Unknown(why)), None),
+        let (admin, detached) = if index < ready.clamp(1, MAX_QUERIED_PROXIES) {
+            match query_by_port_forward(cluster, &key, table, has_agent).await {
+                Ok((admin, detached)) => (Some(MaybeKnown::Is(admin)), detached),
+                Err(why) => (Some(MaybeKnown::Unknown(why)), None),
             }
         } else {
             (None, None)
@@ -91,18 +91,23 @@ pub(super) async fn of(
 }
 
 /// The pods of `fleet`. Unread objects decide where they run and how they are labelled, so each possibility is tried.
-async fn pods(cluster: &Cluster, loaded: &Loaded, fleet: &Fleet, gateway: &ObjectKey) -> Result<Vec<Pod>, String> {
-    let (config, facts) = (&loaded.outcome.config, loaded.facts(None));
-    if let Some(why) = facts.unread(ObjectKind::Gateway, gateway) {
+async fn pods(
+    cluster: &Cluster,
+    loaded: &TranslatedCluster,
+    fleet: &Fleet,
+    gateway: &ObjectKey,
+) -> Result<Vec<Pod>, String> {
+    let (config, context) = (&loaded.outcome.config, loaded.context(None));
+    if let Some(why) = context.why_unread(ObjectKind::Gateway, gateway) {
         return Err(why);
     }
     if config.infra_remotely_managed {
         return Err("a remote infrastructure provider manages the proxies".to_owned());
     }
     let unread_mode = loaded.stored.unread.configuration.clone();
-    let stand_ins = facts.reading().into_iter().flat_map(|reading| &reading.stand_ins);
+    let stand_ins = context.cluster_read().into_iter().flat_map(|reading| &reading.stand_ins);
     let mut of_classes = stand_ins.filter(|(kind, _)| *kind != ObjectKind::Gateway);
-    let unread_merging = of_classes.find_map(|(kind, key)| facts.unread(*kind, key));
+    let unread_merging = of_classes.find_map(|(kind, key)| context.why_unread(*kind, key));
 
     let mut namespaces = [&*config.controller_namespace, &*gateway.namespace];
     if config.gateway_namespace_mode {
@@ -120,14 +125,14 @@ async fn pods(cluster: &Cluster, loaded: &Loaded, fleet: &Fleet, gateway: &Objec
         for owner in owners.iter().take(1 + usize::from(unread_merging.is_some())) {
             let labels = format!("{}={},{owner}", FLEET_COMPONENT.0, FLEET_COMPONENT.1);
             let what = format!("list pods in namespace {namespace}");
-            match cluster.ask(&what, labelled::<Pod>(&cluster.client, namespace, &labels)).await {
+            match cluster.request(&what, list_typed::<Pod>(&cluster.client, namespace, &labels)).await {
                 Ok(mut pods) => {
                     pods.retain(|pod| pod.metadata.deletion_timestamp.is_none() && !has_ended(pod));
                     if !pods.is_empty() {
                         return Ok(pods);
                     }
                 }
-                Err(failure) => failed = failed.or_else(|| Some(in_brief(&failure))),
+                Err(failure) => failed = failed.or_else(|| Some(short_reason(&failure))),
             }
         }
     }
@@ -140,52 +145,57 @@ fn has_ended(pod: &Pod) -> bool {
 }
 
 /// Queries the Envoy in `pod`, within `--request-timeout`.
-async fn forwarded(
+async fn query_by_port_forward(
     cluster: &Cluster,
     pod: &ObjectKey,
-    table: &Table,
+    table: &XdsResources,
     has_agent: bool,
-) -> Result<(AdminFacts, Option<Detached>), String> {
-    let asked = async {
+) -> Result<(AdminFacts, Option<DetachedProxy>), String> {
+    let query = async {
         let pods: Api<Pod> = Api::namespaced(cluster.client.clone(), &pod.namespace);
-        let mut forwarder = pods.portforward(&pod.name, &[ADMIN_PORT]).await.map_err(|error| match causes(&error) {
-            why if why.contains("403 Forbidden") => {
-                format!("you may not use pods/portforward in namespace {}", pod.namespace)
-            }
-            why => format!("can't port-forward to pod {pod}: {why}"),
-        })?;
+        let mut forwarder =
+            pods.portforward(&pod.name, &[ADMIN_PORT]).await.map_err(|error| match error_chain(&error) {
+                why if why.contains("403 Forbidden") => {
+                    format!("you may not use pods/portforward in namespace {}", pod.namespace)
+                }
+                why => format!("can't port-forward to pod {pod}: {why}"),
+            })?;
         let stream = forwarder.take_stream(ADMIN_PORT).ok_or("the port wasn't forwarded")?;
-        let facts = admin(Box::new(stream), table, has_agent).await;
+        let facts = query_admin(Box::new(stream), table, has_agent).await;
         forwarder.abort();
         facts.map_err(|why| format!("can't query Envoy's admin interface on port {ADMIN_PORT}: {why}"))
     };
     let limit = cluster.request_timeout.unwrap_or(Duration::MAX);
-    tokio::time::timeout(limit, asked).await.unwrap_or_else(|_| Err(format!("Envoy did not respond within {limit:?}")))
+    tokio::time::timeout(limit, query).await.unwrap_or_else(|_| Err(format!("Envoy did not respond within {limit:?}")))
 }
 
 /// Queries the Envoy at the other end of `stream`.
-async fn admin(
+async fn query_admin(
     stream: Box<dyn Bidirectional>,
-    table: &Table,
+    table: &XdsResources,
     has_agent: bool,
-) -> Result<(AdminFacts, Option<Detached>), String> {
-    let (mut sender, connection) = handshake(TokioIo::new(stream)).await.map_err(|error| causes(&error))?;
+) -> Result<(AdminFacts, Option<DetachedProxy>), String> {
+    let (mut sender, connection) = handshake(TokioIo::new(stream)).await.map_err(|error| error_chain(&error))?;
     // It ends when the sender is dropped.
     tokio::spawn(connection);
-    let dump = |text: String| serde_json::from_str::<Dump>(&text).map_err(|error| format!("invalid JSON: {error}"));
+    let dump =
+        |text: String| serde_json::from_str::<ConfigDump>(&text).map_err(|error| format!("invalid JSON: {error}"));
     let listeners = dump(get(&mut sender, LISTENERS).await?)?;
     let warming = dump(get(&mut sender, WARMING_CLUSTERS).await?)?;
     let routes = dump(get(&mut sender, ALL_ROUTES).await?)?.routes();
     let rules = routes.map(|route| RuleId::prefix(&route).to_owned()).collect();
-    let mut statuses = Statuses::default();
+    let mut statuses = ClusterStatuses::default();
     get(&mut sender, "/clusters").await?.lines().for_each(|line| statuses.read(line));
-    let ailing = statuses.ailing(|_, _, counts| counts.failure());
-    let found = AdminFacts { rules, ailing, ..facts(listeners, warming, &statuses) };
-    let found = under_our_names(found, &get(&mut sender, "/listeners").await?, table);
+    let ailing = statuses.failing_endpoints(|_, _, counts| counts.failure());
+    let found = AdminFacts { rules, ailing, ..admin_facts(listeners, warming, &statuses) };
+    let found = with_our_resource_names(found, &get(&mut sender, "/listeners").await?, table);
     // The stream to an agent that hangs stays open.
     let why = if has_agent {
         "the agent is stopped or doesn't respond"
-    } else if get(&mut sender, &format!("/stats?filter={CONNECTED}")).await?.contains(&format!("{CONNECTED}: 0")) {
+    } else if get(&mut sender, &format!("/stats?filter={CONNECTED_GAUGE}"))
+        .await?
+        .contains(&format!("{CONNECTED_GAUGE}: 0"))
+    {
         "the proxy isn't connected to a control plane"
     } else {
         return Ok((found, None));
@@ -193,21 +203,22 @@ async fn admin(
     let addresses =
         |(cluster, hosts): (String, Vec<(_, String, _)>)| (cluster, hosts.into_iter().map(|it| it.1).collect());
     let endpoints = statuses.endpoints().into_iter().map(addresses).collect();
-    Ok((found, Some(Detached { why: why.to_owned(), endpoints })))
+    Ok((found, Some(DetachedProxy { why: why.to_owned(), endpoints })))
 }
 
 async fn get(sender: &mut SendRequest<Empty<Bytes>>, path: &str) -> Result<String, String> {
-    sender.ready().await.map_err(|error| causes(&error))?;
+    sender.ready().await.map_err(|error| error_chain(&error))?;
     let request = Request::get(path).header(HOST, "localhost").body(Empty::new()).map_err(|error| error.to_string())?;
-    let response = sender.send_request(request).await.map_err(|error| causes(&error))?;
+    let response = sender.send_request(request).await.map_err(|error| error_chain(&error))?;
     // Envoy doesn't know a kind of resource until it has created the first, such as routes while it starts.
     if response.status() == StatusCode::NOT_FOUND && path.starts_with("/config_dump?resource=") {
-        return response.into_body().collect().await.map(|_| "{}".to_owned()).map_err(|error| causes(&error));
+        return response.into_body().collect().await.map(|_| "{}".to_owned()).map_err(|error| error_chain(&error));
     }
     if response.status() != StatusCode::OK {
         return Err(format!("status {} for {path}", response.status()));
     }
-    let body = Limited::new(response.into_body(), BYTES).collect().await.map_err(|error| error.to_string())?;
+    let body =
+        Limited::new(response.into_body(), MAX_RESPONSE_BYTES).collect().await.map_err(|error| error.to_string())?;
     Ok(String::from_utf8_lossy(&body.to_bytes()).into_owned())
 }
 
@@ -219,7 +230,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn envoy_is_only_read() {
+    async fn admin_query_sends_only_get_requests_and_parses_responses() {
         let answers = [
             r#"{"configs": [{"name": "infra/edge/web", "active_state": {}}]}"#,
             "{}",
@@ -240,7 +251,7 @@ mod tests {
             }
             methods
         });
-        let (facts, detached) = admin(Box::new(ours), &Table::default(), false).await.unwrap();
+        let (facts, detached) = query_admin(Box::new(ours), &XdsResources::default(), false).await.unwrap();
         assert_eq!(detached.unwrap().why, "the proxy isn't connected to a control plane");
         assert_eq!(methods.await.unwrap(), ["GET"; 6]);
         assert_eq!(facts.active_listeners, ["infra/edge/web"]);

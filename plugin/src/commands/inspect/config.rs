@@ -2,37 +2,37 @@
 
 use std::collections::BTreeMap;
 
-use gateway_shared::inspect::resources::{HeldState, ResourceList};
-use gateway_shared::inspect::traffic::Silent;
+use gateway_shared::inspect::resources::{ResourceList, ResourceState};
+use gateway_shared::inspect::traffic::UnresponsiveProxy;
 use gateway_shared::proto::v1::{BootstrapRequest, ResourcesRequest};
 use gateway_shared::xds::table::ResourceType;
 use serde_json::Value;
 
-use super::of_gateway_or_proxy;
-use crate::args::inspect::config::{Config, Resource};
-use crate::args::output::{Document, Format};
-use crate::client::Live;
-use crate::exit::{Exit, Failure, Outcome};
+use super::query_gateway_or_proxy;
+use crate::args::inspect::config::{Config, ConfigResourceType};
+use crate::args::output::{DocumentFormat, Format};
+use crate::client::QueryClient;
+use crate::exit::{CommandResult, Exit, Failure};
 use crate::render::inspect::resources::{differences, fields, table};
 use crate::render::printer::Printer;
 
 /// The types that proxies are served.
-const SERVED: [(Resource, ResourceType); 5] = [
-    (Resource::Listener, ResourceType::Listener),
-    (Resource::Route, ResourceType::Route),
-    (Resource::Cluster, ResourceType::Cluster),
-    (Resource::Endpoint, ResourceType::Endpoints),
-    (Resource::Secret, ResourceType::Secret),
+const SERVED: [(ConfigResourceType, ResourceType); 5] = [
+    (ConfigResourceType::Listener, ResourceType::Listener),
+    (ConfigResourceType::Route, ResourceType::Route),
+    (ConfigResourceType::Cluster, ResourceType::Cluster),
+    (ConfigResourceType::Endpoint, ResourceType::Endpoints),
+    (ConfigResourceType::Secret, ResourceType::Secret),
 ];
 
 /// Lists the proxies' resources of one type.
 ///
 /// # Errors
 /// When an argument is invalid, or the agent doesn't respond.
-pub fn run(asked: &Config, printer: &mut Printer<'_>) -> Outcome {
-    let Config { resource, gateway: named, scope, diff, agent, output } = asked;
-    let (live, named) = (Live::new(agent)?, named.as_deref());
-    if *resource == Resource::Bootstrap {
+pub fn run(args: &Config, printer: &mut Printer<'_>) -> CommandResult {
+    let Config { resource, gateway: named, scope, diff, agent, output } = args;
+    let (client, named) = (QueryClient::new(agent)?, named.as_deref());
+    if *resource == ConfigResourceType::Bootstrap {
         if *diff {
             return Err(Failure::new(
                 Exit::Usage,
@@ -41,17 +41,17 @@ pub fn run(asked: &Config, printer: &mut Printer<'_>) -> Outcome {
             .hint("use --diff with another resource type"));
         }
         let ask =
-            |gateway, proxy| live.bootstraps(BootstrapRequest { gateway, proxy, selector: scope.selector.clone() });
-        let (told, unknown) = of_gateway_or_proxy(&live, named, scope, ask)?;
-        return bootstraps(&told, &unknown, *output, printer);
+            |gateway, proxy| client.bootstraps(BootstrapRequest { gateway, proxy, selector: scope.selector.clone() });
+        let (by_proxy, unknown) = query_gateway_or_proxy(&client, named, scope, ask)?;
+        return print_bootstraps(&by_proxy, &unknown, *output, printer);
     }
-    let types = || SERVED.into_iter().filter(|(of, _)| [*of, Resource::All].contains(resource));
-    let mut list = of_gateway_or_proxy(&live, named, scope, |gateway, proxy| {
+    let types = || SERVED.into_iter().filter(|(of, _)| [*of, ConfigResourceType::All].contains(resource));
+    let mut list = query_gateway_or_proxy(&client, named, scope, |gateway, proxy| {
         let types = types().map(|(_, kind)| kind.label().to_owned()).collect();
-        live.resources(ResourcesRequest { gateway, proxy, types, held: true, selector: scope.selector.clone() })
+        client.resources(ResourcesRequest { gateway, proxy, types, held: true, selector: scope.selector.clone() })
     })?;
     if *diff {
-        list.items.retain(|item| item.state != Some(HeldState::Current));
+        list.items.retain(|item| item.state != Some(ResourceState::Current));
     }
     let style = printer.style;
     match output {
@@ -63,8 +63,8 @@ pub fn run(asked: &Config, printer: &mut Printer<'_>) -> Outcome {
             });
             printer.data(&tables.filter(|table| !table.is_empty()).collect::<Vec<_>>().join("\n"))?;
         }
-        Format::Json => printer.document(Document::Json, &list)?,
-        Format::Yaml => printer.document(Document::Yaml, &list)?,
+        Format::Json => printer.document(DocumentFormat::Json, &list)?,
+        Format::Yaml => printer.document(DocumentFormat::Yaml, &list)?,
         Format::Name => printer.data(&super::names(&list))?,
     }
     list.hidden.iter().for_each(|what| printer.note(&format!("not shown: {what}")));
@@ -85,27 +85,27 @@ fn exit(list: &ResourceList, diff: bool) -> Exit {
         (false, _) if diff => Exit::Problem,
         (true, false) => Exit::Undetermined,
         (_, false) if diff => Exit::Undetermined,
-        _ => Exit::Fine,
+        _ => Exit::Success,
     }
 }
 
-fn bootstraps(
-    told: &BTreeMap<String, Value>,
-    unknown: &[Silent],
+fn print_bootstraps(
+    by_proxy: &BTreeMap<String, Value>,
+    unknown: &[UnresponsiveProxy],
     output: Format,
     printer: &mut Printer<'_>,
-) -> Outcome {
+) -> CommandResult {
     let style = printer.style;
     match output {
         Format::Table | Format::Wide => {
-            for (proxy, bootstrap) in told {
+            for (proxy, bootstrap) in by_proxy {
                 printer.data(&fields(proxy, bootstrap, &style, output == Format::Wide))?;
             }
         }
-        Format::Json => printer.document(Document::Json, &told)?,
-        Format::Yaml => printer.document(Document::Yaml, &told)?,
-        Format::Name => printer.data(&told.keys().map(|proxy| format!("pod/{proxy}\n")).collect::<String>())?,
+        Format::Json => printer.document(DocumentFormat::Json, &by_proxy)?,
+        Format::Yaml => printer.document(DocumentFormat::Yaml, &by_proxy)?,
+        Format::Name => printer.data(&by_proxy.keys().map(|proxy| format!("pod/{proxy}\n")).collect::<String>())?,
     }
-    unknown.iter().for_each(|Silent { proxy, why }| printer.note(&format!("unknown: {proxy}: {why}")));
-    Ok(if told.is_empty() && !unknown.is_empty() { Exit::Undetermined } else { Exit::Fine })
+    unknown.iter().for_each(|UnresponsiveProxy { proxy, why }| printer.note(&format!("unknown: {proxy}: {why}")));
+    Ok(if by_proxy.is_empty() && !unknown.is_empty() { Exit::Undetermined } else { Exit::Success })
 }

@@ -3,14 +3,14 @@
 use gateway_shared::inspect::representation::representation;
 use gateway_shared::proto::v1::RepresentationRequest;
 use gateway_shared::redaction;
-use gateway_shared::reports::facts::Facts;
+use gateway_shared::reports::facts::ExplainContext;
 use serde_json::Value;
 
 use super::fleets_of;
 use crate::args::inspect::ir::Ir;
 use crate::args::output::Format;
-use crate::client::Live;
-use crate::exit::{Exit, Failure, Outcome};
+use crate::client::QueryClient;
+use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
 use crate::offline;
 use crate::render::inspect::resources::fields;
@@ -22,21 +22,22 @@ use crate::render::yaml;
 ///
 /// # Errors
 /// When files can't be read, or the agent doesn't respond.
-pub fn run(asked: &Ir, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
-    let Ir { gateway: named, scope, show_secrets, files, agent, output } = asked;
-    let (mut document, exit) = if let Some(live) = Live::unless(files, agent)? {
-        let gateway = scope.gateways(named.as_deref(), live.namespace());
-        (live.representation(RepresentationRequest { gateway, selector: scope.selector.clone() })?, Exit::Fine)
+pub fn run(args: &Ir, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
+    let Ir { gateway: named, scope, show_secrets, files, agent, output } = args;
+    let (mut document, exit) = if let Some(client) = QueryClient::unless_files(files, agent)? {
+        let gateway = scope.gateways(named.as_deref(), client.namespace());
+        (client.representation(RepresentationRequest { gateway, selector: scope.selector.clone() })?, Exit::Success)
     } else {
         let offline = offline::translate(files, reader, printer)?;
-        let fleets = fleets_of(&Facts::new(&offline.outcome, &offline.sources, None), named.as_deref(), scope)?;
+        let fleets =
+            fleets_of(&ExplainContext::new(&offline.outcome, &offline.sources, None), named.as_deref(), scope)?;
         let document = representation(&offline.outcome.translation, Some(&fleets))
             .map_err(|error| Failure::new(Exit::Undetermined, format!("can't encode the output as JSON: {error}")))?;
-        (Value::Object(document), offline.exit(Exit::Fine))
+        (Value::Object(document), offline.exit(Exit::Success))
     };
     if !show_secrets {
-        redaction::cover(&mut document);
-        redaction::translated(&mut document);
+        redaction::redact_sensitive_values(&mut document);
+        redaction::redact_secret_data(&mut document);
     }
     printer.data(&text(&document, *output, &printer.style)?)?;
     Ok(exit)
@@ -61,7 +62,7 @@ mod tests {
     use crate::render::snapshots::check_wide;
 
     #[test]
-    fn every_format_of_a_fleet() {
+    fn ir_output_matches_snapshot_in_every_format() {
         let route = serde_json::json!({"name": "httproute/shop/checkout/rule/0/match/0/checkout_shop_example_com"});
         let document = serde_json::json!({"xdsIR": {"infra/edge": {"http": [{"port": 10080, "routes": [route]}]}}});
         let formats = [Format::Table, Format::Wide, Format::Name, Format::Json, Format::Yaml];

@@ -5,12 +5,12 @@ use std::collections::HashMap;
 use gateway_shared::inspect::levels::LEVELS;
 use gateway_shared::proto::v1::LogLevelsRequest;
 
-use super::of_gateway_or_proxy;
+use super::query_gateway_or_proxy;
 use crate::args::inspect::log_level::LogLevel;
-use crate::args::output::{Document, Format};
-use crate::args::selection::Scope;
-use crate::client::Live;
-use crate::exit::{Exit, Failure, Outcome};
+use crate::args::output::{DocumentFormat, Format};
+use crate::args::selection::ScopeFlags;
+use crate::client::QueryClient;
+use crate::exit::{CommandResult, Exit, Failure};
 use crate::render::inspect::levels::table;
 use crate::render::printer::Printer;
 
@@ -18,8 +18,8 @@ use crate::render::printer::Printer;
 ///
 /// # Errors
 /// When an argument is invalid, or the agent doesn't respond or refuses.
-pub fn run(asked: &LogLevel, printer: &mut Printer<'_>) -> Outcome {
-    let LogLevel { gateway, levels, namespace, period, reset, agent, output } = asked;
+pub fn run(args: &LogLevel, printer: &mut Printer<'_>) -> CommandResult {
+    let LogLevel { gateway, levels, namespace, period, reset, agent, output } = args;
     let levels = levels.iter().map(|word| level(word)).collect::<Result<HashMap<_, _>, _>>()?;
     if levels.is_empty() && gateway.as_deref().is_some_and(|name| level(name).is_ok()) {
         let message = format!(
@@ -28,10 +28,10 @@ pub fn run(asked: &LogLevel, printer: &mut Printer<'_>) -> Outcome {
         );
         return Err(Failure::new(Exit::Usage, message).hint("put the Gateway first: log-level GATEWAY http=debug"));
     }
-    let live = Live::new(agent)?;
-    let scope = Scope { namespace: namespace.namespace.clone(), ..Scope::default() };
-    let list = of_gateway_or_proxy(&live, gateway.as_deref(), &scope, |gateway, proxy| {
-        live.log_levels(LogLevelsRequest {
+    let client = QueryClient::new(agent)?;
+    let scope = ScopeFlags { namespace: namespace.namespace.clone(), ..ScopeFlags::default() };
+    let list = query_gateway_or_proxy(&client, gateway.as_deref(), &scope, |gateway, proxy| {
+        client.log_levels(LogLevelsRequest {
             gateway,
             proxy,
             levels: levels.clone(),
@@ -42,16 +42,16 @@ pub fn run(asked: &LogLevel, printer: &mut Printer<'_>) -> Outcome {
     let style = printer.style;
     match output {
         Format::Table | Format::Wide => printer.data(&table(&list, &style, *output == Format::Wide))?,
-        Format::Json => printer.document(Document::Json, &list)?,
-        Format::Yaml => printer.document(Document::Yaml, &list)?,
+        Format::Json => printer.document(DocumentFormat::Json, &list)?,
+        Format::Yaml => printer.document(DocumentFormat::Yaml, &list)?,
         Format::Name => {
             printer.data(&list.items.iter().map(|item| format!("pod/{}\n", item.proxy)).collect::<String>())?;
         }
     }
     // A change only succeeds if it reaches every proxy.
-    let is_changed = !asked.levels.is_empty() || *reset;
+    let is_changed = !args.levels.is_empty() || *reset;
     let unanswered = !list.unknown.is_empty() && (is_changed || list.items.is_empty());
-    Ok(if unanswered { Exit::Undetermined } else { Exit::Fine })
+    Ok(if unanswered { Exit::Undetermined } else { Exit::Success })
 }
 
 /// Parses `http=debug`, or `debug` for all loggers, which gives an empty logger name.

@@ -13,22 +13,22 @@ use kube::Api;
 use kube::api::{ListParams, LogParams};
 
 use super::target;
-use crate::args::connection::Connection;
+use crate::args::connection::ConnectionFlags;
 use crate::args::inspect::logs::Logs;
-use crate::client::{AgentLocation, Live};
-use crate::cluster::{self, Cluster, refused};
-use crate::exit::{Exit, Failure, Outcome};
+use crate::client::{AgentLocation, QueryClient};
+use crate::cluster::{self, Cluster, failure_from_kube_error};
+use crate::exit::{CommandResult, Exit, Failure};
 use crate::offline::now;
 use crate::render::printer::Printer;
 
 /// The default for `--tail`: without a filter, and with one.
-const LINES: [u32; 2] = [100, 10_000];
+const DEFAULT_TAIL: [u32; 2] = [100, 10_000];
 
 /// The name of the proxy container.
 const ENVOY: &str = "envoy";
 
 /// Which lines are wanted.
-struct Wanted {
+struct LineFilter {
     /// The text that identifies the Route in a line.
     route: Option<String>,
     /// The earliest time, in milliseconds since 1970.
@@ -36,7 +36,7 @@ struct Wanted {
 }
 
 /// An event from reading logs.
-pub(in crate::commands) enum Logged {
+pub(in crate::commands) enum LogEvent {
     /// The number of proxies that lines will come from.
     Sources(usize),
     Lines(LogLines),
@@ -48,27 +48,27 @@ pub(in crate::commands) enum Logged {
 ///
 /// # Errors
 /// When an argument is invalid, the agent doesn't respond, or reading the pods' logs is forbidden.
-pub fn run(asked: &Logs, printer: &mut Printer<'_>) -> Outcome {
-    let Logs { object, namespace, follow, since, tail, agent } = asked;
-    let live = Live::new(agent)?;
-    let target = target(object, namespace.namespace.as_deref().unwrap_or_else(|| live.namespace()))?;
-    let route = target.as_ref().filter(|target| target.kind.ends_with("Route")).map(in_lines);
-    let [all, searched] = LINES;
+pub fn run(args: &Logs, printer: &mut Printer<'_>) -> CommandResult {
+    let Logs { object, namespace, follow, since, tail, agent } = args;
+    let client = QueryClient::new(agent)?;
+    let target = target(object, namespace.namespace.as_deref().unwrap_or_else(|| client.namespace()))?;
+    let route = target.as_ref().filter(|target| target.kind.ends_with("Route")).map(route_name_prefix);
+    let [all, searched] = DEFAULT_TAIL;
     let tail = tail.unwrap_or(if route.is_some() || since.is_some() { searched } else { all });
-    let now = live.recorded().map(|archive| archive.about.at).or_else(now);
+    let now = client.bundle().map(|archive| archive.metadata.at).or_else(now);
     // In a cluster, the API server filters by time.
-    let ours = since.filter(|_| !matches!(live.way(), AgentLocation::Cluster { .. }));
-    let wanted = Wanted {
+    let ours = since.filter(|_| !matches!(client.location(), AgentLocation::Cluster { .. }));
+    let wanted = LineFilter {
         route,
         since: ours.and_then(|since| Some(now?.unix_milliseconds() - i64::try_from(since.as_millis()).ok()?)),
     };
-    let mut shown = Shown::default();
+    let mut shown = LogPrinter::default();
     let request = LogsRequest { target, tail: u64::from(tail), follow: *follow };
-    read(&live, &agent.connection, request, *since, |logged| {
+    read(&client, &agent.connection, request, *since, |logged| {
         match logged {
-            Logged::Sources(count) => shown.named = count > 1,
-            Logged::Lines(LogLines { proxy, lines }) => shown.print(&proxy, &lines, &wanted, printer)?,
-            Logged::Unread(why) => printer.warning(&why),
+            LogEvent::Sources(count) => shown.prefix_proxy_name = count > 1,
+            LogEvent::Lines(LogLines { proxy, lines }) => shown.print(&proxy, &lines, &wanted, printer)?,
+            LogEvent::Unread(why) => printer.warning(&why),
         }
         Ok(())
     })?;
@@ -80,29 +80,29 @@ pub fn run(asked: &Logs, printer: &mut Printer<'_>) -> Outcome {
             "nothing was logged"
         });
     }
-    Ok(Exit::Fine)
+    Ok(Exit::Success)
 }
 
 /// The name prefix of a Route's Envoy resources.
-fn in_lines(route: &Target) -> String {
+fn route_name_prefix(route: &Target) -> String {
     let Target { kind, namespace, name } = route;
     format!("{}/{namespace}/{}/", kind.to_lowercase(), name.as_deref().unwrap_or_default())
 }
 
 /// What was printed so far.
 #[derive(Default)]
-struct Shown {
+struct LogPrinter {
     lines: usize,
     /// Whether lines begin with the name of their proxy.
-    named: bool,
+    prefix_proxy_name: bool,
 }
 
-impl Shown {
+impl LogPrinter {
     fn print(
         &mut self,
         proxy: &str,
         lines: &[String],
-        wanted: &Wanted,
+        wanted: &LineFilter,
         printer: &mut Printer<'_>,
     ) -> Result<(), Failure> {
         let mut text = String::new();
@@ -113,7 +113,7 @@ impl Shown {
                 is_young = at >= since;
             }
             if is_young && wanted.route.as_ref().is_none_or(|route| line.contains(route)) {
-                if self.named {
+                if self.prefix_proxy_name {
                     text.push_str(&format!("[{proxy}] "));
                 }
                 text.push_str(line);
@@ -139,16 +139,16 @@ fn time_of(line: &str) -> Option<i64> {
 /// Passes the proxy logs to `each`. They come from an archive, from an agent on the proxies' host, or from the API
 /// server.
 pub(in crate::commands) fn read(
-    live: &Live<'_>,
-    connection: &Connection,
+    client: &QueryClient<'_>,
+    connection: &ConnectionFlags,
     request: LogsRequest,
     since: Option<Duration>,
-    mut each: impl FnMut(Logged) -> Result<(), Failure>,
+    mut each: impl FnMut(LogEvent) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
-    if let Some(recorded) = live.recorded().filter(|_| !request.follow) {
+    if let Some(recorded) = client.bundle().filter(|_| !request.follow) {
         let logs = recorded.logs(&request)?;
-        each(Logged::Sources(logs.len()))?;
-        return logs.into_iter().map(Logged::Lines).try_for_each(each);
+        each(LogEvent::Sources(logs.len()))?;
+        return logs.into_iter().map(LogEvent::Lines).try_for_each(each);
     }
     let params = LogParams {
         container: Some(ENVOY.to_owned()),
@@ -158,23 +158,23 @@ pub(in crate::commands) fn read(
         ..LogParams::default()
     };
     let mut pods = Vec::new();
-    live.agent()?.logs(request, |answer| {
+    client.agent()?.logs(request, |answer| {
         match answer {
             What::Pods(of_fleet) => pods.push(of_fleet),
             // A host rarely runs more than one proxy, so its lines need no name prefix.
-            What::Lines(lines) => each(Logged::Lines(lines))?,
+            What::Lines(lines) => each(LogEvent::Lines(lines))?,
         }
         Ok(ControlFlow::Continue(()))
     })?;
-    if pods.is_empty() { Ok(()) } else { in_cluster(connection, &pods, &params, &mut each) }
+    if pods.is_empty() { Ok(()) } else { read_pod_logs(connection, &pods, &params, &mut each) }
 }
 
 /// Reads pod logs with the user's own permissions.
-fn in_cluster(
-    connection: &Connection,
+fn read_pod_logs(
+    connection: &ConnectionFlags,
     fleets: &[Pods],
     params: &LogParams,
-    each: &mut dyn FnMut(Logged) -> Result<(), Failure>,
+    each: &mut dyn FnMut(LogEvent) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
     cluster::block_on(async {
         let cluster = Cluster::connect(connection).await?;
@@ -183,11 +183,12 @@ fn in_cluster(
         for Pods { namespace, selector } in fleets {
             let api: Api<Pod> = Api::namespaced(cluster.client.clone(), namespace);
             let list = ListParams::default().labels(selector);
-            let found = cluster.ask(&format!("list pods in namespace {namespace}"), api.list(&list)).await?;
+            let found = cluster.request(&format!("list pods in namespace {namespace}"), api.list(&list)).await?;
             for name in found.items.into_iter().filter_map(|pod| pod.metadata.name) {
                 match api.log_stream(&name, params).await {
                     Ok(log) => logs.push(log.lines().map(move |line| (name.clone(), line)).boxed()),
-                    Err(error) => failures.push(refused(&format!("read the log of pod {namespace}/{name}"), &error)),
+                    Err(error) => failures
+                        .push(failure_from_kube_error(&format!("read the log of pod {namespace}/{name}"), &error)),
                 }
             }
         }
@@ -197,13 +198,13 @@ fn in_cluster(
         {
             return Err(first);
         }
-        failures.iter().try_for_each(|failure| each(Logged::Unread(failure.to_string())))?;
-        each(Logged::Sources(logs.len()))?;
+        failures.iter().try_for_each(|failure| each(LogEvent::Unread(failure.to_string())))?;
+        each(LogEvent::Sources(logs.len()))?;
         let mut lines = select_all(logs);
         while let Some((proxy, line)) = lines.next().await {
             each(match line {
-                Ok(line) => Logged::Lines(LogLines { proxy, lines: vec![line] }),
-                Err(error) => Logged::Unread(format!("the log stream of pod {proxy} was interrupted: {error}")),
+                Ok(line) => LogEvent::Lines(LogLines { proxy, lines: vec![line] }),
+                Err(error) => LogEvent::Unread(format!("the log stream of pod {proxy} was interrupted: {error}")),
             })?;
         }
         Ok(())
@@ -215,7 +216,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_says_when_it_was_logged() {
+    fn timestamp_is_parsed_from_access_log_and_envoy_log_lines() {
         let times = [
             r#"{"method":"GET","start_time":"2026-01-31T12:00:05.123Z"}"#,
             "[2026-01-31 12:00:05.123][77][warning][config] [source/a.cc:1] words",

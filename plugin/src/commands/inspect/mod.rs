@@ -11,11 +11,11 @@ use std::sync::Arc;
 
 use gateway_shared::inspect::resources::ResourceList;
 use gateway_shared::proto::v1::{ProxiesRequest, Target};
-use gateway_shared::reports::facts::Facts;
-use gateway_shared::reports::proxies::Gateways;
+use gateway_shared::reports::facts::ExplainContext;
+use gateway_shared::reports::proxies::GatewaySelector;
 
-use crate::args::selection::{Scope, targets};
-use crate::client::Live;
+use crate::args::selection::{ScopeFlags, targets};
+use crate::client::QueryClient;
 use crate::exit::{Exit, Failure};
 
 /// The one object that `words` name, in `namespace`; `None` where there are no words.
@@ -36,9 +36,9 @@ fn target(words: &[String], namespace: &str) -> Result<Option<Target>, Failure> 
 }
 
 /// The fleets translated from files: that of the Gateway `named`, or all in `scope`.
-fn fleets_of(facts: &Facts<'_>, named: Option<&str>, scope: &Scope) -> Result<Vec<Arc<str>>, Failure> {
-    let gateways = Gateways::read(&scope.gateways(named, ""), &scope.selector).map_err(super::status::usage)?;
-    let found: Vec<Arc<str>> = gateways.fleets(facts).into_iter().map(|(ir_key, _)| ir_key).collect();
+fn fleets_of(context: &ExplainContext<'_>, named: Option<&str>, scope: &ScopeFlags) -> Result<Vec<Arc<str>>, Failure> {
+    let gateways = GatewaySelector::read(&scope.gateways(named, ""), &scope.selector).map_err(super::status::usage)?;
+    let found: Vec<Arc<str>> = gateways.fleets(context).into_iter().map(|(ir_key, _)| ir_key).collect();
     match gateways.named() {
         Some(key) if found.is_empty() => {
             Err(Failure::new(Exit::Undetermined, format!("the files have no Gateway {key} that would be served")))
@@ -49,20 +49,20 @@ fn fleets_of(facts: &Facts<'_>, named: Option<&str>, scope: &Scope) -> Result<Ve
 
 /// Calls `ask` for the Gateway `named` or, failing that, for the proxy of that name. `ask` takes a Gateway and a proxy,
 /// and the unused one is empty.
-fn of_gateway_or_proxy<T>(
-    live: &Live<'_>,
+fn query_gateway_or_proxy<T>(
+    client: &QueryClient<'_>,
     named: Option<&str>,
-    scope: &Scope,
+    scope: &ScopeFlags,
     ask: impl Fn(String, String) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
     let is_proxy = |name: &str| {
-        live.proxies(ProxiesRequest::default()).is_ok_and(|all| all.items.iter().any(|proxy| proxy.name == name))
+        client.proxies(ProxiesRequest::default()).is_ok_and(|all| all.items.iter().any(|proxy| proxy.name == name))
     };
     match (
-        ask(scope.gateways(named, live.namespace()), String::new()),
+        ask(scope.gateways(named, client.namespace()), String::new()),
         named.map(|name| name.trim_start_matches("pod/")),
     ) {
-        (Err(Failure::Told { exit: Exit::Undetermined, .. }), Some(name)) if is_proxy(name) => {
+        (Err(Failure::Message { exit: Exit::Undetermined, .. }), Some(name)) if is_proxy(name) => {
             ask(String::new(), name.to_owned())
         }
         (answer, _) => answer,

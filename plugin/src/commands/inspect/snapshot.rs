@@ -2,16 +2,16 @@
 
 use gateway_shared::inspect::resources::{ResourceList, served};
 use gateway_shared::proto::v1::ResourcesRequest;
-use gateway_shared::reports::facts::Facts;
+use gateway_shared::reports::facts::ExplainContext;
 use gateway_shared::xds::table::ResourceType;
 
 use super::fleets_of;
 use crate::args::inspect::snapshot::Snapshot;
-use crate::args::output::{Document, Format};
-use crate::args::selection::Scope;
-use crate::args::source::{Agent, Files};
-use crate::client::Live;
-use crate::exit::{Exit, Failure, Outcome};
+use crate::args::output::{DocumentFormat, Format};
+use crate::args::selection::ScopeFlags;
+use crate::args::source::{AgentFlags, FileFlags};
+use crate::client::QueryClient;
+use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
 use crate::offline;
 use crate::render::inspect::resources::versions;
@@ -21,14 +21,14 @@ use crate::render::printer::Printer;
 ///
 /// # Errors
 /// When files can't be read, or the agent doesn't respond.
-pub fn run(asked: &Snapshot, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
-    let Snapshot { gateway: named, scope, files, agent, output } = asked;
+pub fn run(args: &Snapshot, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
+    let Snapshot { gateway: named, scope, files, agent, output } = args;
     let (list, exit) = resources(named.as_deref(), scope, files, agent, reader, printer)?;
     let style = printer.style;
     match output {
         Format::Table | Format::Wide => printer.data(&versions(&list, &style, *output == Format::Wide))?,
-        Format::Json => printer.document(Document::Json, &list)?,
-        Format::Yaml => printer.document(Document::Yaml, &list)?,
+        Format::Json => printer.document(DocumentFormat::Json, &list)?,
+        Format::Yaml => printer.document(DocumentFormat::Yaml, &list)?,
         Format::Name => printer.data(&super::names(&list))?,
     }
     list.hidden.iter().for_each(|what| printer.note(&format!("not shown: {what}")));
@@ -41,26 +41,26 @@ pub fn run(asked: &Snapshot, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
 /// The resources served to the proxies of the Gateway `named`, or to all proxies, from files or from an agent.
 pub(in crate::commands) fn resources(
     named: Option<&str>,
-    scope: &Scope,
-    files: &Files,
-    agent: &Agent,
+    scope: &ScopeFlags,
+    files: &FileFlags,
+    agent: &AgentFlags,
     reader: &mut Reader<'_>,
     printer: &mut Printer<'_>,
 ) -> Result<(ResourceList, Exit), Failure> {
-    if let Some(live) = Live::unless(files, agent)? {
-        let (gateway, selector) = (scope.gateways(named, live.namespace()), scope.selector.clone());
+    if let Some(client) = QueryClient::unless_files(files, agent)? {
+        let (gateway, selector) = (scope.gateways(named, client.namespace()), scope.selector.clone());
         return Ok((
-            live.resources(ResourcesRequest { gateway, selector, ..ResourcesRequest::default() })?,
-            Exit::Fine,
+            client.resources(ResourcesRequest { gateway, selector, ..ResourcesRequest::default() })?,
+            Exit::Success,
         ));
     }
     let offline = offline::translate(files, reader, printer)?;
-    let facts = Facts::new(&offline.outcome, &offline.sources, None);
-    let keys = fleets_of(&facts, named, scope)?.into_iter();
+    let context = ExplainContext::new(&offline.outcome, &offline.sources, None);
+    let keys = fleets_of(&context, named, scope)?.into_iter();
     let tables = keys.filter_map(|key| Some((offline.outcome.snapshots.get(&key)?, key)));
     let items = tables.flat_map(|(snapshot, key)| {
-        let of = |kind| served(&facts, &key, &snapshot.table, kind);
+        let of = |kind| served(&context, &key, &snapshot.table, kind);
         ResourceType::ALL.into_iter().flat_map(of).collect::<Vec<_>>()
     });
-    Ok((ResourceList::new(items.collect(), Vec::new()), offline.exit(Exit::Fine)))
+    Ok((ResourceList::new(items.collect(), Vec::new()), offline.exit(Exit::Success)))
 }

@@ -3,21 +3,21 @@
 use gateway_shared::proto::v1::{ProxiesRequest, StatusRequest, VersionResponse};
 use gateway_shared::reports::proxies::ProxyList;
 
-use super::install::{Mode, Prepared};
+use super::install::{InstallMode, PreparedInstall};
 use crate::args::installation::check::Check as Asked;
-use crate::args::installation::install::{Channel, Settings};
+use crate::args::installation::install::{Channel, InstallFlags};
 use crate::args::output::Format;
-use crate::args::source::Agent;
-use crate::client::{AgentLocation, Live};
+use crate::args::source::AgentFlags;
+use crate::client::{AgentLocation, QueryClient};
 use crate::cluster::{self, Cluster};
-use crate::exit::{Exit, Failure, Outcome};
+use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
-use crate::installation::checks::running::{of_objects, outside_of_clusters};
-use crate::installation::checks::{self, Check};
-use crate::installation::facts::running::{Known, Running};
-use crate::installation::gateway_api::{Bundle, Source};
+use crate::installation::checks::running::{check_objects, check_standalone};
+use crate::installation::checks::{self, InstallCheck};
+use crate::installation::facts::running::{InstallationHealth, ValueOrReason};
+use crate::installation::gateway_api::{CrdSource, GatewayApiCrds};
 use crate::installation::request::{self, VERSION};
-use crate::installation::skew::Found;
+use crate::installation::skew::ComponentVersions;
 use crate::installation::version::version;
 use crate::offline;
 use crate::render::printer::Printer;
@@ -27,8 +27,8 @@ use crate::render::style::Mark;
 ///
 /// # Errors
 /// When an argument is invalid, there is no kubeconfig, or the target version isn't this program's.
-pub fn run(asked: &Asked, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
-    let Asked { pre, upgrade_to, agent, output } = asked;
+pub fn run(args: &Asked, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
+    let Asked { pre, upgrade_to, agent, output } = args;
     if let Some(wanted) = upgrade_to.as_ref().filter(|wanted| version(wanted) != version(VERSION)) {
         return Err(Failure::new(
             Exit::Undetermined,
@@ -40,28 +40,28 @@ pub fn run(asked: &Asked, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
     if agent.from.is_some() && !is_running {
         return Err(Failure::new(Exit::Usage, "this check needs a cluster: remove --from"));
     }
-    if is_running && !matches!(Live::new(agent)?.way(), AgentLocation::Cluster { .. }) {
-        let (version, proxies) = of_agent(agent);
-        let mut checks = outside_of_clusters(&version, &proxies);
-        checks.extend(if version.is_ok() { objects(agent) } else { Default::default() });
-        return tell(&checks, &checks::Differences::default(), *output, printer);
+    if is_running && !matches!(QueryClient::new(agent)?.location(), AgentLocation::Cluster { .. }) {
+        let (version, proxies) = query_agent(agent);
+        let mut checks = check_standalone(&version, &proxies);
+        checks.extend(if version.is_ok() { object_checks(agent) } else { Default::default() });
+        return print_checks(&checks, &checks::Differences::default(), *output, printer);
     }
-    let settings = Settings { namespace: agent.control_plane_namespace.clone(), ..Settings::default() };
-    let said = request::read(&settings, reader, printer)?;
+    let settings = InstallFlags { namespace: agent.control_plane_namespace.clone(), ..InstallFlags::default() };
+    let input = request::read(&settings, reader, printer)?;
     // Checking a running installation needs no CRDs to be downloaded.
-    let source = if is_running { Source::None } else { Source::Release(Channel::default()) };
-    let bundle = Bundle::new(source, reader)?;
-    let mode = Mode { take_over: false, upgrade: !*pre, compares: !is_running };
+    let source = if is_running { CrdSource::None } else { CrdSource::Release(Channel::default()) };
+    let bundle = GatewayApiCrds::new(source, reader)?;
+    let mode = InstallMode { take_over: false, upgrade: !*pre, compares: !is_running };
     let prepared = cluster::block_on(async {
         let cluster = Cluster::connect(&agent.connection).await?;
-        let version = cluster.ask("get the version", cluster.client.apiserver_version()).await;
+        let version = cluster.request("get the version", cluster.client.apiserver_version()).await;
         if let Err(failure) = version {
             return Ok(Err(failure));
         }
-        let mut prepared = Prepared::new(&cluster, &settings, said, bundle, mode).await?;
+        let mut prepared = PreparedInstall::new(&cluster, &settings, input, bundle, mode).await?;
         if is_running {
             let now = offline::now().map_or(0, |now| now.unix_seconds());
-            prepared.facts.running = Some(Running::gather(&cluster, &settings.namespace, now).await);
+            prepared.facts.running = Some(InstallationHealth::gather(&cluster, &settings.namespace, now).await);
         }
         Ok(Ok(prepared))
     })?;
@@ -69,41 +69,54 @@ pub fn run(asked: &Asked, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
         Ok(prepared) => prepared,
         // Without the API server, nothing else can be checked.
         Err(failure) => {
-            let bad = [Check::bad(failure.to_string(), "fix this first, because the other checks need the API server")];
-            return tell(&bad, &checks::Differences::default(), *output, printer);
+            let bad = [InstallCheck::failed(
+                failure.to_string(),
+                "fix this first, because the other checks need the API server",
+            )];
+            return print_checks(&bad, &checks::Differences::default(), *output, printer);
         }
     };
     if let Some(running) = &mut prepared.facts.running {
-        (running.agent, running.proxies) = of_agent(agent);
+        (running.agent_version, running.proxies) = query_agent(agent);
     }
     let mut checks = if is_running { prepared.health() } else { prepared.checks() };
-    let responds = prepared.facts.running.as_ref().is_some_and(|running| running.agent.is_ok());
-    checks.extend(if responds { objects(agent) } else { Default::default() });
-    tell(&checks, &prepared.facts.differences, *output, printer)
+    let responds = prepared.facts.running.as_ref().is_some_and(|running| running.agent_version.is_ok());
+    checks.extend(if responds { object_checks(agent) } else { Default::default() });
+    print_checks(&checks, &prepared.facts.differences, *output, printer)
 }
 
 /// The checks for the objects that `status` finds a problem with.
-fn objects(agent: &Agent) -> Vec<Check> {
-    let list = Live::new(agent).and_then(|live| live.status(StatusRequest::default()));
-    of_objects(&list.map(|list| list.items).map_err(|failure| failure.to_string()))
+fn object_checks(agent: &AgentFlags) -> Vec<InstallCheck> {
+    let list = QueryClient::new(agent).and_then(|client| client.status(StatusRequest::default()));
+    check_objects(&list.map(|list| list.items).map_err(|failure| failure.to_string()))
 }
 
 /// Queries the agent for its version and its proxies.
-fn of_agent(agent: &Agent) -> (Known<Found>, Known<ProxyList>) {
+fn query_agent(agent: &AgentFlags) -> (ValueOrReason<ComponentVersions>, ValueOrReason<ProxyList>) {
     let why = |failure: Failure| failure.to_string();
-    let live = Live::new(agent).map_err(why);
-    let version = live.as_ref().map_err(Clone::clone).and_then(|live| live.version().map_err(why));
+    let client = QueryClient::new(agent).map_err(why);
+    let version = client.as_ref().map_err(Clone::clone).and_then(|client| client.version().map_err(why));
     let VersionResponse { version, api_version } = match version {
         Ok(version) => version,
         Err(why) => return (Err(why), Err("the agent doesn't respond".to_owned())),
     };
-    let proxies = live.and_then(|live| live.proxies(ProxiesRequest::default()).map_err(why));
+    let proxies = client.and_then(|client| client.proxies(ProxiesRequest::default()).map_err(why));
     let envoys = proxies.as_ref().ok().map(|list| list.items.iter().filter_map(|proxy| proxy.envoy.clone()).collect());
-    let found = Found { agent: Some(version), agent_api: Some(api_version), proxies: envoys, ..Found::default() };
+    let found = ComponentVersions {
+        agent: Some(version),
+        agent_api: Some(api_version),
+        proxies: envoys,
+        ..ComponentVersions::default()
+    };
     (Ok(found), proxies)
 }
 
-fn tell(checks: &[Check], differences: &checks::Differences, output: Format, printer: &mut Printer<'_>) -> Outcome {
+fn print_checks(
+    checks: &[InstallCheck],
+    differences: &checks::Differences,
+    output: Format,
+    printer: &mut Printer<'_>,
+) -> CommandResult {
     match output.document() {
         Some(format) => printer.document(format, &checks::document(checks, differences))?,
         None if output == Format::Name => {
@@ -119,6 +132,6 @@ fn tell(checks: &[Check], differences: &checks::Differences, output: Format, pri
     Ok(match (bad, checks.iter().any(|check| check.mark == Mark::Unknown)) {
         (1.., _) => Exit::Problem,
         (0, true) => Exit::Undetermined,
-        (0, false) => Exit::Fine,
+        (0, false) => Exit::Success,
     })
 }

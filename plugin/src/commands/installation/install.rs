@@ -1,20 +1,20 @@
 //! `install`: installs the agent in a cluster and waits until it is ready.
 
 use gateway_shared::api::kinds::ENVOY_GATEWAY;
-use gateway_shared::install::{self, CONFIG_MAP, InstallKind, InstallObject, NAME, Options};
+use gateway_shared::install::{self, CONFIG_MAP, InstallKind, InstallObject, InstallOptions, NAME};
 use serde_json::Value;
 
-use crate::args::installation::install::{Doing, DryRun, Install, Settings};
+use crate::args::installation::install::{ApplyFlags, DryRun, Install, InstallFlags};
 use crate::cluster::{self, Cluster};
-use crate::exit::{Exit, Failure, Outcome};
+use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
-use crate::installation::apply::{Tally, Work};
-use crate::installation::checks::{self, Check, Plan};
-use crate::installation::facts::Facts;
-use crate::installation::gateway_api::{Bundle, Source};
-use crate::installation::objects::{is_of_chart, is_ours, key};
+use crate::installation::apply::{ApplyCounts, Installer};
+use crate::installation::checks::{self, InstallCheck, InstallPlan};
+use crate::installation::facts::ClusterState;
+use crate::installation::gateway_api::{CrdSource, GatewayApiCrds};
+use crate::installation::objects::{is_from_helm_chart, is_ours, key};
 use crate::installation::platform::Platform;
-use crate::installation::request::{self, Asked, Earlier};
+use crate::installation::request::{self, InstallInput, PreviousInstall};
 use crate::installation::{backup, differences, documents, live, terminal};
 use crate::render::printer::Printer;
 
@@ -22,43 +22,43 @@ use crate::render::printer::Printer;
 ///
 /// # Errors
 /// When the arguments are invalid, the cluster can't be queried, or a step fails.
-pub fn run(asked: &Install, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
-    let Install { settings, take_over, output, doing } = asked;
-    let said = request::read(settings, reader, printer)?;
-    let settings = &request::in_namespace(settings, &said)?;
-    let bundle = Bundle::new(Source::of(settings.gateway_api_crds.as_deref(), settings.channel), reader)?;
+pub fn run(args: &Install, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
+    let Install { settings, take_over, output, doing } = args;
+    let input = request::read(settings, reader, printer)?;
+    let settings = &request::in_namespace(settings, &input)?;
+    let bundle = GatewayApiCrds::new(CrdSource::of(settings.gateway_api_crds.as_deref(), settings.channel), reader)?;
     if let (Some(format), None) = (output, doing.dry_run) {
-        let options = request::options(&settings.namespace, said, Earlier::default())?;
-        let bundle = narrowed(bundle, &options);
+        let options = request::options(&settings.namespace, input, PreviousInstall::default())?;
+        let bundle = without_disabled_crds(bundle, &options);
         let mut objects = bundle.objects.clone();
         objects.extend(install::render(&options));
         documents::print(&objects, *format, printer)?;
         if let (true, Some(url)) = (bundle.objects.is_empty(), bundle.url()) {
             printer.note(&format!("Install the Gateway API CRDs first: kubectl apply --server-side -f {url}"));
         }
-        return Ok(Exit::Fine);
+        return Ok(Exit::Success);
     }
     cluster::block_on(async {
         let cluster = Cluster::connect(&doing.connection).await?;
-        let prepared = Prepared::new(
+        let prepared = PreparedInstall::new(
             &cluster,
             settings,
-            said,
+            input,
             bundle,
-            Mode { take_over: *take_over, upgrade: false, compares: true },
+            InstallMode { take_over: *take_over, upgrade: false, compares: true },
         )
         .await?;
         if let Some(format) = output {
             let checks = prepared.checks();
             printer.document(*format, &checks::document(&checks, &prepared.facts.differences))?;
-            return Ok(if checks::allow(&checks) { Exit::Fine } else { Exit::Problem });
+            return Ok(if checks::none_failed(&checks) { Exit::Success } else { Exit::Problem });
         }
-        if !prepared.check(printer) {
+        if !prepared.print_preflight(printer) {
             return Err(Failure::new(Exit::Problem, "nothing was installed: a preflight check failed (see above)"));
         }
         if let Some(how) = doing.dry_run {
             prepared.list(&cluster, how, printer).await?;
-            return Ok(Exit::Fine);
+            return Ok(Exit::Success);
         }
         printer.note(&format!(
             "Will apply in namespace {}: {} (--dry-run shows them)",
@@ -68,19 +68,19 @@ pub fn run(asked: &Install, reader: &mut Reader<'_>, printer: &mut Printer<'_>) 
         for stale in prepared.stale() {
             printer.note(&format!("Will remove (no longer needed): {stale}"));
         }
-        if !terminal::go_on("Continue?", doing.yes, true)? {
+        if !terminal::confirm("Continue?", doing.yes, true)? {
             printer.note("Nothing was done.");
             return Ok(Exit::Problem);
         }
         let tally = prepared.apply(&cluster, doing, printer).await?;
-        prepared.farewell(tally, printer);
-        Ok(Exit::Fine)
+        prepared.print_next_steps(tally, printer);
+        Ok(Exit::Success)
     })
 }
 
 /// What kind of installation it is.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Mode {
+pub(super) struct InstallMode {
     /// A running Envoy Gateway is replaced.
     pub(super) take_over: bool,
     /// An earlier installation of ours is replaced.
@@ -90,52 +90,52 @@ pub(super) struct Mode {
 }
 
 /// Everything that is gathered before the cluster is changed.
-pub(super) struct Prepared {
-    pub(super) options: Options,
+pub(super) struct PreparedInstall {
+    pub(super) options: InstallOptions,
     pub(super) objects: Vec<InstallObject>,
-    pub(super) facts: Facts,
-    bundle: Bundle,
-    mode: Mode,
+    pub(super) facts: ClusterState,
+    bundle: GatewayApiCrds,
+    mode: InstallMode,
     replace_crds: bool,
     accept_differences: bool,
     kept_image: Option<String>,
 }
 
-impl Prepared {
+impl PreparedInstall {
     /// Inspects the cluster and renders the objects.
     pub(super) async fn new(
         cluster: &Cluster,
-        settings: &Settings,
-        said: Asked,
-        bundle: Bundle,
-        mode: Mode,
+        settings: &InstallFlags,
+        input: InstallInput,
+        bundle: GatewayApiCrds,
+        mode: InstallMode,
     ) -> Result<Self, Failure> {
         let namespace = &settings.namespace;
         let there = |kind, name| async move {
-            live::readable(live::get(cluster, kind, Some(namespace), name).await).map(Option::flatten)
+            live::none_if_forbidden(live::get(cluster, kind, Some(namespace), name).await).map(Option::flatten)
         };
         let deployment = there(InstallKind::Deployment, NAME).await?;
         let config = there(InstallKind::ConfigMap, CONFIG_MAP).await?;
-        let autoscalers = live::readable(live::list(cluster, InstallKind::HorizontalPodAutoscaler, "").await)?;
-        let mut earlier = Earlier::of(deployment.as_ref(), config.as_ref())
+        let autoscalers = live::none_if_forbidden(live::list(cluster, InstallKind::HorizontalPodAutoscaler, "").await)?;
+        let mut earlier = PreviousInstall::of(deployment.as_ref(), config.as_ref())
             .scaled_by(autoscalers.as_deref().unwrap_or_default(), namespace);
         let platform = Platform::detect(cluster).await;
         earlier.values = platform.values().overlaid(earlier.values);
-        let kept_image = (earlier.values.pins_image() && !said.values.pins_image()).then(|| earlier.values.image());
-        let options = request::options(namespace, said, earlier)?;
+        let kept_image = (earlier.values.pins_image() && !input.values.pins_image()).then(|| earlier.values.image());
+        let options = request::options(namespace, input, earlier)?;
         let mut objects = install::render(&options);
-        let mut facts = Facts::gather(cluster, &options, &objects, mode.take_over, platform).await?;
+        let mut facts = ClusterState::gather(cluster, &options, &objects, mode.take_over, platform).await?;
         if mode.compares {
             facts.differences = differences::gather(cluster, &options).await?;
         }
         let replace_crds = settings.replace_crds;
         objects.retain(|object| !is_kept(object, &facts, replace_crds));
-        let bundle = narrowed(bundle, &options);
+        let bundle = without_disabled_crds(bundle, &options);
         // Skip the download if the user may not even list CRDs.
-        let wanted = facts.definitions.is_some() && bundle.applied(facts.has_gateway_api());
-        let bundle = if wanted { narrowed(bundle.fetched().await?, &options) } else { bundle };
+        let wanted = facts.definitions.is_some() && bundle.should_apply(facts.has_gateway_api());
+        let bundle = if wanted { without_disabled_crds(bundle.fetched().await?, &options) } else { bundle };
         if wanted {
-            facts.look_at(cluster, &bundle.objects).await?;
+            facts.gather_more(cluster, &bundle.objects).await?;
             objects.splice(0..0, bundle.objects.iter().cloned());
         }
         let accept_differences = settings.accept_differences;
@@ -151,17 +151,17 @@ impl Prepared {
     }
 
     /// The preflight checks.
-    pub(super) fn checks(&self) -> Vec<Check> {
-        checks::all(&self.facts, &self.plan())
+    pub(super) fn checks(&self) -> Vec<InstallCheck> {
+        checks::preflight(&self.facts, &self.plan())
     }
 
     /// The health checks of the existing installation.
-    pub(super) fn health(&self) -> Vec<Check> {
+    pub(super) fn health(&self) -> Vec<InstallCheck> {
         checks::health(&self.facts, &self.plan())
     }
 
-    fn plan(&self) -> Plan<'_> {
-        Plan {
+    fn plan(&self) -> InstallPlan<'_> {
+        InstallPlan {
             options: &self.options,
             objects: &self.objects,
             bundle: &self.bundle,
@@ -174,11 +174,11 @@ impl Prepared {
     }
 
     /// Prints the preflight checks. Returns whether they allow going ahead.
-    pub(super) fn check(&self, printer: &mut Printer<'_>) -> bool {
+    pub(super) fn print_preflight(&self, printer: &mut Printer<'_>) -> bool {
         printer.note("Checking the cluster");
         let checks = self.checks();
-        checks::tell(&checks, printer);
-        checks::allow(&checks)
+        checks::print(&checks, printer);
+        checks::none_failed(&checks)
     }
 
     /// Lists the objects. In a server-side dry run, adds what would happen to each.
@@ -187,7 +187,7 @@ impl Prepared {
         for object in &self.objects {
             let becomes = match how {
                 DryRun::Client => String::new(),
-                DryRun::Server => self.becomes(cluster, object).await,
+                DryRun::Server => self.dry_run_result(cluster, object).await,
             };
             text.push_str(&documents::line(&key(object), &becomes));
             text.push('\n');
@@ -199,16 +199,18 @@ impl Prepared {
         printer.data(&text)
     }
 
-    async fn becomes(&self, cluster: &Cluster, object: &InstallObject) -> String {
-        let before = self.facts.there.get(&key(object));
+    async fn dry_run_result(&self, cluster: &Cluster, object: &InstallObject) -> String {
+        let before = self.facts.existing.get(&key(object));
         if object.kind == InstallKind::Job {
             return "run if certificates are missing".to_owned();
         }
         match live::apply(cluster, object, before, true).await {
-            Ok((live::Applied::Created, _)) => "created".to_owned(),
-            Ok((live::Applied::Changed, _)) => "changed".to_owned(),
-            Ok((live::Applied::Unchanged, _)) => "unchanged".to_owned(),
-            Err(failure) if failure.to_string().contains("not found") && is_prepared(object, &self.objects) => {
+            Ok((live::ApplyResult::Created, _)) => "created".to_owned(),
+            Ok((live::ApplyResult::Changed, _)) => "changed".to_owned(),
+            Ok((live::ApplyResult::Unchanged, _)) => "unchanged".to_owned(),
+            Err(failure)
+                if failure.to_string().contains("not found") && prerequisite_is_planned(object, &self.objects) =>
+            {
                 "created".to_owned()
             }
             Err(failure) => format!("refused: {failure}"),
@@ -219,26 +221,26 @@ impl Prepared {
     pub(super) async fn apply(
         &self,
         cluster: &Cluster,
-        doing: &Doing,
+        doing: &ApplyFlags,
         printer: &mut Printer<'_>,
-    ) -> Result<Tally, Failure> {
+    ) -> Result<ApplyCounts, Failure> {
         let namespace = self.options.namespace.as_str();
         if self.mode.take_over {
-            backup::keep(cluster, namespace, &self.facts, &self.objects).await?;
+            backup::save(cluster, namespace, &self.facts, &self.objects).await?;
         }
         let objects = self.objects.clone();
-        Work { cluster, namespace, objects, facts: &self.facts, timeout: doing.timeout }.run(printer).await
+        Installer { cluster, namespace, objects, facts: &self.facts, timeout: doing.timeout }.run(printer).await
     }
 
     /// Prints the result and the next steps.
-    fn farewell(&self, tally: Tally, printer: &mut Printer<'_>) {
-        let Options { namespace, values, config, .. } = &self.options;
+    fn print_next_steps(&self, tally: ApplyCounts, printer: &mut Printer<'_>) {
+        let InstallOptions { namespace, values, config, .. } = &self.options;
         let state =
-            if tally.is_nothing() { "The agent is ready; nothing had to be changed." } else { "The agent is ready." };
+            if tally.is_unchanged() { "The agent is ready; nothing had to be changed." } else { "The agent is ready." };
         printer.note(state);
-        let before = self.facts.there.get(&(InstallKind::Deployment, Some(namespace.clone()), NAME.to_owned()));
+        let before = self.facts.existing.get(&(InstallKind::Deployment, Some(namespace.clone()), NAME.to_owned()));
         let helm = "Don't run `helm uninstall`: the Helm release still lists these objects and would delete them.";
-        if before.is_some_and(is_of_chart) {
+        if before.is_some_and(is_from_helm_chart) {
             printer.note(helm);
         } else if self.mode.take_over {
             printer.note(&format!(
@@ -257,12 +259,12 @@ impl Prepared {
 }
 
 /// The Gateway API's objects without those that the values in `crds` disable. CRDs from a file or URL always apply.
-fn narrowed(mut bundle: Bundle, options: &Options) -> Bundle {
+fn without_disabled_crds(mut bundle: GatewayApiCrds, options: &InstallOptions) -> GatewayApiCrds {
     let is_disabled = |key| options.values.chart.flag(key) == Some(false);
-    if matches!(bundle.source, Source::Release(_))
+    if matches!(bundle.source, CrdSource::Release(_))
         && (is_disabled("crds.enabled") || is_disabled("crds.gatewayAPI.enabled"))
     {
-        bundle.source = Source::None;
+        bundle.source = CrdSource::None;
     }
     if is_disabled("crds.gatewayAPI.safeUpgradePolicy.enabled") {
         bundle.objects.retain(|object| object.kind == InstallKind::CustomResourceDefinition);
@@ -271,7 +273,7 @@ fn narrowed(mut bundle: Bundle, options: &Options) -> Bundle {
 }
 
 /// Whether the namespace or the CRD of `object` is among the objects about to be created.
-fn is_prepared(object: &InstallObject, objects: &[InstallObject]) -> bool {
+fn prerequisite_is_planned(object: &InstallObject, objects: &[InstallObject]) -> bool {
     let definition = format!("{}.{}", object.kind.plural(), object.kind.group());
     objects.iter().any(|made| match made.kind {
         InstallKind::Namespace => Some(&made.name) == object.namespace.as_ref(),
@@ -282,9 +284,9 @@ fn is_prepared(object: &InstallObject, objects: &[InstallObject]) -> bool {
 
 /// Whether an existing object is left untouched: CRDs that others manage, unless they are to be replaced, and a
 /// namespace, GatewayClass or PodDisruptionBudget that we didn't create, so that `uninstall` leaves them alone.
-fn is_kept(object: &InstallObject, facts: &Facts, replace: bool) -> bool {
-    let Some(there) = facts.there.get(&key(object)) else { return false };
-    let ours = is_ours(there) || is_of_chart(there);
+fn is_kept(object: &InstallObject, facts: &ClusterState, replace: bool) -> bool {
+    let Some(there) = facts.existing.get(&key(object)) else { return false };
+    let ours = is_ours(there) || is_from_helm_chart(there);
     match object.kind {
         InstallKind::CustomResourceDefinition => object.name.ends_with(ENVOY_GATEWAY) && !replace && !ours,
         // The author of a PodDisruptionBudget has already chosen how many agents may be unavailable.
@@ -299,19 +301,19 @@ fn is_kept(object: &InstallObject, facts: &Facts, replace: bool) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::install::{MANAGED_BY, MANAGER, Step};
+    use gateway_shared::install::{InstallStep, MANAGED_BY, MANAGER};
     use serde_json::json;
 
     use super::*;
 
     #[test]
-    fn what_others_made_and_share_stays_theirs() {
+    fn shared_objects_of_other_managers_are_not_overwritten() {
         let kept = |kind, name: &str, labels: Value, replace| {
             let wanted = json!({ "metadata": { "name": name }, "spec": { "controllerName": "a" } });
-            let object = InstallObject::new(Step::Namespace, kind, wanted);
+            let object = InstallObject::new(InstallStep::Namespace, kind, wanted);
             let there = json!({ "metadata": { "labels": labels }, "spec": { "controllerName": "a" } });
-            let mut facts = Facts::default();
-            facts.there.insert(key(&object), there);
+            let mut facts = ClusterState::default();
+            facts.existing.insert(key(&object), there);
             is_kept(&object, &facts, replace)
         };
         let ours = || json!({ MANAGED_BY: MANAGER });
@@ -328,8 +330,9 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_about_to_be_made_may_be_missing() {
-        let object = |kind, metadata: Value| InstallObject::new(Step::Namespace, kind, json!({ "metadata": metadata }));
+    fn prerequisite_is_planned_only_if_namespace_or_crd_is_installed_too() {
+        let object =
+            |kind, metadata: Value| InstallObject::new(InstallStep::Namespace, kind, json!({ "metadata": metadata }));
         let made = [
             object(InstallKind::Namespace, json!({ "name": "gw" })),
             object(
@@ -338,8 +341,8 @@ mod tests {
             ),
         ];
         let role = |namespace: &str| object(InstallKind::Role, json!({ "name": "r", "namespace": namespace }));
-        assert!(is_prepared(&role("gw"), &made) && !is_prepared(&role("shop"), &made));
+        assert!(prerequisite_is_planned(&role("gw"), &made) && !prerequisite_is_planned(&role("shop"), &made));
         let class = object(InstallKind::GatewayClass, json!({ "name": "eg" }));
-        assert!(is_prepared(&class, &made) && !is_prepared(&class, &made[..1]));
+        assert!(prerequisite_is_planned(&class, &made) && !prerequisite_is_planned(&class, &made[..1]));
     }
 }

@@ -14,13 +14,13 @@ use tokio::time::Instant;
 
 use crate::args::installation::uninstall::Uninstall;
 use crate::cluster::{self, Cluster};
-use crate::exit::{Exit, Failure, Outcome};
+use crate::exit::{CommandResult, Exit, Failure};
 use crate::installation::checks::managers::manager;
-use crate::installation::facts::ownership::{self, Neighbour};
+use crate::installation::facts::ownership::{self, OtherControlPlane};
 use crate::installation::facts::{ControlPlane, foreign_objects};
 use crate::installation::objects::{self, FLEET_KINDS, Key, key_of};
-use crate::installation::removal::{self, FINALIZER, Found, Removal, Wish};
-use crate::installation::waiting::progress::Running;
+use crate::installation::removal::{self, FINALIZER, InstalledObjects, Removal, RemovalScope};
+use crate::installation::waiting::progress::StepProgress;
 use crate::installation::{backup, live, terminal, waiting};
 use crate::render::printer::Printer;
 use crate::render::style::Mark;
@@ -29,27 +29,27 @@ use crate::render::style::Mark;
 ///
 /// # Errors
 /// When another tool installed the control plane, or a step fails.
-pub fn run(asked: &Uninstall, printer: &mut Printer<'_>) -> Outcome {
+pub fn run(args: &Uninstall, printer: &mut Printer<'_>) -> CommandResult {
     cluster::block_on(async {
-        let cluster = Cluster::connect(&asked.connection).await?;
-        uninstall(&cluster, asked, printer).await
+        let cluster = Cluster::connect(&args.connection).await?;
+        uninstall(&cluster, args, printer).await
     })
 }
 
-async fn uninstall(cluster: &Cluster, asked: &Uninstall, printer: &mut Printer<'_>) -> Outcome {
-    let Uninstall { namespace, fleets, crds, restore, dry_run, yes, timeout, connection: _ } = asked;
+async fn uninstall(cluster: &Cluster, args: &Uninstall, printer: &mut Printer<'_>) -> CommandResult {
+    let Uninstall { namespace, fleets, crds, restore, dry_run, yes, timeout, connection: _ } = args;
     if *restore {
-        return give_back(cluster, namespace, asked, printer).await;
+        return restore_envoy_gateway(cluster, namespace, args, printer).await;
     }
-    if let Some(tool) = refuse_of_others(cluster, namespace).await? {
+    if let Some(tool) = refuse_foreign_installation(cluster, namespace).await? {
         printer.warning(&format!("{tool} manages Deployment {NAME} and can create it again: remove it there too"));
     }
     let mut found = find(cluster, namespace).await?;
-    found.ours.extend(ownership::of(&ownership::hooks(cluster).await?, namespace));
-    let removal = Removal::of(&found, Wish { fleets: *fleets, crds: *crds });
-    if removal.is_nothing() {
+    found.ours.extend(ownership::belonging_to(&ownership::helm_hooks(cluster).await?, namespace));
+    let removal = Removal::of(&found, RemovalScope { fleets: *fleets, crds: *crds });
+    if removal.is_empty() {
         printer.note(&format!("Nothing that kubectl gateway installed is in namespace {namespace}."));
-        return Ok(Exit::Fine);
+        return Ok(Exit::Success);
     }
     let summary = removal.summary();
     if !summary.is_empty() {
@@ -68,18 +68,18 @@ async fn uninstall(cluster: &Cluster, asked: &Uninstall, printer: &mut Printer<'
         printer.note(&format!("Will keep: {kept}"));
     }
     if *dry_run {
-        return Ok(Exit::Fine);
+        return Ok(Exit::Success);
     }
-    if !terminal::go_on("Continue?", *yes, false)? {
+    if !terminal::confirm("Continue?", *yes, false)? {
         printer.note("Nothing was done.");
         return Ok(Exit::Problem);
     }
     remove(cluster, namespace, &removal, Instant::now() + *timeout, printer).await?;
-    Ok(Exit::Fine)
+    Ok(Exit::Success)
 }
 
 /// Fails if another tool installed the control plane. Returns the tool that applies the plugin's output, if any.
-async fn refuse_of_others(cluster: &Cluster, namespace: &str) -> Result<Option<String>, Failure> {
+async fn refuse_foreign_installation(cluster: &Cluster, namespace: &str) -> Result<Option<String>, Failure> {
     let deployment = live::get(cluster, InstallKind::Deployment, Some(namespace), NAME).await?;
     let tool = deployment.as_ref().and_then(manager);
     let Some(plane) = deployment.as_ref().map(ControlPlane::of).filter(|plane| !plane.is_ours()) else {
@@ -93,10 +93,10 @@ async fn refuse_of_others(cluster: &Cluster, namespace: &str) -> Result<Option<S
     .hint("remove it with the tool that installed it, such as `helm uninstall` (docs/operating/helm.md)"))
 }
 
-async fn find(cluster: &Cluster, namespace: &str) -> Result<Found, Failure> {
-    let mut found = Found { namespace: namespace.to_owned(), ..Found::default() };
-    let marked = ownership::marked(cluster).await?;
-    found.ours = ownership::of(&marked, namespace);
+async fn find(cluster: &Cluster, namespace: &str) -> Result<InstalledObjects, Failure> {
+    let mut found = InstalledObjects { namespace: namespace.to_owned(), ..InstalledObjects::default() };
+    let marked = ownership::managed_by_plugin(cluster).await?;
+    found.ours = ownership::belonging_to(&marked, namespace);
     let neighbours = ownership::neighbours(cluster, namespace).await?;
     found.neighbours = neighbours.iter().map(|neighbour| neighbour.namespace.clone()).collect();
     let config = live::get(cluster, InstallKind::ConfigMap, Some(namespace), CONFIG_MAP).await?;
@@ -106,7 +106,11 @@ async fn find(cluster: &Cluster, namespace: &str) -> Result<Found, Failure> {
     for kind in FLEET_KINDS {
         for value in live::list(cluster, *kind, &format!("{managed_by}={us}")).await? {
             let key = key_of(*kind, &value);
-            if key.1.as_ref().is_some_and(|at| ownership::has_fleet(namespace, config.as_deref(), &neighbours, at)) {
+            if key
+                .1
+                .as_ref()
+                .is_some_and(|at| ownership::owns_proxies_in(namespace, config.as_deref(), &neighbours, at))
+            {
                 found.fleets.push(key);
             } else {
                 of_others.push(value);
@@ -125,39 +129,40 @@ async fn find(cluster: &Cluster, namespace: &str) -> Result<Found, Failure> {
     if found.definitions.iter().any(|((_, _, name), _)| *name == format!("gatewayclasses.{GATEWAY_API}")) {
         let classes = live::list(cluster, InstallKind::GatewayClass, "").await?;
         let instances = ownership::instances(&marked, namespace);
-        found.held = classes
+        found.with_finalizer = classes
             .iter()
-            .filter(|class| is_held(class))
+            .filter(|class| has_our_finalizer(class))
             .map(|class| key_of(InstallKind::GatewayClass, class).2)
             .collect();
-        found.classes = Classes { config, instances, neighbours: &neighbours, of_others: &of_others }.of(&classes);
+        found.classes = ClassOwnership { config, instances, neighbours: &neighbours, foreign_proxies: &of_others }
+            .owned_classes(&classes);
     }
     let place = live::get(cluster, InstallKind::Namespace, None, namespace).await?;
     found.namespace_ours = place.as_ref().is_some_and(objects::is_ours);
-    for key in removal::made(namespace) {
+    for key in removal::generated_objects(namespace) {
         if live::get(cluster, key.0, key.1.as_deref(), &key.2).await?.is_some() {
-            found.made.push(key);
+            found.generated.push(key);
         }
     }
     Ok(found)
 }
 
 /// The inputs that decide which GatewayClasses belong to this installation.
-struct Classes<'a> {
+struct ClassOwnership<'a> {
     /// The configuration, if it still exists.
     config: Option<Arc<EnvoyGateway>>,
     /// The instances of the installation.
     instances: BTreeSet<String>,
     /// Other control planes.
-    neighbours: &'a [Neighbour],
+    neighbours: &'a [OtherControlPlane],
     /// The proxy objects of other control planes.
-    of_others: &'a [Value],
+    foreign_proxies: &'a [Value],
 }
 
-impl Classes<'_> {
+impl ClassOwnership<'_> {
     /// The GatewayClasses that have our controller name or that we created, and whether we created them. Excludes those
     /// that another control plane may serve, or whose deletion would remove another control plane's proxies.
-    fn of(&self, classes: &[Value]) -> Vec<(String, bool)> {
+    fn owned_classes(&self, classes: &[Value]) -> Vec<(String, bool)> {
         let default = EnvoyGateway::default();
         let config = self.config.as_deref().unwrap_or(&default);
         let mut found = Vec::new();
@@ -166,8 +171,8 @@ impl Classes<'_> {
             let controller = class.pointer("/spec/controllerName").and_then(Value::as_str).unwrap_or_default();
             let made_by_us = objects::is_ours(class)
                 && ownership::instance(class).is_some_and(|instance| self.instances.contains(instance));
-            let answered = self.neighbours.iter().any(|neighbour| neighbour.may_answer(controller));
-            let needed = self.of_others.iter().any(|object| is_owned(object, &name));
+            let answered = self.neighbours.iter().any(|neighbour| neighbour.may_use_controller_name(controller));
+            let needed = self.foreign_proxies.iter().any(|object| is_owned(object, &name));
             if (made_by_us || controller == config.controller_name()) && !answered && !needed {
                 found.push((name, made_by_us));
             }
@@ -177,7 +182,7 @@ impl Classes<'_> {
 }
 
 /// Whether a GatewayClass has our finalizer.
-fn is_held(class: &Value) -> bool {
+fn has_our_finalizer(class: &Value) -> bool {
     let finalizers = class.pointer("/metadata/finalizers").and_then(Value::as_array);
     finalizers.into_iter().flatten().any(|finalizer| finalizer == FINALIZER)
 }
@@ -198,21 +203,23 @@ async fn remove(
     printer: &mut Printer<'_>,
 ) -> Result<(), Failure> {
     let Removal { agent, fleets, definitions, released, namespace: place, kept } = removal;
-    all_gone(cluster, "agent", agent, deadline, printer).await?;
+    delete_and_wait(cluster, "agent", agent, deadline, printer).await?;
     for class in released {
-        release(cluster, class).await?;
+        remove_finalizer(cluster, class).await?;
     }
-    all_gone(cluster, "proxies", fleets, deadline, printer).await?;
-    all_gone(cluster, "CRDs and GatewayClasses", definitions, deadline, printer).await?;
+    delete_and_wait(cluster, "proxies", fleets, deadline, printer).await?;
+    delete_and_wait(cluster, "CRDs and GatewayClasses", definitions, deadline, printer).await?;
     let mut left = kept.clone();
     if *place {
-        match foreign_objects::of(cluster, namespace).await {
+        match foreign_objects::find(cluster, namespace).await {
             Ok(foreign) if foreign.is_empty() => {
                 let key = (InstallKind::Namespace, None, namespace.to_owned());
-                all_gone(cluster, "namespace", &[key], deadline, printer).await?;
+                delete_and_wait(cluster, "namespace", &[key], deadline, printer).await?;
             }
             Ok(foreign) => left.push(format!("namespace {namespace}, which still contains {}", foreign.join(", "))),
-            Err(failure) => left.push(format!("namespace {namespace}, {}", foreign_objects::unknown(&failure))),
+            Err(failure) => {
+                left.push(format!("namespace {namespace}, {}", foreign_objects::describe_unknown_contents(&failure)))
+            }
         }
     }
     for left in left {
@@ -222,7 +229,7 @@ async fn remove(
 }
 
 /// Deletes objects and waits until they are gone.
-async fn all_gone(
+async fn delete_and_wait(
     cluster: &Cluster,
     words: &str,
     keys: &[Key],
@@ -232,16 +239,16 @@ async fn all_gone(
     if keys.is_empty() {
         return Ok(());
     }
-    let mut step = Running::start(words);
+    let mut step = StepProgress::start(words);
     for (kind, namespace, name) in keys {
         live::delete(cluster, *kind, namespace.as_deref(), name).await?;
     }
     for key @ (kind, namespace, name) in keys {
-        while let Some(there) = live::get(cluster, *kind, namespace.as_deref(), name).await? {
-            step.tell(&format!("waiting for {} {name} to be deleted", kind.kind()), printer);
+        while let Some(existing) = live::get(cluster, *kind, namespace.as_deref(), name).await? {
+            step.update(&format!("waiting for {} {name} to be deleted", kind.kind()), printer);
             if Instant::now() >= deadline {
                 step.end(Mark::No, "timed out", printer);
-                return Err(held(key, &there));
+                return Err(stuck_deletion_error(key, &existing));
             }
             tokio::time::sleep(Duration::from_millis(250)).await;
         }
@@ -251,8 +258,8 @@ async fn all_gone(
 }
 
 /// The error for an object whose deletion is stuck.
-fn held((kind, namespace, name): &Key, there: &Value) -> Failure {
-    let finalizers = there.pointer("/metadata/finalizers").and_then(Value::as_array);
+fn stuck_deletion_error((kind, namespace, name): &Key, existing: &Value) -> Failure {
+    let finalizers = existing.pointer("/metadata/finalizers").and_then(Value::as_array);
     let names: Vec<&str> = finalizers.into_iter().flatten().filter_map(Value::as_str).collect();
     let failure = Failure::new(Exit::TimedOut, format!("timed out waiting for {} {name} to be deleted", kind.kind()));
     if names.is_empty() {
@@ -267,24 +274,29 @@ fn held((kind, namespace, name): &Key, there: &Value) -> Failure {
 }
 
 /// Removes our finalizer from a GatewayClass, since no agent is left to do so.
-async fn release(cluster: &Cluster, class: &str) -> Result<(), Failure> {
-    let Some(there) = live::get(cluster, InstallKind::GatewayClass, None, class).await? else { return Ok(()) };
-    let finalizers = there.pointer("/metadata/finalizers").and_then(Value::as_array).cloned().unwrap_or_default();
+async fn remove_finalizer(cluster: &Cluster, class: &str) -> Result<(), Failure> {
+    let Some(existing) = live::get(cluster, InstallKind::GatewayClass, None, class).await? else { return Ok(()) };
+    let finalizers = existing.pointer("/metadata/finalizers").and_then(Value::as_array).cloned().unwrap_or_default();
     let rest: Vec<&Value> = finalizers.iter().filter(|name| *name != FINALIZER).collect();
     if rest.len() == finalizers.len() {
         return Ok(());
     }
     let patch =
-        json!({ "metadata": { "finalizers": rest, "resourceVersion": there.pointer("/metadata/resourceVersion") } });
+        json!({ "metadata": { "finalizers": rest, "resourceVersion": existing.pointer("/metadata/resourceVersion") } });
     let api = live::api(cluster, InstallKind::GatewayClass, None);
     let what = format!("remove the finalizer from GatewayClass {class}");
-    cluster.ask(&what, api.patch(class, &PatchParams::default(), &Patch::Merge(&patch))).await.map(drop)
+    cluster.request(&what, api.patch(class, &PatchParams::default(), &Patch::Merge(&patch))).await.map(drop)
 }
 
 /// Restores the objects that a take-over replaced.
-async fn give_back(cluster: &Cluster, namespace: &str, asked: &Uninstall, printer: &mut Printer<'_>) -> Outcome {
-    let Some(kept) = backup::kept(cluster, namespace).await? else {
-        refuse_of_others(cluster, namespace).await?;
+async fn restore_envoy_gateway(
+    cluster: &Cluster,
+    namespace: &str,
+    args: &Uninstall,
+    printer: &mut Printer<'_>,
+) -> CommandResult {
+    let Some(kept) = backup::load(cluster, namespace).await? else {
+        refuse_foreign_installation(cluster, namespace).await?;
         return Err(Failure::new(Exit::Problem, format!("nothing was taken over in namespace {namespace}"))
             .hint(format!("the backup Secret {} doesn't exist", backup::NAME)));
     };
@@ -299,18 +311,18 @@ async fn give_back(cluster: &Cluster, namespace: &str, asked: &Uninstall, printe
         image.unwrap_or("Envoy Gateway"),
         gateway_shared::install::summary(&kept)
     ));
-    if asked.dry_run {
-        return Ok(Exit::Fine);
+    if args.dry_run {
+        return Ok(Exit::Success);
     }
-    if !terminal::go_on("Continue?", asked.yes, false)? {
+    if !terminal::confirm("Continue?", args.yes, false)? {
         printer.note("Nothing was done.");
         return Ok(Exit::Problem);
     }
-    let deadline = Instant::now() + asked.timeout;
-    let mut step = Running::start("Envoy Gateway");
+    let deadline = Instant::now() + args.timeout;
+    let mut step = StepProgress::start("Envoy Gateway");
     for (done, object) in kept.iter().enumerate() {
         step.count(done, kept.len());
-        live::put_back(cluster, object).await?;
+        live::restore(cluster, object).await?;
     }
     match waiting::agent(cluster, namespace, deadline, &mut step, printer).await {
         Ok(words) => step.end(Mark::Yes, &words, printer),
@@ -319,23 +331,23 @@ async fn give_back(cluster: &Cluster, namespace: &str, asked: &Uninstall, printe
             return Err(failure);
         }
     }
-    all_gone(cluster, "agent-only objects", &extra, deadline, printer).await?;
-    backup::forget(cluster, namespace).await?;
+    delete_and_wait(cluster, "agent-only objects", &extra, deadline, printer).await?;
+    backup::delete(cluster, namespace).await?;
     printer.note(&format!(
         "Envoy Gateway is restored. The {ENVOY_GATEWAY} CRDs, Secrets and proxies were left unchanged."
     ));
-    Ok(Exit::Fine)
+    Ok(Exit::Success)
 }
 
 #[cfg(test)]
 mod tests {
     use gateway_shared::install::configuration::ConfigFile;
     use gateway_shared::install::values::Values;
-    use gateway_shared::install::{self, INSTANCE, InstallObject, MANAGED_BY, MANAGER, Options, Step};
+    use gateway_shared::install::{self, INSTANCE, InstallObject, InstallOptions, InstallStep, MANAGED_BY, MANAGER};
     use k8s_openapi::ByteString;
 
     use super::*;
-    use crate::args::connection::Connection;
+    use crate::args::connection::ConnectionFlags;
     use crate::installation::fake_cluster;
     use crate::render::style::Style;
 
@@ -345,30 +357,32 @@ mod tests {
     }
 
     #[test]
-    fn classes_others_answer_to_are_not_touched() {
+    fn gateway_classes_used_by_other_control_planes_are_kept() {
         let ours = "gateway.envoyproxy.io/gatewayclass-controller";
         let classes =
             [class("made", ours, Some("eg")), class("other", ours, Some("gateways")), class("mine", ours, None)];
-        let of = |neighbours: &[Neighbour], of_others: &[Value]| {
-            Classes { config: None, instances: BTreeSet::from(["eg".to_owned()]), neighbours, of_others }.of(&classes)
+        let of = |neighbours: &[OtherControlPlane], foreign_proxies: &[Value]| {
+            ClassOwnership { config: None, instances: BTreeSet::from(["eg".to_owned()]), neighbours, foreign_proxies }
+                .owned_classes(&classes)
         };
         let named = |name: &str, made_by_us| (name.to_owned(), made_by_us);
         assert_eq!(of(&[], &[]), [named("made", true), named("other", false), named("mine", false)]);
-        let neighbour = Neighbour { namespace: "gateways".to_owned(), config: Some(Arc::default()) };
+        let neighbour = OtherControlPlane { namespace: "gateways".to_owned(), config: Some(Arc::default()) };
         assert_eq!(of(&[neighbour], &[]), []);
         let proxy = json!({ "metadata": { "ownerReferences": [{ "kind": "GatewayClass", "name": "made" }] } });
         assert_eq!(of(&[], &[proxy]), [named("other", false), named("mine", false)]);
     }
 
     #[test]
-    fn a_name_we_no_longer_know_is_that_of_the_classes_we_made() {
+    fn without_config_custom_controller_class_is_ours_only_if_labeled() {
         let classes = [class("made", "example.com/x", Some("eg")), class("other", "example.com/x", None)];
         let instances = BTreeSet::from(["eg".to_owned()]);
-        let found = Classes { config: None, instances, neighbours: &[], of_others: &[] }.of(&classes);
+        let found =
+            ClassOwnership { config: None, instances, neighbours: &[], foreign_proxies: &[] }.owned_classes(&classes);
         assert_eq!(found, [("made".to_owned(), true)]);
     }
 
-    fn asked(namespace: &str) -> Uninstall {
+    fn default_args(namespace: &str) -> Uninstall {
         Uninstall {
             namespace: namespace.to_owned(),
             fleets: false,
@@ -377,24 +391,25 @@ mod tests {
             dry_run: false,
             yes: true,
             timeout: Duration::from_secs(1),
-            connection: Connection::default(),
+            connection: ConnectionFlags::default(),
         }
     }
 
     /// How it ends, what is said, and what is done.
-    async fn told(objects: Vec<InstallObject>, asked: &Uninstall) -> (Option<Exit>, String, Vec<String>) {
+    async fn run_uninstall(objects: Vec<InstallObject>, args: &Uninstall) -> (Option<Exit>, String, Vec<String>) {
         let (cluster, done) = fake_cluster::cluster(objects);
         let (mut out, mut err) = (Vec::new(), Vec::new());
         let style = Style { color: false, unicode: false, width: 80, table_width: None };
-        let exit = uninstall(&cluster, asked, &mut Printer::new(&mut out, &mut err, style)).await;
-        let said = String::from_utf8(err).unwrap() + &exit.as_ref().err().map(ToString::to_string).unwrap_or_default();
-        (exit.ok(), said, done.lock().unwrap().clone())
+        let exit = uninstall(&cluster, args, &mut Printer::new(&mut out, &mut err, style)).await;
+        let stderr =
+            String::from_utf8(err).unwrap() + &exit.as_ref().err().map(ToString::to_string).unwrap_or_default();
+        (exit.ok(), stderr, done.lock().unwrap().clone())
     }
 
     /// What is there of an installation of `instance` in `namespace`, whose class is `eg`.
     fn installed(namespace: &str, instance: &str) -> Vec<InstallObject> {
         let values = Values { gateway_class: Some("eg".to_owned()), ..Values::default() };
-        install::render(&Options {
+        install::render(&InstallOptions {
             namespace: namespace.to_owned(),
             instance: instance.to_owned(),
             version: "v1.0.0".to_owned(),
@@ -408,56 +423,56 @@ mod tests {
     fn proxies(namespace: &str) -> InstallObject {
         let (label, us) = FLEET_MANAGED_BY;
         let content = json!({ "metadata": { "name": "envoy-edge", "namespace": namespace, "labels": { label: us } } });
-        InstallObject::new(Step::Agent, InstallKind::Deployment, content)
+        InstallObject::new(InstallStep::Agent, InstallKind::Deployment, content)
     }
 
     #[tokio::test]
-    async fn in_the_wrong_namespace_nothing_is_done() {
+    async fn uninstall_in_wrong_namespace_deletes_nothing() {
         for instance in ["gateways", "eg"] {
             let mut objects = installed("gateways", instance);
             objects.retain(|object| object.kind != InstallKind::Namespace);
             objects.push(proxies("gateways"));
-            let (exit, said, done) = told(objects, &asked("envoy-gateway-system")).await;
-            assert_eq!((exit, done), (Some(Exit::Fine), Vec::new()), "{said}");
-            assert!(said.contains("Nothing that kubectl gateway installed is in namespace"), "{said}");
+            let (exit, stderr, done) = run_uninstall(objects, &default_args("envoy-gateway-system")).await;
+            assert_eq!((exit, done), (Some(Exit::Success), Vec::new()), "{stderr}");
+            assert!(stderr.contains("Nothing that kubectl gateway installed is in namespace"), "{stderr}");
         }
     }
 
     #[tokio::test]
-    async fn a_second_time_the_proxies_are_still_known() {
+    async fn second_uninstall_with_fleets_finds_leftover_proxies() {
         let mut left = installed("gw", "gw");
         left.retain(|object| [InstallKind::GatewayClass, InstallKind::CustomResourceDefinition].contains(&object.kind));
         let gateway_classes = json!({ "metadata": { "name": "gatewayclasses.gateway.networking.k8s.io" } });
-        left.push(InstallObject::new(Step::Definitions, InstallKind::CustomResourceDefinition, gateway_classes));
+        left.push(InstallObject::new(InstallStep::Definitions, InstallKind::CustomResourceDefinition, gateway_classes));
         left.push(proxies("shop"));
         let certificates = json!({ "metadata": { "name": "envoy", "namespace": "gw" } });
-        left.push(InstallObject::new(Step::Certificates, InstallKind::Secret, certificates));
-        let (exit, said, done) = told(left.clone(), &asked("gw")).await;
-        assert_eq!((exit, done), (Some(Exit::Fine), Vec::new()), "{said}");
-        let fleets = Uninstall { fleets: true, dry_run: true, ..asked("gw") };
-        let (_, said, _) = told(left, &fleets).await;
-        assert!(said.contains("1 Deployment, 1 Secret, 1 GatewayClass"), "{said}");
+        left.push(InstallObject::new(InstallStep::Certificates, InstallKind::Secret, certificates));
+        let (exit, stderr, done) = run_uninstall(left.clone(), &default_args("gw")).await;
+        assert_eq!((exit, done), (Some(Exit::Success), Vec::new()), "{stderr}");
+        let fleets = Uninstall { fleets: true, dry_run: true, ..default_args("gw") };
+        let (_, stderr, _) = run_uninstall(left, &fleets).await;
+        assert!(stderr.contains("1 Deployment, 1 Secret, 1 GatewayClass"), "{stderr}");
     }
 
     #[tokio::test]
-    async fn a_second_time_classes_are_still_let_go() {
+    async fn second_uninstall_removes_leftover_gateway_class_finalizer() {
         let class = json!({
             "metadata": { "name": "mine", "finalizers": [FINALIZER] },
             "spec": { "controllerName": "gateway.envoyproxy.io/gatewayclass-controller" },
         });
         let gateway_classes = json!({ "metadata": { "name": "gatewayclasses.gateway.networking.k8s.io" } });
         let left = vec![
-            InstallObject::new(Step::Class, InstallKind::GatewayClass, class),
-            InstallObject::new(Step::Definitions, InstallKind::CustomResourceDefinition, gateway_classes),
+            InstallObject::new(InstallStep::Class, InstallKind::GatewayClass, class),
+            InstallObject::new(InstallStep::Definitions, InstallKind::CustomResourceDefinition, gateway_classes),
         ];
-        let (exit, said, done) = told(left, &asked("gw")).await;
-        assert_eq!(exit, Some(Exit::Fine), "{said}");
-        assert!(said.contains("Will remove the agent's finalizer from GatewayClass mine"), "{said}");
+        let (exit, stderr, done) = run_uninstall(left, &default_args("gw")).await;
+        assert_eq!(exit, Some(Exit::Success), "{stderr}");
+        assert!(stderr.contains("Will remove the agent's finalizer from GatewayClass mine"), "{stderr}");
         assert_eq!(done, ["PATCH /apis/gateway.networking.k8s.io/v1/gatewayclasses/mine"]);
     }
 
     #[tokio::test]
-    async fn the_way_back_is_found_where_helm_is_back_already() {
+    async fn restore_uses_backup_even_if_helm_owns_the_deployment_again() {
         let helm = json!({
             "apiVersion": "apps/v1",
             "kind": "Deployment",
@@ -469,18 +484,18 @@ mod tests {
             "metadata": { "name": backup::NAME, "namespace": "gw" },
             "data": { "objects.json": kept },
         });
-        let deployment = InstallObject::new(Step::Agent, InstallKind::Deployment, helm);
-        let secret = InstallObject::new(Step::Certificates, InstallKind::Secret, secret);
-        let back = Uninstall { restore: true, dry_run: true, ..asked("gw") };
-        let (exit, said, _) = told(vec![deployment.clone(), secret], &back).await;
-        assert_eq!(exit, Some(Exit::Fine), "{said}");
-        assert!(said.contains("Will restore eg:1 as it was"), "{said}");
-        let (exit, said, _) = told(vec![deployment], &back).await;
-        assert!(exit.is_none() && said.contains("eg:1 in namespace gw was installed by Helm"), "{said}");
+        let deployment = InstallObject::new(InstallStep::Agent, InstallKind::Deployment, helm);
+        let secret = InstallObject::new(InstallStep::Certificates, InstallKind::Secret, secret);
+        let back = Uninstall { restore: true, dry_run: true, ..default_args("gw") };
+        let (exit, stderr, _) = run_uninstall(vec![deployment.clone(), secret], &back).await;
+        assert_eq!(exit, Some(Exit::Success), "{stderr}");
+        assert!(stderr.contains("Will restore eg:1 as it was"), "{stderr}");
+        let (exit, stderr, _) = run_uninstall(vec![deployment], &back).await;
+        assert!(exit.is_none() && stderr.contains("eg:1 in namespace gw was installed by Helm"), "{stderr}");
     }
 
     #[tokio::test]
-    async fn the_hooks_that_helm_leaves_behind_are_removed() {
+    async fn uninstall_lists_leftover_hooks_of_our_helm_chart_for_removal() {
         let hook = |namespace: &str, chart: &str| {
             let content = json!({ "metadata": {
                 "name": format!("{chart}-certgen"),
@@ -488,21 +503,21 @@ mod tests {
                 "labels": { MANAGED_BY: "Helm", "helm.sh/chart": chart },
                 "annotations": { "helm.sh/hook": "pre-install,pre-upgrade" },
             }});
-            InstallObject::new(Step::Permissions, InstallKind::ServiceAccount, content)
+            InstallObject::new(InstallStep::Permissions, InstallKind::ServiceAccount, content)
         };
         let left = vec![hook("gw", "gateway-agent-0.1.0"), hook("gw", "other-1"), hook("shop", "gateway-agent-0.1.0")];
-        let (_, said, _) = told(left, &Uninstall { dry_run: true, ..asked("gw") }).await;
-        assert!(said.contains("Will remove from namespace gw: 1 ServiceAccount"), "{said}");
+        let (_, stderr, _) = run_uninstall(left, &Uninstall { dry_run: true, ..default_args("gw") }).await;
+        assert!(stderr.contains("Will remove from namespace gw: 1 ServiceAccount"), "{stderr}");
     }
 
     #[test]
-    fn what_holds_an_object_is_let_go_where_it_is() {
-        let there = json!({ "metadata": { "finalizers": ["example.com/x"] } });
-        let hints = |namespace: Option<&str>| match held(
+    fn finalizer_hint_names_namespace_if_namespaced() {
+        let existing = json!({ "metadata": { "finalizers": ["example.com/x"] } });
+        let hints = |namespace: Option<&str>| match stuck_deletion_error(
             &(InstallKind::Service, namespace.map(str::to_owned), "edge".to_owned()),
-            &there,
+            &existing,
         ) {
-            Failure::Told { hints, .. } => hints.join("; "),
+            Failure::Message { hints, .. } => hints.join("; "),
             Failure::BrokenPipe => String::new(),
         };
         assert!(hints(Some("gw")).contains("kubectl patch services edge -n gw --type=merge"));

@@ -3,12 +3,12 @@
 use gateway_shared::install::changes::changes;
 use gateway_shared::install::{InstallKind, NAME};
 
-use super::install::{Mode, Prepared};
+use super::install::{InstallMode, PreparedInstall};
 use crate::args::installation::install::{DryRun, Upgrade};
 use crate::cluster::{self, Cluster};
-use crate::exit::{Exit, Failure, Outcome};
+use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
-use crate::installation::gateway_api::{Bundle, Source};
+use crate::installation::gateway_api::{CrdSource, GatewayApiCrds};
 use crate::installation::{documents, live, objects, request, terminal};
 use crate::render::printer::Printer;
 
@@ -16,11 +16,11 @@ use crate::render::printer::Printer;
 ///
 /// # Errors
 /// When no agent is installed, or a step fails.
-pub fn run(asked: &Upgrade, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
-    let Upgrade { settings, doing } = asked;
-    let said = request::read(settings, reader, printer)?;
-    let settings = &request::in_namespace(settings, &said)?;
-    let bundle = Bundle::new(Source::of(settings.gateway_api_crds.as_deref(), settings.channel), reader)?;
+pub fn run(args: &Upgrade, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
+    let Upgrade { settings, doing } = args;
+    let input = request::read(settings, reader, printer)?;
+    let settings = &request::in_namespace(settings, &input)?;
+    let bundle = GatewayApiCrds::new(CrdSource::of(settings.gateway_api_crds.as_deref(), settings.channel), reader)?;
     cluster::block_on(async {
         let cluster = Cluster::connect(&doing.connection).await?;
         let namespace = &settings.namespace;
@@ -29,20 +29,20 @@ pub fn run(asked: &Upgrade, reader: &mut Reader<'_>, printer: &mut Printer<'_>) 
                 .hint("install one: kubectl gateway install")
                 .hint("or pass its namespace: -n NAMESPACE"));
         }
-        let mode = Mode { take_over: false, upgrade: true, compares: true };
-        let prepared = Prepared::new(&cluster, settings, said, bundle, mode).await?;
-        if !prepared.check(printer) {
+        let mode = InstallMode { take_over: false, upgrade: true, compares: true };
+        let prepared = PreparedInstall::new(&cluster, settings, input, bundle, mode).await?;
+        if !prepared.print_preflight(printer) {
             return Err(Failure::new(Exit::Problem, "nothing was changed: a preflight check failed (see above)"));
         }
         if doing.dry_run == Some(DryRun::Client) {
             prepared.list(&cluster, DryRun::Client, printer).await?;
-            return Ok(Exit::Fine);
+            return Ok(Exit::Success);
         }
-        let differs = tell_changes(&cluster, &prepared, printer).await?;
+        let differs = print_changes(&cluster, &prepared, printer).await?;
         if doing.dry_run.is_some() {
-            return Ok(Exit::Fine);
+            return Ok(Exit::Success);
         }
-        if differs && !terminal::go_on("Continue?", doing.yes, true)? {
+        if differs && !terminal::confirm("Continue?", doing.yes, true)? {
             printer.note("Nothing was done.");
             return Ok(Exit::Problem);
         }
@@ -52,29 +52,33 @@ pub fn run(asked: &Upgrade, reader: &mut Reader<'_>, printer: &mut Printer<'_>) 
         } else {
             "The agent was up to date, and is ready."
         });
-        Ok(Exit::Fine)
+        Ok(Exit::Success)
     })
 }
 
 /// Prints the changes found by a server-side dry run. Returns whether there are any.
-async fn tell_changes(cluster: &Cluster, prepared: &Prepared, printer: &mut Printer<'_>) -> Result<bool, Failure> {
+async fn print_changes(
+    cluster: &Cluster,
+    prepared: &PreparedInstall,
+    printer: &mut Printer<'_>,
+) -> Result<bool, Failure> {
     let mut differs = false;
     for object in prepared.objects.iter().filter(|object| object.kind != InstallKind::Job) {
-        let before = prepared.facts.there.get(&objects::key(object));
+        let before = prepared.facts.existing.get(&objects::key(object));
         let Some(before) = before else {
-            told_once(&mut differs, printer);
-            printer.note(&format!("  {} is new", object.place()));
+            print_heading_once(&mut differs, printer);
+            printer.note(&format!("  {} is new", object.qualified_name()));
             continue;
         };
         let (_, after) = live::apply(cluster, object, Some(before), true).await?;
         let found = changes(before, &after);
         if !found.is_empty() {
-            told_once(&mut differs, printer);
-            documents::changes(&object.place(), &found, printer);
+            print_heading_once(&mut differs, printer);
+            documents::changes(&object.qualified_name(), &found, printer);
         }
     }
     for stale in prepared.stale() {
-        told_once(&mut differs, printer);
+        print_heading_once(&mut differs, printer);
         printer.note(&format!("  {stale} will be removed (no longer needed)"));
     }
     if !differs {
@@ -83,7 +87,7 @@ async fn tell_changes(cluster: &Cluster, prepared: &Prepared, printer: &mut Prin
     Ok(differs)
 }
 
-fn told_once(differs: &mut bool, printer: &mut Printer<'_>) {
+fn print_heading_once(differs: &mut bool, printer: &mut Printer<'_>) {
     if !std::mem::replace(differs, true) {
         printer.note("Will change");
     }

@@ -3,27 +3,30 @@
 use std::process::{Command, Stdio};
 
 use crate::args::visual::dashboard::Dashboard;
-use crate::client::Live;
+use crate::client::QueryClient;
 use crate::cluster::block_on;
 use crate::dashboard_proxy::DashboardProxy;
-use crate::exit::Outcome;
+use crate::exit::CommandResult;
 use crate::render::printer::Printer;
 
 /// Opens the dashboard, and proxies requests to it until the command is interrupted.
 ///
 /// # Errors
 /// When the agent can't be reached or has no dashboard, or the port is taken.
-pub fn run(asked: &Dashboard, printer: &mut Printer<'_>) -> Outcome {
-    let Dashboard { no_open, port, agent } = asked;
-    let live = Live::new(agent)?;
+pub fn run(args: &Dashboard, printer: &mut Printer<'_>) -> CommandResult {
+    let Dashboard { no_open, port, agent } = args;
+    let client = QueryClient::new(agent)?;
     block_on(async {
-        let gate = DashboardProxy::open(&live, *port).await?;
-        printer.data(&format!("{}\n", gate.address()))?;
-        if !no_open && !browse(&gate.address_for_once()) {
+        let proxy = DashboardProxy::open(&client, *port).await?;
+        printer.data(&format!("{}\n", proxy.address()))?;
+        if !no_open && !browse(&proxy.one_time_address()) {
             printer.note("can't open a browser: open the URL yourself");
         }
-        printer.note(&format!("serving the dashboard of {} with your permissions; press Ctrl-C to stop", live.way()));
-        gate.keep().await
+        printer.note(&format!(
+            "serving the dashboard of {} with your permissions; press Ctrl-C to stop",
+            client.location()
+        ));
+        proxy.serve().await
     })
 }
 

@@ -1,49 +1,53 @@
 //! `graph`: the dependencies between objects, as a tree, an SVG picture, Mermaid or DOT.
 
 use gateway_shared::proto::v1::GraphRequest;
-use gateway_shared::reports::facts::Facts;
+use gateway_shared::reports::facts::ExplainContext;
 use gateway_shared::reports::graph::{Graph as Drawn, Node, picture};
 use gateway_shared::reports::report::LayerName;
-use gateway_shared::reports::status::State;
+use gateway_shared::reports::status::ObjectState;
 
-use crate::args::output::Document;
-use crate::args::visual::graph::{Drawing, Graph};
-use crate::client::{Live, local, tell_gaps};
-use crate::commands::status::{absent, asked_for, filter, missing, usage};
-use crate::exit::{Exit, Failure, Outcome};
+use crate::args::output::DocumentFormat;
+use crate::args::visual::graph::{Graph, GraphFormat};
+use crate::client::{QueryClient, local, report_gaps};
+use crate::commands::status::{api_targets, filter, missing, not_found_message, usage};
+use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
 use crate::offline;
 use crate::render::graph::{dot, mermaid, tree};
 use crate::render::printer::Printer;
 
 /// How many objects per tier are shown individually without `--all`, so that the picture fits on a page.
-const SHOWN: u32 = 30;
+const MAX_NODES_PER_TIER: u32 = 30;
 
 /// Draws the requested objects, with their neighbours.
 ///
 /// # Errors
 /// When an argument is invalid, files can't be read, or the agent doesn't respond.
-pub fn run(asked: &Graph, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Outcome {
-    let Graph { object, scope, all, files, agent, output } = asked;
-    let running = Live::or_cluster_unless(files, agent, scope.namespace.as_deref(), printer)?;
-    let live = running.is_some();
-    let mut filter = filter(object, scope, running.as_ref())?;
-    let limit = if *all || matches!(output, Drawing::Json | Drawing::Yaml | Drawing::Name) { 0 } else { SHOWN };
-    let (drawn, offline) = if let Some(running) = running {
+pub fn run(args: &Graph, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
+    let Graph { object, scope, all, files, agent, output } = args;
+    let client = QueryClient::or_cluster_unless_files(files, agent, scope.namespace.as_deref(), printer)?;
+    let live = client.is_some();
+    let mut filter = filter(object, scope, client.as_ref())?;
+    let limit = if *all || matches!(output, GraphFormat::Json | GraphFormat::Yaml | GraphFormat::Name) {
+        0
+    } else {
+        MAX_NODES_PER_TIER
+    };
+    let (drawn, offline) = if let Some(client) = client {
         let request = GraphRequest {
-            targets: asked_for(&filter),
+            targets: api_targets(&filter),
             namespace: filter.namespace.clone(),
             limit,
             selector: scope.selector.clone(),
         };
-        (running.graph(request)?, None)
+        (client.graph(request)?, None)
     } else {
         let offline = offline::as_applied(files, scope.namespace.as_deref(), reader, printer)?;
-        let facts = Facts::new(&offline.outcome, &offline.sources, None);
-        filter = filter.among(&offline.configuration.settings.extension_kinds()).map_err(usage)?;
-        (local::graph(&facts, &filter, limit), Some(offline))
+        let context = ExplainContext::new(&offline.outcome, &offline.sources, None);
+        filter = filter.resolve_extension_kinds(&offline.configuration.settings.extension_kinds()).map_err(usage)?;
+        (local::graph(&context, &filter, limit), Some(offline))
     };
-    let at_least = tell_gaps(drawn.source.as_ref(), printer);
+    let at_least = report_gaps(drawn.source.as_ref(), printer);
     let is_partial = drawn.source.is_some() && !drawn.hidden.is_empty();
     for what in &drawn.hidden {
         printer.note(&format!("not shown: {what}"));
@@ -54,9 +58,9 @@ pub fn run(asked: &Graph, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
     }
     print(&drawn, *output, printer)?;
     let missing = missing(&filter, drawn.nodes.iter().filter_map(|node| node.object.as_ref()));
-    missing.iter().for_each(|missing| printer.note(&absent(missing, is_partial)));
+    missing.iter().for_each(|missing| printer.note(&not_found_message(missing, is_partial)));
     let absent = match (missing.is_empty(), drawn.hidden.is_empty()) {
-        (true, _) => Exit::Fine,
+        (true, _) => Exit::Success,
         (false, true) => Exit::Problem,
         (false, false) => Exit::Undetermined,
     };
@@ -65,23 +69,23 @@ pub fn run(asked: &Graph, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
     let is_unread = |node: &&Node| {
         !drawn.hidden.is_empty()
             && !is_partial
-            && node.state == State::Unknown
+            && node.state == ObjectState::Unknown
             && node.layer == Some(LayerName::Attachment)
     };
-    let told = drawn.nodes.iter().filter(|node| !is_unread(node));
-    let worst = told.map(|node| Exit::of(node.state, live)).fold(absent.and(at_least), Exit::and);
+    let readable = drawn.nodes.iter().filter(|node| !is_unread(node));
+    let worst = readable.map(|node| Exit::of(node.state, live)).fold(absent.and(at_least), Exit::and);
     Ok(offline.map_or(worst, |offline| offline.exit(worst)))
 }
 
-fn print(drawn: &Drawn, output: Drawing, printer: &mut Printer<'_>) -> Result<(), Failure> {
+fn print(drawn: &Drawn, output: GraphFormat, printer: &mut Printer<'_>) -> Result<(), Failure> {
     let style = printer.style;
     match output {
-        Drawing::Tree => printer.data(&tree(drawn, &style)),
-        Drawing::Svg => printer.data(&picture::file(drawn)),
-        Drawing::Mermaid => printer.data(&mermaid(drawn)),
-        Drawing::Dot => printer.data(&dot(drawn)),
-        Drawing::Json => printer.document(Document::Json, drawn),
-        Drawing::Yaml => printer.document(Document::Yaml, drawn),
-        Drawing::Name => printer.names(drawn.nodes.iter().filter_map(|node| node.object.as_ref())),
+        GraphFormat::Tree => printer.data(&tree(drawn, &style)),
+        GraphFormat::Svg => printer.data(&picture::file(drawn)),
+        GraphFormat::Mermaid => printer.data(&mermaid(drawn)),
+        GraphFormat::Dot => printer.data(&dot(drawn)),
+        GraphFormat::Json => printer.document(DocumentFormat::Json, drawn),
+        GraphFormat::Yaml => printer.document(DocumentFormat::Yaml, drawn),
+        GraphFormat::Name => printer.names(drawn.nodes.iter().filter_map(|node| node.object.as_ref())),
     }
 }

@@ -1,25 +1,25 @@
 //! Checks that the cluster lets the user create the objects of an installation.
 
 use crate::installation::checks::control_planes::may_change;
-use crate::installation::checks::{Check, Plan};
-use crate::installation::facts::rights::Right;
-use crate::installation::facts::{Facts, Unusable};
-use crate::installation::objects::{is_of_chart, key};
+use crate::installation::checks::{InstallCheck, InstallPlan};
+use crate::installation::facts::rights::RequiredPermission;
+use crate::installation::facts::{ClusterState, NamespaceProblem};
+use crate::installation::objects::{is_from_helm_chart, key};
 use gateway_shared::install::{InstallKind, InstallObject, MANAGED_BY};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// Checks for namespaces that are missing or terminating.
-pub(super) fn namespaces(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
+pub(super) fn namespaces(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
     let is_made =
         |name: &String| plan.objects.iter().any(|object| object.kind == InstallKind::Namespace && object.name == *name);
-    let judged = facts.unusable.iter().filter_map(|(name, why)| match why {
-        Unusable::Absent if is_made(name) => None,
-        Unusable::Absent => Some(Check::bad(
+    let judged = facts.unusable_namespaces.iter().filter_map(|(name, why)| match why {
+        NamespaceProblem::Absent if is_made(name) => None,
+        NamespaceProblem::Absent => Some(InstallCheck::failed(
             format!("namespace {name} doesn't exist, and the agent needs RBAC permissions in it"),
             format!("create it first (kubectl create namespace {name}), or remove it from --watch-namespaces"),
         )),
-        Unusable::Ending => Some(Check::bad(
+        NamespaceProblem::Terminating => Some(InstallCheck::failed(
             format!("namespace {name} is being deleted"),
             format!("try again when it is deleted; to see what blocks it: kubectl get namespace {name} -o yaml"),
         )),
@@ -28,9 +28,9 @@ pub(super) fn namespaces(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
 }
 
 /// Checks for existing objects that have our names but aren't managed by us.
-pub(super) fn objects(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
+pub(super) fn objects(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
     let foreign = plan.objects.iter().filter(|object| {
-        let Some(there) = facts.there.get(&key(object)) else { return false };
+        let Some(there) = facts.existing.get(&key(object)) else { return false };
         let labels = there.pointer("/metadata/labels").and_then(Value::as_object);
         let managed_by = labels.and_then(|labels| labels.get(MANAGED_BY)).and_then(Value::as_str);
         // Namespaces and GatewayClasses may have any owner. Other checks cover CRDs and the Deployment.
@@ -42,13 +42,13 @@ pub(super) fn objects(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
             // It is recreated whenever it is needed.
             InstallKind::Job,
         ];
-        !judged.contains(&object.kind) && !may_change(managed_by, plan.take_over) && !is_of_chart(there)
+        !judged.contains(&object.kind) && !may_change(managed_by, plan.take_over) && !is_from_helm_chart(there)
     });
-    let foreign: Vec<String> = foreign.map(InstallObject::place).collect();
+    let foreign: Vec<String> = foreign.map(InstallObject::qualified_name).collect();
     let mut checks = Vec::new();
     if let [first, rest @ ..] = foreign.as_slice() {
         let more = if rest.is_empty() { "is".to_owned() } else { format!("and {} more objects are", rest.len()) };
-        checks.push(Check::bad(
+        checks.push(InstallCheck::failed(
             format!("{first} {more} not managed by kubectl gateway"),
             "remove or rename the conflicting objects, or choose another namespace: -n",
         ));
@@ -57,7 +57,7 @@ pub(super) fn objects(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
         let there = facts.classes.iter().find(|there| there.name == class.name)?;
         let name = plan.options.config.file.controller_name();
         (there.controller_name != name).then(|| {
-            Check::bad(
+            InstallCheck::failed(
                 format!("GatewayClass {} belongs to controller {}", there.name, there.controller_name),
                 "choose another name: --gateway-class",
             )
@@ -67,20 +67,20 @@ pub(super) fn objects(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
 }
 
 /// Checks that the user has the required RBAC permissions.
-pub(super) fn rights(facts: &Facts, _: &Plan<'_>) -> Vec<Check> {
-    let denied: Vec<String> = by_place(&facts.denied)
+pub(super) fn permissions(facts: &ClusterState, _: &InstallPlan<'_>) -> Vec<InstallCheck> {
+    let denied: Vec<String> = by_verbs_and_namespace(&facts.denied)
         .into_iter()
         .map(|((verbs, place), resources)| format!("{verbs} {}{place}", resources.join(", ")))
         .collect();
     let mut checks = Vec::new();
     if !denied.is_empty() {
-        checks.push(Check::bad(
+        checks.push(InstallCheck::failed(
             format!("you may not {}", denied.join("; ")),
             "ask a cluster administrator, or act as one: --context, --as",
         ));
     }
     if checks.is_empty() && !facts.may_escalate {
-        checks.push(Check::doubtful(
+        checks.push(InstallCheck::warning(
             "you can only create roles with RBAC permissions that you have yourself",
             "if the API server rejects a role, ask a cluster administrator to install",
         ));
@@ -89,9 +89,9 @@ pub(super) fn rights(facts: &Facts, _: &Plan<'_>) -> Vec<Check> {
 }
 
 /// The denied resources, grouped by verbs and namespace.
-fn by_place(denied: &[Right]) -> BTreeMap<(String, String), Vec<String>> {
+fn by_verbs_and_namespace(denied: &[RequiredPermission]) -> BTreeMap<(String, String), Vec<String>> {
     let mut verbs: BTreeMap<(String, String), Vec<&str>> = BTreeMap::new();
-    for Right { verb, group, resource, namespace } in denied {
+    for RequiredPermission { verb, group, resource, namespace } in denied {
         let resource = if group.is_empty() { (*resource).to_owned() } else { format!("{resource}.{group}") };
         let place = namespace.as_ref().map(|namespace| format!(" in namespace {namespace}")).unwrap_or_default();
         verbs.entry((resource, place)).or_default().push(verb);

@@ -3,14 +3,14 @@
 use gateway_shared::api::envoy_gateway::behavior::Behavior;
 use gateway_shared::install::MANAGER;
 
-use super::{Check, Plan, managers};
-use crate::installation::facts::{ControlPlane, Facts};
+use super::{InstallCheck, InstallPlan, managers};
+use crate::installation::facts::{ClusterState, ControlPlane};
 use crate::installation::version::{Version, version};
 
-pub(super) fn check(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
+pub(super) fn check(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
     let name = plan.options.config.file.controller_name();
     let Some(planes) = &facts.control_planes else {
-        return vec![Check::doubtful(
+        return vec![InstallCheck::warning(
             "you may not list Deployments in other namespaces",
             format!("make sure that no other controller uses the name {name}"),
         )];
@@ -18,9 +18,9 @@ pub(super) fn check(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
     let mut checks = Vec::new();
     let (here, elsewhere): (Vec<_>, Vec<_>) =
         planes.iter().partition(|plane| plane.namespace == plan.options.namespace);
-    checks.extend(here.first().map(|plane| place(plane, managers::runs_chart(facts, plan), plan)));
+    checks.extend(here.first().map(|plane| check_same_namespace(plane, managers::runs_chart(facts, plan), plan)));
     if plan.take_over && here.is_empty() {
-        checks.push(Check::bad(
+        checks.push(InstallCheck::failed(
             format!("there is no Envoy Gateway to take over in namespace {}", plan.options.namespace),
             match elsewhere.first() {
                 Some(plane) => format!("one runs in namespace {}: use -n {}", plane.namespace, plane.namespace),
@@ -30,58 +30,58 @@ pub(super) fn check(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
     }
     let rival = elsewhere.iter().find(|plane| plane.controller_name.as_deref().is_none_or(|answers| answers == name));
     match rival {
-        Some(plane) => checks.push(Check::bad(
+        Some(plane) => checks.push(InstallCheck::failed(
             format!("{} in namespace {} also uses the controller name {name}", plane.image, plane.namespace),
             format!(
                 "replace it (-n {} --take-over), remove it, or set another gateway.controllerName in --config",
                 plane.namespace
             ),
         )),
-        None if here.is_empty() => checks.push(unseen(facts, name)),
-        None => checks.push(Check::good(format!("no other controller uses the name {name}"))),
+        None if here.is_empty() => checks.push(check_accepted_classes(facts, name)),
+        None => checks.push(InstallCheck::passed(format!("no other controller uses the name {name}"))),
     }
     checks
 }
 
 /// No control plane was found, but an accepted GatewayClass may point to one.
-fn unseen(facts: &Facts, name: &str) -> Check {
+fn check_accepted_classes(facts: &ClusterState, name: &str) -> InstallCheck {
     let accepted = facts.classes.iter().find(|class| class.controller_name == name && class.accepted);
     match accepted {
-        Some(class) => Check::doubtful(
+        Some(class) => InstallCheck::warning(
             format!("GatewayClass {} was accepted by a controller named {name}, which was not found", class.name),
             "it may have been removed or renamed: make sure it isn't running",
         ),
-        None => Check::good(format!("no other controller uses the name {name}")),
+        None => InstallCheck::passed(format!("no other controller uses the name {name}")),
     }
 }
 
 /// Checks a control plane that already runs in our namespace. `is_of_chart`: the agent's Helm chart installed it.
-fn place(plane: &ControlPlane, is_of_chart: bool, plan: &Plan<'_>) -> Check {
-    let ControlPlane { namespace, managed_by, version: said, image, selector, controller_name: _ } = plane;
-    let label = said.as_deref().unwrap_or("(unknown version)");
-    let found = said.as_deref().and_then(version);
+fn check_same_namespace(plane: &ControlPlane, is_of_chart: bool, plan: &InstallPlan<'_>) -> InstallCheck {
+    let ControlPlane { namespace, managed_by, version: version_label, image, selector, controller_name: _ } = plane;
+    let label = version_label.as_deref().unwrap_or("(unknown version)");
+    let found = version_label.as_deref().and_then(version);
     if plane.is_ours() || is_of_chart {
         return if found > version(&plan.options.version) {
-            Check::bad(
+            InstallCheck::failed(
                 format!("the installed agent {label} is newer than the plugin ({})", plan.options.version),
                 "use the kubectl-gateway of that version",
             )
         } else if found < version(&plan.options.version) && !plan.upgrade {
-            Check::bad(format!("agent {label} is already installed"), "kubectl gateway upgrade")
+            InstallCheck::failed(format!("agent {label} is already installed"), "kubectl gateway upgrade")
         } else {
-            Check::good(format!("agent {label} is already installed: only differences will be applied"))
+            InstallCheck::passed(format!("agent {label} is already installed: only differences will be applied"))
         };
     }
     let maker = managed_by.as_deref().unwrap_or("another tool");
     if !plan.take_over {
-        return Check::bad(
+        return InstallCheck::failed(
             format!("Envoy Gateway {label} ({image}, installed by {maker}) runs in namespace {namespace}"),
             "replace it without downtime (--take-over), remove it first, or choose another namespace (-n)",
         );
     }
     let ours = ["control-plane", "app.kubernetes.io/name", "app.kubernetes.io/instance"];
     if let Some(other) = selector.keys().find(|key| !ours.contains(&key.as_str())) {
-        return Check::bad(
+        return InstallCheck::failed(
             format!("the selector of the Envoy Gateway Deployment has a label that the agent doesn't set: {other}"),
             "selectors are immutable, so it can't be taken over; install in another namespace (-n) and migrate by \
              GatewayClass",
@@ -89,15 +89,15 @@ fn place(plane: &ControlPlane, is_of_chart: bool, plan: &Plan<'_>) -> Check {
     }
     let behavior = plan.options.config.file.behavior.unwrap_or(Behavior::DEFAULT);
     match found {
-        Some(Version(1, 9 | 10, ..)) => Check::good(format!(
+        Some(Version(1, 9 | 10, ..)) => InstallCheck::passed(format!(
             "Envoy Gateway {label} will be replaced by an agent with behavior {behavior}, and backed up for \
              `uninstall --restore`"
         )),
-        Some(Version(major, minor, ..)) => Check::bad(
+        Some(Version(major, minor, ..)) => InstallCheck::failed(
             format!("Envoy Gateway {label} is running, but only 1.9 and 1.10 can be taken over"),
             if (major, minor) < (1, 9) { "upgrade it to 1.9 or 1.10 first" } else { "use a newer kubectl-gateway" },
         ),
-        None => Check::doubtful(
+        None => InstallCheck::warning(
             format!("the version of {image} (installed by {maker}) is unknown"),
             format!(
                 "it will be replaced by an agent with behavior {behavior}: set `behavior` in --config to change that"

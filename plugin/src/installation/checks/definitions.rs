@@ -5,19 +5,19 @@ use gateway_shared::api::kinds::ENVOY_GATEWAY;
 use gateway_shared::install::{InstallKind, InstallObject, MANAGER};
 use serde_json::Value;
 
-use super::{Check, Plan, managers};
-use crate::installation::facts::{Definition, Facts};
+use super::{InstallCheck, InstallPlan, managers};
+use crate::installation::facts::{ClusterState, InstalledCrd};
 use crate::installation::version::version;
 
-pub(super) fn check(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
+pub(super) fn check(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
     let Some(definitions) = &facts.definitions else { return Vec::new() };
-    let there: Vec<(&String, &Definition)> =
+    let there: Vec<(&String, &InstalledCrd)> =
         definitions.iter().filter(|(name, _)| name.ends_with(ENVOY_GATEWAY)).collect();
-    let mut checks: Vec<Check> = ours(plan)
+    let mut checks: Vec<InstallCheck> = ours(plan)
         .filter_map(|object| {
             let lost = lost_versions(definitions.get(&object.name)?, object);
             (!lost.is_empty()).then(|| {
-                Check::bad(
+                InstallCheck::failed(
                     format!(
                         "objects of {} are stored as {}, which this version doesn't support",
                         object.name,
@@ -32,7 +32,7 @@ pub(super) fn check(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
         is_ours(definition) && definition.version.as_deref().and_then(version) > version(&plan.options.version)
     });
     if let Some((name, definition)) = newer {
-        checks.push(Check::bad(
+        checks.push(InstallCheck::failed(
             format!(
                 "CRD {name} has version {}, newer than the plugin",
                 definition.version.as_deref().unwrap_or_default()
@@ -45,7 +45,7 @@ pub(super) fn check(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
     let is_expected = plan.options.values.chart.flag("crds.enabled") == Some(false)
         || facts.running.is_some() && managers::runs_chart(facts, plan);
     if foreign > 0 && !plan.replace_crds && !plan.take_over && !is_expected {
-        checks.push(Check::doubtful(
+        checks.push(InstallCheck::warning(
             format!("{foreign} {ENVOY_GATEWAY} CRDs are not managed by kubectl gateway"),
             "they will be kept; --replace-crds replaces them, and keeps the objects",
         ));
@@ -54,21 +54,21 @@ pub(super) fn check(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
 }
 
 /// Our own CRDs among the objects to apply.
-fn ours<'a>(plan: &Plan<'a>) -> impl Iterator<Item = &'a InstallObject> {
+fn ours<'a>(plan: &InstallPlan<'a>) -> impl Iterator<Item = &'a InstallObject> {
     plan.objects
         .iter()
         .filter(|object| object.kind == InstallKind::CustomResourceDefinition && object.name.ends_with(ENVOY_GATEWAY))
 }
 
 /// Whether we manage the CRD.
-fn is_ours(definition: &Definition) -> bool {
+fn is_ours(definition: &InstalledCrd) -> bool {
     definition.managed_by.as_deref() == Some(MANAGER)
 }
 
 /// Versions in which objects are stored, and which `object` doesn't have.
-pub(super) fn lost_versions(there: &Definition, object: &InstallObject) -> Vec<String> {
+pub(super) fn lost_versions(there: &InstalledCrd, object: &InstallObject) -> Vec<String> {
     let versions = object.content.pointer("/spec/versions").and_then(Value::as_array);
     let known: Vec<&str> =
         versions.into_iter().flatten().filter_map(|version| version.get("name").and_then(Value::as_str)).collect();
-    there.stored.iter().filter(|stored| !known.contains(&stored.as_str())).cloned().collect()
+    there.stored_versions.iter().filter(|stored| !known.contains(&stored.as_str())).cloned().collect()
 }

@@ -3,9 +3,9 @@
 use gateway_shared::install::{InstallKind, MANAGED_BY, NAME};
 use serde_json::Value;
 
-use super::{Check, Plan};
-use crate::installation::facts::Facts;
-use crate::installation::objects::is_of_chart;
+use super::{InstallCheck, InstallPlan};
+use crate::installation::facts::ClusterState;
+use crate::installation::objects::is_from_helm_chart;
 
 /// A tool, and the traces that it leaves on the objects that it applies.
 struct Tool {
@@ -54,24 +54,24 @@ pub fn manager(object: &Value) -> Option<String> {
 }
 
 /// The Deployment of the control plane that runs now.
-fn deployment<'a>(facts: &'a Facts, plan: &Plan<'_>) -> Option<&'a Value> {
-    facts.there.get(&(InstallKind::Deployment, Some(plan.options.namespace.clone()), NAME.to_owned()))
+fn deployment<'a>(facts: &'a ClusterState, plan: &InstallPlan<'_>) -> Option<&'a Value> {
+    facts.existing.get(&(InstallKind::Deployment, Some(plan.options.namespace.clone()), NAME.to_owned()))
 }
 
 /// Whether the agent's Helm chart installed the control plane that runs now.
-pub(super) fn runs_chart(facts: &Facts, plan: &Plan<'_>) -> bool {
-    deployment(facts, plan).is_some_and(is_of_chart)
+pub(super) fn runs_chart(facts: &ClusterState, plan: &InstallPlan<'_>) -> bool {
+    deployment(facts, plan).is_some_and(is_from_helm_chart)
 }
 
 /// Warns if another tool manages the control plane.
-pub(super) fn check(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
+pub(super) fn check(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
     let Some(tool) = deployment(facts, plan).and_then(manager) else { return Vec::new() };
     let instead = if runs_chart(facts, plan) {
         "change the values of the Helm chart instead, or remove the release from that tool"
     } else {
         "switch that tool to the agent's Helm chart instead"
     };
-    vec![Check::doubtful(
+    vec![InstallCheck::warning(
         format!("{tool} manages Deployment {NAME}, and can revert these changes"),
         format!("{instead} (docs/operating/helm.md)"),
     )]

@@ -11,21 +11,21 @@ pub mod server;
 mod upgrade;
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::install::{InstallObject, Options};
-use gateway_shared::reports::checked::{Checked, CheckedState, Different, InstallationCheck};
-use gateway_shared::reports::report::{API_VERSION, Subject};
+use gateway_shared::install::{InstallObject, InstallOptions};
+use gateway_shared::reports::checked::{CheckResult, CheckResultState, InstallationCheck, MigrationDifference};
+use gateway_shared::reports::report::{API_VERSION, ReportedObject};
 use gateway_shared::translate::status::differences::Difference;
 
 pub use super::differences::Differences;
-use super::facts::Facts;
-use super::gateway_api::Bundle;
+use super::facts::ClusterState;
+use super::gateway_api::GatewayApiCrds;
 use crate::render::printer::Printer;
 use crate::render::style::{Mark, Style};
 use crate::render::text::wrap;
 
 /// What a check found.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Check {
+pub struct InstallCheck {
     /// Good, doubtful or bad.
     pub mark: Mark,
     /// What was found.
@@ -34,12 +34,12 @@ pub struct Check {
     pub fix: Option<String>,
 }
 
-impl Check {
-    pub(crate) fn good(text: impl Into<String>) -> Self {
+impl InstallCheck {
+    pub(crate) fn passed(text: impl Into<String>) -> Self {
         Self { mark: Mark::Yes, text: text.into(), fix: None }
     }
 
-    fn doubtful(text: impl Into<String>, fix: impl Into<String>) -> Self {
+    fn warning(text: impl Into<String>, fix: impl Into<String>) -> Self {
         Self { mark: Mark::Warning, text: text.into(), fix: Some(fix.into()) }
     }
 
@@ -48,20 +48,20 @@ impl Check {
     }
 
     /// A failed check, which has to be fixed.
-    pub(crate) fn bad(text: impl Into<String>, fix: impl Into<String>) -> Self {
+    pub(crate) fn failed(text: impl Into<String>, fix: impl Into<String>) -> Self {
         Self { mark: Mark::No, text: text.into(), fix: Some(fix.into()) }
     }
 }
 
 /// What is about to be done.
 #[derive(Clone, Copy, Debug)]
-pub struct Plan<'a> {
+pub struct InstallPlan<'a> {
     /// What is installed.
-    pub options: &'a Options,
+    pub options: &'a InstallOptions,
     /// All objects.
     pub objects: &'a [InstallObject],
     /// The Gateway API CRDs, and whether the user chose their source.
-    pub bundle: &'a Bundle,
+    pub bundle: &'a GatewayApiCrds,
     /// A running Envoy Gateway is replaced.
     pub take_over: bool,
     /// An earlier installation of ours is replaced.
@@ -74,13 +74,13 @@ pub struct Plan<'a> {
     pub kept_image: Option<&'a str>,
 }
 
-type Checker = fn(&Facts, &Plan<'_>) -> Vec<Check>;
+type Checker = fn(&ClusterState, &InstallPlan<'_>) -> Vec<InstallCheck>;
 
 /// The preflight checks, in the order they are printed.
-const CHECKS: &[Checker] = &[
+const PREFLIGHT: &[Checker] = &[
     server::check,
     platform::check,
-    cluster::rights,
+    cluster::permissions,
     cluster::namespaces,
     gateway_api::check,
     definitions::check,
@@ -108,32 +108,37 @@ const HEALTH: &[Checker] = &[
 ];
 
 /// Runs the preflight checks.
-pub fn all(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
-    CHECKS.iter().flat_map(|check| check(facts, plan)).collect()
+pub fn preflight(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
+    PREFLIGHT.iter().flat_map(|check| check(facts, plan)).collect()
 }
 
 /// Runs the health checks of a running installation.
-pub fn health(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
+pub fn health(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
     HEALTH.iter().flat_map(|check| check(facts, plan)).collect()
 }
 
 /// The machine-readable result: the checks, and the objects that would be served differently.
-pub fn document(checks: &[Check], differences: &Differences) -> InstallationCheck {
-    let checked = |Check { mark, text, fix }: &Check| {
+pub fn document(checks: &[InstallCheck], differences: &Differences) -> InstallationCheck {
+    let checked = |InstallCheck { mark, text, fix }: &InstallCheck| {
         let state = match mark {
-            Mark::Yes => CheckedState::Good,
-            Mark::No => CheckedState::Bad,
-            Mark::Warning => CheckedState::Doubtful,
-            Mark::Unknown | Mark::NotReached => CheckedState::Unknown,
+            Mark::Yes => CheckResultState::Good,
+            Mark::No => CheckResultState::Bad,
+            Mark::Warning => CheckResultState::Doubtful,
+            Mark::Unknown | Mark::NotReached => CheckResultState::Unknown,
         };
-        Checked { state, text: text.clone(), fix: fix.clone() }
+        CheckResult { state, text: text.clone(), fix: fix.clone() }
     };
     let different = |Difference { closes, object, words }: &Difference| {
         let ObjectKey { namespace, name } = &object.key;
         let kind = object.kind.names().kind.to_owned();
-        let object =
-            Subject { kind, namespace: namespace.to_string(), name: name.to_string(), generation: None, origin: None };
-        Different { object, closes: *closes, why: words.clone() }
+        let object = ReportedObject {
+            kind,
+            namespace: namespace.to_string(),
+            name: name.to_string(),
+            generation: None,
+            origin: None,
+        };
+        MigrationDifference { object, closes: *closes, why: words.clone() }
     };
     InstallationCheck {
         api_version: API_VERSION.to_owned(),
@@ -144,14 +149,14 @@ pub fn document(checks: &[Check], differences: &Differences) -> InstallationChec
 }
 
 /// Whether no check failed.
-pub fn allow(checks: &[Check]) -> bool {
+pub fn none_failed(checks: &[InstallCheck]) -> bool {
     checks.iter().all(|check| check.mark != Mark::No)
 }
 
 /// The results as text, one or more lines per check.
-pub fn lines(checks: &[Check], style: &Style) -> String {
+pub fn lines(checks: &[InstallCheck], style: &Style) -> String {
     let mut lines = String::new();
-    for Check { mark, text, fix } in checks {
+    for InstallCheck { mark, text, fix } in checks {
         let sign = style.painted_sign(*mark);
         let words = match fix {
             Some(fix) => format!("{text}: {fix}"),
@@ -166,7 +171,7 @@ pub fn lines(checks: &[Check], style: &Style) -> String {
 }
 
 /// Prints the results.
-pub fn tell(checks: &[Check], printer: &mut Printer<'_>) {
+pub fn print(checks: &[InstallCheck], printer: &mut Printer<'_>) {
     let style = printer.style;
     lines(checks, &style).lines().for_each(|line| printer.note(line));
 }

@@ -1,28 +1,28 @@
 //! Checks that the values suit the cluster's platform.
 
-use super::{Check, Plan};
-use crate::installation::facts::Facts;
+use super::{InstallCheck, InstallPlan};
+use crate::installation::facts::ClusterState;
 use crate::installation::platform::Platform;
 
-pub(super) fn check(facts: &Facts, plan: &Plan<'_>) -> Vec<Check> {
+pub(super) fn check(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
     let values = &plan.options.values;
     let restricted = match facts.platform {
         Platform::Other => None,
-        Platform::OpenShift if values.fixed_user == Some(true) => Some(Check::doubtful(
+        Platform::OpenShift if values.fixed_user == Some(true) => Some(InstallCheck::warning(
             "OpenShift rejects pods with a fixed user ID unless a SecurityContextConstraint allows it",
             "set `fixedUser: false` in --values",
         )),
-        Platform::OpenShift => Some(Check::good("OpenShift assigns the pods' user IDs (fixedUser: false)")),
-        Platform::GkeAutopilot if values.client_certificates == Some(true) => Some(Check::bad(
+        Platform::OpenShift => Some(InstallCheck::passed("OpenShift assigns the pods' user IDs (fixedUser: false)")),
+        Platform::GkeAutopilot if values.client_certificates == Some(true) => Some(InstallCheck::failed(
             "GKE Autopilot forbids the RoleBinding in kube-system that client certificates need",
             "set `clientCertificates: false` in --values",
         )),
         Platform::GkeAutopilot => {
-            Some(Check::good("GKE Autopilot: nothing is created in kube-system (clientCertificates: false)"))
+            Some(InstallCheck::passed("GKE Autopilot: nothing is created in kube-system (clientCertificates: false)"))
         }
     };
-    let open = (facts.server.contains("-gke") && values.query_groups.is_none()).then(|| {
-        Check::doubtful(
+    let open = (facts.kubernetes_version.contains("-gke") && values.query_groups.is_none()).then(|| {
+        InstallCheck::warning(
             "on GKE, system:authenticated is any Google account: it could connect to the agent, though not read your objects",
             "list the groups that use `kubectl gateway` under `queryGroups` in --values",
         )

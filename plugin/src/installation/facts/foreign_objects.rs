@@ -8,7 +8,7 @@ use kube::discovery::{Discovery, Scope, verbs};
 
 use crate::cluster::Cluster;
 use crate::exit::Failure;
-use crate::installation::live::if_there;
+use crate::installation::live::none_if_not_found;
 use crate::installation::objects::LEASE;
 
 /// API group and kind.
@@ -18,8 +18,8 @@ type Kind = (String, String);
 ///
 /// # Errors
 /// When a kind can't be listed, which leaves the result unknown.
-pub async fn of(cluster: &Cluster, namespace: &str) -> Result<Vec<String>, Failure> {
-    let known = cluster.ask("list all kinds", Discovery::new(cluster.client.clone()).run()).await?;
+pub async fn find(cluster: &Cluster, namespace: &str) -> Result<Vec<String>, Failure> {
+    let known = cluster.request("list all kinds", Discovery::new(cluster.client.clone()).run()).await?;
     let all = known.groups().flat_map(kube::discovery::ApiGroup::resources_by_stability);
     let namespaced: Vec<_> = all.filter(|(_, capabilities)| capabilities.scope == Scope::Namespaced).collect();
     let kinds: BTreeSet<Kind> =
@@ -28,7 +28,7 @@ pub async fn of(cluster: &Cluster, namespace: &str) -> Result<Vec<String>, Failu
     for (resource, _) in namespaced.iter().filter(|(_, capabilities)| capabilities.supports_operation(verbs::LIST)) {
         let api: Api<DynamicObject> = Api::namespaced_with(cluster.client.clone(), namespace, resource);
         let what = format!("list {} in namespace {namespace}", resource.plural);
-        let found = cluster.ask(&what, if_there(api.list_metadata(&ListParams::default()))).await?;
+        let found = cluster.request(&what, none_if_not_found(api.list_metadata(&ListParams::default()))).await?;
         let items = found.into_iter().flat_map(|list| list.items).map(|item| item.metadata);
         let names =
             items.filter(|metadata| is_foreign(resource, metadata, &kinds)).filter_map(|metadata| metadata.name);
@@ -59,7 +59,7 @@ fn is_foreign(resource: &ApiResource, metadata: &ObjectMeta, namespaced: &BTreeS
 }
 
 /// A short phrase for why the contents of a namespace are unknown.
-pub fn unknown(failure: &Failure) -> String {
+pub fn describe_unknown_contents(failure: &Failure) -> String {
     format!("whose contents are unknown ({failure})")
 }
 
@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn every_object_of_somebody_is_foreign_whatever_its_kind() {
+    fn object_of_any_kind_is_foreign_unless_owned_within_namespace() {
         let of_the_user = json!({ "name": "mine", "uid": "u" });
         for (group, kind) in [
             ("gateway.envoyproxy.io", "EnvoyProxy"),
@@ -97,14 +97,18 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn where_not_every_kind_can_be_listed_nobody_knows() {
+    async fn failed_discovery_leaves_namespace_contents_unknown() {
         let (cluster, _) = crate::installation::fake_cluster::cluster(Vec::new());
-        let failure = of(&cluster, "gw").await.unwrap_err();
-        assert!(unknown(&failure).contains("can't list all kinds"), "{}", unknown(&failure));
+        let failure = find(&cluster, "gw").await.unwrap_err();
+        assert!(
+            describe_unknown_contents(&failure).contains("can't list all kinds"),
+            "{}",
+            describe_unknown_contents(&failure)
+        );
     }
 
     #[test]
-    fn what_the_cluster_makes_or_takes_is_not_foreign() {
+    fn built_in_and_terminating_objects_are_not_foreign() {
         let named = |name: &str| json!({ "name": name, "uid": "u" });
         assert!(!foreign("", "ConfigMap", &named("kube-root-ca.crt")));
         assert!(!foreign("", "ServiceAccount", &named("default")) && foreign("", "ServiceAccount", &named("mine")));

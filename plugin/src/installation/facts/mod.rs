@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_shared::api::kinds::{ENVOY_GATEWAY, GATEWAY_API};
 use gateway_shared::install::{
-    AUTHORITY_CONFIG_MAP, AUTHORITY_KEY, CONFIG_KEY, CONFIG_MAP, InstallKind, InstallObject, MANAGED_BY, MANAGER,
-    Options, SECRETS, VERSION,
+    AUTHORITY_CONFIG_MAP, AUTHORITY_KEY, CONFIG_KEY, CONFIG_MAP, InstallKind, InstallObject, InstallOptions,
+    MANAGED_BY, MANAGER, SECRETS, VERSION,
 };
 use k8s_openapi::api::core::v1::Secret;
 use kube::api::Api;
@@ -13,12 +13,14 @@ use serde_json::Value;
 
 use super::differences::Differences;
 use super::live;
-use super::live::{AT_ONCE, readable};
+use super::live::{MAX_CONCURRENT_REQUESTS, none_if_forbidden};
 use super::objects::{Key, key};
 use super::platform::Platform;
 use crate::cluster::Cluster;
 use crate::exit::Failure;
-use crate::installation::facts::rights::{Right, denied, denied_one, of_objects, right, rights};
+use crate::installation::facts::rights::{
+    RequiredPermission, check_denied, denied, permission, permissions_to_apply, required_permissions,
+};
 
 pub mod behavior;
 pub mod foreign_objects;
@@ -28,29 +30,29 @@ pub mod running;
 
 /// The gathered cluster state.
 #[derive(Clone, Debug, Default)]
-pub struct Facts {
+pub struct ClusterState {
     /// The version of the API server, such as `v1.34.1`.
-    pub server: String,
+    pub kubernetes_version: String,
     /// The distribution that the cluster runs.
     pub platform: Platform,
     /// The required permissions that the user lacks.
-    pub denied: Vec<Right>,
+    pub denied: Vec<RequiredPermission>,
     /// Whether the user may grant permissions they don't have themselves (`escalate`).
     pub may_escalate: bool,
     /// Custom resource definitions of the Gateway API and of ours, by name; `None` when they may not be listed.
-    pub definitions: Option<BTreeMap<String, Definition>>,
+    pub definitions: Option<BTreeMap<String, InstalledCrd>>,
     /// The Envoy Gateway control planes, ours included, in all namespaces; `None` when they may not be listed.
     pub control_planes: Option<Vec<ControlPlane>>,
     /// The existing GatewayClasses.
-    pub classes: Vec<Class>,
+    pub classes: Vec<InstalledClass>,
     /// The live versions of the objects to be applied, for those that exist.
-    pub there: BTreeMap<Key, Value>,
+    pub existing: BTreeMap<Key, Value>,
     /// Which of the control plane's Secrets exist.
     pub secrets: BTreeSet<String>,
     /// Whether the CA of the agent's certificate is published for clients to verify the agent.
-    pub authority: bool,
+    pub ca_published: bool,
     /// The namespaces in which no objects can be created.
-    pub unusable: BTreeMap<String, Unusable>,
+    pub unusable_namespaces: BTreeMap<String, NamespaceProblem>,
     /// The objects of an earlier installation of this control plane that are no longer needed.
     pub stale: Vec<Key>,
     /// Whether the Gateway API's admission policy forbids its experimental CRDs.
@@ -58,23 +60,23 @@ pub struct Facts {
     /// The objects that would not be served as they are now.
     pub differences: Differences,
     /// The health of the installation. Only gathered when a running installation is checked.
-    pub running: Option<running::Running>,
+    pub running: Option<running::InstallationHealth>,
 }
 
 /// Why no objects can be created in a namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Unusable {
+pub enum NamespaceProblem {
     /// It doesn't exist.
     Absent,
     /// It is being deleted.
-    Ending,
+    Terminating,
 }
 
 /// A custom resource definition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Definition {
+pub struct InstalledCrd {
     /// Its release, from the Gateway API's `bundle-version` annotation.
-    pub bundle: Option<String>,
+    pub bundle_version: Option<String>,
     /// The release channel, likewise.
     pub channel: Option<String>,
     /// Its `managed-by` label.
@@ -82,7 +84,7 @@ pub struct Definition {
     /// Our version, if it is ours.
     pub version: Option<String>,
     /// The versions objects are stored in.
-    pub stored: Vec<String>,
+    pub stored_versions: Vec<String>,
 }
 
 /// The Deployment of an Envoy Gateway control plane, ours or another.
@@ -104,7 +106,7 @@ pub struct ControlPlane {
 
 /// A GatewayClass.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Class {
+pub struct InstalledClass {
     /// Its name.
     pub name: String,
     /// Its controller name.
@@ -113,41 +115,42 @@ pub struct Class {
     pub accepted: bool,
 }
 
-impl Facts {
+impl ClusterState {
     /// Gathers everything except `differences` and `running`.
     ///
     /// # Errors
     /// When the API server can't be queried. A forbidden read isn't an error, but is recorded.
     pub async fn gather(
         cluster: &Cluster,
-        options: &Options,
+        options: &InstallOptions,
         objects: &[InstallObject],
         take_over: bool,
         platform: Platform,
     ) -> Result<Self, Failure> {
-        let server = cluster.ask("get the version", cluster.client.apiserver_version()).await?.git_version;
+        let kubernetes_version =
+            cluster.request("get the version", cluster.client.apiserver_version()).await?.git_version;
         let stale = stale(cluster, &options.namespace, objects).await?;
-        let mut rights = rights(objects, take_over);
-        rights.extend(stale.iter().map(|(kind, namespace, _)| right("delete", *kind, namespace.as_deref())));
+        let mut rights = required_permissions(objects, take_over);
+        rights.extend(stale.iter().map(|(kind, namespace, _)| permission("delete", *kind, namespace.as_deref())));
         let denied = denied(cluster, &rights).await?;
-        let escalate = Right {
+        let escalate = RequiredPermission {
             verb: "escalate",
             group: InstallKind::ClusterRole.group(),
             resource: "clusterroles",
             namespace: None,
         };
         Ok(Self {
-            server,
+            kubernetes_version,
             platform,
             denied,
-            may_escalate: denied_one(cluster, &escalate).await?.is_none(),
+            may_escalate: check_denied(cluster, &escalate).await?.is_none(),
             definitions: definitions(cluster).await?,
             control_planes: control_planes(cluster).await?,
             classes: classes(cluster).await?,
-            there: there(cluster, objects).await?,
+            existing: existing_objects(cluster, objects).await?,
             secrets: secrets(cluster, &options.namespace).await?,
-            authority: authority(cluster, &options.namespace).await?,
-            unusable: unusable(cluster, objects).await?,
+            ca_published: is_ca_published(cluster, &options.namespace).await?,
+            unusable_namespaces: unusable(cluster, objects).await?,
             stale,
             safe_upgrades: safe_upgrades(cluster).await?,
             differences: Differences::default(),
@@ -159,9 +162,9 @@ impl Facts {
     ///
     /// # Errors
     /// When the API server can't be queried.
-    pub async fn look_at(&mut self, cluster: &Cluster, objects: &[InstallObject]) -> Result<(), Failure> {
-        self.there.extend(there(cluster, objects).await?);
-        let mut more = denied(cluster, &of_objects(objects)).await?;
+    pub async fn gather_more(&mut self, cluster: &Cluster, objects: &[InstallObject]) -> Result<(), Failure> {
+        self.existing.extend(existing_objects(cluster, objects).await?);
+        let mut more = denied(cluster, &permissions_to_apply(objects)).await?;
         more.retain(|right| !self.denied.contains(right));
         self.denied.extend(more);
         Ok(())
@@ -177,37 +180,37 @@ fn text(value: &Value, path: &[&str]) -> Option<String> {
 ///
 /// # Errors
 /// When the API server can't be asked.
-pub async fn definitions(cluster: &Cluster) -> Result<Option<BTreeMap<String, Definition>>, Failure> {
-    let Some(all) = readable(live::list(cluster, InstallKind::CustomResourceDefinition, "").await)? else {
+pub async fn definitions(cluster: &Cluster) -> Result<Option<BTreeMap<String, InstalledCrd>>, Failure> {
+    let Some(all) = none_if_forbidden(live::list(cluster, InstallKind::CustomResourceDefinition, "").await)? else {
         return Ok(None);
     };
     let ours = |group: &str| group == GATEWAY_API || group == ENVOY_GATEWAY;
     let of_interest = all.iter().filter(|value| text(value, &["spec", "group"]).is_some_and(|group| ours(&group)));
-    let named = of_interest.filter_map(|value| Some((text(value, &["metadata", "name"])?, Definition::of(value))));
+    let named = of_interest.filter_map(|value| Some((text(value, &["metadata", "name"])?, InstalledCrd::of(value))));
     Ok(Some(named.collect()))
 }
 
-impl Definition {
+impl InstalledCrd {
     /// The definition in a document.
     pub fn of(value: &Value) -> Self {
         let stored = value.pointer("/status/storedVersions").and_then(Value::as_array);
         Self {
-            bundle: text(value, &["metadata", "annotations", "gateway.networking.k8s.io/bundle-version"]),
+            bundle_version: text(value, &["metadata", "annotations", "gateway.networking.k8s.io/bundle-version"]),
             channel: text(value, &["metadata", "annotations", "gateway.networking.k8s.io/channel"]),
             managed_by: text(value, &["metadata", "labels", MANAGED_BY]),
             version: text(value, &["metadata", "labels", VERSION]),
-            stored: stored.into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect(),
+            stored_versions: stored.into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect(),
         }
     }
 }
 
 async fn control_planes(cluster: &Cluster) -> Result<Option<Vec<ControlPlane>>, Failure> {
-    let Some(found) = readable(ownership::control_planes(cluster).await)? else { return Ok(None) };
+    let Some(found) = none_if_forbidden(ownership::control_planes(cluster).await)? else { return Ok(None) };
     let mut planes = Vec::new();
     for value in &found {
         let mut plane = ControlPlane::of(value);
         let config = live::get(cluster, InstallKind::ConfigMap, Some(&plane.namespace), CONFIG_MAP).await;
-        plane.controller_name = readable(config)?.flatten().and_then(|config| controller_name(&config));
+        plane.controller_name = none_if_forbidden(config)?.flatten().and_then(|config| controller_name(&config));
         planes.push(plane);
     }
     Ok(Some(planes))
@@ -241,19 +244,19 @@ impl ControlPlane {
 /// The controller name in a control plane's ConfigMap.
 fn controller_name(config_map: &Value) -> Option<String> {
     let file: serde_yaml::Value = gateway_shared::yaml::embedded(&text(config_map, &["data", CONFIG_KEY])?).ok()?;
-    let said = file.get("gateway").and_then(|gateway| gateway.get("controllerName"));
-    Some(said.and_then(serde_yaml::Value::as_str).unwrap_or(DEFAULT_CONTROLLER).to_owned())
+    let configured = file.get("gateway").and_then(|gateway| gateway.get("controllerName"));
+    Some(configured.and_then(serde_yaml::Value::as_str).unwrap_or(DEFAULT_CONTROLLER).to_owned())
 }
 
 /// Envoy Gateway's default controller name.
 const DEFAULT_CONTROLLER: &str = "gateway.envoyproxy.io/gatewayclass-controller";
 
-async fn classes(cluster: &Cluster) -> Result<Vec<Class>, Failure> {
-    let found = readable(live::list(cluster, InstallKind::GatewayClass, "").await)?.unwrap_or_default();
-    Ok(found.iter().map(Class::of).collect())
+async fn classes(cluster: &Cluster) -> Result<Vec<InstalledClass>, Failure> {
+    let found = none_if_forbidden(live::list(cluster, InstallKind::GatewayClass, "").await)?.unwrap_or_default();
+    Ok(found.iter().map(InstalledClass::of).collect())
 }
 
-impl Class {
+impl InstalledClass {
     /// The class in a document.
     pub fn of(value: &Value) -> Self {
         let conditions = value.pointer("/status/conditions").and_then(Value::as_array);
@@ -270,15 +273,15 @@ impl Class {
 }
 
 /// The live versions of those `objects` that exist.
-pub async fn there(cluster: &Cluster, objects: &[InstallObject]) -> Result<BTreeMap<Key, Value>, Failure> {
+pub async fn existing_objects(cluster: &Cluster, objects: &[InstallObject]) -> Result<BTreeMap<Key, Value>, Failure> {
     let mut found = BTreeMap::new();
-    for some in objects.chunks(AT_ONCE) {
-        let asked = some.iter().map(|object| async {
+    for some in objects.chunks(MAX_CONCURRENT_REQUESTS) {
+        let requests = some.iter().map(|object| async {
             let got = live::get(cluster, object.kind, object.namespace.as_deref(), &object.name).await;
             (key(object), got)
         });
-        for (key, got) in futures::future::join_all(asked).await {
-            if let Some(Some(value)) = readable(got)? {
+        for (key, got) in futures::future::join_all(requests).await {
+            if let Some(Some(value)) = none_if_forbidden(got)? {
                 found.insert(key, value);
             }
         }
@@ -290,29 +293,29 @@ async fn secrets(cluster: &Cluster, namespace: &str) -> Result<BTreeSet<String>,
     let api: Api<Secret> = Api::namespaced(cluster.client.clone(), namespace);
     let mut found = BTreeSet::new();
     for name in SECRETS {
-        let got = cluster.ask(&format!("get Secret {name}"), api.get_metadata_opt(name)).await;
-        if let Some(Some(_)) = readable(got)? {
+        let got = cluster.request(&format!("get Secret {name}"), api.get_metadata_opt(name)).await;
+        if let Some(Some(_)) = none_if_forbidden(got)? {
             found.insert(name.to_owned());
         }
     }
     Ok(found)
 }
 
-async fn authority(cluster: &Cluster, namespace: &str) -> Result<bool, Failure> {
+async fn is_ca_published(cluster: &Cluster, namespace: &str) -> Result<bool, Failure> {
     let found = live::get(cluster, InstallKind::ConfigMap, Some(namespace), AUTHORITY_CONFIG_MAP).await;
-    let text = readable(found)?.flatten().and_then(|map| text(&map, &["data", AUTHORITY_KEY]));
+    let text = none_if_forbidden(found)?.flatten().and_then(|map| text(&map, &["data", AUTHORITY_KEY]));
     Ok(text.is_some_and(|text| !text.is_empty()))
 }
 
 /// The namespaces of `objects` that are missing or terminating.
-async fn unusable(cluster: &Cluster, objects: &[InstallObject]) -> Result<BTreeMap<String, Unusable>, Failure> {
+async fn unusable(cluster: &Cluster, objects: &[InstallObject]) -> Result<BTreeMap<String, NamespaceProblem>, Failure> {
     let names: BTreeSet<&String> = objects.iter().filter_map(|object| object.namespace.as_ref()).collect();
     let mut found = BTreeMap::new();
     for name in names {
-        match readable(live::get(cluster, InstallKind::Namespace, None, name).await)? {
-            Some(None) => found.insert(name.clone(), Unusable::Absent),
+        match none_if_forbidden(live::get(cluster, InstallKind::Namespace, None, name).await)? {
+            Some(None) => found.insert(name.clone(), NamespaceProblem::Absent),
             Some(Some(there)) if text(&there, &["status", "phase"]).as_deref() == Some("Terminating") => {
-                found.insert(name.clone(), Unusable::Ending)
+                found.insert(name.clone(), NamespaceProblem::Terminating)
             }
             _ => None,
         };
@@ -322,14 +325,14 @@ async fn unusable(cluster: &Cluster, objects: &[InstallObject]) -> Result<BTreeM
 
 /// The objects that carry our label, belong to the control plane in `namespace`, and aren't among `objects`.
 async fn stale(cluster: &Cluster, namespace: &str, objects: &[InstallObject]) -> Result<Vec<Key>, Failure> {
-    let marked = readable(ownership::marked(cluster).await)?;
+    let marked = none_if_forbidden(ownership::managed_by_plugin(cluster).await)?;
     // A role's owner can't be determined without the bindings, so nothing is stale if any list is forbidden.
     Ok(marked.map(|marked| unneeded(&marked, namespace, objects)).unwrap_or_default())
 }
 
 fn unneeded(marked: &[(InstallKind, Value)], namespace: &str, objects: &[InstallObject]) -> Vec<Key> {
     let wanted: BTreeSet<Key> = objects.iter().map(key).collect();
-    ownership::of(marked, namespace).into_iter().filter(|key| !wanted.contains(key)).collect()
+    ownership::belonging_to(marked, namespace).into_iter().filter(|key| !wanted.contains(key)).collect()
 }
 
 /// The policy that comes with the Gateway API since 1.5.
@@ -337,10 +340,10 @@ pub const SAFE_UPGRADES: &str = "safe-upgrades.gateway.networking.k8s.io";
 
 async fn safe_upgrades(cluster: &Cluster) -> Result<bool, Failure> {
     let found = live::get(cluster, InstallKind::ValidatingAdmissionPolicyBinding, None, SAFE_UPGRADES).await;
-    Ok(readable(found)?.flatten().is_some())
+    Ok(none_if_forbidden(found)?.flatten().is_some())
 }
 
-impl Facts {
+impl ClusterState {
     /// Whether there are definitions of the Gateway API.
     pub fn has_gateway_api(&self) -> bool {
         let mut names = self.definitions.iter().flatten().map(|(name, _)| name);
@@ -357,32 +360,32 @@ pub(super) mod tests {
     use super::*;
     use crate::installation::objects::KINDS;
 
-    pub(super) fn options(mode: NamespaceMode, watched: &[&str]) -> Options {
+    pub(super) fn options(mode: NamespaceMode, watched: &[&str]) -> InstallOptions {
         let values = Values {
             namespace_mode: Some(mode),
             watch_namespaces: Some(watched.iter().map(|name| (*name).to_owned()).collect()),
             replicas: Some(2),
             ..Values::default()
         };
-        Options {
+        InstallOptions {
             namespace: "gw".to_owned(),
             instance: "gw".to_owned(),
             version: "v1.0.0".to_owned(),
-            config: ConfigFile::default().with(&values),
+            config: ConfigFile::default().with_own_keys(&values),
             values,
             autoscaled: false,
         }
     }
 
     #[test]
-    fn what_a_mode_no_longer_needs_is_stale() {
-        let marked = |options: &Options| {
+    fn rbac_objects_become_stale_when_mode_or_watched_namespaces_change() {
+        let marked = |options: &InstallOptions| {
             let objects = install::render(options);
             let of = |kind: &InstallKind| objects.iter().filter(|object| object.kind == *kind).collect::<Vec<_>>();
             let listed = KINDS.iter().flat_map(of).map(|object| (object.kind, object.content.clone()));
             listed.collect::<Vec<_>>()
         };
-        let stale = |before: &Options, after: &Options| {
+        let stale = |before: &InstallOptions, after: &InstallOptions| {
             let stale = unneeded(&marked(before), "gw", &install::render(after));
             stale.into_iter().map(|(kind, at, name)| (kind, at.unwrap_or_default(), name)).collect::<Vec<_>>()
         };

@@ -15,25 +15,25 @@ use crate::cluster::Cluster;
 use crate::exit::Failure;
 use crate::installation::live;
 use crate::installation::objects::LEASE;
-use crate::installation::skew::Found;
-use crate::installation::waiting::rollout::{Progress, progress};
+use crate::installation::skew::ComponentVersions;
+use crate::installation::waiting::rollout::{RolloutProgress, progress};
 
 /// A value, or the reason why it is unknown.
-pub type Known<T> = Result<T, String>;
+pub type ValueOrReason<T> = Result<T, String>;
 
 /// The health of an installation.
 #[derive(Clone, Debug)]
-pub struct Running {
+pub struct InstallationHealth {
     /// The rollout progress of the agent's Deployment; `None` if it doesn't exist.
-    pub agents: Known<Option<Progress>>,
+    pub rollout: ValueOrReason<Option<RolloutProgress>>,
     /// The leader; `None` if there is no Lease.
-    pub leader: Known<Option<Leader>>,
+    pub leader: ValueOrReason<Option<Leader>>,
     /// How long the certificate of each Secret is valid; `None` where there is none.
-    pub certificates: Vec<(&'static str, Known<Option<Validity>>)>,
+    pub certificates: Vec<(&'static str, ValueOrReason<Option<Validity>>)>,
     /// The version that the agent reports.
-    pub agent: Known<Found>,
+    pub agent_version: ValueOrReason<ComponentVersions>,
     /// The proxies.
-    pub proxies: Known<ProxyList>,
+    pub proxies: ValueOrReason<ProxyList>,
     /// The time, in seconds since 1970.
     pub now: i64,
 }
@@ -46,10 +46,10 @@ pub struct Leader {
     /// When it last renewed the Lease, in seconds since 1970.
     pub renewed: i64,
     /// The lease duration, in seconds.
-    pub lasts: i64,
+    pub lease_seconds: i64,
 }
 
-impl Running {
+impl InstallationHealth {
     /// Reads the state of the installation in `namespace` from the API server. Doesn't query the agent.
     pub async fn gather(cluster: &Cluster, namespace: &str, now: i64) -> Self {
         let mut certificates = Vec::new();
@@ -58,10 +58,10 @@ impl Running {
             certificates.push((name, certificate(cluster, namespace, name).await.map_err(why)));
         }
         Self {
-            agents: agents(cluster, namespace).await.map_err(why),
+            rollout: agents(cluster, namespace).await.map_err(why),
             leader: leader(cluster, namespace).await.map_err(why),
             certificates,
-            agent: Err("it wasn't queried".to_owned()),
+            agent_version: Err("it wasn't queried".to_owned()),
             proxies: Err("the agent wasn't queried".to_owned()),
             now,
         }
@@ -72,13 +72,13 @@ fn why(failure: Failure) -> String {
     failure.to_string()
 }
 
-async fn agents(cluster: &Cluster, namespace: &str) -> Result<Option<Progress>, Failure> {
+async fn agents(cluster: &Cluster, namespace: &str) -> Result<Option<RolloutProgress>, Failure> {
     let Some(found) = live::get(cluster, InstallKind::Deployment, Some(namespace), NAME).await? else {
         return Ok(None);
     };
     let deployment: Deployment = read(&found).unwrap_or_default();
-    let pods = live::labelled::<Pod>(&cluster.client, namespace, "control-plane=envoy-gateway");
-    let pods = cluster.ask("list pods", pods).await.unwrap_or_default();
+    let pods = live::list_typed::<Pod>(&cluster.client, namespace, "control-plane=envoy-gateway");
+    let pods = cluster.request("list pods", pods).await.unwrap_or_default();
     Ok(Some(progress(&deployment, &pods)))
 }
 
@@ -92,8 +92,8 @@ impl Leader {
     pub fn of(lease: &Value) -> Self {
         let text = |field: &str| lease.pointer(&format!("/spec/{field}")).and_then(Value::as_str).unwrap_or_default();
         let renewed = text("renewTime").parse::<Timestamp>().map_or(0, |time| time.unix_seconds());
-        let lasts = lease.pointer("/spec/leaseDurationSeconds").and_then(Value::as_i64).unwrap_or_default();
-        Self { holder: text("holderIdentity").to_owned(), renewed, lasts }
+        let lease_seconds = lease.pointer("/spec/leaseDurationSeconds").and_then(Value::as_i64).unwrap_or_default();
+        Self { holder: text("holderIdentity").to_owned(), renewed, lease_seconds }
     }
 }
 

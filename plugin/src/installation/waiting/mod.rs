@@ -15,18 +15,18 @@ use tokio::time::Instant;
 use super::live;
 use crate::cluster::Cluster;
 use crate::exit::{Exit, Failure};
-use crate::installation::waiting::progress::Running;
-use crate::installation::waiting::rollout::Progress;
+use crate::installation::waiting::progress::StepProgress;
+use crate::installation::waiting::rollout::RolloutProgress;
 use crate::render::printer::Printer;
 
 pub mod progress;
 pub mod rollout;
 
 /// The polling interval.
-const PAUSE: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The result of one poll.
-enum Seen {
+enum PollState {
     Done(String),
     NotYet(String),
 }
@@ -34,21 +34,21 @@ enum Seen {
 /// Polls until done or until `deadline`. On timeout, the last progress message is the reason.
 async fn until<F, L>(
     deadline: Instant,
-    step: &mut Running,
+    step: &mut StepProgress,
     printer: &mut Printer<'_>,
     mut look: L,
 ) -> Result<Result<String, String>, Failure>
 where
     L: FnMut() -> F,
-    F: Future<Output = Result<Seen, Failure>>,
+    F: Future<Output = Result<PollState, Failure>>,
 {
     loop {
         match look().await? {
-            Seen::Done(words) => return Ok(Ok(words)),
-            Seen::NotYet(words) if Instant::now() >= deadline => return Ok(Err(words)),
-            Seen::NotYet(words) => step.tell(&words, printer),
+            PollState::Done(message) => return Ok(Ok(message)),
+            PollState::NotYet(message) if Instant::now() >= deadline => return Ok(Err(message)),
+            PollState::NotYet(message) => step.update(&message, printer),
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -60,7 +60,7 @@ pub async fn established(
     cluster: &Cluster,
     names: &[String],
     deadline: Instant,
-    step: &mut Running,
+    step: &mut StepProgress,
     printer: &mut Printer<'_>,
 ) -> Result<(), Failure> {
     for name in names {
@@ -75,9 +75,9 @@ pub async fn established(
                 .flatten()
                 .any(|condition| is(condition, "type", "Established") && is(condition, "status", "True"));
             Ok(if established {
-                Seen::Done(String::new())
+                PollState::Done(String::new())
             } else {
-                Seen::NotYet(format!("{name} isn't established yet"))
+                PollState::NotYet(format!("{name} isn't established yet"))
             })
         });
         outcome.await?.map_err(|why| Failure::new(Exit::TimedOut, format!("timed out waiting for the CRDs: {why}")))?;
@@ -93,19 +93,19 @@ pub async fn certificates(
     cluster: &Cluster,
     job: &InstallObject,
     deadline: Instant,
-    step: &mut Running,
+    step: &mut StepProgress,
     printer: &mut Printer<'_>,
 ) -> Result<(), Failure> {
     let namespace = job.namespace.as_deref().unwrap_or_default();
     let selector = format!("job-name={}", job.name);
     let outcome = until(deadline, step, printer, || async {
-        let found = live::if_there(live::one::<Job>(&cluster.client, namespace, &job.name));
-        let Some(found) = cluster.ask("get the certificates Job", found).await? else {
-            return Ok(Seen::Done("the Job was deleted".to_owned()));
+        let found = live::none_if_not_found(live::get_typed::<Job>(&cluster.client, namespace, &job.name));
+        let Some(found) = cluster.request("get the certificates Job", found).await? else {
+            return Ok(PollState::Done("the Job was deleted".to_owned()));
         };
         let status = found.status.unwrap_or_default();
         if status.succeeded.unwrap_or_default() > 0 {
-            return Ok(Seen::Done("created".to_owned()));
+            return Ok(PollState::Done("created".to_owned()));
         }
         let failed = status
             .conditions
@@ -114,12 +114,12 @@ pub async fn certificates(
             .find(|condition| condition.type_ == "Failed" && condition.status == "True");
         let pods = pods(cluster, namespace, &selector).await?;
         if let Some(condition) = failed {
-            let said = last_words(cluster, namespace, &pods).await;
-            let why = said.or_else(|| condition.message.clone()).unwrap_or_default();
+            let line = last_log_line(cluster, namespace, &pods).await;
+            let why = line.or_else(|| condition.message.clone()).unwrap_or_default();
             return Err(Failure::new(Exit::Problem, format!("the certificate Job {} failed: {why}", job.name))
                 .hint(format!("check its log: kubectl logs job/{} -n {namespace}", job.name)));
         }
-        Ok(Seen::NotYet(rollout::waiting(&pods).unwrap_or_else(|| "the Job has started".to_owned())))
+        Ok(PollState::NotYet(rollout::unready_reason(&pods).unwrap_or_else(|| "the Job has started".to_owned())))
     });
     let Err(why) = outcome.await? else { return Ok(()) };
     let pods = pods(cluster, namespace, &selector).await.unwrap_or_default();
@@ -135,26 +135,26 @@ pub async fn agent(
     cluster: &Cluster,
     namespace: &str,
     deadline: Instant,
-    step: &mut Running,
+    step: &mut StepProgress,
     printer: &mut Printer<'_>,
 ) -> Result<String, Failure> {
     let outcome = until(deadline, step, printer, || async {
-        let deployment = live::one::<Deployment>(&cluster.client, namespace, NAME);
-        let deployment = cluster.ask("get the agent's Deployment", deployment).await?;
+        let deployment = live::get_typed::<Deployment>(&cluster.client, namespace, NAME);
+        let deployment = cluster.request("get the agent's Deployment", deployment).await?;
         let pods = newest(pods(cluster, namespace, "control-plane=envoy-gateway").await?);
         Ok(match rollout::progress(&deployment, &pods) {
-            Progress::Ready(words) => Seen::Done(words),
-            Progress::Waiting(words) => Seen::NotYet(words),
+            RolloutProgress::Ready(message) => PollState::Done(message),
+            RolloutProgress::Waiting(message) => PollState::NotYet(message),
         })
     });
     let why = match outcome.await? {
-        Ok(words) => return Ok(words),
+        Ok(message) => return Ok(message),
         Err(why) => why,
     };
     let pods = newest(pods(cluster, namespace, "control-plane=envoy-gateway").await?);
     let mut failure = timed_out(format!("timed out waiting for the agent: {why}"), &pods);
-    if let Some(said) = last_words(cluster, namespace, &pods).await {
-        failure = failure.hint(format!("last log line: {said}"));
+    if let Some(line) = last_log_line(cluster, namespace, &pods).await {
+        failure = failure.hint(format!("last log line: {line}"));
     }
     Err(failure
         .hint(format!("for details: kubectl describe pods -n {namespace} -l control-plane=envoy-gateway"))
@@ -175,7 +175,7 @@ fn timed_out(message: String, pods: &[Pod]) -> Failure {
 }
 
 async fn pods(cluster: &Cluster, namespace: &str, labels: &str) -> Result<Vec<Pod>, Failure> {
-    cluster.ask("list pods", live::labelled(&cluster.client, namespace, labels)).await
+    cluster.request("list pods", live::list_typed(&cluster.client, namespace, labels)).await
 }
 
 /// The pods that aren't terminating, newest first, so that the latest revision leads.
@@ -186,11 +186,11 @@ fn newest(mut pods: Vec<Pod>) -> Vec<Pod> {
 }
 
 /// The last line of the log of a container that ended or isn't ready.
-async fn last_words(cluster: &Cluster, namespace: &str, pods: &[Pod]) -> Option<String> {
-    let rollout::Crashed { pod, container, previous } = rollout::crashed(pods)?;
+async fn last_log_line(cluster: &Cluster, namespace: &str, pods: &[Pod]) -> Option<String> {
+    let rollout::CrashedContainer { pod, container, previous } = rollout::crashed(pods)?;
     let api: Api<Pod> = Api::namespaced(cluster.client.clone(), namespace);
     let params = LogParams { container: Some(container), previous, tail_lines: Some(1), ..LogParams::default() };
-    let text = cluster.ask("read a log", api.logs(&pod, &params)).await.ok()?;
+    let text = cluster.request("read a log", api.logs(&pod, &params)).await.ok()?;
     Some(text.trim().to_owned()).filter(|text| !text.is_empty())
 }
 
@@ -209,7 +209,7 @@ mod tests {
         let pod = json!({ "metadata": { "name": "p" }, "status": { "containerStatuses": [container] } });
         let pod: Pod = serde_json::from_value(pod).unwrap();
         match timed_out("timed out".to_owned(), &[pod]) {
-            Failure::Told { hints, .. } => hints.join("\n"),
+            Failure::Message { hints, .. } => hints.join("\n"),
             Failure::BrokenPipe => String::new(),
         }
     }

@@ -9,39 +9,39 @@ use crate::render::printer::Printer;
 use crate::render::style::Mark;
 
 /// The width of a step's name, in columns.
-const NAME: usize = 28;
+const NAME_WIDTH: usize = 28;
 
 /// A step in progress.
-pub struct Running {
-    words: String,
+pub struct StepProgress {
+    name: String,
     spinner: Option<ProgressBar>,
-    told: String,
+    last_message: String,
 }
 
-impl Running {
+impl StepProgress {
     /// Begins a step.
-    pub fn start(words: &str) -> Self {
+    pub fn start(name: &str) -> Self {
         let spinner = stderr().is_terminal().then(|| {
             let spinner = ProgressBar::new_spinner();
             if let Ok(style) = ProgressStyle::with_template("  {spinner} {prefix:28} {msg}") {
                 spinner.set_style(style);
             }
-            spinner.set_prefix(words.to_owned());
+            spinner.set_prefix(name.to_owned());
             spinner.enable_steady_tick(Duration::from_millis(100));
             spinner
         });
-        Self { words: words.to_owned(), spinner, told: String::new() }
+        Self { name: name.to_owned(), spinner, last_message: String::new() }
     }
 
     /// Reports progress.
-    pub fn tell(&mut self, how: &str, printer: &mut Printer<'_>) {
-        if self.told == how {
+    pub fn update(&mut self, message: &str, printer: &mut Printer<'_>) {
+        if self.last_message == message {
             return;
         }
-        how.clone_into(&mut self.told);
+        message.clone_into(&mut self.last_message);
         match &self.spinner {
-            Some(spinner) => spinner.set_message(how.to_owned()),
-            None => printer.note(&line(&printer.style.painted_sign(Mark::NotReached), &self.words, how)),
+            Some(spinner) => spinner.set_message(message.to_owned()),
+            None => printer.note(&line(&printer.style.painted_sign(Mark::NotReached), &self.name, message)),
         }
     }
 
@@ -53,15 +53,15 @@ impl Running {
     }
 
     /// Ends it.
-    pub fn end(self, mark: Mark, how: &str, printer: &mut Printer<'_>) {
+    pub fn end(self, mark: Mark, message: &str, printer: &mut Printer<'_>) {
         if let Some(spinner) = &self.spinner {
             spinner.finish_and_clear();
         }
-        printer.note(&line(&printer.style.painted_sign(mark), &self.words, how));
+        printer.note(&line(&printer.style.painted_sign(mark), &self.name, message));
     }
 }
 
 /// The line of a step: its symbol, name and status.
-pub(crate) fn line(sign: &str, words: &str, how: &str) -> String {
-    format!("  {sign} {words:NAME$} {how}").trim_end().to_owned()
+pub(crate) fn line(sign: &str, name: &str, message: &str) -> String {
+    format!("  {sign} {name:NAME_WIDTH$} {message}").trim_end().to_owned()
 }

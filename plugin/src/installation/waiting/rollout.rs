@@ -8,7 +8,7 @@ const PULL_FAILURES: [&str; 4] = ["ErrImagePull", "ImagePullBackOff", "InvalidIm
 
 /// The progress of a rollout.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Progress {
+pub enum RolloutProgress {
     /// Every replica is updated and ready.
     Ready(String),
     /// Not ready yet, for this reason.
@@ -17,7 +17,7 @@ pub enum Progress {
 
 /// A pod that fails to start, whose log is worth reading.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Crashed {
+pub struct CrashedContainer {
     /// Its name.
     pub pod: String,
     /// The failing container.
@@ -27,11 +27,11 @@ pub struct Crashed {
 }
 
 /// The rollout progress of `deployment`, given its `pods`.
-pub fn progress(deployment: &Deployment, pods: &[Pod]) -> Progress {
+pub fn progress(deployment: &Deployment, pods: &[Pod]) -> RolloutProgress {
     let wanted = deployment.spec.as_ref().and_then(|spec| spec.replicas).unwrap_or(1);
     let status = deployment.status.clone().unwrap_or_default();
     if status.observed_generation < deployment.metadata.generation {
-        return Progress::Waiting("the rollout hasn't started yet".to_owned());
+        return RolloutProgress::Waiting("the rollout hasn't started yet".to_owned());
     }
     let count = |count: Option<i32>| count.unwrap_or_default();
     let (updated, ready, available, all) = (
@@ -41,9 +41,9 @@ pub fn progress(deployment: &Deployment, pods: &[Pod]) -> Progress {
         count(status.replicas),
     );
     if updated >= wanted && available >= wanted && all == updated {
-        return Progress::Ready(format!("{ready} of {wanted} replicas ready"));
+        return RolloutProgress::Ready(format!("{ready} of {wanted} replicas ready"));
     }
-    let mut words = if updated < wanted || all == updated {
+    let mut message = if updated < wanted || all == updated {
         format!("{} of {wanted} replicas ready", ready.min(updated))
     } else {
         format!("{updated} of {wanted} replicas updated, {} old remaining", all - updated)
@@ -53,16 +53,16 @@ pub fn progress(deployment: &Deployment, pods: &[Pod]) -> Progress {
         .iter()
         .flatten()
         .find(|condition| condition.type_ == "ReplicaFailure" && condition.status == "True");
-    let reason = forbidden.and_then(|condition| condition.message.clone()).or_else(|| waiting(pods));
+    let reason = forbidden.and_then(|condition| condition.message.clone()).or_else(|| unready_reason(pods));
     if let Some(reason) = reason {
-        words = format!("{words}: {reason}");
+        message = format!("{message}: {reason}");
     }
-    Progress::Waiting(words)
+    RolloutProgress::Waiting(message)
 }
 
 /// Why pods aren't ready, preferring reasons that won't resolve by themselves.
-pub fn waiting(pods: &[Pod]) -> Option<String> {
-    pods.iter().find_map(obstacle).or_else(|| pods.iter().find_map(patience))
+pub fn unready_reason(pods: &[Pod]) -> Option<String> {
+    pods.iter().find_map(permanent_reason).or_else(|| pods.iter().find_map(transient_reason))
 }
 
 /// Whether a container of `pods` waits because `image` can't be pulled.
@@ -76,7 +76,7 @@ pub fn cannot_pull(pods: &[Pod], image: &str) -> bool {
 }
 
 /// Why a pod can't run, if waiting won't resolve it.
-fn obstacle(pod: &Pod) -> Option<String> {
+fn permanent_reason(pod: &Pod) -> Option<String> {
     let status = pod.status.as_ref()?;
     let unschedulable = status
         .conditions
@@ -107,7 +107,7 @@ fn obstacle(pod: &Pod) -> Option<String> {
 }
 
 /// The transient reason why a pod isn't ready.
-fn patience(pod: &Pod) -> Option<String> {
+fn transient_reason(pod: &Pod) -> Option<String> {
     let status = pod.status.as_ref()?;
     let container = status.container_statuses.as_ref().and_then(|containers| containers.first());
     let Some(container) = container else { return Some("waiting for a node".to_owned()) };
@@ -144,14 +144,14 @@ fn times(count: i32) -> String {
 }
 
 /// The first pod with an unready container that is running or has terminated, and so has a log.
-pub fn crashed(pods: &[Pod]) -> Option<Crashed> {
+pub fn crashed(pods: &[Pod]) -> Option<CrashedContainer> {
     pods.iter().find_map(|pod| {
         let containers = pod.status.as_ref()?.container_statuses.as_ref()?;
         let container = containers.iter().find(|container| !container.ready)?;
         let state = container.state.as_ref()?;
         let last = container.last_state.as_ref().and_then(|last| last.terminated.as_ref());
         let ended = state.terminated.as_ref().or(last);
-        (ended.is_some() || state.running.is_some()).then(|| Crashed {
+        (ended.is_some() || state.running.is_some()).then(|| CrashedContainer {
             pod: pod.metadata.name.clone().unwrap_or_default(),
             container: container.name.clone(),
             previous: state.terminated.is_none() && container.restart_count > 0,
@@ -184,44 +184,47 @@ mod tests {
             .unwrap()
     }
 
-    fn told(status: &Value, pods: &[Pod]) -> String {
+    fn describe_progress(status: &Value, pods: &[Pod]) -> String {
         match progress(&deployment(status), pods) {
-            Progress::Ready(words) => format!("ready: {words}"),
-            Progress::Waiting(words) => words,
+            RolloutProgress::Ready(message) => format!("ready: {message}"),
+            RolloutProgress::Waiting(message) => message,
         }
     }
 
     #[test]
-    fn ready_is_when_all_are_new_and_available() {
+    fn rollout_is_ready_when_all_replicas_are_updated_and_available() {
         let full = json!({ "observedGeneration": 2, "replicas": 2, "updatedReplicas": 2, "readyReplicas": 2, "availableReplicas": 2 });
-        assert_eq!(told(&full, &[]), "ready: 2 of 2 replicas ready");
+        assert_eq!(describe_progress(&full, &[]), "ready: 2 of 2 replicas ready");
         let stale = json!({ "observedGeneration": 1, "replicas": 2, "updatedReplicas": 2, "readyReplicas": 2, "availableReplicas": 2 });
-        assert!(told(&stale, &[]).contains("hasn't started"));
+        assert!(describe_progress(&stale, &[]).contains("hasn't started"));
         let old = json!({ "observedGeneration": 2, "replicas": 3, "updatedReplicas": 2, "readyReplicas": 3, "availableReplicas": 3 });
-        assert_eq!(told(&old, &[]), "2 of 2 replicas updated, 1 old remaining");
+        assert_eq!(describe_progress(&old, &[]), "2 of 2 replicas updated, 1 old remaining");
     }
 
     #[test]
-    fn a_pod_that_does_not_come_up_says_why() {
+    fn rollout_progress_includes_why_a_pod_is_not_ready() {
         let none = json!({ "observedGeneration": 2, "replicas": 2, "updatedReplicas": 2 });
         let pull = pod(&json!({ "waiting": { "reason": "ImagePullBackOff" } }), 0);
         assert_eq!(
-            told(&none, &[pull]),
+            describe_progress(&none, &[pull]),
             "0 of 2 replicas ready: image r.example/a:1 can't be pulled (ImagePullBackOff)"
         );
         let crash = pod(&json!({ "waiting": { "reason": "CrashLoopBackOff" } }), 3);
         assert_eq!(
-            told(&none, std::slice::from_ref(&crash)),
+            describe_progress(&none, std::slice::from_ref(&crash)),
             "0 of 2 replicas ready: the container exited 3 times, with code 1"
         );
         assert_eq!(crashed(&[crash]).unwrap().pod, "p");
         let starting = pod(&json!({ "waiting": { "reason": "ContainerCreating" } }), 0);
-        assert_eq!(told(&none, std::slice::from_ref(&starting)), "0 of 2 replicas ready: starting the container");
+        assert_eq!(
+            describe_progress(&none, std::slice::from_ref(&starting)),
+            "0 of 2 replicas ready: starting the container"
+        );
         assert_eq!(crashed(&[starting]), None);
         let running = pod(&json!({ "running": {} }), 0);
-        assert_eq!(told(&none, &[running]), "0 of 2 replicas ready: running but not ready yet");
+        assert_eq!(describe_progress(&none, &[running]), "0 of 2 replicas ready: running but not ready yet");
         let quota = json!({ "observedGeneration": 2, "conditions": [
             { "type": "ReplicaFailure", "status": "True", "message": "exceeded quota" } ] });
-        assert_eq!(told(&quota, &[]), "0 of 2 replicas ready: exceeded quota");
+        assert_eq!(describe_progress(&quota, &[]), "0 of 2 replicas ready: exceeded quota");
     }
 }

@@ -4,7 +4,7 @@ use comfy_table::Cell;
 use gateway_shared::inspect::levels::{LogLevelList, ProxyLevels};
 use gateway_shared::reports::words::age;
 
-use super::resources::silent;
+use super::resources::unresponsive_lines;
 use crate::render::style::Style;
 use crate::render::table::table as rows;
 
@@ -31,18 +31,18 @@ pub fn table(list: &LogLevelList, style: &Style, wide: bool) -> String {
     if !list.items.is_empty() {
         text = rows(vec!["PROXY", "CONFIGURED", "GOES BACK", "CHANGED"], list.items.iter().map(line), style, wide);
     }
-    text + &silent(&list.unknown, style)
+    text + &unresponsive_lines(&list.unknown, style)
 }
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::inspect::traffic::Silent;
+    use gateway_shared::inspect::traffic::UnresponsiveProxy;
 
     use super::*;
     use crate::render::snapshots::{check, check_wide, documents};
 
     #[test]
-    fn whole_outputs() {
+    fn log_level_output_matches_snapshots() {
         let item = |proxy: &str, others: &[&str], resets_in_seconds| ProxyLevels {
             proxy: proxy.to_owned(),
             configured: "warning".to_owned(),
@@ -55,7 +55,7 @@ mod tests {
             item("edge-3", &[], None),
         ];
         let why = "its Envoy didn't answer within 8 s".to_owned();
-        let list = LogLevelList::new(items, vec![Silent { proxy: "edge-4".to_owned(), why }]);
+        let list = LogLevelList::new(items, vec![UnresponsiveProxy { proxy: "edge-4".to_owned(), why }]);
         check("log-level", |style| table(&list, style, false));
         documents("log-level", &list);
         check_wide("log-level-wide", |style| table(&list, style, true));

@@ -2,14 +2,14 @@
 
 use comfy_table::Cell;
 use gateway_shared::api::kubernetes::metadata::Timestamp;
-use gateway_shared::inspect::parts::Part;
-use gateway_shared::inspect::resources::{Difference, Held, HeldState, ResourceList, leaves};
-use gateway_shared::inspect::traffic::Silent;
+use gateway_shared::inspect::parts::ResourcePart;
+use gateway_shared::inspect::resources::{Difference, ResourceItem, ResourceList, ResourceState, leaves};
+use gateway_shared::inspect::traffic::UnresponsiveProxy;
 use gateway_shared::reports::certificate::Certificate;
 use gateway_shared::reports::words::proxies;
 use serde_json::Value;
 
-use crate::args::inspect::config::Resource;
+use crate::args::inspect::config::ConfigResourceType;
 use crate::render::style::{Mark, Style, Tone};
 use crate::render::table::{state, table as rows};
 
@@ -17,20 +17,22 @@ use crate::render::table::{state, table as rows};
 const FINGERPRINT: usize = 23;
 
 /// The proxies' resources of one type, with one line per part of a resource.
-pub fn table(list: &ResourceList, kind: Resource, style: &Style, wide: bool) -> String {
+pub fn table(list: &ResourceList, kind: ConfigResourceType, style: &Style, wide: bool) -> String {
     let mut header = match kind {
-        Resource::Listener => vec!["LISTENER", "MATCH", "STATE", "DESTINATION"],
-        Resource::Route => vec!["MATCH", "STATE", "DESTINATION"],
-        Resource::Cluster | Resource::Bootstrap | Resource::All => vec!["CLUSTER", "STATE", "SETTINGS"],
-        Resource::Endpoint => vec!["CLUSTER", "ADDRESS", "STATE", "BACKEND"],
-        Resource::Secret => vec!["SECRET", "EXPIRES", "FINGERPRINT", "STATE", "NAMES"],
+        ConfigResourceType::Listener => vec!["LISTENER", "MATCH", "STATE", "DESTINATION"],
+        ConfigResourceType::Route => vec!["MATCH", "STATE", "DESTINATION"],
+        ConfigResourceType::Cluster | ConfigResourceType::Bootstrap | ConfigResourceType::All => {
+            vec!["CLUSTER", "STATE", "SETTINGS"]
+        }
+        ConfigResourceType::Endpoint => vec!["CLUSTER", "ADDRESS", "STATE", "BACKEND"],
+        ConfigResourceType::Secret => vec!["SECRET", "EXPIRES", "FINGERPRINT", "STATE", "NAMES"],
     };
     if wide {
         header.splice(0..0, ["FLEET", "VERSION", "SINCE", "PROXIES"]);
         header.extend(["NAME"]);
     }
     let all = list.items.iter().map(|item| item.proxies.len()).max().unwrap_or_default();
-    let nothing = [Part::default()];
+    let nothing = [ResourcePart::default()];
     let lines = list.items.iter().flat_map(|item| {
         let parts = if item.parts.is_empty() { nothing.to_vec() } else { item.parts.clone() };
         parts.into_iter().map(move |part| (item, part))
@@ -47,20 +49,29 @@ pub fn table(list: &ResourceList, kind: Resource, style: &Style, wide: bool) -> 
         cells
     });
     let mut text = if list.items.is_empty() { String::new() } else { rows(header, lines, style, wide) };
-    text.push_str(&silent(&list.unknown, style));
+    text.push_str(&unresponsive_lines(&list.unknown, style));
     text
 }
 
-fn cells(item: &Held, part: &Part, kind: Resource, all: usize, style: &Style, wide: bool) -> Vec<Cell> {
-    let Part { name: _, object: _, what, leads_to, certificate } = part;
+fn cells(
+    item: &ResourceItem,
+    part: &ResourcePart,
+    kind: ConfigResourceType,
+    all: usize,
+    style: &Style,
+    wide: bool,
+) -> Vec<Cell> {
+    let ResourcePart { name: _, object: _, what, leads_to, certificate } = part;
     let (name, to) = (Cell::new(&item.name), Cell::new(leads_to.join(", ")));
-    let state = stands(item, all, style);
+    let state = state_cell(item, all, style);
     match kind {
-        Resource::Listener => vec![name, Cell::new(what), state, to],
-        Resource::Route => vec![Cell::new(what), state, to],
-        Resource::Cluster | Resource::Bootstrap | Resource::All => vec![name, state, Cell::new(what)],
-        Resource::Endpoint => vec![name, Cell::new(what), state, to],
-        Resource::Secret => {
+        ConfigResourceType::Listener => vec![name, Cell::new(what), state, to],
+        ConfigResourceType::Route => vec![Cell::new(what), state, to],
+        ConfigResourceType::Cluster | ConfigResourceType::Bootstrap | ConfigResourceType::All => {
+            vec![name, state, Cell::new(what)]
+        }
+        ConfigResourceType::Endpoint => vec![name, Cell::new(what), state, to],
+        ConfigResourceType::Secret => {
             let shown = |certificate: &Certificate| {
                 let fingerprint = certificate.fingerprint.get(..FINGERPRINT).filter(|_| !wide);
                 let day = certificate.not_after.split('T').next().unwrap_or_default().to_owned();
@@ -75,19 +86,19 @@ fn cells(item: &Held, part: &Part, kind: Resource, all: usize, style: &Style, wi
 }
 
 /// The state of a resource, with the number of proxies if that is fewer than `all`.
-fn stands(item: &Held, all: usize, style: &Style) -> Cell {
+fn state_cell(item: &ResourceItem, all: usize, style: &Style) -> Cell {
     let (mark, word) = sign(item.state);
     let some = if item.proxies.len() < all { format!(" on {}", item.proxies.len()) } else { String::new() };
     state(mark, &format!("{word}{some}"), style)
 }
 
-const fn sign(state: Option<HeldState>) -> (Mark, &'static str) {
+const fn sign(state: Option<ResourceState>) -> (Mark, &'static str) {
     match state {
-        Some(HeldState::Missing) => (Mark::No, "missing"),
-        Some(HeldState::Differs) => (Mark::Warning, "differs"),
-        Some(HeldState::Left) => (Mark::Warning, "not served any more"),
-        Some(HeldState::Warming) => (Mark::Warning, "warming"),
-        Some(HeldState::Current) => (Mark::Yes, "current"),
+        Some(ResourceState::Missing) => (Mark::No, "missing"),
+        Some(ResourceState::Differs) => (Mark::Warning, "differs"),
+        Some(ResourceState::Left) => (Mark::Warning, "not served any more"),
+        Some(ResourceState::Warming) => (Mark::Warning, "warming"),
+        Some(ResourceState::Current) => (Mark::Yes, "current"),
         None => (Mark::NotReached, "served"),
     }
 }
@@ -116,7 +127,7 @@ pub fn differences(list: &ResourceList, style: &Style) -> String {
     if list.items.iter().any(|item| !item.differences.is_empty()) {
         text.push_str("+ is in the snapshot, - is in the proxies\n");
     }
-    text + &silent(&list.unknown, style)
+    text + &unresponsive_lines(&list.unknown, style)
 }
 
 /// What is served, a line for each resource.
@@ -124,7 +135,7 @@ pub fn versions(list: &ResourceList, style: &Style, wide: bool) -> String {
     if list.items.is_empty() {
         return String::new();
     }
-    let line = |item: &Held| {
+    let line = |item: &ResourceItem| {
         let mut cells = vec![
             Cell::new(&item.fleet),
             Cell::new(&item.resource_type),
@@ -152,9 +163,9 @@ pub fn fields(title: &str, document: &Value, style: &Style, wide: bool) -> Strin
 }
 
 /// A line for each proxy that gave no answer.
-pub(super) fn silent(unknown: &[Silent], style: &Style) -> String {
+pub(super) fn unresponsive_lines(unknown: &[UnresponsiveProxy], style: &Style) -> String {
     let mut text = String::new();
-    for Silent { proxy, why } in unknown {
+    for UnresponsiveProxy { proxy, why } in unknown {
         text.push_str(&format!("{} unknown: {proxy}: {why}\n", style.painted_sign(Mark::Unknown)));
     }
     if !unknown.is_empty() {
@@ -168,8 +179,14 @@ mod tests {
     use super::*;
     use crate::render::snapshots::{check, check_wide, documents};
 
-    fn held(resource_type: &str, name: &str, state: HeldState, proxies: &[&str], parts: Vec<Part>) -> Held {
-        Held {
+    fn held(
+        resource_type: &str,
+        name: &str,
+        state: ResourceState,
+        proxies: &[&str],
+        parts: Vec<ResourcePart>,
+    ) -> ResourceItem {
+        ResourceItem {
             fleet: "infra/edge".to_owned(),
             resource_type: resource_type.to_owned(),
             name: name.to_owned(),
@@ -184,17 +201,17 @@ mod tests {
         }
     }
 
-    fn part(what: &str, to: &str) -> Part {
-        Part { what: what.to_owned(), leads_to: vec![to.to_owned()], ..Part::default() }
+    fn part(what: &str, to: &str) -> ResourcePart {
+        ResourcePart { what: what.to_owned(), leads_to: vec![to.to_owned()], ..ResourcePart::default() }
     }
 
-    fn list(items: Vec<Held>) -> ResourceList {
+    fn list(items: Vec<ResourceItem>) -> ResourceList {
         let why = "its Envoy didn't answer within 8 s".to_owned();
-        ResourceList::new(items, vec![Silent { proxy: "edge-3".to_owned(), why }])
+        ResourceList::new(items, vec![UnresponsiveProxy { proxy: "edge-3".to_owned(), why }])
     }
 
     #[test]
-    fn whole_outputs() {
+    fn config_output_matches_snapshots() {
         let both = ["edge-1", "edge-2"];
         let certificate = Certificate {
             names: vec!["shop.example.com".to_owned()],
@@ -203,23 +220,23 @@ mod tests {
             not_after: "2027-01-31T12:00:00Z".to_owned(),
             fingerprint: "AB:12:".repeat(16).trim_end_matches(':').to_owned(),
         };
-        let secret = Part {
+        let secret = ResourcePart {
             what: "certificate for shop.example.com".to_owned(),
             certificate: Some(certificate),
-            ..Part::default()
+            ..ResourcePart::default()
         };
         let cart = "httproute/shop/cart/rule/0";
         let lists = [
-            ("listener", Resource::Listener, part("0.0.0.0:10080 HTTP", "infra/edge/http")),
-            ("route", Resource::Route, part("shop.example.com PathPrefix /cart", cart)),
-            ("cluster", Resource::Cluster, part("endpoints by EDS, least request", "Service shop/cart:80")),
-            ("endpoint", Resource::Endpoint, part("10.1.0.4:8080", "Service shop/cart:80")),
-            ("secret", Resource::Secret, secret),
+            ("listener", ConfigResourceType::Listener, part("0.0.0.0:10080 HTTP", "infra/edge/http")),
+            ("route", ConfigResourceType::Route, part("shop.example.com PathPrefix /cart", cart)),
+            ("cluster", ConfigResourceType::Cluster, part("endpoints by EDS, least request", "Service shop/cart:80")),
+            ("endpoint", ConfigResourceType::Endpoint, part("10.1.0.4:8080", "Service shop/cart:80")),
+            ("secret", ConfigResourceType::Secret, secret),
         ];
         for (name, kind, part) in lists {
             let items = vec![
-                held(name, "infra/edge/http", HeldState::Differs, &["edge-2"], vec![part.clone()]),
-                held(name, "infra/edge/http", HeldState::Current, &both, vec![part]),
+                held(name, "infra/edge/http", ResourceState::Differs, &["edge-2"], vec![part.clone()]),
+                held(name, "infra/edge/http", ResourceState::Current, &both, vec![part]),
             ];
             let list = list(items);
             check(&format!("config-{name}"), |style| table(&list, kind, style, false));
@@ -229,15 +246,16 @@ mod tests {
     }
 
     #[test]
-    fn what_is_served_and_what_differs() {
-        let mut differs = held("cluster", "httproute/shop/cart/rule/0", HeldState::Differs, &["edge-2"], Vec::new());
+    fn snapshot_diff_and_bootstrap_output_match_snapshots() {
+        let mut differs =
+            held("cluster", "httproute/shop/cart/rule/0", ResourceState::Differs, &["edge-2"], Vec::new());
         let difference = |path: &str, intended: &str, actual: &str| Difference {
             path: path.to_owned(),
             intended: intended.to_owned(),
             actual: actual.to_owned(),
         };
         differs.differences = vec![difference("connectTimeout", "5s", "10s"), difference("altStatName", "", "older")];
-        let missing = held("cluster", "httproute/shop/new/rule/0", HeldState::Missing, &["edge-2"], Vec::new());
+        let missing = held("cluster", "httproute/shop/new/rule/0", ResourceState::Missing, &["edge-2"], Vec::new());
         let list = list(vec![differs, missing]);
         check("config-diff", |style| differences(&list, style));
         check("snapshot", |style| versions(&list, style, false));

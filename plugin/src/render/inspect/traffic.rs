@@ -3,21 +3,21 @@
 use std::collections::BTreeMap;
 
 use comfy_table::Cell;
-use gateway_shared::inspect::traffic::{Flow, Latency, Place, Traffic, Unit, share};
+use gateway_shared::inspect::traffic::{Flow, Latency, Traffic, TrafficPoint, Unit, share};
 
-use super::resources::silent;
+use super::resources::unresponsive_lines;
 use crate::render::status::mark;
 use crate::render::style::Style;
 use crate::render::table::{state, table as rows};
 
 /// The traffic count of each place per equal time step, oldest first.
 #[derive(Debug, Default)]
-pub struct History(BTreeMap<Place, Vec<u64>>);
+pub struct History(BTreeMap<TrafficPoint, Vec<u64>>);
 
 impl History {
     /// Builds the history from the steps of a window.
     pub fn of(steps: &[Traffic]) -> Self {
-        let mut history: BTreeMap<Place, Vec<u64>> = BTreeMap::new();
+        let mut history: BTreeMap<TrafficPoint, Vec<u64>> = BTreeMap::new();
         for (index, step) in steps.iter().enumerate() {
             for flow in step.flows() {
                 let counts = history.entry(flow.place.clone()).or_insert_with(|| vec![0; steps.len()]);
@@ -54,7 +54,7 @@ pub fn table(traffic: &Traffic, history: &History, style: &Style, wide: bool) ->
     if !problems.is_empty() {
         text = format!("{text}\n{}", problems.concat());
     }
-    text + &silent(&traffic.unknown, style)
+    text + &unresponsive_lines(&traffic.unknown, style)
 }
 
 fn cells(flow: &Flow, history: &History, style: &Style, wide: bool) -> Vec<Cell> {
@@ -73,7 +73,7 @@ fn cells(flow: &Flow, history: &History, style: &Style, wide: bool) -> Vec<Cell>
         (count, errors) => Cell::new(share(errors, count)),
     };
     let rate = Cell::new(format!("{}{unit}/s", decimal(*per_second)));
-    let course = Cell::new(history.0.get(place).map(|counts| chart(counts, style)).unwrap_or_default());
+    let course = Cell::new(history.0.get(place).map(|counts| sparkline(counts, style)).unwrap_or_default());
     let place = Cell::new(place);
     if wide {
         let refused = if *client_errors == 0 { String::new() } else { share(*client_errors, *count) };
@@ -109,7 +109,7 @@ fn milliseconds(time: u64) -> String {
 }
 
 /// A sparkline: one bar per count, scaled to the highest.
-fn chart(counts: &[u64], style: &Style) -> String {
+fn sparkline(counts: &[u64], style: &Style) -> String {
     const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
     const PLAIN: [char; 8] = ['_', '.', ',', '-', '=', '+', '*', '#'];
     let (bars, highest) = (if style.unicode { BARS } else { PLAIN }, counts.iter().copied().max().unwrap_or_default());
@@ -122,9 +122,9 @@ fn chart(counts: &[u64], style: &Style) -> String {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::inspect::traffic::Silent;
-    use gateway_shared::reports::report::Subject;
-    use gateway_shared::reports::status::State;
+    use gateway_shared::inspect::traffic::UnresponsiveProxy;
+    use gateway_shared::reports::report::ReportedObject;
+    use gateway_shared::reports::status::ObjectState;
 
     use super::*;
     use crate::render::snapshots::{check, check_wide, documents};
@@ -132,16 +132,16 @@ mod tests {
     fn flow(kind: &str, namespace: &str, name: &str, port: Option<&str>, [count, errors]: [u64; 2]) -> Flow {
         let kind_is_judged = kind != "Service";
         let (kind, namespace, name) = (kind.to_owned(), namespace.to_owned(), name.to_owned());
-        let object = Subject { kind, namespace, name, generation: None, origin: None };
+        let object = ReportedObject { kind, namespace, name, generation: None, origin: None };
         Flow {
-            place: Place { object, port: port.map(str::to_owned) },
+            place: TrafficPoint { object, port: port.map(str::to_owned) },
             unit: Unit::Requests,
             count,
             per_second: count as f64 / 5.0,
             client_errors: count / 4,
             errors,
             latency: (count > 0).then_some(Latency { p50: 4, p90: 76, p99: 1_280 }),
-            state: (kind_is_judged).then_some(if errors == 0 { State::Serving } else { State::Warning }),
+            state: (kind_is_judged).then_some(if errors == 0 { ObjectState::Serving } else { ObjectState::Warning }),
             why: (kind_is_judged && errors > 0).then(|| "12 % of recent requests got 500 (EGX-5108)".to_owned()),
         }
     }
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn whole_outputs() {
+    fn stats_output_matches_snapshots() {
         let steps = [1, 5, 0, 9, 3].map(|count| {
             let mut step = traffic();
             step.routes.iter_mut().chain(&mut step.gateways).for_each(|flow| flow.count *= count);
@@ -179,15 +179,16 @@ mod tests {
         documents("stats", &traffic());
         check_wide("stats-wide", |style| table(&traffic(), &history, style, true));
         let why = "its Envoy didn't answer within 4 s".to_owned();
-        let silent = Traffic { unknown: vec![Silent { proxy: "edge-1".to_owned(), why }], ..Traffic::default() };
+        let silent =
+            Traffic { unknown: vec![UnresponsiveProxy { proxy: "edge-1".to_owned(), why }], ..Traffic::default() };
         check("stats-unknown", |style| table(&silent, &history, style, false));
     }
 
     #[test]
-    fn little_is_not_nothing() {
+    fn small_rates_latencies_and_counts_are_not_shown_as_zero() {
         assert_eq!([share(1, 100_000), share(21, 1_000), share(5, 0)], ["< 0.1 %", "2.1 %", "100.0 %"]);
         assert_eq!([milliseconds(0), milliseconds(76), milliseconds(1_280)], ["< 1 ms", "76 ms", "1.2 s"]);
         let plain = Style { color: false, unicode: false, width: 80, table_width: None };
-        assert_eq!(chart(&[0, 1, 100], &plain), "_.#");
+        assert_eq!(sparkline(&[0, 1, 100], &plain), "_.#");
     }
 }

@@ -27,7 +27,7 @@ pub struct Compression {
 
 impl Compression {
     /// The numeric settings: the block and name of each, its value, and the values that Envoy accepts.
-    pub fn numbers(&self) -> Vec<([&'static str; 2], Option<u32>, RangeInclusive<u32>)> {
+    pub fn numeric_settings(&self) -> Vec<([&'static str; 2], Option<u32>, RangeInclusive<u32>)> {
         const CHUNK: RangeInclusive<u32> = 4096..=65_536;
         let (brotli, gzip, zstd) =
             (self.brotli.unwrap_or_default(), self.gzip.unwrap_or_default(), self.zstd.unwrap_or_default());

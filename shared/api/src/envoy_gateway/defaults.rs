@@ -40,7 +40,7 @@ impl EnvoyGateway {
             kubernetes: None,
             custom: None,
         });
-        provider.fill();
+        provider.apply_defaults();
         self.gateway
             .get_or_insert_with(|| EnvoyGatewayController { controller_name: Some(CONTROLLER_NAME.to_owned()) });
         self.logging.get_or_insert_with(|| EnvoyGatewayLogging {
@@ -82,10 +82,10 @@ impl EnvoyGateway {
         selector.filter(|it| !it.match_labels.is_empty() || !it.match_expressions.is_empty())
     }
 
-    /// The watch settings, if their type is `by`.
-    fn watch(&self, by: &str) -> Option<&KubernetesWatchMode> {
+    /// The watch settings, if their type is `watch_type`.
+    fn watch(&self, watch_type: &str) -> Option<&KubernetesWatchMode> {
         let custom = self.custom_kubernetes().and_then(|custom| custom.watch.as_ref());
-        custom.or_else(|| self.kubernetes()?.watch.as_ref()).filter(|watch| watch.r#type.as_deref() == Some(by))
+        custom.or_else(|| self.kubernetes()?.watch.as_ref()).filter(|watch| watch.r#type.as_deref() == Some(watch_type))
     }
 
     /// The leader election settings.
@@ -164,7 +164,7 @@ impl EnvoyGatewayProvider {
         }
     }
 
-    fn fill(&mut self) {
+    fn apply_defaults(&mut self) {
         let kubernetes = self.kubernetes.get_or_insert_with(EnvoyGatewayKubernetesProvider::default);
         kubernetes.leader_election.get_or_insert_with(leader_election);
         kubernetes.client.get_or_insert_with(kubernetes_client);
@@ -204,7 +204,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_empty_configuration_means_kubernetes() {
+    fn empty_configuration_defaults_to_the_kubernetes_provider() {
         let config = EnvoyGateway::default().with_defaults();
         assert_eq!(config.controller_name(), CONTROLLER_NAME);
         assert!(config.runs_on_kubernetes() && !config.runs_on_host() && !config.gateway_namespace_mode());
@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_said_is_kept() {
+    fn defaults_do_not_override_explicit_settings() {
         let config: EnvoyGateway = serde_json::from_str(
             r#"{"gateway":{"controllerName":"example.com/gw"},
                 "provider":{"type":"Custom","custom":{"resource":{"type":"File","file":{"paths":["/x"]}},"infrastructure":{"type":"Host"}}},
@@ -230,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn lua_is_off_unless_somebody_enables_it() {
+    fn lua_is_disabled_unless_explicitly_enabled() {
         let settings = |enable_lua, disable_lua| ExtensionApiSettings { enable_lua, disable_lua, ..Default::default() };
         assert!(settings(false, None).lua_disabled());
         assert!(!settings(true, Some(true)).lua_disabled());

@@ -185,7 +185,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn plurals_are_those_of_definitions() {
+    fn kind_plural_follows_the_rules_of_crd_generators() {
         for (kind, plural) in [
             ("Widget", "widgets"),
             ("RatePolicy", "ratepolicies"),

@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_tag_with_a_version_of_envoy_is_read() {
+    fn image_has_a_version_only_if_its_tag_is_an_envoy_release() {
         for image in ["envoy:distroless-v1.39.6@sha256:00", "mirror:5000/envoy:v1.39-latest", "envoy:1.39.1-fips"] {
             assert_eq!(EnvoyVersion::of_image(image), Some(EnvoyVersion { major: 1, minor: 39 }), "{image}");
         }

@@ -128,7 +128,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn silence_means_what_the_crds_say() {
+    fn absent_fields_get_the_gateway_api_crd_defaults() {
         let backend: HttpBackendRef = serde_json::from_str(r#"{"name":"a"}"#).unwrap();
         assert_eq!((backend.group(), backend.kind(), backend.weight()), ("", "Service", 1));
         let parent: ParentReference = serde_json::from_str(r#"{"name":"a"}"#).unwrap();

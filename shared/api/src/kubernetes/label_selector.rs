@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn every_condition_must_hold() {
+    fn selector_matches_only_if_all_labels_and_expressions_match() {
         let labels = [("env", "prod")].into_iter().collect();
         assert!(LabelSelector::default().matches(&labels));
         assert!(selector(r#"{"matchLabels":{"env":"prod"}}"#).matches(&labels));
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn a_selector_without_sense_says_so() {
+    fn in_operator_without_values_is_invalid() {
         assert_eq!(selector(r#"{"matchExpressions":[{"key":"a","operator":"Exists"}]}"#).fault(), None);
         let fault = selector(r#"{"matchExpressions":[{"key":"a","operator":"In"}]}"#).fault();
         assert_eq!(fault.as_deref(), Some("In on label a needs at least one value"));

@@ -47,14 +47,14 @@ impl Serialize for Labels {
 
 impl<'de> Deserialize<'de> for Labels {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_map(Entries)
+        deserializer.deserialize_map(LabelsVisitor)
     }
 }
 
 /// Deserializes a map of strings to strings.
-struct Entries;
+struct LabelsVisitor;
 
-impl<'de> Visitor<'de> for Entries {
+impl<'de> Visitor<'de> for LabelsVisitor {
     type Value = Labels;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_are_found_by_name_whatever_the_order_they_came_in() {
+    fn labels_are_sorted_by_name_and_the_last_duplicate_wins() {
         let labels: Labels = [("b", "2"), ("a", "0"), ("c", "3"), ("a", "1")].into_iter().collect();
         assert_eq!(labels.iter().collect::<Vec<_>>(), [("a", "1"), ("b", "2"), ("c", "3")]);
         assert_eq!((labels.get("a"), labels.get("c"), labels.get("d")), (Some("1"), Some("3"), None));

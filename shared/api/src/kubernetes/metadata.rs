@@ -55,7 +55,7 @@ pub struct ObjectMeta {
     pub owner_references: Vec<OwnerReference>,
     /// Why proxies rejected the object. Not part of the Kubernetes object: set while it is in quarantine.
     #[serde(skip)]
-    pub refused: Option<Box<Refusal>>,
+    pub refused: Option<Box<AdmissionError>>,
     /// The fields of the object's `spec` that this version doesn't know. Not part of the Kubernetes metadata.
     #[serde(skip)]
     pub unknown_fields: UnknownFields,
@@ -245,7 +245,7 @@ pub fn manifest<T: Object + Serialize>(object: &T) -> serde_json::Result<serde_j
         map.extend(fields);
     }
     let mut manifest = serde_json::Value::Object(map);
-    object.metadata().unknown_fields.mark(&mut manifest);
+    object.metadata().unknown_fields.write_placeholders(&mut manifest);
     Ok(manifest)
 }
 
@@ -268,7 +268,7 @@ pub(crate) use object;
 
 /// Why an object is rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Refusal {
+pub struct AdmissionError {
     /// Path of the offending field from the object's root: `spec.targetRefs[0].kind`. Empty if unknown.
     pub path: String,
     /// What is wrong, and what to do.
@@ -280,7 +280,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_keep_their_order_and_print_without_needless_digits() {
+    fn timestamps_compare_across_time_zones_and_print_in_utc() {
         let early: Timestamp = "2024-02-29T09:00:00+02:00".parse().unwrap();
         let late: Timestamp = "2024-02-29T07:00:01Z".parse().unwrap();
         assert!(early < late);

@@ -114,7 +114,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn amounts_are_rounded_up_to_whole_units() {
+    fn quantity_value_is_rounded_up_to_an_integer() {
         for (text, value) in [
             ("65536", Some(65536)),
             ("512Mi", Some(512 << 20)),
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bare_number_is_an_amount() {
+    fn bare_number_deserializes_as_a_quantity() {
         assert_eq!(serde_json::from_str::<Quantity>("65536").unwrap(), Quantity("65536".to_owned()));
     }
 }

@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_wins_over_bytes_and_neither_is_shown() {
+    fn string_data_overrides_data_and_debug_hides_values() {
         let json = r#"{"metadata":{"name":"s"},"data":{"a":"YWE=","b":"YmI="},"stringData":{"b":"text"}}"#;
         let secret: Secret = serde_json::from_str(json).unwrap();
         assert_eq!(secret.value("a"), Some(b"aa".as_slice()));

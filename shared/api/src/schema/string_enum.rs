@@ -151,14 +151,14 @@ mod tests {
     }
 
     #[test]
-    fn a_closed_enumeration_names_what_it_knows() {
+    fn closed_enum_rejects_unknown_value_and_lists_the_valid_ones() {
         let error = serde_json::from_str::<Size>("\"huge\"").unwrap_err().to_string();
         assert!(error.starts_with("unknown value \"huge\", use one of small, big"), "{error}");
         assert_eq!(serde_json::to_string(&Size::Big).unwrap(), "\"big\"");
     }
 
     #[test]
-    fn an_open_enumeration_keeps_what_it_does_not_know() {
+    fn open_enum_round_trips_an_unknown_value() {
         let colour: Colour = serde_json::from_str("\"blue\"").unwrap();
         assert_eq!((&colour, Colour::NAMES), (&Colour::Other("blue".into()), ["red"].as_slice()));
         assert_eq!(serde_json::to_string(&colour).unwrap(), "\"blue\"");

@@ -24,14 +24,14 @@ struct SharedList {
     /// The field that identifies an entry.
     reference: &'static str,
     /// The most entries it can have (the CRDs' limits).
-    most: usize,
+    max_entries: usize,
 }
 
-const PARENTS: SharedList = SharedList { name: "parents", reference: "parentRef", most: 32 };
-const ANCESTORS: SharedList = SharedList { name: "ancestors", reference: "ancestorRef", most: 16 };
+const PARENTS: SharedList = SharedList { name: "parents", reference: "parentRef", max_entries: 32 };
+const ANCESTORS: SharedList = SharedList { name: "ancestors", reference: "ancestorRef", max_entries: 16 };
 
 /// The CRDs' limit for a list of conditions.
-const MOST_CONDITIONS: usize = 8;
+const MAX_CONDITIONS: usize = 8;
 
 /// The API server's defaults for a reference's group and kind.
 const DEFAULT_GROUP: &str = "gateway.networking.k8s.io";
@@ -49,15 +49,17 @@ pub struct DesiredStatus {
 /// The status to write instead of `current`, given that `controller` (us) wants `desired`; `None` if only timestamps
 /// would change. Conditions whose status is unchanged keep their `lastTransitionTime`; others get `now` (RFC 3339).
 pub fn merge(
-    claim: StatusOwnership,
+    ownership: StatusOwnership,
     current: Option<&Value>,
     desired: DesiredStatus,
     controller: &str,
     now: &str,
 ) -> Option<Value> {
-    let merged = match claim {
-        StatusOwnership::All => keep_times(desired.status?, current, now),
-        StatusOwnership::Conditions => with_foreign_conditions(keep_times(desired.status?, current, now), current),
+    let merged = match ownership {
+        StatusOwnership::All => keep_transition_times(desired.status?, current, now),
+        StatusOwnership::Conditions => {
+            with_foreign_conditions(keep_transition_times(desired.status?, current, now), current)
+        }
         StatusOwnership::Parents => with_our_entries(&PARENTS, current, desired, controller, now)?,
         StatusOwnership::Ancestors => with_our_entries(&ANCESTORS, current, desired, controller, now)?,
     };
@@ -66,7 +68,7 @@ pub fn merge(
 
 /// Carries over transition times from `old`, matching conditions by type and entries by name or reference. Also keeps
 /// the conditions that other controllers added.
-fn keep_times(mut new: Value, old: Option<&Value>, now: &str) -> Value {
+fn keep_transition_times(mut new: Value, old: Option<&Value>, now: &str) -> Value {
     for condition in elements(&mut new, "conditions") {
         let earlier = list(old, "conditions").iter().find(|old| old.get("type") == condition.get("type"));
         let same = earlier.filter(|old| old.get("status") == condition.get("status"));
@@ -78,7 +80,7 @@ fn keep_times(mut new: Value, old: Option<&Value>, now: &str) -> Value {
     if let Some(conditions) = new.get_mut("conditions").and_then(Value::as_array_mut) {
         let is_absent = |old: &&Value| conditions.iter().all(|ours| ours.get("type") != old.get("type"));
         let foreign = list(old, "conditions").iter().filter(|old| has_foreign_domain(old)).filter(is_absent);
-        let foreign: Vec<Value> = foreign.take(MOST_CONDITIONS.saturating_sub(conditions.len())).cloned().collect();
+        let foreign: Vec<Value> = foreign.take(MAX_CONDITIONS.saturating_sub(conditions.len())).cloned().collect();
         conditions.extend(foreign);
     }
     for name in ["listeners", "ancestors"] {
@@ -87,7 +89,7 @@ fn keep_times(mut new: Value, old: Option<&Value>, now: &str) -> Value {
             if let (Some(reference), Some(earlier)) = (entry.get_mut("ancestorRef"), earlier) {
                 *reference = earlier.get("ancestorRef").cloned().unwrap_or_default();
             }
-            *entry = keep_times(entry.take(), earlier, now);
+            *entry = keep_transition_times(entry.take(), earlier, now);
         }
     }
     new
@@ -101,7 +103,7 @@ fn has_foreign_domain(condition: &Value) -> bool {
 
 /// Whether two entries have the same listener name or ancestor.
 fn same_entry(a: &Value, b: &Value) -> bool {
-    a.get("name") == b.get("name") && about(a, "ancestorRef") == about(b, "ancestorRef")
+    a.get("name") == b.get("name") && entry_identity(a, "ancestorRef") == entry_identity(b, "ancestorRef")
 }
 
 /// Keeps the conditions of `current` that aren't ours, in their original positions.
@@ -141,8 +143,8 @@ fn with_our_entries(
     if ours.is_empty() && foreign == old.len() {
         return None;
     }
-    truncate(&mut ours, shared.most.saturating_sub(foreign));
-    let same = |a: &Value, b: &Value| about(a, shared.reference) == about(b, shared.reference);
+    truncate(&mut ours, shared.max_entries.saturating_sub(foreign));
+    let same = |a: &Value, b: &Value| entry_identity(a, shared.reference) == entry_identity(b, shared.reference);
     let mut entries = Vec::with_capacity(old.len().max(ours.len()));
     for old in old {
         if !is_ours(old) {
@@ -155,27 +157,28 @@ fn with_our_entries(
             if let (Some(new), Some(old)) = (entry.get_mut(shared.reference), old.get(shared.reference)) {
                 *new = old.clone();
             }
-            entries.push(keep_times(entry, Some(old), now));
-        } else if left_alone.iter().any(|left| about(old, shared.reference) == Some(names(left))) {
+            entries.push(keep_transition_times(entry, Some(old), now));
+        } else if left_alone.iter().any(|left| entry_identity(old, shared.reference) == Some(reference_identity(left)))
+        {
             entries.push(old.clone());
         }
     }
-    entries.extend(ours.into_iter().flatten().map(|entry| keep_times(entry, None, now)));
+    entries.extend(ours.into_iter().flatten().map(|entry| keep_transition_times(entry, None, now)));
     let mut status = current.and_then(Value::as_object).cloned().unwrap_or_else(Map::new);
     status.insert(shared.name.to_owned(), Value::Array(entries));
     Some(Value::Object(status))
 }
 
-/// Truncates to `most` entries, those with false conditions first, and marks the last as `Aggregated`.
-fn truncate(entries: &mut Vec<Option<Value>>, most: usize) {
-    if entries.len() <= most {
+/// Truncates to `max_entries` entries, those with false conditions first, and marks the last as `Aggregated`.
+fn truncate(entries: &mut Vec<Option<Value>>, max_entries: usize) {
+    if entries.len() <= max_entries {
         return;
     }
     let is_good = |entry: &Option<Value>| {
         list(entry.as_ref(), "conditions").iter().all(|condition| condition.get("status") != Some(&json!("False")))
     };
     entries.sort_by_key(is_good);
-    entries.truncate(most);
+    entries.truncate(max_entries);
     let Some(Some(last)) = entries.last_mut() else { return };
     let generation = list(Some(last), "conditions").first().and_then(|first| first.get("observedGeneration")).cloned();
     let mut conditions = take_list(last, "conditions");
@@ -194,12 +197,12 @@ fn truncate(entries: &mut Vec<Option<Value>>, most: usize) {
 }
 
 /// The identity of the object that an entry refers to.
-fn about<'a>(entry: &'a Value, reference: &str) -> Option<([&'a str; 5], Option<i64>)> {
-    entry.get(reference).map(names)
+fn entry_identity<'a>(entry: &'a Value, reference: &str) -> Option<([&'a str; 5], Option<i64>)> {
+    entry.get(reference).map(reference_identity)
 }
 
 /// The fields of a reference, with the API server's defaults applied.
-fn names(reference: &Value) -> ([&str; 5], Option<i64>) {
+fn reference_identity(reference: &Value) -> ([&str; 5], Option<i64>) {
     let text = |name, default| reference.get(name).and_then(Value::as_str).unwrap_or(default);
     let names = [
         text("group", DEFAULT_GROUP),
@@ -229,7 +232,7 @@ fn take_list(value: &mut Value, name: &str) -> Vec<Value> {
 mod tests {
     use super::*;
 
-    const US: &str = "example.com/us";
+    const OUR_CONTROLLER: &str = "example.com/us";
     const NOW: &str = "2026-02-03T04:05:06Z";
     const THEN: &str = "2026-01-01T00:00:00Z";
 
@@ -246,7 +249,7 @@ mod tests {
         json!({"parentRef": {"name": name}, "controllerName": controller, "conditions": conditions})
     }
 
-    fn stored(name: &str, controller: &str, conditions: &[Value]) -> Value {
+    fn parent_with_defaults(name: &str, controller: &str, conditions: &[Value]) -> Value {
         let reference = json!({"group": DEFAULT_GROUP, "kind": DEFAULT_KIND, "name": name});
         json!({"parentRef": reference, "controllerName": controller, "conditions": conditions})
     }
@@ -259,28 +262,28 @@ mod tests {
         condition("Accepted", status, "Reason", time)
     }
 
-    fn said(status: Option<Value>) -> DesiredStatus {
+    fn desired_status(status: Option<Value>) -> DesiredStatus {
         DesiredStatus { status, left_alone: Vec::new() }
     }
 
     fn merged(current: Option<Value>, desired: Option<Value>) -> Option<Value> {
-        merge(StatusOwnership::Parents, current.as_ref(), said(desired), US, NOW)
+        merge(StatusOwnership::Parents, current.as_ref(), desired_status(desired), OUR_CONTROLLER, NOW)
     }
 
     #[test]
-    fn what_is_there_already_is_not_written() {
-        let current = parents(&[stored("g", US, &[accepted("True", THEN)])]);
-        assert_eq!(merged(Some(current), Some(parents(&[parent("g", US, &[accepted("True", "")])]))), None);
+    fn unchanged_status_is_not_written() {
+        let current = parents(&[parent_with_defaults("g", OUR_CONTROLLER, &[accepted("True", THEN)])]);
+        assert_eq!(merged(Some(current), Some(parents(&[parent("g", OUR_CONTROLLER, &[accepted("True", "")])]))), None);
     }
 
     #[test]
-    fn conditions_with_the_domain_of_another_controller_stay() {
+    fn conditions_with_another_controllers_domain_are_kept() {
         let (theirs, outdated) =
             (condition("example.com/Checked", "True", "Yes", THEN), condition("Old", "True", "Yes", THEN));
         let status = |conditions: Value| json!({"conditions": conditions, "listeners": [{"name": "a", "conditions": conditions}]});
         let write = |current: &Value| {
             let desired = DesiredStatus { status: Some(status(json!([accepted("True", "")]))), left_alone: Vec::new() };
-            merge(StatusOwnership::All, Some(current), desired, US, NOW)
+            merge(StatusOwnership::All, Some(current), desired, OUR_CONTROLLER, NOW)
         };
         let wanted = status(json!([accepted("True", THEN), theirs]));
         assert_eq!(write(&status(json!([theirs, outdated, accepted("True", THEN)]))).as_ref(), Some(&wanted));
@@ -288,61 +291,70 @@ mod tests {
     }
 
     #[test]
-    fn times_tell_when_a_condition_turned() {
-        let current = parents(&[stored(
+    fn last_transition_time_changes_only_with_the_condition_status() {
+        let current = parents(&[parent_with_defaults(
             "g",
-            US,
+            OUR_CONTROLLER,
             &[accepted("True", THEN), condition("ResolvedRefs", "True", "ResolvedRefs", THEN)],
         )]);
-        let desired =
-            parents(&[parent("g", US, &[accepted("False", ""), condition("ResolvedRefs", "True", "OtherReason", "")])]);
-        let wanted = parents(&[stored(
+        let desired = parents(&[parent(
             "g",
-            US,
+            OUR_CONTROLLER,
+            &[accepted("False", ""), condition("ResolvedRefs", "True", "OtherReason", "")],
+        )]);
+        let wanted = parents(&[parent_with_defaults(
+            "g",
+            OUR_CONTROLLER,
             &[accepted("False", NOW), condition("ResolvedRefs", "True", "OtherReason", THEN)],
         )]);
         assert_eq!(merged(Some(current), Some(desired)), Some(wanted));
     }
 
     #[test]
-    fn entries_of_others_stay_as_and_where_they_are() {
+    fn parent_entries_of_other_controllers_keep_content_and_position() {
         // Odd as it is: it isn't ours to judge.
         let theirs = json!({"controllerName": "example.com/them", "parentRef": {"name": "g"}, "odd": [1]});
         let current = parents(&[
-            stored("gone", US, &[accepted("True", THEN)]),
+            parent_with_defaults("gone", OUR_CONTROLLER, &[accepted("True", THEN)]),
             theirs.clone(),
-            stored("g", US, &[accepted("True", THEN)]),
+            parent_with_defaults("g", OUR_CONTROLLER, &[accepted("True", THEN)]),
         ]);
-        let desired = parents(&[parent("new", US, &[accepted("True", "")]), parent("g", US, &[accepted("True", "")])]);
+        let desired = parents(&[
+            parent("new", OUR_CONTROLLER, &[accepted("True", "")]),
+            parent("g", OUR_CONTROLLER, &[accepted("True", "")]),
+        ]);
         let wanted = parents(&[
             theirs.clone(),
-            stored("g", US, &[accepted("True", THEN)]),
-            parent("new", US, &[accepted("True", NOW)]),
+            parent_with_defaults("g", OUR_CONTROLLER, &[accepted("True", THEN)]),
+            parent("new", OUR_CONTROLLER, &[accepted("True", NOW)]),
         ]);
         assert_eq!(merged(Some(current), Some(desired)), Some(wanted));
-        let current = parents(&[theirs.clone(), stored("g", US, &[])]);
+        let current = parents(&[theirs.clone(), parent_with_defaults("g", OUR_CONTROLLER, &[])]);
         assert_eq!(merged(Some(current), None), Some(parents(std::slice::from_ref(&theirs))));
         assert_eq!(merged(Some(parents(&[theirs])), None), None);
     }
 
     #[test]
-    fn where_nothing_was_and_nothing_is_to_be_nothing_is_written() {
+    fn no_status_is_written_without_current_or_desired_entries() {
         assert_eq!(merged(None, None), None);
         assert_eq!(merged(Some(json!({})), Some(parents(&[]))), None);
     }
 
     #[test]
-    fn what_was_said_of_a_parent_that_is_left_alone_stays() {
-        let current = parents(&[stored("failed", US, &[accepted("True", THEN)]), stored("gone", US, &[])]);
+    fn entry_of_a_parent_in_left_alone_is_kept_and_stale_entry_removed() {
+        let current = parents(&[
+            parent_with_defaults("failed", OUR_CONTROLLER, &[accepted("True", THEN)]),
+            parent_with_defaults("gone", OUR_CONTROLLER, &[]),
+        ]);
         let desired = DesiredStatus { status: None, left_alone: vec![json!({"name": "failed"})] };
-        let wanted = parents(&[stored("failed", US, &[accepted("True", THEN)])]);
-        assert_eq!(merge(StatusOwnership::Parents, Some(&current), desired, US, NOW), Some(wanted));
+        let wanted = parents(&[parent_with_defaults("failed", OUR_CONTROLLER, &[accepted("True", THEN)])]);
+        assert_eq!(merge(StatusOwnership::Parents, Some(&current), desired, OUR_CONTROLLER, NOW), Some(wanted));
     }
 
     #[test]
-    fn two_sections_of_a_parent_are_two_entries() {
+    fn parent_refs_with_different_section_names_are_separate_entries() {
         let section = |section: &str, status: &str, time: &str| {
-            json!({"parentRef": {"name": "g", "sectionName": section}, "controllerName": US,
+            json!({"parentRef": {"name": "g", "sectionName": section}, "controllerName": OUR_CONTROLLER,
                    "conditions": [accepted(status, time)]})
         };
         let current = parents(&[section("a", "True", THEN), section("b", "True", THEN)]);
@@ -352,10 +364,12 @@ mod tests {
     }
 
     #[test]
-    fn others_keep_their_place_when_there_are_too_many() {
-        let theirs: Vec<Value> = (0..30).map(|n| stored(&format!("t{n}"), "example.com/them", &[])).collect();
-        let mut ours: Vec<Value> = (0..4).map(|n| parent(&format!("o{n}"), US, &[accepted("True", "")])).collect();
-        ours.push(parent("bad", US, &[accepted("False", "")]));
+    fn parent_limit_truncates_only_our_entries_and_keeps_failing_ones() {
+        let theirs: Vec<Value> =
+            (0..30).map(|n| parent_with_defaults(&format!("t{n}"), "example.com/them", &[])).collect();
+        let mut ours: Vec<Value> =
+            (0..4).map(|n| parent(&format!("o{n}"), OUR_CONTROLLER, &[accepted("True", "")])).collect();
+        ours.push(parent("bad", OUR_CONTROLLER, &[accepted("False", "")]));
         let status = merged(Some(parents(&theirs)), Some(parents(&ours))).unwrap();
         let entries = status["parents"].as_array().unwrap();
         assert_eq!(entries.len(), 32);
@@ -367,7 +381,7 @@ mod tests {
     }
 
     #[test]
-    fn a_gateway_has_one_controller() {
+    fn gateway_status_is_replaced_whole_except_for_transition_times() {
         let listener = |name: &str, status: &str, time: &str| json!({"name": name, "attachedRoutes": 0, "conditions": [accepted(status, time)]});
         let current = json!({
             "conditions": [accepted("True", THEN), condition("Odd", "True", "x", THEN)],
@@ -377,20 +391,37 @@ mod tests {
         let desired = json!({"conditions": [accepted("True", "")], "listeners": [listener("b", "True", ""), listener("a", "False", "")]});
         let wanted = json!({"conditions": [accepted("True", THEN)], "listeners": [listener("b", "True", THEN), listener("a", "False", NOW)]});
         assert_eq!(
-            merge(StatusOwnership::All, Some(&current), said(Some(desired.clone())), US, NOW),
+            merge(StatusOwnership::All, Some(&current), desired_status(Some(desired.clone())), OUR_CONTROLLER, NOW),
             Some(wanted.clone())
         );
-        assert_eq!(merge(StatusOwnership::All, Some(&wanted), said(Some(desired)), US, NOW), None);
-        assert_eq!(merge(StatusOwnership::All, Some(&current), said(None), US, NOW), None, "it is not ours any more");
+        assert_eq!(
+            merge(StatusOwnership::All, Some(&wanted), desired_status(Some(desired)), OUR_CONTROLLER, NOW),
+            None
+        );
+        assert_eq!(
+            merge(StatusOwnership::All, Some(&current), desired_status(None), OUR_CONTROLLER, NOW),
+            None,
+            "it is not ours any more"
+        );
     }
 
     #[test]
-    fn conditions_of_a_class_that_others_set_stay() {
+    fn gateway_class_keeps_conditions_of_other_controllers() {
         let odd = condition("example.com/Odd", "True", "x", THEN);
         let current = json!({"conditions": [odd, accepted("Unknown", THEN)]});
         let desired = json!({"conditions": [accepted("True", "")], "supportedFeatures": [{"name": "Gateway"}]});
-        let status = merge(StatusOwnership::Conditions, Some(&current), said(Some(desired.clone())), US, NOW).unwrap();
+        let status = merge(
+            StatusOwnership::Conditions,
+            Some(&current),
+            desired_status(Some(desired.clone())),
+            OUR_CONTROLLER,
+            NOW,
+        )
+        .unwrap();
         assert_eq!(status["conditions"], json!([odd, accepted("True", NOW)]));
-        assert_eq!(merge(StatusOwnership::Conditions, Some(&status), said(Some(desired)), US, NOW), None);
+        assert_eq!(
+            merge(StatusOwnership::Conditions, Some(&status), desired_status(Some(desired)), OUR_CONTROLLER, NOW),
+            None
+        );
     }
 }

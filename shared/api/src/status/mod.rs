@@ -8,7 +8,7 @@ use crate::kubernetes::condition::{Condition, ConditionStatus};
 /// The longest message a condition may have, in bytes (the CRDs' limit).
 const MESSAGE_LIMIT: usize = 32_768;
 /// The suffix of a truncated message.
-const CUT: &str = " (cut short)";
+const TRUNCATION_SUFFIX: &str = " (cut short)";
 
 /// A condition for generation `generation` of an object, without a timestamp; the status writer adds that.
 ///
@@ -31,12 +31,12 @@ pub fn condition(
 }
 
 /// A condition with status `True`.
-pub fn holds(kind: &str, reason: &str, message: impl Into<String>, generation: i64) -> Condition {
+pub fn true_condition(kind: &str, reason: &str, message: impl Into<String>, generation: i64) -> Condition {
     condition(kind, ConditionStatus::True, reason, message, generation)
 }
 
 /// A condition with status `False`.
-pub fn fails(kind: &str, reason: &str, message: impl Into<String>, generation: i64) -> Condition {
+pub fn false_condition(kind: &str, reason: &str, message: impl Into<String>, generation: i64) -> Condition {
     condition(kind, ConditionStatus::False, reason, message, generation)
 }
 
@@ -60,12 +60,12 @@ pub fn is_true(conditions: &[Condition], kind: &str) -> bool {
 
 fn within_limit(mut message: String) -> String {
     if message.len() > MESSAGE_LIMIT {
-        let mut end = MESSAGE_LIMIT - CUT.len();
+        let mut end = MESSAGE_LIMIT - TRUNCATION_SUFFIX.len();
         while !message.is_char_boundary(end) {
             end -= 1;
         }
         message.truncate(end);
-        message.push_str(CUT);
+        message.push_str(TRUNCATION_SUFFIX);
     }
     message
 }
@@ -75,23 +75,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_message_is_cut_between_characters() {
+    fn long_condition_message_is_truncated_at_a_character_boundary() {
         let cut = within_limit("ü".repeat(MESSAGE_LIMIT));
         assert!(cut.len() <= MESSAGE_LIMIT && cut.ends_with("ü (cut short)"), "{}", cut.len());
         assert_eq!(within_limit("short".into()), "short");
     }
 
     #[test]
-    fn a_condition_takes_the_place_of_the_one_of_its_type() {
-        let mut conditions = vec![holds("Accepted", "Accepted", "", 1), holds("Programmed", "Programmed", "", 1)];
-        set(&mut conditions, fails("Accepted", "Invalid", "no", 2));
+    fn set_replaces_the_condition_of_the_same_type() {
+        let mut conditions =
+            vec![true_condition("Accepted", "Accepted", "", 1), true_condition("Programmed", "Programmed", "", 1)];
+        set(&mut conditions, false_condition("Accepted", "Invalid", "no", 2));
         assert_eq!(conditions.len(), 2);
         assert!(!is_true(&conditions, "Accepted"));
         assert_eq!(find(&conditions, "Accepted").and_then(|condition| condition.observed_generation), Some(2));
     }
 
     #[test]
-    fn without_a_generation_none_is_observed() {
-        assert_eq!(holds("Accepted", "Accepted", "", 0).observed_generation, None);
+    fn generation_zero_omits_observed_generation() {
+        assert_eq!(true_condition("Accepted", "Accepted", "", 0).observed_generation, None);
     }
 }

@@ -18,14 +18,14 @@ use crate::{kubernetes, structural};
 /// Every CRD, generated from the types, without the version annotation.
 pub(crate) fn all() -> Vec<Value> {
     vec![
-        definition::<Backend>("be", CATEGORY, Status::Subresource, &[BACKEND_STATUS, AGE]),
-        definition::<BackendTrafficPolicy>("btp", CATEGORY, Status::Subresource, &[AGE]),
-        definition::<ClientTrafficPolicy>("ctp", CATEGORY, Status::Subresource, &[AGE]),
-        definition::<EnvoyExtensionPolicy>("eep", &[], Status::Subresource, &[AGE]),
-        definition::<EnvoyPatchPolicy>("epp", CATEGORY, Status::Subresource, &[ACCEPTED, PROGRAMMED, AGE]),
-        definition::<EnvoyProxy>("eproxy", CATEGORY, Status::Subresource, &[]),
-        definition::<HttpRouteFilterResource>("hrf", CATEGORY, Status::None, &[AGE]),
-        definition::<SecurityPolicy>("sp", CATEGORY, Status::Subresource, &[AGE]),
+        crd::<Backend>("be", CATEGORY, Status::Subresource, &[BACKEND_STATUS, AGE]),
+        crd::<BackendTrafficPolicy>("btp", CATEGORY, Status::Subresource, &[AGE]),
+        crd::<ClientTrafficPolicy>("ctp", CATEGORY, Status::Subresource, &[AGE]),
+        crd::<EnvoyExtensionPolicy>("eep", &[], Status::Subresource, &[AGE]),
+        crd::<EnvoyPatchPolicy>("epp", CATEGORY, Status::Subresource, &[ACCEPTED, PROGRAMMED, AGE]),
+        crd::<EnvoyProxy>("eproxy", CATEGORY, Status::Subresource, &[]),
+        crd::<HttpRouteFilterResource>("hrf", CATEGORY, Status::None, &[AGE]),
+        crd::<SecurityPolicy>("sp", CATEGORY, Status::Subresource, &[AGE]),
     ]
 }
 
@@ -61,12 +61,7 @@ const PROGRAMMED: Column = Column {
 };
 
 /// The definition of one kind.
-fn definition<T: Object + JsonSchema>(
-    short_name: &str,
-    categories: &[&str],
-    status: Status,
-    columns: &[Column],
-) -> Value {
+fn crd<T: Object + JsonSchema>(short_name: &str, categories: &[&str], status: Status, columns: &[Column]) -> Value {
     let mut definition = json!({
         "apiVersion": "apiextensions.k8s.io/v1",
         "kind": "CustomResourceDefinition",

@@ -125,40 +125,40 @@ pub(super) fn complete(name: &str, definition: &mut Value) {
     if ATOMIC_TYPES.contains(&name) {
         definition.insert("x-kubernetes-map-type".to_owned(), "atomic".into());
     }
-    for field in of(ATOMIC_LISTS, name).flat_map(|(_, fields)| *fields) {
-        say(definition, field, "x-kubernetes-list-type", "atomic".into());
+    for field in rows_for(ATOMIC_LISTS, name).flat_map(|(_, fields)| *fields) {
+        set_keyword(definition, field, "x-kubernetes-list-type", "atomic".into());
     }
     for (_, field, keys) in KEYED_LISTS.iter().filter(|(owner, ..)| *owner == name) {
-        say(definition, field, "x-kubernetes-list-type", "map".into());
-        say(definition, field, "x-kubernetes-list-map-keys", json!(keys));
+        set_keyword(definition, field, "x-kubernetes-list-type", "map".into());
+        set_keyword(definition, field, "x-kubernetes-list-map-keys", json!(keys));
     }
     for (_, field) in SETS.iter().filter(|(owner, _)| *owner == name) {
-        say(definition, field, "x-kubernetes-list-type", "set".into());
+        set_keyword(definition, field, "x-kubernetes-list-type", "set".into());
     }
     for (_, field, default) in TEXT_DEFAULTS.iter().filter(|(owner, ..)| *owner == name) {
-        say(definition, field, "default", (*default).into());
+        set_keyword(definition, field, "default", (*default).into());
         if default.is_empty() {
-            optional(definition, field);
+            make_optional(definition, field);
         }
     }
     for (_, field) in OFF_BY_DEFAULT.iter().filter(|(owner, _)| *owner == name) {
-        say(definition, field, "default", false.into());
+        set_keyword(definition, field, "default", false.into());
     }
 }
 
-fn of<'a, T>(table: &'a [(&'a str, T)], name: &'a str) -> impl Iterator<Item = &'a (&'a str, T)> {
+fn rows_for<'a, T>(table: &'a [(&'a str, T)], name: &'a str) -> impl Iterator<Item = &'a (&'a str, T)> {
     table.iter().filter(move |(owner, _)| *owner == name)
 }
 
 /// Sets `keyword` in the schema of a field of a definition.
-fn say(definition: &mut Map<String, Value>, field: &str, keyword: &str, value: Value) {
+fn set_keyword(definition: &mut Map<String, Value>, field: &str, keyword: &str, value: Value) {
     if let Some(Value::Object(schema)) = definition.get_mut("properties").and_then(|fields| fields.get_mut(field)) {
         schema.insert(keyword.to_owned(), value);
     }
 }
 
 /// Makes a field optional.
-fn optional(definition: &mut Map<String, Value>, field: &str) {
+fn make_optional(definition: &mut Map<String, Value>, field: &str) {
     if let Some(Value::Array(required)) = definition.get_mut("required") {
         required.retain(|name| name != field);
         if required.is_empty() {
@@ -199,7 +199,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn of_a_description_the_first_sentence_is_kept() {
+    fn description_is_shortened_to_its_first_sentence() {
         let long = "Limits, e.g. of memory. More info: https://kubernetes.io/docs/.\n\nAnd more.";
         assert_eq!(first_sentence(long), "Limits, e.g. of memory.");
         assert_eq!(first_sentence("All there is"), "All there is");

@@ -7,7 +7,7 @@ mod structural;
 use std::path::Path;
 
 #[test]
-fn the_files_are_generated_from_the_types() {
+fn embedded_crd_files_equal_those_generated_from_the_types() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../resources/src/crds");
     for crd in generate::all() {
         let path = folder.join(crd["spec"]["names"]["plural"].as_str().unwrap()).with_extension("json");

@@ -20,15 +20,15 @@ pub(super) fn structural(mut root: Value, complete: &dyn Fn(&str, &mut Value)) -
         Some(Value::Object(definitions)) => definitions,
         _ => Map::new(),
     };
-    Pass { definitions, complete }.schema(root)
+    StructuralConverter { definitions, complete }.schema(root)
 }
 
-struct Pass<'a> {
+struct StructuralConverter<'a> {
     definitions: Map<String, Value>,
     complete: &'a dyn Fn(&str, &mut Value),
 }
 
-impl Pass<'_> {
+impl StructuralConverter<'_> {
     fn schema(&self, schema: Value) -> Value {
         let mut schema = match schema {
             Value::Object(schema) => schema,
@@ -53,7 +53,7 @@ impl Pass<'_> {
                 Some(inner) => *inner = self.schema(inner.take()),
             }
         }
-        told_by_items(&mut schema);
+        hoist_item_description(&mut schema);
         if let Some(Value::Object(properties)) = schema.get_mut("properties") {
             for property in properties.values_mut() {
                 *property = self.schema(property.take());
@@ -108,7 +108,7 @@ fn refine(base: &mut Map<String, Value>, mut schema: Map<String, Value>) {
 }
 
 /// Moves the items' description to a list that has none, since `kubectl explain` shows only the list's.
-fn told_by_items(schema: &mut Map<String, Value>) {
+fn hoist_item_description(schema: &mut Map<String, Value>) {
     if !schema.contains_key("description")
         && let Some(Value::Object(items)) = schema.get_mut("items")
         && let Some(description) = items.remove("description")
@@ -149,13 +149,13 @@ fn without_unsigned(schema: &mut Map<String, Value>) {
 mod tests {
     use super::*;
 
-    fn made(schema: Value) -> Value {
+    fn to_structural(schema: Value) -> Value {
         structural(schema, &|_, _| {})
     }
 
     #[test]
-    fn references_and_null_are_gone() {
-        let schema = made(json!({
+    fn structural_schema_inlines_references_and_drops_null() {
+        let schema = to_structural(json!({
             "type": "object",
             "properties": {
                 "port": {"type": ["integer", "null"], "format": "uint16", "minimum": 0},
@@ -180,8 +180,8 @@ mod tests {
     }
 
     #[test]
-    fn what_is_said_where_a_type_is_used_adds_to_what_the_type_says() {
-        let schema = made(json!({
+    fn keywords_beside_a_reference_are_merged_with_its_definition() {
+        let schema = to_structural(json!({
             "$ref": "#/$defs/Size",
             "description": "here",
             "pattern": "^[1-9]",

@@ -9,16 +9,17 @@ use serde::de::{self, DeserializeSeed, Deserializer, EnumAccess, MapAccess, SeqA
 use super::{Error, Limit, Size};
 
 /// Adds the expanded size of `text` to `used`, if it has aliases.
-pub(super) fn charge(text: &str, used: &mut Size, most: Size) -> Result<(), Error> {
+pub(super) fn charge(text: &str, used: &mut Size, limit: Size) -> Result<(), Error> {
     if !may_have_aliases(text) {
         return Ok(());
     }
-    let number = text.split(|sign: char| !sign.is_ascii_digit()).map(str::len).max().unwrap_or_default();
-    let mut meter = Meter { used: *used, most, number };
+    let bytes_per_number =
+        text.split(|character: char| !character.is_ascii_digit()).map(str::len).max().unwrap_or_default();
+    let mut meter = Meter { used: *used, limit, bytes_per_number };
     let measured = serde_yaml::Deserializer::from_str(text).try_for_each(|document| meter.deserialize(document));
     match measured {
-        _ if meter.used.bytes > most.bytes => Err(Limit::ExpandedBytes(most.bytes).into()),
-        _ if meter.used.values > most.values => Err(Limit::ExpandedValues(most.values).into()),
+        _ if meter.used.bytes > limit.bytes => Err(Limit::ExpandedBytes(limit.bytes).into()),
+        _ if meter.used.values > limit.values => Err(Limit::ExpandedValues(limit.values).into()),
         Err(error) if error.to_string().starts_with("repetition limit") => Err(Limit::Repetitions.into()),
         // A text that is refused isn't parsed, so only these are charged.
         other => {
@@ -28,10 +29,13 @@ pub(super) fn charge(text: &str, used: &mut Size, most: Size) -> Result<(), Erro
     }
 }
 
-/// Counts the values of JSON until there are more than `most`, and returns whether all of `text` was JSON.
-pub(super) fn json_values(text: &str, most: u64) -> (u64, bool) {
-    let mut meter =
-        Meter { used: Size { bytes: 0, values: 0 }, most: Size { bytes: u64::MAX, values: most }, number: 0 };
+/// Counts the values of JSON until there are more than `limit`, and returns whether all of `text` was JSON.
+pub(super) fn count_json_values(text: &str, limit: u64) -> (u64, bool) {
+    let mut meter = Meter {
+        used: Size { bytes: 0, values: 0 },
+        limit: Size { bytes: u64::MAX, values: limit },
+        bytes_per_number: 0,
+    };
     let mut json = serde_json::Deserializer::from_str(text);
     let is_json = meter.deserialize(&mut json).and_then(|()| json.end()).is_ok();
     (meter.used.values, is_json)
@@ -40,7 +44,9 @@ pub(super) fn json_values(text: &str, most: u64) -> (u64, bool) {
 /// Whether some name follows both a `&` and a `*`.
 fn may_have_aliases(text: &str) -> bool {
     let names = |mark: char| {
-        let name = |rest| str::split(rest, |sign: char| !(sign.is_ascii_alphanumeric() || "-_".contains(sign))).next();
+        let name = |rest| {
+            str::split(rest, |character: char| !(character.is_ascii_alphanumeric() || "-_".contains(character))).next()
+        };
         text.split(mark).skip(1).filter_map(name).filter(|name| !name.is_empty())
     };
     let mut anchors = HashSet::new();
@@ -57,15 +63,15 @@ fn may_have_aliases(text: &str) -> bool {
 /// Visits every value, keeps none, and fails once it has seen too much.
 struct Meter {
     used: Size,
-    most: Size,
+    limit: Size,
     /// The bytes that a number is charged: a visitor doesn't see how long it was written.
-    number: usize,
+    bytes_per_number: usize,
 }
 
 impl Meter {
     fn add<E: de::Error>(&mut self, bytes: usize) -> Result<(), E> {
         self.used = Size { bytes: self.used.bytes.saturating_add(bytes as u64), values: self.used.values + 1 };
-        let fits = self.used.bytes <= self.most.bytes && self.used.values <= self.most.values;
+        let fits = self.used.bytes <= self.limit.bytes && self.used.values <= self.limit.values;
         if fits { Ok(()) } else { Err(E::custom("too large")) }
     }
 }
@@ -82,7 +88,7 @@ impl<'de> DeserializeSeed<'de> for &mut Meter {
 macro_rules! numbers {
     ($($method:ident: $type:ty),+) => {
         $(fn $method<E: de::Error>(self, _: $type) -> Result<(), E> {
-            self.add(self.number)
+            self.add(self.bytes_per_number)
         })+
     };
 }

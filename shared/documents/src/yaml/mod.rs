@@ -12,14 +12,14 @@ use serde::de::DeserializeOwned;
 pub const FILE_BYTES: u64 = 128 << 20;
 
 /// The maximum number of YAML documents in a file.
-const DOCUMENTS: usize = 1_000_000;
+const MAX_DOCUMENTS: usize = 1_000_000;
 
 /// The maximum nesting depth, which is also that of the parsers.
-const DEPTH: usize = 128;
+const MAX_DEPTH: usize = 128;
 
 /// The number of opening brackets up to which the depth isn't checked in advance. Parsing YAML takes time quadratic in
 /// the number of open brackets.
-const BRACKETS: usize = 2000;
+const MAX_BRACKETS: usize = 2000;
 
 /// An amount of parsed data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,9 +58,11 @@ impl fmt::Display for Limit {
         const FEWER: &str = "use fewer or smaller aliases";
         match self {
             Self::FileBytes => write!(f, "the file is larger than the limit of {} MiB; split it", FILE_BYTES >> 20),
-            Self::Documents => write!(f, "the file has more documents than the limit of {DOCUMENTS}; split it"),
-            Self::Depth => write!(f, "the text is nested deeper than the limit of {DEPTH} levels"),
-            Self::Brackets => write!(f, "it has more than {BRACKETS} brackets; indent its lists and objects instead"),
+            Self::Documents => write!(f, "the file has more documents than the limit of {MAX_DOCUMENTS}; split it"),
+            Self::Depth => write!(f, "the text is nested deeper than the limit of {MAX_DEPTH} levels"),
+            Self::Brackets => {
+                write!(f, "it has more than {MAX_BRACKETS} brackets; indent its lists and objects instead")
+            }
             Self::Values(most) => write!(f, "the text has more values than the limit of {most}"),
             Self::ExpandedBytes(most) => {
                 write!(f, "YAML aliases expand to more than the limit of {} MiB; {FEWER}", most >> 20)
@@ -103,7 +105,7 @@ impl fmt::Display for Error {
 /// How much may still be parsed. Files that are read together share one budget for the documents that use aliases.
 #[derive(Clone, Debug)]
 pub struct Budget {
-    most: Size,
+    limit: Size,
     expanded: Size,
 }
 
@@ -113,8 +115,8 @@ impl Budget {
         Self::new(Size { bytes: FILE_BYTES, values: 10_000_000 })
     }
 
-    const fn new(most: Size) -> Self {
-        Self { most, expanded: Size { bytes: 0, values: 0 } }
+    const fn new(limit: Size) -> Self {
+        Self { limit, expanded: Size { bytes: 0, values: 0 } }
     }
 
     /// Checks a file that is parsed document by document. Syntax errors are left to the parser.
@@ -122,12 +124,12 @@ impl Budget {
     /// # Errors
     /// The index of the document that exceeds a limit, and the limit.
     pub fn admit(&mut self, documents: &[&str]) -> Result<(), (usize, Limit)> {
-        if documents.len() > DOCUMENTS {
-            return Err((DOCUMENTS, Limit::Documents));
+        if documents.len() > MAX_DOCUMENTS {
+            return Err((MAX_DOCUMENTS, Limit::Documents));
         }
-        unexpanded::check(documents, self.most.values)?;
+        unexpanded::check(documents, self.limit.values)?;
         for (index, document) in documents.iter().enumerate() {
-            if let Err(Error::Limit(limit)) = expanded::charge(document, &mut self.expanded, self.most) {
+            if let Err(Error::Limit(limit)) = expanded::charge(document, &mut self.expanded, self.limit) {
                 return Err((index, limit));
             }
         }
@@ -136,8 +138,8 @@ impl Budget {
 
     /// Checks a text that is parsed in one piece.
     fn admit_whole(mut self, text: &str) -> Result<(), Error> {
-        unexpanded::check(&[text], self.most.values).map_err(|(_, limit)| limit)?;
-        expanded::charge(text, &mut self.expanded, self.most)
+        unexpanded::check(&[text], self.limit.values).map_err(|(_, limit)| limit)?;
+        expanded::charge(text, &mut self.expanded, self.limit)
     }
 }
 
@@ -164,7 +166,7 @@ pub fn file<T: DeserializeOwned>(text: &str) -> Result<T, Error> {
 /// # Errors
 /// When it exceeds a limit, or is not a `T`.
 pub fn embedded<T: DeserializeOwned>(text: &str) -> Result<T, Error> {
-    if unexpanded::brackets(text) > BRACKETS {
+    if unexpanded::count_brackets(text) > MAX_BRACKETS {
         return Err(Limit::Brackets.into());
     }
     Budget::new(Size { bytes: 4 << 20, values: 200_000 }).admit_whole(text)?;
@@ -177,7 +179,7 @@ pub fn embedded<T: DeserializeOwned>(text: &str) -> Result<T, Error> {
 /// When it has more.
 pub fn check_json(text: &str, most: u64) -> Result<(), Limit> {
     // Every value but the last takes at least two bytes.
-    if text.len() as u64 <= most.saturating_mul(2) || expanded::json_values(text, most).0 <= most {
+    if text.len() as u64 <= most.saturating_mul(2) || expanded::count_json_values(text, most).0 <= most {
         return Ok(());
     }
     Err(Limit::Values(most))
@@ -191,36 +193,43 @@ mod tests {
 
     const SMALL: Size = Size { bytes: 1000, values: 100 };
 
-    fn admitted(documents: &[&str]) -> Result<(), (usize, Limit)> {
+    fn admit_with_small_budget(documents: &[&str]) -> Result<(), (usize, Limit)> {
         Budget::new(SMALL).admit(documents)
     }
 
     /// A document with `node` under an anchor, and `times` uses of it.
-    fn repeated(node: &str, each: &str, times: usize) -> String {
+    fn document_with_aliases(node: &str, each: &str, times: usize) -> String {
         format!("a: &a {node}\nb: [{}]\n", vec![each; times].join(", "))
     }
 
     #[test]
     fn aliases_and_merge_keys_count_with_their_expanded_size() {
         let long = "x".repeat(100);
-        assert_eq!(admitted(&[&repeated(&long, "*a", 8)]), Ok(()));
-        assert_eq!(admitted(&[&repeated(&long, "*a", 9)]), Err((0, Limit::ExpandedBytes(1000))));
+        assert_eq!(admit_with_small_budget(&[&document_with_aliases(&long, "*a", 8)]), Ok(()));
+        assert_eq!(
+            admit_with_small_budget(&[&document_with_aliases(&long, "*a", 9)]),
+            Err((0, Limit::ExpandedBytes(1000)))
+        );
         for (node, each) in [
             (format!("{{k: {long}}}"), "{<<: *a}"),
             (format!("{{{long}: 1}}"), "*a"),
             (format!("!{long} 1"), "*a"),
             (format!("0.{}", "1".repeat(100)), "*a"),
         ] {
-            assert_eq!(admitted(&[&repeated(&node, each, 10)]), Err((0, Limit::ExpandedBytes(1000))), "{node}");
+            assert_eq!(
+                admit_with_small_budget(&[&document_with_aliases(&node, each, 10)]),
+                Err((0, Limit::ExpandedBytes(1000))),
+                "{node}"
+            );
         }
-        let nested = repeated("[[], [], [], [], [], [], [], [], []]", "*a", 9);
-        assert_eq!(admitted(&[&nested]), Err((0, Limit::ExpandedValues(100))));
+        let nested = document_with_aliases("[[], [], [], [], [], [], [], [], []]", "*a", 9);
+        assert_eq!(admit_with_small_budget(&[&nested]), Err((0, Limit::ExpandedValues(100))));
     }
 
     #[test]
-    fn documents_and_files_share_the_budget() {
-        let document = repeated(&"x".repeat(100), "*a", 3);
-        assert_eq!(admitted(&[&document, &document, &document]), Err((2, Limit::ExpandedBytes(1000))));
+    fn alias_budget_is_shared_across_documents_and_files() {
+        let document = document_with_aliases(&"x".repeat(100), "*a", 3);
+        assert_eq!(admit_with_small_budget(&[&document, &document, &document]), Err((2, Limit::ExpandedBytes(1000))));
         let mut budget = Budget::new(SMALL);
         assert_eq!([(); 3].map(|()| budget.admit(&[&document]).is_ok()), [true, true, false]);
     }
@@ -228,11 +237,11 @@ mod tests {
     #[test]
     fn values_are_counted_exactly_and_punctuation_in_strings_is_not() {
         let list = |items: usize| "- a\n".repeat(items);
-        assert_eq!(admitted(&[&list(99)]), Ok(()));
-        assert_eq!(admitted(&[&list(50), &list(49)]), Err((1, Limit::Values(100))));
-        assert_eq!(admitted(&[&json!(vec![1; 99]).to_string()]), Ok(()));
-        assert_eq!(admitted(&[&json!(vec![1; 100]).to_string()]), Err((0, Limit::Values(100))));
-        assert_eq!(admitted(&[&format!("a: '{}'", "[,:-".repeat(3000))]), Ok(()));
+        assert_eq!(admit_with_small_budget(&[&list(99)]), Ok(()));
+        assert_eq!(admit_with_small_budget(&[&list(50), &list(49)]), Err((1, Limit::Values(100))));
+        assert_eq!(admit_with_small_budget(&[&json!(vec![1; 99]).to_string()]), Ok(()));
+        assert_eq!(admit_with_small_budget(&[&json!(vec![1; 100]).to_string()]), Err((0, Limit::Values(100))));
+        assert_eq!(admit_with_small_budget(&[&format!("a: '{}'", "[,:-".repeat(3000))]), Ok(()));
         assert_eq!(check_json("[1,1,1,1]", 5), Ok(()));
         assert_eq!(check_json("[1,1,1,1]", 4), Err(Limit::Values(4)));
     }
@@ -249,7 +258,7 @@ mod tests {
             Err(Error::Limit(limit)) => limit,
             other => panic!("{:?}", other.map(drop)),
         };
-        let wide = repeated(&"x".repeat(100_000), "*a", 50);
+        let wide = document_with_aliases(&"x".repeat(100_000), "*a", 50);
         assert_eq!(limit(&wide), Limit::ExpandedBytes(4 << 20));
         // A carriage return ends a comment too.
         assert_eq!(limit(&format!("#\r{}", wide.replace('\n', "\r"))), Limit::ExpandedBytes(4 << 20));

@@ -2,39 +2,39 @@
 
 use granit_parser::{ErrorKind, Event, Parser};
 
-use super::{BRACKETS, DEPTH, FILE_BYTES, Limit, expanded};
+use super::{FILE_BYTES, Limit, MAX_BRACKETS, MAX_DEPTH, expanded};
 
 /// The characters that end a line in YAML 1.1.
 const LINE_ENDS: [char; 5] = ['\n', '\r', '\u{85}', '\u{2028}', '\u{2029}'];
 
-/// Checks that `documents` have at most `most` values together. Most texts need no parsing for that.
-pub(super) fn check(documents: &[&str], most: u64) -> Result<(), (usize, Limit)> {
+/// Checks that `documents` have at most `max_values` values together. Most texts need no parsing for that.
+pub(super) fn check(documents: &[&str], max_values: u64) -> Result<(), (usize, Limit)> {
     if documents.iter().map(|text| text.len() as u64).sum::<u64>() > FILE_BYTES {
         return Err((0, Limit::FileBytes));
     }
-    let may_exceed = documents.iter().map(|text| upper_bound(text)).sum::<u64>() > most;
+    let may_exceed = documents.iter().map(|text| max_possible_values(text)).sum::<u64>() > max_values;
     let mut total = 0;
     for (index, text) in documents.iter().enumerate() {
         if has_tag_directive(text) {
             return Err((index, Limit::TagDirective));
         }
-        if may_exceed || brackets(text) > BRACKETS {
-            total += values(text, most - total).map_err(|limit| (index, limit))?;
+        if may_exceed || count_brackets(text) > MAX_BRACKETS {
+            total += count_values(text, max_values - total).map_err(|limit| (index, limit))?;
         }
-        if total > most {
-            return Err((index, Limit::Values(most)));
+        if total > max_values {
+            return Err((index, Limit::Values(max_values)));
         }
     }
     Ok(())
 }
 
 /// The number of opening brackets, in strings too.
-pub(super) fn brackets(text: &str) -> usize {
+pub(super) fn count_brackets(text: &str) -> usize {
     text.bytes().filter(|byte| matches!(byte, b'[' | b'{')).count()
 }
 
 /// An upper bound of the values in `text`: each one needs an indicator, and an indicator makes at most three.
-fn upper_bound(text: &str) -> u64 {
+fn max_possible_values(text: &str) -> u64 {
     let indicators = text.bytes().filter(|byte| matches!(byte, b',' | b':' | b'-' | b'?' | b'[' | b'{')).count();
     1 + 3 * indicators as u64
 }
@@ -44,10 +44,10 @@ fn has_tag_directive(text: &str) -> bool {
     text.contains("%TAG") && text.match_indices("%TAG").any(|(at, _)| text.get(..at).is_some_and(starts_line))
 }
 
-/// Counts the values up to the first syntax error, and stops once there are more than `most`.
-fn values(text: &str, most: u64) -> Result<u64, Limit> {
-    let (as_json, is_json) = expanded::json_values(text, most);
-    if is_json || as_json > most {
+/// Counts the values up to the first syntax error, and stops once there are more than `max_values`.
+fn count_values(text: &str, max_values: u64) -> Result<u64, Limit> {
+    let (as_json, is_json) = expanded::count_json_values(text, max_values);
+    if is_json || as_json > max_values {
         return Ok(as_json);
     }
     let (mut count, mut depth) = (0, 0_usize);
@@ -60,10 +60,10 @@ fn values(text: &str, most: u64) -> Result<u64, Limit> {
             Err(error) if matches!(error.kind(), ErrorKind::RecursionLimitExceeded) => return Err(Limit::Depth),
             Err(_) => break,
         }
-        if depth > DEPTH {
+        if depth > MAX_DEPTH {
             return Err(Limit::Depth);
         }
-        if count > most {
+        if count > max_values {
             break;
         }
     }

@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use envoy_types::pb::envoy::config::cluster::v3::Cluster;
 use gateway_api::kubernetes::metadata::Object as _;
-use gateway_xds::table::{ResourceType, Table};
+use gateway_xds::table::{ResourceType, XdsResources};
 use prost::Message as _;
 
-use super::traffic::{Counts, Place, Series, Unit};
-use crate::reports::facts::Facts;
+use super::traffic::{Counts, Series, TrafficPoint, Unit};
+use crate::reports::facts::ExplainContext;
 use crate::reports::facts::localities::{Locality, localities};
-use crate::reports::facts::provenance::origin;
-use crate::reports::report::Subject;
+use crate::reports::facts::provenance::source_object;
+use crate::reports::report::ReportedObject;
 
 /// The statistics of one Envoy, by Envoy's own names.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -31,15 +31,15 @@ pub struct EnvoyStats {
 
 /// The clusters of a snapshot, by stat name. An EnvoyProxy can override stat names, so several clusters may share one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Names {
+pub struct ClusterStatNames {
     clusters: BTreeMap<String, Vec<Arc<str>>>,
     /// Whether any cluster has an `alt_stat_name`.
     pub chosen: bool,
 }
 
-impl Names {
+impl ClusterStatNames {
     /// The names of the clusters of `table`.
-    pub fn of(table: &Table) -> Self {
+    pub fn of(table: &XdsResources) -> Self {
         let mut names = Self::default();
         for resource in table.of(ResourceType::Cluster).iter() {
             let other = Cluster::decode(resource.body.as_ref()).map(|it| it.alt_stat_name).unwrap_or_default();
@@ -51,51 +51,57 @@ impl Names {
         names
     }
 
-    /// The clusters whose statistics in `figures` are ambiguous, because several backends share them.
-    pub fn shared(&self, table: &Table, figures: &EnvoyStats) -> BTreeSet<String> {
-        let used = figures.requests.keys().chain(figures.connections.keys()).filter_map(|name| self.clusters.get(name));
+    /// The clusters whose statistics in `stats` are ambiguous, because several backends share them.
+    pub fn shared(&self, table: &XdsResources, stats: &EnvoyStats) -> BTreeSet<String> {
+        let used = stats.requests.keys().chain(stats.connections.keys()).filter_map(|name| self.clusters.get(name));
         let several = used.filter(|clusters| {
-            let behind = backends(table, clusters);
-            behind.values().collect::<BTreeSet<_>>().len() > 1
+            let by_region = backends(table, clusters);
+            by_region.values().collect::<BTreeSet<_>>().len() > 1
         });
         several.flatten().map(ToString::to_string).collect()
     }
 
-    /// Converts `figures` to series for the fleet `ir_key`, whose resources are `table`.
-    pub fn series(&self, facts: &Facts<'_>, ir_key: &str, table: &Table, figures: &EnvoyStats) -> Vec<Series> {
-        let EnvoyStats { requests, connections, datagrams, listeners, regions } = figures;
-        let mut found: BTreeMap<(Place, Option<Subject>), Counts> = BTreeMap::new();
-        let mut add = |place: Place, route: Option<Subject>, counts: &Counts| {
+    /// Converts `stats` to series for the fleet `ir_key`, whose resources are `table`.
+    pub fn series(
+        &self,
+        context: &ExplainContext<'_>,
+        ir_key: &str,
+        table: &XdsResources,
+        stats: &EnvoyStats,
+    ) -> Vec<Series> {
+        let EnvoyStats { requests, connections, datagrams, listeners, regions } = stats;
+        let mut found: BTreeMap<(TrafficPoint, Option<ReportedObject>), Counts> = BTreeMap::new();
+        let mut add = |place: TrafficPoint, route: Option<ReportedObject>, counts: &Counts| {
             found.entry((place, route)).or_default().add(counts);
         };
         for (name, counts) in listeners {
-            for place in ports(facts, ir_key, name) {
+            for place in gateway_ports(context, ir_key, name) {
                 add(place, None, counts);
             }
         }
         let units = [(Unit::Requests, requests), (Unit::Connections, connections), (Unit::Datagrams, datagrams)];
-        let all =
-            units.iter().flat_map(|(unit, figures)| figures.iter().map(move |(name, counts)| (unit, name, counts)));
+        let all = units.iter().flat_map(|(unit, stats)| stats.iter().map(move |(name, counts)| (unit, name, counts)));
         for (unit, name, counts) in all {
             let Some(clusters) = self.clusters.get(name) else { continue };
-            let routes: BTreeSet<Option<Subject>> = clusters.iter().map(|name| route(facts, name)).collect();
+            let routes: BTreeSet<Option<ReportedObject>> =
+                clusters.iter().map(|name| route_of_cluster(context, name)).collect();
             let route = if routes.len() == 1 { routes.into_iter().next().flatten() } else { None };
             // Use only the Route's own unit: the connections that carry requests are counted too.
             if *unit != route.as_ref().map_or(Unit::Requests, Unit::of) {
                 continue;
             }
             if let Some(route) = &route {
-                add(Place { object: route.clone(), port: None }, None, counts);
+                add(TrafficPoint { object: route.clone(), port: None }, None, counts);
             }
-            let behind = backends(table, clusters);
-            let places: BTreeSet<&Place> = behind.values().collect();
+            let by_region = backends(table, clusters);
+            let places: BTreeSet<&TrafficPoint> = by_region.values().collect();
             if let (Some(only), 1) = (places.first(), places.len()) {
-                add(Place::clone(only), route, counts);
+                add(TrafficPoint::clone(only), route, counts);
                 continue;
             }
             for cluster in clusters {
                 for (region, counts) in regions.get(&**cluster).into_iter().flatten() {
-                    if let Some(place) = behind.get(&(Arc::clone(cluster), region.clone())) {
+                    if let Some(place) = by_region.get(&(Arc::clone(cluster), region.clone())) {
                         add(place.clone(), route.clone(), counts);
                     }
                 }
@@ -106,17 +112,17 @@ impl Names {
 }
 
 /// The Route that a cluster is named after, without its generation, since counters continue across edits.
-fn route(facts: &Facts<'_>, cluster: &str) -> Option<Subject> {
-    let (object, _) = origin(facts, cluster)?;
-    Some(Subject { generation: None, origin: None, ..object }).filter(|object| object.kind.ends_with("Route"))
+fn route_of_cluster(context: &ExplainContext<'_>, cluster: &str) -> Option<ReportedObject> {
+    let (object, _) = source_object(context, cluster)?;
+    Some(ReportedObject { generation: None, origin: None, ..object }).filter(|object| object.kind.ends_with("Route"))
 }
 
 /// The backends of `clusters`, by cluster and region.
-pub fn backends(table: &Table, clusters: &[Arc<str>]) -> BTreeMap<(Arc<str>, String), Place> {
+pub fn backends(table: &XdsResources, clusters: &[Arc<str>]) -> BTreeMap<(Arc<str>, String), TrafficPoint> {
     let of = |name: &Arc<str>| {
         let name = Arc::clone(name);
         localities(table, &name).into_iter().map(move |Locality { region, object, port, endpoints: _ }| {
-            ((Arc::clone(&name), region), Place { object, port })
+            ((Arc::clone(&name), region), TrafficPoint { object, port })
         })
     };
     clusters.iter().flat_map(of).collect()
@@ -124,22 +130,28 @@ pub fn backends(table: &Table, clusters: &[Arc<str>]) -> BTreeMap<(Arc<str>, Str
 
 /// The Gateways, with their client-facing port, whose stat prefix is `name`. Merged Gateways share their ports, and so
 /// their statistics.
-fn ports(facts: &Facts<'_>, ir_key: &str, name: &str) -> BTreeSet<Place> {
+fn gateway_ports(facts: &ExplainContext<'_>, ir_key: &str, name: &str) -> BTreeSet<TrafficPoint> {
     let translation = &facts.outcome.translation;
     let (Some(fleet), Some(ir)) = (translation.fleets.get(ir_key), translation.xds.get(ir_key)) else {
         return BTreeSet::new();
     };
-    let meant = ir.http.iter().filter(|listener| {
+    let matching = ir.http.iter().filter(|listener| {
         let scheme = if listener.tls.is_some() { "https" } else { "http" };
         let (port, external) = (listener.core.port, listener.core.external_port);
         name == format!("{scheme}-{port}") || name == format!("{scheme}-{external}")
     });
-    let meant: BTreeSet<&str> = meant.map(|listener| listener.core.name.as_str()).collect();
+    let matching: BTreeSet<&str> = matching.map(|listener| listener.core.name.as_str()).collect();
     let listeners = fleet.gateways.iter().flat_map(|gateway| gateway.listeners.iter().map(move |it| (gateway, it)));
     let places =
-        listeners.filter(|(_, listener)| meant.contains(&*listener.ir_name)).map(|(context, listener)| Place {
-            object: Subject { generation: None, origin: None, ..facts.subject("Gateway", &context.gateway.key()) },
-            port: Some(listener.listener.port.to_string()),
+        listeners.filter(|(_, listener)| matching.contains(&*listener.ir_name)).map(|(gateway_context, listener)| {
+            TrafficPoint {
+                object: ReportedObject {
+                    generation: None,
+                    origin: None,
+                    ..facts.subject("Gateway", &gateway_context.gateway.key())
+                },
+                port: Some(listener.listener.port.to_string()),
+            }
         });
     places.collect()
 }
@@ -196,34 +208,34 @@ endpoints: [{{addresses: [{address}], conditions: {{ready: true}}}}]
     }
 
     #[test]
-    fn figures_go_to_gateways_routes_and_backends() {
+    fn envoy_stats_are_attributed_to_gateways_routes_and_backends() {
         let manifests = MANIFESTS.to_owned() + &service("cart", "10.1.0.1") + &service("stock", "10.1.0.2");
         let resources = decode::applied("test", &manifests).objects.into_iter().map(|found| found.object).collect();
         let outcome = pipeline::run(&resources, &Config::default(), &mut pipeline::Cache::default());
         let table = &outcome.snapshots["shop/edge"].table;
         let (both, one) = ("httproute/shop/checkout/rule/0", "httproute/shop/checkout/rule/1");
-        let mut figures = EnvoyStats {
+        let mut stats = EnvoyStats {
             requests: [(both.to_owned(), counts(10)), (one.to_owned(), counts(5))].into(),
             // The connections of these requests count for nobody.
             connections: [(both.to_owned(), counts(4))].into(),
             listeners: [("http-10080".to_owned(), counts(17)), ("https-10080".to_owned(), counts(99))].into(),
             ..EnvoyStats::default()
         };
-        let names = Names::of(table);
+        let names = ClusterStatNames::of(table);
         assert!(!names.chosen);
         // Of a cluster with two backends its endpoints have to be asked about.
-        assert_eq!(names.shared(table, &figures), [both.to_owned()].into());
+        assert_eq!(names.shared(table, &stats), [both.to_owned()].into());
         let regions = [(format!("{both}/backend/0"), counts(7)), (format!("{both}/backend/1"), counts(3))];
-        figures.regions = [(both.to_owned(), regions.into())].into();
+        stats.regions = [(both.to_owned(), regions.into())].into();
         let sources = Sources::default();
-        let series = names.series(&Facts::new(&outcome, &sources, None), "shop/edge", table, &figures);
-        let told: Vec<String> = series.iter().map(|it| format!("{} {}", it.place, it.counts.total)).collect();
+        let series = names.series(&ExplainContext::new(&outcome, &sources, None), "shop/edge", table, &stats);
+        let lines: Vec<String> = series.iter().map(|it| format!("{} {}", it.place, it.counts.total)).collect();
         let want = [
             "Gateway shop/edge:80 17",
             "HTTPRoute shop/checkout 15",
             "Service shop/cart:80 12",
             "Service shop/stock:80 3",
         ];
-        assert_eq!(told, want);
+        assert_eq!(lines, want);
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use gateway_infra::LogLevels;
 use serde::{Deserialize, Serialize};
 
-use super::traffic::Silent;
+use super::traffic::UnresponsiveProxy;
 use crate::reports::report::API_VERSION;
 
 /// Envoy's log levels, most verbose first.
@@ -22,7 +22,7 @@ pub struct LogLevelList {
     #[serde_with(skip_apply)]
     pub items: Vec<ProxyLevels>,
     /// Proxies that didn't respond.
-    pub unknown: Vec<Silent>,
+    pub unknown: Vec<UnresponsiveProxy>,
 }
 
 /// The log levels of one proxy.
@@ -42,7 +42,7 @@ pub struct ProxyLevels {
 
 impl LogLevelList {
     /// A list of these.
-    pub fn new(items: Vec<ProxyLevels>, unknown: Vec<Silent>) -> Self {
+    pub fn new(items: Vec<ProxyLevels>, unknown: Vec<UnresponsiveProxy>) -> Self {
         Self { api_version: API_VERSION.to_owned(), kind: "LogLevelList".to_owned(), items, unknown }
     }
 }
@@ -78,7 +78,7 @@ pub fn configured(levels: &LogLevels) -> BTreeMap<String, String> {
 }
 
 /// The loggers whose level differs from `configured`, parsed from Envoy's response to `/logging`.
-pub fn others(answer: &str, configured: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+pub fn overridden_loggers(answer: &str, configured: &BTreeMap<String, String>) -> BTreeMap<String, String> {
     let lines = answer.lines().filter_map(|line| line.strip_prefix("  ")?.split_once(": "));
     let differs = |(name, level): &(&str, &str)| {
         configured.get(*name).or_else(|| configured.get("")).is_none_or(|wanted| wanted != level.trim())
@@ -95,17 +95,17 @@ mod tests {
     }
 
     #[test]
-    fn all_loggers_come_before_single_ones() {
-        let asked = requests(&levels(&[("http", "debug"), ("", "info"), ("router", "off")])).unwrap();
-        assert_eq!(asked, ["/logging?level=info", "/logging?paths=http:debug,router:off"]);
+    fn global_log_level_is_set_before_single_loggers() {
+        let paths = requests(&levels(&[("http", "debug"), ("", "info"), ("router", "off")])).unwrap();
+        assert_eq!(paths, ["/logging?level=info", "/logging?paths=http:debug,router:off"]);
         assert!(requests(&levels(&[("http", "loud")])).unwrap_err().contains("trace, debug"));
         assert!(requests(&levels(&[("http&x", "info")])).unwrap_err().contains("invalid Envoy logger"));
     }
 
     #[test]
-    fn what_is_configured_is_not_told() {
+    fn loggers_at_their_configured_level_are_not_listed() {
         let configured = configured(&LogLevels { default: "warning".to_owned(), components: "misc:error".to_owned() });
         let answer = "active loggers:\n  admin: warning\n  http: debug\n  misc: error\n  pool: error\n";
-        assert_eq!(others(answer, &configured), levels(&[("http", "debug"), ("pool", "error")]));
+        assert_eq!(overridden_loggers(answer, &configured), levels(&[("http", "debug"), ("pool", "error")]));
     }
 }

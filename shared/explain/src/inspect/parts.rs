@@ -16,24 +16,25 @@ use gateway_xds::table::{Resource, ResourceType};
 use prost::Message as _;
 
 use crate::reports::certificate::{Certificate, in_pem};
-use crate::reports::facts::Facts;
+use crate::reports::facts::ExplainContext;
 use crate::reports::facts::index::{route_configurations, tcp_clusters, udp_clusters};
-use crate::reports::facts::localities::named_in;
-use crate::reports::facts::provenance::origin;
-use crate::reports::report::Subject;
-use crate::trace::backend::{address, in_text};
-use crate::trace::matching::in_words;
+use crate::reports::facts::localities::object_in_metadata;
+use crate::reports::facts::provenance::source_object;
+use crate::reports::report::ReportedObject;
+use crate::trace::backend::{address, format_address};
+use crate::trace::matching::describe_match;
 
 /// One element of a resource: a filter chain, a route, an endpoint or a certificate.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Part {
+#[cfg_attr(test, schemars(rename = "Part"))]
+pub struct ResourcePart {
     /// Its name, if it has its own.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub name: String,
     /// The object it is named after.
-    pub object: Option<Subject>,
+    pub object: Option<ReportedObject>,
     /// A description: an address, a route's match, or a certificate's names.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub what: String,
@@ -44,7 +45,7 @@ pub struct Part {
 }
 
 /// The parts of `resource`; empty if it can't be decoded.
-pub fn parts(facts: &Facts<'_>, kind: ResourceType, resource: &Resource) -> Vec<Part> {
+pub fn parts(context: &ExplainContext<'_>, kind: ResourceType, resource: &Resource) -> Vec<ResourcePart> {
     let body = resource.body.as_ref();
     let mut parts = match kind {
         ResourceType::Listener => Listener::decode(body).map(|it| of_listener(&it)).unwrap_or_default(),
@@ -55,13 +56,13 @@ pub fn parts(facts: &Facts<'_>, kind: ResourceType, resource: &Resource) -> Vec<
         ResourceType::Runtime => Vec::new(),
     };
     for part in parts.iter_mut().filter(|part| !part.name.is_empty()) {
-        part.object = origin(facts, &part.name).map(|(object, _)| object);
+        part.object = source_object(context, &part.name).map(|(object, _)| object);
     }
     parts
 }
 
-fn of_listener(listener: &Listener) -> Vec<Part> {
-    let address = listener.address.as_ref().and_then(in_text).unwrap_or_default();
+fn of_listener(listener: &Listener) -> Vec<ResourcePart> {
+    let address = listener.address.as_ref().and_then(format_address).unwrap_or_default();
     let chain = |chain: &FilterChain| {
         let routes: Vec<String> = route_configurations(chain).map(|name| plain_name(&name).to_owned()).collect();
         let protocol = match (routes.is_empty(), chain.transport_socket.is_some()) {
@@ -73,9 +74,10 @@ fn of_listener(listener: &Listener) -> Vec<Part> {
         let names = chain.filter_chain_match.as_ref().map(|it| it.server_names.join(",")).unwrap_or_default();
         let leads_to = if routes.is_empty() { chain.filters.iter().flat_map(tcp_clusters).collect() } else { routes };
         let what = format!("{address} {protocol} {names}").trim_end().to_owned();
-        Part { name: chain.name.clone(), what, leads_to, ..Part::default() }
+        ResourcePart { name: chain.name.clone(), what, leads_to, ..ResourcePart::default() }
     };
-    let chains: Vec<Part> = listener.filter_chains.iter().chain(&listener.default_filter_chain).map(chain).collect();
+    let chains: Vec<ResourcePart> =
+        listener.filter_chains.iter().chain(&listener.default_filter_chain).map(chain).collect();
     if !chains.is_empty() {
         return chains;
     }
@@ -83,21 +85,21 @@ fn of_listener(listener: &Listener) -> Vec<Part> {
         Some(envoy_types::pb::envoy::config::listener::v3::listener_filter::ConfigType::TypedConfig(it)) => Some(it),
         _ => None,
     });
-    vec![Part {
+    vec![ResourcePart {
         what: format!("{address} UDP"),
         leads_to: filters.filter_map(udp_clusters).collect(),
-        ..Part::default()
+        ..ResourcePart::default()
     }]
 }
 
-fn of_routes(configuration: &RouteConfiguration) -> Vec<Part> {
+fn of_routes(configuration: &RouteConfiguration) -> Vec<ResourcePart> {
     let hosts = configuration.virtual_hosts.iter();
     let routes = hosts.flat_map(|host| host.routes.iter().map(move |route| (host.domains.join(","), route)));
-    let part = |(domains, route): (String, &Route)| Part {
+    let part = |(domains, route): (String, &Route)| ResourcePart {
         name: route.name.clone(),
-        what: format!("{domains} {}", route.r#match.as_ref().map(in_words).unwrap_or_default()),
+        what: format!("{domains} {}", route.r#match.as_ref().map(describe_match).unwrap_or_default()),
         leads_to: destinations(route),
-        ..Part::default()
+        ..ResourcePart::default()
     };
     routes.map(part).collect()
 }
@@ -117,7 +119,7 @@ fn destinations(route: &Route) -> Vec<String> {
     }
 }
 
-fn of_cluster(cluster: &Cluster) -> Part {
+fn of_cluster(cluster: &Cluster) -> ResourcePart {
     let found = match &cluster.cluster_discovery_type {
         Some(ClusterDiscoveryType::Type(number)) => match DiscoveryType::try_from(*number) {
             Ok(DiscoveryType::Eds) => "endpoints by EDS",
@@ -136,12 +138,12 @@ fn of_cluster(cluster: &Cluster) -> Part {
     let known = cluster.load_assignment.as_ref().map(of_endpoints).unwrap_or_default();
     let mut leads_to: Vec<String> = known.into_iter().flat_map(|part| part.leads_to).collect();
     leads_to.dedup();
-    Part { what: format!("{found}, {balanced}"), leads_to, ..Part::default() }
+    ResourcePart { what: format!("{found}, {balanced}"), leads_to, ..ResourcePart::default() }
 }
 
-fn of_endpoints(assignment: &ClusterLoadAssignment) -> Vec<Part> {
+fn of_endpoints(assignment: &ClusterLoadAssignment) -> Vec<ResourcePart> {
     let localities = assignment.endpoints.iter().flat_map(|locality| {
-        let named = locality.metadata.as_ref().and_then(named_in);
+        let named = locality.metadata.as_ref().and_then(object_in_metadata);
         let named = named.map(|(object, port)| match port {
             Some(port) => format!("{object}:{port}"),
             None => object.to_string(),
@@ -156,15 +158,15 @@ fn of_endpoints(assignment: &ClusterLoadAssignment) -> Vec<Part> {
             _ => " not ready",
         };
         let what = format!("{}{health}", address(endpoint).unwrap_or_default());
-        Part { what, leads_to: named.into_iter().collect(), ..Part::default() }
+        ResourcePart { what, leads_to: named.into_iter().collect(), ..ResourcePart::default() }
     };
     localities.map(part).collect()
 }
 
-fn of_secret(secret: &Secret) -> Vec<Part> {
+fn of_secret(secret: &Secret) -> Vec<ResourcePart> {
     let (what, source) = match &secret.r#type {
         Some(Type::TlsCertificate(certificate)) => ("certificate", certificate.certificate_chain.as_ref()),
-        Some(Type::ValidationContext(context)) => ("authority", context.trusted_ca.as_ref()),
+        Some(Type::ValidationContext(validation)) => ("authority", validation.trusted_ca.as_ref()),
         Some(Type::SessionTicketKeys(_)) => ("session ticket keys", None),
         Some(Type::GenericSecret(_)) | None => ("a secret", None),
     };
@@ -172,12 +174,12 @@ fn of_secret(secret: &Secret) -> Vec<Part> {
     let shown = if what == "certificate" { 1 } else { usize::MAX };
     let certificates: Vec<Certificate> = source.into_iter().flat_map(certificates).take(shown).collect();
     if certificates.is_empty() {
-        return vec![Part { what: what.to_owned(), ..Part::default() }];
+        return vec![ResourcePart { what: what.to_owned(), ..ResourcePart::default() }];
     }
     let part = |certificate: Certificate| {
         let names = certificate.names.join(",");
         let what = if names.is_empty() { what.to_owned() } else { format!("{what} for {names}") };
-        Part { what, certificate: Some(certificate), ..Part::default() }
+        ResourcePart { what, certificate: Some(certificate), ..ResourcePart::default() }
     };
     certificates.into_iter().map(part).collect()
 }
@@ -197,10 +199,10 @@ mod tests {
 
     use super::*;
     use crate::reports::facts::sources::Sources;
-    use gateway_pipeline::Outcome;
+    use gateway_pipeline::PipelineOutput;
 
     #[test]
-    fn a_certificate_is_told_and_its_key_is_not() {
+    fn secret_summary_has_the_certificate_and_no_private_key() {
         let key = KeyPair::generate().unwrap();
         let params = CertificateParams::new(vec!["shop.example.com".to_owned()]).unwrap();
         let certificate = params.self_signed(&key).unwrap();
@@ -212,11 +214,11 @@ mod tests {
             ..TlsCertificate::default()
         };
         let secret = Secret { name: "infra/cert".to_owned(), r#type: Some(Type::TlsCertificate(pair)) };
-        let (outcome, sources) = (Outcome::default(), Sources::default());
+        let (outcome, sources) = (PipelineOutput::default(), Sources::default());
         let resource = Resource::new("infra/cert", secret.encode_to_vec());
-        let parts = parts(&Facts::new(&outcome, &sources, None), ResourceType::Secret, &resource);
-        let told = parts[0].certificate.as_ref().unwrap();
-        assert_eq!((told.names.as_slice(), told.fingerprint.len()), (&["shop.example.com".to_owned()][..], 95));
+        let parts = parts(&ExplainContext::new(&outcome, &sources, None), ResourceType::Secret, &resource);
+        let details = parts[0].certificate.as_ref().unwrap();
+        assert_eq!((details.names.as_slice(), details.fingerprint.len()), (&["shop.example.com".to_owned()][..], 95));
         assert!(!serde_json::to_string(&parts).unwrap().contains("PRIVATE"));
     }
 }

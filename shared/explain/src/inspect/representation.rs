@@ -8,7 +8,7 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 
 #[derive(Serialize)]
-struct Both<X, I> {
+struct IrDocument<X, I> {
     #[serde(rename = "xdsIR")]
     xds: X,
     #[serde(rename = "infraIR")]
@@ -20,7 +20,7 @@ pub fn of_fleets(translation: &Translation, fleets: Option<&[Arc<str>]>) -> impl
     let is_meant = |key: &Arc<str>| fleets.is_none_or(|wanted| wanted.contains(key));
     let xds: BTreeMap<_, _> = translation.xds.iter().filter(|(key, _)| is_meant(key)).collect();
     let infra: BTreeMap<_, _> = translation.infra().filter(|(key, _)| is_meant(key)).collect();
-    Both { xds, infra }
+    IrDocument { xds, infra }
 }
 
 /// Like `of_fleets`, as the fields of a JSON object.

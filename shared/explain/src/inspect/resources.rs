@@ -5,24 +5,24 @@ use std::collections::{BTreeMap, BTreeSet};
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_xds::message::json::to_json;
 use gateway_xds::plain_name;
-use gateway_xds::table::{Resource, ResourceType, Table};
+use gateway_xds::table::{Resource, ResourceType, XdsResources};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::parts::{Part, parts};
-use super::traffic::Silent;
+use super::parts::{ResourcePart, parts};
+use super::traffic::UnresponsiveProxy;
 use crate::redaction;
-use crate::reports::facts::Facts;
+use crate::reports::facts::ExplainContext;
 use crate::reports::facts::localities::localities;
-use crate::reports::facts::provenance::origin;
-use crate::reports::report::{API_VERSION, Subject};
+use crate::reports::facts::provenance::source_object;
+use crate::reports::report::{API_VERSION, ReportedObject};
 use crate::reports::traffic::services::of_policies;
 
 /// The maximum number of differences reported per resource.
-const DIFFERENCES: usize = 20;
+const MAX_DIFFERENCES: usize = 20;
 
 /// Envoy's placeholder for a redacted field, as text and as base64 bytes.
-const KEPT_BY_ENVOY: [&str; 2] = ["[redacted]", "W3JlZGFjdGVkXQ=="];
+const ENVOY_REDACTION_MARKERS: [&str; 2] = ["[redacted]", "W3JlZGFjdGVkXQ=="];
 
 /// Resources of some fleets.
 #[apply(output_struct!)]
@@ -33,16 +33,17 @@ pub struct ResourceList {
     pub kind: String,
     /// One for each resource, and for each version that proxies have of it.
     #[serde_with(skip_apply)]
-    pub items: Vec<Held>,
+    pub items: Vec<ResourceItem>,
     /// Proxies that didn't respond.
-    pub unknown: Vec<Silent>,
+    pub unknown: Vec<UnresponsiveProxy>,
     /// What was omitted because the caller may not read it, one sentence each.
     pub hidden: Vec<String>,
 }
 
 /// One resource, in one version.
 #[apply(output_struct!)]
-pub struct Held {
+#[cfg_attr(test, schemars(rename = "Held"))]
+pub struct ResourceItem {
     /// The fleet it is served to.
     pub fleet: String,
     /// The common Envoy name of its type.
@@ -51,12 +52,12 @@ pub struct Held {
     /// Its name.
     pub name: String,
     /// The object it is named after.
-    pub object: Option<Subject>,
+    pub object: Option<ReportedObject>,
     /// Its version, as on the wire; absent for endpoints, which have none there.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub version: String,
     /// Its state at the proxies; absent if none was queried.
-    pub state: Option<HeldState>,
+    pub state: Option<ResourceState>,
     /// Why it isn't in use, if Envoy reports an error.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub why: String,
@@ -65,7 +66,7 @@ pub struct Held {
     /// When the first of them got it, in milliseconds since 1970.
     pub updated: Option<u64>,
     /// What is in it.
-    pub parts: Vec<Part>,
+    pub parts: Vec<ResourcePart>,
     /// How it differs from the served version.
     pub differences: Vec<Difference>,
 }
@@ -74,7 +75,8 @@ pub struct Held {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
-pub enum HeldState {
+#[cfg_attr(test, schemars(rename = "HeldState"))]
+pub enum ResourceState {
     /// It is served, and the proxy doesn't have it.
     Missing,
     /// The proxy's version differs from the served one.
@@ -100,7 +102,7 @@ pub struct Difference {
 
 /// One resource as one proxy has it.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Had {
+pub struct ProxyResource {
     /// Its name.
     pub name: String,
     /// Its version; empty for endpoints.
@@ -116,12 +118,12 @@ pub struct Had {
     /// The resource itself, if it isn't the served version and could be read.
     pub content: Option<Resource>,
     /// Its parts, if only those are known.
-    pub parts: Vec<Part>,
+    pub parts: Vec<ResourcePart>,
 }
 
 impl ResourceList {
     /// A list of these.
-    pub fn new(items: Vec<Held>, mut unknown: Vec<Silent>) -> Self {
+    pub fn new(items: Vec<ResourceItem>, mut unknown: Vec<UnresponsiveProxy>) -> Self {
         // A proxy that doesn't respond is reported once for each type.
         unknown.sort();
         unknown.dedup();
@@ -131,43 +133,50 @@ impl ResourceList {
 }
 
 /// The resources of `kind` in `table`, which is served to the fleet `ir_key`.
-pub fn served(facts: &Facts<'_>, ir_key: &str, table: &Table, kind: ResourceType) -> Vec<Held> {
+pub fn served(
+    context: &ExplainContext<'_>,
+    ir_key: &str,
+    table: &XdsResources,
+    kind: ResourceType,
+) -> Vec<ResourceItem> {
     let all = table.of(kind).iter();
-    all.map(|resource| Held {
-        parts: parts(facts, kind, resource),
+    all.map(|resource| ResourceItem {
+        parts: parts(context, kind, resource),
         version: resource.version_info(),
-        ..bare(facts, ir_key, kind, &resource.name)
+        ..item_without_contents(context, ir_key, kind, &resource.name)
     })
     .collect()
 }
 
-/// Compares the resources of `kind` that each proxy `has` with those served to the fleet. Proxies with the same version
+/// Compares the resources of `kind` that each proxy `by_proxy` with those served to the fleet. Proxies with the same version
 /// share one item.
-pub fn held(
-    facts: &Facts<'_>,
+pub fn compare_with_proxies(
+    context: &ExplainContext<'_>,
     ir_key: &str,
-    table: &Table,
+    table: &XdsResources,
     kind: ResourceType,
-    has: &[(String, Vec<Had>)],
-) -> Vec<Held> {
-    let mut found: BTreeMap<(String, HeldState, String), Held> = BTreeMap::new();
-    for (proxy, resources) in has {
+    by_proxy: &[(String, Vec<ProxyResource>)],
+) -> Vec<ResourceItem> {
+    let mut found: BTreeMap<(String, ResourceState, String), ResourceItem> = BTreeMap::new();
+    for (proxy, resources) in by_proxy {
         let mut seen: BTreeSet<&str> = BTreeSet::new();
-        for had in resources {
-            seen.insert(&had.name);
-            let one = one(facts, ir_key, table, kind, had);
-            let Some(state) = one.state else { continue };
-            let item = found.entry((had.name.clone(), state, one.version.clone())).or_insert(one);
+        for proxy_resource in resources {
+            seen.insert(&proxy_resource.name);
+            let compared_item = compare_resource(context, ir_key, table, kind, proxy_resource);
+            let Some(state) = compared_item.state else { continue };
+            let item = found
+                .entry((proxy_resource.name.clone(), state, compared_item.version.clone()))
+                .or_insert(compared_item);
             item.proxies.push(proxy.clone());
-            item.updated = item.updated.into_iter().chain(had.updated).min();
+            item.updated = item.updated.into_iter().chain(proxy_resource.updated).min();
         }
         for resource in table.of(kind).iter().filter(|resource| !seen.contains(&*resource.name)) {
-            let key = (resource.name.to_string(), HeldState::Missing, resource.version_info());
-            let missing = || Held {
-                state: Some(HeldState::Missing),
-                parts: parts(facts, kind, resource),
+            let key = (resource.name.to_string(), ResourceState::Missing, resource.version_info());
+            let missing = || ResourceItem {
+                state: Some(ResourceState::Missing),
+                parts: parts(context, kind, resource),
                 version: resource.version_info(),
-                ..bare(facts, ir_key, kind, &resource.name)
+                ..item_without_contents(context, ir_key, kind, &resource.name)
             };
             found.entry(key).or_insert_with(missing).proxies.push(proxy.clone());
         }
@@ -175,65 +184,75 @@ pub fn held(
     found.into_values().collect()
 }
 
-fn one(facts: &Facts<'_>, ir_key: &str, table: &Table, kind: ResourceType, had: &Had) -> Held {
-    let Had { name, version, updated, warming, error, as_served, content, parts: told } = had;
+fn compare_resource(
+    context: &ExplainContext<'_>,
+    ir_key: &str,
+    table: &XdsResources,
+    kind: ResourceType,
+    proxy_resource: &ProxyResource,
+) -> ResourceItem {
+    let ProxyResource { name, version, updated, warming, error, as_served, content, parts: reported_parts } =
+        proxy_resource;
     let wanted = table.of(kind).get(name);
     let mut differences = Vec::new();
     let state = match (wanted, content) {
         // Envoy resolves the endpoints of some clusters itself.
         (None, _) if kind == ResourceType::Endpoints && table.of(ResourceType::Cluster).get(name).is_some() => {
-            HeldState::Current
+            ResourceState::Current
         }
-        (None, _) => HeldState::Left,
-        (Some(_), _) if *warming => HeldState::Warming,
+        (None, _) => ResourceState::Left,
+        (Some(_), _) if *warming => ResourceState::Warming,
         // Private keys are never returned, so only the version shows that they differ.
         (Some(wanted), Some(actual)) if kind == ResourceType::Secret => {
-            differences = differing_certificates(&parts(facts, kind, wanted), &parts(facts, kind, actual));
-            HeldState::Differs
+            differences = differing_certificates(&parts(context, kind, wanted), &parts(context, kind, actual));
+            ResourceState::Differs
         }
         (Some(wanted), Some(actual)) => {
-            differences = differing(kind, wanted, actual);
-            if differences.is_empty() { HeldState::Current } else { HeldState::Differs }
+            differences = differing_fields(kind, wanted, actual);
+            if differences.is_empty() { ResourceState::Current } else { ResourceState::Differs }
         }
         (Some(wanted), None) if kind == ResourceType::Endpoints => {
-            differences = differing_parts(&parts(facts, kind, wanted), told);
-            if differences.is_empty() { HeldState::Current } else { HeldState::Differs }
+            differences = differing_parts(&parts(context, kind, wanted), reported_parts);
+            if differences.is_empty() { ResourceState::Current } else { ResourceState::Differs }
         }
         (Some(_), None) => {
             if *as_served {
-                HeldState::Current
+                ResourceState::Current
             } else {
-                HeldState::Differs
+                ResourceState::Differs
             }
         }
     };
-    Held {
+    ResourceItem {
         version: version.clone(),
         state: Some(state),
         why: error.clone(),
         updated: *updated,
         parts: match (content, wanted) {
-            _ if !told.is_empty() => told.clone(),
-            (Some(content), _) => parts(facts, kind, content),
-            (None, Some(wanted)) => parts(facts, kind, wanted),
+            _ if !reported_parts.is_empty() => reported_parts.clone(),
+            (Some(content), _) => parts(context, kind, content),
+            (None, Some(wanted)) => parts(context, kind, wanted),
             (None, None) => Vec::new(),
         },
         differences,
-        ..bare(facts, ir_key, kind, name)
+        ..item_without_contents(context, ir_key, kind, name)
     }
 }
 
 /// An item without the resource's contents.
-fn bare(facts: &Facts<'_>, ir_key: &str, kind: ResourceType, name: &str) -> Held {
-    Held {
+fn item_without_contents(context: &ExplainContext<'_>, ir_key: &str, kind: ResourceType, name: &str) -> ResourceItem {
+    ResourceItem {
         fleet: ir_key.to_owned(),
         resource_type: kind.label().to_owned(),
         name: plain_name(name).to_owned(),
-        object: origin(facts, name).map(|(object, _)| object).or_else(|| gateway(facts, name)).or_else(|| {
-            matches!(kind, ResourceType::Cluster | ResourceType::Endpoints)
-                .then(|| user_of(facts, ir_key, name))
-                .flatten()
-        }),
+        object: source_object(context, name)
+            .map(|(object, _)| object)
+            .or_else(|| gateway_of_listener(context, name))
+            .or_else(|| {
+                matches!(kind, ResourceType::Cluster | ResourceType::Endpoints)
+                    .then(|| cluster_owner(context, ir_key, name))
+                    .flatten()
+            }),
         version: String::new(),
         state: None,
         why: String::new(),
@@ -245,59 +264,59 @@ fn bare(facts: &Facts<'_>, ir_key: &str, kind: ResourceType, name: &str) -> Held
 }
 
 /// The object that needs a cluster that isn't named after one: a policy, a shared backend, or else the fleet's Gateway.
-fn user_of(facts: &Facts<'_>, ir_key: &str, cluster: &str) -> Option<Subject> {
+fn cluster_owner(context: &ExplainContext<'_>, ir_key: &str, cluster: &str) -> Option<ReportedObject> {
     let uses = |(key, name): &(std::sync::Arc<str>, String)| **key == *ir_key && name == cluster;
     let policy =
-        of_policies(facts).iter().find(|(_, clusters)| clusters.iter().any(uses)).map(|(policy, _)| policy.clone());
+        of_policies(context).iter().find(|(_, clusters)| clusters.iter().any(uses)).map(|(policy, _)| policy.clone());
     policy
-        .or_else(|| localities(facts.table(ir_key).ok()?, cluster).into_iter().next().map(|it| it.object))
-        .or_else(|| gateway(facts, &format!("{ir_key}/")))
+        .or_else(|| localities(context.table(ir_key).ok()?, cluster).into_iter().next().map(|it| it.object))
+        .or_else(|| gateway_of_listener(context, &format!("{ir_key}/")))
 }
 
 /// The Gateway that a listener or its route configuration is named after.
-fn gateway(facts: &Facts<'_>, name: &str) -> Option<Subject> {
+fn gateway_of_listener(context: &ExplainContext<'_>, name: &str) -> Option<ReportedObject> {
     let mut steps = plain_name(name).split('/');
     let key = ObjectKey::new(steps.next()?, steps.next()?);
     // A listener name must follow.
     steps.next()?;
-    facts.outcome.resources.gateways().get(&key).map(|_| facts.subject("Gateway", &key))
+    context.outcome.resources.gateways().get(&key).map(|_| context.subject("Gateway", &key))
 }
 
 /// The fields in which two resources differ, ignoring differences in encoding.
-fn differing(kind: ResourceType, wanted: &Resource, actual: &Resource) -> Vec<Difference> {
+fn differing_fields(kind: ResourceType, wanted: &Resource, actual: &Resource) -> Vec<Difference> {
     let fields = |resource: &Resource| {
         let mut document = to_json(kind, resource).unwrap_or_default();
-        redaction::translated(&mut document);
+        redaction::redact_secret_data(&mut document);
         leaves(&document)
     };
     let (mut wanted, actual) = (fields(wanted), fields(actual));
     // Fields that Envoy redacts can't be compared, and our value isn't shown either.
     for (path, value) in &mut wanted {
-        if let Some(kept) = actual.get(path).filter(|actual| KEPT_BY_ENVOY.contains(&actual.as_str())) {
+        if let Some(kept) = actual.get(path).filter(|actual| ENVOY_REDACTION_MARKERS.contains(&actual.as_str())) {
             value.clone_from(kept);
         }
     }
-    compared(&wanted, &actual)
+    diff_leaves(&wanted, &actual)
 }
 
-fn differing_parts(wanted: &[Part], actual: &[Part]) -> Vec<Difference> {
-    let addresses = |parts: &[Part]| {
+fn differing_parts(wanted: &[ResourcePart], actual: &[ResourcePart]) -> Vec<Difference> {
+    let addresses = |parts: &[ResourcePart]| {
         let words = parts.iter().map(|part| part.what.split_once(' ').unwrap_or((&part.what, "")));
         // Health check results aren't part of the served configuration.
         words.map(|(address, _)| (address.to_owned(), "there".to_owned())).collect()
     };
-    compared(&addresses(wanted), &addresses(actual))
+    diff_leaves(&addresses(wanted), &addresses(actual))
 }
 
-fn differing_certificates(wanted: &[Part], actual: &[Part]) -> Vec<Difference> {
-    let fingerprints = |parts: &[Part]| {
+fn differing_certificates(wanted: &[ResourcePart], actual: &[ResourcePart]) -> Vec<Difference> {
+    let fingerprints = |parts: &[ResourcePart]| {
         let certificates = parts.iter().filter_map(|part| part.certificate.as_ref()).enumerate();
         certificates.map(|(index, it)| (format!("certificates[{index}].fingerprint"), it.fingerprint.clone())).collect()
     };
-    compared(&fingerprints(wanted), &fingerprints(actual))
+    diff_leaves(&fingerprints(wanted), &fingerprints(actual))
 }
 
-fn compared(wanted: &BTreeMap<String, String>, actual: &BTreeMap<String, String>) -> Vec<Difference> {
+fn diff_leaves(wanted: &BTreeMap<String, String>, actual: &BTreeMap<String, String>) -> Vec<Difference> {
     let mut paths: Vec<&String> =
         wanted.keys().chain(actual.keys().filter(|path| !wanted.contains_key(*path))).collect();
     paths.sort();
@@ -307,7 +326,7 @@ fn compared(wanted: &BTreeMap<String, String>, actual: &BTreeMap<String, String>
         intended: value(wanted, path),
         actual: value(actual, path),
     });
-    differences.take(DIFFERENCES).collect()
+    differences.take(MAX_DIFFERENCES).collect()
 }
 
 /// Every value of a document, by its path.
@@ -339,42 +358,56 @@ mod tests {
 
     use super::*;
     use crate::reports::facts::sources::Sources;
-    use gateway_pipeline::Outcome;
+    use gateway_pipeline::PipelineOutput;
 
     fn cluster(name: &str, stat_name: &str) -> Resource {
         let cluster = Cluster { name: name.to_owned(), alt_stat_name: stat_name.to_owned(), ..Cluster::default() };
         Resource::new(name, cluster.encode_to_vec())
     }
 
-    fn had(resource: &Resource, content: bool) -> Had {
+    fn proxy_resource_of(resource: &Resource, content: bool) -> ProxyResource {
         let (as_served, content) = (!content, content.then(|| resource.clone()));
         let (name, version) = (resource.name.to_string(), resource.version_info());
-        Had { name, version, as_served, content, ..Had::default() }
+        ProxyResource { name, version, as_served, content, ..ProxyResource::default() }
     }
 
     #[test]
-    fn what_a_proxy_has_stands_beside_what_it_is_served() {
-        let mut table = Table::default();
+    fn proxy_resources_are_marked_current_differing_missing_or_left_over() {
+        let mut table = XdsResources::default();
         for name in ["a", "b", "c"] {
             table.of_mut(ResourceType::Cluster).insert(Arc::new(cluster(name, "")));
         }
         let has = vec![
             (
                 "one".to_owned(),
-                vec![had(&cluster("a", ""), false), had(&cluster("b", "older"), true), had(&cluster("x", ""), true)],
+                vec![
+                    proxy_resource_of(&cluster("a", ""), false),
+                    proxy_resource_of(&cluster("b", "older"), true),
+                    proxy_resource_of(&cluster("x", ""), true),
+                ],
             ),
             (
                 "two".to_owned(),
-                vec![had(&cluster("a", ""), false), had(&cluster("b", ""), false), had(&cluster("c", ""), false)],
+                vec![
+                    proxy_resource_of(&cluster("a", ""), false),
+                    proxy_resource_of(&cluster("b", ""), false),
+                    proxy_resource_of(&cluster("c", ""), false),
+                ],
             ),
         ];
-        let (outcome, sources) = (Outcome::default(), Sources::default());
-        let list = held(&Facts::new(&outcome, &sources, None), "infra/edge", &table, ResourceType::Cluster, &has);
-        let told: Vec<String> =
+        let (outcome, sources) = (PipelineOutput::default(), Sources::default());
+        let list = compare_with_proxies(
+            &ExplainContext::new(&outcome, &sources, None),
+            "infra/edge",
+            &table,
+            ResourceType::Cluster,
+            &has,
+        );
+        let lines: Vec<String> =
             list.iter().map(|it| format!("{} {:?} {}", it.name, it.state.unwrap(), it.proxies.join(","))).collect();
         let want =
             ["a Current one,two", "b Differs one", "b Current two", "c Missing one", "c Current two", "x Left one"];
-        assert_eq!(told, want);
+        assert_eq!(lines, want);
         let older = Difference { path: "altStatName".to_owned(), intended: String::new(), actual: "older".to_owned() };
         assert_eq!(list[1].differences, [older]);
     }

@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::reports::report::{API_VERSION, LayerName, Subject};
-use crate::reports::status::{Row, State};
+use crate::reports::report::{API_VERSION, LayerName, ReportedObject};
+use crate::reports::status::{ObjectState, StatusRow};
 
 /// The proxies' counters since each started. Two samples make a [`Traffic`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sample {
     /// One for each proxy that should have statistics.
-    pub proxies: Vec<Counted>,
+    pub proxies: Vec<ProxySample>,
     /// What was omitted because the caller may not read it, one sentence each.
     pub hidden: Vec<String>,
 }
@@ -25,7 +25,7 @@ impl Sample {
 
 /// What one proxy counted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Counted {
+pub struct ProxySample {
     /// Its name.
     pub proxy: String,
     /// When it was queried, in milliseconds since 1970.
@@ -40,10 +40,10 @@ pub struct Counted {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Series {
     /// The place.
-    pub place: Place,
+    pub place: TrafficPoint,
     /// The Route through which a backend was reached; `None` if the place isn't a backend, or several Routes share the
     /// counters.
-    pub route: Option<Subject>,
+    pub route: Option<ReportedObject>,
     /// The counters.
     pub counts: Counts,
 }
@@ -52,9 +52,10 @@ pub struct Series {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Place {
+#[cfg_attr(test, schemars(rename = "Place"))]
+pub struct TrafficPoint {
     /// The object.
-    pub object: Subject,
+    pub object: ReportedObject,
     /// Its port, by number or name; absent for a Route.
     pub port: Option<String>,
 }
@@ -104,7 +105,7 @@ impl Counts {
     }
 
     /// The latency at the percentile `percent`.
-    fn within(&self, percent: u64) -> Option<u64> {
+    fn percentile(&self, percent: u64) -> Option<u64> {
         let all: u64 = self.times.values().sum();
         let mut left = all.saturating_mul(percent).div_ceil(100).max(1);
         self.times.iter().find_map(|(time, count)| {
@@ -135,7 +136,7 @@ pub struct Traffic {
     /// Forwarded traffic, by backend port.
     pub backends: Vec<Flow>,
     /// Proxies without statistics, whose traffic isn't included.
-    pub unknown: Vec<Silent>,
+    pub unknown: Vec<UnresponsiveProxy>,
     /// What was omitted because the caller may not read it, one sentence each.
     pub hidden: Vec<String>,
 }
@@ -147,7 +148,7 @@ pub struct Traffic {
 pub struct Flow {
     /// The place.
     #[serde(flatten)]
-    pub place: Place,
+    pub place: TrafficPoint,
     /// What is counted.
     pub unit: Unit,
     /// How many there were.
@@ -161,7 +162,7 @@ pub struct Flow {
     /// Response latency; absent if not known (yet), since Envoy flushes histograms every five seconds.
     pub latency: Option<Latency>,
     /// The state of a Gateway or Route, as `status` shows it.
-    pub state: Option<State>,
+    pub state: Option<ObjectState>,
     /// Why it isn't serving as it should, with the finding's code.
     pub why: Option<String>,
 }
@@ -182,7 +183,7 @@ pub enum Unit {
 
 impl Unit {
     /// The unit for a Route's kind; requests for any other object.
-    pub fn of(object: &Subject) -> Self {
+    pub fn of(object: &ReportedObject) -> Self {
         match object.kind.as_str() {
             "TCPRoute" | "TLSRoute" => Self::Connections,
             "UDPRoute" => Self::Datagrams,
@@ -208,7 +209,8 @@ pub struct Latency {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
-pub struct Silent {
+#[cfg_attr(test, schemars(rename = "Silent"))]
+pub struct UnresponsiveProxy {
     /// Its name.
     pub proxy: String,
     /// Why.
@@ -218,7 +220,7 @@ pub struct Silent {
 impl Traffic {
     /// The traffic between two samples, summed over all proxies. A proxy that is in only one sample isn't counted yet.
     pub fn between(earlier: &Sample, later: &Sample) -> Self {
-        let mut places: BTreeMap<&Place, (Unit, Counts)> = BTreeMap::new();
+        let mut places: BTreeMap<&TrafficPoint, (Unit, Counts)> = BTreeMap::new();
         let mut milliseconds = 0;
         let mut unknown = Vec::new();
         for proxy in &later.proxies {
@@ -229,7 +231,7 @@ impl Traffic {
                 (None, Some(_)) => None,
             };
             if let Some(why) = why {
-                unknown.push(Silent { proxy: proxy.proxy.clone(), why });
+                unknown.push(UnresponsiveProxy { proxy: proxy.proxy.clone(), why });
                 continue;
             }
             let Some(before) = before else { continue };
@@ -263,17 +265,17 @@ impl Traffic {
 
     /// Gives each Gateway and Route the worst state of its `rows`. One whose traffic has a problem is listed even if
     /// nothing of it was counted, as when every handshake fails.
-    pub fn judge(&mut self, rows: &[Row]) {
-        let identity = |it: &Subject| (it.kind.clone(), it.namespace.clone(), it.name.clone());
-        let mut worst: BTreeMap<_, &Row> = BTreeMap::new();
+    pub fn add_states(&mut self, rows: &[StatusRow]) {
+        let identity = |it: &ReportedObject| (it.kind.clone(), it.namespace.clone(), it.name.clone());
+        let mut worst: BTreeMap<_, &StatusRow> = BTreeMap::new();
         for row in rows.iter().filter(|row| row.object.kind == "Gateway" || row.object.kind.ends_with("Route")) {
             let known = worst.entry(identity(&row.object)).or_insert(row);
             *known = std::cmp::min_by_key(*known, row, |it| it.state);
         }
         let counted: BTreeSet<_> = self.flows().map(|flow| identity(&flow.place.object)).collect();
-        let has_problem = |row: &Row| row.layer == Some(LayerName::Warming) && row.state <= State::Warning;
+        let has_problem = |row: &StatusRow| row.layer == Some(LayerName::Warming) && row.state <= ObjectState::Warning;
         for (_, row) in worst.iter().filter(|(object, row)| !counted.contains(*object) && has_problem(row)) {
-            let place = Place { object: Subject { generation: None, ..row.object.clone() }, port: None };
+            let place = TrafficPoint { object: ReportedObject { generation: None, ..row.object.clone() }, port: None };
             let flows = if row.object.kind == "Gateway" { &mut self.gateways } else { &mut self.routes };
             flows.push(Flow::new(place, Unit::of(&row.object), &Counts::default(), self.milliseconds));
         }
@@ -281,7 +283,7 @@ impl Traffic {
             let Some(row) = worst.get(&identity(&flow.place.object)) else { continue };
             let code = row.code.as_ref().map(|code| format!(" ({code})")).unwrap_or_default();
             (flow.state, flow.why) =
-                (Some(row.state), (row.state <= State::Unknown).then(|| format!("{}{code}", row.why)));
+                (Some(row.state), (row.state <= ObjectState::Unknown).then(|| format!("{}{code}", row.why)));
         }
     }
 
@@ -292,8 +294,8 @@ impl Traffic {
 }
 
 impl Flow {
-    fn new(place: Place, unit: Unit, counts: &Counts, milliseconds: u64) -> Self {
-        let latency = match (counts.within(50), counts.within(90), counts.within(99)) {
+    fn new(place: TrafficPoint, unit: Unit, counts: &Counts, milliseconds: u64) -> Self {
+        let latency = match (counts.percentile(50), counts.percentile(90), counts.percentile(99)) {
             (Some(p50), Some(p90), Some(p99)) => Some(Latency { p50, p90, p99 }),
             _ => None,
         };
@@ -312,7 +314,7 @@ impl Flow {
     }
 }
 
-impl std::fmt::Display for Place {
+impl std::fmt::Display for TrafficPoint {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match &self.port {
             Some(port) => write!(f, "{}:{port}", self.object),
@@ -331,8 +333,8 @@ pub fn share(part: u64, whole: u64) -> String {
 mod tests {
     use super::*;
 
-    fn subject(kind: &str, name: &str) -> Subject {
-        Subject {
+    fn subject(kind: &str, name: &str) -> ReportedObject {
+        ReportedObject {
             kind: kind.to_owned(),
             namespace: "shop".to_owned(),
             name: name.to_owned(),
@@ -343,27 +345,27 @@ mod tests {
 
     fn series(total: u64, failed: u64, times: &[(u64, u64)]) -> Series {
         let counts = Counts { total, refused: 0, failed, times: times.iter().copied().collect() };
-        Series { place: Place { object: subject("HTTPRoute", "cart"), port: None }, route: None, counts }
+        Series { place: TrafficPoint { object: subject("HTTPRoute", "cart"), port: None }, route: None, counts }
     }
 
-    fn counted(proxy: &str, at: u64, series: Vec<Series>) -> Counted {
-        Counted { proxy: proxy.to_owned(), at, unknown: None, series }
+    fn proxy_sample(proxy: &str, at: u64, series: Vec<Series>) -> ProxySample {
+        ProxySample { proxy: proxy.to_owned(), at, unknown: None, series }
     }
 
-    fn sample(proxies: Vec<Counted>) -> Sample {
+    fn sample(proxies: Vec<ProxySample>) -> Sample {
         Sample { proxies, hidden: Vec::new() }
     }
 
     #[test]
-    fn proxies_and_times_add_up() {
+    fn traffic_sums_all_proxies_and_handles_a_counter_reset() {
         let earlier = sample(vec![
-            counted("a", 1_000, vec![series(100, 0, &[(5, 100)])]),
-            counted("b", 1_000, vec![series(900, 7, &[(5, 900)])]),
+            proxy_sample("a", 1_000, vec![series(100, 0, &[(5, 100)])]),
+            proxy_sample("b", 1_000, vec![series(900, 7, &[(5, 900)])]),
         ]);
         let later = sample(vec![
-            counted("a", 6_000, vec![series(190, 0, &[(5, 190)])]),
+            proxy_sample("a", 6_000, vec![series(190, 0, &[(5, 190)])]),
             // This one has begun anew.
-            counted("b", 6_000, vec![series(10, 5, &[(5, 9), (120, 1)])]),
+            proxy_sample("b", 6_000, vec![series(10, 5, &[(5, 9), (120, 1)])]),
         ]);
         let traffic = Traffic::between(&earlier, &later);
         let flow = traffic.routes.first().unwrap();
@@ -374,19 +376,20 @@ mod tests {
     }
 
     #[test]
-    fn a_proxy_that_comes_or_doesnt_answer_is_said_and_not_counted() {
-        let silent = Counted { unknown: Some("it didn't answer".to_owned()), ..counted("c", 6_000, Vec::new()) };
-        let later = sample(vec![counted("b", 6_000, vec![series(1_000, 0, &[])]), silent]);
+    fn new_or_unresponsive_proxy_is_listed_as_unknown_and_not_counted() {
+        let silent =
+            ProxySample { unknown: Some("it didn't answer".to_owned()), ..proxy_sample("c", 6_000, Vec::new()) };
+        let later = sample(vec![proxy_sample("b", 6_000, vec![series(1_000, 0, &[])]), silent]);
         let traffic = Traffic::between(&sample(Vec::new()), &later);
         assert!(traffic.routes.is_empty());
-        let said: Vec<&str> = traffic.unknown.iter().map(|it| it.why.as_str()).collect();
-        assert_eq!(said, ["no earlier sample yet", "it didn't answer"]);
+        let reasons: Vec<&str> = traffic.unknown.iter().map(|it| it.why.as_str()).collect();
+        assert_eq!(reasons, ["no earlier sample yet", "it didn't answer"]);
     }
 
     #[test]
-    fn the_slowest_show_in_the_last_percentile() {
+    fn latency_percentiles_are_read_from_the_histogram() {
         let counts = series(100, 0, &[(1, 50), (10, 45), (900, 5)]).counts;
-        assert_eq!([50, 90, 99].map(|percent| counts.within(percent)), [Some(1), Some(10), Some(900)]);
-        assert_eq!(Counts::default().within(50), None);
+        assert_eq!([50, 90, 99].map(|percent| counts.percentile(percent)), [Some(1), Some(10), Some(900)]);
+        assert_eq!(Counts::default().percentile(50), None);
     }
 }

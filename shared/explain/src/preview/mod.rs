@@ -16,16 +16,16 @@ use gateway_resources::Resources;
 use overlay::Overlay;
 use report::Preview;
 
-use crate::reports::facts::Facts;
-use crate::reports::facts::nameable::Nameable;
+use crate::reports::facts::ExplainContext;
+use crate::reports::facts::nameable::VisibleObjects;
 use crate::reports::facts::sources::Sources;
-use gateway_pipeline::{self as pipeline, Outcome};
+use gateway_pipeline::{self as pipeline, PipelineOutput};
 
 /// Previews applying `objects` on top of `before`. Suggestions only name `nameable` objects.
 ///
 /// Things that take time to appear are assumed to succeed, and are listed as assumptions: the pods of a new Service, or
 /// the response of an issuer that hasn't been queried yet.
-pub fn preview(before: &Resources, objects: &[AnyObject], config: &Config, nameable: &Nameable) -> Preview {
+pub fn preview(before: &Resources, objects: &[AnyObject], config: &Config, nameable: &VisibleObjects) -> Preview {
     preview_with(pipeline::Cache::default(), before, objects, config, nameable)
 }
 
@@ -36,7 +36,7 @@ pub fn preview_with(
     before: &Resources,
     objects: &[AnyObject],
     config: &Config,
-    nameable: &Nameable,
+    nameable: &VisibleObjects,
 ) -> Preview {
     preview_from(cache, before, objects, config, nameable, &Sources::default())
 }
@@ -47,10 +47,10 @@ pub(crate) fn preview_from(
     before: &Resources,
     objects: &[AnyObject],
     config: &Config,
-    nameable: &Nameable,
+    nameable: &VisibleObjects,
     sources: &Sources,
 ) -> Preview {
-    let Overlay { resources, applied, mut assumed } = overlay::over(before, objects);
+    let Overlay { resources, applied, mut assumed } = overlay::apply_manifests(before, objects);
     let has_servers = !config.extension_servers.is_empty();
     if has_servers {
         assumed.push("extension servers don't modify new resources (they aren't called for a preview)".to_owned());
@@ -63,17 +63,17 @@ pub(crate) fn preview_from(
         }
         pipeline::run(resources, config, &mut cache)
     };
-    let (was, will) = (translate(before), translate(&resources));
-    let will = with_answers(&will, &mut assumed).map_or(will, |answered| translate(&answered));
+    let (current, proposed) = (translate(before), translate(&resources));
+    let proposed = with_assumed_fetches(&proposed, &mut assumed).map_or(proposed, |answered| translate(&answered));
 
-    let was = Facts::new(&was, sources, None).naming(nameable.clone());
-    let will = Facts::new(&will, sources, None).naming(nameable.clone());
-    let (requests, untried) = requests::changes(&was, &will);
+    let current = ExplainContext::new(&current, sources, None).with_visibility(nameable.clone());
+    let proposed = ExplainContext::new(&proposed, sources, None).with_visibility(nameable.clone());
+    let (requests, untried) = requests::changes(&current, &proposed);
     Preview {
         objects: applied,
-        findings: findings::judged(&was, &will, &requests),
-        statuses: statuses::changes(&was, &will, config),
-        resources: served::changes(was.outcome, will.outcome),
+        findings: findings::compare_findings(&current, &proposed, &requests),
+        statuses: statuses::changes(&current, &proposed, config),
+        resources: served::changes(current.outcome, proposed.outcome),
         requests,
         untried,
         assumed,
@@ -82,16 +82,16 @@ pub(crate) fn preview_from(
 }
 
 /// The input resources with assumed responses for all pending external fetches; `None` if there are none.
-fn with_answers(outcome: &Outcome, assumed: &mut Vec<String>) -> Option<Resources> {
+fn with_assumed_fetches(outcome: &PipelineOutput, assumed: &mut Vec<String>) -> Option<Resources> {
     let mut resources = outcome.resources.clone();
     let externals = resources.externals();
     let wanted = &outcome.translation.wanted;
-    let unasked = externals.lacking(wanted);
-    if unasked.is_empty() {
+    let unfetched = externals.missing_urls(wanted);
+    if unfetched.is_empty() {
         return None;
     }
-    assumed.extend(unasked.iter().map(|url| format!("{url} responds when the agent fetches it")));
-    resources.set_externals(Arc::new(externals.clone().answered_by(wanted)));
+    assumed.extend(unfetched.iter().map(|url| format!("{url} responds when the agent fetches it")));
+    resources.set_externals(Arc::new(externals.clone().with_placeholders_for(wanted)));
     Some(resources)
 }
 

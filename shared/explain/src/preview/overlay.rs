@@ -10,57 +10,57 @@ use gateway_install::changes;
 use gateway_resources::{Resources, ServiceOwner, decode};
 use serde_json::{Map, Value};
 
-use super::report::{Applied, Change, Field};
-use crate::assumed::endpoint;
-use crate::reports::report::Subject;
+use super::report::{AppliedObject, ChangeKind, FieldChange};
+use crate::assumed::placeholder_endpoint_slice;
+use crate::reports::report::ReportedObject;
 
 /// The objects after the manifests are applied.
 pub(super) struct Overlay {
     pub(super) resources: Resources,
     /// The change to each applied object.
-    pub(super) applied: Vec<Applied>,
+    pub(super) applied: Vec<AppliedObject>,
     /// The assumptions that were made.
     pub(super) assumed: Vec<String>,
 }
 
 /// Applies `objects` on top of `before`. With duplicates the last one wins.
-pub(super) fn over(before: &Resources, objects: &[AnyObject]) -> Overlay {
+pub(super) fn apply_manifests(before: &Resources, objects: &[AnyObject]) -> Overlay {
     let last: BTreeMap<(ObjectKind, ObjectKey), &AnyObject> =
         objects.iter().map(|object| ((object.row(), object.key()), object)).collect();
     let mut overlay = Overlay { resources: before.clone(), applied: Vec::new(), assumed: Vec::new() };
     for ((kind, key), object) in &last {
-        let there = before.get(object.kind(), key);
-        let made = stored(there.as_ref(), object, before.now());
-        overlay.applied.push(told(there.as_ref(), &made, *kind, key));
-        overlay.resources.insert(made);
+        let existing = before.get(object.kind(), key);
+        let updated = stored_object(existing.as_ref(), object, before.now());
+        overlay.applied.push(describe_change(existing.as_ref(), &updated, *kind, key));
+        overlay.resources.insert(updated);
     }
     let has_slices = last.keys().any(|(kind, _)| *kind == ObjectKind::EndpointSlice);
     for ((_, key), object) in last.iter().filter(|_| !has_slices) {
         let AnyObject::Service(service) = object else { continue };
         let is_new = before.services().get(key).is_none();
         if is_new && overlay.resources.slices_of(ServiceOwner::Service, key).is_empty() {
-            endpoint(service, key).into_iter().for_each(|slice| overlay.resources.insert(slice));
+            placeholder_endpoint_slice(service, key).into_iter().for_each(|slice| overlay.resources.insert(slice));
             overlay.assumed.push(format!("the pods of the new Service {key} will be ready"));
         }
     }
     overlay
 }
 
-/// The object that a cluster stores when `written` is applied over the existing object `there`.
-fn stored(there: Option<&AnyObject>, written: &AnyObject, now: Option<Timestamp>) -> AnyObject {
+/// The object that a cluster stores when `written` is applied over the existing object `existing`.
+fn stored_object(existing: Option<&AnyObject>, written: &AnyObject, now: Option<Timestamp>) -> AnyObject {
     // All of these objects can be serialized and parsed again.
     let Ok(Value::Object(mut object)) = written.manifest() else { return written.clone() };
-    match there.and_then(|there| there.manifest().ok()) {
-        Some(there) => {
-            let kept = |field: &str| there.get(field).unwrap_or(&Value::Null);
+    match existing.and_then(|existing| existing.manifest().ok()) {
+        Some(existing) => {
+            let kept = |field: &str| existing.get(field).unwrap_or(&Value::Null);
             if written.row() == ObjectKind::Service {
-                let spec = object.get("spec").map(|spec| filled(kept("spec"), spec));
+                let spec = object.get("spec").map(|spec| merge_keeping_omitted(kept("spec"), spec));
                 object.extend(spec.map(|spec| ("spec".to_owned(), spec)));
             }
-            let mut metadata = filled(kept("metadata"), object.get("metadata").unwrap_or(&Value::Null));
-            let generation = there.pointer("/metadata/generation").and_then(Value::as_i64);
+            let mut metadata = merge_keeping_omitted(kept("metadata"), object.get("metadata").unwrap_or(&Value::Null));
+            let generation = existing.pointer("/metadata/generation").and_then(Value::as_i64);
             if let (Some(generation), Some(metadata)) = (generation, metadata.as_object_mut()) {
-                let next = i64::from(object.get("spec") != there.get("spec"));
+                let next = i64::from(object.get("spec") != existing.get("spec"));
                 metadata.insert("generation".to_owned(), generation.saturating_add(next).into());
             }
             object.insert("metadata".to_owned(), metadata);
@@ -76,76 +76,87 @@ fn stored(there: Option<&AnyObject>, written: &AnyObject, now: Option<Timestamp>
     decode::object(written.row(), &Value::Object(object)).unwrap_or_else(|_| written.clone())
 }
 
-/// Merges `written` over `there`, keeping the fields it omits: defaults, addresses, and fields set by others.
-fn filled(there: &Value, written: &Value) -> Value {
-    match (there, written) {
-        (Value::Object(there), Value::Object(written)) => {
-            let mut all: Map<String, Value> = there.clone();
+/// Merges `written` over `existing`, keeping the fields it omits: defaults, addresses, and fields set by others.
+fn merge_keeping_omitted(existing: &Value, written: &Value) -> Value {
+    match (existing, written) {
+        (Value::Object(existing), Value::Object(written)) => {
+            let mut all: Map<String, Value> = existing.clone();
             for (name, value) in written {
-                let value = there.get(name).map_or_else(|| value.clone(), |there| filled(there, value));
+                let value =
+                    existing.get(name).map_or_else(|| value.clone(), |existing| merge_keeping_omitted(existing, value));
                 all.insert(name.clone(), value);
             }
             Value::Object(all)
         }
         // A port of a Service keeps what the port of the same number and protocol had.
-        (Value::Array(there), Value::Array(written)) => {
+        (Value::Array(existing), Value::Array(written)) => {
             let id = |item: &Value| {
                 let protocol = item.get("protocol").and_then(Value::as_str).unwrap_or("TCP");
                 Some((item.get("port")?.as_u64()?, protocol.to_owned()))
             };
-            let before = |item: &Value| there.iter().find(|old| id(item).is_some() && id(old) == id(item));
-            written.iter().map(|item| before(item).map_or_else(|| item.clone(), |old| filled(old, item))).collect()
+            let before = |item: &Value| existing.iter().find(|old| id(item).is_some() && id(old) == id(item));
+            written
+                .iter()
+                .map(|item| before(item).map_or_else(|| item.clone(), |old| merge_keeping_omitted(old, item)))
+                .collect()
         }
-        (there, Value::Null) => there.clone(),
+        (existing, Value::Null) => existing.clone(),
         _ => written.clone(),
     }
 }
 
 /// Describes the change to one object.
-fn told(there: Option<&AnyObject>, made: &AnyObject, kind: ObjectKind, key: &ObjectKey) -> Applied {
-    let generation = Some(made.metadata().generation).filter(|generation| *generation > 0);
-    let object = Subject {
+fn describe_change(
+    existing: Option<&AnyObject>,
+    updated: &AnyObject,
+    kind: ObjectKind,
+    key: &ObjectKey,
+) -> AppliedObject {
+    let generation = Some(updated.metadata().generation).filter(|generation| *generation > 0);
+    let object = ReportedObject {
         kind: kind.names().kind.to_owned(),
         namespace: key.namespace.to_string(),
         name: key.name.to_string(),
         generation,
         origin: None,
     };
-    let Some(there) = there else { return Applied { object, change: Change::Created, fields: Vec::new() } };
-    let fields = match (there, made) {
-        (AnyObject::Secret(there), AnyObject::Secret(made)) => of_secrets(there, made),
-        _ => of_manifests(there, made),
+    let Some(existing) = existing else {
+        return AppliedObject { object, change: ChangeKind::Created, fields: Vec::new() };
     };
-    let change = if fields.is_empty() { Change::Unchanged } else { Change::Changed };
-    Applied { object, change, fields }
+    let fields = match (existing, updated) {
+        (AnyObject::Secret(existing), AnyObject::Secret(updated)) => changed_secret_keys(existing, updated),
+        _ => changed_fields(existing, updated),
+    };
+    let change = if fields.is_empty() { ChangeKind::Unchanged } else { ChangeKind::Changed };
+    AppliedObject { object, change, fields }
 }
 
-fn of_manifests(there: &AnyObject, made: &AnyObject) -> Vec<Field> {
-    let (there, made) = (there.manifest().unwrap_or_default(), made.manifest().unwrap_or_default());
-    let changes = changes::changes(&there, &made).into_iter();
+fn changed_fields(existing: &AnyObject, updated: &AnyObject) -> Vec<FieldChange> {
+    let (existing, updated) = (existing.manifest().unwrap_or_default(), updated.manifest().unwrap_or_default());
+    let changes = changes::changes(&existing, &updated).into_iter();
     // The agent drops the values of unused ConfigMaps.
     let is_forgotten =
-        |change: &changes::Change| change.path.starts_with("data.") && change.before.as_deref() == Some("");
-    changes.filter(|change| !is_forgotten(change)).map(Field::from).collect()
+        |change: &changes::FieldChange| change.path.starts_with("data.") && change.before.as_deref() == Some("");
+    changes.filter(|change| !is_forgotten(change)).map(FieldChange::from).collect()
 }
 
 /// The keys whose values differ; the values are never shown.
-fn of_secrets(there: &Secret, made: &Secret) -> Vec<Field> {
+fn changed_secret_keys(existing: &Secret, updated: &Secret) -> Vec<FieldChange> {
     let keys = |secret: &Secret| secret.data.keys().chain(secret.string_data.keys()).cloned().collect::<Vec<_>>();
-    let mut all = [keys(there), keys(made)].concat();
+    let mut all = [keys(existing), keys(updated)].concat();
     all.sort_unstable();
     all.dedup();
-    let differing = all.into_iter().filter(|key| there.value(key) != made.value(key));
+    let differing = all.into_iter().filter(|key| existing.value(key) != updated.value(key));
     let shown = |value: Option<&[u8]>| value.map(|_| "a value".to_owned());
     let field = |key: String| {
-        let after = made.value(&key).map(|_| "another value".to_owned());
-        Field { path: format!("data.{key}"), before: shown(there.value(&key)), after }
+        let after = updated.value(&key).map(|_| "another value".to_owned());
+        FieldChange { path: format!("data.{key}"), before: shown(existing.value(&key)), after }
     };
     differing.map(field).collect()
 }
 
-impl From<changes::Change> for Field {
-    fn from(changes::Change { path, before, after }: changes::Change) -> Self {
+impl From<changes::FieldChange> for FieldChange {
+    fn from(changes::FieldChange { path, before, after }: changes::FieldChange) -> Self {
         Self { path, before, after }
     }
 }
@@ -157,9 +168,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ports_are_told_apart_by_their_numbers() {
+    fn reordered_service_ports_keep_their_fields_by_port_number() {
         let (plain, grpc) = (json!({"port": 80, "protocol": "TCP"}), json!({"port": 81, "appProtocol": "grpc"}));
-        let swapped = filled(&json!([plain, grpc]), &json!([{"port": 81}, {"port": 80}]));
+        let swapped = merge_keeping_omitted(&json!([plain, grpc]), &json!([{"port": 81}, {"port": 80}]));
         assert_eq!(swapped, json!([grpc, plain]));
     }
 }

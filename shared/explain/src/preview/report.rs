@@ -1,7 +1,7 @@
 //! The effect of applying manifests, as data: what `-o json` prints, and what the tables render.
 
-use crate::reports::checked::Different;
-use crate::reports::report::{API_VERSION, Finding, Severity, Source, Subject};
+use crate::reports::checked::MigrationDifference;
+use crate::reports::report::{API_VERSION, Finding, ReportSource, ReportedObject, Severity};
 use crate::trace::request::Request;
 
 /// The effect that applying manifests would have.
@@ -14,9 +14,9 @@ pub struct Preview {
     /// `Preview`.
     pub kind: String,
     /// The objects of the manifests.
-    pub objects: Vec<Applied>,
+    pub objects: Vec<AppliedObject>,
     /// The findings from before and after: new ones first, then by severity.
-    pub findings: Vec<Judged>,
+    pub findings: Vec<PreviewFinding>,
     /// The status conditions that would change, on any object.
     pub statuses: Vec<StatusChange>,
     /// The proxy resources that would change.
@@ -31,7 +31,7 @@ pub struct Preview {
     /// What was omitted because the caller may not read it, one sentence each.
     pub hidden: Vec<String>,
     /// Set if no agent answered, and the plugin read the cluster itself.
-    pub source: Option<Source>,
+    pub source: Option<ReportSource>,
     /// What replacing the running controller would change. Only `analyze` reports it, and only without an agent.
     pub migration: Option<Migration>,
 }
@@ -40,7 +40,7 @@ pub struct Preview {
 #[apply(output_struct!)]
 pub struct Migration {
     /// The objects that would not be served as they are now.
-    pub differences: Vec<Different>,
+    pub differences: Vec<MigrationDifference>,
     /// The objects whose traffic would differ on purpose, one sentence for each feature.
     pub behavior: Vec<String>,
     /// Why these lists may be incomplete.
@@ -55,7 +55,8 @@ const fn is_zero(number: &usize) -> bool {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
-pub enum Change {
+#[cfg_attr(test, schemars(rename = "Change"))]
+pub enum ChangeKind {
     /// It is new.
     Created,
     /// It is different.
@@ -70,18 +71,20 @@ pub enum Change {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Applied {
+#[cfg_attr(test, schemars(rename = "Applied"))]
+pub struct AppliedObject {
     /// The object.
-    pub object: Subject,
+    pub object: ReportedObject,
     /// How it changes.
-    pub change: Change,
+    pub change: ChangeKind,
     /// Its fields that differ.
-    pub fields: Vec<Field>,
+    pub fields: Vec<FieldChange>,
 }
 
 /// One field that differs.
 #[apply(output_struct!)]
-pub struct Field {
+#[cfg_attr(test, schemars(rename = "Field"))]
+pub struct FieldChange {
     /// Its path.
     pub path: String,
     /// The old value; absent for a new field.
@@ -92,7 +95,8 @@ pub struct Field {
 
 /// A finding, and whether it already existed.
 #[apply(output_struct!)]
-pub struct Judged {
+#[cfg_attr(test, schemars(rename = "Judged"))]
+pub struct PreviewFinding {
     /// Whether the manifests introduce it, leave it or fix it.
     pub state: FindingState,
     /// How it was suppressed; absent if it wasn't.
@@ -135,7 +139,7 @@ pub const SUPPRESS: &str = "explain.kubectl-gateway.io/suppress";
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct StatusChange {
     /// The object.
-    pub object: Subject,
+    pub object: ReportedObject,
     /// The listener or parent that the condition is for: `listener https`, `infra/edge:https`; empty for the object as
     /// a whole.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -163,9 +167,9 @@ pub struct ResourceChange {
     /// Its name.
     pub name: String,
     /// How it changes.
-    pub change: Change,
+    pub change: ChangeKind,
     /// Its fields that differ, except those that hold secrets.
-    pub fields: Vec<Field>,
+    pub fields: Vec<FieldChange>,
 }
 
 /// One request that would get a different response.
@@ -177,13 +181,13 @@ pub struct RequestChange {
     pub request: Request,
     /// The Route whose match the request is derived from; absent if the caller may not get that Route, in which case
     /// the request is hidden too.
-    pub made_from: Option<Subject>,
+    pub made_from: Option<ReportedObject>,
     /// The Gateway it is sent to.
-    pub gateway: Subject,
+    pub gateway: ReportedObject,
     /// Its outcome now.
-    pub before: Ending,
+    pub before: PreviewOutcome,
     /// Its outcome afterwards.
-    pub after: Ending,
+    pub after: PreviewOutcome,
     /// Whether it needs authentication or authorization now, and will reach a backend without.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub opens: bool,
@@ -191,9 +195,10 @@ pub struct RequestChange {
 
 /// The outcome of a request.
 #[apply(output_struct!)]
-pub struct Ending {
+#[cfg_attr(test, schemars(rename = "Ending"))]
+pub struct PreviewOutcome {
     /// The Route that matches it.
-    pub route: Option<Subject>,
+    pub route: Option<ReportedObject>,
     /// The rule of that Route, from 0.
     pub rule: Option<usize>,
     /// The response.
@@ -205,9 +210,9 @@ pub struct Ending {
 }
 
 /// Sorts new findings first, then by severity.
-pub(super) fn sort(findings: &mut [Judged]) {
+pub(super) fn sort(findings: &mut [PreviewFinding]) {
     findings.sort_by(|a, b| {
-        let rank = |it: &Judged| (it.state, it.finding.severity);
+        let rank = |it: &PreviewFinding| (it.state, it.finding.severity);
         rank(a).cmp(&rank(b)).then_with(|| a.finding.object.cmp(&b.finding.object))
     });
 }
@@ -233,7 +238,8 @@ impl Preview {
 
     /// Adds findings on the manifests themselves.
     pub fn add(&mut self, findings: Vec<Finding>) {
-        let judged = findings.into_iter().map(|finding| Judged { state: FindingState::New, suppressed: None, finding });
+        let judged =
+            findings.into_iter().map(|finding| PreviewFinding { state: FindingState::New, suppressed: None, finding });
         self.findings.extend(judged);
         sort(&mut self.findings);
     }
@@ -248,7 +254,7 @@ impl Preview {
 
     /// Whether the manifests introduce a problem: a new error, or a bad response in place of a good one.
     pub fn is_worse(&self) -> bool {
-        let is_new = |judged: &Judged| {
+        let is_new = |judged: &PreviewFinding| {
             judged.state == FindingState::New
                 && judged.suppressed.is_none()
                 && judged.finding.severity == Severity::Error

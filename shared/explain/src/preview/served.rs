@@ -6,27 +6,29 @@ use std::sync::Arc;
 use gateway_install::changes;
 use gateway_xds::message::json::to_json;
 use gateway_xds::table::route_configuration::{hosts, with_hosts};
-use gateway_xds::table::{Change as Difference, Resource, ResourceType, Table};
+use gateway_xds::table::{Resource, ResourceType, XdsResourceChange as Difference, XdsResources};
 use rustc_hash::FxHashSet;
 
-use super::report::{Change, Field, ResourceChange};
+use super::report::{ChangeKind, FieldChange, ResourceChange};
 use crate::redaction;
-use gateway_pipeline::Outcome;
+use gateway_pipeline::PipelineOutput;
 
 /// The resources that differ, by fleet.
-pub(super) fn changes(was: &Outcome, will: &Outcome) -> Vec<ResourceChange> {
-    let fleets: BTreeSet<&Arc<str>> = was.snapshots.keys().chain(will.snapshots.keys()).collect();
+pub(super) fn changes(current: &PipelineOutput, proposed: &PipelineOutput) -> Vec<ResourceChange> {
+    let fleets: BTreeSet<&Arc<str>> = current.snapshots.keys().chain(proposed.snapshots.keys()).collect();
     let mut found = Vec::new();
     for fleet in fleets {
-        let table = |outcome: &Outcome| outcome.snapshots.get(fleet).map(|snapshot| Table::clone(&snapshot.table));
-        let (before, after) = (table(was).unwrap_or_default(), table(will).unwrap_or_default());
+        let table = |outcome: &PipelineOutput| {
+            outcome.snapshots.get(fleet).map(|snapshot| XdsResources::clone(&snapshot.table))
+        };
+        let (before, after) = (table(current).unwrap_or_default(), table(proposed).unwrap_or_default());
         for kind in ResourceType::ALL {
             for difference in before.of(kind).changes(after.of(kind)) {
                 let (name, change, fields) = match difference {
-                    Difference::Removed(name) => (name, Change::Removed, Vec::new()),
+                    Difference::Removed(name) => (name, ChangeKind::Removed, Vec::new()),
                     Difference::Updated(newer) => match before.of(kind).get(&newer.name) {
-                        Some(older) => (&newer.name, Change::Changed, fields(kind, older, newer)),
-                        None => (&newer.name, Change::Created, Vec::new()),
+                        Some(older) => (&newer.name, ChangeKind::Changed, fields(kind, older, newer)),
+                        None => (&newer.name, ChangeKind::Created, Vec::new()),
                     },
                 };
                 let (fleet, r#type, name) = (fleet.to_string(), kind.label().to_owned(), name.to_string());
@@ -46,7 +48,7 @@ fn without_equal_hosts(older: &Resource, newer: &Resource) -> [Resource; 2] {
 }
 
 /// The fields in which two versions of a resource differ.
-fn fields(kind: ResourceType, older: &Resource, newer: &Resource) -> Vec<Field> {
+fn fields(kind: ResourceType, older: &Resource, newer: &Resource) -> Vec<FieldChange> {
     if kind == ResourceType::Secret {
         return Vec::new();
     }
@@ -54,10 +56,10 @@ fn fields(kind: ResourceType, older: &Resource, newer: &Resource) -> Vec<Field> 
     let [older, newer] = narrowed.as_ref().map_or([older, newer], |both| both.each_ref());
     let shown = |resource| {
         let mut document = to_json(kind, resource).unwrap_or_default();
-        redaction::translated(&mut document);
+        redaction::redact_secret_data(&mut document);
         document
     };
-    changes::changes(&shown(older), &shown(newer)).into_iter().map(Field::from).collect()
+    changes::changes(&shown(older), &shown(newer)).into_iter().map(FieldChange::from).collect()
 }
 
 #[cfg(test)]
@@ -68,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn hosts_that_change_or_come_are_told_among_those_that_stay() {
+    fn route_diff_lists_only_changed_and_new_virtual_hosts() {
         let of = |hosts: &[(&str, &str)]| {
             let hosts: Vec<_> = hosts.iter().map(|(name, domain)| json!({"name": name, "domains": [domain]})).collect();
             from_json(ResourceType::Route, &json!({"name": "r", "virtualHosts": hosts})).unwrap()

@@ -2,7 +2,7 @@
 
 use gateway_resources::decode;
 
-use super::report::{Change, FindingState, Judged};
+use super::report::{ChangeKind, FindingState, PreviewFinding};
 use super::*;
 
 const BEFORE: &str = r#"
@@ -48,20 +48,20 @@ fn objects(text: &str) -> Vec<AnyObject> {
     decoded.objects.into_iter().map(|found| found.object).collect()
 }
 
-fn previewed(manifests: &str) -> Preview {
+fn preview_of(manifests: &str) -> Preview {
     let mut before: Resources = objects(BEFORE).into_iter().collect();
     before.set_now("2026-02-01T00:00:00Z".parse().unwrap());
     let (applied, config) = (objects(manifests), Config::default());
-    let cold = preview(&before, &applied, &config, &Nameable::Everything);
+    let cold = preview(&before, &applied, &config, &VisibleObjects::Everything);
     // An agent's cache may be ahead of what is asked about.
     let mut cache = pipeline::Cache::default();
-    pipeline::run(&overlay::over(&before, &applied).resources, &config, &mut cache);
-    assert_eq!(preview_with(cache, &before, &applied, &config, &Nameable::Everything), cold);
+    pipeline::run(&overlay::apply_manifests(&before, &applied).resources, &config, &mut cache);
+    assert_eq!(preview_with(cache, &before, &applied, &config, &VisibleObjects::Everything), cold);
     cold
 }
 
 /// `GET http://…: before -> after`.
-fn answers(preview: &Preview) -> Vec<String> {
+fn response_changes(preview: &Preview) -> Vec<String> {
     let changes = preview.requests.iter();
     changes.map(|it| format!("{}: {} -> {}", it.request, it.before.answer, it.after.answer)).collect()
 }
@@ -74,9 +74,9 @@ fn route(name: &str, host: &str, more: &str, backend: &str) -> String {
 }
 
 #[test]
-fn what_is_there_already_changes_nothing() {
-    let preview = previewed(&route("cart", "shop.example.com", "", "cart"));
-    assert_eq!(preview.objects[0].change, Change::Unchanged, "{:#?}", preview.objects);
+fn preview_of_an_unchanged_route_has_no_changes() {
+    let preview = preview_of(&route("cart", "shop.example.com", "", "cart"));
+    assert_eq!(preview.objects[0].change, ChangeKind::Unchanged, "{:#?}", preview.objects);
     assert_eq!(preview.objects[0].object.generation, Some(3));
     assert_eq!((preview.statuses, preview.resources, preview.requests), (vec![], vec![], vec![]));
     assert!(preview.findings.iter().all(|judged| judged.state == FindingState::Unchanged));
@@ -84,34 +84,34 @@ fn what_is_there_already_changes_nothing() {
 }
 
 #[test]
-fn a_backend_that_is_not_there_is_new_everywhere() {
-    let preview = previewed(&route("cart", "shop.example.com", "", "card"));
+fn missing_backend_shows_in_findings_statuses_requests_and_resources() {
+    let preview = preview_of(&route("cart", "shop.example.com", "", "card"));
     assert!(preview.is_worse());
     let [object] = preview.objects.as_slice() else { panic!("{:#?}", preview.objects) };
     let paths: Vec<&str> = object.fields.iter().map(|field| field.path.as_str()).collect();
     assert_eq!(paths, ["spec.rules[0].backendRefs[cart]", "spec.rules[0].backendRefs[card]"]);
-    let Judged { state, finding, .. } = preview.findings.first().unwrap();
+    let PreviewFinding { state, finding, .. } = preview.findings.first().unwrap();
     assert_eq!((*state, &*finding.code, finding.object.name.as_str()), (FindingState::New, "EGX-2201", "cart"));
     let status = preview.statuses.iter().find(|status| status.condition == "ResolvedRefs").unwrap();
     assert!(status.place.ends_with("edge"), "{status:?}");
     assert_eq!(status.after.as_deref(), Some("False (BackendNotFound)"));
-    let [answer] = answers(&preview).try_into().unwrap();
+    let [answer] = response_changes(&preview).try_into().unwrap();
     assert!(
         answer.starts_with("GET http://shop.example.com/: the response of Service shop/cart:80 -> 500"),
         "{answer}"
     );
     let gone = preview.resources.iter().find(|it| it.r#type == "cluster").unwrap();
-    assert_eq!((gone.change, gone.name.as_str()), (Change::Removed, "httproute/shop/cart/rule/0"));
+    assert_eq!((gone.change, gone.name.as_str()), (ChangeKind::Removed, "httproute/shop/cart/rule/0"));
 }
 
 #[test]
-fn a_new_route_takes_requests_of_another_and_an_equal_one_does_not() {
+fn new_route_takes_requests_only_if_its_match_is_more_specific() {
     let path = "matches: [{path: {type: PathPrefix, value: /api}}], ";
     let service =
         "---\napiVersion: v1\nkind: Service\nmetadata: {name: api, namespace: shop}\nspec: {ports: [{port: 80}]}\n";
-    let preview = previewed(&(route("api", "shop.example.com", path, "api") + service));
+    let preview = preview_of(&(route("api", "shop.example.com", path, "api") + service));
     assert_eq!(
-        answers(&preview),
+        response_changes(&preview),
         [
             "GET http://shop.example.com/api: the response of Service shop/cart:80 -> the response of Service shop/api:80"
         ]
@@ -119,15 +119,15 @@ fn a_new_route_takes_requests_of_another_and_an_equal_one_does_not() {
     assert!(!preview.is_worse(), "{:#?}", preview.findings);
     assert_eq!(preview.assumed, ["the pods of the new Service shop/api will be ready"]);
     // The older one keeps them.
-    let preview = previewed(&route("another", "shop.example.com", "", "gone"));
-    assert_eq!(answers(&preview), [""; 0]);
+    let preview = preview_of(&route("another", "shop.example.com", "", "gone"));
+    assert_eq!(response_changes(&preview), [""; 0]);
 }
 
 #[test]
-fn what_is_mended_is_fixed_and_what_is_suppressed_still_counted() {
-    let mut preview = previewed(&route("broken", "b.example.com", "", "cart"));
+fn corrected_finding_is_fixed_and_suppressed_finding_stays_listed() {
+    let mut preview = preview_of(&route("broken", "b.example.com", "", "cart"));
     assert!(preview.findings.iter().all(|it| it.state == FindingState::Fixed), "{:#?}", preview.findings);
-    preview = previewed(&route("cart", "shop.example.com", "", "card"));
+    preview = preview_of(&route("cart", "shop.example.com", "", "card"));
     let count = preview.findings.len();
     preview.suppress(&["egx-2201".to_owned()]);
     assert_eq!(preview.findings.len(), count);
@@ -136,19 +136,19 @@ fn what_is_mended_is_fixed_and_what_is_suppressed_still_counted() {
         "namespace: shop}",
         "namespace: shop, annotations: {explain.kubectl-gateway.io/suppress: 'EGX-1, EGX-2201'}}",
     );
-    let of_cart = previewed(&annotated).findings.into_iter().find(|it| it.finding.object.name == "cart").unwrap();
+    let of_cart = preview_of(&annotated).findings.into_iter().find(|it| it.finding.object.name == "cart").unwrap();
     assert_eq!(of_cart.suppressed, Some(report::Suppression::Annotation));
 }
 
 #[test]
-fn a_service_keeps_what_the_cluster_gave_it() {
+fn service_manifest_without_cluster_ip_is_unchanged() {
     let service = "apiVersion: v1\nkind: Service\nmetadata: {name: cart, namespace: shop}\n\
                    spec: {ports: [{name: http, port: 80, targetPort: 8080}]}\n";
-    assert_eq!(previewed(service).objects[0].change, Change::Unchanged);
+    assert_eq!(preview_of(service).objects[0].change, ChangeKind::Unchanged);
 }
 
 #[test]
-fn values_of_secrets_are_nowhere() {
+fn preview_of_a_changed_secret_contains_no_secret_value() {
     let secret = |word: &str| {
         format!(
             "apiVersion: v1\nkind: Secret\nmetadata: {{name: users, namespace: shop}}\nstringData: {{.htpasswd: '{word}'}}\n---\n"
@@ -161,12 +161,12 @@ fn values_of_secrets_are_nowhere() {
     let [old, new] =
         ["0DPiKuNIrrVmD8IUCuw1hQxNqZc=", "ZlzQ8fbFZCyEXeL5BnVHh0ZHNKA="].map(|hash| format!("joe:{{SHA}}{hash}"));
     objects(&(secret(&old) + policy)).into_iter().for_each(|object| before.insert(object));
-    let preview = preview(&before, &objects(&secret(&new)), &Config::default(), &Nameable::Everything);
-    assert_eq!(preview.objects[0].change, Change::Changed);
+    let preview = preview(&before, &objects(&secret(&new)), &Config::default(), &VisibleObjects::Everything);
+    assert_eq!(preview.objects[0].change, ChangeKind::Changed);
     assert!(!preview.resources.is_empty());
-    let told = serde_json::to_string(&preview).unwrap();
+    let json = serde_json::to_string(&preview).unwrap();
     assert!(
-        !told.contains("SHA") && !told.contains("joe") && !told.contains("0DPi") && !told.contains("ZlzQ"),
-        "{told}"
+        !json.contains("SHA") && !json.contains("joe") && !json.contains("0DPi") && !json.contains("ZlzQ"),
+        "{json}"
     );
 }

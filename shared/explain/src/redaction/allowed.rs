@@ -8,12 +8,12 @@ use std::sync::LazyLock;
 use regex::Regex;
 
 /// Endings of fields that hold a name, an enum value or an address.
-const ENDINGS: &str = "action address addresses cidrs class family hashes header headers ip kind limit methods mode \
+const KEPT_FIELD_SUFFIXES: &str = "action address addresses cidrs class family hashes header headers ip kind limit methods mode \
                        modes name names namespace namespaces origins policy protocol protocols scope size type \
                        version";
 
 /// Other fields that are kept.
-const FIELDS: &str = "@type add after apigroup audiences authority averagevalue before body certdetailstoadd ciphers \
+const KEPT_FIELDS: &str = "@type add after apigroup audiences authority averagevalue before body certdetailstoadd ciphers \
                       city claim cluster container cookiedomain cookies country disabled divisor domains drop \
                       ecdhcurves effect enabled encoder fieldpath filter fingerprints from group headerstobackend \
                       headerstoextauth host hostkeys id image imagerepository isp jsonpath loadbalancersourceranges \
@@ -26,18 +26,18 @@ const FIELDS: &str = "@type add after apigroup audiences authority averagevalue 
                       whenunsatisfiable x-dnsdomain zone";
 
 /// The fields under which `value` is kept.
-const VALUE_OF: &str = "addresses dnsnames emailaddresses hostname ignoredupgradetypes ipaddresses limit matches methods \
+const PARENTS_OF_KEPT_VALUE: &str = "addresses dnsnames emailaddresses hostname ignoredupgradetypes ipaddresses limit matches methods \
                         othernames path removeonmatch sourcecidr statuscodes sysctls target tolerations uris";
 
 /// The fields under which `key` is a name and no credential.
-const KEY_OF: &str = "configmapkeyref filekeyref frommetadata header headers items matchexpressions matchfields \
+const PARENTS_OF_KEPT_KEY: &str = "configmapkeyref filekeyref frommetadata header headers items matchexpressions matchfields \
                       metadata path secretkeyref tolerations valueref";
 
-/// Lists of headers, whose values are kept for [`HEADERS`].
+/// Lists of headers, whose values are kept for [`KEPT_HEADERS`].
 const HEADER_LISTS: &str = "add addifabsent header headers httpheaders set";
 
 /// The headers whose values are kept.
-const HEADERS: &str = ":authority :method :scheme accept accept-encoding accept-language access-control-allow-credentials \
+const KEPT_HEADERS: &str = ":authority :method :scheme accept accept-encoding accept-language access-control-allow-credentials \
                        access-control-allow-headers access-control-allow-methods access-control-allow-origin \
                        access-control-expose-headers access-control-max-age cache-control connection content-encoding \
                        content-language content-type host origin pragma referrer-policy strict-transport-security upgrade \
@@ -107,8 +107,8 @@ pub(super) fn treatment(parent: &str, field: &str, name: &str) -> Treatment {
         (_, "value" | "values") if is_in(HEADER_LISTS, parent) || matches!(parent, "queryparams" | "cookies") => {
             Treatment::HeaderValue
         }
-        (_, "value") if is_in(VALUE_OF, parent) => Treatment::Kept,
-        (_, "key") if is_in(KEY_OF, parent) => Treatment::Kept,
+        (_, "value") if is_in(PARENTS_OF_KEPT_VALUE, parent) => Treatment::Kept,
+        (_, "key") if is_in(PARENTS_OF_KEPT_KEY, parent) => Treatment::Kept,
         ("matchexpressions" | "matchfields", "values")
         | ("match", "prefix" | "pathseparatedprefix")
         | ("pathregex" | "replaceregexmatch", "pattern")
@@ -126,13 +126,15 @@ pub(super) fn treatment(parent: &str, field: &str, name: &str) -> Treatment {
         | (_, "issuer" | "redirecturl" | "uri" | "url")
         | ("oidc", "resources") => Treatment::Url,
         _ if field.ends_with("endpoint") => Treatment::Url,
-        _ if is_in(FIELDS, field) || ENDINGS.split(' ').any(|ending| field.ends_with(ending)) => Treatment::Kept,
+        _ if is_in(KEPT_FIELDS, field) || KEPT_FIELD_SUFFIXES.split(' ').any(|ending| field.ends_with(ending)) => {
+            Treatment::Kept
+        }
         _ => Treatment::Redacted,
     }
 }
 
 /// The one treatment of everything in the mapping in `field`, if its keys aren't field names.
-pub(super) fn of_map(parent: &str, field: &str) -> Option<Treatment> {
+pub(super) fn map_treatment(parent: &str, field: &str) -> Option<Treatment> {
     if is_in(REDACTED_MAPS, field) || (parent, field) == ("opentelemetry", "resources") {
         return Some(Treatment::Redacted);
     }
@@ -141,7 +143,7 @@ pub(super) fn of_map(parent: &str, field: &str) -> Option<Treatment> {
 
 /// Whether the values of the header `name` are kept.
 pub(super) fn is_kept_header(name: &str) -> bool {
-    is_in(HEADERS, &name.to_ascii_lowercase())
+    is_in(KEPT_HEADERS, &name.to_ascii_lowercase())
 }
 
 /// Whether `text` can't be a credential in any field: a switch, a small number, a duration, or only punctuation and
@@ -162,6 +164,6 @@ pub(super) fn is_in(list: &str, word: &str) -> bool {
 }
 
 /// A field name as the lists have it.
-pub(super) fn normal(field: &str) -> String {
+pub(super) fn normalize_field(field: &str) -> String {
     field.chars().filter(|sign| *sign != '_').map(|sign| sign.to_ascii_lowercase()).collect()
 }

@@ -3,7 +3,7 @@
 use gateway_api::kinds::ObjectKind;
 use serde_json::{Value, json};
 
-use super::allowed::{Treatment, normal, of_map, treatment};
+use super::allowed::{Treatment, map_treatment, normalize_field, treatment};
 use super::placeholders::Placeholders;
 use super::{fields, logs, messages, objects};
 
@@ -13,13 +13,13 @@ fn redacted(kind: ObjectKind, manifest: Value, placeholders: &mut Placeholders) 
     all.pop().map(|(_, manifest)| manifest).unwrap_or_default()
 }
 
-fn spec(mut spec: Value) -> Value {
+fn redacted_spec(mut spec: Value) -> Value {
     fields::redact(&mut spec, &mut Placeholders::default());
     spec
 }
 
 #[test]
-fn a_route_keeps_its_structure_and_equal_values_stay_equal() {
+fn redacted_route_keeps_its_structure_and_equal_values_share_a_placeholder() {
     let route = |annotations: Value, [first, second, third]: [&str; 3]| {
         json!({
             "kind": "HTTPRoute",
@@ -73,7 +73,7 @@ fn free_text_is_redacted_and_stays_as_valid_as_it_was() {
             json!([{"op": "add", "path": "/lb_policy", "value": "RANDOM"}, {"op": "add", "path": "/annotations/name", "value": "redacted-1"}]),
         ),
     ] {
-        assert_eq!(spec(written), wanted);
+        assert_eq!(redacted_spec(written), wanted);
     }
 }
 
@@ -103,11 +103,11 @@ fn every_enum_and_quantity_of_our_crds_is_kept() {
         if let Some(items) = schema.get("items") {
             return check(items, parent, field, lost);
         }
-        if of_map(parent, field).is_some() && schema.get("additionalProperties").is_some() {
+        if map_treatment(parent, field).is_some() && schema.get("additionalProperties").is_some() {
             return;
         }
         for (name, inner) in schema["properties"].as_object().into_iter().flatten() {
-            check(inner, field, &normal(name), lost);
+            check(inner, field, &normalize_field(name), lost);
         }
         let is_typed = schema["enum"][0].is_string() || schema["x-kubernetes-int-or-string"] == true;
         if is_typed && !matches!(treatment(parent, field, ""), Treatment::Kept | Treatment::Cel) {
@@ -122,7 +122,7 @@ fn every_enum_and_quantity_of_our_crds_is_kept() {
 }
 
 #[test]
-fn responses_quote_no_redacted_value() {
+fn agent_response_quotes_no_redacted_value() {
     let mut placeholders = Placeholders::default();
     let set = json!([{"name": "a", "value": "open sesame"}, {"name": "b", "value": "production"}, {"name": "c", "value": "x\tK3yK3y"}]);
     redacted(
@@ -173,7 +173,7 @@ a format of its own: hush
 }
 
 #[test]
-fn a_manifest_is_compared_with_its_redacted_copy_by_what_is_kept() {
+fn align_adopts_redacted_values_from_the_bundle_and_keeps_other_changes() {
     let route = |value: &str, path: &str| json!({"spec": {"headers": [{"name": "a", "value": value}], "path": {"value": path}}});
     for recorded in ["redacted-7", "redacted"] {
         let mut manifest = route("hush", "/new");

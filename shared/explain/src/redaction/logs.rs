@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::allowed::{LOG_FIELDS, is_in};
 use super::messages::{self, message};
 use super::placeholders::Placeholders;
-use super::{REDACTED, behind, text};
+use super::{REDACTED, redact_after, text};
 
 /// Redacts a proxy's log. It keeps the first line of Envoy's messages at `info` and above, the listed fields of JSON
 /// access log entries, and the request line and status of text entries. Other lines may contain whole requests.
@@ -19,7 +19,7 @@ pub fn of_proxy(log: &str, placeholders: &Placeholders) -> String {
         if let Ok(Value::Object(mut entry)) = serde_json::from_str(line) {
             for (field, value) in entry.iter_mut().filter(|(_, value)| !value.is_null()) {
                 *value = match &*value {
-                    Value::String(kept) if is_in(LOG_FIELDS, field) => text(&behind(kept, "?", |_| None)).into(),
+                    Value::String(kept) if is_in(LOG_FIELDS, field) => text(&redact_after(kept, "?", |_| None)).into(),
                     Value::Number(_) if is_in(LOG_FIELDS, field) => continue,
                     _ => REDACTED.into(),
                 };
@@ -59,5 +59,5 @@ pub fn of_agent(log: &str, placeholders: &mut Placeholders) -> String {
 }
 
 fn without_queries(line: &str) -> String {
-    behind(line, "?", |query| query.find(' '))
+    redact_after(line, "?", |query| query.find(' '))
 }

@@ -14,14 +14,14 @@ const OWN_WORDS: &str = "backend keys match redacted rule";
 
 /// Redacts a response of the agent, or any other JSON with messages in it.
 pub fn redact(document: &mut Value, placeholders: &mut Placeholders) {
-    values(document, placeholders);
-    sentences(document, false, placeholders);
+    redact_embedded_objects(document, placeholders);
+    redact_sentences(document, false, placeholders);
 }
 
 /// Applies the allow-list to the parts of objects that a response contains.
-fn values(value: &mut Value, placeholders: &mut Placeholders) {
+fn redact_embedded_objects(value: &mut Value, placeholders: &mut Placeholders) {
     match value {
-        Value::Array(items) => items.iter_mut().for_each(|item| values(item, placeholders)),
+        Value::Array(items) => items.iter_mut().for_each(|item| redact_embedded_objects(item, placeholders)),
         Value::Object(parts) => {
             // A fix must not write a placeholder, so it is only described.
             for action in ["patch", "create"] {
@@ -35,9 +35,9 @@ fn values(value: &mut Value, placeholders: &mut Placeholders) {
             for (name, part) in parts {
                 match (name.as_str(), part) {
                     ("settings", settings) => fields::redact(settings, placeholders),
-                    ("what", Value::String(what)) => *what = route_match(what, placeholders),
+                    ("what", Value::String(what)) => *what = redact_route_match(what, placeholders),
                     ("name" | "namespace" | "fleet", Value::String(name)) => placeholders.keep(name),
-                    (_, part) => values(part, placeholders),
+                    (_, part) => redact_embedded_objects(part, placeholders),
                 }
             }
         }
@@ -46,7 +46,7 @@ fn values(value: &mut Value, placeholders: &mut Placeholders) {
 }
 
 /// Redacts a route match as we print it: `PathPrefix /, header x-key VALUE, query id ~ REGEX`.
-fn route_match(what: &str, placeholders: &mut Placeholders) -> String {
+fn redact_route_match(what: &str, placeholders: &mut Placeholders) -> String {
     static CONDITION: LazyLock<Option<Regex>> =
         LazyLock::new(|| Regex::new(r", (header|query|cookie) ([^ ,]+)(?: ~)? ?|, (method) ").ok());
     let Some(condition) = CONDITION.as_ref() else { return REDACTED.to_owned() };
@@ -56,23 +56,23 @@ fn route_match(what: &str, placeholders: &mut Placeholders) -> String {
         let group = |index| found.get(index).map_or("", |group| group.as_str());
         let is_kept = group(3) == "method" || (group(1) == "header" && is_kept_header(group(2)));
         let treatment = if is_kept { Treatment::Kept } else { Treatment::HeaderValue };
-        redacted.extend([group(0), &fields::treated(value, treatment, placeholders)]);
+        redacted.extend([group(0), &fields::apply_treatment(value, treatment, placeholders)]);
     }
     redacted
 }
 
 /// Redacts every string that has a space: the others are names and enum values.
-fn sentences(value: &mut Value, is_fix: bool, placeholders: &Placeholders) {
+fn redact_sentences(value: &mut Value, is_fix: bool, placeholders: &Placeholders) {
     match value {
-        Value::Array(items) => items.iter_mut().for_each(|item| sentences(item, is_fix, placeholders)),
+        Value::Array(items) => items.iter_mut().for_each(|item| redact_sentences(item, is_fix, placeholders)),
         Value::Object(parts) => {
             for (name, part) in parts.iter_mut().filter(|(name, _)| !matches!(name.as_str(), "settings" | "what")) {
-                sentences(part, is_fix || name == "fix", placeholders);
+                redact_sentences(part, is_fix || name == "fix", placeholders);
             }
         }
         // A fix quotes what to write, and has the user's values only where `values` has seen them.
         Value::String(sentence) if is_fix && sentence.contains(' ') => {
-            *sentence = text(&placeholders.replaced(sentence))
+            *sentence = text(&placeholders.replace_in(sentence))
         }
         Value::String(sentence) if sentence.contains(' ') => *sentence = message(sentence, placeholders),
         _ => {}
@@ -84,7 +84,11 @@ fn sentences(value: &mut Value, is_fix: bool, placeholders: &Placeholders) {
 pub fn message(sentence: &str, placeholders: &Placeholders) -> String {
     // In `data.password: must be a string`, no password follows the field name.
     const RULE: &str = ": must ";
-    without_quotes(&placeholders.replaced(sentence), placeholders).split(RULE).map(text).collect::<Vec<_>>().join(RULE)
+    without_quotes(&placeholders.replace_in(sentence), placeholders)
+        .split(RULE)
+        .map(text)
+        .collect::<Vec<_>>()
+        .join(RULE)
 }
 
 fn without_quotes(sentence: &str, placeholders: &Placeholders) -> String {
@@ -98,7 +102,7 @@ fn without_quotes(sentence: &str, placeholders: &Placeholders) -> String {
         let is_envoy_name =
             !quote.contains(' ') && ["envoy.", "type.googleapis.com/"].iter().any(|it| quote.starts_with(it));
         let is_public = words(quote).all(|(_, word)| placeholders.is_kept(word));
-        match placeholders.known(quote) {
+        match placeholders.lookup(quote) {
             Some(placeholder) if !is_public && !is_placeholder(quote) => placeholder,
             _ if is_envoy_name || words(quote).all(is_known) => quote.to_owned(),
             _ => REDACTED.to_owned(),

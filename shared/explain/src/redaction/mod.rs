@@ -22,13 +22,14 @@ pub const REDACTED: &str = "redacted";
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// Substrings that mark the name of a header, variable or field as sensitive.
-const SECRET: [&str; 8] = ["authorization", "cookie", "token", "secret", "password", "passwd", "api-key", "apikey"];
+const SENSITIVE_NAME_PARTS: [&str; 8] =
+    ["authorization", "cookie", "token", "secret", "password", "passwd", "api-key", "apikey"];
 
 /// Fields that are always sensitive, wherever they appear.
-const TELLING: [&str; 4] = ["password", "token", "apiKey", "api_key"];
+const SENSITIVE_FIELDS: [&str; 4] = ["password", "token", "apiKey", "api_key"];
 
 /// Fields that hold the value, or the value to match, beside a name.
-const VALUES: [&str; 6] = ["value", "values", "exact", "prefix", "suffix", "safeRegex"];
+const VALUE_FIELDS: [&str; 6] = ["value", "values", "exact", "prefix", "suffix", "safeRegex"];
 
 /// Fields of the IR and of Envoy's messages that are filled from Secrets.
 const FROM_SECRETS: [&str; 10] = [
@@ -48,73 +49,78 @@ const FROM_SECRETS: [&str; 10] = [
 const PRIVATE_JWK: [&str; 7] = ["d", "p", "q", "dp", "dq", "qi", "k"];
 
 /// Redacts data from Secrets in the JSON of an IR or an Envoy resource.
-pub fn translated(document: &mut Value) {
+pub fn redact_secret_data(document: &mut Value) {
     match document {
         Value::Object(fields) => {
             fields.shift_remove(LAST_APPLIED);
             for (name, value) in fields {
                 // Envoy's own placeholder, which an IR may also contain.
-                if FROM_SECRETS.contains(&name.as_str()) { blank(value, "[redacted]") } else { translated(value) }
+                if FROM_SECRETS.contains(&name.as_str()) {
+                    replace_strings(value, "[redacted]")
+                } else {
+                    redact_secret_data(value)
+                }
             }
         }
-        Value::Array(items) => items.iter_mut().for_each(translated),
-        Value::String(text) => cover_text(text),
+        Value::Array(items) => items.iter_mut().for_each(redact_secret_data),
+        Value::String(text) => redact_text_in_place(text),
         _ => {}
     }
 }
 
 /// Replaces every string with `word`.
-fn blank(value: &mut Value, word: &str) {
+fn replace_strings(value: &mut Value, word: &str) {
     match value {
-        Value::Object(fields) => fields.values_mut().for_each(|field| blank(field, word)),
-        Value::Array(items) => items.iter_mut().for_each(|item| blank(item, word)),
+        Value::Object(fields) => fields.values_mut().for_each(|field| replace_strings(field, word)),
+        Value::Array(items) => items.iter_mut().for_each(|item| replace_strings(item, word)),
         Value::String(text) => word.clone_into(text),
         _ => {}
     }
 }
 
 /// Redacts values that have a sensitive name, and secrets inside strings.
-pub fn cover(value: &mut Value) {
+pub fn redact_sensitive_values(value: &mut Value) {
     match value {
         Value::Object(fields) => {
             // Manifests use `name`, Envoy's messages `key`.
-            let has_value = fields.keys().any(|field| VALUES.contains(&field.as_str()));
+            let has_value = fields.keys().any(|field| VALUE_FIELDS.contains(&field.as_str()));
             let is_secret =
                 has_value && ["name", "key"].iter().filter_map(|field| fields.get(*field)?.as_str()).any(is_secret);
             for (name, value) in fields.iter_mut() {
-                let is_covered = is_secret && VALUES.contains(&name.as_str()) || TELLING.contains(&name.as_str());
+                let is_covered =
+                    is_secret && VALUE_FIELDS.contains(&name.as_str()) || SENSITIVE_FIELDS.contains(&name.as_str());
                 match value {
-                    Value::String(_) | Value::Array(_) if is_covered => blank(value, REDACTED),
-                    other => cover(other),
+                    Value::String(_) | Value::Array(_) if is_covered => replace_strings(value, REDACTED),
+                    other => redact_sensitive_values(other),
                 }
             }
         }
-        Value::Array(items) => items.iter_mut().for_each(cover),
-        Value::String(text) => cover_text(text),
+        Value::Array(items) => items.iter_mut().for_each(redact_sensitive_values),
+        Value::String(text) => redact_text_in_place(text),
         _ => {}
     }
 }
 
 fn is_secret(name: &str) -> bool {
     let name = name.to_ascii_lowercase().replace('_', "-");
-    SECRET.iter().any(|word| name.contains(word))
+    SENSITIVE_NAME_PARTS.iter().any(|word| name.contains(word))
 }
 
 /// `text` without passwords in URLs, bearer tokens, private keys in PEM form, and private parts of JSON web keys.
 pub fn text(text: &str) -> String {
     let key_set = without_private_keys(text);
     let text = key_set.as_deref().unwrap_or(text);
-    let mut covered = String::with_capacity(text.len());
+    let mut redacted = String::with_capacity(text.len());
     let mut in_key = false;
     for line in text.split_inclusive('\n') {
         if line.contains("PRIVATE KEY-----") {
             in_key = line.contains("-----BEGIN ") && !line.contains("-----END ");
-            covered.push_str(if line.contains("-----BEGIN ") { "redacted private key\n" } else { "" });
+            redacted.push_str(if line.contains("-----BEGIN ") { "redacted private key\n" } else { "" });
         } else if !in_key {
-            covered.push_str(&of_line(line));
+            redacted.push_str(&redact_line(line));
         }
     }
-    covered
+    redacted
 }
 
 /// A JSON web key set without the private parts of its keys; `None` if `text` is none.
@@ -132,17 +138,17 @@ fn without_private_keys(text: &str) -> Option<String> {
 
 /// [`text`] in place. Skips most values, such as names and numbers: everything it redacts contains a space, a `"` or an
 /// `@`.
-fn cover_text(value: &mut String) {
+fn redact_text_in_place(value: &mut String) {
     if value.bytes().any(|byte| matches!(byte, b' ' | b'"' | b'@')) {
         *value = text(value);
     }
 }
 
-fn of_line(line: &str) -> String {
+fn redact_line(line: &str) -> String {
     // Matches a route match as we print it, `header x-api-key VALUE`, and a YAML or JSON field. Both may be inside a JSON
     // string. The value of a match has no end marker, so the rest of that string is redacted too.
     static NAMED: LazyLock<Option<Regex>> = LazyLock::new(|| {
-        let (names, fields) = (SECRET.join("|").replace('-', "[-_]"), TELLING.join("|"));
+        let (names, fields) = (SENSITIVE_NAME_PARTS.join("|").replace('-', "[-_]"), SENSITIVE_FIELDS.join("|"));
         let of_match = format!(r"((?:header|query|cookie) (?i-u:[\w-]*(?:{names})[\w-]*) )");
         Regex::new(&format!(
             r#"{of_match}(?:[^"\\\n]|\\.)+|((?:{fields})(?:: (?:\\?"|')?|\\?": ?\\?"))[^\s,"'\\{{}}|>]+"#
@@ -150,10 +156,10 @@ fn of_line(line: &str) -> String {
         .ok()
     });
     let line = NAMED.as_ref().map_or(line.into(), |named| named.replace_all(line, format!("${{1}}${{2}}{REDACTED}")));
-    let line = behind(&line, "Bearer ", |rest| {
+    let line = redact_after(&line, "Bearer ", |rest| {
         rest.find(|sign: char| !(sign.is_ascii_alphanumeric() || "-._~+/=".contains(sign)))
     });
-    behind(&line, "://", |rest| {
+    redact_after(&line, "://", |rest| {
         // The credentials in `user:password@host`.
         let end = rest.find(['/', ' ', '"', '\'', '?', '#']).unwrap_or(rest.len());
         Some(rest.get(..end)?.rfind('@').unwrap_or(0))
@@ -161,18 +167,18 @@ fn of_line(line: &str) -> String {
 }
 
 /// Redacts the text after each `mark` in `line`; `length` returns how much.
-fn behind(line: &str, mark: &str, length: impl Fn(&str) -> Option<usize>) -> String {
+fn redact_after(line: &str, mark: &str, length: impl Fn(&str) -> Option<usize>) -> String {
     let mut parts = line.split(mark);
-    let mut covered = parts.next().unwrap_or_default().to_owned();
+    let mut redacted = parts.next().unwrap_or_default().to_owned();
     for part in parts {
-        covered.push_str(mark);
+        redacted.push_str(mark);
         let end = length(part).unwrap_or(part.len());
         if end > 0 {
-            covered.push_str(REDACTED);
+            redacted.push_str(REDACTED);
         }
-        covered.push_str(part.get(end..).unwrap_or_default());
+        redacted.push_str(part.get(end..).unwrap_or_default());
     }
-    covered
+    redacted
 }
 
 #[cfg(test)]
@@ -185,23 +191,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_with_telling_names_are_covered_wherever_they_stand() {
+    fn values_with_sensitive_names_are_redacted_at_any_depth() {
         let mut route = json!({
             "kind": "HTTPRoute",
             "spec": {"rules": [{"filters": [{"requestHeaderModifier": {"set": [
                 {"name": "Authorization", "value": "Basic hush"}, {"name": "x-shop", "value": "shown"},
             ]}}]}], "env": [{"name": "DB_PASSWORD", "value": "hush"}], "redis": {"url": "redis://u:hush@db:6379/0"}},
         });
-        cover(&mut route);
-        let told = route.to_string();
+        redact_sensitive_values(&mut route);
+        let json = route.to_string();
         assert!(
-            !told.contains("hush") && told.contains("shown") && told.contains("redis://redacted@db:6379/0"),
-            "{told}"
+            !json.contains("hush") && json.contains("shown") && json.contains("redis://redacted@db:6379/0"),
+            "{json}"
         );
     }
 
     #[test]
-    fn texts_keep_everything_else() {
+    fn text_redaction_removes_only_tokens_and_private_keys() {
         assert_eq!(
             text("GET https://a.example/b?c=d@e by Bearer ab.cd-e, f\n"),
             "GET https://a.example/b?c=d@e by Bearer redacted, f\n"
@@ -213,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn credentials_go_in_whatever_shape_they_stand() {
+    fn credentials_are_redacted_in_lists_matchers_and_embedded_text() {
         let mut written = serde_json::json!([
             {"name": "X-Api-Key", "values": ["HUSH"]},
             {"key": "x-api-key", "value": "HUSH"},
@@ -221,14 +227,14 @@ mod tests {
             r#"["PathPrefix /, header x-user ann, header x-api-key u=\"HUSH\", a{1,2}\\.HUSH", "next"]"#,
             {"name": "access_token", "safeRegex": "HUSH"},
         ]);
-        cover(&mut written);
+        redact_sensitive_values(&mut written);
         assert!(!written.to_string().contains("HUSH"), "{written}");
         assert_eq!(written[2], "redis: {password: \"redacted\", port: 1}\n");
         assert_eq!(written[3], r#"["PathPrefix /, header x-user ann, header x-api-key redacted", "next"]"#);
     }
 
     #[test]
-    fn every_kind_of_secret_goes_from_texts_and_from_values() {
+    fn text_and_json_redaction_remove_the_same_secrets() {
         for secret in [
             r#"{"keys":[],"url":"redis://u:HUSH@db"}"#,
             r#"{"nested":{"keys":1},"header":"Bearer HUSH"}"#,
@@ -240,7 +246,7 @@ mod tests {
             "-----BEGIN PRIVATE KEY-----\nHUSH\n-----END PRIVATE KEY-----",
         ] {
             let mut value = Value::from(secret);
-            cover(&mut value);
+            redact_sensitive_values(&mut value);
             assert!(!text(secret).contains("HUSH"), "{secret}");
             assert_eq!(value, text(secret));
         }

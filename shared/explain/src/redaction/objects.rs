@@ -6,12 +6,12 @@ use gateway_api::any_object::AnyObject;
 use gateway_api::kinds::{Capability, ObjectKind};
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_resources::decode;
-use gateway_resources::references::{named_at, named_in};
+use gateway_resources::references::{referenced_by_manifest, referenced_by_value};
 use gateway_translate::secrets::redacted::{public_blocks, redacted};
 use serde_json::{Map, Value};
 
 use super::allowed::{ANNOTATIONS, METADATA, Treatment, is_in};
-use super::fields::{self, IN_BASE64, treated};
+use super::fields::{self, REDACTED_BASE64, apply_treatment};
 use super::placeholders::{Placeholders, without_numbers};
 use super::{LAST_APPLIED, REDACTED, messages};
 
@@ -22,13 +22,13 @@ pub fn referenced(
     configuration: &Value,
     namespace: &str,
 ) -> BTreeSet<ObjectKey> {
-    let by_objects = objects.iter().flat_map(|(of, object)| named_in(*of, object, kind));
-    by_objects.chain(named_at(configuration, namespace, kind)).collect()
+    let by_objects = objects.iter().flat_map(|(of, object)| referenced_by_manifest(*of, object, kind));
+    by_objects.chain(referenced_by_value(configuration, namespace, kind)).collect()
 }
 
 /// Redacts manifests. One that can't be redacted is removed.
 pub fn redact(objects: &mut Vec<(ObjectKind, Value)>, placeholders: &mut Placeholders) {
-    objects.iter_mut().for_each(|(kind, manifest)| object(*kind, manifest, placeholders));
+    objects.iter_mut().for_each(|(kind, manifest)| redact_object(*kind, manifest, placeholders));
     objects.retain(|(_, manifest)| !manifest.is_null());
     // A condition may quote a value of any object.
     for status in objects.iter_mut().filter_map(|(_, manifest)| manifest.get_mut("status")) {
@@ -36,7 +36,7 @@ pub fn redact(objects: &mut Vec<(ObjectKind, Value)>, placeholders: &mut Placeho
     }
 }
 
-fn object(kind: ObjectKind, manifest: &mut Value, placeholders: &mut Placeholders) {
+fn redact_object(kind: ObjectKind, manifest: &mut Value, placeholders: &mut Placeholders) {
     if kind == ObjectKind::Secret {
         *manifest = match decode::object(kind, manifest) {
             Ok(AnyObject::Secret(secret)) => {
@@ -50,25 +50,25 @@ fn object(kind: ObjectKind, manifest: &mut Value, placeholders: &mut Placeholder
     let is_plain = kind.has(Capability::NotSensitive);
     for (field, value) in manifest.as_object_mut().into_iter().flatten() {
         match (field.as_str(), kind, value) {
-            ("metadata", _, Value::Object(fields)) => metadata(fields, placeholders),
+            ("metadata", _, Value::Object(fields)) => redact_metadata(fields, placeholders),
             ("apiVersion" | "kind", _, Value::String(text)) => placeholders.keep(text),
             ("status", ..) => {}
             (.., value) if is_plain => placeholders.keep(&value.to_string()),
             ("data", ObjectKind::ConfigMap, Value::Object(entries)) => {
-                entries.values_mut().for_each(|value| entry(value, placeholders));
+                entries.values_mut().for_each(|value| redact_config_map_value(value, placeholders));
             }
             ("binaryData", ObjectKind::ConfigMap, Value::Object(entries)) => {
-                entries.values_mut().for_each(|value| *value = format!("{IN_BASE64}=").into());
+                entries.values_mut().for_each(|value| *value = format!("{REDACTED_BASE64}=").into());
             }
             ("spec", ObjectKind::ClusterTrustBundle, Value::Object(spec)) => {
-                spec.get_mut("trustBundle").into_iter().for_each(|value| entry(value, placeholders));
+                spec.get_mut("trustBundle").into_iter().for_each(|value| redact_config_map_value(value, placeholders));
             }
             (.., value) => fields::redact(value, placeholders),
         }
     }
 }
 
-fn metadata(fields: &mut Map<String, Value>, placeholders: &mut Placeholders) {
+fn redact_metadata(fields: &mut Map<String, Value>, placeholders: &mut Placeholders) {
     fields.retain(|field, _| field == "annotations" || is_in(METADATA, field));
     for (field, value) in fields {
         let Some(annotations) = value.as_object_mut().filter(|_| field == "annotations") else {
@@ -77,17 +77,17 @@ fn metadata(fields: &mut Map<String, Value>, placeholders: &mut Placeholders) {
         };
         annotations.shift_remove(LAST_APPLIED);
         for (_, value) in annotations.iter_mut().filter(|(name, _)| !ANNOTATIONS.contains(&name.as_str())) {
-            *value = treated(value.as_str().unwrap_or(REDACTED), Treatment::Redacted, placeholders).into();
+            *value = apply_treatment(value.as_str().unwrap_or(REDACTED), Treatment::Redacted, placeholders).into();
         }
     }
 }
 
 /// Keeps only the certificates or public keys in a value of a ConfigMap.
-fn entry(value: &mut Value, placeholders: &mut Placeholders) {
+fn redact_config_map_value(value: &mut Value, placeholders: &mut Placeholders) {
     let text = value.as_str().unwrap_or(REDACTED);
     let is_script = text.contains("envoy_on_request") || text.contains("envoy_on_response");
     let treatment = if is_script { Treatment::Lua } else { Treatment::KeySet };
-    *value = public_blocks(text.as_bytes()).unwrap_or_else(|| treated(text, treatment, placeholders)).into();
+    *value = public_blocks(text.as_bytes()).unwrap_or_else(|| apply_treatment(text, treatment, placeholders)).into();
 }
 
 /// Prepares `manifest` for comparison with `recorded`, the same object in a bundle. A value that the bundle has only
@@ -103,20 +103,26 @@ pub fn align(kind: ObjectKind, manifest: &mut Value, recorded: &Value) -> bool {
         metadata.shift_remove("namespace");
     }
     let mut redacted = manifest.clone();
-    object(kind, &mut redacted, &mut Placeholders::default());
-    adopt(manifest, &redacted, recorded)
+    redact_object(kind, &mut redacted, &mut Placeholders::default());
+    adopt_redacted_values(manifest, &redacted, recorded)
 }
 
-fn adopt(value: &mut Value, redacted: &Value, recorded: &Value) -> bool {
+fn adopt_redacted_values(value: &mut Value, redacted: &Value, recorded: &Value) -> bool {
     let mut any = false;
     match (value, redacted, recorded) {
         (Value::Object(fields), ..) => {
             for (name, field) in fields {
-                any |= redacted.get(name).zip(recorded.get(name)).is_some_and(|(ours, its)| adopt(field, ours, its));
+                any |= redacted
+                    .get(name)
+                    .zip(recorded.get(name))
+                    .is_some_and(|(ours, its)| adopt_redacted_values(field, ours, its));
             }
         }
         (Value::Array(items), Value::Array(ours), Value::Array(its)) => {
-            items.iter_mut().zip(ours.iter().zip(its)).for_each(|(item, (ours, its))| any |= adopt(item, ours, its));
+            items
+                .iter_mut()
+                .zip(ours.iter().zip(its))
+                .for_each(|(item, (ours, its))| any |= adopt_redacted_values(item, ours, its));
         }
         (Value::String(text), Value::String(ours), Value::String(its)) if text != its => {
             // Bundles without an allow-list have unnumbered placeholders, also in other fields.

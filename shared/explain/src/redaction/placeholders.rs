@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use super::REDACTED;
 
 /// Values shorter than this are not searched for in messages: they would match ordinary words.
-const SHORTEST: usize = 6;
+const MIN_SEARCHED_LENGTH: usize = 6;
 
 /// The values that were redacted from one bundle, and the words that were kept. Equal values get the same placeholder,
 /// so that routes conflict and match as they did. A placeholder's number says nothing about its value.
@@ -22,16 +22,18 @@ pub struct Placeholders {
 
 impl Placeholders {
     /// The placeholder for `value`.
-    pub(super) fn of(&mut self, value: &str) -> String {
+    pub(super) fn assign(&mut self, value: &str) -> String {
         if value == REDACTED {
             return REDACTED.to_owned();
         }
-        if let Some(known) = self.known(value) {
+        if let Some(known) = self.lookup(value) {
             return known;
         }
         let number = self.numbers.len() + 1;
         self.numbers.insert(value.to_owned(), number);
-        if let Some((at, word)) = words(value).max_by_key(|(_, word)| word.len()).filter(|_| value.len() >= SHORTEST) {
+        if let Some((at, word)) =
+            words(value).max_by_key(|(_, word)| word.len()).filter(|_| value.len() >= MIN_SEARCHED_LENGTH)
+        {
             self.shapes.entry(word.to_owned()).or_default().insert((at, value.len()));
         }
         self.unusual.extend(words(value).map(|(_, word)| word).filter(|word| is_unusual(word)).map(str::to_owned));
@@ -39,7 +41,7 @@ impl Placeholders {
     }
 
     /// The placeholder for `value`, if it was redacted.
-    pub(super) fn known(&self, value: &str) -> Option<String> {
+    pub(super) fn lookup(&self, value: &str) -> Option<String> {
         self.numbers.get(value).map(|number| format!("{REDACTED}-{number}"))
     }
 
@@ -54,13 +56,13 @@ impl Placeholders {
     }
 
     /// `text` without the redacted values. A value that is also a name, such as `production`, stays.
-    pub(super) fn replaced(&self, text: &str) -> String {
+    pub(super) fn replace_in(&self, text: &str) -> String {
         let (mut replaced, mut done) = (String::new(), 0);
         for (at, word) in words(text) {
             let whole = |&(offset, length): &(usize, usize)| {
                 let start = at.checked_sub(offset).filter(|start| *start >= done)?;
                 let value = text.get(start..start + length)?;
-                let placeholder = self.known(value)?;
+                let placeholder = self.lookup(value)?;
                 words(value).any(|(_, word)| !self.is_kept(word)).then_some((start, start + length, placeholder))
             };
             let part = || {
@@ -103,5 +105,5 @@ pub(super) fn words(text: &str) -> impl Iterator<Item = (usize, &str)> {
 
 fn is_unusual(word: &str) -> bool {
     let is_mixed = word.chars().skip(1).any(|sign| !sign.is_lowercase());
-    word.len() >= SHORTEST && (is_mixed || word.len() >= 16)
+    word.len() >= MIN_SEARCHED_LENGTH && (is_mixed || word.len() >= 16)
 }

@@ -1,6 +1,6 @@
 //! The results of checking an installation, as data.
 
-use super::report::Subject;
+use super::report::ReportedObject;
 
 /// The results of checking an installation.
 #[apply(output_struct!)]
@@ -11,17 +11,18 @@ pub struct InstallationCheck {
     pub kind: String,
     /// The checks, ordered so that the first failed one may be the cause of the others.
     #[serde_with(skip_apply)]
-    pub checks: Vec<Checked>,
+    pub checks: Vec<CheckResult>,
     /// The objects that would not be served as they are now.
     #[serde_with(skip_apply)]
-    pub differences: Vec<Different>,
+    pub differences: Vec<MigrationDifference>,
 }
 
 /// One check.
 #[apply(output_struct!)]
-pub struct Checked {
+#[cfg_attr(test, schemars(rename = "Checked"))]
+pub struct CheckResult {
     /// The result.
-    pub state: CheckedState,
+    pub state: CheckResultState,
     /// What the check found.
     pub text: String,
     /// What to do about it.
@@ -33,7 +34,8 @@ pub struct Checked {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
-pub enum CheckedState {
+#[cfg_attr(test, schemars(rename = "CheckedState"))]
+pub enum CheckResultState {
     /// As it should be.
     Good,
     /// It works, but not as it should, or only for now.
@@ -46,10 +48,11 @@ pub enum CheckedState {
 
 /// An object that would not be served as it is now.
 #[apply(output_struct!)]
-pub struct Different {
+#[cfg_attr(test, schemars(rename = "Different"))]
+pub struct MigrationDifference {
     /// The object.
     #[serde(flatten)]
-    pub object: Subject,
+    pub object: ReportedObject,
     /// Whether something fails closed because of it.
     pub closes: bool,
     /// Which part of it isn't applied.

@@ -6,14 +6,14 @@ use gateway_api::envoy_gateway::extension::GroupVersionKind;
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectMeta;
 
-use super::extension_kind::{EXTENSION, is_meant, known};
-use super::question::Kind;
+use super::extension_kind::{EXTENSION, name_matches, resolve_extension_name};
+use super::question::ExplainKind;
 
 /// The filter of a list request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Filter {
     /// Only these kinds and, where a name is given, these objects; all if empty.
-    pub objects: Vec<(Kind, Option<String>)>,
+    pub objects: Vec<(ExplainKind, Option<String>)>,
     /// Only this namespace (plus cluster-scoped objects); all namespaces if `None`.
     pub namespace: Option<String>,
     /// Only objects with these labels.
@@ -22,10 +22,10 @@ pub struct Filter {
 
 impl Filter {
     /// The requested kinds whose objects serve no traffic by themselves.
-    pub(in crate::reports) fn used(&self) -> impl Iterator<Item = ObjectKind> {
-        let unasked = Kind::every().filter(|kind| self.objects.is_empty() && kind.is_listed());
+    pub(in crate::reports) fn referenced_kinds(&self) -> impl Iterator<Item = ObjectKind> {
+        let unasked = ExplainKind::every().filter(|kind| self.objects.is_empty() && kind.is_listed());
         let kinds = self.objects.iter().map(|(kind, _)| *kind).chain(unasked).filter_map(|kind| match kind {
-            Kind::Used(kind) => Some(kind),
+            ExplainKind::Used(kind) => Some(kind),
             _ => None,
         });
         kinds.collect::<BTreeSet<_>>().into_iter()
@@ -35,28 +35,28 @@ impl Filter {
     ///
     /// # Errors
     /// When a type is unknown; the message lists the valid ones.
-    pub fn among(mut self, kinds: &[GroupVersionKind]) -> Result<Self, String> {
+    pub fn resolve_extension_kinds(mut self, kinds: &[GroupVersionKind]) -> Result<Self, String> {
         for (_, name) in self.objects.iter_mut().filter(|(kind, _)| *kind == EXTENSION) {
-            *name = Some(known(name.as_deref().unwrap_or_default(), kinds)?);
+            *name = Some(resolve_extension_name(name.as_deref().unwrap_or_default(), kinds)?);
         }
         Ok(self)
     }
 
     /// Whether the object of `kind` with this metadata matches the filter.
-    pub(in crate::reports) fn wants(&self, kind: Kind, metadata: &ObjectMeta) -> bool {
-        self.wants_called(kind, &metadata.name, metadata)
+    pub(in crate::reports) fn matches(&self, kind: ExplainKind, metadata: &ObjectMeta) -> bool {
+        self.matches_named(kind, &metadata.name, metadata)
     }
 
     /// Like `wants`, but matches on `called` instead of `metadata.name`.
-    pub(in crate::reports) fn wants_called(&self, kind: Kind, called: &str, metadata: &ObjectMeta) -> bool {
-        let named = |(of, name): &(Kind, Option<String>)| {
-            *of == kind && name.as_ref().is_none_or(|name| is_meant(name, called))
+    pub(in crate::reports) fn matches_named(&self, kind: ExplainKind, called: &str, metadata: &ObjectMeta) -> bool {
+        let named = |(of, name): &(ExplainKind, Option<String>)| {
+            *of == kind && name.as_ref().is_none_or(|name| name_matches(name, called))
         };
         (self.objects.is_empty() || self.objects.iter().any(named))
             && self.namespace.as_ref().is_none_or(|wanted| {
                 !kind.is_namespaced() || metadata.namespace.as_deref().unwrap_or("default") == wanted
             })
-            && self.labels.iter().all(|term| term.fits(&metadata.labels))
+            && self.labels.iter().all(|term| term.matches(&metadata.labels))
     }
 }
 
@@ -75,7 +75,7 @@ pub enum LabelTerm {
 
 impl LabelTerm {
     /// Whether the labels match the term.
-    pub(in crate::reports) fn fits(&self, labels: &gateway_api::kubernetes::labels::Labels) -> bool {
+    pub(in crate::reports) fn matches(&self, labels: &gateway_api::kubernetes::labels::Labels) -> bool {
         match self {
             Self::Equals(key, value) => labels.get(key) == Some(value.as_str()),
             Self::Differs(key, value) => labels.get(key) != Some(value.as_str()),
@@ -121,10 +121,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn selectors_are_read_as_kubectl_reads_them() {
+    fn label_selector_supports_equality_and_existence_but_not_sets() {
         let labels = [("app".to_owned(), "shop".to_owned())].into_iter().collect();
         let fits =
-            |selector: &str| LabelTerm::parse_all(selector).map(|terms| terms.iter().all(|term| term.fits(&labels)));
+            |selector: &str| LabelTerm::parse_all(selector).map(|terms| terms.iter().all(|term| term.matches(&labels)));
         assert_eq!(fits("app=shop,!beta"), Ok(true));
         assert_eq!(fits("app==shop,app"), Ok(true));
         assert_eq!(fits("app!=shop"), Ok(false));

@@ -5,11 +5,11 @@
 use std::fmt::Write as _;
 
 use super::fix::Fix;
-use super::report::{Fact, Finding, Severity, Subject};
+use super::report::{Fact, Finding, ReportedObject, Severity};
 
 /// One entry of the catalogue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Definition {
+pub struct FindingType {
     /// The number after `EGX-`; its first digit is the layer.
     pub number: u16,
     /// How bad it is.
@@ -22,7 +22,7 @@ pub struct Definition {
     pub fix: &'static str,
 }
 
-impl Definition {
+impl FindingType {
     /// The code, `EGX-1203`.
     pub fn code(&self) -> String {
         format!("EGX-{:04}", self.number)
@@ -34,7 +34,7 @@ impl Definition {
     }
 
     /// Creates a finding of this type for `object`, with `cause`.
-    pub fn found(&self, object: Subject, cause: impl Into<String>) -> Finding {
+    pub fn found(&self, object: ReportedObject, cause: impl Into<String>) -> Finding {
         Finding {
             code: self.code(),
             severity: self.severity,
@@ -79,8 +79,8 @@ impl Finding {
 }
 
 /// Whether the finding with this code may be transient: startup, warming and certificate issuance take time.
-pub fn passes(code: &str) -> bool {
-    const PASSING: [Definition; 17] = [
+pub fn is_transient(code: &str) -> bool {
+    const TRANSIENT: [FindingType; 17] = [
         NO_SUCH_CERTIFICATE,
         LISTENER_NOT_READY,
         NO_READY_ENDPOINTS,
@@ -99,13 +99,13 @@ pub fn passes(code: &str) -> bool {
         NO_SUCH_OBJECT,
         NOT_IN_SNAPSHOT,
     ];
-    PASSING.iter().any(|definition| definition.code() == code)
+    TRANSIENT.iter().any(|definition| definition.code() == code)
 }
 
 /// Declares the catalogue: a constant for each entry, and the list of them all.
 macro_rules! catalogue {
     ($($name:ident = $number:literal, $severity:ident, $title:literal, $cause:literal, $fix:literal;)*) => {
-        $(#[doc = $title] pub const $name: Definition = Definition {
+        $(#[doc = $title] pub const $name: FindingType = FindingType {
             number: $number,
             severity: Severity::$severity,
             title: $title,
@@ -113,7 +113,7 @@ macro_rules! catalogue {
             fix: $fix,
         };)*
         /// Every finding, by code.
-        pub const CATALOGUE: &[Definition] = &[$($name),*];
+        pub const CATALOGUE: &[FindingType] = &[$($name),*];
     };
 }
 
@@ -495,7 +495,7 @@ pub fn page(mistakes: impl Fn(&str) -> Vec<String>) -> String {
             Severity::Warning => "warning",
             Severity::Info => "info",
         };
-        let Definition { number: _, severity: _, title, cause, fix } = definition;
+        let FindingType { number: _, severity: _, title, cause, fix } = definition;
         let code = definition.code();
         // Writing to a String never fails.
         let _ = write!(page, "\n## {code}\n\n**{title}** ({severity})\n\n{cause}\n\n*Fix:* {fix}\n");
@@ -513,7 +513,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn codes_are_unique_and_in_order() {
+    fn finding_codes_are_unique_and_sorted() {
         assert!(CATALOGUE.windows(2).all(|pair| matches!(pair, [a, b] if a.number < b.number)));
     }
 }

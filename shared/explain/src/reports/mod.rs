@@ -25,59 +25,59 @@ mod subjects;
 pub mod traffic;
 pub mod words;
 
-use facts::Facts;
+use facts::ExplainContext;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_translate::decision::{ParentDecision, ParentOutcome};
 use gateway_translate::engine::assembly::RouteId;
-use question::{Kind, Question};
-use report::{Became, Layer, Report};
+use question::{ExplainKind, ExplainQuery};
+use report::{GeneratedNames, Layer, Report};
 
-/// Answers `question` from `facts`.
-pub fn explain(question: &Question, facts: &Facts<'_>) -> Report {
-    let Question { kind, key, all } = question;
-    let key = &resolve(facts, *kind, key);
+/// Answers `question` from `context`.
+pub fn explain(question: &ExplainQuery, context: &ExplainContext<'_>) -> Report {
+    let ExplainQuery { kind, key, all } = question;
+    let key = &resolve(context, *kind, key);
     Report {
-        became: became(facts, *kind, key),
-        policies: subjects::effective_policies::of(facts, *kind, key),
-        ..Report::new(facts.subject_of(*kind, key), layers(facts, *kind, key), *all)
+        became: generated_names(context, *kind, key),
+        policies: subjects::effective_policies::of(context, *kind, key),
+        ..Report::new(context.subject_of(*kind, key), layers(context, *kind, key), *all)
     }
 }
 
 /// All five layers of an object.
-pub fn layers(facts: &Facts<'_>, kind: Kind, key: &ObjectKey) -> Vec<Layer> {
-    if let Some(why) = facts.unread(kind.row(), key) {
+pub fn layers(context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKey) -> Vec<Layer> {
+    if let Some(why) = context.why_unread(kind.row(), key) {
         return Layer::all_unknown(&why);
     }
-    let subject = facts.subject_of(kind, key);
+    let subject = context.subject_of(kind, key);
     let layers = match kind {
-        Kind::Used(kind) => subjects::used::layers(facts, kind, key),
-        kind => subjects::layers(facts, kind, key),
+        ExplainKind::Used(kind) => subjects::used::layers(context, kind, key),
+        kind => subjects::layers(context, kind, key),
     };
     match layers {
-        Some(layers) => subjects::at_the_source(facts, &subject, layers),
-        None => subjects::missing::layers(facts, kind, &subject),
+        Some(layers) => subjects::with_source_findings(context, &subject, layers),
+        None => subjects::missing::layers(context, kind, &subject),
     }
 }
 
 /// The names of the Envoy resources generated from a Route.
-fn became(facts: &Facts<'_>, kind: Kind, key: &ObjectKey) -> Vec<Became> {
+fn generated_names(context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKey) -> Vec<GeneratedNames> {
     let Some(kind) = kind.route() else { return Vec::new() };
-    let route = facts.outcome.translation.routes.get(&RouteId { kind, key: key.clone() });
+    let route = context.outcome.translation.routes.get(&RouteId { kind, key: key.clone() });
     let is_known = |parent: &&ParentDecision| match &parent.outcome {
-        ParentOutcome::Ours { gateway, .. } => !facts.is_stand_in(Kind::Gateway.row(), gateway),
+        ParentOutcome::Ours { gateway, .. } => !context.is_stand_in(ExplainKind::Gateway.row(), gateway),
         _ => true,
     };
     let parents: Vec<&ParentDecision> = route.into_iter().flat_map(|route| &route.parents).filter(is_known).collect();
-    facts::provenance::for_report(&facts::provenance::of_route(facts, &parents))
+    facts::provenance::for_report(&facts::provenance::of_route(context, &parents))
 }
 
 /// Resolves a key without a namespace: to the only object with that name, or else to the `default` namespace.
-pub fn resolve(facts: &Facts<'_>, kind: Kind, key: &ObjectKey) -> ObjectKey {
+pub fn resolve(context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKey) -> ObjectKey {
     if !kind.is_namespaced() || !key.namespace.is_empty() {
         return key.clone();
     }
     let in_default = ObjectKey::new("default", &key.name);
-    let resources = &facts.outcome.resources;
+    let resources = &context.outcome.resources;
     let namesakes: Vec<ObjectKey> =
         resources.keys(kind.kind()).into_iter().filter(|other| other.name == key.name).collect();
     match namesakes.as_slice() {
@@ -105,7 +105,7 @@ mod tests {
     use crate::trace::report::Trace;
 
     /// Holds the schema of `T` to the file that documents it; `BLESS=1` writes it.
-    fn check<T: JsonSchema>(name: &str) {
+    fn assert_schema<T: JsonSchema>(name: &str) {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/schema").join(name);
         let schema = serde_json::to_string_pretty(&schema_for!(T)).unwrap() + "\n";
         if std::env::var_os("BLESS").is_some() {
@@ -116,18 +116,18 @@ mod tests {
     }
 
     #[test]
-    fn the_schemas_say_what_is_printed() {
-        check::<Report>("explanation.json");
-        check::<StatusList>("status-list.json");
-        check::<Graph>("graph.json");
-        check::<ProxyList>("proxy-list.json");
-        check::<Journey>("journey.json");
-        check::<Trace>("trace.json");
-        check::<Traffic>("traffic.json");
-        check::<ResourceList>("resource-list.json");
-        check::<LogLevelList>("log-level-list.json");
-        check::<Preview>("preview.json");
-        check::<Recording>("recording.json");
-        check::<InstallationCheck>("installation-check.json");
+    fn documented_json_schemas_match_the_output_types() {
+        assert_schema::<Report>("explanation.json");
+        assert_schema::<StatusList>("status-list.json");
+        assert_schema::<Graph>("graph.json");
+        assert_schema::<ProxyList>("proxy-list.json");
+        assert_schema::<Journey>("journey.json");
+        assert_schema::<Trace>("trace.json");
+        assert_schema::<Traffic>("traffic.json");
+        assert_schema::<ResourceList>("resource-list.json");
+        assert_schema::<LogLevelList>("log-level-list.json");
+        assert_schema::<Preview>("preview.json");
+        assert_schema::<Recording>("recording.json");
+        assert_schema::<InstallationCheck>("installation-check.json");
     }
 }

@@ -7,16 +7,16 @@ use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::names::{ENVOY_VERSION, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE};
 use gateway_resources::Resources;
 use gateway_xds::plain_name;
-use gateway_xds::table::{ResourceType, Table};
+use gateway_xds::table::{ResourceType, XdsResources};
 use serde::{Deserialize, Serialize};
 
-use super::facts::Facts;
-use super::facts::evidence::{Delivery, Held, InfraFacts, Known, ProxyFacts, Rejection};
-use super::facts::provenance::origin;
+use super::facts::ExplainContext;
+use super::facts::evidence::{Delivery, InfraFacts, MaybeKnown, PendingUpdate, ProxyFacts, ProxyRejection};
+use super::facts::provenance::source_object;
 use super::filter::LabelTerm;
 use super::layers::delivery;
 use super::layers::nack::{self, Culprit};
-use super::report::{API_VERSION, Subject};
+use super::report::{API_VERSION, ReportedObject};
 use super::words::{age, count};
 
 /// The proxies of some Gateways.
@@ -29,7 +29,7 @@ pub struct ProxyList {
     /// `ProxyList`.
     pub kind: String,
     /// One row per proxy, plus rows for missing proxies; by fleet, worst first.
-    pub items: Vec<Proxy>,
+    pub items: Vec<ProxyRow>,
     /// What was requested but omitted because the caller may not read it, one sentence each.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hidden: Vec<String>,
@@ -37,7 +37,8 @@ pub struct ProxyList {
 
 /// One proxy, or a placeholder for a fleet's missing or unknown proxies.
 #[apply(output_struct!)]
-pub struct Proxy {
+#[cfg_attr(test, schemars(rename = "Proxy"))]
+pub struct ProxyRow {
     /// The Gateways it serves, by `namespace/name`: more than one where they are merged.
     #[serde_with(skip_apply)]
     pub gateways: Vec<String>,
@@ -98,7 +99,7 @@ pub struct ServedType {
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub why: String,
     /// The object that caused a rejection or has a pending resource, if known.
-    pub blame: Option<Subject>,
+    pub blame: Option<ReportedObject>,
     /// What a rejection means for traffic now.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub effect: String,
@@ -108,18 +109,18 @@ pub struct ServedType {
 }
 
 /// The proxies of these fleets, by IR key.
-pub fn proxies(facts: &Facts<'_>, asked: &[Arc<str>]) -> ProxyList {
+pub fn proxies(context: &ExplainContext<'_>, ir_keys: &[Arc<str>]) -> ProxyList {
     let mut items = Vec::new();
-    for (ir_key, gateways) in fleets(facts).into_iter().filter(|(ir_key, _)| asked.contains(ir_key)) {
+    for (ir_key, gateways) in fleets(context).into_iter().filter(|(ir_key, _)| ir_keys.contains(ir_key)) {
         let gateways: Vec<String> = gateways.iter().map(ToString::to_string).collect();
         let start = items.len();
-        match (delivery::proxies(facts, &ir_key), facts.table(&ir_key)) {
+        match (delivery::proxies(context, &ir_key), context.table(&ir_key)) {
             (Ok(found), Ok(table)) => {
                 let connected = found.iter().filter(|proxy| proxy.connected);
-                items.extend(connected.map(|proxy| one(facts, &ir_key, &gateways, proxy, table)));
-                items.extend(missing(facts, &ir_key, &gateways, items.len() - start));
+                items.extend(connected.map(|proxy| proxy_row(context, &ir_key, &gateways, proxy, table)));
+                items.extend(missing_proxies_row(context, &ir_key, &gateways, items.len() - start));
             }
-            (Err(why), _) | (_, Err(why)) => items.push(nobody(&gateways, ProxyState::Unknown, why)),
+            (Err(why), _) | (_, Err(why)) => items.push(placeholder_row(&gateways, ProxyState::Unknown, why)),
         }
         if let Some(of_fleet) = items.get_mut(start..) {
             of_fleet.sort_by(|a, b| (a.state, &a.name).cmp(&(b.state, &b.name)));
@@ -129,9 +130,10 @@ pub fn proxies(facts: &Facts<'_>, asked: &[Arc<str>]) -> ProxyList {
 }
 
 /// All fleets, with their Gateways.
-pub fn fleets(facts: &Facts<'_>) -> Vec<(Arc<str>, Vec<ObjectKey>)> {
+pub fn fleets(facts: &ExplainContext<'_>) -> Vec<(Arc<str>, Vec<ObjectKey>)> {
     let all = facts.outcome.translation.fleets.values().map(|fleet| {
-        let gateways: Vec<ObjectKey> = fleet.gateways.iter().map(|context| context.gateway.key()).collect();
+        let gateways: Vec<ObjectKey> =
+            fleet.gateways.iter().map(|gateway_context| gateway_context.gateway.key()).collect();
         (Arc::clone(&fleet.ir_key), gateways)
     });
     all.collect()
@@ -139,13 +141,13 @@ pub fn fleets(facts: &Facts<'_>) -> Vec<(Arc<str>, Vec<ObjectKey>)> {
 
 /// Selects the Gateways whose proxies are queried.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Gateways {
+pub struct GatewaySelector {
     /// An empty namespace or name matches any.
     key: ObjectKey,
     labels: Vec<LabelTerm>,
 }
 
-impl Gateways {
+impl GatewaySelector {
     /// Selects the Gateways that match `gateway` (`namespace/name`, `namespace/`, or empty for all) and the label
     /// `selector`.
     ///
@@ -172,19 +174,19 @@ impl Gateways {
         let fits = |wanted: &str, found: &str| wanted.is_empty() || wanted == found;
         fits(&self.key.namespace, &key.namespace)
             && fits(&self.key.name, &key.name)
-            && self.labels.iter().all(|term| term.fits(&labels))
+            && self.labels.iter().all(|term| term.matches(&labels))
     }
 
     /// The fleets that serve them, with all their Gateways.
-    pub fn fleets(&self, facts: &Facts<'_>) -> Vec<(Arc<str>, Vec<ObjectKey>)> {
-        let mut fleets = fleets(facts);
-        fleets.retain(|(_, gateways)| gateways.iter().any(|key| self.has(key, &facts.outcome.resources)));
+    pub fn fleets(&self, context: &ExplainContext<'_>) -> Vec<(Arc<str>, Vec<ObjectKey>)> {
+        let mut fleets = fleets(context);
+        fleets.retain(|(_, gateways)| gateways.iter().any(|key| self.has(key, &context.outcome.resources)));
         fleets
     }
 }
 
-fn nobody(gateways: &[String], state: ProxyState, why: String) -> Proxy {
-    Proxy {
+fn placeholder_row(gateways: &[String], state: ProxyState, why: String) -> ProxyRow {
+    ProxyRow {
         gateways: gateways.to_vec(),
         name: String::new(),
         envoy: None,
@@ -197,8 +199,13 @@ fn nobody(gateways: &[String], state: ProxyState, why: String) -> Proxy {
 }
 
 /// A row for the missing proxies, if fewer are `connected` than desired.
-fn missing(facts: &Facts<'_>, ir_key: &str, gateways: &[String], connected: usize) -> Option<Proxy> {
-    let (wanted, trouble) = match facts.infra(ir_key) {
+fn missing_proxies_row(
+    context: &ExplainContext<'_>,
+    ir_key: &str,
+    gateways: &[String],
+    connected: usize,
+) -> Option<ProxyRow> {
+    let (wanted, trouble) = match context.infra(ir_key) {
         Some(InfraFacts { wanted, trouble, remedy, .. }) => {
             let remedy = remedy.as_ref().map(|command| format!("; run `{command}` to fix it")).unwrap_or_default();
             (*wanted, trouble.as_ref().map(|trouble| format!("{trouble}{remedy}")))
@@ -208,25 +215,31 @@ fn missing(facts: &Facts<'_>, ir_key: &str, gateways: &[String], connected: usiz
     };
     if wanted == 0 && connected == 0 {
         let trouble = trouble.unwrap_or_else(|| "scaled to zero".to_owned());
-        return Some(nobody(gateways, ProxyState::Missing, trouble));
+        return Some(placeholder_row(gateways, ProxyState::Missing, trouble));
     }
     // During a rollout, more proxies are ready than desired.
-    let wanted = wanted.max(delivery::proxies(facts, ir_key).map_or(0, <[_]>::len));
+    let wanted = wanted.max(delivery::proxies(context, ir_key).map_or(0, <[_]>::len));
     let short = wanted.checked_sub(connected).filter(|short| *short > 0)?;
     let are = if short == 1 { "isn't" } else { "aren't" };
     let trouble = trouble.map(|trouble| format!(": {trouble}")).unwrap_or_default();
-    Some(nobody(gateways, ProxyState::Missing, format!("{short} of {wanted} {are} connected{trouble}")))
+    Some(placeholder_row(gateways, ProxyState::Missing, format!("{short} of {wanted} {are} connected{trouble}")))
 }
 
-fn one(facts: &Facts<'_>, ir_key: &str, gateways: &[String], proxy: &ProxyFacts, table: &Table) -> Proxy {
+fn proxy_row(
+    context: &ExplainContext<'_>,
+    ir_key: &str,
+    gateways: &[String],
+    proxy: &ProxyFacts,
+    table: &XdsResources,
+) -> ProxyRow {
     let ProxyFacts { node, agent, envoy, connected_seconds, admin, .. } = proxy;
     let kinds = ResourceType::ALL.into_iter().filter(|kind| !table.of(*kind).is_empty());
-    let types: Vec<ServedType> = kinds.map(|kind| served(facts, ir_key, kind, proxy, table)).collect();
+    let types: Vec<ServedType> = kinds.map(|kind| served_type(context, ir_key, kind, proxy, table)).collect();
     let worst = types.iter().min_by_key(|it| it.state).filter(|it| it.state != ProxyState::Current);
-    let skew = envoy.as_ref().filter(|version| !is_made_for(version));
+    let skew = envoy.as_ref().filter(|version| !is_supported_envoy(version));
     let (state, why) = match (worst, admin, skew) {
         (Some(worst), ..) => (worst.state, format!("{}: {}", worst.name, worst.why)),
-        (None, Some(Known::Unknown(why)), _) => {
+        (None, Some(MaybeKnown::Unknown(why)), _) => {
             (ProxyState::Unknown, format!("can't verify that its configuration is active: {why}"))
         }
         (None, _, Some(version)) => {
@@ -234,7 +247,7 @@ fn one(facts: &Facts<'_>, ir_key: &str, gateways: &[String], proxy: &ProxyFacts,
         }
         (None, _, None) => (ProxyState::Current, String::new()),
     };
-    Proxy {
+    ProxyRow {
         gateways: gateways.to_vec(),
         name: node.clone(),
         envoy: envoy.clone(),
@@ -247,41 +260,47 @@ fn one(facts: &Facts<'_>, ir_key: &str, gateways: &[String], proxy: &ProxyFacts,
 }
 
 /// Whether configuration can be generated for this Envoy version. The patch version is ignored.
-pub fn is_made_for(envoy: &str) -> bool {
+pub fn is_supported_envoy(envoy: &str) -> bool {
     EnvoyVersion::parse(envoy).is_some_and(|version| (EnvoyVersion::OLDEST..=EnvoyVersion::DEFAULT).contains(&version))
 }
 
 /// The name of a resource of `kind` that is warming at a proxy, with a description.
 fn warming<'p>(
-    facts: &Facts<'_>,
-    table: &Table,
+    context: &ExplainContext<'_>,
+    table: &XdsResources,
     proxy: &'p ProxyFacts,
     kind: ResourceType,
 ) -> Option<(&'p str, String)> {
-    let Some(Known::Is(admin)) = &proxy.admin else { return None };
+    let Some(MaybeKnown::Is(admin)) = &proxy.admin else { return None };
     let (names, what) = match kind {
         ResourceType::Cluster => (&admin.warming_clusters, "endpoints, a certificate or its first health check"),
         ResourceType::Listener => (&admin.warming_listeners, "routes or a certificate"),
         ResourceType::Endpoints | ResourceType::Secret | ResourceType::Route | ResourceType::Runtime => return None,
     };
     let usual = || Some((names.first()?.as_str(), what.to_owned()));
-    let (name, what) = super::traffic::waiting::first(facts, table, admin, kind).or_else(usual)?;
-    Some((name, format!("{name}{} waits for {what}", more(names.len() - 1, kind.label()))))
+    let (name, what) = super::traffic::waiting::first_warming(context, table, admin, kind).or_else(usual)?;
+    Some((name, format!("{name}{} waits for {what}", and_more(names.len() - 1, kind.label()))))
 }
 
 /// ` (and 2 clusters more)`.
-fn more(number: usize, one: &str) -> String {
+fn and_more(number: usize, one: &str) -> String {
     if number == 0 { String::new() } else { format!(" (and {} more)", count(number, one)) }
 }
 
-fn served(facts: &Facts<'_>, ir_key: &str, kind: ResourceType, proxy: &ProxyFacts, table: &Table) -> ServedType {
+fn served_type(
+    context: &ExplainContext<'_>,
+    ir_key: &str,
+    kind: ResourceType,
+    proxy: &ProxyFacts,
+    table: &XdsResources,
+) -> ServedType {
     let wants = table.of(kind).version_info();
     let nothing = ServedType {
         name: kind.label().to_owned(),
         resources: table.of(kind).len(),
         state: ProxyState::Behind,
         has: None,
-        wants: short(&wants),
+        wants: short_version(&wants),
         acknowledged_seconds: None,
         why: "never requested".to_owned(),
         blame: None,
@@ -290,30 +309,31 @@ fn served(facts: &Facts<'_>, ir_key: &str, kind: ResourceType, proxy: &ProxyFact
     };
     let Some(row) = proxy.deliveries.iter().find(|row| row.kind == kind) else { return nothing };
     let Delivery { kind: _, sent, acked, acked_seconds, rejected, held, passages: _ } = row;
-    let known = ServedType { has: acked.as_deref().map(short), acknowledged_seconds: *acked_seconds, ..nothing };
-    if let Some(Rejection { version: _, error, seconds_ago, resources }) = rejected {
+    let known =
+        ServedType { has: acked.as_deref().map(short_version), acknowledged_seconds: *acked_seconds, ..nothing };
+    if let Some(ProxyRejection { version: _, error, seconds_ago, resources }) = rejected {
         let error = resources.first().map_or(error, |resource| &resource.error);
-        let blame = nack::culprit(facts, ir_key, error);
+        let blame = nack::culprit(context, ir_key, error);
         return ServedType {
             state: ProxyState::Rejecting,
             why: format!("rejected {} ago: {}", age(*seconds_ago), error.trim()),
             blame: blame.map(|Culprit { object, path: _, proven: _ }| object),
-            effect: effect(kind, acked.is_some()).to_owned(),
+            effect: nack_effect(kind, acked.is_some()).to_owned(),
             risk: "a new or restarted proxy won't get this configuration".to_owned(),
             ..known
         };
     }
-    let object = |names: &str| names.split(' ').find_map(|name| Some(origin(facts, name)?.0));
+    let object = |names: &str| names.split(' ').find_map(|name| Some(source_object(context, name)?.0));
     // Envoy ACKs no clusters while one is warming, so warming is more informative than the missing ACK.
-    if let Some((name, why)) = warming(facts, table, proxy, kind) {
+    if let Some((name, why)) = warming(context, table, proxy, kind) {
         return ServedType { state: ProxyState::Warming, why, blame: object(name), ..known };
     }
     if acked.as_ref() == Some(&wants) {
         return ServedType { state: ProxyState::Current, why: String::new(), ..known };
     }
     let why = match held.first() {
-        Some(Held { name, because }) => {
-            format!("{} is pending: {because}{}", plain_name(name), more(held.len().saturating_sub(1), "change"))
+        Some(PendingUpdate { name, because }) => {
+            format!("{} is pending: {because}{}", plain_name(name), and_more(held.len().saturating_sub(1), "change"))
         }
         None if sent.as_ref() == Some(&wants) => "update sent, not acknowledged yet".to_owned(),
         None => "update not sent yet".to_owned(),
@@ -322,7 +342,7 @@ fn served(facts: &Facts<'_>, ir_key: &str, kind: ResourceType, proxy: &ProxyFact
 }
 
 /// The effect of a NACK of `kind` on traffic; `keeps` is whether the proxy has an older version.
-const fn effect(kind: ResourceType, keeps: bool) -> &'static str {
+const fn nack_effect(kind: ResourceType, keeps: bool) -> &'static str {
     match (kind, keeps) {
         (ResourceType::Cluster, true) => "requests use the previous clusters",
         (ResourceType::Cluster, false) => "requests to these backends get 503",
@@ -339,7 +359,7 @@ const fn effect(kind: ResourceType, keeps: bool) -> &'static str {
 }
 
 /// Shortens a version to a distinguishing prefix.
-fn short(version: &str) -> String {
+fn short_version(version: &str) -> String {
     version.chars().take(8).collect()
 }
 
@@ -348,8 +368,8 @@ mod tests {
     use super::*;
     use crate::reports::facts::evidence::AdminFacts;
 
-    fn table() -> Table {
-        let mut table = Table::default();
+    fn table() -> XdsResources {
+        let mut table = XdsResources::default();
         table.of_mut(ResourceType::Route).insert(Arc::new(gateway_xds::table::Resource::new("http", &b"r"[..])));
         table
     }
@@ -366,13 +386,13 @@ mod tests {
         }
     }
 
-    fn proxy(proxy: &ProxyFacts, table: &Table) -> Proxy {
+    fn proxy(proxy: &ProxyFacts, table: &XdsResources) -> ProxyRow {
         let (outcome, sources) =
-            (gateway_pipeline::Outcome::default(), crate::reports::facts::sources::Sources::default());
-        one(&Facts::new(&outcome, &sources, None), "infra/edge", &[], proxy, table)
+            (gateway_pipeline::PipelineOutput::default(), crate::reports::facts::sources::Sources::default());
+        proxy_row(&ExplainContext::new(&outcome, &sources, None), "infra/edge", &[], proxy, table)
     }
 
-    fn judged(row: Option<Delivery>) -> ServedType {
+    fn served_type_of(row: Option<Delivery>) -> ServedType {
         let deliveries = row.into_iter().collect();
         proxy(&ProxyFacts { deliveries, ..ProxyFacts::default() }, &table()).types.remove(0)
     }
@@ -380,22 +400,22 @@ mod tests {
     #[test]
     fn a_type_is_current_when_its_latest_version_is_acknowledged() {
         let latest = table().of(ResourceType::Route).version_info();
-        assert_eq!(judged(Some(delivery(Some(&latest)))).state, ProxyState::Current);
-        let behind = judged(Some(delivery(Some("0011223344"))));
+        assert_eq!(served_type_of(Some(delivery(Some(&latest)))).state, ProxyState::Current);
+        let behind = served_type_of(Some(delivery(Some("0011223344"))));
         assert_eq!((behind.state, behind.has.as_deref()), (ProxyState::Behind, Some("00112233")));
-        assert_eq!(judged(None).why, "never requested");
+        assert_eq!(served_type_of(None).why, "never requested");
     }
 
     #[test]
-    fn a_rejection_says_what_it_means() {
+    fn nack_row_has_the_envoy_error_and_its_effect_on_traffic() {
         let rejected = |acked| {
-            let rejected = Rejection {
+            let rejected = ProxyRejection {
                 version: "1".to_owned(),
                 error: "missing closing ): a(".to_owned(),
                 seconds_ago: 14,
                 resources: Vec::new(),
             };
-            judged(Some(Delivery { rejected: Some(rejected), ..delivery(acked) }))
+            served_type_of(Some(Delivery { rejected: Some(rejected), ..delivery(acked) }))
         };
         let kept = rejected(Some("1"));
         assert_eq!(kept.why, "rejected 14 s ago: missing closing ): a(");
@@ -404,35 +424,35 @@ mod tests {
     }
 
     #[test]
-    fn what_waits_is_told_with_what_it_waits_for() {
+    fn warming_or_pending_resource_is_listed_with_what_it_waits_for() {
         let cart = "httproute/shop/cart/rule/0";
-        let mut table = Table::default();
+        let mut table = XdsResources::default();
         table.of_mut(ResourceType::Cluster).insert(Arc::new(gateway_xds::table::Resource::new(cart, &b"c"[..])));
         let latest = table.of(ResourceType::Cluster).version_info();
         let row = Delivery { kind: ResourceType::Cluster, ..delivery(Some(&latest)) };
         let admin =
             AdminFacts { warming_clusters: [cart.to_owned(), "other".to_owned()].into(), ..AdminFacts::default() };
-        let cold = ProxyFacts { deliveries: vec![row], admin: Some(Known::Is(admin)), ..ProxyFacts::default() };
-        let told = proxy(&cold, &table);
+        let cold = ProxyFacts { deliveries: vec![row], admin: Some(MaybeKnown::Is(admin)), ..ProxyFacts::default() };
+        let listed = proxy(&cold, &table);
         let why = "cluster: httproute/shop/cart/rule/0 (and 1 cluster more) waits for endpoints, a certificate or its \
                    first health check";
-        assert_eq!((told.state, told.why.as_str()), (ProxyState::Warming, why));
-        assert_eq!(told.types[0].blame.as_ref().map(Subject::key).as_deref(), Some("shop/cart"));
-        let warm = ProxyFacts { admin: Some(Known::Is(AdminFacts::default())), ..cold.clone() };
+        assert_eq!((listed.state, listed.why.as_str()), (ProxyState::Warming, why));
+        assert_eq!(listed.types[0].blame.as_ref().map(ReportedObject::key).as_deref(), Some("shop/cart"));
+        let warm = ProxyFacts { admin: Some(MaybeKnown::Is(AdminFacts::default())), ..cold.clone() };
         assert_eq!((proxy(&warm, &table).state, proxy(&warm, &table).why.as_str()), (ProxyState::Current, ""));
-        let silent = ProxyFacts { admin: Some(Known::unknown("it gave no answer")), ..cold };
+        let silent = ProxyFacts { admin: Some(MaybeKnown::unknown("it gave no answer")), ..cold };
         assert_eq!(proxy(&silent, &table).state, ProxyState::Unknown);
         assert_eq!(proxy(&silent, &table).why, "can't verify that its configuration is active: it gave no answer");
 
         let because = format!("cluster {cart} is not acknowledged yet");
-        let held = Held { name: "infra/edge/http".to_owned(), because: because.clone() };
-        let behind = judged(Some(Delivery { held: vec![held], ..delivery(Some("1")) }));
+        let held = PendingUpdate { name: "infra/edge/http".to_owned(), because: because.clone() };
+        let behind = served_type_of(Some(Delivery { held: vec![held], ..delivery(Some("1")) }));
         assert_eq!((behind.state, behind.why), (ProxyState::Behind, format!("infra/edge/http is pending: {because}")));
-        assert_eq!(behind.blame.as_ref().map(Subject::key).as_deref(), Some("shop/cart"));
+        assert_eq!(behind.blame.as_ref().map(ReportedObject::key).as_deref(), Some("shop/cart"));
     }
 
     #[test]
-    fn only_an_unsupported_minor_version_is_noted() {
+    fn proxy_row_notes_only_an_unsupported_envoy_minor_version() {
         let latest = table().of(ResourceType::Route).version_info();
         let of = |version: &str| {
             let deliveries = vec![delivery(Some(&latest))];
@@ -442,7 +462,7 @@ mod tests {
         let why = format!("Envoy 1.12.3 gets configuration built for {ENVOY_VERSION}");
         assert_eq!((older.state, older.why), (ProxyState::Current, why));
         assert_eq!(of(ENVOY_VERSION).why, "");
-        assert!(is_made_for("1.39.2"));
-        assert!(!is_made_for("1.38.0") && !is_made_for("1.41.0"));
+        assert!(is_supported_envoy("1.39.2"));
+        assert!(!is_supported_envoy("1.38.0") && !is_supported_envoy("1.41.0"));
     }
 }

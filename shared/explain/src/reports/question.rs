@@ -7,7 +7,7 @@ use gateway_translate::decision::RouteKind;
 
 /// The kinds that can be explained, in the order `status` lists them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub enum Kind {
+pub enum ExplainKind {
     /// GatewayClass.
     GatewayClass,
     /// Gateway.
@@ -22,7 +22,7 @@ pub enum Kind {
     Used(ObjectKind),
 }
 
-impl Kind {
+impl ExplainKind {
     /// Every kind that serves traffic or configures how others do, in order.
     pub fn all() -> impl Iterator<Item = Self> {
         let routes = RouteKind::ALL.into_iter().map(Self::Route);
@@ -52,7 +52,7 @@ impl Kind {
             Self::GatewayClass => ObjectKind::GatewayClass,
             Self::Gateway => ObjectKind::Gateway,
             Self::ListenerSet => ObjectKind::ListenerSet,
-            Self::Route(kind) => kind.row(),
+            Self::Route(kind) => kind.object_kind(),
             Self::Raw(kind) => kind.row(),
             Self::Used(kind) => kind,
         }
@@ -109,9 +109,9 @@ impl Kind {
 
 /// A request to explain one object.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Question {
+pub struct ExplainQuery {
     /// What kind of object.
-    pub kind: Kind,
+    pub kind: ExplainKind,
     /// Its namespace and name.
     pub key: ObjectKey,
     /// Whether to continue past the first broken layer.
@@ -124,28 +124,31 @@ mod tests {
 
     #[test]
     fn every_kind_can_be_explained_except_namespaces_and_endpoint_slices() {
-        let without: Vec<_> = ObjectKind::ALL.iter().copied().filter(|kind| Kind::of(*kind).is_none()).collect();
+        let without: Vec<_> = ObjectKind::ALL.iter().copied().filter(|kind| ExplainKind::of(*kind).is_none()).collect();
         assert_eq!(without, [ObjectKind::Namespace, ObjectKind::EndpointSlice]);
     }
 
     #[test]
-    fn kinds_go_by_every_name_kubectl_takes() {
+    fn kind_parses_from_kind_plural_short_name_and_group() {
         for word in [
             "HTTPRoute",
             "httproutes",
             "httproutes.gateway.networking.k8s.io",
             "httproute.v1.gateway.networking.k8s.io",
         ] {
-            assert_eq!(Kind::parse(word), Some(Kind::Route(RouteKind::Http)), "{word}");
+            assert_eq!(ExplainKind::parse(word), Some(ExplainKind::Route(RouteKind::Http)), "{word}");
         }
-        assert_eq!(Kind::parse("tcproutes.v1.gateway.networking.k8s.io"), Some(Kind::Route(RouteKind::Tcp)));
-        assert_eq!(Kind::parse("gtw"), Some(Kind::Gateway));
-        assert_eq!(Kind::parse("gc"), Some(Kind::GatewayClass));
-        assert_eq!(Kind::parse("gateways.networking.istio.io"), None);
-        let policy = Some(Kind::Raw(RawKind::SecurityPolicy));
-        assert_eq!(Kind::parse("SecurityPolicies.gateway.envoyproxy.io"), policy);
-        assert_eq!(Kind::parse("sp"), policy);
-        assert_eq!(Kind::parse("svc"), Some(Kind::Used(ObjectKind::Service)));
-        assert_eq!(Kind::parse("pod"), None);
+        assert_eq!(
+            ExplainKind::parse("tcproutes.v1.gateway.networking.k8s.io"),
+            Some(ExplainKind::Route(RouteKind::Tcp))
+        );
+        assert_eq!(ExplainKind::parse("gtw"), Some(ExplainKind::Gateway));
+        assert_eq!(ExplainKind::parse("gc"), Some(ExplainKind::GatewayClass));
+        assert_eq!(ExplainKind::parse("gateways.networking.istio.io"), None);
+        let policy = Some(ExplainKind::Raw(RawKind::SecurityPolicy));
+        assert_eq!(ExplainKind::parse("SecurityPolicies.gateway.envoyproxy.io"), policy);
+        assert_eq!(ExplainKind::parse("sp"), policy);
+        assert_eq!(ExplainKind::parse("svc"), Some(ExplainKind::Used(ObjectKind::Service)));
+        assert_eq!(ExplainKind::parse("pod"), None);
     }
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::distribution::Distribution;
 use super::fix::Fix;
-pub use super::subject::Subject;
+pub use super::subject::ReportedObject;
 
 /// The version of the documents in this file.
 pub const API_VERSION: &str = "explain.kubectl-gateway.io/v1alpha1";
@@ -22,31 +22,32 @@ pub struct Report {
     /// `Explanation`.
     pub kind: String,
     /// The object that was queried.
-    pub object: Subject,
+    pub object: ReportedObject,
     /// The overall verdict: `no` if any layer is `no`, else `unknown` if any is `unknown`, else `yes`.
     pub verdict: Verdict,
     /// The five layers, in the order that configuration passes through them.
     pub layers: Vec<Layer>,
     /// The names of the Envoy resources generated from it, in each fleet that serves it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub became: Vec<Became>,
+    pub became: Vec<GeneratedNames>,
     /// The policies that apply to it; for a policy, where it applies and which policies override it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub policies: Vec<EffectivePolicy>,
     /// Set if no agent answered, and the plugin read the cluster itself.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub source: Option<Source>,
+    pub source: Option<ReportSource>,
 }
 
 /// Where an answer comes from if no agent gave it.
 #[apply(output_struct!)]
-pub struct Source {
+#[cfg_attr(test, schemars(rename = "Source"))]
+pub struct ReportSource {
     /// `cluster`: the plugin read the objects with its user's permissions, and translated them.
     pub kind: String,
     /// Why no agent answered.
     pub why: String,
     /// What could not be read.
-    pub unread: Vec<Missing>,
+    pub unread: Vec<UnreadItem>,
     /// Why the answer as a whole is undetermined, beyond the verdicts and states in it.
     pub unknown: Vec<String>,
 }
@@ -56,13 +57,13 @@ pub struct Source {
 #[apply(output_struct!)]
 pub struct EffectivePolicy {
     /// The policy.
-    pub policy: Subject,
+    pub policy: ReportedObject,
     /// The rules, listeners or Routes that it applies to in this form.
     pub covers: Vec<String>,
     /// The less specific policy that it is merged with.
-    pub merged_with: Option<Subject>,
+    pub merged_with: Option<ReportedObject>,
     /// The less specific policies that it overrides there.
-    pub overrides: Vec<Subject>,
+    pub overrides: Vec<ReportedObject>,
     /// Its effective settings after merging, without its targets; absent if the caller may not read them.
     pub settings: Option<serde_json::Value>,
 }
@@ -71,7 +72,8 @@ pub struct EffectivePolicy {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Became {
+#[cfg_attr(test, schemars(rename = "Became"))]
+pub struct GeneratedNames {
     /// The fleet's IR key.
     pub fleet: String,
     /// Envoy listeners.
@@ -247,7 +249,7 @@ pub struct Finding {
     /// How bad it is.
     pub severity: Severity,
     /// The object to change.
-    pub object: Subject,
+    pub object: ReportedObject,
     /// The field of that object.
     pub path: Option<String>,
     /// What is wrong, in one sentence.
@@ -263,7 +265,7 @@ pub struct Finding {
 
 impl Report {
     /// The report for `object`. Layers after the first broken one are marked as not reached, unless `all` is set.
-    pub fn new(object: Subject, mut layers: Vec<Layer>, all: bool) -> Self {
+    pub fn new(object: ReportedObject, mut layers: Vec<Layer>, all: bool) -> Self {
         if !all {
             let mut broken = false;
             for layer in &mut layers {
@@ -313,8 +315,8 @@ impl Report {
 
 /// The example Route used in tests.
 #[cfg(test)]
-pub(super) fn checkout() -> Subject {
-    Subject {
+pub(super) fn checkout_route() -> ReportedObject {
+    ReportedObject {
         kind: "HTTPRoute".to_owned(),
         namespace: "shop".to_owned(),
         name: "checkout".to_owned(),
@@ -342,14 +344,15 @@ pub struct Recording {
     /// Its files, by name.
     pub files: Vec<String>,
     /// What could not be read.
-    pub missing: Vec<Missing>,
+    pub missing: Vec<UnreadItem>,
     /// The objects that translate to another status after redaction than before.
-    pub altered: Vec<Subject>,
+    pub altered: Vec<ReportedObject>,
 }
 
 /// Something that could not be read.
 #[apply(output_struct!)]
-pub struct Missing {
+#[cfg_attr(test, schemars(rename = "Missing"))]
+pub struct UnreadItem {
     /// What it is.
     pub what: String,
     /// Why it isn't there.
@@ -360,8 +363,8 @@ pub struct Missing {
 mod tests {
     use super::*;
 
-    fn subject() -> Subject {
-        Subject { generation: Some(7), ..checkout() }
+    fn subject() -> ReportedObject {
+        ReportedObject { generation: Some(7), ..checkout_route() }
     }
 
     fn layers() -> Vec<Layer> {
@@ -374,7 +377,7 @@ mod tests {
     }
 
     #[test]
-    fn what_follows_a_broken_layer_is_not_reached_unless_asked_for() {
+    fn layers_after_a_broken_one_are_not_reached_unless_all_is_set() {
         let verdicts = |all| -> Vec<Verdict> {
             Report::new(subject(), layers(), all).layers.iter().map(|layer| layer.verdict).collect()
         };
@@ -383,7 +386,7 @@ mod tests {
     }
 
     #[test]
-    fn unknown_is_never_shown_as_good() {
+    fn one_unknown_layer_makes_the_report_unknown() {
         let layers =
             vec![Layer::yes(LayerName::Attachment, ""), Layer::unknown(LayerName::Delivery, "nobody was asked")];
         assert_eq!(Report::new(subject(), layers, false).verdict, Verdict::Unknown);

@@ -6,7 +6,8 @@ use std::fmt;
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Subject {
+#[cfg_attr(test, schemars(rename = "Subject"))]
+pub struct ReportedObject {
     /// The kind, as manifests write it.
     pub kind: String,
     /// The namespace; empty for a cluster-scoped object.
@@ -20,7 +21,7 @@ pub struct Subject {
     pub origin: Option<String>,
 }
 
-impl Subject {
+impl ReportedObject {
     /// `namespace/name`, or the bare name of a cluster-scoped object.
     pub fn key(&self) -> String {
         if self.namespace.is_empty() { self.name.clone() } else { format!("{}/{}", self.namespace, self.name) }
@@ -37,7 +38,7 @@ impl Subject {
     }
 }
 
-impl fmt::Display for Subject {
+impl fmt::Display for ReportedObject {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {}", self.kind, self.key())
     }

@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lists_read_as_sentences() {
+    fn list_joins_items_and_counts_those_after_the_fourth() {
         assert_eq!(list(["a"], "and"), "a");
         assert_eq!(list(["a", "b", "c"], "or"), "a, b or c");
         assert_eq!(list(["a", "b", "c", "d", "e", "f"], "and"), "a, b, c, d and 2 more");
@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn ages_have_one_unit() {
+    fn age_is_formatted_in_a_single_unit() {
         assert_eq!([age(14), age(180), age(7200), age(900_000)], ["14 s", "3 min", "2 h", "10 d"]);
     }
 }

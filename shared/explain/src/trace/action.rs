@@ -14,13 +14,13 @@ use envoy_types::pb::envoy::config::route::v3::{RedirectAction, Route, RouteActi
 use gateway_xds::{MISSING_CLUSTER, RETRY_ON_HEADER};
 
 use super::request::Request;
-use super::text::replaced;
+use super::text::regex_replace;
 
 /// What happens to a request that matched a route.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Fate {
+pub(super) enum ActionOutcome {
     /// Envoy responds directly with this status.
-    Answer(u32),
+    DirectResponse(u32),
     /// The client is redirected.
     Redirect(u32, String),
     /// The request is forwarded, possibly rewritten.
@@ -33,7 +33,7 @@ pub(super) enum Fate {
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Forward {
     /// The clusters it may go to.
-    pub(super) clusters: Vec<Share>,
+    pub(super) clusters: Vec<ClusterShare>,
     /// The response status if the cluster doesn't exist.
     pub(super) not_found: u32,
     /// The host the backend sees; `None` if it is the endpoint's own hostname.
@@ -44,7 +44,7 @@ pub(super) struct Forward {
 
 /// A cluster that gets some of the requests.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Share {
+pub(super) struct ClusterShare {
     pub(super) name: String,
     pub(super) weight: u32,
     /// The header changes for this cluster.
@@ -53,7 +53,7 @@ pub(super) struct Share {
     host: Option<String>,
 }
 
-impl Share {
+impl ClusterShare {
     fn of(cluster: &weighted_cluster::ClusterWeight) -> Self {
         let host = match &cluster.host_rewrite_specifier {
             Some(weighted_cluster::cluster_weight::HostRewriteSpecifier::HostRewriteLiteral(host)) => {
@@ -61,7 +61,7 @@ impl Share {
             }
             None => None,
         };
-        let changes = header_changes(&Headers {
+        let changes = header_changes(&HeaderChanges {
             to_request: &cluster.request_headers_to_add,
             from_request: &cluster.request_headers_to_remove,
             to_response: &cluster.response_headers_to_add,
@@ -72,25 +72,29 @@ impl Share {
 }
 
 /// What `route` does with `request`.
-pub(super) fn fate(route: &Route, request: &Request) -> Fate {
+pub(super) fn evaluate(route: &Route, request: &Request) -> ActionOutcome {
     match &route.action {
-        Some(Action::DirectResponse(response)) => Fate::Answer(response.status),
-        Some(Action::Redirect(action)) => Fate::Redirect(status_of(action), location(route, action, request)),
+        Some(Action::DirectResponse(response)) => ActionOutcome::DirectResponse(response.status),
+        Some(Action::Redirect(action)) => ActionOutcome::Redirect(status_of(action), location(route, action, request)),
         Some(Action::Route(RouteAction { cluster_specifier: Some(ClusterSpecifier::Cluster(name)), .. }))
             if name == MISSING_CLUSTER =>
         {
-            Fate::Answer(503)
+            ActionOutcome::DirectResponse(503)
         }
-        Some(Action::Route(action)) => forward(route, action, request).map_or(Fate::Unknown, Fate::Forward),
-        _ => Fate::Unknown,
+        Some(Action::Route(action)) => {
+            forward(route, action, request).map_or(ActionOutcome::Unknown, ActionOutcome::Forward)
+        }
+        _ => ActionOutcome::Unknown,
     }
 }
 
 fn forward(route: &Route, action: &RouteAction, request: &Request) -> Option<Forward> {
     let clusters = match action.cluster_specifier.as_ref()? {
-        ClusterSpecifier::Cluster(name) => vec![Share { name: name.clone(), weight: 1, ..Share::default() }],
+        ClusterSpecifier::Cluster(name) => {
+            vec![ClusterShare { name: name.clone(), weight: 1, ..ClusterShare::default() }]
+        }
         ClusterSpecifier::WeightedClusters(weighted) => {
-            weighted.clusters.iter().map(Share::of).filter(|share| share.weight > 0).collect()
+            weighted.clusters.iter().map(ClusterShare::of).filter(|share| share.weight > 0).collect()
         }
         _ => return None,
     };
@@ -104,25 +108,25 @@ fn forward(route: &Route, action: &RouteAction, request: &Request) -> Option<For
         Some(HostRewriteSpecifier::HostRewriteLiteral(host)) => Some(host.clone()),
         Some(HostRewriteSpecifier::HostRewriteHeader(name)) => request.header(name).or(own),
         Some(HostRewriteSpecifier::HostRewritePathRegex(rewrite)) => {
-            replaced(rewrite, request.bare_path()).filter(|host| !host.is_empty()).or(own)
+            regex_replace(rewrite, request.bare_path()).filter(|host| !host.is_empty()).or(own)
         }
         Some(HostRewriteSpecifier::AutoHostRewrite(auto)) if auto.value => None,
         _ => own,
     };
     let host = match clusters.as_slice() {
-        [Share { host: Some(host), .. }] => Some(host.clone()),
+        [ClusterShare { host: Some(host), .. }] => Some(host.clone()),
         _ => host,
     };
     let by_expression = || {
-        let new = replaced(action.regex_rewrite.as_ref()?, request.bare_path()).filter(|path| !path.is_empty())?;
-        Some(new + behind_path(request))
+        let new = regex_replace(action.regex_rewrite.as_ref()?, request.bare_path()).filter(|path| !path.is_empty())?;
+        Some(new + query_suffix(request))
     };
     let path = with_prefix(route, request, &action.prefix_rewrite).or_else(by_expression);
     Some(Forward { clusters, not_found, host, path: path.unwrap_or_else(|| request.path.clone()) })
 }
 
 /// The query string that follows the path.
-fn behind_path(request: &Request) -> &str {
+fn query_suffix(request: &Request) -> &str {
     request.path.get(request.bare_path().len()..).unwrap_or_default()
 }
 
@@ -167,13 +171,13 @@ fn location(route: &Route, action: &RedirectAction, request: &Request) -> String
     };
     let mut path = match &action.path_rewrite_specifier {
         Some(PathRewriteSpecifier::PathRedirect(path)) if path.contains('?') => path.clone(),
-        Some(PathRewriteSpecifier::PathRedirect(path)) => format!("{path}{}", behind_path(request)),
+        Some(PathRewriteSpecifier::PathRedirect(path)) => format!("{path}{}", query_suffix(request)),
         Some(PathRewriteSpecifier::PrefixRewrite(prefix)) => {
             with_prefix(route, request, prefix).unwrap_or_else(|| request.path.clone())
         }
-        Some(PathRewriteSpecifier::RegexRewrite(rewrite)) => replaced(rewrite, request.bare_path())
+        Some(PathRewriteSpecifier::RegexRewrite(rewrite)) => regex_replace(rewrite, request.bare_path())
             .filter(|path| !path.is_empty())
-            .map_or_else(|| request.path.clone(), |path| path + behind_path(request)),
+            .map_or_else(|| request.path.clone(), |path| path + query_suffix(request)),
         // We never send a formatter.
         Some(PathRewriteSpecifier::PathRewrite(_)) | None => request.path.clone(),
     };
@@ -185,7 +189,7 @@ fn location(route: &Route, action: &RedirectAction, request: &Request) -> String
 }
 
 /// Headers to add and remove.
-struct Headers<'a> {
+struct HeaderChanges<'a> {
     to_request: &'a [HeaderValueOption],
     from_request: &'a [String],
     to_response: &'a [HeaderValueOption],
@@ -194,7 +198,7 @@ struct Headers<'a> {
 
 /// Descriptions of a route's header changes.
 pub(super) fn changes(route: &Route) -> Vec<String> {
-    header_changes(&Headers {
+    header_changes(&HeaderChanges {
         to_request: &route.request_headers_to_add,
         from_request: &route.request_headers_to_remove,
         to_response: &route.response_headers_to_add,
@@ -202,7 +206,7 @@ pub(super) fn changes(route: &Route) -> Vec<String> {
     })
 }
 
-fn header_changes(headers: &Headers<'_>) -> Vec<String> {
+fn header_changes(headers: &HeaderChanges<'_>) -> Vec<String> {
     let added = |what: &str, headers: &[HeaderValueOption]| {
         let headers = headers.iter().filter_map(|option| option.header.as_ref());
         let words = |header: &HeaderValue| match header.key.as_str() {
@@ -252,11 +256,12 @@ mod tests {
     }
 
     #[test]
-    fn a_redirect_keeps_what_it_doesnt_change() {
-        let to = |url: &str, action: RedirectAction| match fate(&route("/a", Action::Redirect(action)), &request(url)) {
-            Fate::Redirect(status, location) => format!("{status} {location}"),
-            other => format!("{other:?}"),
-        };
+    fn redirect_keeps_the_url_parts_that_it_does_not_replace() {
+        let to =
+            |url: &str, action: RedirectAction| match evaluate(&route("/a", Action::Redirect(action)), &request(url)) {
+                ActionOutcome::Redirect(status, location) => format!("{status} {location}"),
+                other => format!("{other:?}"),
+            };
         let https = || Some(SchemeRewriteSpecifier::SchemeRedirect("https".to_owned()));
         let secure = RedirectAction { scheme_rewrite_specifier: https(), ..RedirectAction::default() };
         assert_eq!(to("http://h/a?b", secure.clone()), "301 https://h/a?b");
@@ -272,14 +277,16 @@ mod tests {
     }
 
     #[test]
-    fn what_a_backend_sees_is_rewritten() {
+    fn forwarded_request_gets_the_prefix_and_host_rewrite() {
         let action = RouteAction {
             cluster_specifier: Some(ClusterSpecifier::Cluster("c".to_owned())),
             prefix_rewrite: "/b".to_owned(),
             host_rewrite_specifier: Some(HostRewriteSpecifier::HostRewriteLiteral("in".to_owned())),
             ..RouteAction::default()
         };
-        let Fate::Forward(forward) = fate(&route("/a", Action::Route(action)), &request("h/a/x?y")) else { panic!() };
+        let ActionOutcome::Forward(forward) = evaluate(&route("/a", Action::Route(action)), &request("h/a/x?y")) else {
+            panic!()
+        };
         assert_eq!((forward.path.as_str(), forward.host.as_deref(), forward.not_found), ("/b/x?y", Some("in"), 503));
     }
 }

@@ -12,27 +12,27 @@ use envoy_types::pb::envoy::extensions::load_balancing_policies::common::v3::loc
 use envoy_types::pb::envoy::extensions::load_balancing_policies::least_request::v3::LeastRequest;
 use envoy_types::pb::envoy::extensions::load_balancing_policies::random::v3::Random;
 use envoy_types::pb::envoy::extensions::load_balancing_policies::round_robin::v3::RoundRobin;
-use gateway_xds::table::{ResourceType, Table};
+use gateway_xds::table::{ResourceType, XdsResources};
 use prost::Message as _;
 
-use super::report::Backend;
+use super::report::TracedBackend;
 use crate::assumed::ASSUMED_ADDRESS;
-use crate::reports::facts::Facts;
-use crate::reports::facts::evidence::{AdminFacts, EndpointFailure, FailingEndpoint, Known};
-use crate::reports::facts::localities::named_in;
-use crate::reports::layers::endpoints::{ailing, in_words};
+use crate::reports::facts::ExplainContext;
+use crate::reports::facts::evidence::{AdminFacts, EndpointFailure, FailingEndpoint, MaybeKnown};
+use crate::reports::facts::localities::object_in_metadata;
+use crate::reports::layers::endpoints::{describe_failure, failing_endpoints};
 
-/// The backends behind the cluster `name`, which gets `percent` of the requests. With `counts`, Envoy's counters of
+/// The backends behind the cluster `name`, which gets `percent` of the requests. With `use_counters`, Envoy's counters of
 /// failures decide whether they work.
 pub(super) fn backends(
-    facts: &Facts<'_>,
+    context: &ExplainContext<'_>,
     ir_key: &str,
-    table: &Table,
+    table: &XdsResources,
     name: &str,
     percent: u32,
-    counts: bool,
-) -> Vec<Backend> {
-    let bare = Backend {
+    use_counters: bool,
+) -> Vec<TracedBackend> {
+    let bare = TracedBackend {
         name: name.to_owned(),
         cluster: name.to_owned(),
         percent,
@@ -43,7 +43,7 @@ pub(super) fn backends(
     };
     let cluster = table.of(ResourceType::Cluster).get(name);
     let Some(cluster) = cluster.and_then(|resource| Cluster::decode(resource.body.as_ref()).ok()) else {
-        return vec![Backend { trouble: Some("its backend doesn't exist or can't be used".to_owned()), ..bare }];
+        return vec![TracedBackend { trouble: Some("its backend doesn't exist or can't be used".to_owned()), ..bare }];
     };
     let sent = table.of(ResourceType::Endpoints).get(name);
     let sent = sent.and_then(|resource| ClusterLoadAssignment::decode(resource.body.as_ref()).ok());
@@ -64,7 +64,7 @@ pub(super) fn backends(
     // Only the first priority with endpoints gets requests while those are healthy.
     let first = localities.iter().filter(|it| !endpoints(it).is_empty()).map(|it| it.priority).min();
     for locality in localities {
-        let name = locality.metadata.as_ref().and_then(object).unwrap_or_else(|| name.to_owned());
+        let name = locality.metadata.as_ref().and_then(backend_name).unwrap_or_else(|| name.to_owned());
         let endpoints = endpoints(locality);
         let is_idle = endpoints.is_empty() || Some(locality.priority) != first;
         let weight = if is_idle { 0 } else { locality.load_balancing_weight.map_or(1, |it| it.value) };
@@ -78,27 +78,31 @@ pub(super) fn backends(
     }
     let total: u32 = found.iter().map(|(_, weight, _)| weight).sum();
     let count = found.iter().map(|(.., endpoints)| endpoints.len()).sum();
-    let admins = admins(facts, ir_key);
+    let admins = admins(context, ir_key);
     let trouble = match count {
         0 => Some("no endpoint is ready".to_owned()),
-        _ => refused(&admins, name, count).filter(|_| counts),
+        _ => all_refuse_message(&admins, name, count).filter(|_| use_counters),
     };
     // If every request fails, notes on single endpoints add nothing.
-    let seen = if trouble.is_none() { Seen::new(&admins, name, count, threshold) } else { Seen::default() };
+    let seen = if trouble.is_none() {
+        EndpointObservations::new(&admins, name, count, threshold)
+    } else {
+        EndpointObservations::default()
+    };
     let unready = "no endpoint is ready, so Envoy is in panic mode and sends to the unready endpoints anyway";
-    let seen = if panics { Seen { unhealthy: Some(unready.to_owned()), ..seen } } else { seen };
-    let seen = if counts { seen } else { Seen { ailing: BTreeMap::new(), ..seen } };
+    let seen = if panics { EndpointObservations { unhealthy: Some(unready.to_owned()), ..seen } } else { seen };
+    let seen = if use_counters { seen } else { EndpointObservations { failing: BTreeMap::new(), ..seen } };
     if found.is_empty() {
-        return vec![Backend { trouble, ..bare }];
+        return vec![TracedBackend { trouble, ..bare }];
     }
     let backend = |(name, weight, endpoints): (String, u32, Vec<String>)| {
         let percent = percent.saturating_mul(weight).checked_div(total).unwrap_or(percent);
-        let notes = seen.of(&endpoints);
+        let notes = seen.notes_for(&endpoints);
         let endpoints = endpoints
             .into_iter()
-            .filter(|it| it.split(':').next() != Some(ASSUMED_ADDRESS) || facts.live.is_some())
+            .filter(|it| it.split(':').next() != Some(ASSUMED_ADDRESS) || context.live.is_some())
             .collect();
-        Backend { name, percent, endpoints, trouble: trouble.clone(), panic_mode: panics, notes, ..bare.clone() }
+        TracedBackend { name, percent, endpoints, trouble: trouble.clone(), panic_mode: panics, notes, ..bare.clone() }
     };
     found.into_iter().map(backend).collect()
 }
@@ -129,11 +133,11 @@ fn gets_requests(endpoint: &LbEndpoint) -> bool {
 /// Where an endpoint listens.
 pub(crate) fn address(endpoint: &LbEndpoint) -> Option<String> {
     let HostIdentifier::Endpoint(endpoint) = endpoint.host_identifier.as_ref()? else { return None };
-    in_text(endpoint.address.as_ref()?)
+    format_address(endpoint.address.as_ref()?)
 }
 
 /// `10.1.0.4:8080`, or the path of a socket.
-pub(crate) fn in_text(address: &Socket) -> Option<String> {
+pub(crate) fn format_address(address: &Socket) -> Option<String> {
     match address.address.as_ref()? {
         Address::SocketAddress(socket) => match socket.port_specifier.as_ref()? {
             PortSpecifier::PortValue(port) if socket.address.contains(':') => {
@@ -148,25 +152,25 @@ pub(crate) fn in_text(address: &Socket) -> Option<String> {
 }
 
 /// `Service shop/cart:80`.
-fn object(metadata: &Metadata) -> Option<String> {
-    let (object, port) = named_in(metadata)?;
+fn backend_name(metadata: &Metadata) -> Option<String> {
+    let (object, port) = object_in_metadata(metadata)?;
     Some(format!("{object}{}", port.map(|port| format!(":{port}")).unwrap_or_default()))
 }
 
 /// The admin interface data of a fleet's proxies, for the ones that were queried.
-fn admins<'a>(facts: &Facts<'a>, ir_key: &str) -> Vec<&'a AdminFacts> {
-    let Ok(Known::Is(proxies)) = facts.fleet(ir_key).map(|fleet| &fleet.proxies) else { return Vec::new() };
-    let said = proxies.iter().filter_map(|proxy| match &proxy.admin {
-        Some(Known::Is(admin)) => Some(admin),
+fn admins<'a>(context: &ExplainContext<'a>, ir_key: &str) -> Vec<&'a AdminFacts> {
+    let Ok(MaybeKnown::Is(proxies)) = context.fleet(ir_key).map(|fleet| &fleet.proxies) else { return Vec::new() };
+    let queried = proxies.iter().filter_map(|proxy| match &proxy.admin {
+        Some(MaybeKnown::Is(admin)) => Some(admin),
         _ => None,
     });
-    said.collect()
+    queried.collect()
 }
 
 /// A message if a proxy reports that all endpoints refuse connections.
-fn refused(admins: &[&AdminFacts], cluster: &str, endpoints: usize) -> Option<String> {
+fn all_refuse_message(admins: &[&AdminFacts], cluster: &str, endpoints: usize) -> Option<String> {
     admins.iter().find_map(|admin| {
-        let failed = ailing(admin, cluster).filter_map(|it| match it.what {
+        let failed = failing_endpoints(admin, cluster).filter_map(|it| match it.what {
             EndpointFailure::Refuses { attempts, seconds: _ } => Some(attempts),
             _ => None,
         });
@@ -179,16 +183,17 @@ fn refused(admins: &[&AdminFacts], cluster: &str, endpoints: usize) -> Option<St
 
 /// The proxies' recent observations of a cluster in which some endpoints take requests.
 #[derive(Default)]
-struct Seen<'a> {
+struct EndpointObservations<'a> {
     /// The failing endpoints, by address.
-    ailing: BTreeMap<&'a str, &'a FailingEndpoint>,
+    failing: BTreeMap<&'a str, &'a FailingEndpoint>,
     /// A message if not all endpoints are healthy.
     unhealthy: Option<String>,
 }
 
-impl<'a> Seen<'a> {
+impl<'a> EndpointObservations<'a> {
     fn new(admins: &[&'a AdminFacts], cluster: &'a str, endpoints: usize, panic_threshold: f64) -> Self {
-        let found = admins.iter().flat_map(|admin| ailing(admin, cluster)).map(|it| (it.address.as_str(), it));
+        let found =
+            admins.iter().flat_map(|admin| failing_endpoints(admin, cluster)).map(|it| (it.address.as_str(), it));
         let healthy = admins.iter().filter_map(|admin| admin.endpoints.get(cluster)).map(|count| count.healthy).min();
         let unhealthy = healthy.filter(|healthy| *healthy < endpoints).map(|healthy| {
             let why = "based on health checks and earlier errors";
@@ -196,13 +201,13 @@ impl<'a> Seen<'a> {
             let panic = if panics { ", so Envoy is in panic mode and sends to all of them" } else { "" };
             format!("{healthy} of {endpoints} endpoints are healthy, {why}{panic}")
         });
-        Self { ailing: found.collect(), unhealthy }
+        Self { failing: found.collect(), unhealthy }
     }
 
     /// The notes for a backend with these endpoints.
-    fn of(&self, endpoints: &[String]) -> Vec<String> {
-        let ailing = endpoints.iter().filter_map(|address| self.ailing.get(address.as_str()));
-        ailing.map(|it| in_words(it)).chain(self.unhealthy.clone()).collect()
+    fn notes_for(&self, endpoints: &[String]) -> Vec<String> {
+        let ailing = endpoints.iter().filter_map(|address| self.failing.get(address.as_str()));
+        ailing.map(|it| describe_failure(it)).chain(self.unhealthy.clone()).collect()
     }
 }
 
@@ -217,7 +222,7 @@ mod tests {
     use super::*;
     use crate::reports::facts::evidence::{EndpointCount, FleetEvidence, LiveEvidence, ProxyFacts};
     use crate::reports::facts::sources::Sources;
-    use gateway_pipeline::Outcome;
+    use gateway_pipeline::PipelineOutput;
 
     /// Three endpoints, as far as they are asked for.
     const ADDRESSES: [&str; 3] = ["10.1.0.1", "10.1.0.2", "fd00::3"];
@@ -234,14 +239,14 @@ mod tests {
     }
 
     /// The backend `cart` as it is told when a proxy says this.
-    fn told(healthy: usize, ailing: &[(&str, EndpointFailure)]) -> Backend {
+    fn traced_backend(healthy: usize, ailing: &[(&str, EndpointFailure)]) -> TracedBackend {
         let localities = LocalityLbEndpoints {
             lb_endpoints: ADDRESSES.into_iter().map(endpoint).collect(),
             ..LocalityLbEndpoints::default()
         };
         let assignment = ClusterLoadAssignment { endpoints: vec![localities], ..ClusterLoadAssignment::default() };
         let cluster = Cluster { load_assignment: Some(assignment), ..Cluster::default() };
-        let mut table = Table::default();
+        let mut table = XdsResources::default();
         table.of_mut(ResourceType::Cluster).insert(Arc::new(Resource::new("cart", cluster.encode_to_vec())));
         let ailing = ailing.iter().map(|(address, what)| FailingEndpoint {
             cluster: "cart".to_owned(),
@@ -255,39 +260,41 @@ mod tests {
             ..AdminFacts::default()
         };
         let fleet = FleetEvidence {
-            snapshot: Known::unknown("nobody asked"),
-            proxies: Known::Is(vec![ProxyFacts { admin: Some(Known::Is(admin)), ..ProxyFacts::default() }]),
-            infra: Known::unknown("nobody asked"),
+            snapshot: MaybeKnown::unknown("nobody asked"),
+            proxies: MaybeKnown::Is(vec![ProxyFacts { admin: Some(MaybeKnown::Is(admin)), ..ProxyFacts::default() }]),
+            infra: MaybeKnown::unknown("nobody asked"),
         };
         let live = LiveEvidence { fleets: [(Arc::from("infra/edge"), fleet)].into(), ..LiveEvidence::default() };
-        let (outcome, sources) = (Outcome::default(), Sources::default());
-        backends(&Facts::new(&outcome, &sources, Some(&live)), "infra/edge", &table, "cart", 100, true).remove(0)
+        let (outcome, sources) = (PipelineOutput::default(), Sources::default());
+        backends(&ExplainContext::new(&outcome, &sources, Some(&live)), "infra/edge", &table, "cart", 100, true)
+            .remove(0)
     }
 
     #[test]
-    fn one_endpoint_of_several_that_fails_is_told_and_takes_no_request_away() {
-        let well = told(3, &[]);
+    fn some_failing_endpoints_add_notes_and_do_not_fail_the_backend() {
+        let well = traced_backend(3, &[]);
         assert_eq!((well.trouble, well.notes), (None, Vec::new()));
         assert_eq!(well.endpoints, ["10.1.0.1:80", "10.1.0.2:80", "[fd00::3]:80"]);
 
         let refuses = EndpointFailure::Refuses { attempts: 12, seconds: Some(40) };
-        let one = told(3, &[("[fd00::3]:80", refuses), ("10.1.0.1:80", EndpointFailure::Fails { requests: 7 })]);
+        let one =
+            traced_backend(3, &[("[fd00::3]:80", refuses), ("10.1.0.1:80", EndpointFailure::Fails { requests: 7 })]);
         let notes = [
             "10.1.0.1:80: all of its 7 requests failed",
             "[fd00::3]:80, for at least 40 s: 12 attempts failed, none succeeded",
         ];
         assert_eq!((one.trouble, one.notes), (None, notes.map(str::to_owned).to_vec()));
 
-        let sick = told(1, &[]);
+        let sick = traced_backend(1, &[]);
         let why = "1 of 3 endpoints are healthy, based on health checks and earlier errors, so Envoy is in panic mode \
                    and sends to all of them";
         assert_eq!((sick.trouble, sick.notes), (None, vec![why.to_owned()]));
     }
 
     #[test]
-    fn where_none_takes_a_connection_requests_are_in_vain() {
+    fn backend_fails_if_all_endpoints_refuse_connections() {
         let refuses = EndpointFailure::Refuses { attempts: 2, seconds: None };
-        let dead = told(3, &[("10.1.0.1:80", refuses), ("10.1.0.2:80", refuses), ("[fd00::3]:80", refuses)]);
+        let dead = traced_backend(3, &[("10.1.0.1:80", refuses), ("10.1.0.2:80", refuses), ("[fd00::3]:80", refuses)]);
         assert_eq!(dead.trouble.as_deref(), Some("no endpoint accepts connections: the last 6 attempts failed"));
         assert_eq!(dead.notes, Vec::<String>::new());
     }

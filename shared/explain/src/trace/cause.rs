@@ -5,23 +5,23 @@ use std::sync::Arc;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_translate::engine::assembly::RouteId;
 
-use super::report::{Answer, Trace};
-use crate::reports::facts::Facts;
-use crate::reports::facts::traffic::Symptom;
+use super::report::{ExpectedResponse, Trace};
+use crate::reports::facts::ExplainContext;
+use crate::reports::facts::traffic::RuleFinding;
 use crate::reports::findings::{LISTENER_WARMING, NO_HEALTHY_ENDPOINT, NOT_RECOVERED, USELESS_REDIRECT};
 use crate::reports::narrowed;
-use crate::reports::question::Kind;
-use crate::reports::report::{Finding, Layer, LayerName, Severity, Subject, Verdict};
-use crate::reports::traffic::findings::symptoms;
-use crate::reports::traffic::rule::Rule;
+use crate::reports::question::ExplainKind;
+use crate::reports::report::{Finding, Layer, LayerName, ReportedObject, Severity, Verdict};
+use crate::reports::traffic::findings::rule_findings;
+use crate::reports::traffic::rule::ServedRule;
 
 /// `trace` with the cause and the fixes of `finding`.
-pub(super) fn with(finding: &Finding, trace: Trace) -> Trace {
+pub(super) fn with_cause(finding: &Finding, trace: Trace) -> Trace {
     Trace { cause: Some(format!("{} ({})", finding.cause, finding.code)), fix: finding.fix.clone(), ..trace }
 }
 
 /// Whether `finding` may be about the rule with this index.
-fn concerns(finding: &Finding, route: &str, index: usize) -> bool {
+fn is_about_rule(finding: &Finding, route: &str, index: usize) -> bool {
     let own = format!("spec.rules[{index}]");
     let field = finding.path.as_deref().filter(|path| finding.object.kind == route && path.starts_with("spec.rules["));
     let closed = finding.evidence.iter().find(|fact| fact.label == "closed").map(|fact| fact.text.as_str());
@@ -35,7 +35,7 @@ fn is_overruled(finding: &Finding, trace: &Trace) -> bool {
         && trace.backends.iter().all(|it| it.panic_mode)
 }
 
-fn key(object: &Subject) -> ObjectKey {
+fn key(object: &ReportedObject) -> ObjectKey {
     ObjectKey::new(&object.namespace, &object.name)
 }
 
@@ -47,15 +47,15 @@ fn listener(trace: &Trace) -> Option<(ObjectKey, String)> {
 }
 
 /// The layers of the rule that takes the request; none if no Route does.
-fn rule_layers(facts: &Facts<'_>, trace: &Trace) -> Option<Vec<Layer>> {
+fn rule_layers(context: &ExplainContext<'_>, trace: &Trace) -> Option<Vec<Layer>> {
     let winner = trace.winner()?;
     let (object, index) = (winner.object.as_ref()?, winner.rule.unwrap_or_default());
-    let id = RouteId { kind: Kind::parse(&object.kind)?.route()?, key: key(object) };
-    let route = facts.outcome.translation.routes.get(&id)?;
-    let mut layers = narrowed::of_rule(facts, route, index, &trace.fleet, &listener(trace)?.1);
-    layers
-        .iter_mut()
-        .for_each(|layer| layer.findings.retain(|it| concerns(it, &object.kind, index) && !is_overruled(it, trace)));
+    let id = RouteId { kind: ExplainKind::parse(&object.kind)?.route()?, key: key(object) };
+    let route = context.outcome.translation.routes.get(&id)?;
+    let mut layers = narrowed::of_rule(context, route, index, &trace.fleet, &listener(trace)?.1);
+    layers.iter_mut().for_each(|layer| {
+        layer.findings.retain(|it| is_about_rule(it, &object.kind, index) && !is_overruled(it, trace))
+    });
     Some(layers)
 }
 
@@ -66,33 +66,33 @@ fn first_error(layers: &[Layer]) -> Option<(LayerName, &Finding)> {
 }
 
 /// Adds the cause for a request that the configuration makes fail.
-pub(super) fn of_configuration(facts: &Facts<'_>, trace: Trace) -> Trace {
-    match first_error(&rule_layers(facts, &trace).unwrap_or_default()) {
-        Some((_, finding)) => with(finding, trace),
+pub(super) fn of_configuration(context: &ExplainContext<'_>, trace: Trace) -> Trace {
+    match first_error(&rule_layers(context, &trace).unwrap_or_default()) {
+        Some((_, finding)) => with_cause(finding, trace),
         None => Trace { cause: Some(trace.answer.text.clone()), ..trace },
     }
 }
 
 /// Adds the verdict and the findings that `explain` has for the rule and the listener.
-pub(super) fn judged(facts: &Facts<'_>, trace: Trace) -> Trace {
-    let (mut trace, layers) = with_findings(facts, trace);
+pub(super) fn with_verdict(context: &ExplainContext<'_>, trace: Trace) -> Trace {
+    let (mut trace, layers) = with_findings(context, trace);
     // Without an agent, `direct` says how far the translation describes the proxies.
-    if facts.reading().is_some() {
+    if context.cluster_read().is_some() {
         return trace;
     }
     let Some((layer, error)) = first_error(&layers) else {
-        let unknown = layers.iter().find(|layer| layer.verdict == Verdict::Unknown).filter(|_| facts.live.is_some());
-        trace.unknown = unknown.filter(|_| trace.is_well()).map(|layer| layer.reason().to_owned());
+        let unknown = layers.iter().find(|layer| layer.verdict == Verdict::Unknown).filter(|_| context.live.is_some());
+        trace.unknown = unknown.filter(|_| trace.succeeds()).map(|layer| layer.reason().to_owned());
         return trace;
     };
-    let without_status = |text: &str| Answer { status: None, text: text.to_owned(), location: None };
+    let without_status = |text: &str| ExpectedResponse { status: None, text: text.to_owned(), location: None };
     match layer {
         _ if error.code == LISTENER_WARMING.code() => {
             (trace.answer, trace.sent) = (without_status("no connection"), None)
         }
         // An invalid listener is the reason why there is no route or no connection.
         LayerName::Attachment | LayerName::Ir if trace.winner().is_none() => {}
-        _ if !trace.is_well() => return trace,
+        _ if !trace.succeeds() => return trace,
         LayerName::Attachment | LayerName::Ir => {}
         LayerName::Snapshot | LayerName::Delivery => {
             trace.answer.text.push_str(", once the proxies have this configuration")
@@ -100,12 +100,12 @@ pub(super) fn judged(facts: &Facts<'_>, trace: Trace) -> Trace {
         LayerName::Warming if trace.answer.status.is_none() => trace.answer = without_status("a failure is expected"),
         LayerName::Warming => {}
     }
-    with(error, trace)
+    with_cause(error, trace)
 }
 
 /// Adds the findings for a request that was just sent and succeeded. That disproves an error, or reduces it to a warning.
-pub(super) fn after_success(facts: &Facts<'_>, trace: Trace) -> Trace {
-    let (mut trace, layers) = with_findings(facts, trace);
+pub(super) fn after_success(context: &ExplainContext<'_>, trace: Trace) -> Trace {
+    let (mut trace, layers) = with_findings(context, trace);
     let of_traffic = layers.iter().filter(|layer| layer.name == LayerName::Warming).flat_map(|layer| &layer.findings);
     let disproved: Vec<&Finding> =
         of_traffic.filter(|it| it.severity == Severity::Error || it.code == NOT_RECOVERED.code()).collect();
@@ -117,9 +117,9 @@ pub(super) fn after_success(facts: &Facts<'_>, trace: Trace) -> Trace {
 }
 
 /// `trace` with its findings, and the layers that decide its verdict: those of the rule, or else of the listener.
-fn with_findings(facts: &Facts<'_>, mut trace: Trace) -> (Trace, Vec<Layer>) {
-    let of_listener = listener(&trace).map(|(gateway, name)| narrowed::of_listener(facts, &gateway, &name));
-    let (of_rule, of_listener) = (rule_layers(facts, &trace), of_listener.unwrap_or_default());
+fn with_findings(context: &ExplainContext<'_>, mut trace: Trace) -> (Trace, Vec<Layer>) {
+    let of_listener = listener(&trace).map(|(gateway, name)| narrowed::of_listener(context, &gateway, &name));
+    let (of_rule, of_listener) = (rule_layers(context, &trace), of_listener.unwrap_or_default());
     let mut seen = Vec::new();
     for finding in of_rule.iter().flatten().flat_map(|layer| &layer.findings) {
         // Each proxy may report the same.
@@ -141,10 +141,10 @@ fn with_findings(facts: &Facts<'_>, mut trace: Trace) -> (Trace, Vec<Layer>) {
 }
 
 /// Adds the cause for a request whose redirects don't end.
-pub(super) fn of_redirect_loop(facts: &Facts<'_>, cause: &str, trace: Trace) -> Trace {
-    let mut findings = rule_layers(facts, &trace).into_iter().flatten().flat_map(|layer| layer.findings);
+pub(super) fn of_redirect_loop(context: &ExplainContext<'_>, cause: &str, trace: Trace) -> Trace {
+    let mut findings = rule_layers(context, &trace).into_iter().flatten().flat_map(|layer| layer.findings);
     match findings.find(|finding| finding.code == USELESS_REDIRECT.code()) {
-        Some(finding) => with(&finding, trace),
+        Some(finding) => with_cause(&finding, trace),
         None => {
             let cause = Some(format!("the redirect loops: {cause} ({})", USELESS_REDIRECT.code()));
             Trace {
@@ -157,25 +157,25 @@ pub(super) fn of_redirect_loop(facts: &Facts<'_>, cause: &str, trace: Trace) -> 
 }
 
 /// Adds what recent requests and the health of endpoints show about a request that is forwarded.
-pub(super) fn of_traffic(ir_key: &Arc<str>, rule: &Rule<'_>, mut trace: Trace) -> Trace {
+pub(super) fn of_traffic(ir_key: &Arc<str>, rule: &ServedRule<'_>, mut trace: Trace) -> Trace {
     let route = RouteId { kind: rule.route.kind, key: rule.route.key.clone() };
-    let all = symptoms(rule.facts).get(&route).into_iter().flatten();
+    let all = rule_findings(rule.context).get(&route).into_iter().flatten();
     let own = all.filter(|it| it.ir_key == *ir_key && it.rule == rule.index);
-    let own: Vec<&Symptom> = own.filter(|it| it.status.is_some() || !is_overruled(&it.finding, &trace)).collect();
+    let own: Vec<&RuleFinding> = own.filter(|it| it.status.is_some() || !is_overruled(&it.finding, &trace)).collect();
     let stopping = own.iter().find(|it| it.stops_rule);
-    for symptom in stopping.map_or(own.as_slice(), std::slice::from_ref) {
-        let name = symptom.backend.as_ref().map(ToString::to_string);
+    for rule_finding in stopping.map_or(own.as_slice(), std::slice::from_ref) {
+        let name = rule_finding.backend.as_ref().map(ToString::to_string);
         let is_it = |backend: &str| name.as_ref().is_some_and(|name| backend.split(':').next() == Some(name));
         let has_own = trace.backends.iter().any(|it| is_it(&it.name));
         for backend in trace.backends.iter_mut().filter(|it| is_it(&it.name) || !has_own) {
-            if !symptom.stops_rule {
-                backend.notes.push(format!("{} ({})", symptom.finding.cause, symptom.finding.code));
+            if !rule_finding.stops_rule {
+                backend.notes.push(format!("{} ({})", rule_finding.finding.cause, rule_finding.finding.code));
             } else if has_own {
                 backend.trouble = Some("requests fail".to_owned());
             }
         }
     }
-    let Some(Symptom { status, finding, .. }) = stopping else { return trace };
+    let Some(RuleFinding { status, finding, .. }) = stopping else { return trace };
     (trace.answer.status, trace.answer.text) = match (*status, &trace.backends) {
         (Some(0), _) => (None, "no response, based on recent requests".to_owned()),
         (Some(status), _) => (Some(status.into()), format!("{status}, based on recent requests")),
@@ -184,5 +184,5 @@ pub(super) fn of_traffic(ir_key: &Arc<str>, rule: &Rule<'_>, mut trace: Trace) -
         }
         (None, _) => (None, "an error from Envoy".to_owned()),
     };
-    with(finding, trace)
+    with_cause(finding, trace)
 }

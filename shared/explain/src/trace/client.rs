@@ -14,8 +14,8 @@ use envoy_types::pb::envoy::extensions::http::original_ip_detection::xff::v3::Xf
 use prost::Message as _;
 
 use super::request::Request;
-use super::text::fits;
-use crate::reports::traffic::request_headers::DEFAULT_KIB;
+use super::text::string_matches;
+use crate::reports::traffic::request_headers::DEFAULT_HEADER_LIMIT_KIB;
 
 const FORWARDED_FOR: &str = "x-forwarded-for";
 const FORWARDED_PROTO: &str = "x-forwarded-proto";
@@ -26,7 +26,7 @@ const UNTRUSTED: &str = "no ClientTrafficPolicy sets `clientIPDetection`";
 
 /// A request as routes see it.
 #[derive(Clone, Debug)]
-pub(super) struct Arrived {
+pub(super) struct PreparedRequest {
     pub(super) request: Request,
     /// The client address that policies use, if a header can determine it.
     pub(super) client: Option<String>,
@@ -38,21 +38,24 @@ pub(super) struct Arrived {
 
 /// Envoy rejects the request itself, with this status and reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Refused {
+pub(super) struct LocalRejection {
     pub(super) status: u32,
     pub(super) why: String,
     pub(super) fix: &'static str,
 }
 
 /// Whether this header's value depends on the connection's source address.
-pub(super) fn tells_of_client(header: &str) -> bool {
+pub(super) fn depends_on_client_address(header: &str) -> bool {
     matches!(header, FORWARDED_FOR | EXTERNAL_ADDRESS)
 }
 
 /// `request` with the headers that it has when routes see it.
-pub(super) fn arrived(manager: &HttpConnectionManager, request: &Request) -> Result<Arrived, Refused> {
+pub(super) fn prepare_request(
+    manager: &HttpConnectionManager,
+    request: &Request,
+) -> Result<PreparedRequest, LocalRejection> {
     let mut request = request.clone();
-    mutated(manager, &mut request);
+    apply_early_mutations(manager, &mut request);
     let is_edge = manager.use_remote_address.is_some_and(|it| it.value);
     let given = request.header(FORWARDED_PROTO).filter(|_| !is_edge);
     let proto = given.unwrap_or_else(|| connection_protocol(manager, &request).to_owned());
@@ -76,13 +79,13 @@ pub(super) fn arrived(manager: &HttpConnectionManager, request: &Request) -> Res
             None => request.hidden.push(EXTERNAL_ADDRESS.to_owned()),
         }
     } else {
-        let Detected { found, address: detected, keeps_header } = detected(manager, &request)?;
-        (client, address) = (Some(found), detected);
+        let DetectedClient { description, address: detected, keeps_header } = detect_client(manager, &request)?;
+        (client, address) = (Some(description), detected);
         if !keeps_header {
             append_client(&mut request);
         }
     }
-    Ok(Arrived { request, client, address, changes: changes.into_iter().collect() })
+    Ok(PreparedRequest { request, client, address, changes: changes.into_iter().collect() })
 }
 
 /// The client's address, if it is that of the connection.
@@ -102,14 +105,14 @@ fn connection_protocol(manager: &HttpConnectionManager, request: &Request) -> &'
 }
 
 /// Checks the size of the headers. Envoy also counts a few bytes that depend on the HTTP version.
-pub(super) fn within_header_limit(manager: &HttpConnectionManager, request: &Request) -> Result<(), Refused> {
-    let limit = manager.max_request_headers_kb.map_or(DEFAULT_KIB, |it| it.value);
+pub(super) fn within_header_limit(manager: &HttpConnectionManager, request: &Request) -> Result<(), LocalRejection> {
+    let limit = manager.max_request_headers_kb.map_or(DEFAULT_HEADER_LIMIT_KIB, |it| it.value);
     let headers: usize = request.headers.iter().map(|(name, value)| name.len() + value.len()).sum();
     let bytes = headers + request.path.len() + request.authority.len();
     if u32::try_from(bytes.div_ceil(1024)).is_ok_and(|kibibytes| kibibytes <= limit) {
         return Ok(());
     }
-    Err(Refused {
+    Err(LocalRejection {
         status: 431,
         why: format!("the headers have {bytes} bytes, and the limit is {limit}Ki"),
         fix: "send smaller headers, or raise `spec.headers.maxRequestHeaderLimit` of a ClientTrafficPolicy",
@@ -117,7 +120,10 @@ pub(super) fn within_header_limit(manager: &HttpConnectionManager, request: &Req
 }
 
 /// Applies the listener's action for header names with underscores, which comes before all changes.
-pub(super) fn without_underscores(manager: &HttpConnectionManager, request: &mut Request) -> Result<(), Refused> {
+pub(super) fn without_underscores(
+    manager: &HttpConnectionManager,
+    request: &mut Request,
+) -> Result<(), LocalRejection> {
     let options = manager.common_http_protocol_options.as_ref();
     let odd = |(name, _): &(String, String)| name.contains('_');
     match options.map(|it| it.headers_with_underscores_action()).unwrap_or_default() {
@@ -125,7 +131,7 @@ pub(super) fn without_underscores(manager: &HttpConnectionManager, request: &mut
         Underscores::DropHeader => request.headers.retain(|header| !odd(header)),
         Underscores::RejectRequest => {
             if let Some((name, _)) = request.headers.iter().find(|header| odd(header)) {
-                return Err(Refused {
+                return Err(LocalRejection {
                     status: 400,
                     why: format!("the header {name} has an underscore in its name"),
                     fix: "use a hyphen instead, or set `spec.headers.withUnderscoresAction` of a ClientTrafficPolicy",
@@ -151,25 +157,25 @@ fn append_client(request: &mut Request) {
 }
 
 /// A description of the client that an extension detects, and whether it leaves `x-forwarded-for` unchanged.
-struct Detected {
-    found: String,
+struct DetectedClient {
+    description: String,
     address: Option<IpAddr>,
     keeps_header: bool,
 }
 
-fn detected(manager: &HttpConnectionManager, request: &Request) -> Result<Detected, Refused> {
+fn detect_client(manager: &HttpConnectionManager, request: &Request) -> Result<DetectedClient, LocalRejection> {
     let connection = of_connection(request);
     let unknown = |header: &str, keeps_header| {
-        let found = format!("depends on the value that `earlyRequestHeaders` writes to {header}");
-        request.hidden.iter().any(|it| it.eq_ignore_ascii_case(header)).then_some(Detected {
-            found,
+        let description = format!("depends on the value that `earlyRequestHeaders` writes to {header}");
+        request.hidden.iter().any(|it| it.eq_ignore_ascii_case(header)).then_some(DetectedClient {
+            description,
             address: None,
             keeps_header,
         })
     };
     let config = manager.original_ip_detection_extensions.first().and_then(|it| it.typed_config.as_ref());
     let Some(config) = config else {
-        return Ok(Detected { found: connection, address: request.from, keeps_header: false });
+        return Ok(DetectedClient { description: connection, address: request.from, keeps_header: false });
     };
     if let Some(CustomHeaderConfig { header_name, reject_with_status, .. }) = config
         .type_url
@@ -182,17 +188,17 @@ fn detected(manager: &HttpConnectionManager, request: &Request) -> Result<Detect
         }
         let named = request.header(&header_name).and_then(|value| value.trim().parse::<IpAddr>().ok());
         return match (named, reject_with_status) {
-            (Some(address), _) => Ok(Detected {
-                found: format!("{address}, from the header {header_name}"),
+            (Some(address), _) => Ok(DetectedClient {
+                description: format!("{address}, from the header {header_name}"),
                 address: Some(address),
                 keeps_header: false,
             }),
-            (None, Some(status)) => Err(Refused {
+            (None, Some(status)) => Err(LocalRejection {
                 status: u32::try_from(status.code).unwrap_or(403),
                 why: format!("the request has no {header_name} header with the client's address"),
                 fix: "send the header that `spec.clientIPDetection.customHeader` of the ClientTrafficPolicy names",
             }),
-            (None, None) => Ok(Detected { found: connection, address: request.from, keeps_header: false }),
+            (None, None) => Ok(DetectedClient { description: connection, address: request.from, keeps_header: false }),
         };
     }
     let XffConfig { xff_num_trusted_hops, skip_xff_append, xff_trusted_cidrs } =
@@ -203,14 +209,14 @@ fn detected(manager: &HttpConnectionManager, request: &Request) -> Result<Detect
     }
     let header = request.header(FORWARDED_FOR).unwrap_or_default();
     let addresses = || header.rsplit(',').map(|address| address.trim().parse::<IpAddr>().ok());
-    let found = match &xff_trusted_cidrs {
+    let description = match &xff_trusted_cidrs {
         None => addresses().nth(usize::try_from(xff_num_trusted_hops).unwrap_or(usize::MAX)).flatten(),
         Some(trusted) => {
-            let is_trusted = |address: IpAddr| trusted.cidrs.iter().any(|range| holds(range, address));
+            let is_trusted = |address: IpAddr| trusted.cidrs.iter().any(|range| cidr_contains(range, address));
             match request.from {
                 None => {
-                    let found = "depends on the source address: set it with --client".to_owned();
-                    return Ok(Detected { found, address: None, keeps_header });
+                    let description = "depends on the source address: set it with --client".to_owned();
+                    return Ok(DetectedClient { description, address: None, keeps_header });
                 }
                 Some(from) if !is_trusted(from) => None,
                 Some(_) => {
@@ -221,13 +227,13 @@ fn detected(manager: &HttpConnectionManager, request: &Request) -> Result<Detect
             }
         }
     };
-    let address = found.or(request.from);
-    let found = found.map_or(connection, |address| format!("{address}, from the header {FORWARDED_FOR}"));
-    Ok(Detected { found, address, keeps_header })
+    let address = description.or(request.from);
+    let description = description.map_or(connection, |address| format!("{address}, from the header {FORWARDED_FOR}"));
+    Ok(DetectedClient { description, address, keeps_header })
 }
 
 /// Whether `address` lies in `range`.
-pub(super) fn holds(range: &CidrRange, address: IpAddr) -> bool {
+pub(super) fn cidr_contains(range: &CidrRange, address: IpAddr) -> bool {
     let length = range.prefix_len.map_or(0, |it| it.value);
     let differs = |a: u128, b: u128, bits: u32| (a ^ b).checked_shr(bits.saturating_sub(length)).unwrap_or(0) != 0;
     match (range.address_prefix.parse(), address) {
@@ -240,7 +246,7 @@ pub(super) fn holds(range: &CidrRange, address: IpAddr) -> bool {
 }
 
 /// Applies the listener's early header mutations, which run before Envoy detects the client and sets its own headers.
-fn mutated(manager: &HttpConnectionManager, request: &mut Request) {
+fn apply_early_mutations(manager: &HttpConnectionManager, request: &mut Request) {
     let configs = manager.early_header_mutation_extensions.iter().filter_map(|it| it.typed_config.as_ref());
     let mutations =
         configs.filter_map(|config| HeaderMutation::decode(&*config.value).ok()).flat_map(|it| it.mutations);
@@ -248,19 +254,20 @@ fn mutated(manager: &HttpConnectionManager, request: &mut Request) {
         match action {
             Action::Remove(name) => remove(request, |other| other.eq_ignore_ascii_case(&name)),
             Action::RemoveOnMatch(matched) => {
-                let matches = |name: &str| matched.key_matcher.as_ref().is_some_and(|it| fits(it, name) == Some(true));
+                let matches =
+                    |name: &str| matched.key_matcher.as_ref().is_some_and(|it| string_matches(it, name) == Some(true));
                 remove(request, matches);
             }
-            Action::Append(option) => appended(request, &option),
+            Action::Append(option) => append_header(request, &option),
         }
     }
 }
 
 /// Adds a header to the request according to `option`.
-fn appended(request: &mut Request, option: &HeaderValueOption) {
+fn append_header(request: &mut Request, option: &HeaderValueOption) {
     let Some(header) = &option.header else { return };
     let name = header.key.to_ascii_lowercase();
-    let value = expanded(&header.value, request);
+    let value = expand_format(&header.value, request);
     if value.as_deref() == Some("") && !option.keep_empty_value {
         return;
     }
@@ -281,7 +288,7 @@ fn appended(request: &mut Request, option: &HeaderValueOption) {
 
 /// The value that `format` gives, if it is plain text or a copy of one header. Only Envoy can evaluate other command
 /// operators.
-fn expanded(format: &str, request: &Request) -> Option<String> {
+fn expand_format(format: &str, request: &Request) -> Option<String> {
     if !format.replace("%%", "").contains('%') {
         return Some(format.replace("%%", "%"));
     }
@@ -308,20 +315,20 @@ mod tests {
 
     use super::*;
 
-    fn asked(headers: &[&str], from: Option<&str>) -> Request {
+    fn request_from(headers: &[&str], from: Option<&str>) -> Request {
         let headers: Vec<String> = headers.iter().map(|&header| header.to_owned()).collect();
         Request::parse("GET", "h", &headers, None).unwrap().from(from.map(|from| from.parse().unwrap()))
     }
 
     #[test]
-    fn an_edge_proxy_believes_the_connection_alone() {
+    fn use_remote_address_does_not_trust_forwarding_headers_of_the_client() {
         let manager = HttpConnectionManager {
             use_remote_address: Some(BoolValue { value: true }),
             ..HttpConnectionManager::default()
         };
         let headers = ["X-Forwarded-For: 9.9.9.9", "X-Forwarded-Proto: https", "X-Envoy-External-Address: 9.9.9.9"];
         let seen = |from: Option<&str>| {
-            let request = arrived(&manager, &asked(&headers, from)).unwrap().request;
+            let request = prepare_request(&manager, &request_from(&headers, from)).unwrap().request;
             let is_hidden = |name: &str| request.hidden.iter().any(|hidden| hidden == name);
             let text = |name: &str| if is_hidden(name) { None } else { request.header(name) };
             [FORWARDED_FOR, FORWARDED_PROTO, EXTERNAL_ADDRESS].map(text)
@@ -333,7 +340,7 @@ mod tests {
     }
 
     #[test]
-    fn the_client_is_the_one_before_those_that_are_trusted() {
+    fn xff_detection_skips_trusted_hops_and_cidrs() {
         let found = |config: XffConfig, headers: &[&str], from: Option<&str>| {
             let config = Any { type_url: "t/x.XffConfig".to_owned(), value: config.encode_to_vec() };
             let extension = TypedExtensionConfig { typed_config: Some(config), ..TypedExtensionConfig::default() };
@@ -341,7 +348,7 @@ mod tests {
                 original_ip_detection_extensions: vec![extension],
                 ..HttpConnectionManager::default()
             };
-            arrived(&manager, &asked(headers, from)).unwrap().client.unwrap()
+            prepare_request(&manager, &request_from(headers, from)).unwrap().client.unwrap()
         };
         let hops = |xff_num_trusted_hops| XffConfig { xff_num_trusted_hops, ..XffConfig::default() };
         let header = ["X-Forwarded-For: 1.1.1.1, 10.0.0.2"];

@@ -9,7 +9,7 @@ use envoy_types::pb::envoy::extensions::filters::listener::proxy_protocol::v3::P
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::HttpConnectionManager;
 use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::DownstreamTlsContext;
 use envoy_types::pb::google::protobuf::Any;
-use gateway_xds::table::{ResourceType, Table};
+use gateway_xds::table::{ResourceType, XdsResources};
 use prost::Message as _;
 
 use super::report::{Requirement, RequirementKind, Trace};
@@ -41,13 +41,13 @@ pub(super) enum Handler {
 
 /// Why nothing can be sent over a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Closed {
+pub(super) enum ConnectionFailure {
     /// No listener has the port.
-    NobodyListens,
+    NoListener,
     /// No filter chain matches the server name.
-    NoChain,
+    NoFilterChain,
     /// One side speaks TLS, and the other doesn't.
-    OtherTls {
+    TlsMismatch {
         /// Whether the filter chain parses HTTP.
         is_http: bool,
     },
@@ -58,18 +58,22 @@ pub(super) enum Closed {
 }
 
 /// Finds where `request` arrives on `port`, the proxy's own port, which may differ from the one clients use.
-pub(super) fn door(table: &Table, port: u32, request: &Request) -> Result<MatchedListener, Closed> {
+pub(super) fn match_listener(
+    table: &XdsResources,
+    port: u32,
+    request: &Request,
+) -> Result<MatchedListener, ConnectionFailure> {
     let is_udp = request.protocol == request::Protocol::Udp;
     let listeners = table.of(ResourceType::Listener);
     let listener = listeners
         .iter()
         .filter_map(|resource| Listener::decode(resource.body.as_ref()).ok())
         .find(|listener| socket(listener) == Some((if is_udp { Protocol::Udp } else { Protocol::Tcp }, port)))
-        .ok_or(Closed::NobodyListens)?;
+        .ok_or(ConnectionFailure::NoListener)?;
     let proxy_protocol = listener_filters(&listener).find(|config| config.type_url.ends_with(".ProxyProtocol"));
     let proxy_protocol = proxy_protocol.and_then(|config| ProxyProtocol::decode(config.value.as_slice()).ok());
     if request.proxy_header && proxy_protocol.is_none() {
-        return Err(Closed::UnexpectedProxyHeader);
+        return Err(ConnectionFailure::UnexpectedProxyHeader);
     }
     if is_udp {
         let clusters = listener_filters(&listener).filter_map(udp_clusters).collect();
@@ -79,15 +83,21 @@ pub(super) fn door(table: &Table, port: u32, request: &Request) -> Result<Matche
     let inspects_tls = listener_filters(&listener).any(|config| config.type_url.ends_with(".TlsInspector"));
     let Some(chain) = chain(&listener, request.sni()) else {
         let is_http = listener.filter_chains.iter().all(|chain| manager(chain).is_some());
-        return Err(if request.secure { Closed::NoChain } else { Closed::OtherTls { is_http } });
+        return Err(if request.secure {
+            ConnectionFailure::NoFilterChain
+        } else {
+            ConnectionFailure::TlsMismatch { is_http }
+        });
     };
     let terminates_tls = chain.transport_socket.is_some();
     let handler = match manager(chain) {
-        Some(_) if !request.protocol.is_http() => return Err(Closed::OnlyHttp),
-        Some(_) if terminates_tls != request.secure => return Err(Closed::OtherTls { is_http: true }),
+        Some(_) if !request.protocol.is_http() => return Err(ConnectionFailure::OnlyHttp),
+        Some(_) if terminates_tls != request.secure => return Err(ConnectionFailure::TlsMismatch { is_http: true }),
         Some(manager) => Handler::Http(manager),
         // A TCP route forwards TLS like any other bytes.
-        None if (terminates_tls || inspects_tls) && !request.secure => return Err(Closed::OtherTls { is_http: false }),
+        None if (terminates_tls || inspects_tls) && !request.secure => {
+            return Err(ConnectionFailure::TlsMismatch { is_http: false });
+        }
         None => {
             let clusters = chain.filters.iter().flat_map(tcp_clusters).collect();
             Handler::Forward { chain: chain.name.clone(), clusters, terminates_tls }
@@ -126,19 +136,19 @@ fn requirements(chain: &FilterChain, needs_proxy_header: bool, request: &Request
     [proxy_header, server_name, certificate].into_iter().flatten().collect()
 }
 
-impl Closed {
+impl ConnectionFailure {
     /// `trace`, ending before any request is read.
-    pub(super) fn ends(self, trace: Trace) -> Trace {
+    pub(super) fn end_trace(self, trace: Trace) -> Trace {
         let Request { port, secure, protocol, .. } = trace.request;
         let (name, closed) = (trace.request.sni(), "the connection is closed");
         let speaks = |what: &str| format!("the listener on port {port} speaks {what}");
         let (answer, cause, fixes): (_, _, &[&str]) = match self {
-            Self::NobodyListens => (
+            Self::NoListener => (
                 "no connection",
                 format!("no proxy listens on port {port}: run `kubectl gateway explain` on the Gateway to see why"),
                 &[],
             ),
-            Self::NoChain if name.is_empty() => (
+            Self::NoFilterChain if name.is_empty() => (
                 closed,
                 format!("port {port} requires a server name (SNI), and clients send none to an IP address"),
                 &[
@@ -146,10 +156,12 @@ impl Closed {
                     "remove the listener's `hostname` if a load balancer connects without a server name",
                 ],
             ),
-            Self::NoChain => (closed, format!("no listener on port {port} matches the server name {name}"), &[]),
-            Self::OtherTls { .. } if secure => ("TLS fails", speaks("plain HTTP; use http://"), &[]),
-            Self::OtherTls { is_http } if is_http || protocol.is_http() => (closed, speaks("TLS; use https://"), &[]),
-            Self::OtherTls { .. } => (closed, speaks("TLS; use tls://"), &[]),
+            Self::NoFilterChain => (closed, format!("no listener on port {port} matches the server name {name}"), &[]),
+            Self::TlsMismatch { .. } if secure => ("TLS fails", speaks("plain HTTP; use http://"), &[]),
+            Self::TlsMismatch { is_http } if is_http || protocol.is_http() => {
+                (closed, speaks("TLS; use https://"), &[])
+            }
+            Self::TlsMismatch { .. } => (closed, speaks("TLS; use tls://"), &[]),
             Self::OnlyHttp => ("no Route is selected", speaks("HTTP; use http:// or https://"), &[]),
             Self::UnexpectedProxyHeader => (
                 "the PROXY header is taken for the client's data",
@@ -212,7 +224,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_closest_name_has_the_connection() {
+    fn filter_chain_with_the_most_specific_server_name_is_selected() {
         let chain_for = |names: &[&str]| FilterChain {
             name: names.join(","),
             filter_chain_match: Some(FilterChainMatch {

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use gateway_xds::table::ResourceType;
 use serde::{Deserialize, Serialize};
 
-use super::serving::{Looks, Progress, Publication};
-use crate::reports::facts::concern::Concern;
-use crate::reports::facts::evidence::{FleetEvidence, Known, LiveEvidence, ProxyFacts, ResponseTiming};
-use crate::reports::report::{API_VERSION, Subject};
+use super::serving::{Progress, ProxyObservations, Publication};
+use crate::reports::facts::concern::EvidenceScope;
+use crate::reports::facts::evidence::{FleetEvidence, LiveEvidence, MaybeKnown, ProxyFacts, ResponseTiming};
+use crate::reports::report::{API_VERSION, ReportedObject};
 use crate::reports::words::proxies;
 
 /// How the latest changes to one object propagated. Times are milliseconds since 1970.
@@ -22,7 +22,7 @@ pub struct Journey {
     /// `Journey`.
     pub kind: String,
     /// The object as it is now.
-    pub object: Subject,
+    pub object: ReportedObject,
     /// When the agent began recording changes; earlier ones are unknown.
     pub since: u64,
     /// The changes, newest first.
@@ -44,7 +44,7 @@ pub struct Propagation {
     pub steps: Vec<Step>,
     /// The proxies it affects, and when it reached each.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub proxies: Vec<Reached>,
+    pub proxies: Vec<ProxyArrival>,
     /// Whether it arrived everywhere.
     pub arrived: bool,
     /// Whether a proxy rejects it and keeps its previous configuration.
@@ -74,7 +74,8 @@ pub struct Step {
 
 /// When a change reached one proxy.
 #[apply(output_struct!)]
-pub struct Reached {
+#[cfg_attr(test, schemars(rename = "Reached"))]
+pub struct ProxyArrival {
     /// The proxy.
     pub name: String,
     /// When its last response was sent; absent if not yet sent.
@@ -85,7 +86,7 @@ pub struct Reached {
 
 /// One change as the agent recorded it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Noted {
+pub struct RecordedChange {
     /// The object's generation after the change.
     pub generation: Option<i64>,
     /// Whether the object was deleted.
@@ -102,20 +103,31 @@ pub struct Noted {
 
 impl Journey {
     /// How `changes` of `object`, newest first, propagated. `live` has the times they reached the proxies, and the
-    /// proxies' current state for the clusters in `concern`.
-    pub fn new(object: Subject, since: u64, changes: &[Noted], live: &LiveEvidence, concern: &Concern) -> Self {
+    /// proxies' current state for the clusters in `scope`.
+    pub fn new(
+        object: ReportedObject,
+        since: u64,
+        changes: &[RecordedChange],
+        live: &LiveEvidence,
+        scope: &EvidenceScope,
+    ) -> Self {
         // The proxies' current state only applies to the latest change.
-        let now = |index: usize| (index == 0).then_some(concern);
-        let is_served = !concern.is_empty();
+        let now = |index: usize| (index == 0).then_some(scope);
+        let is_served = !scope.is_empty();
         let changes = changes.iter().enumerate();
-        let changes = changes.map(|(index, change)| travelled(change, live, now(index), is_served)).collect();
+        let changes = changes.map(|(index, change)| propagation_of(change, live, now(index), is_served)).collect();
         Self { api_version: API_VERSION.to_owned(), kind: "Journey".to_owned(), object, since, changes }
     }
 }
 
 /// How `change` propagated; `is_served` is whether any fleet uses its object.
-fn travelled(change: &Noted, live: &LiveEvidence, now: Option<&Concern>, is_served: bool) -> Propagation {
-    let Noted { generation, removal, written, seen, translated, publications } = change;
+fn propagation_of(
+    change: &RecordedChange,
+    live: &LiveEvidence,
+    now: Option<&EvidenceScope>,
+    is_served: bool,
+) -> Propagation {
+    let RecordedChange { generation, removal, written, seen, translated, publications } = change;
     let step = |name: &str, at: Option<u64>, note: String| Step {
         name: name.to_owned(),
         done: at.is_some(),
@@ -138,19 +150,19 @@ fn travelled(change: &Noted, live: &LiveEvidence, now: Option<&Concern>, is_serv
         let versions: Vec<&str> = publications.values().map(|it| it.version.as_str()).collect();
         steps.push(step("snapshot", publications.values().map(|it| it.at).max(), versions.join(", ")));
         reached = publications.iter().flat_map(|(ir_key, publication)| deliveries(ir_key, publication, live)).collect();
-        let (sent, note) = last(&reached, |proxy| proxy.sent);
+        let (sent, note) = slowest_proxy(&reached, |proxy| proxy.sent);
         steps.push(step("sent", sent, note));
-        let (acknowledged, note) = last(&reached, |proxy| proxy.acknowledged);
-        let anybody_is_there = publications.keys().any(|ir_key| is_connected(ir_key, live));
-        arrived = acknowledged.is_some() || (reached.is_empty() && anybody_is_there);
-        let refusal = publications.iter().find_map(|(ir_key, publication)| refusal(ir_key, publication, live));
+        let (acknowledged, note) = slowest_proxy(&reached, |proxy| proxy.acknowledged);
+        let any_connected = publications.keys().any(|ir_key| is_connected(ir_key, live));
+        arrived = acknowledged.is_some() || (reached.is_empty() && any_connected);
+        let refusal = publications.iter().find_map(|(ir_key, publication)| nack_message(ir_key, publication, live));
         rejected = !arrived && refusal.is_some();
         steps.push(step("acknowledged", acknowledged, refusal.filter(|_| rejected).unwrap_or(note)));
-        if let Some((acknowledged, concern)) = acknowledged.zip(now).filter(|_| !removal) {
-            let looks = Looks::new(publications, acknowledged, live, concern);
-            let warmed = looks.warmed();
+        if let Some((acknowledged, scope)) = acknowledged.zip(now).filter(|_| !removal) {
+            let observations = ProxyObservations::new(publications, acknowledged, live, scope);
+            let warmed = observations.warmed();
             arrived = !matches!(warmed, Progress::NotYet(_));
-            for (name, progress) in [("warmed", warmed), ("served", looks.served())] {
+            for (name, progress) in [("warmed", warmed), ("served", observations.served())] {
                 let (done, note) = match progress {
                     Progress::Done(note) => (true, note),
                     Progress::NotYet(note) | Progress::Unknown(note) => (false, note),
@@ -172,26 +184,27 @@ fn travelled(change: &Noted, live: &LiveEvidence, now: Option<&Concern>, is_serv
 }
 
 /// When `publication` reached each connected proxy of its fleet: the time of the last resource type it changed.
-fn deliveries(ir_key: &str, publication: &Publication, live: &LiveEvidence) -> Vec<Reached> {
-    let Some(FleetEvidence { snapshot, proxies: Known::Is(proxies), infra: _ }) = live.fleets.get(ir_key) else {
+fn deliveries(ir_key: &str, publication: &Publication, live: &LiveEvidence) -> Vec<ProxyArrival> {
+    let Some(FleetEvidence { snapshot, proxies: MaybeKnown::Is(proxies), infra: _ }) = live.fleets.get(ir_key) else {
         return Vec::new();
     };
     let now = |kind: ResourceType| match snapshot {
-        Known::Is(snapshot) => snapshot.table.of(kind).version_info(),
-        Known::Unknown(_) => String::new(),
+        MaybeKnown::Is(snapshot) => snapshot.table.of(kind).version_info(),
+        MaybeKnown::Unknown(_) => String::new(),
     };
     // A proxy that connected later got it with its initial configuration, so its times don't describe the change.
     let was_there = |proxy: &&ProxyFacts| proxy.connected && proxy.connected_at <= publication.at;
     let of_proxy = |proxy: &ProxyFacts| {
         // Types that a proxy never subscribed to are ignored.
         let touched = proxy.deliveries.iter().filter_map(|row| Some((row, publication.types.get(&row.kind)?)));
-        let passages = touched.map(|(row, wanted)| brought(&row.passages, publication.at, wanted, &now(row.kind)));
+        let passages =
+            touched.map(|(row, wanted)| delivering_response(&row.passages, publication.at, wanted, &now(row.kind)));
         let passages: Option<Vec<&ResponseTiming>> = passages.collect();
         // A delivery from before this agent published the change counts as happening at publication.
         let latest = |times: Vec<u64>| Some(times.into_iter().max()?.max(publication.at));
         let sent = passages.as_ref().and_then(|passages| latest(passages.iter().map(|it| it.sent).collect()));
         let acknowledged: Option<Vec<u64>> = passages.and_then(|passages| passages.iter().map(|it| it.acked).collect());
-        Reached { name: proxy.node.clone(), sent, acknowledged: acknowledged.and_then(latest) }
+        ProxyArrival { name: proxy.node.clone(), sent, acknowledged: acknowledged.and_then(latest) }
     };
     proxies.iter().filter(was_there).map(of_proxy).collect()
 }
@@ -200,7 +213,12 @@ fn deliveries(ir_key: &str, publication: &Publication, live: &LiveEvidence) -> V
 ///
 /// Each agent watches for changes independently. The proxy's agent may have been faster than this one, or may have
 /// batched several changes, so the last response before `since` counts if it has that version or the one served `now`.
-fn brought<'p>(passages: &'p [ResponseTiming], since: u64, wanted: &str, now: &str) -> Option<&'p ResponseTiming> {
+fn delivering_response<'p>(
+    passages: &'p [ResponseTiming],
+    since: u64,
+    wanted: &str,
+    now: &str,
+) -> Option<&'p ResponseTiming> {
     let (before, after) = passages.split_at(passages.partition_point(|passage| passage.sent < since));
     let had = before.last().filter(|passage| passage.version == wanted || passage.version == now);
     had.or_else(|| after.iter().find(|passage| passage.version == wanted)).or_else(|| after.first())
@@ -208,12 +226,12 @@ fn brought<'p>(passages: &'p [ResponseTiming], since: u64, wanted: &str, now: &s
 
 fn is_connected(ir_key: &str, live: &LiveEvidence) -> bool {
     let proxies = live.fleets.get(ir_key).map(|fleet| &fleet.proxies);
-    matches!(proxies, Some(Known::Is(proxies)) if proxies.iter().any(|proxy| proxy.connected))
+    matches!(proxies, Some(MaybeKnown::Is(proxies)) if proxies.iter().any(|proxy| proxy.connected))
 }
 
 /// The error of a proxy that still NACKs a type that `publication` changed.
-fn refusal(ir_key: &str, publication: &Publication, live: &LiveEvidence) -> Option<String> {
-    let Known::Is(proxies) = &live.fleets.get(ir_key)?.proxies else { return None };
+fn nack_message(ir_key: &str, publication: &Publication, live: &LiveEvidence) -> Option<String> {
+    let MaybeKnown::Is(proxies) = &live.fleets.get(ir_key)?.proxies else { return None };
     proxies.iter().find_map(|proxy| {
         let touched = proxy.deliveries.iter().filter(|row| publication.types.contains_key(&row.kind));
         let rejection = touched.filter_map(|row| row.rejected.as_ref()).next()?;
@@ -222,7 +240,7 @@ fn refusal(ir_key: &str, publication: &Publication, live: &LiveEvidence) -> Opti
 }
 
 /// When the last proxy reached this step, and a note on how many have. There is no time until all have.
-fn last(reached: &[Reached], when: impl Fn(&Reached) -> Option<u64>) -> (Option<u64>, String) {
+fn slowest_proxy(reached: &[ProxyArrival], when: impl Fn(&ProxyArrival) -> Option<u64>) -> (Option<u64>, String) {
     let done: Vec<(&str, u64)> = reached.iter().filter_map(|proxy| Some((proxy.name.as_str(), when(proxy)?))).collect();
     let all = proxies(reached.len());
     let latest = done.iter().max_by_key(|(_, at)| *at);
@@ -237,16 +255,16 @@ fn last(reached: &[Reached], when: impl Fn(&Reached) -> Option<u64>) -> (Option<
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::reports::facts::evidence::{Delivery, Rejection};
+    use crate::reports::facts::evidence::{Delivery, ProxyRejection};
 
     /// What is published in these tests.
     const VERSION: &str = "8c1f";
 
     fn proxy(node: &str, passages: &[(u64, Option<u64>)]) -> ProxyFacts {
-        versioned(node, &passages.iter().map(|(sent, acked)| (VERSION, *sent, *acked)).collect::<Vec<_>>())
+        proxy_with_versions(node, &passages.iter().map(|(sent, acked)| (VERSION, *sent, *acked)).collect::<Vec<_>>())
     }
 
-    fn versioned(node: &str, passages: &[(&str, u64, Option<u64>)]) -> ProxyFacts {
+    fn proxy_with_versions(node: &str, passages: &[(&str, u64, Option<u64>)]) -> ProxyFacts {
         let passage = |(version, sent, acked): &(&str, u64, Option<u64>)| ResponseTiming {
             version: (*version).to_owned(),
             sent: *sent,
@@ -264,33 +282,33 @@ mod tests {
         ProxyFacts { node: node.to_owned(), connected: true, deliveries: vec![delivery], ..ProxyFacts::default() }
     }
 
-    fn travelled_to(proxies: Vec<ProxyFacts>) -> Propagation {
+    fn propagation_to(proxies: Vec<ProxyFacts>) -> Propagation {
         let fleet = FleetEvidence {
-            snapshot: Known::unknown("nobody asked"),
-            proxies: Known::Is(proxies),
-            infra: Known::unknown("nobody asked"),
+            snapshot: MaybeKnown::unknown("nobody asked"),
+            proxies: MaybeKnown::Is(proxies),
+            infra: MaybeKnown::unknown("nobody asked"),
         };
         let live = LiveEvidence { fleets: [(Arc::from("infra/edge"), fleet)].into(), ..LiveEvidence::default() };
         let types = [(ResourceType::Route, VERSION.to_owned())].into();
         let publication = Publication { at: 1012, version: "1".to_owned(), types };
-        let change = Noted {
+        let change = RecordedChange {
             generation: Some(7),
             written: Some(1000),
             seen: 1003,
             translated: 1011,
             publications: [(Arc::from("infra/edge"), publication)].into(),
-            ..Noted::default()
+            ..RecordedChange::default()
         };
-        travelled(&change, &live, None, true)
+        propagation_of(&change, &live, None, true)
     }
 
     #[test]
     fn the_slowest_step_is_marked_and_the_slowest_proxy_named() {
-        let travelled = travelled_to(vec![
-            versioned("a", &[("older", 900, Some(901)), (VERSION, 1013, Some(1020))]),
+        let propagation = propagation_to(vec![
+            proxy_with_versions("a", &[("older", 900, Some(901)), (VERSION, 1013, Some(1020))]),
             proxy("b", &[(1014, Some(1090)), (1100, None)]),
         ]);
-        let told: Vec<String> = travelled
+        let described: Vec<String> = propagation
             .steps
             .iter()
             .map(|step| format!("{} {:?}{}", step.name, step.took, if step.slowest { " !" } else { "" }))
@@ -303,18 +321,18 @@ mod tests {
             "sent Some(2)",
             "acknowledged Some(76) !",
         ];
-        assert_eq!(told, expected);
-        assert_eq!(travelled.steps.last().map(|step| step.note.as_str()), Some("2 proxies, b last"));
-        assert!(travelled.arrived);
-        let b = Reached { name: "b".to_owned(), sent: Some(1014), acknowledged: Some(1090) };
-        assert_eq!(travelled.proxies.last(), Some(&b));
+        assert_eq!(described, expected);
+        assert_eq!(propagation.steps.last().map(|step| step.note.as_str()), Some("2 proxies, b last"));
+        assert!(propagation.arrived);
+        let b = ProxyArrival { name: "b".to_owned(), sent: Some(1014), acknowledged: Some(1090) };
+        assert_eq!(propagation.proxies.last(), Some(&b));
     }
 
     #[test]
-    fn the_agent_of_the_proxy_may_have_been_faster_than_the_one_that_answers() {
+    fn delivery_by_a_faster_replica_or_in_a_batch_counts_for_the_change() {
         let at = |passages: &[(&str, u64, Option<u64>)]| {
-            let travelled = travelled_to(vec![versioned("a", passages)]);
-            travelled.proxies.first().map(|proxy| (proxy.sent, proxy.acknowledged))
+            let propagation = propagation_to(vec![proxy_with_versions("a", passages)]);
+            propagation.proxies.first().map(|proxy| (proxy.sent, proxy.acknowledged))
         };
         assert_eq!(at(&[("older", 900, Some(901)), (VERSION, 1009, Some(1011))]), Some((Some(1012), Some(1012))));
         assert_eq!(at(&[(VERSION, 1009, Some(1030)), ("newer", 1100, None)]), Some((Some(1012), Some(1030))));
@@ -325,40 +343,40 @@ mod tests {
     }
 
     #[test]
-    fn a_proxy_that_came_later_says_nothing_about_a_change() {
+    fn proxy_that_connected_after_a_change_is_left_out_of_its_timing() {
         let late = ProxyFacts { connected_at: 5000, ..proxy("b", &[(5001, Some(5003))]) };
-        let alone = travelled_to(vec![late.clone()]);
+        let alone = propagation_to(vec![late.clone()]);
         assert!(alone.arrived && alone.steps.last().is_some_and(|step| step.at.is_none()), "{alone:?}");
-        let beside = travelled_to(vec![proxy("a", &[(1013, Some(1020))]), late]);
+        let beside = propagation_to(vec![proxy("a", &[(1013, Some(1020))]), late]);
         assert_eq!(beside.steps.last().map(|step| (step.at, step.note.as_str())), Some((Some(1020), "1 proxy")));
-        assert!(!travelled_to(Vec::new()).arrived);
+        assert!(!propagation_to(Vec::new()).arrived);
     }
 
     #[test]
-    fn a_change_that_came_to_nothing_says_whether_anybody_serves_the_object() {
-        let told = |is_served| {
-            let travelled = travelled(&Noted::default(), &LiveEvidence::default(), None, is_served);
-            (travelled.arrived, travelled.steps.last().map(|step| step.note.clone()).unwrap_or_default())
+    fn change_without_a_new_snapshot_says_whether_the_object_is_served() {
+        let described = |is_served| {
+            let propagation = propagation_of(&RecordedChange::default(), &LiveEvidence::default(), None, is_served);
+            (propagation.arrived, propagation.steps.last().map(|step| step.note.clone()).unwrap_or_default())
         };
-        assert_eq!(told(true), (true, "nothing changed for any proxy".to_owned()));
-        assert_eq!(told(false), (true, "no proxy has configuration from it".to_owned()));
+        assert_eq!(described(true), (true, "nothing changed for any proxy".to_owned()));
+        assert_eq!(described(false), (true, "no proxy has configuration from it".to_owned()));
     }
 
     #[test]
-    fn a_change_that_is_on_its_way_has_not_arrived() {
-        let travelled = travelled_to(vec![proxy("a", &[(1013, Some(1020))]), proxy("b", &[(1014, None)])]);
-        assert!(!travelled.arrived);
-        assert_eq!(travelled.steps.last().map(|step| step.note.as_str()), Some("1 of 2 proxies so far"));
-        assert!(!travelled.rejected);
+    fn unacknowledged_or_rejected_change_has_not_arrived() {
+        let propagation = propagation_to(vec![proxy("a", &[(1013, Some(1020))]), proxy("b", &[(1014, None)])]);
+        assert!(!propagation.arrived);
+        assert_eq!(propagation.steps.last().map(|step| step.note.as_str()), Some("1 of 2 proxies so far"));
+        assert!(!propagation.rejected);
 
         let mut refusing = proxy("a", &[(1013, None)]);
-        refusing.deliveries[0].rejected = Some(Rejection {
+        refusing.deliveries[0].rejected = Some(ProxyRejection {
             version: "1".to_owned(),
             error: "missing closing ): a(".to_owned(),
             seconds_ago: 1,
             resources: Vec::new(),
         });
-        let refused = travelled_to(vec![refusing]);
+        let refused = propagation_to(vec![refusing]);
         let note = refused.steps.last().map(|step| step.note.as_str());
         assert_eq!((refused.rejected, note), (true, Some("rejected by a: missing closing ): a(")));
     }

@@ -1,23 +1,23 @@
 //! Traces a connection or a datagram through a TCP, TLS or UDP route.
 
 use gateway_ir::security::authorization::Authorization;
-use gateway_xds::table::Table;
+use gateway_xds::table::XdsResources;
 
-use super::entry::Entry;
-use super::report::{Considered, Trace};
+use super::entry::EntryPoint;
+use super::report::{RouteCandidate, Trace};
 use super::request::Protocol;
 use super::{backend, cause, filters};
-use crate::reports::facts::Facts;
-use crate::reports::facts::provenance::origin;
+use crate::reports::facts::ExplainContext;
+use crate::reports::facts::provenance::source_object;
 
 /// The IR name and the authorization rules of the route behind the filter chain `chain`, or behind a UDP listener.
 fn route<'f>(
-    facts: &Facts<'f>,
-    entry: &Entry,
+    context: &ExplainContext<'f>,
+    entry: &EntryPoint,
     chain: &str,
     is_udp: bool,
 ) -> Option<(&'f str, Option<&'f Authorization>)> {
-    let ir = facts.outcome.translation.xds.get(&entry.ir_key)?;
+    let ir = context.outcome.translation.xds.get(&entry.ir_key)?;
     if is_udp {
         let route = ir.udp.iter().filter(|it| it.core.port == entry.port).find_map(|it| it.route.as_ref())?;
         return Some((&route.name, route.authorization.as_ref()));
@@ -28,16 +28,16 @@ fn route<'f>(
 
 /// The trace of traffic that the filter chain `chain` forwards to `clusters`.
 pub(super) fn forwarded(
-    facts: &Facts<'_>,
-    table: &Table,
-    entry: &Entry,
+    context: &ExplainContext<'_>,
+    table: &XdsResources,
+    entry: &EntryPoint,
     (chain, clusters): (&str, &[String]),
     terminates_tls: bool,
     mut trace: Trace,
 ) -> Trace {
     let is_udp = trace.request.protocol == Protocol::Udp;
     let lost = if is_udp { "the datagram is dropped" } else { "the connection is closed" };
-    let Some((name, authorization)) = route(facts, entry, chain, is_udp) else {
+    let Some((name, authorization)) = route(context, entry, chain, is_udp) else {
         trace.fix.push("attach a Route to the listener, with the Gateway in its `parentRefs`".into());
         let cause = format!("the listener on port {} has no Route", trace.request.port);
         return trace.without_answer(lost, cause);
@@ -47,9 +47,9 @@ pub(super) fn forwarded(
         (false, name) if !name.is_empty() && chain.starts_with("tlsroute/") => format!("server name {name}"),
         (false, _) => "every connection".to_owned(),
     };
-    let object = origin(facts, name).map(|(object, _)| object);
+    let object = source_object(context, name).map(|(object, _)| object);
     let why = String::new();
-    trace.considered.push(Considered { object, rule: None, matches, taken: true, fits: true, unsure: false, why });
+    trace.considered.push(RouteCandidate { object, rule: None, matches, taken: true, fits: true, unsure: false, why });
     if trace.request.secure {
         let tls = if terminates_tls { "terminates TLS" } else { "passes TLS through to the backend" };
         trace.changes.push(tls.to_owned());
@@ -62,12 +62,12 @@ pub(super) fn forwarded(
         }
     }
     let percent = u32::try_from(100 / clusters.len().max(1)).unwrap_or_default();
-    let of_cluster = |name: &String| backend::backends(facts, &entry.ir_key, table, name, percent, false);
+    let of_cluster = |name: &String| backend::backends(context, &entry.ir_key, table, name, percent, false);
     trace.backends = clusters.iter().flat_map(of_cluster).collect();
     if trace.backends.iter().all(|backend| backend.trouble.is_some()) {
         let trouble = trace.backends.iter().find_map(|backend| backend.trouble.as_deref());
         trace.answer.text = format!("{lost}: {}", trouble.unwrap_or("the Route has no backend"));
-        return cause::of_configuration(facts, trace);
+        return cause::of_configuration(context, trace);
     }
     let names: Vec<&str> = trace.backends.iter().map(|backend| backend.name.as_str()).collect();
     let what = if is_udp { "the datagram" } else { "the connection" };

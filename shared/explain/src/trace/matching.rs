@@ -11,14 +11,14 @@ use envoy_types::pb::envoy::config::route::v3::{
 use envoy_types::pb::envoy::r#type::matcher::v3::StringMatcher;
 use envoy_types::pb::envoy::r#type::matcher::v3::string_matcher::MatchPattern;
 
-use super::client::tells_of_client;
+use super::client::depends_on_client_address;
 use super::request::{Request, without_port};
-use super::text::{fits, fits_expression};
+use super::text::{regex_matches, string_matches};
 use crate::redaction::placeholders::is_placeholder;
 
 /// Why a route doesn't match a request: the first condition that fails.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Miss {
+pub(super) enum Mismatch {
     /// The path.
     Path,
     /// The method.
@@ -37,14 +37,14 @@ pub(super) enum Miss {
     Unknown,
 }
 
-impl Miss {
+impl Mismatch {
     /// Whether the route may still match.
     pub(super) const fn is_unsure(&self) -> bool {
         matches!(self, Self::Client | Self::Redacted(_) | Self::Unknown)
     }
 }
 
-impl fmt::Display for Miss {
+impl fmt::Display for Mismatch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Path => f.write_str("the path differs"),
@@ -83,33 +83,33 @@ pub(super) fn virtual_host<'c>(
 }
 
 /// Why a route doesn't match `request`; `None` if it matches.
-pub(super) fn miss(route: &RouteMatch, request: &Request) -> Option<Miss> {
-    let path = match path_fits(route.path_specifier.as_ref(), request) {
+pub(super) fn route_mismatch(route: &RouteMatch, request: &Request) -> Option<Mismatch> {
+    let path = match path_matches(route.path_specifier.as_ref(), request) {
         Some(true) => None,
-        Some(false) => Some(Miss::Path),
-        None => Some(Miss::Unknown),
+        Some(false) => Some(Mismatch::Path),
+        None => Some(Mismatch::Unknown),
     };
     let is_more = route.runtime_fraction.is_some()
         || route.grpc.is_some()
         || route.tls_context.is_some()
         || !route.dynamic_metadata.is_empty()
         || !route.filter_state.is_empty();
-    let headers = route.headers.iter().filter_map(|header| header_miss(header, request));
-    let parameters = route.query_parameters.iter().filter_map(|parameter| query_miss(parameter, request));
-    let cookies = route.cookies.iter().filter_map(|cookie| cookie_miss(cookie, request));
+    let headers = route.headers.iter().filter_map(|header| header_mismatch(header, request));
+    let parameters = route.query_parameters.iter().filter_map(|parameter| query_mismatch(parameter, request));
+    let cookies = route.cookies.iter().filter_map(|cookie| cookie_mismatch(cookie, request));
     let misses = path.into_iter().chain(headers).chain(parameters).chain(cookies);
     // One certain mismatch is enough.
-    let mut unsure = is_more.then_some(Miss::Unknown);
+    let mut unsure = is_more.then_some(Mismatch::Unknown);
     for miss in misses {
         if !miss.is_unsure() {
             return Some(miss);
         }
-        unsure = unsure.filter(|known| matches!(known, Miss::Redacted(_))).or(Some(miss));
+        unsure = unsure.filter(|known| matches!(known, Mismatch::Redacted(_))).or(Some(miss));
     }
     unsure
 }
 
-fn path_fits(specifier: Option<&PathSpecifier>, request: &Request) -> Option<bool> {
+fn path_matches(specifier: Option<&PathSpecifier>, request: &Request) -> Option<bool> {
     let path = request.bare_path();
     Some(match specifier? {
         PathSpecifier::Prefix(prefix) => path.starts_with(prefix),
@@ -117,32 +117,36 @@ fn path_fits(specifier: Option<&PathSpecifier>, request: &Request) -> Option<boo
         PathSpecifier::PathSeparatedPrefix(prefix) => {
             path.strip_prefix(prefix.as_str()).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
         }
-        PathSpecifier::SafeRegex(expression) => fits_expression(&expression.regex, path)?,
+        PathSpecifier::SafeRegex(expression) => regex_matches(&expression.regex, path)?,
         PathSpecifier::ConnectMatcher(_) => request.method == "CONNECT",
         PathSpecifier::PathMatchPolicy(_) => return None,
     })
 }
 
 /// Why a header matcher of a route or filter doesn't match `request`; `None` if it matches.
-pub(super) fn header_miss(matcher: &HeaderMatcher, request: &Request) -> Option<Miss> {
-    let missed = || if matcher.name == ":method" { Miss::Method } else { Miss::Header(matcher.name.clone()) };
+pub(super) fn header_mismatch(matcher: &HeaderMatcher, request: &Request) -> Option<Mismatch> {
+    let missed = || if matcher.name == ":method" { Mismatch::Method } else { Mismatch::Header(matcher.name.clone()) };
     let name = matcher.name.to_ascii_lowercase();
     if request.hidden.contains(&name) {
         return match matcher.header_match_specifier {
             Some(HeaderMatchSpecifier::PresentMatch(wanted)) => (wanted == matcher.invert_match).then(missed),
-            _ => Some(if request.from.is_none() && tells_of_client(&name) { Miss::Client } else { Miss::Unknown }),
+            _ => Some(if request.from.is_none() && depends_on_client_address(&name) {
+                Mismatch::Client
+            } else {
+                Mismatch::Unknown
+            }),
         };
     }
     let values = request.values(&name);
     let fits = match matcher.header_match_specifier.as_ref() {
         Some(HeaderMatchSpecifier::StringMatch(_)) if values.is_empty() => return Some(missed()),
         Some(HeaderMatchSpecifier::StringMatch(wanted)) if values.iter().any(|value| is_redacted(wanted, value)) => {
-            return Some(Miss::Redacted(format!("header {}", matcher.name)));
+            return Some(Mismatch::Redacted(format!("header {}", matcher.name)));
         }
         // An inverted match on several values is undocumented.
         Some(HeaderMatchSpecifier::StringMatch(_)) if values.len() > 1 && matcher.invert_match => None,
         Some(HeaderMatchSpecifier::StringMatch(wanted)) => {
-            let each: Vec<Option<bool>> = values.iter().map(|value| fits(wanted, value)).collect();
+            let each: Vec<Option<bool>> = values.iter().map(|value| string_matches(wanted, value)).collect();
             if each.contains(&Some(true)) { Some(true) } else { each.iter().all(Option::is_some).then_some(false) }
         }
         Some(HeaderMatchSpecifier::PresentMatch(wanted)) => Some(values.is_empty() != *wanted),
@@ -151,33 +155,33 @@ pub(super) fn header_miss(matcher: &HeaderMatcher, request: &Request) -> Option<
     };
     match fits {
         Some(fits) => (fits == matcher.invert_match).then(missed),
-        None => Some(Miss::Unknown),
+        None => Some(Mismatch::Unknown),
     }
 }
 
-fn query_miss(matcher: &QueryParameterMatcher, request: &Request) -> Option<Miss> {
+fn query_mismatch(matcher: &QueryParameterMatcher, request: &Request) -> Option<Mismatch> {
     let fits = match (&matcher.query_parameter_match_specifier, request.query(&matcher.name)) {
         (_, None) => Some(false),
         (Some(QueryParameterMatchSpecifier::StringMatch(wanted)), Some(value)) if is_redacted(wanted, value) => {
-            return Some(Miss::Redacted(format!("query parameter {}", matcher.name)));
+            return Some(Mismatch::Redacted(format!("query parameter {}", matcher.name)));
         }
-        (Some(QueryParameterMatchSpecifier::StringMatch(wanted)), Some(value)) => fits(wanted, value),
+        (Some(QueryParameterMatchSpecifier::StringMatch(wanted)), Some(value)) => string_matches(wanted, value),
         (Some(QueryParameterMatchSpecifier::PresentMatch(_)) | None, Some(_)) => Some(true),
     };
-    missed(fits, || Miss::Query(matcher.name.clone()))
+    to_mismatch(fits, || Mismatch::Query(matcher.name.clone()))
 }
 
-fn cookie_miss(matcher: &CookieMatcher, request: &Request) -> Option<Miss> {
+fn cookie_mismatch(matcher: &CookieMatcher, request: &Request) -> Option<Mismatch> {
     let CookieMatcher { name, string_match, invert_match } = matcher;
     let fits = match (string_match, request.cookie(name)) {
         (_, None) => Some(false),
         (Some(wanted), Some(value)) if is_redacted(wanted, &value) => {
-            return Some(Miss::Redacted(format!("cookie {name}")));
+            return Some(Mismatch::Redacted(format!("cookie {name}")));
         }
-        (Some(wanted), Some(value)) => fits(wanted, &value),
+        (Some(wanted), Some(value)) => string_matches(wanted, &value),
         (None, Some(_)) => Some(true),
     };
-    missed(fits.map(|fits| fits != *invert_match), || Miss::Cookie(name.clone()))
+    to_mismatch(fits.map(|fits| fits != *invert_match), || Mismatch::Cookie(name.clone()))
 }
 
 /// Whether `wanted` is a placeholder of a support bundle, and `value` is none that it could be compared with.
@@ -190,16 +194,16 @@ fn is_redacted(wanted: &StringMatcher, value: &str) -> bool {
     is_placeholder(pattern) && !is_placeholder(value)
 }
 
-fn missed(fits: Option<bool>, miss: impl FnOnce() -> Miss) -> Option<Miss> {
+fn to_mismatch(fits: Option<bool>, miss: impl FnOnce() -> Mismatch) -> Option<Mismatch> {
     match fits {
         Some(true) => None,
         Some(false) => Some(miss()),
-        None => Some(Miss::Unknown),
+        None => Some(Mismatch::Unknown),
     }
 }
 
 /// What a route matches, in the words of the Gateway API: `PathPrefix /cart, method GET, header x-a: 1`.
-pub(crate) fn in_words(route: &RouteMatch) -> String {
+pub(crate) fn describe_match(route: &RouteMatch) -> String {
     let mut words = vec![match route.path_specifier.as_ref() {
         Some(PathSpecifier::Prefix(prefix) | PathSpecifier::PathSeparatedPrefix(prefix)) => {
             format!("PathPrefix {prefix}")
@@ -210,23 +214,27 @@ pub(crate) fn in_words(route: &RouteMatch) -> String {
         Some(PathSpecifier::PathMatchPolicy(_)) | None => "a path".to_owned(),
     }];
     words.extend(route.headers.iter().map(|header| match (&*header.name, &header.header_match_specifier) {
-        (":method", Some(HeaderMatchSpecifier::StringMatch(value))) => format!("method{}", text_in_words(value)),
-        (name, Some(HeaderMatchSpecifier::StringMatch(value))) => format!("header {name}{}", text_in_words(value)),
+        (":method", Some(HeaderMatchSpecifier::StringMatch(value))) => {
+            format!("method{}", describe_string_match(value))
+        }
+        (name, Some(HeaderMatchSpecifier::StringMatch(value))) => {
+            format!("header {name}{}", describe_string_match(value))
+        }
         (name, _) => format!("header {name}"),
     }));
     words.extend(route.query_parameters.iter().map(|parameter| match &parameter.query_parameter_match_specifier {
         Some(QueryParameterMatchSpecifier::StringMatch(value)) => {
-            format!("query {}{}", parameter.name, text_in_words(value))
+            format!("query {}{}", parameter.name, describe_string_match(value))
         }
         _ => format!("query {}", parameter.name),
     }));
     words.extend(route.cookies.iter().map(|cookie| {
-        format!("cookie {}{}", cookie.name, cookie.string_match.as_ref().map(text_in_words).unwrap_or_default())
+        format!("cookie {}{}", cookie.name, cookie.string_match.as_ref().map(describe_string_match).unwrap_or_default())
     }));
     words.join(", ")
 }
 
-fn text_in_words(matcher: &StringMatcher) -> String {
+fn describe_string_match(matcher: &StringMatcher) -> String {
     match &matcher.match_pattern {
         Some(MatchPattern::Exact(text)) => format!(" {text}"),
         Some(MatchPattern::Prefix(text)) => format!(" {text}…"),
@@ -251,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn the_closest_domain_wins() {
+    fn virtual_host_with_the_most_specific_domain_is_selected() {
         let host = |domain: &str| VirtualHost { domains: vec![domain.to_owned()], ..VirtualHost::default() };
         let configuration = RouteConfiguration {
             virtual_hosts: ["*", "*.example.com", "*.b.example.com", "a.example.com", "a.*"].map(host).to_vec(),
@@ -270,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_thing_that_differs_is_told() {
+    fn route_mismatch_is_the_first_condition_that_fails() {
         let route = RouteMatch {
             path_specifier: Some(PathSpecifier::PathSeparatedPrefix("/a".to_owned())),
             headers: vec![HeaderMatcher {
@@ -285,14 +293,14 @@ mod tests {
             cookies: vec![CookieMatcher { name: "c".to_owned(), string_match: Some(exact("3")), invert_match: false }],
             ..RouteMatch::default()
         };
-        assert_eq!(in_words(&route), "PathPrefix /a, header x 1, query q 2, cookie c 3");
-        let of = |url: &str, headers: &[&str]| miss(&route, &request(url, headers));
-        assert_eq!(of("h/ab", &[]), Some(Miss::Path));
-        assert_eq!(of("h/a/b", &[]), Some(Miss::Header("x".to_owned())));
-        assert_eq!(of("h/a?q=3&q=2", &["x: 1"]), Some(Miss::Query("q".to_owned())), "the first value counts");
-        assert_eq!(of("h/a?q=2", &["x: 1"]), Some(Miss::Cookie("c".to_owned())));
+        assert_eq!(describe_match(&route), "PathPrefix /a, header x 1, query q 2, cookie c 3");
+        let of = |url: &str, headers: &[&str]| route_mismatch(&route, &request(url, headers));
+        assert_eq!(of("h/ab", &[]), Some(Mismatch::Path));
+        assert_eq!(of("h/a/b", &[]), Some(Mismatch::Header("x".to_owned())));
+        assert_eq!(of("h/a?q=3&q=2", &["x: 1"]), Some(Mismatch::Query("q".to_owned())), "the first value counts");
+        assert_eq!(of("h/a?q=2", &["x: 1"]), Some(Mismatch::Cookie("c".to_owned())));
         assert_eq!(of("h/a?q=2", &["x: 1", "cookie: b=1; c=3"]), None);
         assert_eq!(of("h/a?q=2", &["x: 2", "x: 1", "cookie: c=3"]), None, "each value of a header is held against it");
-        assert_eq!(of("h/a?q=2", &["x: 1,2", "cookie: c=3"]), Some(Miss::Header("x".to_owned())));
+        assert_eq!(of("h/a?q=2", &["x: 1,2", "cookie: c=3"]), Some(Mismatch::Header("x".to_owned())));
     }
 }

@@ -24,60 +24,68 @@ mod text;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use action::{Fate, Forward};
-use client::{Arrived, Refused};
-use connection::{Closed, Handler};
-pub use entry::Unclear;
-use entry::{Entry, Found};
+use action::{ActionOutcome, Forward};
+use client::{LocalRejection, PreparedRequest};
+use connection::{ConnectionFailure, Handler};
+pub use entry::AmbiguousGateway;
+use entry::{EntryPoint, ListenerLookup};
 use envoy_types::pb::envoy::config::route::v3::{Route, RouteConfiguration, VirtualHost};
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::HttpConnectionManager;
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::http_connection_manager::RouteSpecifier;
-use filters::{ChainResult, Passing};
+use filters::{ChainInput, ChainResult};
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_xds::is_misdirected_host;
 use gateway_xds::table::route_configuration::with_hosts;
-use gateway_xds::table::{ResourceType, Table};
-use matching::Miss;
-use path::Path;
+use gateway_xds::table::{ResourceType, XdsResources};
+use matching::Mismatch;
+use path::NormalizedPath;
 use prost::Message as _;
-use report::{Answer, Considered, Sent, Trace};
+use report::{ExpectedResponse, RouteCandidate, Trace, UpstreamRequest};
 use request::Request;
 
-use crate::reports::facts::Facts;
+use crate::reports::facts::ExplainContext;
 use crate::reports::facts::evidence::InfraFacts;
-use crate::reports::facts::provenance::origin;
+use crate::reports::facts::provenance::source_object;
 use crate::reports::fix::Fix;
-use crate::reports::traffic::rule::Rule;
+use crate::reports::traffic::rule::ServedRule;
 use crate::reports::words::{count, list};
 
 /// The limit on non-matching routes that are listed: a host can have thousands.
-const CONSIDERED: usize = 100;
+const MAX_LISTED_ROUTES: usize = 100;
 
 /// How many hosts are listed when none matches a request.
-const SHOWN_HOSTS: usize = 5;
+const MAX_LISTED_HOSTS: usize = 5;
 
 /// How many redirects a browser follows.
-const REDIRECTS: usize = 20;
+const MAX_REDIRECTS: usize = 20;
 
 /// Traces `request` at `gateway`, or else at the Gateway that its host, port and address select. The result has the
 /// verdict and the warnings of `explain`.
 ///
 /// # Errors
 /// When more than one Gateway matches.
-pub fn trace(facts: &Facts<'_>, request: &Request, gateway: Option<&ObjectKey>) -> Result<Trace, Unclear> {
-    Ok(cause::judged(facts, predict(facts, request, gateway)?))
+pub fn trace(
+    context: &ExplainContext<'_>,
+    request: &Request,
+    gateway: Option<&ObjectKey>,
+) -> Result<Trace, AmbiguousGateway> {
+    Ok(cause::with_verdict(context, predict(context, request, gateway)?))
 }
 
 /// Like [`trace`], without the verdict and the warnings of `explain`.
 ///
 /// # Errors
 /// When more than one Gateway matches.
-pub fn predict(facts: &Facts<'_>, request: &Request, gateway: Option<&ObjectKey>) -> Result<Trace, Unclear> {
-    traced(facts, request, gateway, Traffic::Considered).map(|trace| with_redirects(facts, trace))
+pub fn predict(
+    context: &ExplainContext<'_>,
+    request: &Request,
+    gateway: Option<&ObjectKey>,
+) -> Result<Trace, AmbiguousGateway> {
+    trace_one_hop(context, request, gateway, RecentTraffic::Considered).map(|trace| with_redirects(context, trace))
 }
 
 /// Follows the redirects that stay on the request's host, and adds a cause if they don't end.
-fn with_redirects(facts: &Facts<'_>, trace: Trace) -> Trace {
+fn with_redirects(context: &ExplainContext<'_>, trace: Trace) -> Trace {
     let gateway = trace.gateway.as_ref().map(|it| ObjectKey::new(&it.namespace, &it.name));
     let first = &trace.request;
     let next = |from: &Trace| {
@@ -91,48 +99,52 @@ fn with_redirects(facts: &Facts<'_>, trace: Trace) -> Trace {
     while let Some(request) = hop {
         let url = request.to_string();
         if seen.contains(&url) {
-            return cause::of_redirect_loop(facts, &format!("it leads back to {url}"), trace);
+            return cause::of_redirect_loop(context, &format!("it leads back to {url}"), trace);
         }
-        if seen.len() > REDIRECTS {
-            return cause::of_redirect_loop(facts, &format!("it hasn't ended after {REDIRECTS} redirects"), trace);
+        if seen.len() > MAX_REDIRECTS {
+            return cause::of_redirect_loop(
+                context,
+                &format!("it hasn't ended after {MAX_REDIRECTS} redirects"),
+                trace,
+            );
         }
         seen.push(url);
-        hop = traced(facts, &request, gateway.as_ref(), Traffic::Ignored).ok().as_ref().and_then(next);
+        hop = trace_one_hop(context, &request, gateway.as_ref(), RecentTraffic::Ignored).ok().as_ref().and_then(next);
     }
     trace
 }
 
 /// Whether the outcome of earlier requests is part of a prediction.
 #[derive(Clone, Copy, PartialEq)]
-enum Traffic {
+enum RecentTraffic {
     Considered,
     Ignored,
 }
 
-fn traced(
-    facts: &Facts<'_>,
+fn trace_one_hop(
+    context: &ExplainContext<'_>,
     request: &Request,
     gateway: Option<&ObjectKey>,
-    traffic: Traffic,
-) -> Result<Trace, Unclear> {
+    traffic: RecentTraffic,
+) -> Result<Trace, AmbiguousGateway> {
     let trace = Trace::new(request);
-    let entry = match entry::entry(facts, request, gateway)? {
-        Found::At(entry) => entry,
-        Found::NobodyListens(_) if let Some(invalid) = entry::invalid_listener(facts, request, gateway) => {
-            return Ok(Closed::NobodyListens.ends(at(facts, &invalid, trace)));
+    let entry = match entry::find_entry_point(context, request, gateway)? {
+        ListenerLookup::Found(entry) => entry,
+        ListenerLookup::NoListener(_) if let Some(invalid) = entry::invalid_listener(context, request, gateway) => {
+            return Ok(ConnectionFailure::NoListener.end_trace(with_entry_point(context, &invalid, trace)));
         }
-        Found::NobodyListens(_) if let Some(idle) = entry::unserved(facts, request.port, gateway) => {
+        ListenerLookup::NoListener(_) if let Some(idle) = entry::unserved_gateway(context, request.port, gateway) => {
             let cause = format!(
                 "Gateway {idle} has port {} but can't be served as written; its existing proxies keep their previous \
                  configuration",
                 request.port
             );
-            let answer = if facts.live.is_some() { "unknown" } else { "no connection" };
+            let answer = if context.live.is_some() { "unknown" } else { "no connection" };
             let mut trace = trace.without_answer(answer, cause);
             trace.fix.push(format!("kubectl gateway explain gateway/{} -n {}", idle.name, idle.namespace).into());
             return Ok(trace);
         }
-        Found::NobodyListens(others) => {
+        ListenerLookup::NoListener(others) => {
             let port = if request.protocol == request::Protocol::Udp { "UDP port" } else { "port" };
             let others =
                 if others.is_empty() { format!("no Gateway listens on any {port}") } else { list(others, "and") };
@@ -140,90 +152,98 @@ fn traced(
             return Ok(trace.without_answer("no connection", cause));
         }
     };
-    let trace = followed(facts, request, &entry, traffic, at(facts, &entry, trace));
-    Ok(match facts.infra(&entry.ir_key) {
-        Some(infra) => reached(infra, trace),
+    let trace = trace_from_listener(context, request, &entry, traffic, with_entry_point(context, &entry, trace));
+    Ok(match context.infra(&entry.ir_key) {
+        Some(infra) => with_proxy_readiness(infra, trace),
         None => trace,
     })
 }
 
 /// `trace`, arriving at `entry`.
-fn at(facts: &Facts<'_>, entry: &Entry, trace: Trace) -> Trace {
+fn with_entry_point(context: &ExplainContext<'_>, entry: &EntryPoint, trace: Trace) -> Trace {
     Trace {
         fleet: entry.ir_key.to_string(),
-        addresses: facts.infra(&entry.ir_key).map(|infra| infra.addresses.clone()).unwrap_or_default(),
-        gateway: Some(facts.subject("Gateway", &entry.gateway)),
+        addresses: context.infra(&entry.ir_key).map(|infra| infra.addresses.clone()).unwrap_or_default(),
+        gateway: Some(context.subject("Gateway", &entry.gateway)),
         listener: entry.listener.clone(),
         ..trace
     }
 }
 
 /// Traces the request from the listener of `entry` onwards.
-fn followed(facts: &Facts<'_>, request: &Request, entry: &Entry, traffic: Traffic, trace: Trace) -> Trace {
-    let table = match facts.table(&entry.ir_key) {
+fn trace_from_listener(
+    context: &ExplainContext<'_>,
+    request: &Request,
+    entry: &EntryPoint,
+    traffic: RecentTraffic,
+    trace: Trace,
+) -> Trace {
+    let table = match context.table(&entry.ir_key) {
         Ok(table) => table,
         Err(reason) => return trace.without_answer("unknown", reason),
     };
-    let door = match connection::door(table, entry.port, request) {
-        Ok(door) => door,
-        Err(Closed::NoChain) if let Some(invalid) = entry::invalid_listener(facts, request, Some(&entry.gateway)) => {
-            return Closed::NoChain.ends(at(facts, &invalid, trace));
+    let matched = match connection::match_listener(table, entry.port, request) {
+        Ok(matched) => matched,
+        Err(ConnectionFailure::NoFilterChain)
+            if let Some(invalid) = entry::invalid_listener(context, request, Some(&entry.gateway)) =>
+        {
+            return ConnectionFailure::NoFilterChain.end_trace(with_entry_point(context, &invalid, trace));
         }
-        Err(closed) => return closed.ends(trace),
+        Err(closed) => return closed.end_trace(trace),
     };
-    let trace = Trace { requires: door.requires, ..trace };
-    let manager = match door.handler {
+    let trace = Trace { requires: matched.requires, ..trace };
+    let manager = match matched.handler {
         Handler::Http(manager) => manager,
         Handler::Forward { chain, clusters, terminates_tls } => {
-            return layer4::forwarded(facts, table, entry, (&chain, &clusters), terminates_tls, trace);
+            return layer4::forwarded(context, table, entry, (&chain, &clusters), terminates_tls, trace);
         }
     };
     let mut request = request.clone();
     let sized = client::within_header_limit(&manager, &request);
     if let Err(refused) = sized.and_then(|()| client::without_underscores(&manager, &mut request)) {
-        return trace.refused(refused);
+        return trace.with_rejection(refused);
     }
-    match path::normal(&manager, &request.path) {
-        Path::Is(path) => request.path = path,
-        Path::Refused => {
-            return trace.refused(Refused {
+    match path::normalize(&manager, &request.path) {
+        NormalizedPath::Is(path) => request.path = path,
+        NormalizedPath::Refused => {
+            return trace.with_rejection(LocalRejection {
                 status: 400,
                 why: "the path is invalid, or has escaped slashes that aren't allowed".to_owned(),
                 fix: "correct the path",
             });
         }
-        Path::Redirect(path) => {
+        NormalizedPath::Redirect(path) => {
             let mut trace =
-                trace.answered(307, "the path has escaped slashes, and is redirected to the unescaped path");
+                trace.with_local_reply(307, "the path has escaped slashes, and is redirected to the unescaped path");
             trace.answer.location = Some(path);
             return trace;
         }
     }
-    let Arrived { mut request, client, address, changes } = match client::arrived(&manager, &request) {
+    let PreparedRequest { mut request, client, address, changes } = match client::prepare_request(&manager, &request) {
         Ok(arrived) => arrived,
-        Err(refused) => return trace.refused(refused),
+        Err(refused) => return trace.with_rejection(refused),
     };
     let trace = Trace { client, changes, ..trace };
     if manager.strip_trailing_host_dot {
         request.authority = request::without_trailing_dot(&request.authority);
     }
     let configuration = match &manager.route_specifier {
-        Some(RouteSpecifier::Rds(rds)) => routes(table, &rds.route_config_name, &request.authority),
+        Some(RouteSpecifier::Rds(rds)) => route_configuration(table, &rds.route_config_name, &request.authority),
         _ => None,
     };
     let Some(configuration) = configuration else {
-        let cause = format!("the listener {} is waiting for its routes", door.listener);
+        let cause = format!("the listener {} is waiting for its routes", matched.listener);
         return trace.without_answer("no response yet", cause);
     };
-    let fleet = Fleet { facts, ir_key: &entry.ir_key, table, traffic };
-    let mut trace = routed(&fleet, &manager, &configuration, &request, address, trace);
+    let fleet = TracedFleet { context, ir_key: &entry.ir_key, table, traffic };
+    let mut trace = trace_from_virtual_host(&fleet, &manager, &configuration, &request, address, trace);
     if trace.host.is_some() || trace.answer.status != Some(404) {
         return trace;
     }
     if request.address.parse::<IpAddr>().is_ok() && request.host() == request.address {
         trace.fix = vec!["specify the host: -H 'Host: NAME'".into()];
-    } else if !entry.takes_only.is_empty() {
-        let names = list(&entry.takes_only, "and");
+    } else if !entry.unmatched_hostnames.is_empty() {
+        let names = list(&entry.unmatched_hostnames, "and");
         trace.cause = Some(format!("the listener {} serves only {names}", entry.listener));
         trace.fix = vec![format!("correct the URL, or add a listener for {} to the Gateway", request.host()).into()];
     }
@@ -231,29 +251,29 @@ fn followed(facts: &Facts<'_>, request: &Request, entry: &Entry, traffic: Traffi
 }
 
 /// Replaces the answer with "no connection" if no proxy is ready. The message doesn't name any Gateway.
-fn reached(infra: &InfraFacts, mut trace: Trace) -> Trace {
+fn with_proxy_readiness(infra: &InfraFacts, mut trace: Trace) -> Trace {
     let InfraFacts { wanted: _, ready, behind_service, addresses: _, trouble, remedy } = infra;
     if *ready > 0 || !(*behind_service || trouble.is_some()) {
         return trace;
     }
     let why = trouble.as_ref().filter(|_| remedy.is_some()).map(|trouble| format!(": {trouble}")).unwrap_or_default();
-    trace.answer = Answer { status: None, text: "no connection".to_owned(), location: None };
+    trace.answer = ExpectedResponse { status: None, text: "no connection".to_owned(), location: None };
     trace.cause = Some(format!("no proxy of the Gateway is ready{why}"));
     trace.fix = vec![remedy.as_ref().map_or_else(|| "kubectl gateway proxies".into(), Fix::command)];
     trace
 }
 
 /// A fleet's xDS resources and the facts about it.
-struct Fleet<'a> {
-    facts: &'a Facts<'a>,
+struct TracedFleet<'a> {
+    context: &'a ExplainContext<'a>,
     ir_key: &'a Arc<str>,
-    table: &'a Table,
-    traffic: Traffic,
+    table: &'a XdsResources,
+    traffic: RecentTraffic,
 }
 
 /// The trace from the virtual host on: the route, the filters in front of it, and what it does.
-fn routed(
-    fleet: &Fleet<'_>,
+fn trace_from_virtual_host(
+    fleet: &TracedFleet<'_>,
     manager: &HttpConnectionManager,
     configuration: &RouteConfiguration,
     request: &Request,
@@ -261,14 +281,14 @@ fn routed(
     mut trace: Trace,
 ) -> Trace {
     let host = matching::virtual_host(configuration, &request.authority);
-    let away = host.map(|(host, _)| host).filter(|host| is_misdirected_host(host));
-    let route = match away {
+    let misdirected = host.map(|(host, _)| host).filter(|host| is_misdirected_host(host));
+    let route = match misdirected {
         Some(host) => host.routes.first(),
-        None => host.and_then(|host| chosen(fleet.facts, host, request, &mut trace)),
+        None => host.and_then(|host| select_route(fleet.context, host, request, &mut trace)),
     };
     if let Some(protocol) = route.and_then(|route| action::refused_upgrade(route, request)) {
-        let (why, fix) = match route.map(|route| action::fate(route, request)) {
-            Some(Fate::Answer(status) | Fate::Redirect(status, _)) if status != 503 => (
+        let (why, fix) = match route.map(|route| action::evaluate(route, request)) {
+            Some(ActionOutcome::DirectResponse(status) | ActionOutcome::Redirect(status, _)) if status != 503 => (
                 format!(
                     "Envoy rejects an upgrade to {protocol} on a route where it responds directly, here with {status}"
                 ),
@@ -279,45 +299,50 @@ fn routed(
                 "list the protocol in `spec.httpUpgrade` of a BackendTrafficPolicy; WebSocket is the default, except with `requestBuffer`",
             ),
         };
-        return trace.refused(Refused { status: 403, why, fix });
+        return trace.with_rejection(LocalRejection { status: 403, why, fix });
     }
-    let facts = fleet.facts;
-    let rule = route.and_then(|route| Rule::named(facts, fleet.ir_key, &route.name, Some(&trace.listener)));
-    let now = facts.live.and_then(|live| live.now).or_else(|| Some(facts.outcome.resources.now()?.unix_seconds()));
-    let ChainResult { told, answer, refusal, hint } =
-        filters::passage(manager, Passing { request, route, rule: rule.as_ref(), client, now });
-    trace.filters = told;
+    let context = fleet.context;
+    let rule = route.and_then(|route| ServedRule::named(context, fleet.ir_key, &route.name, Some(&trace.listener)));
+    let now = context.live.and_then(|live| live.now).or_else(|| Some(context.outcome.resources.now()?.unix_seconds()));
+    let ChainResult { effects, answer, refusal, hint } =
+        filters::run_chain(manager, ChainInput { request, route, rule: rule.as_ref(), client, now });
+    trace.filters = effects;
     if let Some((status, why)) = answer {
         let (cause, fix) = refusal.unzip();
-        let trace =
-            Trace { cause, fix: fix.or(hint).into_iter().map(Fix::from).collect(), ..trace.answered(status, &why) };
-        return match rule.filter(|_| status >= 500 && fleet.traffic == Traffic::Considered) {
+        let trace = Trace {
+            cause,
+            fix: fix.or(hint).into_iter().map(Fix::from).collect(),
+            ..trace.with_local_reply(status, &why)
+        };
+        return match rule.filter(|_| status >= 500 && fleet.traffic == RecentTraffic::Considered) {
             Some(rule) => cause::of_traffic(fleet.ir_key, &rule, trace),
             None => trace,
         };
     }
-    if away.is_some() {
-        return trace.refused(Refused {
+    if misdirected.is_some() {
+        return trace.with_rejection(LocalRejection {
             status: 404,
             why: format!("the connection uses this listener, but another listener serves {}", request.host()),
             fix: "open a separate connection for that name (--tls-sni)",
         });
     }
-    let Some(route) = route else { return lost(fleet.facts, configuration, request, trace) };
+    let Some(route) = route else { return trace_without_route(fleet.context, configuration, request, trace) };
     trace.changes.extend(action::changes(route));
     let unless = unless_filtered(&trace);
-    match action::fate(route, request) {
-        Fate::Unknown => trace.without_answer("unknown", "only Envoy can evaluate the route's action".to_owned()),
-        Fate::Redirect(status, location) => {
-            trace = trace.answered(status, &format!("redirect to {location}{unless}"));
+    match action::evaluate(route, request) {
+        ActionOutcome::Unknown => {
+            trace.without_answer("unknown", "only Envoy can evaluate the route's action".to_owned())
+        }
+        ActionOutcome::Redirect(status, location) => {
+            trace = trace.with_local_reply(status, &format!("redirect to {location}{unless}"));
             trace.answer.location = Some(location);
             trace
         }
-        Fate::Answer(status) => {
-            trace = trace.answered(status, &format!("the route responds directly{unless}"));
-            if status >= 500 { cause::of_configuration(facts, trace) } else { trace }
+        ActionOutcome::DirectResponse(status) => {
+            trace = trace.with_local_reply(status, &format!("the route responds directly{unless}"));
+            if status >= 500 { cause::of_configuration(context, trace) } else { trace }
         }
-        Fate::Forward(forward) => forwarded(fleet, rule.as_ref(), &forward, request, trace),
+        ActionOutcome::Forward(forward) => trace_to_backends(fleet, rule.as_ref(), &forward, request, trace),
     }
 }
 
@@ -327,8 +352,8 @@ fn unless_filtered(trace: &Trace) -> &'static str {
 }
 
 /// Finds the route that matches `request`, and records the routes considered in `trace`.
-fn chosen<'c>(
-    facts: &Facts<'_>,
+fn select_route<'c>(
+    context: &ExplainContext<'_>,
     (host, domain): (&'c VirtualHost, &str),
     request: &Request,
     trace: &mut Trace,
@@ -337,21 +362,21 @@ fn chosen<'c>(
     trace.routes = host.routes.len();
     let mut winner: Option<&Route> = None;
     for route in &host.routes {
-        let is_full = trace.considered.len() >= CONSIDERED;
+        let is_full = trace.considered.len() >= MAX_LISTED_ROUTES;
         if is_full && winner.is_some() {
             break;
         }
         let matches = route.r#match.as_ref();
-        let miss = matches.map_or(Some(Miss::Unknown), |wanted| matching::miss(wanted, request));
+        let miss = matches.map_or(Some(Mismatch::Unknown), |wanted| matching::route_mismatch(wanted, request));
         let fits = miss.is_none();
-        let unsure = winner.is_none() && miss.as_ref().is_some_and(Miss::is_unsure);
+        let unsure = winner.is_none() && miss.as_ref().is_some_and(Mismatch::is_unsure);
         let taken = fits && winner.is_none();
         let why = match &miss {
             Some(miss) => miss.to_string(),
             None if taken => String::new(),
             None => "also matches, but an earlier route takes precedence".to_owned(),
         };
-        if unsure && matches!(miss, Some(Miss::Redacted(_))) {
+        if unsure && matches!(miss, Some(Mismatch::Redacted(_))) {
             let note = format!("another route may match: {why}");
             trace.redacted.extend((!trace.redacted.contains(&note)).then_some(note));
         }
@@ -361,32 +386,37 @@ fn chosen<'c>(
         if is_full && !taken && !unsure {
             continue;
         }
-        let (object, rule) = origin(facts, &route.name).unzip();
-        let matches = matches.map(matching::in_words).unwrap_or_default();
-        trace.considered.push(Considered { object, rule: rule.flatten(), matches, taken, fits, unsure, why });
+        let (object, rule) = source_object(context, &route.name).unzip();
+        let matches = matches.map(matching::describe_match).unwrap_or_default();
+        trace.considered.push(RouteCandidate { object, rule: rule.flatten(), matches, taken, fits, unsure, why });
     }
     winner
 }
 
 /// The trace of a request that matches no route.
-fn lost(facts: &Facts<'_>, configuration: &RouteConfiguration, request: &Request, mut trace: Trace) -> Trace {
+fn trace_without_route(
+    context: &ExplainContext<'_>,
+    configuration: &RouteConfiguration,
+    request: &Request,
+    mut trace: Trace,
+) -> Trace {
     if let Some(domain) = trace.host.clone() {
-        trace = trace.answered(404, "no route matches");
+        trace = trace.with_local_reply(404, "no route matches");
         trace.cause = Some(format!("host {domain} has {}, and none matches", count(trace.routes, "route")));
         trace.fix.push("add a rule that matches the request, or correct the URL".into());
         return trace;
     }
     let own = configuration.virtual_hosts.iter().filter(|host| !is_misdirected_host(host));
     let domains = own.flat_map(|host| &host.domains);
-    let domains: Vec<&str> = domains.map(String::as_str).take(SHOWN_HOSTS).collect();
-    trace = trace.answered(404, "no route for this host");
+    let domains: Vec<&str> = domains.map(String::as_str).take(MAX_LISTED_HOSTS).collect();
+    trace = trace.with_local_reply(404, "no route for this host");
     trace.cause = Some(match domains.as_slice() {
         [] => "the listener has no route at all".to_owned(),
         some => format!("there are routes for {}, and none for {}", some.join(", "), request.host()),
     });
-    let routes = facts.outcome.resources.http_routes().iter();
+    let routes = context.outcome.resources.http_routes().iter();
     let meant = routes.filter(|it| it.spec.hostnames.iter().any(|name| name == request.host())).map(|it| it.key());
-    let next = match facts.nameable("httproutes", meant).first() {
+    let next = match context.visible("httproutes", meant).first() {
         Some(ObjectKey { namespace, name }) => format!("kubectl gateway explain httproute/{name} -n {namespace}"),
         None => format!("add {} to `spec.hostnames` of a Route, or correct the URL", request.host()),
     };
@@ -395,15 +425,15 @@ fn lost(facts: &Facts<'_>, configuration: &RouteConfiguration, request: &Request
 }
 
 /// The trace of a request that is forwarded to a backend.
-fn forwarded(
-    fleet: &Fleet<'_>,
-    rule: Option<&Rule<'_>>,
+fn trace_to_backends(
+    fleet: &TracedFleet<'_>,
+    rule: Option<&ServedRule<'_>>,
     forward: &Forward,
     request: &Request,
     mut trace: Trace,
 ) -> Trace {
-    let Fleet { facts, ir_key, table, traffic } = fleet;
-    let counts = *traffic == Traffic::Considered && !facts.has_request_log(ir_key);
+    let TracedFleet { context, ir_key, table, traffic } = fleet;
+    let use_counters = *traffic == RecentTraffic::Considered && !context.has_request_log(ir_key);
     let Forward { clusters, not_found, host, path } = forward;
     if *path != request.path {
         trace.changes.push(format!("rewrites the path to {path}"));
@@ -413,22 +443,22 @@ fn forwarded(
         None => trace.changes.push("rewrites the host to the endpoint's hostname".to_owned()),
         Some(_) => {}
     }
-    trace.sent = Some(Sent { host: host.clone(), path: path.clone() });
+    trace.sent = Some(UpstreamRequest { host: host.clone(), path: path.clone() });
     let total: u32 = clusters.iter().map(|share| share.weight).sum();
     for share in clusters {
         let percent = share.weight.saturating_mul(100).checked_div(total).unwrap_or_default();
-        let backends = backend::backends(facts, ir_key, table, &share.name, percent, counts);
+        let backends = backend::backends(context, ir_key, table, &share.name, percent, use_counters);
         let only = backends.first().filter(|_| clusters.len() > 1).map(|backend| format!(" for {}", backend.name));
         let only = only.unwrap_or_default();
         trace.changes.extend(share.changes.iter().map(|change| format!("{change}{only}")));
         trace.backends.extend(backends);
     }
-    let in_vain = trace.backends.iter().filter(|backend| backend.trouble.is_some());
-    let lost: u32 = in_vain.clone().map(|backend| backend.percent).sum();
-    let Some(trouble) = in_vain.clone().find_map(|backend| backend.trouble.clone()) else {
+    let failing = trace.backends.iter().filter(|backend| backend.trouble.is_some());
+    let lost: u32 = failing.clone().map(|backend| backend.percent).sum();
+    let Some(trouble) = failing.clone().find_map(|backend| backend.trouble.clone()) else {
         let names: Vec<&str> = trace.backends.iter().map(|backend| backend.name.as_str()).collect();
         trace.answer.text = format!("the response of {}{}", names.join(" or "), unless_filtered(&trace));
-        return match rule.filter(|_| *traffic == Traffic::Considered) {
+        return match rule.filter(|_| *traffic == RecentTraffic::Considered) {
             Some(rule) => cause::of_traffic(ir_key, rule, trace),
             None => trace,
         };
@@ -436,23 +466,23 @@ fn forwarded(
     let is_missing =
         trace.backends.iter().any(|backend| table.of(ResourceType::Cluster).get(&backend.cluster).is_none());
     let status = if is_missing { *not_found } else { 503 };
-    if in_vain.count() == trace.backends.len() {
-        trace = trace.answered(status, &trouble);
+    if failing.count() == trace.backends.len() {
+        trace = trace.with_local_reply(status, &trouble);
     } else {
         trace.answer.text = format!("{status} from Envoy for {lost} % of such requests: {trouble}");
     }
-    cause::of_configuration(facts, trace)
+    cause::of_configuration(context, trace)
 }
 
 /// The route configuration `name`, with only the virtual hosts that may match `authority` and the first few others.
-fn routes(table: &Table, name: &str, authority: &str) -> Option<RouteConfiguration> {
+fn route_configuration(table: &XdsResources, name: &str, authority: &str) -> Option<RouteConfiguration> {
     let may_fit = |domain: &str| {
         domain.contains('*') || authority.get(..domain.len()).is_some_and(|host| host.eq_ignore_ascii_case(domain))
     };
     let mut seen = 0;
     let some = with_hosts(&table.of(ResourceType::Route).get(name)?.body, |host| {
         seen += 1;
-        seen <= SHOWN_HOSTS || host.domains().any(may_fit)
+        seen <= MAX_LISTED_HOSTS || host.domains().any(may_fit)
     });
     RouteConfiguration::decode(some.as_slice()).ok()
 }

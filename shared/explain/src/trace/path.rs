@@ -5,7 +5,7 @@ use envoy_types::pb::envoy::extensions::filters::network::http_connection_manage
 
 /// The result of normalizing a path.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Path {
+pub(super) enum NormalizedPath {
     /// The request continues with this path.
     Is(String),
     /// The client is redirected to this path.
@@ -15,7 +15,7 @@ pub(super) enum Path {
 }
 
 /// Normalizes `path`, which includes the query, as `manager` does.
-pub(super) fn normal(manager: &HttpConnectionManager, path: &str) -> Path {
+pub(super) fn normalize(manager: &HttpConnectionManager, path: &str) -> NormalizedPath {
     let (bare, query) = path.split_at(path.find('?').unwrap_or(path.len()));
     let action = manager.path_with_escaped_slashes_action();
     let mut new = bare.to_owned();
@@ -26,7 +26,7 @@ pub(super) fn normal(manager: &HttpConnectionManager, path: &str) -> Path {
         }
         if new != bare {
             match action {
-                Action::RejectRequest => return Path::Refused,
+                Action::RejectRequest => return NormalizedPath::Refused,
                 other => redirects = other == Action::UnescapeAndRedirect,
             }
         }
@@ -34,7 +34,7 @@ pub(super) fn normal(manager: &HttpConnectionManager, path: &str) -> Path {
     if manager.normalize_path.is_some_and(|it| it.value) {
         match canonical(&new) {
             Some(canonical) => new = canonical,
-            None => return Path::Refused,
+            None => return NormalizedPath::Refused,
         }
     }
     if manager.merge_slashes {
@@ -43,7 +43,7 @@ pub(super) fn normal(manager: &HttpConnectionManager, path: &str) -> Path {
         }
     }
     let new = format!("{new}{query}");
-    if redirects { Path::Redirect(new) } else { Path::Is(new) }
+    if redirects { NormalizedPath::Redirect(new) } else { NormalizedPath::Is(new) }
 }
 
 /// The canonical path of RFC 3986: without `.` and `..`, and with only the necessary escapes. `None` if the path is
@@ -96,7 +96,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dots_and_needless_escapes_go() {
+    fn canonical_path_drops_dot_segments_and_needless_escapes() {
         for (path, want) in [
             ("/a/./b/../c", "/a/c"),
             ("/a/..", "/"),
@@ -113,16 +113,19 @@ mod tests {
     }
 
     #[test]
-    fn escaped_slashes_are_what_the_listener_says() {
+    fn escaped_slashes_follow_the_configured_action() {
         let manager = |action: Action| HttpConnectionManager {
             path_with_escaped_slashes_action: action.into(),
             merge_slashes: true,
             ..HttpConnectionManager::default()
         };
         let path = "/a%2Fb//c?d//e";
-        assert_eq!(normal(&manager(Action::KeepUnchanged), path), Path::Is("/a%2Fb/c?d//e".to_owned()));
-        assert_eq!(normal(&manager(Action::UnescapeAndForward), path), Path::Is("/a/b/c?d//e".to_owned()));
-        assert_eq!(normal(&manager(Action::UnescapeAndRedirect), path), Path::Redirect("/a/b/c?d//e".to_owned()));
-        assert_eq!(normal(&manager(Action::RejectRequest), path), Path::Refused);
+        assert_eq!(normalize(&manager(Action::KeepUnchanged), path), NormalizedPath::Is("/a%2Fb/c?d//e".to_owned()));
+        assert_eq!(normalize(&manager(Action::UnescapeAndForward), path), NormalizedPath::Is("/a/b/c?d//e".to_owned()));
+        assert_eq!(
+            normalize(&manager(Action::UnescapeAndRedirect), path),
+            NormalizedPath::Redirect("/a/b/c?d//e".to_owned())
+        );
+        assert_eq!(normalize(&manager(Action::RejectRequest), path), NormalizedPath::Refused);
     }
 }

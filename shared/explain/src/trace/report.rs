@@ -1,9 +1,9 @@
 //! The result of a trace as data: `-o json` prints it, and the table is rendered from it.
 
-use super::client::Refused;
+use super::client::LocalRejection;
 use super::request::Request;
 use crate::reports::fix::Fix;
-use crate::reports::report::{API_VERSION, Finding, Severity, Source, Subject, Verdict};
+use crate::reports::report::{API_VERSION, Finding, ReportSource, ReportedObject, Severity, Verdict};
 
 /// Where one request goes, and what answers it.
 #[apply(output_struct!)]
@@ -20,7 +20,7 @@ pub struct Trace {
     /// The known addresses of that fleet.
     pub addresses: Vec<String>,
     /// The Gateway it arrives at.
-    pub gateway: Option<Subject>,
+    pub gateway: Option<ReportedObject>,
     /// The Gateway's listener, by name.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub listener: String,
@@ -32,19 +32,19 @@ pub struct Trace {
     #[serde(default)]
     pub routes: usize,
     /// The routes in Envoy's order: the one that takes the request, the ones before it, and later ones that also match.
-    pub considered: Vec<Considered>,
+    pub considered: Vec<RouteCandidate>,
     /// The client address that policies use, if a header can determine it.
     pub client: Option<String>,
     /// What the HTTP filters do with it, in filter chain order.
-    pub filters: Vec<Treatment>,
+    pub filters: Vec<FilterStep>,
     /// The changes to headers, path and host, one line each.
     pub changes: Vec<String>,
     /// The backends it may go to.
-    pub backends: Vec<Backend>,
+    pub backends: Vec<TracedBackend>,
     /// The request as a backend sees it; absent if it reaches none.
-    pub sent: Option<Sent>,
+    pub sent: Option<UpstreamRequest>,
     /// The expected response.
-    pub answer: Answer,
+    pub answer: ExpectedResponse,
     /// Why the request fails.
     pub cause: Option<String>,
     /// Suggested fixes, the likeliest first.
@@ -56,13 +56,13 @@ pub struct Trace {
     /// Why it is unknown whether the proxies serve that rule.
     pub unknown: Option<String>,
     /// The results of really sending it, one per proxy.
-    pub live: Vec<Observed>,
+    pub live: Vec<LiveResult>,
     /// Why it wasn't sent, although a live trace was requested.
     pub unsent: Option<String>,
     /// Why the result may be wrong: the redacted values of a support bundle that it depends on, one sentence each.
     pub redacted: Vec<String>,
     /// Set if no agent answered, and the plugin read the cluster itself.
-    pub source: Option<Source>,
+    pub source: Option<ReportSource>,
 }
 
 /// Something that a listener requires of a connection.
@@ -106,9 +106,10 @@ pub enum Rating {
 
 /// One route that a request is matched against.
 #[apply(output_struct!)]
-pub struct Considered {
+#[cfg_attr(test, schemars(rename = "Considered"))]
+pub struct RouteCandidate {
     /// The object it was generated from; absent if the caller may not read it.
-    pub object: Option<Subject>,
+    pub object: Option<ReportedObject>,
     /// The rule of that object, from 0.
     pub rule: Option<usize>,
     /// What it matches, in the words of the Gateway API.
@@ -127,7 +128,8 @@ pub struct Considered {
 
 /// What one HTTP filter does with a request.
 #[apply(output_struct!)]
-pub struct Treatment {
+#[cfg_attr(test, schemars(rename = "Treatment"))]
+pub struct FilterStep {
     /// Its name in Envoy.
     pub filter: String,
     /// A description of what it does.
@@ -136,14 +138,15 @@ pub struct Treatment {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unsure: bool,
     /// The policy that adds the filter; absent if the caller may not read it.
-    pub policy: Option<Subject>,
+    pub policy: Option<ReportedObject>,
     /// What that policy expects and the request lacks; absent if the caller may not read the policy.
     pub details: Vec<String>,
 }
 
 /// One backend that a request may go to.
 #[apply(output_struct!)]
-pub struct Backend {
+#[cfg_attr(test, schemars(rename = "Backend"))]
+pub struct TracedBackend {
     /// The object, `Service shop/cart:80`, or else the cluster.
     pub name: String,
     /// Envoy's cluster.
@@ -163,7 +166,8 @@ pub struct Backend {
 
 /// A request as a backend sees it.
 #[apply(output_struct!)]
-pub struct Sent {
+#[cfg_attr(test, schemars(rename = "Sent"))]
+pub struct UpstreamRequest {
     /// Its host; absent if it is the endpoint's own hostname.
     pub host: Option<String>,
     /// Its path with the query.
@@ -172,7 +176,8 @@ pub struct Sent {
 
 /// The response a client gets.
 #[apply(output_struct!)]
-pub struct Answer {
+#[cfg_attr(test, schemars(rename = "Answer"))]
+pub struct ExpectedResponse {
     /// The status, if Envoy responds itself or recent requests show it.
     pub status: Option<u32>,
     /// A description of the response.
@@ -223,7 +228,8 @@ pub struct ServedChain {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Observed {
+#[cfg_attr(test, schemars(rename = "Observed"))]
+pub struct LiveResult {
     /// The proxy.
     pub proxy: String,
     /// Its response.
@@ -239,16 +245,16 @@ pub struct Observed {
     /// The certificate chain that was presented.
     pub chain: Option<ServedChain>,
     /// The proxy's access log entry for it.
-    pub log: Option<Logged>,
+    pub log: Option<LoggedRequest>,
     /// Why there is no log entry.
     pub unlogged: Option<String>,
     /// The differences from the prediction.
     pub differences: Vec<String>,
 }
 
-impl Observed {
+impl LiveResult {
     /// Whether the response is as predicted and isn't a server error.
-    pub fn is_well(&self) -> bool {
+    pub fn is_as_predicted(&self) -> bool {
         let responded = self.response.as_ref().is_some_and(|response| response.status < 500);
         self.differences.is_empty() && self.problem.is_none() && (responded || self.connection.is_some())
     }
@@ -260,7 +266,7 @@ impl Observed {
         };
         match &self.response {
             _ if self.inconclusive.is_some() && self.problem.is_none() => Rating::Unknown,
-            _ if !self.is_well() => Rating::Failure,
+            _ if !self.is_as_predicted() => Rating::Failure,
             Some(response) if is_rejection(response) => Rating::Neutral,
             _ => Rating::Success,
         }
@@ -271,9 +277,10 @@ impl Observed {
 #[apply(serde_object!)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Logged {
+#[cfg_attr(test, schemars(rename = "Logged"))]
+pub struct LoggedRequest {
     /// The Route that matched.
-    pub object: Option<Subject>,
+    pub object: Option<ReportedObject>,
     /// The rule of that Route, from 0.
     pub rule: Option<usize>,
     /// Envoy's cluster that it went to.
@@ -321,7 +328,7 @@ impl Trace {
             changes: Vec::new(),
             backends: Vec::new(),
             sent: None,
-            answer: Answer { status: None, text: String::new(), location: None },
+            answer: ExpectedResponse { status: None, text: String::new(), location: None },
             cause: None,
             fix: Vec::new(),
             findings: Vec::new(),
@@ -335,14 +342,15 @@ impl Trace {
     }
 
     /// Sets a local reply from Envoy as the answer.
-    pub(super) fn answered(mut self, status: u32, text: &str) -> Self {
-        self.answer = Answer { status: Some(status), text: format!("{status} from Envoy: {text}"), location: None };
+    pub(super) fn with_local_reply(mut self, status: u32, text: &str) -> Self {
+        self.answer =
+            ExpectedResponse { status: Some(status), text: format!("{status} from Envoy: {text}"), location: None };
         self
     }
 
     /// Sets a rejection of the request as the answer, with its cause and fix.
-    pub(super) fn refused(self, Refused { status, why, fix }: Refused) -> Self {
-        let mut trace = self.answered(status, &why);
+    pub(super) fn with_rejection(self, LocalRejection { status, why, fix }: LocalRejection) -> Self {
+        let mut trace = self.with_local_reply(status, &why);
         trace.cause = Some(trace.answer.text.clone());
         trace.fix.push(fix.into());
         trace
@@ -356,12 +364,12 @@ impl Trace {
     }
 
     /// The route that takes the request.
-    pub fn winner(&self) -> Option<&Considered> {
+    pub fn winner(&self) -> Option<&RouteCandidate> {
         self.considered.iter().find(|route| route.taken)
     }
 
     /// Whether the client gets the intended response: a backend's, or one from Envoy that isn't an error.
-    pub fn is_well(&self) -> bool {
+    pub fn succeeds(&self) -> bool {
         self.cause.is_none() && self.answer.status.is_none_or(|status| status < 500)
     }
 
@@ -385,7 +393,7 @@ impl Trace {
         let warns = self.findings.iter().chain(&self.listener_findings).any(|it| it.severity != Severity::Info);
         match () {
             () if !self.redacted.is_empty() => Rating::Unknown,
-            () if !self.is_well() => Rating::Failure,
+            () if !self.succeeds() => Rating::Failure,
             () if self.unknown.is_some() => Rating::Unknown,
             () if is_rejected => Rating::Neutral,
             () if warns => Rating::Warning,
@@ -396,7 +404,7 @@ impl Trace {
 
     /// The answer, with the condition that the client meets the listener's requirements.
     pub fn conditional_answer(&self) -> String {
-        let is_open = self.is_well() && self.requires.iter().any(|it| !it.met);
+        let is_open = self.succeeds() && self.requires.iter().any(|it| !it.met);
         let condition = if is_open { ", if the client sends what the listener requires" } else { "" };
         format!("{}{condition}", self.answer.text)
     }

@@ -139,13 +139,13 @@ impl Request {
             proxy_header: false,
             hidden: Vec::new(),
         };
-        request.complete(scheme);
+        request.add_protocol_headers(scheme);
         Ok(request)
     }
 
     /// Adds what a gRPC call or a WebSocket handshake needs to be valid. Routes can match on these headers, so they are
     /// part of the prediction.
-    fn complete(&mut self, scheme: &str) {
+    fn add_protocol_headers(&mut self, scheme: &str) {
         match scheme {
             "grpc" | "grpcs" => {
                 "POST".clone_into(&mut self.method);
@@ -295,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn a_url_is_read_as_curl_reads_it() {
+    fn url_and_headers_are_parsed_as_curl_does() {
         let request = read("shop.example.com", &["X-A: 1", "x-a:2"]).unwrap();
         assert_eq!(request.to_string(), "GET http://shop.example.com/");
         assert_eq!((request.port, request.header("X-a").as_deref()), (80, Some("1,2")));
@@ -327,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_request_is_told() {
+    fn invalid_url_header_or_method_is_an_error() {
         for (url, headers) in [("ftp://a", &[][..]), ("http:///a", &[]), ("a b", &[]), ("a", &["nothing"])] {
             assert!(read(url, headers).is_err(), "{url} {headers:?}");
         }
@@ -336,7 +336,7 @@ mod tests {
     }
 
     #[test]
-    fn one_dot_goes_from_the_end_of_a_host() {
+    fn only_one_trailing_dot_is_stripped_from_the_host() {
         assert_eq!(
             ["a.b.", "a.b.:80", "a.b..", "a.b:80"].map(without_trailing_dot),
             ["a.b", "a.b:80", "a.b.", "a.b:80"]

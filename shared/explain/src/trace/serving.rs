@@ -6,8 +6,8 @@ use std::sync::Arc;
 use gateway_xds::rate_limit_service::CLUSTER;
 use gateway_xds::table::ResourceType;
 
-use crate::reports::facts::concern::{Clusters, Concern};
-use crate::reports::facts::evidence::{AdminFacts, Known, LiveEvidence};
+use crate::reports::facts::concern::{ClusterSelection, EvidenceScope};
+use crate::reports::facts::evidence::{AdminFacts, LiveEvidence, MaybeKnown};
 use crate::reports::words::{count, proxies};
 
 /// A snapshot that differed from the one before.
@@ -33,63 +33,67 @@ pub(super) enum Progress {
 }
 
 /// One proxy's admin data, and the snapshot and clusters of a change.
-struct Look<'l> {
+struct ProxyObservation<'l> {
     node: &'l str,
     admin: &'l AdminFacts,
     publication: &'l Publication,
-    clusters: &'l Clusters,
+    clusters: &'l ClusterSelection,
 }
 
 /// The proxies' admin data after they acknowledged a change.
-pub(super) struct Looks<'l> {
-    looks: Vec<Look<'l>>,
+pub(super) struct ProxyObservations<'l> {
+    observations: Vec<ProxyObservation<'l>>,
     /// Why a proxy couldn't be queried.
     unknown: Option<&'l str>,
     acknowledged: u64,
 }
 
-impl<'l> Looks<'l> {
-    /// Collects the data of these fleets' connected proxies; `concern` has the clusters that the change affects.
+impl<'l> ProxyObservations<'l> {
+    /// Collects the data of these fleets' connected proxies; `scope` has the clusters that the change affects.
     pub(super) fn new(
         publications: impl IntoIterator<Item = (&'l Arc<str>, &'l Publication)>,
         acknowledged: u64,
         live: &'l LiveEvidence,
-        concern: &'l Concern,
+        scope: &'l EvidenceScope,
     ) -> Self {
-        let (mut looks, mut unknown) = (Vec::new(), None);
+        let (mut observations, mut unknown) = (Vec::new(), None);
         for (ir_key, publication) in publications {
-            let Some(clusters) = concern.get(ir_key) else { continue };
-            let Some(Known::Is(of_fleet)) = live.fleets.get(ir_key).map(|fleet| &fleet.proxies) else { continue };
+            let Some(clusters) = scope.get(ir_key) else { continue };
+            let Some(MaybeKnown::Is(of_fleet)) = live.fleets.get(ir_key).map(|fleet| &fleet.proxies) else { continue };
             for proxy in of_fleet.iter().filter(|proxy| proxy.connected) {
                 match &proxy.admin {
-                    Some(Known::Is(admin)) => looks.push(Look { node: &proxy.node, admin, publication, clusters }),
-                    Some(Known::Unknown(why)) => unknown = Some(why.as_str()),
+                    Some(MaybeKnown::Is(admin)) => {
+                        observations.push(ProxyObservation { node: &proxy.node, admin, publication, clusters })
+                    }
+                    Some(MaybeKnown::Unknown(why)) => unknown = Some(why.as_str()),
                     None => {}
                 }
             }
         }
-        Self { looks, unknown, acknowledged }
+        Self { observations, unknown, acknowledged }
     }
 
     /// Whether all clusters and listeners of the change have finished warming.
     pub(super) fn warmed(&self) -> Progress {
-        if self.looks.is_empty() {
+        if self.observations.is_empty() {
             return Progress::Unknown(format!("unknown: {}", self.unknown.unwrap_or("no proxy was queried")));
         }
-        if let Some(look) = self.looks.iter().find(|look| look.admin.asked_at < self.acknowledged) {
-            return Progress::NotYet(format!("{} hasn't been queried since", look.node));
+        if let Some(observation) =
+            self.observations.iter().find(|observation| observation.admin.asked_at < self.acknowledged)
+        {
+            return Progress::NotYet(format!("{} hasn't been queried since", observation.node));
         }
-        let waits = self.looks.iter().find_map(|look| Some((look.node, look.waits_for()?)));
+        let waits = self.observations.iter().find_map(|observation| Some((observation.node, observation.waits_for()?)));
         match waits {
             Some((node, what)) => Progress::NotYet(format!("{what} is warming on {node}")),
-            None => Progress::Done(proxies(self.looks.len())),
+            None => Progress::Done(proxies(self.observations.len())),
         }
     }
 
     /// Whether a backend has received a request since the change. A cluster's counters start at its creation, so only
     /// clusters that the change created count.
     pub(super) fn served(&self) -> Progress {
-        let new = self.looks.iter().flat_map(Look::requests).collect::<Vec<u64>>();
+        let new = self.observations.iter().flat_map(ProxyObservation::requests).collect::<Vec<u64>>();
         match new.iter().sum() {
             _ if new.is_empty() => {
                 let why = "unknown: its backends are unchanged, and their counters include earlier requests";
@@ -101,12 +105,12 @@ impl<'l> Looks<'l> {
     }
 }
 
-impl Look<'_> {
+impl ProxyObservation<'_> {
     fn waits_for(&self) -> Option<String> {
         let Self { admin, publication, clusters, .. } = self;
         let is_meant = |name: &&String| match clusters {
-            Clusters::Named(names) => names.contains(*name),
-            Clusters::All | Clusters::Unasked => true,
+            ClusterSelection::Named(names) => names.contains(*name),
+            ClusterSelection::All | ClusterSelection::Unasked => true,
         };
         let cluster = admin.warming_clusters.iter().find(is_meant).map(|name| format!("cluster {name}"));
         let brought_listeners = publication.types.contains_key(&ResourceType::Listener);
@@ -116,7 +120,7 @@ impl Look<'_> {
 
     /// The request count of each cluster that the change created.
     fn requests(&self) -> Vec<u64> {
-        let Clusters::Named(names) = self.clusters else { return Vec::new() };
+        let ClusterSelection::Named(names) = self.clusters else { return Vec::new() };
         // The rate limit service is also called for requests that reach no backend.
         let of_backends = names.iter().filter(|name| *name != CLUSTER);
         let counted = of_backends.filter_map(|name| self.admin.requests.get(name));
@@ -127,36 +131,37 @@ impl Look<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::reports::facts::evidence::{FleetEvidence, ProxyFacts, Requests};
+    use crate::reports::facts::evidence::{ClusterRequestCount, FleetEvidence, ProxyFacts};
 
-    fn of(admin: AdminFacts) -> (Progress, Progress) {
+    fn progress_of(admin: AdminFacts) -> (Progress, Progress) {
         let proxy = ProxyFacts {
             node: "edge-1".to_owned(),
             connected: true,
-            admin: Some(Known::Is(admin)),
+            admin: Some(MaybeKnown::Is(admin)),
             ..ProxyFacts::default()
         };
         let fleet = FleetEvidence {
-            snapshot: Known::unknown("nobody asked"),
-            proxies: Known::Is(vec![proxy]),
-            infra: Known::unknown("nobody asked"),
+            snapshot: MaybeKnown::unknown("nobody asked"),
+            proxies: MaybeKnown::Is(vec![proxy]),
+            infra: MaybeKnown::unknown("nobody asked"),
         };
         let key: Arc<str> = Arc::from("infra/edge");
         let live = LiveEvidence { fleets: [(Arc::clone(&key), fleet)].into(), ..LiveEvidence::default() };
         let publication =
             Publication { at: 100, version: "1".to_owned(), types: [(ResourceType::Cluster, "1".to_owned())].into() };
-        let concern = Concern::from([(Arc::clone(&key), Clusters::Named(["cart".to_owned()].into()))]);
-        let looks = Looks::new([(&key, &publication)], 120, &live, &concern);
-        (looks.warmed(), looks.served())
+        let scope = EvidenceScope::from([(Arc::clone(&key), ClusterSelection::Named(["cart".to_owned()].into()))]);
+        let observations = ProxyObservations::new([(&key, &publication)], 120, &live, &scope);
+        (observations.warmed(), observations.served())
     }
 
     #[test]
-    fn a_change_serves_when_nothing_of_it_waits_and_requests_came() {
-        let counted = |since, sent| [("cart".to_owned(), Requests { since, sent })].into();
-        let (warmed, served) = of(AdminFacts { asked_at: 130, requests: counted(101, 3), ..AdminFacts::default() });
+    fn change_is_warmed_and_served_once_its_new_cluster_is_active_and_used() {
+        let counted = |since, sent| [("cart".to_owned(), ClusterRequestCount { since, sent })].into();
+        let (warmed, served) =
+            progress_of(AdminFacts { asked_at: 130, requests: counted(101, 3), ..AdminFacts::default() });
         assert_eq!((warmed, served), (Progress::Done("1 proxy".to_owned()), Progress::Done("3 requests".to_owned())));
         let cold = ["cart".to_owned()].into();
-        let (warmed, served) = of(AdminFacts {
+        let (warmed, served) = progress_of(AdminFacts {
             asked_at: 130,
             warming_clusters: cold,
             requests: counted(101, 0),
@@ -167,10 +172,10 @@ mod tests {
         // Another's cluster is another's business, and what was said before says nothing.
         let others = ["other".to_owned()].into();
         let other = AdminFacts { asked_at: 130, warming_clusters: others, ..AdminFacts::default() };
-        assert!(matches!(of(other).0, Progress::Done(_)));
-        assert!(matches!(of(AdminFacts { asked_at: 110, ..AdminFacts::default() }).0, Progress::NotYet(_)));
+        assert!(matches!(progress_of(other).0, Progress::Done(_)));
+        assert!(matches!(progress_of(AdminFacts { asked_at: 110, ..AdminFacts::default() }).0, Progress::NotYet(_)));
         // One that was there before counts from before.
         let old = AdminFacts { asked_at: 130, requests: counted(50, 9), ..AdminFacts::default() };
-        assert!(matches!(of(old).1, Progress::Unknown(_)));
+        assert!(matches!(progress_of(old).1, Progress::Unknown(_)));
     }
 }

@@ -6,7 +6,7 @@ use gateway_ir::values::RegularExpression;
 use regex::bytes::Regex;
 
 /// Whether `value` matches; `None` if that can't be evaluated outside Envoy.
-pub(super) fn fits(matcher: &StringMatcher, value: &str) -> Option<bool> {
+pub(super) fn string_matches(matcher: &StringMatcher, value: &str) -> Option<bool> {
     let StringMatcher { ignore_case, match_pattern } = matcher;
     let fold = |text: &str| if *ignore_case { text.to_ascii_lowercase() } else { text.to_owned() };
     let folded = fold(value);
@@ -15,19 +15,19 @@ pub(super) fn fits(matcher: &StringMatcher, value: &str) -> Option<bool> {
         MatchPattern::Prefix(text) => folded.starts_with(&fold(text)),
         MatchPattern::Suffix(text) => folded.ends_with(&fold(text)),
         MatchPattern::Contains(text) => folded.contains(&fold(text)),
-        MatchPattern::SafeRegex(expression) => fits_expression(&expression.regex, value)?,
+        MatchPattern::SafeRegex(expression) => regex_matches(&expression.regex, value)?,
         MatchPattern::Custom(_) => return None,
     })
 }
 
 /// Whether the whole of `value` matches a regular expression of RE2.
-pub(super) fn fits_expression(expression: &str, value: &str) -> Option<bool> {
+pub(super) fn regex_matches(expression: &str, value: &str) -> Option<bool> {
     let whole = RegularExpression::new(format!(r"\A(?:{expression})\z")).ok()?.compiled()?;
     Some(whole.is_match(value.as_bytes()))
 }
 
 /// `text` with every match replaced as RE2 does it: `\1` stands for the first group.
-pub(super) fn replaced(substitution: &RegexMatchAndSubstitute, text: &str) -> Option<String> {
+pub(super) fn regex_replace(substitution: &RegexMatchAndSubstitute, text: &str) -> Option<String> {
     let expression: Regex = RegularExpression::new(substitution.pattern.as_ref()?.regex.clone()).ok()?.compiled()?;
     let with = &substitution.substitution;
     let new = expression.replace_all(text.as_bytes(), |found: &regex::bytes::Captures<'_>| {
@@ -56,18 +56,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_expression_has_to_match_the_whole() {
-        assert_eq!(fits_expression("/a|/ab", "/ab"), Some(true));
-        assert_eq!(fits_expression("/a", "/ab"), Some(false));
-        assert_eq!(fits_expression(r"/\d+", "/٣"), Some(false), "digits are ASCII's");
+    fn regex_must_match_the_whole_value() {
+        assert_eq!(regex_matches("/a|/ab", "/ab"), Some(true));
+        assert_eq!(regex_matches("/a", "/ab"), Some(false));
+        assert_eq!(regex_matches(r"/\d+", "/٣"), Some(false), "digits are ASCII's");
     }
 
     #[test]
-    fn a_substitution_knows_its_groups() {
+    fn regex_substitution_expands_capture_groups() {
         let regex = |regex: &str| Some(RegexMatcher { regex: regex.to_owned(), ..RegexMatcher::default() });
         let substitution =
             RegexMatchAndSubstitute { pattern: regex("^/v1/(.*)$"), substitution: r"/\1/\\x".to_owned() };
-        assert_eq!(replaced(&substitution, "/v1/cart").as_deref(), Some(r"/cart/\x"));
-        assert_eq!(replaced(&substitution, "/v2").as_deref(), Some("/v2"));
+        assert_eq!(regex_replace(&substitution, "/v1/cart").as_deref(), Some(r"/cart/\x"));
+        assert_eq!(regex_replace(&substitution, "/v2").as_deref(), Some("/v2"));
     }
 }

@@ -11,18 +11,18 @@ use super::{merge, to_yaml};
 /// The reason of every fault found here.
 const INVALID: &str = "Invalid";
 
-/// The bootstrap text after applying the overrides `said` to `document`.
+/// The bootstrap text after applying the overrides `overrides` to `document`.
 ///
 /// # Errors
 /// When they can't be applied; the path begins at `bootstrap`.
-pub fn customized(document: Value, said: Option<&ProxyBootstrap>) -> Result<String, Vec<Diagnostic>> {
-    let Some(said) = said else { return Ok(to_yaml(&document)) };
-    let changed = changed(document, said);
+pub fn customized(document: Value, overrides: Option<&ProxyBootstrap>) -> Result<String, Vec<Diagnostic>> {
+    let Some(overrides) = overrides else { return Ok(to_yaml(&document)) };
+    let changed = apply_overrides(document, overrides);
     changed.map_err(|faults| faults.into_iter().map(|fault| fault.within("bootstrap")).collect())
 }
 
-fn changed(mut document: Value, said: &ProxyBootstrap) -> Result<String, Vec<Diagnostic>> {
-    let ProxyBootstrap { r#type, value, json_patches } = said;
+fn apply_overrides(mut document: Value, overrides: &ProxyBootstrap) -> Result<String, Vec<Diagnostic>> {
+    let ProxyBootstrap { r#type, value, json_patches } = overrides;
     let fault = |message: String| vec![Diagnostic::new(FieldPath::field("value"), INVALID, message)];
     match r#type.unwrap_or(BootstrapType::Replace) {
         // Passed to Envoy unchanged.
@@ -51,27 +51,27 @@ fn changed(mut document: Value, said: &ProxyBootstrap) -> Result<String, Vec<Dia
 mod tests {
     use serde_json::json;
 
-    use super::super::{Options, bootstrap};
+    use super::super::{BootstrapOptions, bootstrap};
     use super::*;
 
-    fn after(said: Value) -> Result<Value, String> {
-        let said: ProxyBootstrap = serde_json::from_value(said).unwrap();
-        let document = bootstrap(&Options::in_container("envoy-gateway", "default/eg"));
-        match customized(document, Some(&said)) {
+    fn customized_document(overrides: Value) -> Result<Value, String> {
+        let overrides: ProxyBootstrap = serde_json::from_value(overrides).unwrap();
+        let document = bootstrap(&BootstrapOptions::in_container("envoy-gateway", "default/eg"));
+        match customized(document, Some(&overrides)) {
             Ok(text) => Ok(serde_yaml::from_str(&text).unwrap()),
             Err(faults) => Err(faults.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")),
         }
     }
 
     #[test]
-    fn a_merge_joins_lists_and_replaces_durations_and_choices() {
+    fn bootstrap_merge_appends_lists_and_replaces_durations_and_oneofs() {
         let over = "
 admin: {address: {pipe: {path: /tmp/admin}}}
 overloadManager: {refresh_interval: 2s}
 static_resources: {clusters: [{name: mine, connect_timeout: 1s}]}
 no_such_field: 1
 ";
-        let document = after(json!({ "type": "Merge", "value": over })).unwrap();
+        let document = customized_document(json!({ "type": "Merge", "value": over })).unwrap();
         let at = |pointer: &str| document.pointer(pointer).cloned().unwrap_or_default();
         assert_eq!(at("/admin/address"), json!({ "pipe": { "path": "/tmp/admin" } }));
         assert_eq!(at("/overload_manager/refresh_interval"), json!("2s"));
@@ -81,18 +81,23 @@ no_such_field: 1
     }
 
     #[test]
-    fn patches_change_and_faults_say_where() {
+    fn bootstrap_patch_applies_and_invalid_overrides_name_their_field() {
         let patches = json!({ "type": "JSONPatch", "jsonPatches": [
             { "op": "add", "path": "/admin/address/socket_address/port_value", "value": 9901 },
         ] });
-        let document = after(patches).unwrap();
+        let document = customized_document(patches).unwrap();
         assert_eq!(document.pointer("/admin/address/socket_address/port_value"), Some(&json!(9901)));
-        let fault = after(json!({ "type": "JSONPatch", "jsonPatches": [{ "op": "remove", "jsonPath": "$.nope" }] }));
+        let fault = customized_document(
+            json!({ "type": "JSONPatch", "jsonPatches": [{ "op": "remove", "jsonPath": "$.nope" }] }),
+        );
         assert!(fault.is_err_and(|fault| fault.starts_with("bootstrap.jsonPatches[0].jsonPath: ")));
-        let fault = after(json!({ "type": "Merge", "value": "admin: 1" }));
+        let fault = customized_document(json!({ "type": "Merge", "value": "admin: 1" }));
         assert!(fault.is_err_and(|fault| fault.starts_with("bootstrap.value: invalid bootstrap: ")));
-        let fault = after(json!({ "type": "Merge", "value": "[".repeat(1 << 20) }));
+        let fault = customized_document(json!({ "type": "Merge", "value": "[".repeat(1 << 20) }));
         assert!(fault.is_err_and(|fault| fault.contains("brackets")));
-        assert!(after(json!({})).is_err_and(|fault| fault.starts_with("bootstrap.value: a value is required")));
+        assert!(
+            customized_document(json!({}))
+                .is_err_and(|fault| fault.starts_with("bootstrap.value: a value is required"))
+        );
     }
 }

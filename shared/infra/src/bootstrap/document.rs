@@ -4,9 +4,9 @@ use serde_json::{Value, json};
 
 /// A JSON object under construction, in the order of its fields.
 #[derive(Default)]
-pub(super) struct Document(serde_json::Map<String, Value>);
+pub(super) struct JsonObject(serde_json::Map<String, Value>);
 
-impl Document {
+impl JsonObject {
     /// Sets a field.
     pub(super) fn set(&mut self, name: &str, value: Value) {
         self.0.insert(name.to_owned(), value);
@@ -20,8 +20,8 @@ impl Document {
     }
 }
 
-impl From<Document> for Value {
-    fn from(document: Document) -> Self {
+impl From<JsonObject> for Value {
+    fn from(document: JsonObject) -> Self {
         Self::Object(document.0)
     }
 }
@@ -33,7 +33,7 @@ pub(super) fn socket_address(address: &str, port: u32) -> Value {
 
 /// Protocol options of an HTTP/2 cluster.
 pub(super) fn http2(options: Value, filters: Option<Value>) -> Value {
-    let mut protocol = Document::default();
+    let mut protocol = JsonObject::default();
     protocol.set("@type", json!("type.googleapis.com/envoy.extensions.upstreams.http.v3.HttpProtocolOptions"));
     protocol.set("explicit_http_config", json!({ "http2_protocol_options": options }));
     protocol.set_some("http_filters", filters);

@@ -4,14 +4,14 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
-use super::document::{Document, http2, socket_address};
+use super::document::{JsonObject, http2, socket_address};
 use super::options::{IpFamily, MetricSink, MetricSinkTls, Prometheus, StatsMatcher};
 
 /// The system CA bundle in a proxy container.
 const SYSTEM_CA_PATH: &str = "/etc/ssl/certs/ca-certificates.crt";
 
 pub(super) fn stats_config(matcher: Option<&StatsMatcher>) -> Value {
-    let mut config = Document::default();
+    let mut config = JsonObject::default();
     config.set("use_all_default_tags", json!(true));
     config.set(
         "stats_tags",
@@ -43,7 +43,7 @@ pub(super) fn prometheus_listener(prometheus: &Prometheus, family: IpFamily) -> 
         fields.insert("ipv4_compat".to_owned(), json!(true));
     }
 
-    let mut route = Document::default();
+    let mut route = JsonObject::default();
     route.set(
         "match",
         json!({
@@ -52,7 +52,7 @@ pub(super) fn prometheus_listener(prometheus: &Prometheus, family: IpFamily) -> 
         }),
     );
     route.set("route", json!({ "cluster": "prometheus_stats" }));
-    let mut host = Document::default();
+    let mut host = JsonObject::default();
     host.set("name", json!("prometheus_stats"));
     host.set("domains", json!(["*"]));
     let mut filters = Vec::new();
@@ -135,16 +135,16 @@ pub(super) fn stats_sink(index: usize, sink: &MetricSink) -> Value {
         prefix,
         tls: _,
     } = sink;
-    let mut grpc = Document::default();
+    let mut grpc = JsonObject::default();
     grpc.set("cluster_name", json!(sink_name(index)));
     grpc.set_some("authority", authority.as_ref().map(|authority| json!(authority)));
-    let mut service = Document::default();
+    let mut service = JsonObject::default();
     service.set("envoy_grpc", grpc.into());
     if !headers.is_empty() {
         let metadata: Vec<Value> = headers.iter().map(|(name, value)| json!({ "key": name, "value": value })).collect();
         service.set("initial_metadata", Value::Array(metadata));
     }
-    let mut config = Document::default();
+    let mut config = JsonObject::default();
     config.set("@type", json!("type.googleapis.com/envoy.extensions.stat_sinks.open_telemetry.v3.SinkConfig"));
     config.set("grpc_service", service.into());
     config.set_some("prefix", prefix.as_ref().map(|prefix| json!(prefix)));
@@ -171,7 +171,7 @@ pub(super) fn stats_sink(index: usize, sink: &MetricSink) -> Value {
 
 pub(super) fn sink_cluster(index: usize, sink: &MetricSink) -> Value {
     let name = sink_name(index);
-    let mut cluster = Document::default();
+    let mut cluster = JsonObject::default();
     cluster.set("name", json!(name));
     cluster.set("connect_timeout", json!("0.250s"));
     cluster.set("type", json!("STRICT_DNS"));
@@ -179,7 +179,7 @@ pub(super) fn sink_cluster(index: usize, sink: &MetricSink) -> Value {
     cluster.set("lb_policy", json!("ROUND_ROBIN"));
     cluster.set("load_assignment", load_assignment(&name, &socket_address(&sink.address, sink.port)));
     if let Some(MetricSinkTls { sni, use_system_trust_store, ca_certificate }) = &sink.tls {
-        let mut context = Document::default();
+        let mut context = JsonObject::default();
         context.set("@type", json!("type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext"));
         context.set_some("sni", sni.as_ref().map(|sni| json!(sni)));
         let trusted = match ca_certificate {

@@ -1,6 +1,6 @@
 //! The bootstrap: the configuration an Envoy starts with, before it connects to the xDS server.
 //!
-//! It is built as one JSON document, in one place, from [`Options`]; the values are those of Envoy Gateway 1.9.
+//! It is built as one JSON document, in one place, from [`BootstrapOptions`]; the values are those of Envoy Gateway 1.9.
 
 pub mod customize;
 mod document;
@@ -12,13 +12,15 @@ pub mod telemetry;
 
 use serde_json::{Value, json};
 
-use self::document::{Document, http2, socket_address};
+use self::document::{JsonObject, http2, socket_address};
 use self::metrics::{prometheus_cluster, prometheus_listener, sink_cluster, stats_config, stats_sink};
-pub use self::options::{Admin, IpFamily, MetricSink, MetricSinkTls, Options, Prometheus, StatsMatcher, XdsTransport};
+pub use self::options::{
+    AdminListener, BootstrapOptions, IpFamily, MetricSink, MetricSinkTls, Prometheus, StatsMatcher, XdsTransport,
+};
 
 /// The bootstrap document for these options, in the JSON form of `envoy.config.bootstrap.v3.Bootstrap`.
-pub fn bootstrap(options: &Options) -> Value {
-    let Options {
+pub fn bootstrap(options: &BootstrapOptions) -> Value {
+    let BootstrapOptions {
         xds_host,
         xds_port,
         reconnect_seconds,
@@ -34,14 +36,14 @@ pub fn bootstrap(options: &Options) -> Value {
         claim_headers_guard,
     } = options;
     let admin_address = match admin {
-        Admin::Port(port) => {
+        AdminListener::Port(port) => {
             socket_address(if *ip_family == IpFamily::V6 { "::1" } else { "127.0.0.1" }, u32::from(*port))
         }
-        Admin::Ipv4Port(port) => socket_address("127.0.0.1", u32::from(*port)),
-        Admin::Socket { path } => json!({ "pipe": { "path": path, "mode": 0o600 } }),
+        AdminListener::Ipv4Port(port) => socket_address("127.0.0.1", u32::from(*port)),
+        AdminListener::Socket { path } => json!({ "pipe": { "path": path, "mode": 0o600 } }),
     };
 
-    let mut document = Document::default();
+    let mut document = JsonObject::default();
     document.set("admin", admin_interface(&admin_address));
     document.set_some("cluster_manager", local_cluster.as_ref().map(|name| json!({ "local_cluster_name": name })));
     document.set_some("node", zone.as_ref().map(|zone| json!({ "locality": { "zone": zone } })));
@@ -53,7 +55,7 @@ pub fn bootstrap(options: &Options) -> Value {
         document.set("stats_sinks", sinks.iter().enumerate().map(|(index, sink)| stats_sink(index, sink)).collect());
     }
 
-    let mut statics = Document::default();
+    let mut statics = JsonObject::default();
     statics.set_some(
         "listeners",
         prometheus.as_ref().map(|prometheus| json!([prometheus_listener(prometheus, *ip_family)])),
@@ -92,8 +94,8 @@ fn admin_interface(address: &Value) -> Value {
 }
 
 fn layered_runtime(claim_headers_guard: bool) -> Value {
-    let mut layer = Document::default();
-    oidc::RUNTIME.into_iter().for_each(|(key, value)| layer.set(key, json!(value)));
+    let mut layer = JsonObject::default();
+    oidc::SAFE_RUNTIME_KEYS.into_iter().for_each(|(key, value)| layer.set(key, json!(value)));
     if claim_headers_guard {
         layer.set("envoy.reloadable_features.jwt_authn_sanitize_payload_headers_filter_wide", json!(false));
     }
@@ -103,7 +105,7 @@ fn layered_runtime(claim_headers_guard: bool) -> Value {
 }
 
 fn dynamic_resources(reconnect_seconds: Option<u32>) -> Value {
-    let mut server = Document::default();
+    let mut server = JsonObject::default();
     server.set("cluster_name", json!("xds_cluster"));
     server.set_some(
         "retry_policy",
@@ -152,7 +154,7 @@ fn sds_from_file(name: &str, path: &str) -> Value {
 
 pub(crate) fn xds_cluster(host: &str, port: u16, transport: &XdsTransport) -> Value {
     let keepalive = json!({ "connection_keepalive": { "interval": "30s", "timeout": "5s" } });
-    let mut tls = Document::default();
+    let mut tls = JsonObject::default();
     tls.set("tls_params", json!({ "tls_maximum_protocol_version": "TLSv1_3" }));
     let mut filters = None;
     let encrypted = match transport {
@@ -172,7 +174,7 @@ pub(crate) fn xds_cluster(host: &str, port: u16, transport: &XdsTransport) -> Va
         XdsTransport::Socket { path } => (json!({ "pipe": { "path": path } }), "STATIC"),
         _ => (socket_address(host, u32::from(port)), "STRICT_DNS"),
     };
-    let mut cluster = Document::default();
+    let mut cluster = JsonObject::default();
     cluster.set("connect_timeout", json!("10s"));
     cluster.set(
         "load_assignment",
@@ -238,7 +240,7 @@ fn overload_manager(max_heap_bytes: Option<u64>) -> Value {
             "max_active_downstream_connections": 50000,
         },
     })];
-    let mut manager = Document::default();
+    let mut manager = JsonObject::default();
     manager.set("refresh_interval", json!("0.25s"));
     let mut actions = None;
     if let Some(bytes) = max_heap_bytes {
@@ -272,8 +274,8 @@ mod tests {
     }
 
     #[test]
-    fn on_this_host_nothing_is_encrypted_and_nobody_else_opens_the_admin_interface() {
-        let document = bootstrap(&Options::on_this_host("127.0.0.1", 18000));
+    fn standalone_bootstrap_has_plaintext_xds_and_a_private_admin_socket() {
+        let document = bootstrap(&BootstrapOptions::standalone("127.0.0.1", 18000));
         assert_eq!(at(&document, "/admin/address"), &json!({ "pipe": { "path": "admin.sock", "mode": 384 } }));
         assert_eq!(at(&document, "/static_resources/listeners"), &Value::Null);
         assert_eq!(at(&document, "/static_resources/clusters/0/name"), &json!("xds_cluster"));
@@ -282,9 +284,9 @@ mod tests {
     }
 
     #[test]
-    fn over_a_socket_of_its_own_an_envoy_resolves_no_name() {
+    fn xds_cluster_on_a_unix_socket_is_static() {
         let transport = XdsTransport::Socket { path: "../xds.sock".to_owned() };
-        let document = bootstrap(&Options { transport, ..Options::on_this_host("", 0) });
+        let document = bootstrap(&BootstrapOptions { transport, ..BootstrapOptions::standalone("", 0) });
         let endpoint = "/load_assignment/endpoints/0/lb_endpoints/0/endpoint/address";
         let cluster = at(&document, "/static_resources/clusters/0");
         assert_eq!(at(cluster, endpoint), &json!({ "pipe": { "path": "../xds.sock" } }));
@@ -292,8 +294,8 @@ mod tests {
     }
 
     #[test]
-    fn a_container_speaks_mutual_tls_and_knows_its_fleet() {
-        let document = bootstrap(&Options::in_container("envoy-gateway", "default/eg"));
+    fn container_bootstrap_has_mtls_and_a_local_cluster() {
+        let document = bootstrap(&BootstrapOptions::in_container("envoy-gateway", "default/eg"));
         assert_eq!(at(&document, "/cluster_manager/local_cluster_name"), &json!("default/eg"));
         let names: Vec<&Value> = at(&document, "/static_resources/clusters")
             .as_array()
@@ -312,8 +314,8 @@ mod tests {
     }
 
     #[test]
-    fn yaml_is_the_same_document() {
-        let document = bootstrap(&Options::in_container("envoy-gateway", "default/eg"));
+    fn bootstrap_survives_a_yaml_round_trip() {
+        let document = bootstrap(&BootstrapOptions::in_container("envoy-gateway", "default/eg"));
         let back: Value = serde_yaml::from_str(&to_yaml(&document)).unwrap_or_default();
         assert_eq!(back, document);
     }

@@ -4,13 +4,13 @@
 use serde_json::Value;
 
 /// The keys and their safe values.
-pub(super) const RUNTIME: [(&str, bool); 2] = [
+pub(super) const SAFE_RUNTIME_KEYS: [(&str, bool); 2] = [
     ("envoy.reloadable_features.oauth2_use_gcm_encryption", true),
     ("envoy.reloadable_features.oauth2_legacy_cbc_decrypt_compat", false),
 ];
 
 /// The keys that don't have their safe value in `bootstrap`, each with that value.
-pub(crate) fn missing(bootstrap: &str) -> Vec<(&'static str, bool)> {
+pub(crate) fn unsafe_runtime_keys(bootstrap: &str) -> Vec<(&'static str, bool)> {
     let document: Value = gateway_documents::yaml::embedded(bootstrap).unwrap_or_default();
     let runtime = document.get("layered_runtime").or_else(|| document.get("layeredRuntime"));
     let layers = runtime.and_then(|runtime| runtime.get("layers")?.as_array()).into_iter().flatten();
@@ -18,7 +18,7 @@ pub(crate) fn missing(bootstrap: &str) -> Vec<(&'static str, bool)> {
         layers.filter_map(|it| it.get("static_layer").or_else(|| it.get("staticLayer"))).collect();
     // A later layer takes precedence.
     let value = |key: &str| layers.iter().rev().find_map(|layer| value_in(layer, key));
-    RUNTIME.into_iter().filter(|(key, safe)| value(key) != Some(*safe)).collect()
+    SAFE_RUNTIME_KEYS.into_iter().filter(|(key, safe)| value(key) != Some(*safe)).collect()
 }
 
 /// The value of a runtime key, whose dots may be written as nested mappings.

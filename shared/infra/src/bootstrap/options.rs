@@ -31,7 +31,7 @@ pub enum IpFamily {
 
 /// Where an Envoy's admin interface listens.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Admin {
+pub enum AdminListener {
     /// On this port of loopback.
     Port(u16),
     /// On this port of `127.0.0.1`, whatever the IP family.
@@ -137,7 +137,7 @@ pub struct StatsMatcher {
 
 /// The parameters of a bootstrap.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Options {
+pub struct BootstrapOptions {
     /// Host name or address of the xDS server.
     pub xds_host: String,
     /// Port of the xDS server.
@@ -148,7 +148,7 @@ pub struct Options {
     /// How the connection to the xDS server is secured.
     pub transport: XdsTransport,
     /// Where the admin interface listens.
-    pub admin: Admin,
+    pub admin: AdminListener,
     /// Family of the addresses of the admin interface and the statistics listener.
     pub ip_family: IpFamily,
     /// The listener for Prometheus, unless it is switched off.
@@ -169,7 +169,7 @@ pub struct Options {
     pub claim_headers_guard: bool,
 }
 
-impl Options {
+impl BootstrapOptions {
     /// The options of a proxy container that belongs to the fleet `service_cluster`.
     pub fn in_container(xds_host: impl Into<String>, service_cluster: impl Into<String>) -> Self {
         Self {
@@ -177,7 +177,7 @@ impl Options {
             xds_port: XDS_PORT,
             reconnect_seconds: None,
             transport: XdsTransport::in_container(),
-            admin: Admin::Port(ADMIN_PORT),
+            admin: AdminListener::Port(ADMIN_PORT),
             ip_family: IpFamily::V4,
             prometheus: Some(Prometheus { port: STATS_PORT, compression: None }),
             sinks: Vec::new(),
@@ -192,14 +192,14 @@ impl Options {
     /// The options of an Envoy that a standalone agent runs. The xDS server listens on `xds`, or else on the socket in
     /// the state directory. Envoy reaches that from its own directory, `STATE/fleets/KEY/ID`, because a socket path is
     /// limited to 107 bytes.
-    pub fn of_host_agent(xds: Option<SocketAddr>) -> Self {
+    pub fn for_standalone_agent(xds: Option<SocketAddr>) -> Self {
         match xds {
-            Some(SocketAddr::V4(xds)) if xds.ip().is_unspecified() => Self::on_this_host("127.0.0.1", xds.port()),
-            Some(SocketAddr::V6(xds)) if xds.ip().is_unspecified() => Self::on_this_host("::1", xds.port()),
-            Some(xds) => Self::on_this_host(xds.ip().to_string(), xds.port()),
+            Some(SocketAddr::V4(xds)) if xds.ip().is_unspecified() => Self::standalone("127.0.0.1", xds.port()),
+            Some(SocketAddr::V6(xds)) if xds.ip().is_unspecified() => Self::standalone("::1", xds.port()),
+            Some(xds) => Self::standalone(xds.ip().to_string(), xds.port()),
             None => Self {
                 transport: XdsTransport::Socket { path: format!("../../../{HOST_XDS_SOCKET}") },
-                ..Self::on_this_host("", 0)
+                ..Self::standalone("", 0)
             },
         }
     }
@@ -209,13 +209,13 @@ impl Options {
     /// As in Envoy Gateway's host mode, there is no Prometheus listener (the ports of several Envoys would collide) and
     /// no local cluster (it would only delay the start). The admin interface is a socket in the Envoy's working
     /// directory, restricted to its user.
-    pub fn on_this_host(xds_host: impl Into<String>, xds_port: u16) -> Self {
+    pub fn standalone(xds_host: impl Into<String>, xds_port: u16) -> Self {
         Self {
             xds_host: xds_host.into(),
             xds_port,
             reconnect_seconds: Some(1),
             transport: XdsTransport::Plaintext,
-            admin: Admin::Socket { path: "admin.sock".to_owned() },
+            admin: AdminListener::Socket { path: "admin.sock".to_owned() },
             ip_family: IpFamily::V4,
             prometheus: None,
             sinks: Vec::new(),

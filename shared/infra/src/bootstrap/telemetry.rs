@@ -10,12 +10,16 @@ use gateway_ir::infra::{ProxyInfra, ResolvedMetricSink};
 use gateway_ir::tls::TlsUpstreamConfig;
 use gateway_ir::traffic::compression::Compression;
 
-use super::options::{IpFamily, MetricSink, MetricSinkTls, Options, StatsMatcher};
+use super::options::{BootstrapOptions, IpFamily, MetricSink, MetricSinkTls, StatsMatcher};
 
 /// `options` with the fleet's settings that apply to an Envoy on this host.
-pub fn on_this_host(options: Options, fleet: &ProxyInfra, spec: &EnvoyProxySpec) -> Options {
+pub fn with_standalone_settings(
+    options: BootstrapOptions,
+    fleet: &ProxyInfra,
+    spec: &EnvoyProxySpec,
+) -> BootstrapOptions {
     let metrics = spec.telemetry.as_ref().and_then(|telemetry| telemetry.metrics.as_ref());
-    Options {
+    BootstrapOptions {
         ip_family: ip_family(spec),
         stats_matcher: metrics.and_then(stats_matcher),
         sinks: sinks(fleet),
@@ -57,7 +61,7 @@ pub fn sinks(proxy: &ProxyInfra) -> Vec<MetricSink> {
     let resolved: Vec<MetricSink> = proxy.resolved_metric_sinks.iter().filter_map(resolved_sink).collect();
     let metrics = proxy.config.as_ref().and_then(|config| config.spec.telemetry.as_ref()?.metrics.as_ref());
     match metrics {
-        Some(metrics) if resolved.is_empty() => said_sinks(metrics),
+        Some(metrics) if resolved.is_empty() => configured_sinks(metrics),
         Some(_) => resolved,
         None => Vec::new(),
     }
@@ -90,21 +94,21 @@ fn resolved_sink(sink: &ResolvedMetricSink) -> Option<MetricSink> {
 }
 
 fn sink_tls(tls: &TlsUpstreamConfig) -> MetricSinkTls {
-    let authority = tls.tls.ca_certificate.as_ref().map(|authority| authority.certificate.as_slice().to_vec());
+    let ca = tls.tls.ca_certificate.as_ref().map(|ca| ca.certificate.as_slice().to_vec());
     MetricSinkTls {
         sni: tls.sni.clone().filter(|name| !name.is_empty()),
         use_system_trust_store: tls.use_system_trust_store,
-        ca_certificate: authority.filter(|certificate| !certificate.is_empty()),
+        ca_certificate: ca.filter(|certificate| !certificate.is_empty()),
     }
 }
 
-fn said_sinks(metrics: &ProxyMetrics) -> Vec<MetricSink> {
+fn configured_sinks(metrics: &ProxyMetrics) -> Vec<MetricSink> {
     let mut seen = BTreeSet::new();
-    let said = metrics.sinks.iter().filter_map(|sink| sink.open_telemetry.as_ref()).filter_map(said_sink);
-    said.filter(|sink| seen.insert((sink.address.clone(), sink.port))).collect()
+    let configured = metrics.sinks.iter().filter_map(|sink| sink.open_telemetry.as_ref()).filter_map(configured_sink);
+    configured.filter(|sink| seen.insert((sink.address.clone(), sink.port))).collect()
 }
 
-fn said_sink(sink: &ProxyOpenTelemetrySink) -> Option<MetricSink> {
+fn configured_sink(sink: &ProxyOpenTelemetrySink) -> Option<MetricSink> {
     let (address, port) = match sink.backend_refs.first() {
         Some(backend) => {
             let host = match backend.namespace.as_deref().filter(|namespace| !namespace.is_empty()) {

@@ -6,15 +6,16 @@ use k8s_openapi::api::autoscaling::v2::{
     ResourceMetricSource,
 };
 
-use crate::fleet::Fleet;
+use crate::fleet::FleetSpec;
 
 /// The HorizontalPodAutoscaler of the fleet's Deployment.
 pub(crate) fn autoscaler(
-    fleet: &Fleet<'_>,
+    fleet: &FleetSpec<'_>,
     deployment: &KubernetesDeploymentSpec,
-    said: &KubernetesHorizontalPodAutoscalerSpec,
+    configured: &KubernetesHorizontalPodAutoscalerSpec,
 ) -> HorizontalPodAutoscaler {
-    let KubernetesHorizontalPodAutoscalerSpec { min_replicas, max_replicas, metrics, behavior, patch: _, name } = said;
+    let KubernetesHorizontalPodAutoscalerSpec { min_replicas, max_replicas, metrics, behavior, patch: _, name } =
+        configured;
     let mut metadata = fleet.object_meta(name.as_deref());
     metadata.labels = Some(fleet.selector_labels());
     HorizontalPodAutoscaler {

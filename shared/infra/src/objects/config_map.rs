@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::{Value, json};
 
-use crate::fleet::Fleet;
+use crate::fleet::FleetSpec;
 
 /// The key of the SDS document for the xDS server's CA.
 pub(crate) const TRUSTED_CA: &str = "xds-trusted-ca.json";
@@ -24,7 +24,7 @@ pub(crate) const TOKEN_FOLDER: &str = "/var/run/secrets/token";
 pub(crate) const TOKEN_FILE: &str = "sa-token";
 
 /// The ConfigMap of the fleet.
-pub(crate) fn config_map(fleet: &Fleet<'_>) -> ConfigMap {
+pub(crate) fn config_map(fleet: &FleetSpec<'_>) -> ConfigMap {
     let mut data = BTreeMap::from([(TRUSTED_CA.to_owned(), trusted_ca()), (CERTIFICATE.to_owned(), certificate())]);
     if fleet.in_gateway_namespace {
         data.insert(TOKEN.to_owned(), token());

@@ -6,13 +6,13 @@ use gateway_ir::infra::{ListenerPort, ProtocolType, ProxyListener};
 use k8s_openapi::api::core::v1::{Service, ServicePort, ServiceSpec};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
-use crate::fleet::{Fleet, some_if_any};
+use crate::fleet::{FleetSpec, non_empty_map};
 
 /// The Service of the fleet.
-pub(crate) fn service(fleet: &Fleet<'_>, said: &KubernetesServiceSpec) -> Service {
+pub(crate) fn service(fleet: &FleetSpec<'_>, configured: &KubernetesServiceSpec) -> Service {
     let KubernetesServiceSpec {
         annotations,
-        labels: said_labels,
+        labels: configured_labels,
         r#type,
         load_balancer_class,
         allocate_load_balancer_node_ports,
@@ -21,19 +21,19 @@ pub(crate) fn service(fleet: &Fleet<'_>, said: &KubernetesServiceSpec) -> Servic
         external_traffic_policy,
         patch: _,
         name,
-    } = said;
+    } = configured;
     let pod_labels = pod_labels(fleet);
     let mut metadata = fleet.object_meta(name.as_deref());
-    metadata.labels = Some(pod_labels.iter().chain(said_labels).map(|(n, v)| (n.clone(), v.clone())).collect());
+    metadata.labels = Some(pod_labels.iter().chain(configured_labels).map(|(n, v)| (n.clone(), v.clone())).collect());
     let all = fleet.metadata.annotations.iter().chain(annotations);
-    metadata.annotations = some_if_any(all.map(|(name, value)| (name.clone(), value.clone())).collect());
+    metadata.annotations = non_empty_map(all.map(|(name, value)| (name.clone(), value.clone())).collect());
 
     let r#type = r#type.unwrap_or(ServiceType::LoadBalancer);
     let policy = external_traffic_policy.unwrap_or(ServiceExternalTrafficPolicy::Local);
     let mut spec = ServiceSpec {
         type_: Some(r#type.to_string()),
         session_affinity: Some("None".to_owned()),
-        ports: some_list(fleet.proxy.listeners.iter().flat_map(ports).collect()),
+        ports: non_empty_list(fleet.proxy.listeners.iter().flat_map(ports).collect()),
         selector: Some(pod_labels),
         ..ServiceSpec::default()
     };
@@ -41,7 +41,7 @@ pub(crate) fn service(fleet: &Fleet<'_>, said: &KubernetesServiceSpec) -> Servic
         ServiceType::LoadBalancer => {
             spec.load_balancer_class.clone_from(load_balancer_class);
             spec.allocate_load_balancer_node_ports = *allocate_load_balancer_node_ports;
-            spec.load_balancer_source_ranges = some_list(load_balancer_source_ranges.clone());
+            spec.load_balancer_source_ranges = non_empty_list(load_balancer_source_ranges.clone());
             spec.load_balancer_ip.clone_from(load_balancer_ip);
             spec.external_traffic_policy = Some(policy.to_string());
         }
@@ -54,12 +54,12 @@ pub(crate) fn service(fleet: &Fleet<'_>, said: &KubernetesServiceSpec) -> Servic
         spec.cluster_ip = addresses.first().cloned();
         spec.cluster_ips = addresses.first().map(|address| vec![address.clone()]);
     } else {
-        spec.external_ips = some_list(addresses.clone());
+        spec.external_ips = non_empty_list(addresses.clone());
     }
     // IPv4 only is the cluster's default.
     match fleet.spec.ip_family {
-        Some(IpFamily::Ipv6) => families(&mut spec, &["IPv6"], "SingleStack"),
-        Some(IpFamily::DualStack) => families(&mut spec, &["IPv4", "IPv6"], "RequireDualStack"),
+        Some(IpFamily::Ipv6) => set_ip_families(&mut spec, &["IPv6"], "SingleStack"),
+        Some(IpFamily::DualStack) => set_ip_families(&mut spec, &["IPv4", "IPv6"], "RequireDualStack"),
         Some(IpFamily::PreferDualStack) => spec.ip_family_policy = Some("PreferDualStack".to_owned()),
         Some(IpFamily::Ipv4) | None => {}
     }
@@ -67,15 +67,15 @@ pub(crate) fn service(fleet: &Fleet<'_>, said: &KubernetesServiceSpec) -> Servic
 }
 
 /// The Service's selector and labels. They include custom pod labels, as in Envoy Gateway.
-fn pod_labels(fleet: &Fleet<'_>) -> std::collections::BTreeMap<String, String> {
+fn pod_labels(fleet: &FleetSpec<'_>) -> std::collections::BTreeMap<String, String> {
     let kubernetes = &fleet.kubernetes;
     let deployment = kubernetes.envoy_deployment.as_ref().and_then(|deployment| deployment.pod.as_ref());
     let daemon_set = kubernetes.envoy_daemon_set.as_ref().and_then(|daemon_set| daemon_set.pod.as_ref());
-    let said = [deployment, daemon_set].into_iter().flatten().flat_map(|pod| pod.labels.clone()).collect();
-    fleet.pod_labels(&said)
+    let configured = [deployment, daemon_set].into_iter().flatten().flat_map(|pod| pod.labels.clone()).collect();
+    fleet.pod_labels(&configured)
 }
 
-fn families(spec: &mut ServiceSpec, families: &[&str], policy: &str) {
+fn set_ip_families(spec: &mut ServiceSpec, families: &[&str], policy: &str) {
     spec.ip_families = Some(families.iter().map(|family| (*family).to_owned()).collect());
     spec.ip_family_policy = Some(policy.to_owned());
 }
@@ -99,6 +99,6 @@ fn ports(listener: &ProxyListener) -> Vec<ServicePort> {
     ports.iter().flat_map(of).flatten().collect()
 }
 
-fn some_list<T>(list: Vec<T>) -> Option<Vec<T>> {
+fn non_empty_list<T>(list: Vec<T>) -> Option<Vec<T>> {
     (!list.is_empty()).then_some(list)
 }

@@ -6,18 +6,21 @@ use k8s_openapi::api::apps::v1::{
     DaemonSet, DaemonSetSpec, DaemonSetUpdateStrategy, Deployment, DeploymentSpec, DeploymentStrategy,
 };
 
-use crate::fleet::Fleet;
+use crate::fleet::FleetSpec;
 use crate::pod;
 
 /// The DaemonSet of the fleet.
 ///
 /// # Errors
 /// When the pod template can't be built.
-pub(crate) fn daemon_set(fleet: &Fleet<'_>, said: &KubernetesDaemonSetSpec) -> Result<DaemonSet, Vec<Diagnostic>> {
-    let KubernetesDaemonSetSpec { patch: _, strategy, pod, container, name } = said;
+pub(crate) fn daemon_set(
+    fleet: &FleetSpec<'_>,
+    configured: &KubernetesDaemonSetSpec,
+) -> Result<DaemonSet, Vec<Diagnostic>> {
+    let KubernetesDaemonSetSpec { patch: _, strategy, pod, container, name } = configured;
     let pod = pod.clone().unwrap_or_default();
     let container = container.clone().unwrap_or_default();
-    let said = pod::PodSettings { pod: &pod, container: &container, init_containers: &[] };
+    let configured = pod::PodSettings { pod: &pod, container: &container, init_containers: &[] };
     Ok(DaemonSet {
         metadata: fleet.object_meta(name.as_deref()),
         spec: Some(DaemonSetSpec {
@@ -26,7 +29,7 @@ pub(crate) fn daemon_set(fleet: &Fleet<'_>, said: &KubernetesDaemonSetSpec) -> R
                 type_: Some("RollingUpdate".to_owned()),
                 ..DaemonSetUpdateStrategy::default()
             })),
-            template: pod::template(fleet, &said)?,
+            template: pod::template(fleet, &configured)?,
             ..DaemonSetSpec::default()
         }),
         status: None,
@@ -37,11 +40,14 @@ pub(crate) fn daemon_set(fleet: &Fleet<'_>, said: &KubernetesDaemonSetSpec) -> R
 ///
 /// # Errors
 /// When the pod template can't be built.
-pub(crate) fn deployment(fleet: &Fleet<'_>, said: &KubernetesDeploymentSpec) -> Result<Deployment, Vec<Diagnostic>> {
-    let KubernetesDeploymentSpec { patch: _, replicas, strategy, pod, container, init_containers, name } = said;
+pub(crate) fn deployment(
+    fleet: &FleetSpec<'_>,
+    configured: &KubernetesDeploymentSpec,
+) -> Result<Deployment, Vec<Diagnostic>> {
+    let KubernetesDeploymentSpec { patch: _, replicas, strategy, pod, container, init_containers, name } = configured;
     let pod = pod.clone().unwrap_or_default();
     let container = container.clone().unwrap_or_default();
-    let said = pod::PodSettings { pod: &pod, container: &container, init_containers };
+    let configured = pod::PodSettings { pod: &pod, container: &container, init_containers };
     // With an HPA, setting replicas would undo its scaling on every apply.
     let replicas = replicas.filter(|_| fleet.kubernetes.envoy_hpa.is_none());
     Ok(Deployment {
@@ -53,7 +59,7 @@ pub(crate) fn deployment(fleet: &Fleet<'_>, said: &KubernetesDeploymentSpec) -> 
                 ..DeploymentStrategy::default()
             })),
             selector: fleet.selector(),
-            template: pod::template(fleet, &said)?,
+            template: pod::template(fleet, &configured)?,
             revision_history_limit: Some(10),
             progress_deadline_seconds: Some(600),
             ..DeploymentSpec::default()

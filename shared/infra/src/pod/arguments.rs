@@ -9,8 +9,8 @@ use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_api::kubernetes::quantity::Quantity;
 use k8s_openapi::api::core::v1::ResourceRequirements;
 
-use crate::bootstrap::{Admin, Options, Prometheus, XdsTransport, bootstrap, customize, telemetry};
-use crate::fleet::Fleet;
+use crate::bootstrap::{AdminListener, BootstrapOptions, Prometheus, XdsTransport, bootstrap, customize, telemetry};
+use crate::fleet::FleetSpec;
 use crate::objects::config_map::{TOKEN, TRUSTED_CA};
 use crate::pod::DRAIN_SECONDS;
 use crate::pod::shutdown_container::seconds;
@@ -20,7 +20,7 @@ use crate::pod::shutdown_container::seconds;
 /// # Errors
 /// When the bootstrap overrides can't be applied.
 pub(crate) fn arguments(
-    fleet: &Fleet<'_>,
+    fleet: &FleetSpec<'_>,
     image: &str,
     resources: &ResourceRequirements,
 ) -> Result<Vec<String>, Vec<Diagnostic>> {
@@ -30,7 +30,7 @@ pub(crate) fn arguments(
         Conventions::new(behavior, EnvoyVersion::of_image(image).unwrap_or(assumed))
     };
     let claim_headers_guard = conventions(EnvoyVersion::DEFAULT).claim_headers_guard;
-    let document = bootstrap(&Options { claim_headers_guard, ..options(fleet, resources) });
+    let document = bootstrap(&BootstrapOptions { claim_headers_guard, ..options(fleet, resources) });
     let document = customize::customized(document, fleet.spec.bootstrap.as_ref()).map_err(|faults| {
         faults.into_iter().map(|fault| fault.within("spec").within("config").within("proxy")).collect::<Vec<_>>()
     })?;
@@ -60,9 +60,13 @@ pub(crate) fn arguments(
 }
 
 /// The default options of a proxy container whose xDS server is `host`.
-pub(crate) fn reaching_the_agent(host: &str, service_cluster: String, in_gateway_namespace: bool) -> Options {
+pub(crate) fn default_bootstrap_options(
+    host: &str,
+    service_cluster: String,
+    in_gateway_namespace: bool,
+) -> BootstrapOptions {
     // The trailing dot skips the pod's DNS search domains.
-    let mut options = Options::in_container(format!("{host}."), service_cluster);
+    let mut options = BootstrapOptions::in_container(format!("{host}."), service_cluster);
     if in_gateway_namespace {
         options.transport = XdsTransport::ServiceAccountToken {
             trusted_ca_path: format!("/sds/{TRUSTED_CA}"),
@@ -72,14 +76,14 @@ pub(crate) fn reaching_the_agent(host: &str, service_cluster: String, in_gateway
     options
 }
 
-fn options(fleet: &Fleet<'_>, resources: &ResourceRequirements) -> Options {
+fn options(fleet: &FleetSpec<'_>, resources: &ResourceRequirements) -> BootstrapOptions {
     let metrics = fleet.spec.telemetry.as_ref().and_then(|telemetry| telemetry.metrics.as_ref());
     let mut options =
-        reaching_the_agent(&fleet.settings.xds_host(), fleet.service_cluster(), fleet.in_gateway_namespace);
+        default_bootstrap_options(&fleet.settings.xds_host(), fleet.service_cluster(), fleet.in_gateway_namespace);
     options.ip_family = telemetry::ip_family(&fleet.spec);
     // A port-forward reaches `::1` only on nodes that resolve `localhost` to it, and every pod has `127.0.0.1`.
-    if let (true, Admin::Port(port)) = (fleet.settings.ipv6_cluster, &options.admin) {
-        options.admin = Admin::Ipv4Port(*port);
+    if let (true, AdminListener::Port(port)) = (fleet.settings.ipv6_cluster, &options.admin) {
+        options.admin = AdminListener::Ipv4Port(*port);
     }
     options.prometheus = options.prometheus.filter(|_| fleet.serves_prometheus()).map(|prometheus| Prometheus {
         compression: metrics.and_then(|metrics| telemetry::compression(metrics.prometheus.as_ref()?)),

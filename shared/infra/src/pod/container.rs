@@ -10,7 +10,7 @@ use k8s_openapi::api::core::v1::{
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
-use crate::settings::Settings;
+use crate::settings::InfraSettings;
 
 /// The downward API variables with the proxy's namespace, pod name and zone.
 pub(super) fn environment() -> Vec<EnvVar> {
@@ -53,9 +53,9 @@ pub(crate) fn port(name: &str, number: u16) -> ContainerPort {
     }
 }
 
-/// The image set in `said`, or `default`. If only a repository is set, the tag is that of the default.
-pub(crate) fn image(said: &KubernetesContainerSpec, default: &str) -> String {
-    let (image, repository) = (said.image.as_deref(), said.image_repository.as_deref());
+/// The image set in `configured`, or `default`. If only a repository is set, the tag is that of the default.
+pub(crate) fn image(configured: &KubernetesContainerSpec, default: &str) -> String {
+    let (image, repository) = (configured.image.as_deref(), configured.image_repository.as_deref());
     let tag = default.rsplit_once(':').map_or("latest", |(_, tag)| tag);
     match (repository.filter(|repository| !repository.is_empty()), image.filter(|image| !image.is_empty())) {
         (Some(repository), _) => format!("{repository}:{tag}"),
@@ -86,7 +86,7 @@ pub(crate) fn requests(cpu: &str, memory: &str) -> ResourceRequirements {
 }
 
 /// No privileges at all. The root file system stays writable, because Envoy creates log files and sockets.
-pub(crate) fn unprivileged(settings: &Settings) -> SecurityContext {
+pub(crate) fn unprivileged(settings: &InfraSettings) -> SecurityContext {
     let user = settings.file.runtime_flag(&RuntimeFlag::FixedUser).then_some(65532);
     SecurityContext {
         allow_privilege_escalation: Some(false),
@@ -103,7 +103,7 @@ pub(crate) fn unprivileged(settings: &Settings) -> SecurityContext {
 /// [`unprivileged`] with the fields of `written` on top. A default that contradicts a written field is left out, since
 /// Kubernetes would refuse the pod. So is one that would override the user or group of `pod`.
 pub(super) fn hardened(
-    settings: &Settings,
+    settings: &InfraSettings,
     written: Option<&SecurityContext>,
     pod: Option<&PodSecurityContext>,
 ) -> SecurityContext {

@@ -6,7 +6,7 @@ use gateway_api::envoy_proxy::kubernetes_infra::KubernetesContainerSpec;
 use k8s_openapi::api::core::v1::{Container, ContainerPort, Lifecycle, LifecycleHandler, SecurityContext};
 
 use crate::bootstrap::options::{READY_PATH, READY_PORT, STATS_PORT};
-use crate::fleet::Fleet;
+use crate::fleet::FleetSpec;
 use crate::pod::container::{environment, http_get, image, port, probe, requests};
 use crate::pod::shutdown_container::{PORT as SHUTDOWN_PORT, READY_PATH as SHUTDOWN_READY_PATH};
 use crate::pod::{arguments, volumes};
@@ -16,17 +16,17 @@ use crate::pod::{arguments, volumes};
 /// # Errors
 /// When the bootstrap configuration can't be made.
 pub(crate) fn container(
-    fleet: &Fleet<'_>,
-    said: &KubernetesContainerSpec,
+    fleet: &FleetSpec<'_>,
+    configured: &KubernetesContainerSpec,
     security_context: SecurityContext,
 ) -> Result<Container, Vec<Diagnostic>> {
     let KubernetesContainerSpec { env, resources, security_context: _, image: _, image_repository: _, volume_mounts } =
-        said;
+        configured;
     let resources = resources.clone().unwrap_or_else(|| requests("100m", "512Mi"));
     let mut variables = environment();
-    volumes::amend(&mut variables, env, |variable| &variable.name);
+    volumes::merge_by_name(&mut variables, env, |variable| &variable.name);
     let ready = |period, failures| probe(READY_PATH, READY_PORT, period, failures);
-    let image = image(said, ENVOY_PROXY_IMAGE);
+    let image = image(configured, ENVOY_PROXY_IMAGE);
     let arguments = arguments::arguments(fleet, &image, &resources)?;
     Ok(Container {
         name: "envoy".to_owned(),
@@ -56,7 +56,7 @@ pub(crate) fn container(
     })
 }
 
-fn ports(fleet: &Fleet<'_>) -> Vec<ContainerPort> {
+fn ports(fleet: &FleetSpec<'_>) -> Vec<ContainerPort> {
     let metrics = fleet.serves_prometheus().then(|| port("metrics", STATS_PORT));
     metrics.into_iter().chain([port("readiness", READY_PORT)]).collect()
 }

@@ -14,7 +14,7 @@ use k8s_openapi::api::core::v1::{Container, PodSpec, PodTemplateSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 use crate::bootstrap::options::STATS_PORT;
-use crate::fleet::{Fleet, some_if_any};
+use crate::fleet::{FleetSpec, non_empty_map};
 
 /// The termination grace period beyond the drain time, in seconds.
 const GRACE_SECONDS: i64 = 300;
@@ -35,11 +35,14 @@ pub(super) struct PodSettings<'a> {
 ///
 /// # Errors
 /// When the bootstrap configuration can't be made.
-pub(super) fn template(fleet: &Fleet<'_>, said: &PodSettings<'_>) -> Result<PodTemplateSpec, Vec<Diagnostic>> {
-    let PodSettings { pod, container, init_containers } = *said;
+pub(super) fn template(
+    fleet: &FleetSpec<'_>,
+    configured: &PodSettings<'_>,
+) -> Result<PodTemplateSpec, Vec<Diagnostic>> {
+    let PodSettings { pod, container, init_containers } = *configured;
     let metadata = ObjectMeta {
         labels: Some(fleet.pod_labels(&pod.labels)),
-        annotations: some_if_any(pod_annotations(fleet, &pod.annotations)),
+        annotations: non_empty_map(pod_annotations(fleet, &pod.annotations)),
         ..ObjectMeta::default()
     };
     let security_context =
@@ -51,17 +54,17 @@ pub(super) fn template(fleet: &Fleet<'_>, said: &PodSettings<'_>) -> Result<PodT
             envoy_container::container(fleet, container, security_context.clone())?,
             shutdown_container::container(fleet, security_context),
         ],
-        init_containers: list(init_containers),
+        init_containers: non_empty_vec(init_containers),
         service_account_name: Some(fleet.service_account_name()),
         termination_grace_period_seconds: Some(grace_seconds(fleet)),
         volumes: Some(volumes),
-        ..as_said(pod)
+        ..base_pod_spec(pod)
     };
     Ok(PodTemplateSpec { metadata: Some(metadata), spec: Some(spec) })
 }
 
-/// A pod spec with the settings in `said`, except volumes, and the defaults of all our pods.
-pub(super) fn as_said(said: &KubernetesPodSpec) -> PodSpec {
+/// A pod spec with the settings in `configured`, except volumes, and the defaults of all our pods.
+pub(super) fn base_pod_spec(configured: &KubernetesPodSpec) -> PodSpec {
     let KubernetesPodSpec {
         annotations: _,
         labels: _,
@@ -73,7 +76,7 @@ pub(super) fn as_said(said: &KubernetesPodSpec) -> PodSpec {
         node_selector,
         topology_spread_constraints,
         priority_class_name,
-    } = said;
+    } = configured;
     PodSpec {
         automount_service_account_token: Some(false),
         dns_policy: Some("ClusterFirst".to_owned()),
@@ -81,20 +84,20 @@ pub(super) fn as_said(said: &KubernetesPodSpec) -> PodSpec {
         scheduler_name: Some("default-scheduler".to_owned()),
         security_context: security_context.clone(),
         affinity: affinity.clone(),
-        tolerations: list(tolerations),
-        image_pull_secrets: list(image_pull_secrets),
-        node_selector: some_if_any(node_selector.clone()),
-        topology_spread_constraints: list(topology_spread_constraints),
+        tolerations: non_empty_vec(tolerations),
+        image_pull_secrets: non_empty_vec(image_pull_secrets),
+        node_selector: non_empty_map(node_selector.clone()),
+        topology_spread_constraints: non_empty_vec(topology_spread_constraints),
         priority_class_name: priority_class_name.clone(),
         ..PodSpec::default()
     }
 }
 
-pub(super) fn list<T: Clone>(items: &[T]) -> Option<Vec<T>> {
+pub(super) fn non_empty_vec<T: Clone>(items: &[T]) -> Option<Vec<T>> {
     (!items.is_empty()).then(|| items.to_vec())
 }
 
-fn pod_annotations(fleet: &Fleet<'_>, said: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+fn pod_annotations(fleet: &FleetSpec<'_>, configured: &BTreeMap<String, String>) -> BTreeMap<String, String> {
     let mut annotations = BTreeMap::new();
     if fleet.serves_prometheus() {
         annotations.insert("prometheus.io/path".to_owned(), "/stats/prometheus".to_owned());
@@ -102,12 +105,12 @@ fn pod_annotations(fleet: &Fleet<'_>, said: &BTreeMap<String, String>) -> BTreeM
         annotations.insert("prometheus.io/port".to_owned(), STATS_PORT.to_string());
     }
     annotations.extend(fleet.metadata.annotations.clone());
-    annotations.extend(said.clone());
+    annotations.extend(configured.clone());
     annotations
 }
 
 /// The termination grace period: the drain time plus five minutes.
-fn grace_seconds(fleet: &Fleet<'_>) -> i64 {
+fn grace_seconds(fleet: &FleetSpec<'_>) -> i64 {
     let drain = fleet.spec.shutdown.as_ref().and_then(|shutdown| shutdown.drain_timeout);
     drain.map_or(DRAIN_SECONDS, |drain| drain.as_secs()).saturating_add(GRACE_SECONDS)
 }

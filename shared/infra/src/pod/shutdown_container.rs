@@ -6,7 +6,7 @@ use k8s_openapi::api::core::v1::{
     Container, EmptyDirVolumeSource, ExecAction, Lifecycle, LifecycleHandler, SecurityContext, Volume, VolumeMount,
 };
 
-use crate::fleet::Fleet;
+use crate::fleet::FleetSpec;
 use crate::pod::container::{environment, probe, requests};
 
 /// The port the shutdown manager listens on.
@@ -21,9 +21,9 @@ const PROGRAM: &str = "gateway-agent";
 const READY_MARGIN_SECONDS: f64 = 10.0;
 
 /// A volume for `/tmp`, if the manager needs one. Envoy Gateway's manager writes only there; ours also uses `/dev/shm`.
-pub(super) fn volume(fleet: &Fleet<'_>, security_context: &SecurityContext) -> Option<Volume> {
+pub(super) fn volume(fleet: &FleetSpec<'_>, security_context: &SecurityContext) -> Option<Volume> {
     let is_read_only = security_context.read_only_root_filesystem == Some(true);
-    (is_read_only && is_envoy_gateways(fleet.settings.shutdown_manager_image())).then(|| Volume {
+    (is_read_only && is_envoy_gateway_image(fleet.settings.shutdown_manager_image())).then(|| Volume {
         name: "shutdown-manager-tmp".to_owned(),
         empty_dir: Some(EmptyDirVolumeSource::default()),
         ..Volume::default()
@@ -31,10 +31,10 @@ pub(super) fn volume(fleet: &Fleet<'_>, security_context: &SecurityContext) -> O
 }
 
 /// The container of the shutdown manager.
-pub(crate) fn container(fleet: &Fleet<'_>, security_context: SecurityContext) -> Container {
+pub(crate) fn container(fleet: &FleetSpec<'_>, security_context: SecurityContext) -> Container {
     let image = fleet.settings.shutdown_manager_image();
-    let said = fleet.spec.shutdown.clone().unwrap_or_default();
-    let Commands { manager, pre_stop } = commands(image, &said);
+    let configured = fleet.spec.shutdown.clone().unwrap_or_default();
+    let Commands { manager, pre_stop } = commands(image, &configured);
     let health = |period, failures| probe(HEALTH_PATH, PORT, period, failures);
     let mut manager = manager.into_iter();
     Container {
@@ -75,9 +75,9 @@ struct Commands {
 
 /// The flags are Envoy Gateway's. With an Envoy Gateway image, so is the program: a migrated configuration may name
 /// such an image, which doesn't contain our binary.
-fn commands(image: &str, said: &ShutdownConfig) -> Commands {
-    let ShutdownConfig { health_check_failure_delay, drain_timeout, min_drain_duration } = said;
-    let program: &[&str] = if is_envoy_gateways(image) { &["envoy-gateway", "envoy"] } else { &[PROGRAM] };
+fn commands(image: &str, configured: &ShutdownConfig) -> Commands {
+    let ShutdownConfig { health_check_failure_delay, drain_timeout, min_drain_duration } = configured;
+    let program: &[&str] = if is_envoy_gateway_image(image) { &["envoy-gateway", "envoy"] } else { &[PROGRAM] };
     let command = |verb: &str| -> Vec<String> { program.iter().copied().chain([verb]).map(str::to_owned).collect() };
     let mut manager = command("shutdown-manager");
     manager.extend(drain_timeout.map(|drain| format!("--ready-timeout={:.0}s", seconds(drain) + READY_MARGIN_SECONDS)));
@@ -89,7 +89,7 @@ fn commands(image: &str, said: &ShutdownConfig) -> Commands {
 }
 
 /// Whether an image is Envoy Gateway's, in any registry.
-fn is_envoy_gateways(image: &str) -> bool {
+fn is_envoy_gateway_image(image: &str) -> bool {
     let name = image.split('@').next().unwrap_or_default();
     let repository = match name.rsplit_once(':') {
         Some((repository, tag)) if !tag.contains('/') => repository,
@@ -110,13 +110,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn flags_are_those_of_envoy_gateway_and_the_program_is_ours() {
-        let said = ShutdownConfig {
+    fn shutdown_manager_runs_the_agent_binary_with_envoy_gateway_flags() {
+        let configured = ShutdownConfig {
             health_check_failure_delay: Some(Duration::from_millis(1500)),
             drain_timeout: Some(Duration::from_secs(30)),
             min_drain_duration: Some(Duration::from_secs(15)),
         };
-        let Commands { manager, pre_stop } = commands("example.com/gateway-agent:1", &said);
+        let Commands { manager, pre_stop } = commands("example.com/gateway-agent:1", &configured);
         assert_eq!(manager, ["gateway-agent", "shutdown-manager", "--ready-timeout=40s"]);
         assert_eq!(
             pre_stop,
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn an_image_of_envoy_gateway_runs_its_own_program() {
+    fn shutdown_manager_runs_envoy_gateway_binary_only_in_its_image() {
         for (image, theirs) in [
             ("docker.io/envoyproxy/gateway:v1.9.0", true),
             ("localhost:5000/envoyproxy/gateway-dev@sha256:00", true),

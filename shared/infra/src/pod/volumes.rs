@@ -5,7 +5,7 @@ use k8s_openapi::api::core::v1::{
     VolumeMount, VolumeProjection,
 };
 
-use crate::fleet::Fleet;
+use crate::fleet::FleetSpec;
 use crate::objects::config_map::{CA_CERTIFICATE, CERTIFICATE, TOKEN, TOKEN_FILE, TOKEN_FOLDER, TRUSTED_CA};
 
 /// The Secret with the proxies' certificate and the xDS server's CA, in the control plane's namespace.
@@ -15,8 +15,8 @@ const MODE: i32 = 0o644;
 /// How long a token is valid; the kubelet renews it in time.
 const TOKEN_SECONDS: i64 = 3600;
 
-/// The volumes of the fleet's pods; `said` overrides them by name.
-pub(crate) fn volumes(fleet: &Fleet<'_>, said: &[Volume]) -> Vec<Volume> {
+/// The volumes of the fleet's pods; `configured` overrides them by name.
+pub(crate) fn volumes(fleet: &FleetSpec<'_>, configured: &[Volume]) -> Vec<Volume> {
     let mut volumes = Vec::new();
     if fleet.in_gateway_namespace {
         volumes.push(token(fleet));
@@ -26,12 +26,12 @@ pub(crate) fn volumes(fleet: &Fleet<'_>, said: &[Volume]) -> Vec<Volume> {
         volumes.push(certificates());
         volumes.push(from_config_map(fleet, "sds", &[TRUSTED_CA, CERTIFICATE]));
     }
-    amend(&mut volumes, said, |volume| &volume.name);
+    merge_by_name(&mut volumes, configured, |volume| &volume.name);
     volumes
 }
 
-/// The volume mounts of the Envoy container; `said` overrides them by name.
-pub(super) fn mounts(fleet: &Fleet<'_>, said: &[VolumeMount]) -> Vec<VolumeMount> {
+/// The volume mounts of the Envoy container; `configured` overrides them by name.
+pub(super) fn mounts(fleet: &FleetSpec<'_>, configured: &[VolumeMount]) -> Vec<VolumeMount> {
     let mount = |name: &str, path: &str, read_only: bool| VolumeMount {
         name: name.to_owned(),
         mount_path: path.to_owned(),
@@ -42,15 +42,15 @@ pub(super) fn mounts(fleet: &Fleet<'_>, said: &[VolumeMount]) -> Vec<VolumeMount
     if fleet.in_gateway_namespace {
         mounts.push(mount("sa-token", TOKEN_FOLDER, true));
     }
-    amend(&mut mounts, said, |mount| &mount.name);
+    merge_by_name(&mut mounts, configured, |mount| &mount.name);
     mounts
 }
 
 /// Replaces items of the same name and appends the rest.
-pub(crate) fn amend<T: Clone>(list: &mut Vec<T>, said: &[T], name: impl Fn(&T) -> &str) {
-    for item in said {
-        match list.iter_mut().find(|known| name(known) == name(item)) {
-            Some(known) => known.clone_from(item),
+pub(crate) fn merge_by_name<T: Clone>(list: &mut Vec<T>, configured: &[T], name: impl Fn(&T) -> &str) {
+    for item in configured {
+        match list.iter_mut().find(|existing| name(existing) == name(item)) {
+            Some(existing) => existing.clone_from(item),
             None => list.push(item.clone()),
         }
     }
@@ -69,7 +69,7 @@ fn certificates() -> Volume {
 }
 
 /// A projected token whose audience is this control plane's xDS server.
-fn token(fleet: &Fleet<'_>) -> Volume {
+fn token(fleet: &FleetSpec<'_>) -> Volume {
     Volume {
         name: "sa-token".to_owned(),
         projected: Some(ProjectedVolumeSource {
@@ -87,7 +87,7 @@ fn token(fleet: &Fleet<'_>) -> Volume {
     }
 }
 
-fn from_config_map(fleet: &Fleet<'_>, name: &str, keys: &[&str]) -> Volume {
+fn from_config_map(fleet: &FleetSpec<'_>, name: &str, keys: &[&str]) -> Volume {
     let item = |key: &&str| KeyToPath { key: (*key).to_owned(), path: (*key).to_owned(), mode: None };
     Volume {
         name: name.to_owned(),

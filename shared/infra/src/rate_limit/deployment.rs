@@ -13,11 +13,11 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 use super::environment::{self, CERTIFICATES, METRICS_CONFIG_MAP, METRICS_FOLDER, REDIS_CERTIFICATES};
 use super::{HEALTH_PORT, METRICS_PORT, NAME, PORT, labels, object_meta, selector};
-use crate::fleet::some_if_any;
+use crate::fleet::non_empty_map;
 use crate::pod::container::{image, port, probe, requests, unprivileged};
-use crate::pod::volumes::amend;
-use crate::pod::{as_said, list};
-use crate::settings::Settings;
+use crate::pod::volumes::merge_by_name;
+use crate::pod::{base_pod_spec, non_empty_vec};
+use crate::settings::InfraSettings;
 
 /// The Secret with its certificate; `gateway-agent certgen` makes it.
 const CERTIFICATE_SECRET: &str = gateway_api::names::RATE_LIMIT_SECRET;
@@ -28,21 +28,21 @@ const GRACE_SECONDS: i64 = 300;
 
 /// The Deployment. With an HPA it has no `replicas`, which would undo the scaling on every apply.
 pub(super) fn deployment(
-    settings: &Settings,
-    asked: &EnvoyGatewayRateLimit,
-    said: &KubernetesDeploymentSpec,
-    scaled_by_load: bool,
+    settings: &InfraSettings,
+    rate_limit: &EnvoyGatewayRateLimit,
+    configured: &KubernetesDeploymentSpec,
+    has_hpa: bool,
 ) -> Deployment {
-    let KubernetesDeploymentSpec { patch: _, replicas, strategy, pod, container, init_containers, name } = said;
+    let KubernetesDeploymentSpec { patch: _, replicas, strategy, pod, container, init_containers, name } = configured;
     let container = container.clone().unwrap_or_default();
     let rolling = || DeploymentStrategy { type_: Some("RollingUpdate".to_owned()), ..DeploymentStrategy::default() };
     Deployment {
         metadata: object_meta(settings, name.as_deref().unwrap_or(NAME)),
         spec: Some(DeploymentSpec {
-            replicas: replicas.filter(|_| !scaled_by_load),
+            replicas: replicas.filter(|_| !has_hpa),
             strategy: Some(strategy.clone().unwrap_or_else(rolling)),
             selector: selector(),
-            template: template(settings, asked, &pod.clone().unwrap_or_default(), &container, init_containers),
+            template: template(settings, rate_limit, &pod.clone().unwrap_or_default(), &container, init_containers),
             revision_history_limit: Some(10),
             progress_deadline_seconds: Some(600),
             ..DeploymentSpec::default()
@@ -52,14 +52,14 @@ pub(super) fn deployment(
 }
 
 fn template(
-    settings: &Settings,
-    asked: &EnvoyGatewayRateLimit,
+    settings: &InfraSettings,
+    rate_limit: &EnvoyGatewayRateLimit,
     pod: &KubernetesPodSpec,
     container: &KubernetesContainerSpec,
     init_containers: &[Container],
 ) -> PodTemplateSpec {
     let mut annotations = std::collections::BTreeMap::new();
-    if environment::has_metrics(asked) {
+    if environment::has_metrics(rate_limit) {
         annotations.insert("prometheus.io/path".to_owned(), "/metrics".to_owned());
         annotations.insert("prometheus.io/port".to_owned(), METRICS_PORT.to_string());
         annotations.insert("prometheus.io/scrape".to_owned(), "true".to_owned());
@@ -68,43 +68,47 @@ fn template(
     // Our labels take precedence, because the selector uses them.
     let mut pod_labels = pod.labels.clone();
     pod_labels.extend(labels());
-    let mut volumes = volumes(asked);
-    amend(&mut volumes, &pod.volumes, |volume| &volume.name);
+    let mut volumes = volumes(rate_limit);
+    merge_by_name(&mut volumes, &pod.volumes, |volume| &volume.name);
     PodTemplateSpec {
         metadata: Some(ObjectMeta {
             labels: Some(pod_labels),
-            annotations: some_if_any(annotations),
+            annotations: non_empty_map(annotations),
             ..ObjectMeta::default()
         }),
         spec: Some(PodSpec {
-            containers: vec![self::container(settings, asked, container)],
-            init_containers: list(init_containers),
+            containers: vec![self::container(settings, rate_limit, container)],
+            init_containers: non_empty_vec(init_containers),
             service_account_name: Some(NAME.to_owned()),
             termination_grace_period_seconds: Some(GRACE_SECONDS),
             volumes: Some(volumes),
-            ..as_said(pod)
+            ..base_pod_spec(pod)
         }),
     }
 }
 
-fn container(settings: &Settings, asked: &EnvoyGatewayRateLimit, said: &KubernetesContainerSpec) -> Container {
+fn container(
+    settings: &InfraSettings,
+    rate_limit: &EnvoyGatewayRateLimit,
+    configured: &KubernetesContainerSpec,
+) -> Container {
     let KubernetesContainerSpec { env, resources, security_context, image: _, image_repository: _, volume_mounts } =
-        said;
-    let mut variables = environment::in_cluster(asked, &settings.controller_namespace);
-    amend(&mut variables, env, |variable| &variable.name);
+        configured;
+    let mut variables = environment::container_variables(rate_limit, &settings.controller_namespace);
+    merge_by_name(&mut variables, env, |variable| &variable.name);
     let mut mounts = vec![mount("certs", CERTIFICATES)];
-    if environment::has_metrics(asked) {
+    if environment::has_metrics(rate_limit) {
         mounts.push(mount(METRICS_CONFIG_MAP, METRICS_FOLDER));
     }
-    if environment::shows_redis_a_certificate(asked) {
+    if environment::has_redis_client_certificate(rate_limit) {
         mounts.push(mount("redis-certs", REDIS_CERTIFICATES));
     }
-    amend(&mut mounts, volume_mounts, |mount| &mount.name);
-    let metrics = environment::has_metrics(asked).then(|| port("metrics", METRICS_PORT));
+    merge_by_name(&mut mounts, volume_mounts, |mount| &mount.name);
+    let metrics = environment::has_metrics(rate_limit).then(|| port("metrics", METRICS_PORT));
     let healthy = |period, failures| Some(probe("/healthcheck", HEALTH_PORT, period, failures));
     Container {
         name: NAME.to_owned(),
-        image: Some(image(said, RATE_LIMIT_IMAGE)),
+        image: Some(image(configured, RATE_LIMIT_IMAGE)),
         image_pull_policy: Some("IfNotPresent".to_owned()),
         command: Some(vec!["/bin/ratelimit".to_owned()]),
         env: Some(variables),
@@ -125,7 +129,7 @@ fn mount(name: &str, path: &str) -> VolumeMount {
     VolumeMount { name: name.to_owned(), mount_path: path.to_owned(), read_only: Some(true), ..VolumeMount::default() }
 }
 
-fn volumes(asked: &EnvoyGatewayRateLimit) -> Vec<Volume> {
+fn volumes(rate_limit: &EnvoyGatewayRateLimit) -> Vec<Volume> {
     let secret = |name: &str, secret: &str| Volume {
         name: name.to_owned(),
         secret: Some(SecretVolumeSource {
@@ -135,10 +139,10 @@ fn volumes(asked: &EnvoyGatewayRateLimit) -> Vec<Volume> {
         }),
         ..Volume::default()
     };
-    let redis = asked.backend.redis.as_ref().and_then(|redis| redis.tls.as_ref()?.certificate_ref.as_ref());
+    let redis = rate_limit.backend.redis.as_ref().and_then(|redis| redis.tls.as_ref()?.certificate_ref.as_ref());
     let mut volumes = vec![secret("certs", CERTIFICATE_SECRET)];
     volumes.extend(redis.map(|certificate| secret("redis-certs", &certificate.name)));
-    if environment::has_metrics(asked) {
+    if environment::has_metrics(rate_limit) {
         volumes.push(Volume {
             name: METRICS_CONFIG_MAP.to_owned(),
             config_map: Some(ConfigMapVolumeSource {

@@ -20,8 +20,8 @@ pub(super) const METRICS_FILE: &str = "conf.yaml";
 pub(super) const METRICS_CONFIG_MAP: &str = gateway_api::names::RATE_LIMIT_CONFIG_MAP;
 
 /// Whether Prometheus can read its metrics.
-pub(super) fn has_metrics(asked: &EnvoyGatewayRateLimit) -> bool {
-    let telemetry = asked.telemetry.as_ref();
+pub(super) fn has_metrics(rate_limit: &EnvoyGatewayRateLimit) -> bool {
+    let telemetry = rate_limit.telemetry.as_ref();
     let metrics = telemetry.and_then(|telemetry| telemetry.metrics.as_ref());
     !metrics
         .and_then(|RateLimitMetrics { prometheus }| prometheus.as_ref())
@@ -29,8 +29,8 @@ pub(super) fn has_metrics(asked: &EnvoyGatewayRateLimit) -> bool {
 }
 
 /// The variables for every provider: its xDS configuration server, and the Redis URL if that is given literally.
-pub fn everywhere(asked: &EnvoyGatewayRateLimit, control_plane: &str) -> Vec<(&'static str, String)> {
-    let mut said = vec![
+pub fn common_variables(rate_limit: &EnvoyGatewayRateLimit, control_plane: &str) -> Vec<(&'static str, String)> {
+    let mut entries = vec![
         ("RUNTIME_ROOT", "/data".to_owned()),
         ("RUNTIME_SUBDIRECTORY", "ratelimit".to_owned()),
         ("RUNTIME_IGNOREDOTFILES", "true".to_owned()),
@@ -43,25 +43,25 @@ pub fn everywhere(asked: &EnvoyGatewayRateLimit, control_plane: &str) -> Vec<(&'
         ("FORCE_START_WITHOUT_INITIAL_CONFIG", "true".to_owned()),
         ("REDIS_SOCKET_TYPE", "tcp".to_owned()),
     ];
-    if let Some(RateLimitRedisSettings { url, url_ref: _, tls }) = &asked.backend.redis {
-        said.extend(url.iter().flat_map(|url| said_of_redis(url)));
+    if let Some(RateLimitRedisSettings { url, url_ref: _, tls }) = &rate_limit.backend.redis {
+        entries.extend(url.iter().flat_map(|url| redis_variables(url)));
         if tls.is_some() {
-            said.push(("REDIS_TLS", "true".to_owned()));
+            entries.push(("REDIS_TLS", "true".to_owned()));
         }
     }
-    said
+    entries
 }
 
 /// The variables for the Redis at `url`.
-pub fn said_of_redis(url: &str) -> Vec<(&'static str, String)> {
+pub fn redis_variables(url: &str) -> Vec<(&'static str, String)> {
     [("REDIS_URL", url.to_owned())].into_iter().chain(redis::variables(url)).collect()
 }
 
 /// The variables of its container in `namespace`.
-pub(super) fn in_cluster(asked: &EnvoyGatewayRateLimit, namespace: &str) -> Vec<EnvVar> {
+pub(super) fn container_variables(rate_limit: &EnvoyGatewayRateLimit, namespace: &str) -> Vec<EnvVar> {
     let file = |folder: &str, file: &str| format!("{folder}/{file}");
-    let mut said = everywhere(asked, &format!("envoy-gateway:{CONFIGURATION_PORT}"));
-    said.extend([
+    let mut entries = common_variables(rate_limit, &format!("envoy-gateway:{CONFIGURATION_PORT}"));
+    entries.extend([
         ("GRPC_SERVER_USE_TLS", "true".to_owned()),
         ("GRPC_SERVER_TLS_CERT", file(CERTIFICATES, "tls.crt")),
         ("GRPC_SERVER_TLS_KEY", file(CERTIFICATES, "tls.key")),
@@ -72,23 +72,23 @@ pub(super) fn in_cluster(asked: &EnvoyGatewayRateLimit, namespace: &str) -> Vec<
         ("CONFIG_GRPC_XDS_CLIENT_TLS_KEY", file(CERTIFICATES, "tls.key")),
         ("CONFIG_GRPC_XDS_SERVER_TLS_CACERT", file(CERTIFICATES, "ca.crt")),
     ]);
-    if shows_redis_a_certificate(asked) {
-        said.push(("REDIS_TLS_CLIENT_CERT", file(REDIS_CERTIFICATES, "tls.crt")));
-        said.push(("REDIS_TLS_CLIENT_KEY", file(REDIS_CERTIFICATES, "tls.key")));
+    if has_redis_client_certificate(rate_limit) {
+        entries.push(("REDIS_TLS_CLIENT_CERT", file(REDIS_CERTIFICATES, "tls.crt")));
+        entries.push(("REDIS_TLS_CLIENT_KEY", file(REDIS_CERTIFICATES, "tls.key")));
     }
-    if has_metrics(asked) {
-        said.push(("USE_PROMETHEUS", "true".to_owned()));
-        said.push(("PROMETHEUS_ADDR", format!(":{METRICS_PORT}")));
-        said.push(("PROMETHEUS_MAPPER_YAML", file(METRICS_FOLDER, METRICS_FILE)));
+    if has_metrics(rate_limit) {
+        entries.push(("USE_PROMETHEUS", "true".to_owned()));
+        entries.push(("PROMETHEUS_ADDR", format!(":{METRICS_PORT}")));
+        entries.push(("PROMETHEUS_MAPPER_YAML", file(METRICS_FOLDER, METRICS_FILE)));
     }
-    let traces = traces(asked, namespace);
+    let traces = tracing_variables(rate_limit, namespace);
     let is_traced = !traces.is_empty();
-    said.extend(traces);
-    let mut variables: Vec<EnvVar> = said
+    entries.extend(traces);
+    let mut variables: Vec<EnvVar> = entries
         .into_iter()
         .map(|(name, value)| EnvVar { name: name.to_owned(), value: Some(value), value_from: None })
         .collect();
-    let url_ref = asked.backend.redis.as_ref().and_then(|redis| redis.url_ref.as_ref());
+    let url_ref = rate_limit.backend.redis.as_ref().and_then(|redis| redis.url_ref.as_ref());
     if let Some(secret) = url_ref.and_then(|reference| reference.secret_key_ref.clone()) {
         let source = EnvVarSource { secret_key_ref: Some(secret), ..EnvVarSource::default() };
         variables.push(EnvVar { name: "REDIS_URL".to_owned(), value: None, value_from: Some(source) });
@@ -103,14 +103,14 @@ pub(super) fn in_cluster(asked: &EnvoyGatewayRateLimit, namespace: &str) -> Vec<
 }
 
 /// Whether it presents a client certificate to Redis.
-pub(super) fn shows_redis_a_certificate(asked: &EnvoyGatewayRateLimit) -> bool {
-    let tls = asked.backend.redis.as_ref().and_then(|redis| redis.tls.as_ref());
+pub(super) fn has_redis_client_certificate(rate_limit: &EnvoyGatewayRateLimit) -> bool {
+    let tls = rate_limit.backend.redis.as_ref().and_then(|redis| redis.tls.as_ref());
     tls.is_some_and(|RedisTlsSettings { certificate_ref }| certificate_ref.is_some())
 }
 
 /// The tracing variables; empty if no collector is configured.
-fn traces(asked: &EnvoyGatewayRateLimit, namespace: &str) -> Vec<(&'static str, String)> {
-    let telemetry = asked.telemetry.as_ref();
+fn tracing_variables(rate_limit: &EnvoyGatewayRateLimit, namespace: &str) -> Vec<(&'static str, String)> {
+    let telemetry = rate_limit.telemetry.as_ref();
     let tracing = telemetry.and_then(|RateLimitTelemetry { metrics: _, tracing }| tracing.as_ref());
     let Some(RateLimitTracing { sampling_rate, provider: Some(provider) }) = tracing else { return Vec::new() };
     if provider.url.is_empty() {
@@ -134,10 +134,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_collector_without_a_scheme_is_plain_http() {
+    fn tracing_url_without_a_scheme_defaults_to_http() {
         for (url, endpoint) in [("otel:4318", "http://otel:4318"), ("https://otel:4318", "https://otel:4318")] {
-            let asked = json!({"backend": {"type": "Redis"}, "telemetry": {"tracing": {"provider": {"url": url}}}});
-            let variables = traces(&serde_json::from_value(asked).unwrap(), "system");
+            let rate_limit =
+                json!({"backend": {"type": "Redis"}, "telemetry": {"tracing": {"provider": {"url": url}}}});
+            let variables = tracing_variables(&serde_json::from_value(rate_limit).unwrap(), "system");
             assert!(variables.contains(&("OTEL_EXPORTER_OTLP_ENDPOINT", endpoint.to_owned())), "{variables:?}");
         }
     }

@@ -26,8 +26,8 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use crate::fleet::INVALID;
 use crate::object::{InfraKind, InfraObject};
-use crate::patch::{Patch, finished};
-use crate::settings::Settings;
+use crate::patch::{ObjectPatch, finish_object};
+use crate::settings::InfraSettings;
 
 /// The name of the service, and its xDS node ID.
 pub const NAME: &str = gateway_api::names::RATE_LIMIT;
@@ -51,9 +51,9 @@ pub const LABELS: [(&str, &str); 3] = [
 ///
 /// # Errors
 /// Every fault that prevents rendering, with its field in the configuration.
-pub fn render(settings: &Settings) -> Result<Vec<InfraObject>, Vec<Diagnostic>> {
-    let Some(asked) = &settings.file.rate_limit else { return Ok(Vec::new()) };
-    let mut faults = check(asked, &settings.controller_namespace);
+pub fn render(settings: &InfraSettings) -> Result<Vec<InfraObject>, Vec<Diagnostic>> {
+    let Some(rate_limit) = &settings.file.rate_limit else { return Ok(Vec::new()) };
+    let mut faults = check(rate_limit, &settings.controller_namespace);
     let kubernetes = settings.file.kubernetes().cloned().unwrap_or_default();
     let deployment = kubernetes.rate_limit_deployment.unwrap_or_default();
     let scaled = kubernetes.rate_limit_hpa.as_ref();
@@ -62,32 +62,40 @@ pub fn render(settings: &Settings) -> Result<Vec<InfraObject>, Vec<Diagnostic>> 
         Ok(object) => objects.push(object),
         Err(why) => faults.extend(why),
     };
-    add(finished(InfraKind::ServiceAccount, &service_account(settings), None));
-    if environment::has_metrics(asked) {
-        add(finished(InfraKind::ConfigMap, &statistics(settings), None));
+    add(finish_object(InfraKind::ServiceAccount, &service_account(settings), None));
+    if environment::has_metrics(rate_limit) {
+        add(finish_object(InfraKind::ConfigMap, &metrics_config_map(settings), None));
     }
-    let pods = deployment::deployment(settings, asked, &deployment, scaled.is_some());
+    let pods = deployment::deployment(settings, rate_limit, &deployment, scaled.is_some());
     let patch = patch(deployment.patch.as_ref(), "rateLimitDeployment", &WORKLOAD);
-    add(finished(InfraKind::Deployment, &pods, patch.as_ref()));
-    add(finished(InfraKind::Service, &service(settings, asked), None));
-    if let Some(said) = scaled {
-        let patch = self::patch(said.patch.as_ref(), "rateLimitHpa", &AUTOSCALER);
-        add(finished(InfraKind::HorizontalPodAutoscaler, &autoscaler(settings, &deployment, said), patch.as_ref()));
+    add(finish_object(InfraKind::Deployment, &pods, patch.as_ref()));
+    add(finish_object(InfraKind::Service, &service(settings, rate_limit), None));
+    if let Some(configured) = scaled {
+        let patch = self::patch(configured.patch.as_ref(), "rateLimitHpa", &AUTOSCALER);
+        add(finish_object(
+            InfraKind::HorizontalPodAutoscaler,
+            &autoscaler(settings, &deployment, configured),
+            patch.as_ref(),
+        ));
     }
-    if let Some(said) = &kubernetes.rate_limit_pdb {
-        let patch = self::patch(said.patch.as_ref(), "rateLimitPDB", &DISRUPTION_BUDGET);
-        add(finished(InfraKind::PodDisruptionBudget, &disruption_budget(settings, said), patch.as_ref()));
+    if let Some(configured) = &kubernetes.rate_limit_pdb {
+        let patch = self::patch(configured.patch.as_ref(), "rateLimitPDB", &DISRUPTION_BUDGET);
+        add(finish_object(InfraKind::PodDisruptionBudget, &disruption_budget(settings, configured), patch.as_ref()));
     }
     if faults.is_empty() { Ok(objects) } else { Err(faults) }
 }
 
-fn patch<'a>(said: Option<&'a KubernetesPatchSpec>, field: &'static str, shape: &'static Shape) -> Option<Patch<'a>> {
-    said.map(|said| Patch { said, field, provider_in: &[], shape })
+fn patch<'a>(
+    configured: Option<&'a KubernetesPatchSpec>,
+    field: &'static str,
+    shape: &'static Shape,
+) -> Option<ObjectPatch<'a>> {
+    configured.map(|configured| ObjectPatch { configured, field, provider_path: &[], shape })
 }
 
 /// Validates the Redis settings of a service whose Secrets are in `namespace`.
-pub fn check(asked: &EnvoyGatewayRateLimit, namespace: &str) -> Vec<Diagnostic> {
-    let RateLimitDatabaseBackend { r#type: _, redis } = &asked.backend;
+pub fn check(rate_limit: &EnvoyGatewayRateLimit, namespace: &str) -> Vec<Diagnostic> {
+    let RateLimitDatabaseBackend { r#type: _, redis } = &rate_limit.backend;
     let fault = |path: FieldPath, message: String| {
         Diagnostic::new(path.within("redis").within("backend").within("rateLimit"), INVALID, message)
     };
@@ -98,7 +106,7 @@ pub fn check(asked: &EnvoyGatewayRateLimit, namespace: &str) -> Vec<Diagnostic> 
         )];
     };
     let mut faults = Vec::new();
-    let wrong = url.as_deref().filter(|url| !url.is_empty()).and_then(redis::fault);
+    let wrong = url.as_deref().filter(|url| !url.is_empty()).and_then(redis::url_error);
     faults.extend(wrong.map(|wrong| fault(FieldPath::field("url"), wrong)));
     let secret = url_ref.as_ref().and_then(|reference| reference.secret_key_ref.as_ref());
     match (url.as_deref().filter(|url| !url.is_empty()), secret) {
@@ -131,7 +139,7 @@ fn selector() -> LabelSelector {
     LabelSelector { match_labels: Some(labels()), match_expressions: None }
 }
 
-fn object_meta(settings: &Settings, name: &str) -> ObjectMeta {
+fn object_meta(settings: &InfraSettings, name: &str) -> ObjectMeta {
     ObjectMeta {
         name: Some(name.to_owned()),
         namespace: Some(settings.controller_namespace.clone()),
@@ -140,7 +148,7 @@ fn object_meta(settings: &Settings, name: &str) -> ObjectMeta {
     }
 }
 
-fn service_account(settings: &Settings) -> ServiceAccount {
+fn service_account(settings: &InfraSettings) -> ServiceAccount {
     ServiceAccount {
         metadata: object_meta(settings, NAME),
         automount_service_account_token: Some(false),
@@ -148,7 +156,7 @@ fn service_account(settings: &Settings) -> ServiceAccount {
     }
 }
 
-fn statistics(settings: &Settings) -> ConfigMap {
+fn metrics_config_map(settings: &InfraSettings) -> ConfigMap {
     let data = BTreeMap::from([(environment::METRICS_FILE.to_owned(), statistics::mapping().to_string())]);
     ConfigMap {
         metadata: object_meta(settings, environment::METRICS_CONFIG_MAP),
@@ -157,7 +165,7 @@ fn statistics(settings: &Settings) -> ConfigMap {
     }
 }
 
-fn service(settings: &Settings, asked: &EnvoyGatewayRateLimit) -> Service {
+fn service(settings: &InfraSettings, rate_limit: &EnvoyGatewayRateLimit) -> Service {
     let port = |name: &str, number: u16| ServicePort {
         name: Some(name.to_owned()),
         protocol: Some("TCP".to_owned()),
@@ -165,7 +173,7 @@ fn service(settings: &Settings, asked: &EnvoyGatewayRateLimit) -> Service {
         target_port: Some(IntOrString::Int(i32::from(number))),
         ..ServicePort::default()
     };
-    let metrics = environment::has_metrics(asked).then(|| port("metrics", METRICS_PORT));
+    let metrics = environment::has_metrics(rate_limit).then(|| port("metrics", METRICS_PORT));
     Service {
         metadata: object_meta(settings, NAME),
         spec: Some(ServiceSpec {
@@ -180,11 +188,12 @@ fn service(settings: &Settings, asked: &EnvoyGatewayRateLimit) -> Service {
 }
 
 fn autoscaler(
-    settings: &Settings,
+    settings: &InfraSettings,
     deployment: &KubernetesDeploymentSpec,
-    said: &KubernetesHorizontalPodAutoscalerSpec,
+    configured: &KubernetesHorizontalPodAutoscalerSpec,
 ) -> HorizontalPodAutoscaler {
-    let KubernetesHorizontalPodAutoscalerSpec { min_replicas, max_replicas, metrics, behavior, patch: _, name } = said;
+    let KubernetesHorizontalPodAutoscalerSpec { min_replicas, max_replicas, metrics, behavior, patch: _, name } =
+        configured;
     HorizontalPodAutoscaler {
         metadata: object_meta(settings, name.as_deref().unwrap_or(NAME)),
         spec: Some(HorizontalPodAutoscalerSpec {
@@ -202,8 +211,8 @@ fn autoscaler(
     }
 }
 
-fn disruption_budget(settings: &Settings, said: &KubernetesPodDisruptionBudgetSpec) -> PodDisruptionBudget {
-    let KubernetesPodDisruptionBudgetSpec { min_available, max_unavailable, patch: _, name } = said;
+fn disruption_budget(settings: &InfraSettings, configured: &KubernetesPodDisruptionBudgetSpec) -> PodDisruptionBudget {
+    let KubernetesPodDisruptionBudgetSpec { min_available, max_unavailable, patch: _, name } = configured;
     PodDisruptionBudget {
         metadata: object_meta(settings, name.as_deref().unwrap_or(NAME)),
         spec: Some(PodDisruptionBudgetSpec {
@@ -225,7 +234,7 @@ mod tests {
     use super::*;
 
     fn rendered(file: Value) -> Result<Vec<InfraObject>, Vec<String>> {
-        let settings = Settings {
+        let settings = InfraSettings {
             file: Arc::new(serde_json::from_value(file).unwrap()),
             controller_namespace: "envoy-gateway-system".to_owned(),
             dns_domain: "cluster.local".to_owned(),
@@ -236,7 +245,7 @@ mod tests {
         render(&settings).map_err(|faults| faults.iter().map(|fault| fault.path.to_string()).collect())
     }
 
-    fn with(redis: Value, kubernetes: Value) -> Value {
+    fn config_file(redis: Value, kubernetes: Value) -> Value {
         json!({
             "provider": {"type": "Kubernetes", "kubernetes": kubernetes},
             "rateLimit": {"backend": {"type": "Redis", "redis": redis}},
@@ -244,18 +253,18 @@ mod tests {
     }
 
     #[test]
-    fn nobody_counts_where_nobody_asks_for_it() {
+    fn rate_limit_service_is_not_rendered_unless_configured() {
         assert_eq!(rendered(json!({})), Ok(Vec::new()));
     }
 
     #[test]
-    fn its_objects_come_in_the_order_they_are_applied() {
+    fn rate_limit_objects_are_rendered_in_apply_order_with_their_settings() {
         let kubernetes = json!({
             "rateLimitDeployment": {"replicas": 2, "patch": {"value": {"spec": {"template": {"spec": {"hostNetwork": true}}}}}},
             "rateLimitHpa": {"maxReplicas": 3},
             "rateLimitPDB": {"minAvailable": 1},
         });
-        let objects = rendered(with(json!({"url": "redis:6379"}), kubernetes)).unwrap();
+        let objects = rendered(config_file(json!({"url": "redis:6379"}), kubernetes)).unwrap();
         let kinds: Vec<InfraKind> = objects.iter().map(|object| object.kind).collect();
         let mut sorted = kinds.clone();
         sorted.sort();
@@ -263,21 +272,24 @@ mod tests {
         let deployment = &objects.iter().find(|object| object.kind == InfraKind::Deployment).unwrap().content;
         assert_eq!(deployment.pointer("/spec/replicas"), None, "load decides");
         assert_eq!(deployment.pointer("/spec/template/spec/hostNetwork"), Some(&json!(true)));
-        let said = |name: &str| {
+        let configured = |name: &str| {
             let variables = deployment.pointer("/spec/template/spec/containers/0/env").and_then(Value::as_array);
             let variable = variables.unwrap().iter().find(|it| it["name"] == name).unwrap();
             variable["value"].as_str().unwrap().to_owned()
         };
-        assert_eq!((said("REDIS_URL"), said("CONFIG_GRPC_XDS_NODE_ID")), ("redis:6379".to_owned(), NAME.to_owned()));
+        assert_eq!(
+            (configured("REDIS_URL"), configured("CONFIG_GRPC_XDS_NODE_ID")),
+            ("redis:6379".to_owned(), NAME.to_owned())
+        );
     }
 
     #[test]
-    fn a_server_that_is_not_named_once_is_a_fault_with_its_field() {
+    fn invalid_redis_settings_are_reported_with_their_field_path() {
         let both = json!({"url": "a:1", "urlRef": {"secretKeyRef": {"name": "a", "key": "b"}}});
         let abroad = json!({"url": "a:1", "tls": {"certificateRef": {"name": "a", "namespace": "b"}}});
         let no_port = json!({"url": "a"});
-        let faults =
-            [json!(null), json!({}), both, abroad, no_port].map(|redis| rendered(with(redis, json!({}))).unwrap_err());
+        let faults = [json!(null), json!({}), both, abroad, no_port]
+            .map(|redis| rendered(config_file(redis, json!({}))).unwrap_err());
         assert_eq!(
             faults.concat(),
             [

@@ -6,7 +6,7 @@
 const SCHEME: &str = "redis://";
 
 /// The error message for `url`, if it is invalid.
-pub(super) fn fault(url: &str) -> Option<String> {
+pub(super) fn url_error(url: &str) -> Option<String> {
     let has_port = |address: &str| {
         let host = host(address);
         // A Unix socket has no port.
@@ -34,8 +34,8 @@ pub(super) fn variables(url: &str) -> Vec<(&'static str, String)> {
     let sort = if is_sentinel(url) { "sentinel" } else { "cluster" };
     // The addresses of discovered members carry no password.
     let credentials = url.split(',').find_map(|address| Some(address.strip_prefix(SCHEME)?.rsplit_once('@')?.0));
-    let credentials =
-        credentials.map(|said| if said.starts_with(':') { format!("default{said}") } else { said.to_owned() });
+    let credentials = credentials
+        .map(|user_info| if user_info.starts_with(':') { format!("default{user_info}") } else { user_info.to_owned() });
     [("REDIS_TYPE", sort.to_owned())].into_iter().chain(credentials.map(|it| ("REDIS_AUTH", it))).collect()
 }
 
@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_without_a_port_are_faults() {
+    fn invalid_redis_url_is_rejected_without_showing_its_password() {
         for good in [
             "redis:6379",
             "10.0.0.1:6379",
@@ -66,22 +66,23 @@ mod tests {
             "shop,a:1",
             "/redis.sock",
         ] {
-            assert_eq!(fault(good), None, "{good}");
+            assert_eq!(url_error(good), None, "{good}");
         }
         for bad in
             ["redis", "redis:", ":6379", "redis://:secret@redis", "a:1,b", "a:1,", "shop,a", "a:1, b:x", "rediss://a:1"]
         {
-            let said = fault(bad).unwrap();
-            assert!(!said.contains("secret"), "{said}");
+            let error = url_error(bad).unwrap();
+            assert!(!error.contains("secret"), "{error}");
         }
     }
 
     #[test]
-    fn several_addresses_are_a_cluster_unless_a_name_comes_first() {
-        let said = |url| variables(url).into_iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>();
-        assert_eq!(said("redis://:secret@a:1"), [""; 0]);
-        assert_eq!(said("a:1,b:1"), ["REDIS_TYPE=cluster"]);
-        assert_eq!(said("redis://:secret@a:1,b:1"), ["REDIS_TYPE=cluster", "REDIS_AUTH=default:secret"]);
-        assert_eq!(said("shop,redis://ann:secret@a:1"), ["REDIS_TYPE=sentinel", "REDIS_AUTH=ann:secret"]);
+    fn redis_address_list_means_cluster_or_with_a_master_name_sentinel() {
+        let environment =
+            |url| variables(url).into_iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>();
+        assert_eq!(environment("redis://:secret@a:1"), [""; 0]);
+        assert_eq!(environment("a:1,b:1"), ["REDIS_TYPE=cluster"]);
+        assert_eq!(environment("redis://:secret@a:1,b:1"), ["REDIS_TYPE=cluster", "REDIS_AUTH=default:secret"]);
+        assert_eq!(environment("shop,redis://ann:secret@a:1"), ["REDIS_TYPE=sentinel", "REDIS_AUTH=ann:secret"]);
     }
 }

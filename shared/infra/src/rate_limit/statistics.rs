@@ -4,11 +4,11 @@
 use serde_json::{Value, json};
 
 /// The counters of each limit.
-const OF_LIMITS: [&str; 5] = ["near_limit", "over_limit", "total_hits", "within_limit", "shadow_mode"];
+const LIMIT_COUNTERS: [&str; 5] = ["near_limit", "over_limit", "total_hits", "within_limit", "shadow_mode"];
 
 /// The mapping, as the exporter of the service reads it.
 pub(super) fn mapping() -> Value {
-    let exact = OF_LIMITS.map(|counter| {
+    let exact = LIMIT_COUNTERS.map(|counter| {
         json!({
             "match": format!("ratelimit.service.rate_limit.*.*.{counter}"),
             "name": format!("ratelimit_service_rate_limit_{counter}"),
@@ -16,7 +16,7 @@ pub(super) fn mapping() -> Value {
             "labels": {"domain": "$1", "key1": "$2"},
         })
     });
-    let deeper = OF_LIMITS.map(|counter| {
+    let deeper = LIMIT_COUNTERS.map(|counter| {
         let part = r"([^\.]*)";
         json!({
             "match": format!(r"ratelimit\.service\.rate_limit\.{part}\.{part}\.{part}(\..*)?\.{counter}"),

@@ -9,15 +9,15 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
 /// Every key by its dotted path. A test checks that the table parses.
-pub static KEYS: LazyLock<BTreeMap<String, Key>> =
+pub static KEYS: LazyLock<BTreeMap<String, ValuesKey>> =
     LazyLock::new(|| serde_yaml::from_str(include_str!("keys.yaml")).unwrap_or_default());
 
 /// One key of a values file.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Key {
+pub struct ValuesKey {
     /// What its value must be.
-    pub r#type: Type,
+    pub r#type: ValueType,
     /// Its default; null for none.
     #[serde(default, skip_serializing_if = "Value::is_null")]
     pub default: Value,
@@ -38,7 +38,7 @@ pub struct Key {
 /// What a value must be, unless it is null. The API server checks the inside of objects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub enum Type {
+pub enum ValueType {
     /// A string.
     String,
     /// `true` or `false`.
@@ -65,7 +65,7 @@ pub enum Type {
     Ports,
 }
 
-impl Type {
+impl ValueType {
     /// What is expected instead of `value`, if it doesn't fit.
     fn expected(self, value: &Value) -> Option<&'static str> {
         let list = |fits: fn(&Value) -> bool| value.as_array().is_some_and(|items| items.iter().all(fits));
@@ -107,9 +107,9 @@ pub fn names_below(prefix: &str) -> BTreeSet<&'static str> {
 
 /// Reads a values file only to check its keys and their types, so that an error has the key's path and line.
 #[derive(Clone, Copy, Debug)]
-pub struct Checked;
+pub struct ValuesKeyCheck;
 
-impl<'de> Deserialize<'de> for Checked {
+impl<'de> Deserialize<'de> for ValuesKeyCheck {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_any(Section(String::new())).map(|()| Self)
     }
@@ -171,8 +171,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_table_is_consistent() {
-        let keys: BTreeMap<String, Key> = serde_yaml::from_str(include_str!("keys.yaml")).unwrap();
+    fn key_table_has_valid_defaults_and_refers_only_to_known_keys() {
+        let keys: BTreeMap<String, ValuesKey> = serde_yaml::from_str(include_str!("keys.yaml")).unwrap();
         for (path, key) in &keys {
             assert_eq!(key.r#type.expected(&key.default), None, "{path}");
             assert!(key.sets.iter().chain(&key.replaces).all(|other| keys.contains_key(other)), "{path}");
@@ -181,13 +181,13 @@ mod tests {
 
     #[test]
     fn a_wrong_key_is_reported_with_its_path_and_line() {
-        let fault = |text: &str| decode::plain::<Checked>("values.yaml", text).unwrap_err();
+        let fault = |text: &str| decode::plain::<ValuesKeyCheck>("values.yaml", text).unwrap_err();
         let unknown = fault("replicas: 2\ndeployment:\n  pod:\n    lables: {}\n");
         assert_eq!((unknown.line, unknown.path.as_str()), (4, "deployment.pod.lables"));
         assert!(unknown.message.contains("labels"), "{unknown}");
         assert_eq!(fault("hpa: {enabled: 'yes'}").path, "hpa.enabled");
         assert_eq!(fault("hpa: true").path, "hpa");
         assert!(fault("hpa.enabled: true").message.contains("unknown field"));
-        decode::plain::<Checked>("values.yaml", "deployment:\nconfig: {envoyGateway: {any: 1}}").unwrap();
+        decode::plain::<ValuesKeyCheck>("values.yaml", "deployment:\nconfig: {envoyGateway: {any: 1}}").unwrap();
     }
 }

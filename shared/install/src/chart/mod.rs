@@ -29,7 +29,7 @@ impl ChartValues {
     }
 
     /// The first value at one of these paths that isn't empty; else null.
-    pub(crate) fn first(&self, paths: &[&str]) -> Value {
+    pub(crate) fn first_non_empty(&self, paths: &[&str]) -> Value {
         paths.iter().filter_map(|path| self.get(path)).find(|value| !is_empty(value)).cloned().unwrap_or_default()
     }
 
@@ -47,7 +47,7 @@ impl ChartValues {
     }
 
     /// These values without the transient keys, and without sections that are empty.
-    pub(crate) fn remembered(&self) -> Self {
+    pub(crate) fn without_transient_keys(&self) -> Self {
         let mut kept = Self::default();
         for path in keys::KEYS.iter().filter(|(_, key)| !key.transient).map(|(path, _)| path) {
             if let Some(value) = self.get(path) {
@@ -59,9 +59,9 @@ impl ChartValues {
 }
 
 /// The values of the chart's keys, merged with their defaults and with the agent's own keys.
-pub(crate) struct Resolved(Value);
+pub(crate) struct ResolvedValues(Value);
 
-impl Resolved {
+impl ResolvedValues {
     /// Resolves `chart`. `own` is a document with the own keys.
     pub(crate) fn of(chart: &ChartValues, own: &Value) -> Self {
         let mut resolved = json!({});
@@ -91,7 +91,7 @@ impl Resolved {
 
     /// Copies the keys `names` of a section into `object`, unless they are empty.
     pub(crate) fn copy(&self, section: &str, names: &[&str], object: &mut Value) {
-        names.iter().for_each(|name| set(object, name, self.get(&format!("{section}.{name}"))));
+        names.iter().for_each(|name| put_unless_empty(object, name, self.get(&format!("{section}.{name}"))));
     }
 }
 
@@ -99,7 +99,7 @@ impl Resolved {
 pub(crate) fn is_empty(value: &Value) -> bool {
     match value {
         Value::Null => true,
-        Value::Bool(truth) => !truth,
+        Value::Bool(flag) => !flag,
         Value::Number(number) => number.as_u64() == Some(0),
         Value::String(text) => text.is_empty(),
         Value::Array(items) => items.is_empty(),
@@ -123,7 +123,7 @@ pub(crate) fn put(document: &mut Value, path: &str, value: Value) {
 }
 
 /// Like [`put`], but does nothing if `value` is empty.
-pub(crate) fn set(document: &mut Value, path: &str, value: Value) {
+pub(crate) fn put_unless_empty(document: &mut Value, path: &str, value: Value) {
     if !is_empty(&value) {
         put(document, path, value);
     }

@@ -6,11 +6,11 @@ use gateway_api::config::Config;
 use gateway_api::kinds::{ENVOY_GATEWAY, GATEWAY_API, ObjectKind};
 use serde_json::{Value, json};
 
-use crate::options::Options;
+use crate::options::InstallOptions;
 
 /// The settings that affect permissions.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Mode {
+pub struct RbacMode {
     /// The watched namespaces; empty means all.
     pub watched: Vec<String>,
     /// Proxies run in the namespaces of their Gateways.
@@ -21,9 +21,9 @@ pub struct Mode {
     pub extensions: Vec<(String, String)>,
 }
 
-impl Mode {
+impl RbacMode {
     /// The mode that `options` configure.
-    pub(super) fn of(options: &Options) -> Self {
+    pub(super) fn of(options: &InstallOptions) -> Self {
         let watched: BTreeSet<_> = options.config.file.watched_namespaces().iter().cloned().collect();
         Self {
             watched: watched.into_iter().collect(),
@@ -43,7 +43,7 @@ impl Mode {
 
 /// Where a permission is needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Scope {
+pub enum RbacScope {
     /// Cluster-wide, for cluster-scoped kinds.
     Cluster,
     /// In the watched namespaces.
@@ -62,7 +62,7 @@ pub enum Scope {
 
 /// When a permission is needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum When {
+pub enum RbacCondition {
     /// Always.
     Always,
     /// When proxies run in the namespaces of their Gateways.
@@ -71,8 +71,8 @@ pub enum When {
     TopologyInjector,
 }
 
-impl When {
-    pub(super) fn holds(self, mode: &Mode) -> bool {
+impl RbacCondition {
+    pub(super) fn applies(self, mode: &RbacMode) -> bool {
         match self {
             Self::Always => true,
             Self::GatewayNamespaceMode => mode.gateway_namespaces,
@@ -83,15 +83,15 @@ impl When {
 
 /// One required permission.
 #[derive(Clone, Copy, Debug)]
-pub struct Need {
+pub struct RbacRequirement {
     /// Where it is needed.
-    pub scope: Scope,
+    pub scope: RbacScope,
     /// When it is needed.
-    pub when: When,
+    pub when: RbacCondition,
     /// The API group; empty for the core.
     pub group: &'static str,
     /// The resources.
-    pub resources: Resources,
+    pub resources: RbacResources,
     /// Its `resourceNames`; empty for all. `{namespace}` stands for the control plane's namespace.
     pub names: &'static [&'static str],
     /// The verbs.
@@ -102,7 +102,7 @@ pub struct Need {
 
 /// The resources a permission covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Resources {
+pub enum RbacResources {
     /// These resources, which may be subresources such as `/status`.
     Named(&'static [&'static str]),
     /// The namespaced kinds of the group that we read.
@@ -113,37 +113,48 @@ pub enum Resources {
 
 const READ: &[&str] = &["get", "list", "watch"];
 const WRITE_STATUS: &[&str] = &["update"];
-const KEEP: &[&str] = &["get", "list", "watch", "create", "patch", "delete"];
+const MANAGE: &[&str] = &["get", "list", "watch", "create", "patch", "delete"];
 
 const fn need(
-    scope: Scope,
+    scope: RbacScope,
     group: &'static str,
     resources: &'static [&'static str],
     verbs: &'static [&'static str],
     why: &'static str,
-) -> Need {
-    Need { scope, when: When::Always, group, resources: Resources::Named(resources), names: &[], verbs, why }
+) -> RbacRequirement {
+    RbacRequirement {
+        scope,
+        when: RbacCondition::Always,
+        group,
+        resources: RbacResources::Named(resources),
+        names: &[],
+        verbs,
+        why,
+    }
 }
 
 /// Permission to read the namespaced kinds of a group.
-const fn kinds(group: &'static str, why: &'static str) -> Need {
-    Need { resources: Resources::Kinds, ..need(Scope::Watched, group, &[], READ, why) }
+const fn kinds(group: &'static str, why: &'static str) -> RbacRequirement {
+    RbacRequirement { resources: RbacResources::Kinds, ..need(RbacScope::Watched, group, &[], READ, why) }
 }
 
 /// Permission to write the statuses of the namespaced kinds of a group.
-const fn statuses(group: &'static str) -> Need {
-    Need { resources: Resources::Statuses, ..need(Scope::Watched, group, &[], WRITE_STATUS, "statuses") }
+const fn statuses(group: &'static str) -> RbacRequirement {
+    RbacRequirement {
+        resources: RbacResources::Statuses,
+        ..need(RbacScope::Watched, group, &[], WRITE_STATUS, "statuses")
+    }
 }
 
-impl Need {
+impl RbacRequirement {
     /// The resources, sorted.
     pub fn resources(&self) -> Vec<String> {
         let kinds = ObjectKind::ALL.iter().map(|kind| kind.names());
         let kinds = kinds.filter(|names| names.namespaced && names.group == self.group);
         let mut resources: Vec<String> = match self.resources {
-            Resources::Named(resources) => return resources.iter().map(|&name| name.to_owned()).collect(),
-            Resources::Kinds => kinds.map(|names| names.plural.to_owned()).collect(),
-            Resources::Statuses => {
+            RbacResources::Named(resources) => return resources.iter().map(|&name| name.to_owned()).collect(),
+            RbacResources::Kinds => kinds.map(|names| names.plural.to_owned()).collect(),
+            RbacResources::Statuses => {
                 kinds.filter(|names| names.status).map(|names| format!("{}/status", names.plural)).collect()
             }
         };
@@ -161,7 +172,7 @@ impl Need {
         rule
     }
 
-    const fn when(self, when: When) -> Self {
+    const fn when(self, when: RbacCondition) -> Self {
         Self { when, ..self }
     }
 
@@ -171,34 +182,34 @@ impl Need {
 }
 
 /// All required permissions.
-pub const NEEDS: &[Need] = &[
-    need(Scope::Cluster, "", &["nodes"], READ, "NodePort addresses and proxy zones"),
-    need(Scope::Cluster, "", &["namespaces"], READ, "namespace selectors"),
+pub const RBAC_REQUIREMENTS: &[RbacRequirement] = &[
+    need(RbacScope::Cluster, "", &["nodes"], READ, "NodePort addresses and proxy zones"),
+    need(RbacScope::Cluster, "", &["namespaces"], READ, "namespace selectors"),
     need(
-        Scope::Cluster,
+        RbacScope::Cluster,
         "certificates.k8s.io",
         &["clustertrustbundles"],
         READ,
         "CA certificates that policies refer to",
     ),
     need(
-        Scope::Cluster,
+        RbacScope::Cluster,
         GATEWAY_API,
         &["gatewayclasses"],
         &["get", "list", "watch", "patch"],
         "find managed GatewayClasses; set the finalizer on those in use",
     ),
-    need(Scope::Cluster, GATEWAY_API, &["gatewayclasses/status"], WRITE_STATUS, "statuses"),
+    need(RbacScope::Cluster, GATEWAY_API, &["gatewayclasses/status"], WRITE_STATUS, "statuses"),
     need(
-        Scope::Cluster,
+        RbacScope::Cluster,
         "apiextensions.k8s.io",
         &["customresourcedefinitions"],
         READ,
         "discover installed CRDs and their versions",
     ),
-    need(Scope::Cluster, "authorization.k8s.io", &["subjectaccessreviews"], &["create"], "authorize plugin users"),
+    need(RbacScope::Cluster, "authorization.k8s.io", &["subjectaccessreviews"], &["create"], "authorize plugin users"),
     need(
-        Scope::Cluster,
+        RbacScope::Cluster,
         "authentication.k8s.io",
         &["tokenreviews"],
         &["create"],
@@ -206,7 +217,7 @@ pub const NEEDS: &[Need] = &[
     ),
     kinds("", "what routes and policies refer to"),
     need(
-        Scope::Watched,
+        RbacScope::Watched,
         "events.k8s.io",
         &["events"],
         &["create", "patch"],
@@ -218,37 +229,49 @@ pub const NEEDS: &[Need] = &[
     statuses(ENVOY_GATEWAY),
     kinds(GATEWAY_API, "user configuration"),
     statuses(GATEWAY_API),
-    need(Scope::Fleet, "", &["configmaps", "serviceaccounts", "services"], KEEP, "proxies"),
-    need(Scope::Fleet, "apps", &["daemonsets", "deployments"], KEEP, "proxies"),
-    need(Scope::Fleet, "autoscaling", &["horizontalpodautoscalers"], KEEP, "proxy autoscaling"),
-    need(Scope::Fleet, "policy", &["poddisruptionbudgets"], KEEP, "proxy disruption budgets"),
-    need(Scope::Fleet, "discovery.k8s.io", &["endpointslices"], READ, "nodes on which a proxy is ready"),
-    need(Scope::Fleet, "", &["pods"], &["get"], "topology webhook: check that a scheduled pod is a proxy")
-        .when(When::TopologyInjector),
-    need(Scope::Fleet, "", &["pods/portforward"], &["create", "get"], "query the Envoy admin interface, for `explain`"),
-    need(Scope::Fleet, "", &["pods/log"], &["get"], "read proxy access logs, for `trace --live`"),
-    need(Scope::Controller, "", &["secrets"], READ, "control plane certificates"),
-    need(Scope::Controller, "discovery.k8s.io", &["endpointslices"], READ, "find other agent replicas, for `explain`"),
-    need(Scope::Controller, ENVOY_GATEWAY, &["backends", "envoyproxies"], READ, "GatewayClass parameters"),
-    need(Scope::Controller, ENVOY_GATEWAY, &["backends/status", "envoyproxies/status"], WRITE_STATUS, "statuses"),
-    need(Scope::Controller, GATEWAY_API, &["backendtlspolicies"], READ, "backend TLS for GatewayClass parameters"),
-    need(Scope::Controller, GATEWAY_API, &["backendtlspolicies/status"], WRITE_STATUS, "statuses"),
-    need(Scope::Leader, "coordination.k8s.io", &["leases"], &["get", "create", "update"], "leader election"),
-    need(Scope::Certificates, "", &["secrets"], &["get", "create", "update"], "certificates and keys"),
+    need(RbacScope::Fleet, "", &["configmaps", "serviceaccounts", "services"], MANAGE, "proxies"),
+    need(RbacScope::Fleet, "apps", &["daemonsets", "deployments"], MANAGE, "proxies"),
+    need(RbacScope::Fleet, "autoscaling", &["horizontalpodautoscalers"], MANAGE, "proxy autoscaling"),
+    need(RbacScope::Fleet, "policy", &["poddisruptionbudgets"], MANAGE, "proxy disruption budgets"),
+    need(RbacScope::Fleet, "discovery.k8s.io", &["endpointslices"], READ, "nodes on which a proxy is ready"),
+    need(RbacScope::Fleet, "", &["pods"], &["get"], "topology webhook: check that a scheduled pod is a proxy")
+        .when(RbacCondition::TopologyInjector),
     need(
-        Scope::Certificates,
+        RbacScope::Fleet,
+        "",
+        &["pods/portforward"],
+        &["create", "get"],
+        "query the Envoy admin interface, for `explain`",
+    ),
+    need(RbacScope::Fleet, "", &["pods/log"], &["get"], "read proxy access logs, for `trace --live`"),
+    need(RbacScope::Controller, "", &["secrets"], READ, "control plane certificates"),
+    need(
+        RbacScope::Controller,
+        "discovery.k8s.io",
+        &["endpointslices"],
+        READ,
+        "find other agent replicas, for `explain`",
+    ),
+    need(RbacScope::Controller, ENVOY_GATEWAY, &["backends", "envoyproxies"], READ, "GatewayClass parameters"),
+    need(RbacScope::Controller, ENVOY_GATEWAY, &["backends/status", "envoyproxies/status"], WRITE_STATUS, "statuses"),
+    need(RbacScope::Controller, GATEWAY_API, &["backendtlspolicies"], READ, "backend TLS for GatewayClass parameters"),
+    need(RbacScope::Controller, GATEWAY_API, &["backendtlspolicies/status"], WRITE_STATUS, "statuses"),
+    need(RbacScope::Leader, "coordination.k8s.io", &["leases"], &["get", "create", "update"], "leader election"),
+    need(RbacScope::Certificates, "", &["secrets"], &["get", "create", "update"], "certificates and keys"),
+    need(
+        RbacScope::Certificates,
         "",
         &["configmaps"],
         &["get", "create", "update"],
         "publish the CA certificate that verifies the agent",
     ),
     need(
-        Scope::CertificatesCluster,
+        RbacScope::CertificatesCluster,
         "admissionregistration.k8s.io",
         &["mutatingwebhookconfigurations"],
         &["get", "update"],
         "set the CA bundle of the topology webhook",
     )
-    .when(When::TopologyInjector)
+    .when(RbacCondition::TopologyInjector)
     .named(&["envoy-gateway-topology-injector.{namespace}"]),
 ];

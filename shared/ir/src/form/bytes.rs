@@ -114,7 +114,7 @@ impl<'de> Deserialize<'de> for PrivateBytes {
 /// The accepted serialized forms of bytes.
 #[derive(Deserialize)]
 #[serde(untagged)]
-enum Written {
+enum SerializedBytes {
     Base64(String),
     Numbers(Vec<u8>),
     Null(()),
@@ -122,10 +122,10 @@ enum Written {
 
 /// Decodes base64 or a list of numbers. Null is empty, and the `[redacted]` placeholder is kept as is.
 fn decode<'de, D: Deserializer<'de>>(deserializer: D) -> Result<bytes::Bytes, D::Error> {
-    let text = match Written::deserialize(deserializer)? {
-        Written::Base64(text) => text,
-        Written::Numbers(bytes) => return Ok(bytes.into()),
-        Written::Null(()) => return Ok(bytes::Bytes::new()),
+    let text = match SerializedBytes::deserialize(deserializer)? {
+        SerializedBytes::Base64(text) => text,
+        SerializedBytes::Numbers(bytes) => return Ok(bytes.into()),
+        SerializedBytes::Null(()) => return Ok(bytes::Bytes::new()),
     };
     if text == REDACTED {
         return Ok(bytes::Bytes::from_static(REDACTED.as_bytes()));
@@ -141,7 +141,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn secrets_are_written_but_not_printed() {
+    fn private_bytes_are_serialized_but_redacted_in_debug() {
         let secret = PrivateBytes::from("hunter2");
         assert_eq!(format!("{secret:?}"), "[redacted]");
         assert_eq!(serde_json::to_value(&secret).ok(), Some("aHVudGVyMg==".into()));
@@ -149,13 +149,13 @@ mod tests {
     }
 
     #[test]
-    fn numbers_and_null_are_bytes_too() {
+    fn bytes_deserialize_from_a_number_list_or_null() {
         assert_eq!(serde_json::from_str::<Bytes>("[104, 105]").ok(), Some(Bytes::from("hi")));
         assert_eq!(serde_json::from_str::<Bytes>("null").ok(), Some(Bytes::default()));
     }
 
     #[test]
-    fn what_is_not_base64_is_refused() {
+    fn invalid_base64_is_rejected() {
         assert!(serde_json::from_str::<Bytes>("\"%\"").is_err());
     }
 }

@@ -4,18 +4,18 @@
 use serde_json::Value;
 
 /// The maximum nesting of objects and lists; Envoy doesn't parse messages nested deeper.
-const DEPTH: usize = 100;
+const MAX_DEPTH: usize = 100;
 /// The approximate memory overhead of one value, in bytes.
-const VALUE: usize = 100;
+const BYTES_PER_VALUE: usize = 100;
 
 /// The maximum length of a JSON path, in bytes.
-const PATH_LENGTH: usize = 4096;
+const MAX_PATH_LENGTH: usize = 4096;
 /// The maximum nesting of brackets in a JSON path: each level multiplies the parse time.
-const PATH_DEPTH: usize = 6;
+const MAX_PATH_DEPTH: usize = 6;
 /// The maximum number of recursive descents (`..`) in a JSON path.
-const DESCENTS: usize = 2;
+const MAX_DESCENTS: usize = 2;
 /// How many times a JSON path may select the same location (`[0, 0]`).
-const REPEATS: usize = 64;
+const MAX_REPEATS: usize = 64;
 
 /// How much patches may still add to documents, in bytes of memory.
 #[derive(Debug)]
@@ -28,33 +28,33 @@ impl Allowance {
     pub const FLEET: Self = Self(128 << 20);
 
     /// Deducts the cost of putting `value` at `pointer`.
-    pub(super) fn put(&mut self, value: &Value, pointer: &str) -> Result<(), String> {
-        self.take(pointer.len())?;
-        self.put_below(value, pointer.matches('/').count())
+    pub(super) fn charge_value(&mut self, value: &Value, pointer: &str) -> Result<(), String> {
+        self.charge_bytes(pointer.len())?;
+        self.charge_at_depth(value, pointer.matches('/').count())
     }
 
     /// Deducts the cost of this many empty values.
-    pub(super) fn fill(&mut self, values: usize) -> Result<(), String> {
-        self.take(values.saturating_mul(VALUE))
+    pub(super) fn charge_empty_values(&mut self, values: usize) -> Result<(), String> {
+        self.charge_bytes(values.saturating_mul(BYTES_PER_VALUE))
     }
 
-    fn put_below(&mut self, value: &Value, depth: usize) -> Result<(), String> {
-        if depth > DEPTH {
-            return Err(format!("objects and lists would be nested more than {DEPTH} levels deep"));
+    fn charge_at_depth(&mut self, value: &Value, depth: usize) -> Result<(), String> {
+        if depth > MAX_DEPTH {
+            return Err(format!("objects and lists would be nested more than {MAX_DEPTH} levels deep"));
         }
-        self.fill(1)?;
+        self.charge_empty_values(1)?;
         match value {
             Value::Null | Value::Bool(_) | Value::Number(_) => Ok(()),
-            Value::String(text) => self.take(text.len()),
-            Value::Array(items) => items.iter().try_for_each(|item| self.put_below(item, depth + 1)),
+            Value::String(text) => self.charge_bytes(text.len()),
+            Value::Array(items) => items.iter().try_for_each(|item| self.charge_at_depth(item, depth + 1)),
             Value::Object(fields) => fields.iter().try_for_each(|(name, field)| {
-                self.take(name.len())?;
-                self.put_below(field, depth + 1)
+                self.charge_bytes(name.len())?;
+                self.charge_at_depth(field, depth + 1)
             }),
         }
     }
 
-    fn take(&mut self, bytes: usize) -> Result<(), String> {
+    fn charge_bytes(&mut self, bytes: usize) -> Result<(), String> {
         self.0 = self.0.checked_sub(bytes).ok_or("the patches together exceed the size limit")?;
         Ok(())
     }
@@ -62,12 +62,12 @@ impl Allowance {
 
 /// Checks that a JSON path can be parsed and evaluated in about the time of one pass over the document.
 pub(super) fn check_path(path: &str) -> Result<(), String> {
-    if path.len() > PATH_LENGTH {
-        return Err(format!("is longer than {PATH_LENGTH} bytes"));
+    if path.len() > MAX_PATH_LENGTH {
+        return Err(format!("is longer than {MAX_PATH_LENGTH} bytes"));
     }
     let bare = without_strings(path);
-    if bare.matches("..").count() > DESCENTS {
-        return Err(format!("has `..` more than {DESCENTS} times; name the fields in between"));
+    if bare.matches("..").count() > MAX_DESCENTS {
+        return Err(format!("has `..` more than {MAX_DESCENTS} times; name the fields in between"));
     }
     if bare.matches('$').count() > 1 {
         return Err("has `$` in a filter; compare with a value, or with a field below `@`".to_owned());
@@ -76,8 +76,8 @@ pub(super) fn check_path(path: &str) -> Result<(), String> {
     let (mut open, mut repeats) = (Vec::new(), 1_usize);
     for character in bare.chars() {
         match character {
-            '[' | '(' if open.len() == PATH_DEPTH => {
-                return Err(format!("has more than {PATH_DEPTH} nested brackets"));
+            '[' | '(' if open.len() == MAX_PATH_DEPTH => {
+                return Err(format!("has more than {MAX_PATH_DEPTH} nested brackets"));
             }
             '[' | '(' => open.push(1),
             ',' => open.last_mut().into_iter().for_each(|parts| *parts += 1),
@@ -86,7 +86,11 @@ pub(super) fn check_path(path: &str) -> Result<(), String> {
             _ => {}
         }
     }
-    if repeats > REPEATS { Err(format!("has more than {REPEATS} alternatives; use `*` or a filter")) } else { Ok(()) }
+    if repeats > MAX_REPEATS {
+        Err(format!("has more than {MAX_REPEATS} alternatives; use `*` or a filter"))
+    } else {
+        Ok(())
+    }
 }
 
 /// The path without its quoted strings.

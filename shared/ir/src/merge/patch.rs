@@ -42,24 +42,25 @@ pub fn apply_one(
     if let Some(fault) = operation.validate() {
         return Err(fault);
     }
-    let mut places = places(document, operation)?;
+    let mut pointers = selected_pointers(document, operation)?;
     if operation.op == JsonPatchOp::Remove {
         // Last first, because removing a list item shifts the later ones.
-        places.reverse();
+        pointers.reverse();
     }
-    for place in places {
+    for place in pointers {
         let pointer = joined(&place, operation.path.as_deref().unwrap_or_default());
         let fault = |reason: &dyn std::fmt::Display| {
             let message = format!("{} at \"{pointer:.200}\" failed: {reason}", operation.op.as_str());
             Diagnostic::new(FieldPath::root(), INVALID, message)
         };
-        let one = serde_json::from_value::<PatchOperation>(at(operation, &pointer)).map_err(|error| fault(&error))?;
+        let one = serde_json::from_value::<PatchOperation>(operation_at(operation, &pointer))
+            .map_err(|error| fault(&error))?;
         let source = operation.from.as_deref().and_then(|from| document.pointer(from));
         for value in source.into_iter().chain(&operation.value) {
-            allowance.put(value, &pointer).map_err(|wrong| fault(&wrong))?;
+            allowance.charge_value(value, &pointer).map_err(|wrong| fault(&wrong))?;
         }
         if operation.op == JsonPatchOp::Add {
-            make_way(document, &pointer, allowance).map_err(|wrong| fault(&wrong))?;
+            create_parents(document, &pointer, allowance).map_err(|wrong| fault(&wrong))?;
         }
         json_patch::patch(document, std::slice::from_ref(&one)).map_err(|error| fault(&error.kind))?;
     }
@@ -67,34 +68,36 @@ pub fn apply_one(
 }
 
 /// The locations that the operation's `path` is relative to, as JSON pointers.
-fn places(document: &Value, operation: &JsonPatchOperation) -> Result<Vec<String>, Diagnostic> {
-    let Some(said) = operation.json_path.as_deref().filter(|path| !path.is_empty()) else {
+fn selected_pointers(document: &Value, operation: &JsonPatchOperation) -> Result<Vec<String>, Diagnostic> {
+    let Some(json_path) = operation.json_path.as_deref().filter(|path| !path.is_empty()) else {
         return Ok(vec![String::new()]);
     };
     let fault = |message: String| Diagnostic::new(FieldPath::field("jsonPath"), INVALID, message);
-    let rooted = match said.chars().next() {
-        Some('$') => said.to_owned(),
-        Some('.' | '[') => format!("${said}"),
-        _ => format!("$.{said}"),
+    let rooted = match json_path.chars().next() {
+        Some('$') => json_path.to_owned(),
+        Some('.' | '[') => format!("${json_path}"),
+        _ => format!("$.{json_path}"),
     };
     if rooted == "$" {
         return Err(fault("`$` selects the whole document; select a part of it".to_owned()));
     }
-    let rooted = standard(&rooted);
+    let rooted = to_standard_json_path(&rooted);
     super::limits::check_path(&rooted).map_err(fault)?;
-    let path = JsonPath::parse(&rooted).map_err(|error| fault(format!("{said:?} is not a valid JSONPath: {error}")))?;
+    let path =
+        JsonPath::parse(&rooted).map_err(|error| fault(format!("{json_path:?} is not a valid JSONPath: {error}")))?;
     let found = path.query_located(document);
     let found: Vec<String> = found.locations().map(|place| place.to_json_pointer()).collect();
     if found.is_empty() {
-        let message =
-            format!("{said:?} matches nothing; to add a field, select its parent here and set the new field in path");
+        let message = format!(
+            "{json_path:?} matches nothing; to add a field, select its parent here and set the new field in path"
+        );
         return Err(fault(message));
     }
     Ok(found)
 }
 
 /// Converts Envoy Gateway's `@.name =~ "a.*"` to the standard `search(@.name, "a.*")`.
-fn standard(path: &str) -> Cow<'_, str> {
+fn to_standard_json_path(path: &str) -> Cow<'_, str> {
     static MATCHES: OnceLock<Option<Regex>> = OnceLock::new();
     let matches = MATCHES.get_or_init(|| Regex::new(r#"(@[^\s=~!<>&|()]*)\s*=~\s*("[^"]*"|'[^']*')"#).ok());
     matches.as_ref().map_or(Cow::Borrowed(path), |matches| matches.replace_all(path, "search($1, $2)"))
@@ -109,7 +112,7 @@ fn joined(pointer: &str, below: &str) -> String {
 }
 
 /// The operation at one location, in the form of RFC 6902.
-fn at(operation: &JsonPatchOperation, pointer: &str) -> Value {
+fn operation_at(operation: &JsonPatchOperation, pointer: &str) -> Value {
     let JsonPatchOperation { op, path: _, json_path: _, from, value } = operation;
     let mut fields = Map::new();
     fields.insert("op".to_owned(), Value::from(op.as_str()));
@@ -120,14 +123,14 @@ fn at(operation: &JsonPatchOperation, pointer: &str) -> Value {
 }
 
 /// Creates the missing parents of `pointer`: a list where the next segment is a number or `-`, otherwise an object.
-fn make_way(document: &mut Value, pointer: &str, allowance: &mut Allowance) -> Result<(), String> {
+fn create_parents(document: &mut Value, pointer: &str, allowance: &mut Allowance) -> Result<(), String> {
     let steps: Vec<String> =
         pointer.split('/').skip(1).map(|step| step.replace("~1", "/").replace("~0", "~")).collect();
     let mut place = document;
     for (step, next) in steps.iter().zip(steps.iter().skip(1)) {
         let Some(child) = child(place, step) else { break };
         if child.is_null() {
-            allowance.fill(next.parse().unwrap_or(1).max(1))?;
+            allowance.charge_empty_values(next.parse().unwrap_or(1).max(1))?;
             *child = match next.parse() {
                 Ok(index) => Value::Array(vec![Value::Null; index]),
                 Err(_) if next == "-" => Value::Array(Vec::new()),
@@ -167,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn a_json_path_means_every_place_it_finds() {
+    fn json_path_patch_applies_at_every_match_and_fails_without_one() {
         let document = json!({ "clusters": [{ "name": "a" }, { "name": "b" }, { "name": "c" }] });
         let operations = json!([{ "op": "add", "jsonPath": "$.clusters[?(@.name != 'b')]", "path": "x", "value": 1 }]);
         let want = json!({ "clusters": [{ "name": "a", "x": 1 }, { "name": "b" }, { "name": "c", "x": 1 }] });
@@ -182,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn add_makes_its_way() {
+    fn add_operation_creates_missing_parents() {
         let operations = json!([{ "op": "add", "path": "/a/b~1c/0/d", "value": 1 }]);
         assert_eq!(patched(json!({}), operations), (json!({ "a": { "b/c": [{ "d": 1 }] } }), vec![]));
         let (document, faults) = patched(json!({ "a": 1 }), json!([{ "op": "add", "path": "/b/c/5", "value": 1 }]));
@@ -192,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_that_fails_is_named() {
+    fn error_names_the_first_failing_operation() {
         let operations = json!([
             { "op": "add", "path": "/b", "value": 2 },
             { "op": "add", "path": "/b" },
@@ -203,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn a_few_lines_take_neither_all_memory_nor_all_time() {
+    fn patch_that_exceeds_size_depth_or_json_path_limits_is_rejected() {
         let add = |path: &str| json!([{ "op": "add", "path": path, "value": 1 }]);
         let remove = |path: &str| json!([{ "op": "remove", "jsonPath": path }]);
         let doubling = (0..40).map(|at| json!({ "op": "copy", "from": "/a", "path": format!("/a/x{at}") }));

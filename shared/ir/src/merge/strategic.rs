@@ -7,11 +7,11 @@ use serde_json::{Map, Value};
 
 /// The merge rules of an object's fields. A field without a rule is merged if it's an object, replaced if it's a list.
 #[derive(Debug)]
-pub struct Shape(&'static [(&'static str, Field)]);
+pub struct Shape(&'static [(&'static str, MergeRule)]);
 
 /// How one field is merged.
 #[derive(Debug)]
-enum Field {
+enum MergeRule {
     /// An object whose fields have rules of their own.
     Object(&'static Shape),
     /// A list whose items are matched by a merge key.
@@ -25,66 +25,68 @@ enum Field {
 }
 
 static PLAIN: Shape = Shape(&[]);
-static METADATA: Shape = Shape(&[("finalizers", Field::Set), ("ownerReferences", Field::Items("uid", &PLAIN))]);
+static METADATA: Shape = Shape(&[("finalizers", MergeRule::Set), ("ownerReferences", MergeRule::Items("uid", &PLAIN))]);
 static CONTAINER: Shape = Shape(&[
-    ("env", Field::Items("name", &PLAIN)),
-    ("ports", Field::Items("containerPort", &PLAIN)),
-    ("volumeDevices", Field::Items("devicePath", &PLAIN)),
-    ("volumeMounts", Field::Items("mountPath", &PLAIN)),
+    ("env", MergeRule::Items("name", &PLAIN)),
+    ("ports", MergeRule::Items("containerPort", &PLAIN)),
+    ("volumeDevices", MergeRule::Items("devicePath", &PLAIN)),
+    ("volumeMounts", MergeRule::Items("mountPath", &PLAIN)),
 ]);
 static POD: Shape = Shape(&[
-    ("containers", Field::Items("name", &CONTAINER)),
-    ("ephemeralContainers", Field::Items("name", &CONTAINER)),
-    ("hostAliases", Field::Items("ip", &PLAIN)),
-    ("imagePullSecrets", Field::Items("name", &PLAIN)),
-    ("initContainers", Field::Items("name", &CONTAINER)),
-    ("resourceClaims", Field::Items("name", &PLAIN)),
-    ("schedulingGates", Field::Items("name", &PLAIN)),
-    ("topologySpreadConstraints", Field::Items("topologyKey", &PLAIN)),
-    ("volumes", Field::Items("name", &PLAIN)),
+    ("containers", MergeRule::Items("name", &CONTAINER)),
+    ("ephemeralContainers", MergeRule::Items("name", &CONTAINER)),
+    ("hostAliases", MergeRule::Items("ip", &PLAIN)),
+    ("imagePullSecrets", MergeRule::Items("name", &PLAIN)),
+    ("initContainers", MergeRule::Items("name", &CONTAINER)),
+    ("resourceClaims", MergeRule::Items("name", &PLAIN)),
+    ("schedulingGates", MergeRule::Items("name", &PLAIN)),
+    ("topologySpreadConstraints", MergeRule::Items("topologyKey", &PLAIN)),
+    ("volumes", MergeRule::Items("name", &PLAIN)),
 ]);
-static TEMPLATE: Shape = Shape(&[("metadata", Field::Object(&METADATA)), ("spec", Field::Object(&POD))]);
-static WORKLOAD_SPEC: Shape = Shape(&[("template", Field::Object(&TEMPLATE))]);
-static SERVICE_SPEC: Shape = Shape(&[("ports", Field::Items("port", &PLAIN))]);
-static BUDGET_SPEC: Shape = Shape(&[("selector", Field::Replace)]);
+static TEMPLATE: Shape = Shape(&[("metadata", MergeRule::Object(&METADATA)), ("spec", MergeRule::Object(&POD))]);
+static WORKLOAD_SPEC: Shape = Shape(&[("template", MergeRule::Object(&TEMPLATE))]);
+static SERVICE_SPEC: Shape = Shape(&[("ports", MergeRule::Items("port", &PLAIN))]);
+static BUDGET_SPEC: Shape = Shape(&[("selector", MergeRule::Replace)]);
 
 /// Deployments and DaemonSets.
-pub static WORKLOAD: Shape = Shape(&[("metadata", Field::Object(&METADATA)), ("spec", Field::Object(&WORKLOAD_SPEC))]);
+pub static WORKLOAD: Shape =
+    Shape(&[("metadata", MergeRule::Object(&METADATA)), ("spec", MergeRule::Object(&WORKLOAD_SPEC))]);
 /// Services.
-pub static SERVICE: Shape = Shape(&[("metadata", Field::Object(&METADATA)), ("spec", Field::Object(&SERVICE_SPEC))]);
+pub static SERVICE: Shape =
+    Shape(&[("metadata", MergeRule::Object(&METADATA)), ("spec", MergeRule::Object(&SERVICE_SPEC))]);
 /// HorizontalPodAutoscalers.
-pub static AUTOSCALER: Shape = Shape(&[("metadata", Field::Object(&METADATA))]);
+pub static AUTOSCALER: Shape = Shape(&[("metadata", MergeRule::Object(&METADATA))]);
 /// PodDisruptionBudgets.
 pub static DISRUPTION_BUDGET: Shape =
-    Shape(&[("metadata", Field::Object(&METADATA)), ("spec", Field::Object(&BUDGET_SPEC))]);
+    Shape(&[("metadata", MergeRule::Object(&METADATA)), ("spec", MergeRule::Object(&BUDGET_SPEC))]);
 
-static PATCH: Shape = Shape(&[("value", Field::Patch)]);
+static PATCH: Shape = Shape(&[("value", MergeRule::Patch)]);
 /// The settings of one object of a fleet; each kind has some of these fields.
 static FLEET_OBJECT: Shape = Shape(&[
-    ("container", Field::Object(&CONTAINER)),
-    ("initContainers", Field::Items("name", &CONTAINER)),
-    ("patch", Field::Object(&PATCH)),
-    ("pod", Field::Object(&POD)),
+    ("container", MergeRule::Object(&CONTAINER)),
+    ("initContainers", MergeRule::Items("name", &CONTAINER)),
+    ("patch", MergeRule::Object(&PATCH)),
+    ("pod", MergeRule::Object(&POD)),
 ]);
 static FLEET: Shape = Shape(&[
-    ("envoyDaemonSet", Field::Object(&FLEET_OBJECT)),
-    ("envoyDeployment", Field::Object(&FLEET_OBJECT)),
-    ("envoyHpa", Field::Object(&FLEET_OBJECT)),
-    ("envoyPDB", Field::Object(&FLEET_OBJECT)),
-    ("envoyService", Field::Object(&FLEET_OBJECT)),
+    ("envoyDaemonSet", MergeRule::Object(&FLEET_OBJECT)),
+    ("envoyDeployment", MergeRule::Object(&FLEET_OBJECT)),
+    ("envoyHpa", MergeRule::Object(&FLEET_OBJECT)),
+    ("envoyPDB", MergeRule::Object(&FLEET_OBJECT)),
+    ("envoyService", MergeRule::Object(&FLEET_OBJECT)),
 ]);
-static PROVIDER: Shape = Shape(&[("kubernetes", Field::Object(&FLEET))]);
-static ENVOY_PROXY_SPEC: Shape = Shape(&[("provider", Field::Object(&PROVIDER))]);
+static PROVIDER: Shape = Shape(&[("kubernetes", MergeRule::Object(&FLEET))]);
+static ENVOY_PROXY_SPEC: Shape = Shape(&[("provider", MergeRule::Object(&PROVIDER))]);
 /// EnvoyProxies.
-pub static ENVOY_PROXY: Shape = Shape(&[("spec", Field::Object(&ENVOY_PROXY_SPEC))]);
+pub static ENVOY_PROXY: Shape = Shape(&[("spec", MergeRule::Object(&ENVOY_PROXY_SPEC))]);
 
-static EXT_AUTH: Shape = Shape(&[("contextExtensions", Field::Items("name", &PLAIN))]);
+static EXT_AUTH: Shape = Shape(&[("contextExtensions", MergeRule::Items("name", &PLAIN))]);
 /// The specs of policies.
 pub static POLICY: Shape = Shape(&[
-    ("compression", Field::Items("type", &PLAIN)),
-    ("compressor", Field::Items("type", &PLAIN)),
-    ("extAuth", Field::Object(&EXT_AUTH)),
-    ("httpUpgrade", Field::Items("type", &PLAIN)),
+    ("compression", MergeRule::Items("type", &PLAIN)),
+    ("compressor", MergeRule::Items("type", &PLAIN)),
+    ("extAuth", MergeRule::Object(&EXT_AUTH)),
+    ("httpUpgrade", MergeRule::Items("type", &PLAIN)),
 ]);
 
 const DIRECTIVE: &str = "$patch";
@@ -93,7 +95,7 @@ const DELETE_FROM: &str = "$deleteFromPrimitiveList/";
 const ORDER_OF: &str = "$setElementOrder/";
 
 impl Shape {
-    fn field(&self, name: &str) -> Option<&Field> {
+    fn field(&self, name: &str) -> Option<&MergeRule> {
         self.0.iter().find(|(field, _)| *field == name).map(|(_, rule)| rule)
     }
 }
@@ -107,7 +109,7 @@ pub(super) fn merge(object: &mut Map<String, Value>, patch: &Map<String, Value>,
         None | Some(Some("merge")) => {}
         Some(Some("replace")) => {
             object.clear();
-            object.extend(plain(patch));
+            object.extend(fields_without_directives(patch));
             return Ok(());
         }
         Some(Some("delete")) => {
@@ -138,42 +140,45 @@ fn merge_field(
     object: &mut Map<String, Value>,
     name: &str,
     patch: &Value,
-    rule: Option<&Field>,
+    rule: Option<&MergeRule>,
     order: Option<&Vec<Value>>,
 ) -> Result<(), String> {
     if patch.is_null() {
         object.remove(name);
         return Ok(());
     }
-    if patch.is_object() && matches!(rule, Some(Field::Object(_))) && !object.get(name).is_some_and(Value::is_object) {
+    if patch.is_object()
+        && matches!(rule, Some(MergeRule::Object(_)))
+        && !object.get(name).is_some_and(Value::is_object)
+    {
         // Its fields have their own rules, which apply even if the object didn't exist before.
         object.insert(name.to_owned(), Value::Object(Map::new()));
     }
     match (object.get_mut(name), patch, rule) {
-        (Some(Value::Object(current)), Value::Object(patch), Some(Field::Object(shape))) => {
+        (Some(Value::Object(current)), Value::Object(patch), Some(MergeRule::Object(shape))) => {
             merge(current, patch, shape)
         }
         (Some(Value::Object(current)), Value::Object(patch), None) => merge(current, patch, &PLAIN),
-        (Some(Value::Array(current)), Value::Array(patch), Some(Field::Items(key, shape))) => {
+        (Some(Value::Array(current)), Value::Array(patch), Some(MergeRule::Items(key, shape))) => {
             merge_items(current, patch, key, shape, order)
         }
-        (Some(Value::Array(current)), Value::Array(patch), Some(Field::Set)) => {
+        (Some(Value::Array(current)), Value::Array(patch), Some(MergeRule::Set)) => {
             let before = current.clone();
             let new: Vec<Value> = patch.iter().filter(|value| !before.contains(value)).cloned().collect();
             current.extend(new);
-            arrange(current, &before, order.unwrap_or(patch), |a, b| a == b);
+            order_items(current, &before, order.unwrap_or(patch), |a, b| a == b);
             Ok(())
         }
-        (Some(current @ Value::Object(_)), _, Some(Field::Patch)) => {
+        (Some(current @ Value::Object(_)), _, Some(MergeRule::Patch)) => {
             json_patch::merge(current, patch);
             Ok(())
         }
-        (_, _, Some(Field::Patch)) => {
+        (_, _, Some(MergeRule::Patch)) => {
             object.insert(name.to_owned(), patch.clone());
             Ok(())
         }
         _ => {
-            object.insert(name.to_owned(), fresh(patch));
+            object.insert(name.to_owned(), without_directives(patch));
             Ok(())
         }
     }
@@ -191,7 +196,7 @@ fn merge_items(
     // An item with only this directive applies to the whole list.
     if patch.iter().any(|item| directive(item).as_deref() == Some("replace")) {
         let kept = patch.iter().filter(|item| directive(item).as_deref() != Some("replace"));
-        *current = kept.map(fresh).collect();
+        *current = kept.map(without_directives).collect();
         return Ok(());
     }
     let before = current.clone();
@@ -207,16 +212,16 @@ fn merge_items(
         }
         match current.iter_mut().find(|known| same(known, item)) {
             Some(Value::Object(known)) => merge(known, fields, shape)?,
-            _ => current.push(fresh(item)),
+            _ => current.push(without_directives(item)),
         }
     }
-    arrange(current, &before, order.map_or(patch, Vec::as_slice), same);
+    order_items(current, &before, order.map_or(patch, Vec::as_slice), same);
     Ok(())
 }
 
 /// Puts a merged list in order: items of the patch in the order of the patch, the others as they were; an item the
 /// patch didn't name goes before the first one it preceded, and items that are new come as early as they can.
-fn arrange(merged: &mut Vec<Value>, before: &[Value], patch: &[Value], same: impl Fn(&Value, &Value) -> bool) {
+fn order_items(merged: &mut Vec<Value>, before: &[Value], patch: &[Value], same: impl Fn(&Value, &Value) -> bool) {
     let place = |list: &[Value], item: &Value| list.iter().position(|known| same(known, item));
     let (mut named, mut others): (Vec<Value>, Vec<Value>) =
         merged.drain(..).partition(|item| place(patch, item).is_some());
@@ -239,22 +244,22 @@ fn arrange(merged: &mut Vec<Value>, before: &[Value], patch: &[Value], same: imp
 }
 
 /// A new value from a patch, without nulls and directives.
-fn fresh(value: &Value) -> Value {
+fn without_directives(value: &Value) -> Value {
     match value {
-        Value::Object(fields) => Value::Object(plain(fields).collect()),
+        Value::Object(fields) => Value::Object(fields_without_directives(fields).collect()),
         Value::Array(items) => {
             let stays = |item: &&Value| item.get(DIRECTIVE).is_none_or(|directive| directive == "merge");
-            Value::Array(items.iter().filter(stays).map(fresh).collect())
+            Value::Array(items.iter().filter(stays).map(without_directives).collect())
         }
         other => other.clone(),
     }
 }
 
-fn plain(fields: &Map<String, Value>) -> impl Iterator<Item = (String, Value)> {
+fn fields_without_directives(fields: &Map<String, Value>) -> impl Iterator<Item = (String, Value)> {
     fields
         .iter()
         .filter(|(name, value)| !value.is_null() && !name.starts_with('$'))
-        .map(|(name, value)| (name.clone(), fresh(value)))
+        .map(|(name, value)| (name.clone(), without_directives(value)))
 }
 
 #[cfg(test)]
@@ -290,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn an_item_that_was_first_stays_first() {
+    fn patching_one_list_item_keeps_the_order_of_the_list() {
         let object = json!({ "volumes": [{ "name": "a" }, { "name": "b" }, { "name": "c" }] });
         let patch = json!({ "volumes": [{ "name": "b", "emptyDir": {} }] });
         let want = json!({ "volumes": [{ "name": "a" }, { "name": "b", "emptyDir": {} }, { "name": "c" }] });
@@ -321,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn an_item_without_its_key_is_refused_where_it_stands() {
+    fn list_item_without_merge_key_is_rejected_with_its_path() {
         let fault = merged(
             json!({ "spec": { "template": { "spec": { "containers": [{ "name": "envoy" }] } } } }),
             json!({ "spec": { "template": { "spec": { "containers": [{ "image": "x" }] } } } }),
@@ -331,14 +336,14 @@ mod tests {
     }
 
     #[test]
-    fn the_selector_of_a_budget_is_replaced() {
+    fn pod_disruption_budget_selector_is_replaced_not_merged() {
         let object = json!({ "spec": { "selector": { "matchLabels": { "a": "b" } } } });
         let patch = json!({ "spec": { "selector": { "matchLabels": { "c": "d" } } } });
         assert_eq!(merged(object, patch.clone(), &DISRUPTION_BUDGET), Ok(patch));
     }
 
     #[test]
-    fn directives_in_a_list_that_is_not_there_add_no_items() {
+    fn directives_for_an_absent_list_do_not_become_items() {
         let items = json!([{"name": "gone", "$patch": "delete"}, {"$patch": "replace"}, {"name": "new"}]);
         let pod = merged(json!({}), json!({"initContainers": items}), &POD);
         assert_eq!(pod, Ok(json!({"initContainers": [{"name": "new"}]})));

@@ -137,12 +137,12 @@ mod tests {
     }
 
     #[test]
-    fn a_route_stays_small() {
+    fn http_route_takes_at_most_600_bytes() {
         assert!(size_of::<HttpRoute>() <= 600, "{} bytes", size_of::<HttpRoute>());
     }
 
     #[test]
-    fn an_unusable_backend_takes_its_share_through_a_cluster_of_its_own() {
+    fn route_with_an_invalid_backend_needs_a_cluster_per_backend() {
         assert!(!route(vec![backend(), backend()]).needs_cluster_per_setting());
         let broken = DestinationSetting { invalid: true, ..backend() };
         assert!(route(vec![backend(), broken]).needs_cluster_per_setting());
@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn the_route_s_own_retry_wins() {
+    fn route_retry_takes_precedence_over_the_traffic_policy() {
         let retry = |times| Box::new(Retry { num_retries: Some(times), ..Retry::default() });
         let traffic = TrafficFeatures { retry: Some(retry(5)), ..TrafficFeatures::default() };
         let mut route = HttpRoute { traffic: Some(Arc::new(traffic)), ..HttpRoute::default() };

@@ -190,7 +190,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn host_bits_are_cleared() {
+    fn cidr_network_has_its_host_bits_cleared() {
         let network = |cidr: &str| {
             let range = CidrMatch { cidr: cidr.into(), ..CidrMatch::default() };
             range.network().map(|address| address.to_string())

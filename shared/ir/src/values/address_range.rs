@@ -3,7 +3,8 @@
 use std::net::IpAddr;
 
 /// The error message for an invalid range.
-pub const FORM: &str = "is not a valid CIDR; write a range as 10.0.0.0/8, and a single address as 10.0.0.1/32";
+pub const INVALID_CIDR_MESSAGE: &str =
+    "is not a valid CIDR; write a range as 10.0.0.0/8, and a single address as 10.0.0.1/32";
 
 /// A range of addresses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,7 +29,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_range_has_an_address_and_a_length_that_fits() {
+    fn cidr_needs_a_valid_address_and_prefix_length() {
         for good in ["10.0.0.0/8", "10.1.2.3/32", "0.0.0.0/0", "::/0", "2001:db8::1/128"] {
             assert!(AddressRange::read(good).is_some(), "{good}");
         }

@@ -5,11 +5,11 @@ use cel::parser::PrattParser;
 use cel::parser::pratt_parser::{Lexer, TokenKind};
 
 /// Envoy's limit on the nesting of brackets and of operations. Code that walks a checked expression can rely on it.
-const DEPTH: u16 = 32;
-/// The most operators in a chain such as `a.b + c[0]`. A longer one is deeper than [`DEPTH`] in practice.
-const CHAIN: u16 = 8 * DEPTH;
+const MAX_DEPTH: u16 = 32;
+/// The most operators in a chain such as `a.b + c[0]`. A longer one is deeper than [`MAX_DEPTH`] in practice.
+const MAX_CHAIN: u16 = 8 * MAX_DEPTH;
 /// Envoy's limit on the length, in characters.
-const LENGTH: usize = 100_000;
+const MAX_LENGTH: usize = 100_000;
 /// The available functions: name, argument counts as a global function, and argument counts as a method. Comprehensions
 /// (`exists`, `map`, …) are disabled.
 const FUNCTIONS: [(&str, &[usize], &[usize]); 27] = [
@@ -55,8 +55,8 @@ pub fn check(expression: &str) -> Result<(), String> {
 /// # Errors
 /// What Envoy would reject in it.
 pub fn parse(expression: &str) -> Result<IdedExpr, String> {
-    if expression.chars().count() > LENGTH {
-        return Err(format!("it is longer than {LENGTH} characters"));
+    if expression.chars().count() > MAX_LENGTH {
+        return Err(format!("it is longer than {MAX_LENGTH} characters"));
     }
     check_nesting(expression)?;
     let parser = PrattParser::new().enable_optional_syntax(true).enable_ident_escape_syntax(true);
@@ -64,12 +64,12 @@ pub fn parse(expression: &str) -> Result<IdedExpr, String> {
         let first = all.errors.first().map(|it| format!("{} (line {}, column {})", it.msg, it.pos.0, it.pos.1));
         first.unwrap_or_default()
     })?;
-    walk(&tree, DEPTH)?;
+    walk(&tree, MAX_DEPTH)?;
     Ok(tree)
 }
 
 fn too_deep() -> String {
-    format!("it has more than {DEPTH} nested operations")
+    format!("it has more than {MAX_DEPTH} nested operations")
 }
 
 /// Rejects deep nesting from the tokens alone, because the parser and its tree recurse.
@@ -97,7 +97,7 @@ fn check_nesting(expression: &str) -> Result<(), String> {
             (_, "?") => depth += 1,
             _ => chain += 1,
         }
-        if depth > DEPTH || chain > CHAIN {
+        if depth > MAX_DEPTH || chain > MAX_CHAIN {
             return Err(too_deep());
         }
     }
@@ -133,7 +133,7 @@ fn operands(entry: &IdedEntryExpr) -> Vec<&IdedExpr> {
 /// Whether `call` is an operator, or one of [`FUNCTIONS`].
 fn is_available(call: &CallExpr) -> bool {
     let CallExpr { func_name, target, args } = call;
-    let is_operator = func_name.contains(|sign: char| !sign.is_ascii_alphanumeric() && sign != '_')
+    let is_operator = func_name.contains(|character: char| !character.is_ascii_alphanumeric() && character != '_')
         && !func_name.trim_start_matches('.').starts_with(char::is_alphabetic);
     let name = func_name.trim_start_matches('.');
     is_operator
@@ -149,7 +149,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_cel_passes() {
+    fn valid_cel_expressions_are_accepted() {
         for expression in [
             "response.code >= 400",
             "'x-envoy-logged' in request.headers",
@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_says_where() {
+    fn invalid_cel_is_rejected_and_syntax_error_has_its_position() {
         assert!(check("a\n b").unwrap_err().ends_with("(line 2, column 2)"), "{:?}", check("a\n b"));
         for expression in [
             ")++++",
@@ -198,12 +198,12 @@ mod tests {
 
     /// The numbers are the largest that Envoy 1.39 takes.
     #[test]
-    fn nothing_is_deeper_than_envoy_takes_it() {
-        for (before, behind, most) in
+    fn cel_nested_deeper_than_envoys_limit_is_rejected() {
+        for (before, suffix, most) in
             [("1+", "", 31), ("", ".a", 31), ("", "[0]", 31), ("a?b:", "", 31), ("[", "]", 31), ("(", ")", 32)]
         {
-            let passes = |times| check(&format!("{}a{}", before.repeat(times), behind.repeat(times))).is_ok();
-            assert_eq!([most, most + 1, 2_000].map(passes), [true, false, false], "{before}a{behind}");
+            let passes = |times| check(&format!("{}a{}", before.repeat(times), suffix.repeat(times))).is_ok();
+            assert_eq!([most, most + 1, 2_000].map(passes), [true, false, false], "{before}a{suffix}");
         }
         assert_eq!(check(&format!("{}index", "a.b == 1 && c || ".repeat(200))), Ok(()));
         assert_eq!(check(&format!("{}a", "a||".repeat(30_000))), Ok(()));

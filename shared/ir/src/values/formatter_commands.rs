@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::cel;
 
 /// The commands that take no parameters and no length.
-const ALONE: &str = "\
+const WITHOUT_PARAMETERS: &str = "\
     ACCESS_LOG_TYPE BYTES_RECEIVED BYTES_RETRANSMITTED BYTES_SENT CONNECTION_ID CONNECTION_TERMINATION_DETAILS \
     CUSTOM_FLAGS DOWNSTREAM_DECOMPRESSED_HEADER_BYTES_RECEIVED DOWNSTREAM_DECOMPRESSED_HEADER_BYTES_SENT \
     DOWNSTREAM_DETECTED_CLOSE_TYPE DOWNSTREAM_DIRECT_LOCAL_ADDRESS DOWNSTREAM_DIRECT_LOCAL_ADDRESS_ENDPOINT_ID \
@@ -39,7 +39,7 @@ const ALONE: &str = "\
     UPSTREAM_TLS_CIPHER UPSTREAM_TLS_GROUP UPSTREAM_TLS_SESSION_ID UPSTREAM_TLS_VERSION \
     UPSTREAM_TRANSPORT_FAILURE_REASON UPSTREAM_WIRE_BYTES_RECEIVED UPSTREAM_WIRE_BYTES_SENT VIRTUAL_CLUSTER_NAME";
 /// The commands that Envoy 1.40 added. A format is checked without knowing its fleet, so they are refused.
-const ONLY_NEWER: [&str; 4] =
+const SINCE_ENVOY_1_40: [&str; 4] =
     ["DOWNSTREAM_CX_RTT", "LISTENER_NAME", "ROUTE_RESOLUTION_COUNT", "ROUTE_RESOLUTION_TIME_US"];
 /// A command from an extension, which is added to the logs that use it.
 const WITHOUT_QUERY: &str = "REQ_WITHOUT_QUERY";
@@ -50,7 +50,7 @@ pub struct Command<'t> {
     name: &'t str,
     /// Empty if there are none, with or without parentheses.
     parameters: &'t str,
-    length: bool,
+    has_length: bool,
 }
 
 impl<'t> Command<'t> {
@@ -59,14 +59,14 @@ impl<'t> Command<'t> {
         let end = text.find(|it: char| !(it.is_ascii_uppercase() || it.is_ascii_digit() || it == '_'))?;
         let (name, after) = text.split_at_checked(end).filter(|(name, _)| !name.is_empty())?;
         let Some(inside) = after.strip_prefix('(') else {
-            let (length, rest) = end_of_command(after)?;
-            return Some((Self { name, parameters: "", length }, rest));
+            let (has_length, rest) = end_of_command(after)?;
+            return Some((Self { name, parameters: "", has_length }, rest));
         };
         // Parameters end at the first `)` after which the command can end.
         inside.match_indices(')').find_map(|(at, _)| {
             let (parameters, after) = inside.split_at_checked(at)?;
-            let (length, rest) = end_of_command(after.strip_prefix(')')?)?;
-            (!parameters.contains('\n')).then_some((Self { name, parameters, length }, rest))
+            let (has_length, rest) = end_of_command(after.strip_prefix(')')?)?;
+            (!parameters.contains('\n')).then_some((Self { name, parameters, has_length }, rest))
         })
     }
 
@@ -84,18 +84,18 @@ impl<'t> Command<'t> {
     }
 
     fn takes_no_length(&self) -> Result<(), String> {
-        if self.length { Err(format!("{} does not accept a length", self.name)) } else { Ok(()) }
+        if self.has_length { Err(format!("{} does not accept a length", self.name)) } else { Ok(()) }
     }
 
     /// Whether the part at `index` is left out or one of `known`.
-    fn option(&self, index: usize, known: &[&str]) -> Result<(), String> {
+    fn check_option(&self, index: usize, known: &[&str]) -> Result<(), String> {
         match self.parts().nth(index) {
-            Some(part) if !part.is_empty() && !known.contains(&part) => Err(self.unknown(part, known)),
+            Some(part) if !part.is_empty() && !known.contains(&part) => Err(self.invalid_parameter(part, known)),
             _ => Ok(()),
         }
     }
 
-    fn unknown(&self, part: &str, known: &[&str]) -> String {
+    fn invalid_parameter(&self, part: &str, known: &[&str]) -> String {
         format!("{part:?} is not a valid parameter of {}; use {}", self.name, known.join(", "))
     }
 }
@@ -113,28 +113,28 @@ fn end_of_command(text: &str) -> Option<(bool, &str)> {
 }
 
 /// Checks a command in the value of a header.
-pub(super) fn of_header(command: &Command<'_>) -> Result<(), String> {
+pub(super) fn check_in_header(command: &Command<'_>) -> Result<(), String> {
     // A legacy form that is still accepted in headers.
-    if command.name == "PER_REQUEST_STATE" && !command.parameters.is_empty() && !command.length {
-        return filter_state(command, &format!("{}:PLAIN", command.parameters));
+    if command.name == "PER_REQUEST_STATE" && !command.parameters.is_empty() && !command.has_length {
+        return check_filter_state(command, &format!("{}:PLAIN", command.parameters));
     }
-    anywhere(command)
+    check_in_any_format(command)
 }
 
 /// Checks a command in the format of a log or trace.
-pub(super) fn of_log(command: &Command<'_>) -> Result<(), String> {
+pub(super) fn check_in_log(command: &Command<'_>) -> Result<(), String> {
     if command.name == WITHOUT_QUERY {
-        return command.needs_parameters().and_then(|()| headers(command));
+        return command.needs_parameters().and_then(|()| check_header_names(command));
     }
-    anywhere(command)
+    check_in_any_format(command)
 }
 
 /// Checks a command that is valid in every format.
-pub(super) fn anywhere(command: &Command<'_>) -> Result<(), String> {
+pub(super) fn check_in_any_format(command: &Command<'_>) -> Result<(), String> {
     match command.name {
         "REQ" | "REQUEST_HEADER" | "RESP" | "RESPONSE_HEADER" | "TRAILER" | "RESPONSE_TRAILER" | "STREAM_INFO_REQ" => {
             command.needs_parameters()?;
-            headers(command)
+            check_header_names(command)
         }
         "DYNAMIC_METADATA" | "ENVIRONMENT" | "QUERY_PARAM" => command.needs_parameters(),
         "CLUSTER_METADATA" | "UPSTREAM_METADATA" => command.needs_parameters().and_then(|()| command.takes_no_length()),
@@ -152,51 +152,57 @@ pub(super) fn anywhere(command: &Command<'_>) -> Result<(), String> {
         | "DOWNSTREAM_PEER_CERT_V_START"
         | "DOWNSTREAM_PEER_CERT_V_END"
         | "UPSTREAM_PEER_CERT_V_START"
-        | "UPSTREAM_PEER_CERT_V_END" => command.takes_no_length().and_then(|()| time(command)),
-        "FILTER_STATE" | "UPSTREAM_FILTER_STATE" => filter_state(command, command.parameters),
+        | "UPSTREAM_PEER_CERT_V_END" => command.takes_no_length().and_then(|()| check_time_format(command)),
+        "FILTER_STATE" | "UPSTREAM_FILTER_STATE" => check_filter_state(command, command.parameters),
         "GRPC_STATUS" => {
             command.takes_no_length()?;
-            whole(command, &["CAMEL_STRING", "SNAKE_STRING", "NUMBER"])
+            check_parameters_one_of(command, &["CAMEL_STRING", "SNAKE_STRING", "NUMBER"])
         }
-        "QUERY_PARAMS" => whole(command, &["ORIG", "DECODED"]),
+        "QUERY_PARAMS" => check_parameters_one_of(command, &["ORIG", "DECODED"]),
         "PATH" => {
-            command.option(0, &["WQ", "NQ"])?;
-            command.option(1, &["ORIG", "PATH", "ORIG_OR_PATH"])
+            command.check_option(0, &["WQ", "NQ"])?;
+            command.check_option(1, &["ORIG", "PATH", "ORIG_OR_PATH"])
         }
         "REQUESTED_SERVER_NAME" => {
             command.takes_no_length()?;
-            command.option(0, &["SNI_ONLY", "SNI_FIRST", "HOST_FIRST"])?;
-            command.option(1, &["ORIG_OR_HOST", "HOST", "ORIG"])
+            command.check_option(0, &["SNI_ONLY", "SNI_FIRST", "HOST_FIRST"])?;
+            command.check_option(1, &["ORIG_OR_HOST", "HOST", "ORIG"])
         }
-        "COMMON_DURATION" => command.takes_no_length().and_then(|()| duration(command)),
-        "METADATA" => metadata(command),
+        "COMMON_DURATION" => command.takes_no_length().and_then(|()| check_common_duration(command)),
+        "METADATA" => check_metadata(command),
         "XFCC_VALUE" => {
             let known = ["by", "hash", "cert", "chain", "subject", "uri", "dns"];
             let written = command.parameters.to_ascii_lowercase();
-            if known.contains(&written.as_str()) { Ok(()) } else { Err(command.unknown(command.parameters, &known)) }
+            if known.contains(&written.as_str()) {
+                Ok(())
+            } else {
+                Err(command.invalid_parameter(command.parameters, &known))
+            }
         }
         "CEL" => cel::check(command.parameters).map_err(|fault| format!("has an invalid CEL expression: {fault}")),
-        "COALESCE" => coalesce(command),
-        name if ALONE.split(' ').any(|known| known == name) => {
-            if command.parameters.is_empty() && !command.length {
+        "COALESCE" => check_coalesce(command),
+        name if WITHOUT_PARAMETERS.split(' ').any(|known| known == name) => {
+            if command.parameters.is_empty() && !command.has_length {
                 Ok(())
             } else {
                 Err(format!("{name} does not accept parameters or a length"))
             }
         }
-        name if ONLY_NEWER.contains(&name) => Err(format!("{name} is not supported, because Envoy 1.39 lacks it")),
+        name if SINCE_ENVOY_1_40.contains(&name) => {
+            Err(format!("{name} is not supported, because Envoy 1.39 lacks it"))
+        }
         name => Err(format!("Envoy has no command operator {name}; write %% for a percent sign")),
     }
 }
 
 /// Checks that the parameters are empty or one of `known`.
-fn whole(command: &Command<'_>, known: &[&str]) -> Result<(), String> {
+fn check_parameters_one_of(command: &Command<'_>, known: &[&str]) -> Result<(), String> {
     let written = command.parameters;
-    if written.is_empty() || known.contains(&written) { Ok(()) } else { Err(command.unknown(written, known)) }
+    if written.is_empty() || known.contains(&written) { Ok(()) } else { Err(command.invalid_parameter(written, known)) }
 }
 
 /// Checks a header name and an optional fallback header.
-fn headers(command: &Command<'_>) -> Result<(), String> {
+fn check_header_names(command: &Command<'_>) -> Result<(), String> {
     let names = command.parameters.split('?');
     if names.clone().count() > 2 {
         return Err(format!(
@@ -216,7 +222,7 @@ fn headers(command: &Command<'_>) -> Result<(), String> {
 }
 
 /// Checks that a time format has no newline specifier: `%n`, with any modifiers.
-fn time(command: &Command<'_>) -> Result<(), String> {
+fn check_time_format(command: &Command<'_>) -> Result<(), String> {
     let breaks_line = |after: &str| {
         let after = after.trim_start_matches(['-', '_', '0', '^', '#']);
         let after = after.trim_start_matches(|it: char| matches!(it, '1'..='9'));
@@ -228,7 +234,7 @@ fn time(command: &Command<'_>) -> Result<(), String> {
     Ok(())
 }
 
-fn filter_state(command: &Command<'_>, parameters: &str) -> Result<(), String> {
+fn check_filter_state(command: &Command<'_>, parameters: &str) -> Result<(), String> {
     let mut parts = parameters.split(':');
     if parts.next().is_none_or(str::is_empty) {
         return Err(format!("{} requires a filter state key in parentheses", command.name));
@@ -240,27 +246,27 @@ fn filter_state(command: &Command<'_>, parameters: &str) -> Result<(), String> {
         ("" | "PLAIN" | "TYPED" | "FIELD", _) => {
             Err("FIELD requires a field name, and only FIELD accepts one".to_owned())
         }
-        (other, _) => Err(command.unknown(other, &["PLAIN", "TYPED", "FIELD"])),
+        (other, _) => Err(command.invalid_parameter(other, &["PLAIN", "TYPED", "FIELD"])),
     }
 }
 
-fn duration(command: &Command<'_>) -> Result<(), String> {
+fn check_common_duration(command: &Command<'_>) -> Result<(), String> {
     let parts: Vec<&str> = command.parts().collect();
     match parts.as_slice() {
         [_, _] | [_, _, "ms" | "us" | "ns"] => Ok(()),
-        [_, _, other] => Err(command.unknown(other, &["ms", "us", "ns"])),
+        [_, _, other] => Err(command.invalid_parameter(other, &["ms", "us", "ns"])),
         _ => Err(format!("{} requires two time points, such as DS_RX_BEG:DS_RX_END", command.name)),
     }
 }
 
-fn metadata(command: &Command<'_>) -> Result<(), String> {
+fn check_metadata(command: &Command<'_>) -> Result<(), String> {
     let known = ["DYNAMIC", "CLUSTER", "ROUTE", "UPSTREAM_HOST", "LISTENER", "VIRTUAL_HOST", "LISTENER_FILTER_CHAIN"];
     let kind = command.parts().next().unwrap_or_default();
-    if known.contains(&kind) { Ok(()) } else { Err(command.unknown(kind, &known)) }
+    if known.contains(&kind) { Ok(()) } else { Err(command.invalid_parameter(kind, &known)) }
 }
 
 /// Checks `COALESCE`, whose JSON lists commands of which the first with a value is used.
-fn coalesce(command: &Command<'_>) -> Result<(), String> {
+fn check_coalesce(command: &Command<'_>) -> Result<(), String> {
     let malformed = || {
         let example = r#"{"operators": ["REQUESTED_SERVER_NAME", {"command": "REQ", "param": ":authority"}]}"#;
         format!("{} requires JSON such as {example}", command.name)
@@ -275,7 +281,7 @@ fn coalesce(command: &Command<'_>) -> Result<(), String> {
         if length.is_some_and(|length| length.as_u64().is_none_or(|length| length == 0)) {
             return Err(malformed());
         }
-        anywhere(&Command { name, parameters, length: length.is_some() })?;
+        check_in_any_format(&Command { name, parameters, has_length: length.is_some() })?;
     }
     Ok(())
 }

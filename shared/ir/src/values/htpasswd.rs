@@ -6,7 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 /// The length of a SHA-1 hash, in bytes.
-const SHA1: usize = 20;
+const SHA1_LENGTH: usize = 20;
 
 /// The file in the form Envoy needs: without whitespace and carriage returns around lines.
 ///
@@ -17,7 +17,7 @@ pub fn read(written: &[u8]) -> Result<String, String> {
     let lines: Vec<&str> = written.trim_start_matches('\u{feff}').split('\n').map(str::trim).collect();
     let mut users = BTreeMap::new();
     for (number, line) in (1..).zip(&lines).filter(|(_, line)| !line.is_empty() && !line.starts_with('#')) {
-        let user = user(line).map_err(|wrong| format!("line {number}: {wrong}"))?;
+        let user = user(line).map_err(|error| format!("line {number}: {error}"))?;
         if let Some(first) = users.insert(user, number) {
             return Err(format!("line {number} is for the same user as line {first}; remove one of them"));
         }
@@ -32,7 +32,7 @@ fn user(line: &str) -> Result<&str, &'static str> {
     let hash =
         password.strip_prefix("{SHA}").ok_or("only {SHA} passwords are supported; create them with `htpasswd -s`")?;
     let decoded = STANDARD.decode(hash).map_err(|_| "the password after {SHA} isn't base64")?;
-    if decoded.len() == SHA1 { Ok(user) } else { Err("the password after {SHA} isn't a SHA-1 hash") }
+    if decoded.len() == SHA1_LENGTH { Ok(user) } else { Err("the password after {SHA} isn't a SHA-1 hash") }
 }
 
 #[cfg(test)]
@@ -40,21 +40,24 @@ mod tests {
     use super::*;
 
     /// `H` stands for a good password.
-    fn of(text: &str) -> Result<String, String> {
+    fn read_with_hashes(text: &str) -> Result<String, String> {
         const GOOD: &str = ":{SHA}0DPiKuNIrrVmD8IUCuw1hQxNqZc=";
         read(text.replace(":H", GOOD).as_bytes()).map(|list| list.replace(GOOD, ":H"))
     }
 
     #[test]
-    fn what_editors_leave_goes() {
-        assert_eq!(of("\u{feff}a:H \r\n \n # ops\nb:H\r").unwrap(), "a:H\n\n# ops\nb:H");
+    fn htpasswd_byte_order_mark_and_whitespace_are_removed() {
+        assert_eq!(read_with_hashes("\u{feff}a:H \r\n \n # ops\nb:H\r").unwrap(), "a:H\n\n# ops\nb:H");
     }
 
     #[test]
-    fn only_lists_that_envoy_reads_are_good() {
+    fn htpasswd_with_invalid_hash_or_duplicate_or_no_user_is_rejected() {
         for bad in ["", " ", "a", "a:plain", "a:{SHA}***", "a:{SHA}YQ==", "a:$apr1$x$y", ":H"] {
-            assert!(of(bad).is_err(), "{bad}");
+            assert!(read_with_hashes(bad).is_err(), "{bad}");
         }
-        assert_eq!(of("a:H\nb:H\na:H").unwrap_err(), "line 3 is for the same user as line 1; remove one of them");
+        assert_eq!(
+            read_with_hashes("a:H\nb:H\na:H").unwrap_err(),
+            "line 3 is for the same user as line 1; remove one of them"
+        );
     }
 }

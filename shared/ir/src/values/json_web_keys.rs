@@ -10,7 +10,7 @@ use ring::rand::SystemRandom;
 use serde_json::Value;
 
 /// Base64url, with or without padding.
-const TEXT: GeneralPurpose = GeneralPurpose::new(
+const BASE64_URL: GeneralPurpose = GeneralPurpose::new(
     &URL_SAFE,
     GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),
 );
@@ -40,26 +40,26 @@ pub fn check_text(set: &str) -> Result<(), String> {
     // Unlike the JSON value type, the YAML one rejects duplicate keys.
     serde_json::from_str::<serde_yaml::Value>(set)
         .map(drop)
-        .map_err(|wrong| format!("Envoy can't read the JWKS: {wrong}"))
+        .map_err(|error| format!("Envoy can't read the JWKS: {error}"))
 }
 
 fn check_key(key: &Value) -> Result<(), String> {
-    let (kind, signs) = (text(key, "kty")?, key.get("alg").and_then(Value::as_str));
+    let (kind, alg) = (text(key, "kty")?, key.get("alg").and_then(Value::as_str));
     // For some key types, Envoy checks only the first two letters of `alg`.
-    let signs_with = |known: &[&str]| match signs {
-        Some(signs) if !known.iter().any(|known| signs == *known || signs.get(..2) == Some(known)) => {
-            Err(format!("alg {signs} is not valid for kty {kind}"))
+    let check_alg = |known: &[&str]| match alg {
+        Some(alg) if !known.iter().any(|known| alg == *known || alg.get(..2) == Some(known)) => {
+            Err(format!("alg {alg} is not valid for kty {kind}"))
         }
         _ => Ok(()),
     };
     match kind {
         "RSA" => {
-            signs_with(&["RS", "PS"])?;
-            let (modulus, exponent) = (number(key, "n")?, number(key, "e")?);
+            check_alg(&["RS", "PS"])?;
+            let (modulus, exponent) = (decoded_field(key, "n")?, decoded_field(key, "e")?);
             check_rsa(&modulus, &exponent).ok_or_else(|| "n and e are not a valid RSA modulus and exponent".to_owned())
         }
         "EC" => {
-            signs_with(&["ES"])?;
+            check_alg(&["ES"])?;
             let curve = key.get("crv").and_then(Value::as_str).unwrap_or("P-256");
             let (algorithm, length, signature) = match curve {
                 "P-256" => (Some(&ECDH_P256), 32, "ES256"),
@@ -67,24 +67,24 @@ fn check_key(key: &Value) -> Result<(), String> {
                 "P-521" => (None, 66, "ES512"),
                 _ => return Err(format!("crv {curve} must be P-256, P-384 or P-521")),
             };
-            if signs.is_some_and(|signs| signs != signature) {
+            if alg.is_some_and(|alg| alg != signature) {
                 return Err(format!("alg of a key on {curve} must be {signature}"));
             }
-            let point = [number(key, "x")?, number(key, "y")?];
-            is_point(algorithm, length, &point)
+            let point = [decoded_field(key, "x")?, decoded_field(key, "y")?];
+            is_on_curve(algorithm, length, &point)
                 .then_some(())
                 .ok_or_else(|| format!("x and y are not a point on {curve}"))
         }
         "oct" => {
-            signs_with(&["HS256", "HS384", "HS512"])?;
-            number(key, "k").map(drop)
+            check_alg(&["HS256", "HS384", "HS512"])?;
+            decoded_field(key, "k").map(drop)
         }
         "OKP" => {
-            signs_with(&["EdDSA"])?;
+            check_alg(&["EdDSA"])?;
             if text(key, "crv")? != "Ed25519" {
                 return Err("crv of a key with kty OKP must be Ed25519".to_owned());
             }
-            (number(key, "x")?.len() == 32).then_some(()).ok_or_else(|| "x isn't 32 bytes long".to_owned())
+            (decoded_field(key, "x")?.len() == 32).then_some(()).ok_or_else(|| "x isn't 32 bytes long".to_owned())
         }
         _ => Err(format!("kty {kind} must be RSA, EC, OKP or oct")),
     }
@@ -95,8 +95,8 @@ fn text<'k>(key: &'k Value, field: &str) -> Result<&'k str, String> {
 }
 
 /// The base64url-decoded bytes of `field`.
-fn number(key: &Value, field: &str) -> Result<Vec<u8>, String> {
-    let bytes = TEXT.decode(text(key, field)?).ok().filter(|bytes| !bytes.is_empty());
+fn decoded_field(key: &Value, field: &str) -> Result<Vec<u8>, String> {
+    let bytes = BASE64_URL.decode(text(key, field)?).ok().filter(|bytes| !bytes.is_empty());
     bytes.ok_or_else(|| format!("{field} must be base64url"))
 }
 
@@ -111,7 +111,7 @@ fn check_rsa(modulus: &[u8], exponent: &[u8]) -> Option<()> {
 }
 
 /// Whether the point is on the curve. For P-521, where we can't check that, only the length is checked.
-fn is_point(algorithm: Option<&'static Algorithm>, length: usize, coordinates: &[Vec<u8>; 2]) -> bool {
+fn is_on_curve(algorithm: Option<&'static Algorithm>, length: usize, coordinates: &[Vec<u8>; 2]) -> bool {
     if coordinates.iter().any(|it| it.len() > length) {
         return false;
     }
@@ -119,9 +119,9 @@ fn is_point(algorithm: Option<&'static Algorithm>, length: usize, coordinates: &
     let padded = coordinates.iter().flat_map(|it| std::iter::repeat_n(0, length - it.len()).chain(it.iter().copied()));
     let point: Vec<u8> = std::iter::once(4).chain(padded).collect();
     // Key agreement only succeeds with a point on the curve, whatever our private key is.
-    let half = EphemeralPrivateKey::generate(algorithm, &SystemRandom::new());
-    half.is_ok_and(|half| {
-        agreement::agree_ephemeral(half, &UnparsedPublicKey::new(algorithm, point), |_shared| ()).is_ok()
+    let private_key = EphemeralPrivateKey::generate(algorithm, &SystemRandom::new());
+    private_key.is_ok_and(|private_key| {
+        agreement::agree_ephemeral(private_key, &UnparsedPublicKey::new(algorithm, point), |_shared| ()).is_ok()
     })
 }
 
@@ -132,7 +132,7 @@ mod tests {
     use super::*;
 
     /// The example of an EC key in RFC 7517, appendix A.1.
-    fn of_curve() -> Value {
+    fn ec_key() -> Value {
         json!({
             "kty": "EC", "crv": "P-256",
             "x": "MKBCTNIcKUSDii11ySs3526iDZ8AiTo7Tu6KPAqv7D4",
@@ -146,38 +146,39 @@ mod tests {
     }
 
     #[test]
-    fn one_good_key_is_enough() {
-        let rsa = json!({"kty": "RSA", "n": TEXT.encode([0xc1; 64]), "e": "AQAB", "alg": "RS256"});
+    fn jwks_is_accepted_only_if_at_least_one_key_is_usable() {
+        let rsa = json!({"kty": "RSA", "n": BASE64_URL.encode([0xc1; 64]), "e": "AQAB", "alg": "RS256"});
         let secret = json!({"kty": "oct", "k": "YWJj", "alg": "HS256"});
-        let edwards = json!({"kty": "OKP", "crv": "Ed25519", "x": TEXT.encode([7; 32])});
-        for good in [of_curve(), with(of_curve(), "alg", json!("ES256")), rsa.clone(), secret, edwards] {
+        let edwards = json!({"kty": "OKP", "crv": "Ed25519", "x": BASE64_URL.encode([7; 32])});
+        for good in [ec_key(), with(ec_key(), "alg", json!("ES256")), rsa.clone(), secret, edwards] {
             assert_eq!(check(&json!({"keys": [{"kty": "RSA"}, good]})), Ok(()));
         }
-        for (bad, words) in [
+        for (bad, expected) in [
             (json!({"n": "AQAB"}), "no kty"),
             (json!({"kty": "rsa"}), "kty rsa"),
             (with(rsa.clone(), "alg", json!("ES256")), "alg ES256"),
             (with(rsa.clone(), "n", json!("AQAB")), "n and e"),
             (with(rsa.clone(), "n", json!("a+/b")), "n must be base64url"),
             (with(rsa, "e", json!("Ag")), "n and e"),
-            (with(of_curve(), "x", json!("NKBCTNIcKUSDii11ySs3526iDZ8AiTo7Tu6KPAqv7D4")), "not a point"),
-            (with(of_curve(), "crv", json!("secp256k1")), "secp256k1"),
-            (with(of_curve(), "alg", json!("ES384")), "ES256"),
+            (with(ec_key(), "x", json!("NKBCTNIcKUSDii11ySs3526iDZ8AiTo7Tu6KPAqv7D4")), "not a point"),
+            (with(ec_key(), "crv", json!("secp256k1")), "secp256k1"),
+            (with(ec_key(), "alg", json!("ES384")), "ES256"),
             (json!({"kty": "oct", "k": ""}), "k must be base64url"),
             (json!({"kty": "OKP", "crv": "Ed25519", "x": "AQAB"}), "32 bytes"),
         ] {
-            let said = check(&json!({"keys": [bad]})).unwrap_err();
-            assert!(said.contains(words), "{said}");
+            let error = check(&json!({"keys": [bad]})).unwrap_err();
+            assert!(error.contains(expected), "{error}");
         }
         assert!(check(&json!({"keys": []})).is_err());
     }
 
     #[test]
-    fn what_other_readers_put_up_with_is_refused() {
+    fn jwks_with_unknown_alg_oversized_modulus_or_duplicate_field_is_rejected() {
         let of = |key: Value| check(&serde_json::json!({"keys": [key]})).is_ok();
         let shared = |alg| of(serde_json::json!({"kty": "oct", "alg": alg, "k": "YQ"}));
         assert_eq!(["HS256", "HS56"].map(shared), [true, false]);
-        let rsa = |bytes: usize| of(serde_json::json!({"kty": "RSA", "n": TEXT.encode(vec![255; bytes]), "e": "AQAB"}));
+        let rsa =
+            |bytes: usize| of(serde_json::json!({"kty": "RSA", "n": BASE64_URL.encode(vec![255; bytes]), "e": "AQAB"}));
         assert_eq!([2048, 2049].map(rsa), [true, false]);
         assert_eq!(check_text(r#"{"keys": [{"k": 1}, {"k": 2}]}"#), Ok(()));
         assert!(check_text(r#"{"keys": [{"k": 1, "k": 2}]}"#).is_err());

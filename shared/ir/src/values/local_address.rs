@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_spelling_of_loopback_is_known() {
+    fn loopback_hosts_are_recognized_in_every_notation() {
         for host in
             ["127.0.0.1", "127.8.9.1", "0.0.0.0", "[::]", "::1", "::ffff:127.0.0.1", "LocalHost.", "a.localhost"]
         {
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn metadata_services_are_known_in_their_mapped_form_too() {
+    fn metadata_addresses_are_recognized_also_when_ipv4_mapped() {
         assert!(["169.254.169.254", "[::ffff:169.254.170.2]", "fd00:ec2::254"].into_iter().all(is_metadata_host));
         assert!(!is_metadata_host("169.254.20.10"), "a node-local DNS cache");
     }

@@ -12,28 +12,28 @@ use mlua::chunk::ChunkMode;
 use mlua::{Function, HookTriggers, Lua, LuaOptions, LuaString, StdLib, Table, Value, VmState};
 
 /// The mock environment that scripts run in, written in Lua.
-const SURROUNDINGS: &str = include_str!("lua_script.lua");
+const MOCK_ENVIRONMENT: &str = include_str!("lua_script.lua");
 /// The functions that Envoy calls.
-const FUNCTIONS: [&str; 2] = ["envoy_on_request", "envoy_on_response"];
+const ENTRY_POINTS: [&str; 2] = ["envoy_on_request", "envoy_on_response"];
 
 /// The memory limit of a script during the check, in bytes.
-const MOST_MEMORY: usize = 16 << 20;
+const MAX_MEMORY: usize = 16 << 20;
 /// The instruction limit, and the interval at which it is checked.
-const MOST_INSTRUCTIONS: u32 = 200_000;
-const INSTRUCTIONS_AT_ONCE: u32 = 1_000;
+const MAX_INSTRUCTIONS: u32 = 200_000;
+const INSTRUCTIONS_PER_CHECK: u32 = 1_000;
 /// The limit on the total steps of a script's pattern matching.
-const MOST_STEPS: f64 = 50_000_000.0;
+const MAX_PATTERN_STEPS: f64 = 50_000_000.0;
 /// The limit on a script's accesses to files and environment variables.
-const MOST_ACCESSES: u32 = 256;
+const MAX_ACCESSES: u32 = 256;
 /// The length at which a script's error message is truncated.
-const LONGEST_MESSAGE: usize = 200;
+const MAX_MESSAGE_LENGTH: usize = 200;
 
 /// Directories that no allow-list opens.
 const DENIED_PATHS: [&str; 6] = ["/etc", "/proc", "/sys", "/certs", "/var/run/secrets", "/run/secrets"];
 
 /// How thoroughly a script is checked.
 #[derive(Clone, Copy, Debug)]
-pub enum Check<'a> {
+pub enum LuaCheck<'a> {
     /// By running it. With allow-lists, it has mocks of `io` and `os.getenv`.
     Run(Option<&'a StrictValidation>),
     /// By its syntax alone.
@@ -44,35 +44,35 @@ pub enum Check<'a> {
 ///
 /// # Errors
 /// A message on what is wrong with it.
-pub fn check(code: &str, check: Check<'_>) -> Result<(), String> {
-    if !FUNCTIONS.iter().any(|name| code.contains(name)) {
+pub fn check(code: &str, check: LuaCheck<'_>) -> Result<(), String> {
+    if !ENTRY_POINTS.iter().any(|name| code.contains(name)) {
         return Err("the script defines neither envoy_on_request nor envoy_on_response".to_owned());
     }
-    let told = |error: &mlua::Error| {
+    let describe = |error: &mlua::Error| {
         let error = error.to_string();
         let line = error.lines().next().unwrap_or_default();
-        line.chars().take(LONGEST_MESSAGE).collect::<String>()
+        line.chars().take(MAX_MESSAGE_LENGTH).collect::<String>()
     };
-    let Check::Run(allowed) = check else {
-        let lua = Lua::new_with(StdLib::NONE, LuaOptions::default()).map_err(|error| told(&error))?;
-        return script(&lua, code).map(drop).map_err(|error| told(&error));
+    let LuaCheck::Run(allowed) = check else {
+        let lua = Lua::new_with(StdLib::NONE, LuaOptions::default()).map_err(|error| describe(&error))?;
+        return script(&lua, code).map(drop).map_err(|error| describe(&error));
     };
-    for name in FUNCTIONS.iter().filter(|name| code.contains(**name)) {
-        run(code, name, allowed).map_err(|error| format!("{name} fails: {}", told(&error)))?;
+    for name in ENTRY_POINTS.iter().filter(|name| code.contains(**name)) {
+        run(code, name, allowed).map_err(|error| format!("{name} fails: {}", describe(&error)))?;
     }
     Ok(())
 }
 
 /// The script with misspelt names of Envoy's entry points corrected; `None` if there are none.
-pub fn meant(code: &str) -> Option<String> {
+pub fn with_entry_points_corrected(code: &str) -> Option<String> {
     let plain = |name: &str| name.replace('_', "").to_lowercase().trim_end_matches('s').to_owned();
-    let mut meant = code.to_owned();
+    let mut corrected = code.to_owned();
     for word in code.split(|c: char| !c.is_ascii_alphanumeric() && c != '_') {
-        if let Some(name) = FUNCTIONS.into_iter().find(|name| *name != word && plain(name) == plain(word)) {
-            meant = meant.replace(word, name);
+        if let Some(name) = ENTRY_POINTS.into_iter().find(|name| *name != word && plain(name) == plain(word)) {
+            corrected = corrected.replace(word, name);
         }
     }
-    (meant != code).then_some(meant)
+    (corrected != code).then_some(corrected)
 }
 
 fn script(lua: &Lua, code: &str) -> mlua::Result<Function> {
@@ -82,8 +82,8 @@ fn script(lua: &Lua, code: &str) -> mlua::Result<Function> {
 /// Runs a script and one of its functions.
 fn run(code: &str, function: &str, allowed: Option<&StrictValidation>) -> mlua::Result<()> {
     let lua = Lua::new_with(StdLib::TABLE | StdLib::STRING | StdLib::MATH, LuaOptions::default())?;
-    lua.set_memory_limit(MOST_MEMORY)?;
-    let handle = surroundings(&lua, allowed)?;
+    lua.set_memory_limit(MAX_MEMORY)?;
+    let handle = set_up_mock_environment(&lua, allowed)?;
     script(&lua, code)?.call::<()>(())?;
     match lua.globals().get(function)? {
         Value::Function(called) => called.call(handle),
@@ -92,21 +92,25 @@ fn run(code: &str, function: &str, allowed: Option<&StrictValidation>) -> mlua::
 }
 
 /// Sets up the mock environment and returns the request handle.
-fn surroundings(lua: &Lua, allowed: Option<&StrictValidation>) -> mlua::Result<Table> {
-    let left = Rc::new(Cell::new(MOST_INSTRUCTIONS));
+fn set_up_mock_environment(lua: &Lua, allowed: Option<&StrictValidation>) -> mlua::Result<Table> {
+    let left = Rc::new(Cell::new(MAX_INSTRUCTIONS));
     let too_long = || mlua::Error::runtime("the script runs too long");
     let counted = Rc::clone(&left);
     let still_running = lua.create_function(move |_, ()| if left.get() == 0 { Err(too_long()) } else { Ok(()) })?;
     let steps = Cell::new(0.0);
     let can_search = lua.create_function(move |_, (subject, pattern): (LuaString, LuaString)| {
         steps.set(steps.get() + steps_of(subject.as_bytes().len(), &pattern.as_bytes()));
-        if steps.get() > MOST_STEPS { Err(mlua::Error::runtime("the pattern match can take too long")) } else { Ok(()) }
+        if steps.get() > MAX_PATTERN_STEPS {
+            Err(mlua::Error::runtime("the pattern match can take too long"))
+        } else {
+            Ok(())
+        }
     })?;
     let allows = allowed.cloned().map(|StrictValidation { allowed_paths, allowed_env_vars }| {
         let accesses = Cell::new(0_u32);
         lua.create_function(move |_, (list, name): (LuaString, LuaString)| {
             accesses.set(accesses.get().saturating_add(1));
-            if accesses.get() > MOST_ACCESSES {
+            if accesses.get() > MAX_ACCESSES {
                 return Err(too_long());
             }
             let name = name.to_str()?;
@@ -117,9 +121,10 @@ fn surroundings(lua: &Lua, allowed: Option<&StrictValidation>) -> mlua::Result<T
             })
         })
     });
-    let handle = lua.load(SURROUNDINGS).set_name("=envoy").call((still_running, can_search, allows.transpose()?))?;
-    lua.set_global_hook(HookTriggers::new().every_nth_instruction(INSTRUCTIONS_AT_ONCE), move |_, _| {
-        counted.set(counted.get().saturating_sub(INSTRUCTIONS_AT_ONCE));
+    let handle =
+        lua.load(MOCK_ENVIRONMENT).set_name("=envoy").call((still_running, can_search, allows.transpose()?))?;
+    lua.set_global_hook(HookTriggers::new().every_nth_instruction(INSTRUCTIONS_PER_CHECK), move |_, _| {
+        counted.set(counted.get().saturating_sub(INSTRUCTIONS_PER_CHECK));
         if counted.get() == 0 { Err(too_long()) } else { Ok(VmState::Continue) }
     })?;
     Ok(handle)
@@ -161,11 +166,11 @@ mod tests {
     use super::*;
 
     fn on_request(body: &str) -> Result<(), String> {
-        check(&format!("function envoy_on_request(handle)\n{body}\nend"), Check::Run(None))
+        check(&format!("function envoy_on_request(handle)\n{body}\nend"), LuaCheck::Run(None))
     }
 
     #[test]
-    fn what_envoy_offers_can_be_used() {
+    fn script_that_uses_envoys_stream_handle_api_is_accepted() {
         let used = r#"
             for key, value in pairs(handle:headers()) do handle:headers():replace("x-" .. key, value) end
             local size = 0
@@ -179,18 +184,18 @@ mod tests {
     }
 
     #[test]
-    fn functions_nobody_calls_get_the_names_of_those_that_are() {
+    fn misspelled_entry_point_is_corrected() {
         let defining = |name: &str| format!("function {name}(handle) end");
         for name in ["envoy_on_requests", "envoy_onRequest", "Envoy_On_Request"] {
-            assert_eq!(meant(&defining(name)), Some(defining("envoy_on_request")), "{name}");
+            assert_eq!(with_entry_points_corrected(&defining(name)), Some(defining("envoy_on_request")), "{name}");
         }
-        assert_eq!(meant(&defining("envoy_on_request")), None);
-        assert_eq!(meant(&defining("on_request")), None);
+        assert_eq!(with_entry_points_corrected(&defining("envoy_on_request")), None);
+        assert_eq!(with_entry_points_corrected(&defining("on_request")), None);
     }
 
     #[test]
-    fn what_would_fail_is_refused() {
-        for (body, told) in [
+    fn script_that_fails_runs_too_long_or_leaves_the_sandbox_is_rejected() {
+        for (body, expected) in [
             ("handle:unknown()", "unknown"),
             ("return nothing.there", "nothing"),
             ("if x", "expected near"),
@@ -209,16 +214,16 @@ mod tests {
             ("local t = 'x' while true do t = t .. t end", "memory"),
             ("string.find(string.rep('a', 2000), string.rep('.-', 12) .. 'b')", "too long"),
         ] {
-            let wrong = on_request(body).unwrap_err();
-            assert!(wrong.contains(told), "{body}: {wrong}");
+            let error = on_request(body).unwrap_err();
+            assert!(error.contains(expected), "{body}: {error}");
         }
-        assert!(check("return 1", Check::Run(None)).unwrap_err().contains("neither"));
+        assert!(check("return 1", LuaCheck::Run(None)).unwrap_err().contains("neither"));
     }
 
     #[test]
-    fn the_syntax_alone_says_nothing_of_what_it_does() {
-        assert_eq!(check("function envoy_on_request(handle) handle:unknown() end", Check::Syntax), Ok(()));
-        assert!(check("function envoy_on_request(handle", Check::Syntax).is_err());
+    fn syntax_check_rejects_syntax_errors_but_not_runtime_errors() {
+        assert_eq!(check("function envoy_on_request(handle) handle:unknown() end", LuaCheck::Syntax), Ok(()));
+        assert!(check("function envoy_on_request(handle", LuaCheck::Syntax).is_err());
     }
 
     #[test]
@@ -227,7 +232,8 @@ mod tests {
             allowed_paths: ["/data/", "/etc", "/"].map(str::to_owned).into(),
             allowed_env_vars: vec!["REGION".to_owned()],
         };
-        let run = |body: &str| check(&format!("function envoy_on_request(h) {body} end"), Check::Run(Some(&allowed)));
+        let run =
+            |body: &str| check(&format!("function envoy_on_request(h) {body} end"), LuaCheck::Run(Some(&allowed)));
         for body in [
             "local file = io.open('/data/a/b') h:logInfo(file:read('*a')) file:close()",
             "for line in io.lines('//data') do h:logInfo(line) end",
@@ -243,8 +249,8 @@ mod tests {
             ("os.rename('/data/a', '/tmp/a')", "allowedPaths"),
             ("os.getenv('region')", "allowedEnvVars"),
         ] {
-            let wrong = run(body).unwrap_err();
-            assert!(wrong.contains(list), "{body}: {wrong}");
+            let error = run(body).unwrap_err();
+            assert!(error.contains(list), "{body}: {error}");
         }
     }
 }

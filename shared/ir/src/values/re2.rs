@@ -17,9 +17,9 @@ const MAX_STEPS: u64 = 500_000;
 ///
 /// # Errors
 /// A message on what is wrong with it.
-pub(super) fn in_rust(expression: &str) -> Result<String, String> {
+pub(super) fn to_rust_syntax(expression: &str) -> Result<String, String> {
     let rust = String::with_capacity(2 * expression.len());
-    Reader { rest: expression, group: Group::default(), around: Vec::new(), rust, part_end: 0 }.read()
+    Re2Parser { rest: expression, group: Group::default(), outer_groups: Vec::new(), rust, part_end: 0 }.read()
 }
 
 /// A part that a repetition can follow.
@@ -40,7 +40,7 @@ struct Group {
     /// The last part; `None` after `(` or `|`.
     last: Option<Part>,
     /// Whether matching is case-insensitive.
-    folds: bool,
+    ignores_case: bool,
 }
 
 impl Group {
@@ -58,17 +58,17 @@ impl Group {
     }
 }
 
-struct Reader<'e> {
+struct Re2Parser<'e> {
     rest: &'e str,
     group: Group,
-    around: Vec<Group>,
+    outer_groups: Vec<Group>,
     /// The translation so far.
     rust: String,
     /// Where the last part ends in `rust`. A repetition is inserted there, even if flags follow.
     part_end: usize,
 }
 
-impl Reader<'_> {
+impl Re2Parser<'_> {
     fn take(&mut self, text: &str) -> bool {
         let rest = self.rest.strip_prefix(text);
         self.rest = rest.unwrap_or(self.rest);
@@ -93,23 +93,23 @@ impl Reader<'_> {
                 '*' => Some((0, None)),
                 '+' => Some((1, None)),
                 '?' => Some((0, Some(1))),
-                '{' => self.counted(),
+                '{' => self.counted_repetition(),
                 _ => None,
             };
-            if let Some((least, most)) = repetition {
-                let most_written = most.map(|most| most.to_string()).unwrap_or_default();
+            if let Some((min, max)) = repetition {
+                let most_written = max.map(|max| max.to_string()).unwrap_or_default();
                 let lazy = if self.take("?") { "?" } else { "" };
-                self.rust.insert_str(self.part_end, &format!("{{{least},{most_written}}}{lazy}"));
+                self.rust.insert_str(self.part_end, &format!("{{{min},{most_written}}}{lazy}"));
                 if after_repetition {
                     return Err("a repetition follows a repetition: put the first one in parentheses".to_owned());
                 }
-                self.repeat(least, most)?;
+                self.repeat(min, max)?;
                 after_repetition = true;
                 continue;
             }
             after_repetition = false;
             match next {
-                '(' => self.open()?,
+                '(' => self.open_group()?,
                 ')' => self.end_group()?,
                 '|' => {
                     self.rust.push('|');
@@ -123,7 +123,7 @@ impl Reader<'_> {
                 other => self.literal(other.into()),
             }
         }
-        if !self.around.is_empty() {
+        if !self.outer_groups.is_empty() {
             return Err("a closing ) is missing".to_owned());
         }
         self.group.close();
@@ -145,34 +145,34 @@ impl Reader<'_> {
     }
 
     fn literal(&mut self, character: u32) {
-        let steps = steps_of(character, self.group.folds);
+        let steps = steps_of(character, self.group.ignores_case);
         self.write(steps, Character(character));
     }
 
     /// Parses a counted repetition after `{`: `2}`, `2,}` or `2,5}`. Otherwise the brace is a literal.
-    fn counted(&mut self) -> Option<(u64, Option<u64>)> {
+    fn counted_repetition(&mut self) -> Option<(u64, Option<u64>)> {
         let (inside, rest) = self.rest.split_once('}')?;
-        let (least, most) = match inside.split_once(',') {
+        let (min, max) = match inside.split_once(',') {
             None => (count(inside)?, Some(count(inside)?)),
-            Some((least, "")) => (count(least)?, None),
-            Some((least, most)) => (count(least)?, Some(count(most)?)),
+            Some((min, "")) => (count(min)?, None),
+            Some((min, max)) => (count(min)?, Some(count(max)?)),
         };
         self.rest = rest;
-        Some((least, most))
+        Some((min, max))
     }
 
-    fn repeat(&mut self, least: u64, most: Option<u64>) -> Result<(), String> {
+    fn repeat(&mut self, min: u64, max: Option<u64>) -> Result<(), String> {
         let too_often = || format!("a repetition count must not exceed {MAX_REPETITION}, including nested repetitions");
-        if least.max(most.unwrap_or(0)) > MAX_REPETITION {
+        if min.max(max.unwrap_or(0)) > MAX_REPETITION {
             return Err(too_often());
         }
-        if most.is_some_and(|most| most < least) {
+        if max.is_some_and(|max| max < min) {
             return Err("the minimum of a repetition must not exceed its maximum".to_owned());
         }
         let Some(Part { steps, repeats }) = self.group.last else {
             return Err("there is nothing to repeat before a repetition".to_owned());
         };
-        let times = most.unwrap_or(least);
+        let times = max.unwrap_or(min);
         let repeats = repeats.saturating_mul(times.max(1));
         if repeats > MAX_REPETITION && times >= 2 {
             return Err(too_often());
@@ -184,8 +184,8 @@ impl Reader<'_> {
     }
 
     /// Parses a group or flags after `(`.
-    fn open(&mut self) -> Result<(), String> {
-        let mut inside = Group { folds: self.group.folds, repeats: 1, ..Group::default() };
+    fn open_group(&mut self) -> Result<(), String> {
+        let mut inside = Group { ignores_case: self.group.ignores_case, repeats: 1, ..Group::default() };
         self.rust.push('(');
         if self.take("?") {
             let named = self.take("P<")
@@ -206,12 +206,12 @@ impl Reader<'_> {
                 let flags = before.strip_suffix(self.rest).unwrap_or_default();
                 let _ = write!(self.rust, "?{flags}");
                 if !follows {
-                    self.group.folds = inside.folds;
+                    self.group.ignores_case = inside.ignores_case;
                     return Ok(());
                 }
             }
         }
-        self.around.push(std::mem::replace(&mut self.group, inside));
+        self.outer_groups.push(std::mem::replace(&mut self.group, inside));
         Ok(())
     }
 
@@ -221,7 +221,7 @@ impl Reader<'_> {
         loop {
             let next = self.next();
             match next {
-                Some('i') => group.folds = !off,
+                Some('i') => group.ignores_case = !off,
                 Some('m' | 's' | 'U') => {}
                 Some('-') if !off => {
                     (off, any) = (true, false);
@@ -240,7 +240,7 @@ impl Reader<'_> {
     }
 
     fn end_group(&mut self) -> Result<(), String> {
-        let around = self.around.pop().ok_or("a ) has no matching (")?;
+        let around = self.outer_groups.pop().ok_or("a ) has no matching (")?;
         self.rust.push(')');
         self.part_end = self.rust.len();
         let mut inside = std::mem::replace(&mut self.group, around);
@@ -298,8 +298,8 @@ impl Reader<'_> {
                     self.next();
                     before.strip_suffix(self.rest).unwrap_or_default()
                 };
-                let (bare, turned) = name.strip_prefix('^').map_or((name, false), |bare| (bare, true));
-                let letter = if (letter == 'P') == turned { 'p' } else { 'P' };
+                let (bare, negated) = name.strip_prefix('^').map_or((name, false), |bare| (bare, true));
+                let letter = if (letter == 'P') == negated { 'p' } else { 'P' };
                 let known = unicode_groups::steps(bare);
                 known.map(|steps| Some((steps, format!("\\{letter}{{{bare}}}")))).ok_or_else(|| {
                     format!(
@@ -390,10 +390,10 @@ impl Reader<'_> {
                     None => self.rest = before,
                 }
             }
-            let from = self.member()?;
+            let from = self.class_member()?;
             let to = if self.rest.starts_with('-') && !self.rest.starts_with("-]") && self.rest.len() > 1 {
                 self.take("-");
-                self.member()?
+                self.class_member()?
             } else {
                 from
             };
@@ -401,12 +401,12 @@ impl Reader<'_> {
                 return Err("a character range is reversed".to_owned());
             }
             let _ = write!(self.rust, "{}-{}", Character(from), Character(to));
-            steps = steps.saturating_add(if to < 0x80 && !self.group.folds { 1 } else { 34 });
+            steps = steps.saturating_add(if to < 0x80 && !self.group.ignores_case { 1 } else { 34 });
         }
     }
 
     /// One character of a class.
-    fn member(&mut self) -> Result<u32, String> {
+    fn class_member(&mut self) -> Result<u32, String> {
         match self.next() {
             Some('\\') => self.escaped_character(),
             Some(other) => Ok(other.into()),
@@ -443,11 +443,11 @@ fn count(digits: &str) -> Option<u64> {
 }
 
 /// The steps of one character, including its other cases if matching is case-insensitive.
-fn steps_of(character: u32, folds: bool) -> u64 {
+fn steps_of(character: u32, ignores_case: bool) -> u64 {
     match char::from_u32(character) {
-        Some('k' | 'K' | 's' | 'S') if folds => 4,
+        Some('k' | 'K' | 's' | 'S') if ignores_case => 4,
         Some(other) if other.is_ascii() => 1,
-        _ if folds => 12,
+        _ if ignores_case => 12,
         _ => 4,
     }
 }

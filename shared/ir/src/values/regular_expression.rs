@@ -22,7 +22,7 @@ impl RegularExpression {
         if text.is_empty() {
             return Err("it is empty; use .* to match everything".to_owned());
         }
-        re2::in_rust(&text)?;
+        re2::to_rust_syntax(&text)?;
         Ok(Self(text))
     }
 
@@ -32,7 +32,7 @@ impl RegularExpression {
     }
 
     /// A likely correction of an invalid expression: closes its last bracket, or converts it from a glob pattern.
-    pub fn meant(text: &str) -> Option<Self> {
+    pub fn suggest_correction(text: &str) -> Option<Self> {
         let closed = [")", "]"].iter().filter(|_| !text.ends_with('\\')).map(|bracket| format!("{text}{bracket}"));
         let closed = closed.filter_map(|text| Self::new(text).ok()).next();
         closed.or_else(|| text.starts_with('*').then(|| Self::of_wildcard(text)))
@@ -40,12 +40,12 @@ impl RegularExpression {
 
     /// The compiled expression, which matches what Envoy would match. `None` if it is too large to compile here.
     pub fn compiled(&self) -> Option<Regex> {
-        compile(&re2::in_rust(&self.0).ok()?)
+        compile(&re2::to_rust_syntax(&self.0).ok()?)
     }
 
     /// Whether the whole of `text` matches. `None` if the expression is too large to compile here.
     pub fn matches_whole(&self, text: &str) -> Option<bool> {
-        Some(compile(&format!(r"\A(?:{})\z", re2::in_rust(&self.0).ok()?))?.is_match(text.as_bytes()))
+        Some(compile(&format!(r"\A(?:{})\z", re2::to_rust_syntax(&self.0).ok()?))?.is_match(text.as_bytes()))
     }
 
     /// The expression as written.
@@ -100,7 +100,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_re2_reads() {
+    fn valid_re2_expressions_are_accepted_and_compile() {
         for good in [
             "/api/v[0-9]+",
             "/users/{id}",
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn it_finds_what_re2_finds() {
+    fn compiled_expression_matches_with_re2_semantics() {
         let whole = |expression: &str, text: &str| {
             let expression = RegularExpression::new(format!(r"\A(?:{expression})\z")).unwrap();
             expression.compiled().unwrap().is_match(text.as_bytes())
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn what_re2_refuses() {
+    fn invalid_re2_expressions_are_rejected() {
         for bad in [
             "",
             "a(",
@@ -188,8 +188,8 @@ mod tests {
     }
 
     #[test]
-    fn what_was_meant_is_guessed_where_little_is_missing() {
-        let meant = |text: &str| RegularExpression::meant(text).map(String::from);
+    fn correction_is_suggested_for_an_unclosed_bracket_or_a_glob() {
+        let meant = |text: &str| RegularExpression::suggest_correction(text).map(String::from);
         assert_eq!(meant("(beta|canary").as_deref(), Some("(beta|canary)"));
         assert_eq!(meant("[a-z").as_deref(), Some("[a-z]"));
         assert_eq!(meant("*.js").as_deref(), Some(r".*\.js"));
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_with_stars_is_quoted_between_them() {
+    fn wildcard_expression_escapes_everything_but_stars() {
         let expression = RegularExpression::of_wildcard("https://*.example.com");
         assert_eq!(expression.as_str(), r"https://.*\.example\.com");
         assert!(RegularExpression::new(expression.as_str()).is_ok());

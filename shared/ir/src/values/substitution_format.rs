@@ -18,7 +18,7 @@ impl SubstitutionFormat {
     /// What is wrong and what to write instead, phrased to follow the text in a message.
     pub fn new(text: impl Into<String>) -> Result<Self, String> {
         let text = text.into();
-        check(&text, formatter_commands::of_header)?;
+        check(&text, formatter_commands::check_in_header)?;
         Ok(Self(text))
     }
 
@@ -47,7 +47,7 @@ impl From<SubstitutionFormat> for String {
 /// # Errors
 /// What is wrong and what to write instead, phrased to follow the text in a message.
 pub fn check_log_format(text: &str) -> Result<(), String> {
-    check(text, formatter_commands::of_log)
+    check(text, formatter_commands::check_in_log)
 }
 
 /// Checks the body format of a local reply.
@@ -55,24 +55,24 @@ pub fn check_log_format(text: &str) -> Result<(), String> {
 /// # Errors
 /// What is wrong and what to write instead, phrased to follow the text in a message.
 pub fn check_body_format(text: &str) -> Result<(), String> {
-    check(text, formatter_commands::anywhere)
+    check(text, formatter_commands::check_in_any_format)
 }
 
-fn check(text: &str, judge: fn(&Command<'_>) -> Result<(), String>) -> Result<(), String> {
+fn check(text: &str, check_command: fn(&Command<'_>) -> Result<(), String>) -> Result<(), String> {
     let mut rest = text;
     while let Some((_, after)) = rest.split_once('%') {
         rest = match after.strip_prefix('%') {
-            Some(behind) => behind,
+            Some(remainder) => remainder,
             None => {
-                let (command, behind) = Command::read(after).ok_or_else(|| {
+                let (command, remainder) = Command::read(after).ok_or_else(|| {
                     let place = text.len() - after.len();
                     format!(
                         "has a percent sign at position {place} that does not start a command operator; write %% for \
                          a percent sign"
                     )
                 })?;
-                judge(&command)?;
-                behind
+                check_command(&command)?;
+                remainder
             }
         };
     }
@@ -84,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_envoy_reads() {
+    fn valid_header_formats_are_accepted() {
         for good in [
             "",
             "plain",
@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn what_envoy_refuses() {
+    fn invalid_header_formats_are_rejected() {
         for bad in [
             "100%",
             "100%25",
@@ -146,14 +146,14 @@ mod tests {
     }
 
     #[test]
-    fn logs_know_other_commands() {
+    fn log_format_accepts_log_commands_but_not_header_only_ones() {
         assert_eq!(check_log_format("%REQ_WITHOUT_QUERY(a?b)%\n"), Ok(()));
         assert!(check_log_format("%PER_REQUEST_STATE(a)%").is_err());
         assert!(check_log_format("100%").is_err());
     }
 
     #[test]
-    fn it_is_read_from_what_was_written_through_its_check() {
+    fn deserialization_validates_the_format() {
         assert!(serde_json::from_str::<SubstitutionFormat>(r#""%NOPE%""#).is_err());
         let format: SubstitutionFormat = serde_json::from_str(r#""%REQ(a)%""#).unwrap();
         assert_eq!(serde_json::to_string(&format).unwrap(), r#""%REQ(a)%""#);

@@ -52,7 +52,7 @@ const SIGNATURES: &[&str] = &[
 
 /// A name in TLS settings that Envoy doesn't have.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unknown {
+pub struct UnknownTlsParameter {
     /// The field that lists it.
     pub field: &'static str,
     /// Its index in that list.
@@ -62,10 +62,14 @@ pub struct Unknown {
 }
 
 /// The first name that Envoy doesn't have.
-pub fn unknown(ciphers: &[String], curves: &[String], signatures: &[String]) -> Option<Unknown> {
+pub fn first_unknown(ciphers: &[String], curves: &[String], signatures: &[String]) -> Option<UnknownTlsParameter> {
     let of = |field, what: &str, names: &[String], is_known: fn(&str) -> bool| {
         let (index, name) = names.iter().enumerate().find(|(_, name)| !is_known(name))?;
-        Some(Unknown { field, index, message: format!("{name} is not a {what} that Envoy supports; remove it") })
+        Some(UnknownTlsParameter {
+            field,
+            index,
+            message: format!("{name} is not a {what} that Envoy supports; remove it"),
+        })
     };
     of("ciphers", "cipher suite", ciphers, is_cipher)
         .or_else(|| of("ecdhCurves", "curve", curves, |name| CURVES.contains(&name)))
@@ -94,10 +98,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_unknown_name_is_told_with_its_place() {
+    fn first_unknown_tls_parameter_is_reported_with_field_and_index() {
         let list = |names: &[&str]| names.iter().map(|&name| name.to_owned()).collect::<Vec<_>>();
         let path = |ciphers: &[&str], curves: &[&str], signatures: &[&str]| {
-            unknown(&list(ciphers), &list(curves), &list(signatures)).map(|it| format!("{}[{}]", it.field, it.index))
+            first_unknown(&list(ciphers), &list(curves), &list(signatures))
+                .map(|it| format!("{}[{}]", it.field, it.index))
         };
         assert_eq!(path(&["AES128-SHA"], &["P-256", "X25519"], &["ed25519", "RSA+SHA256"]), None);
         assert_eq!(path(&["AES128-SHA", "RC4"], &["P-265"], &[]).as_deref(), Some("ciphers[1]"));

@@ -5,12 +5,12 @@ use gateway_documents::similar::similar;
 use gateway_documents::yaml::Budget;
 use serde_yaml::Value;
 
-use super::finding::Finding;
-use super::lines::Lines;
+use super::finding::ManifestFinding;
+use super::lines::LineIndex;
 use super::service_settings;
-use super::source::{Source, not_json};
-use super::zero_values::filled;
-use crate::schema::{Admitted, FieldError};
+use super::source::{ManifestSource, not_json};
+use super::zero_values::decode_with_zero_values;
+use crate::schema::{AdmissionResult, FieldError};
 
 /// Extra keys, outside the EnvoyGateway API, that describe where the control plane runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -29,7 +29,7 @@ pub struct DecodedConfig {
     /// The extra keys outside the API.
     pub extras: ConfigExtras,
     /// Fields that were not understood.
-    pub warnings: Vec<Finding>,
+    pub warnings: Vec<ManifestFinding>,
 }
 
 /// A configuration found among the objects of a file.
@@ -38,15 +38,15 @@ pub struct FoundConfig {
     /// The line it begins on, from 1.
     pub line: usize,
     /// The decoded configuration, or its errors.
-    pub read: Result<DecodedConfig, Vec<Finding>>,
+    pub read: Result<DecodedConfig, Vec<ManifestFinding>>,
 }
 
 /// Reads a configuration file. `source` names it in messages.
 ///
 /// # Errors
 /// What is wrong with it, with lines: not YAML, another kind, several documents, or values of the wrong type.
-pub fn config(source: &str, text: &str) -> Result<DecodedConfig, Vec<Finding>> {
-    let source = Source { file: source };
+pub fn config(source: &str, text: &str) -> Result<DecodedConfig, Vec<ManifestFinding>> {
+    let source = ManifestSource { file: source };
     let documents = source.documents(text, &mut Budget::of_files()).map_err(|finding| vec![finding])?;
     let [document] = documents.as_slice() else {
         let (line, message) = match documents.get(1) {
@@ -56,7 +56,7 @@ pub fn config(source: &str, text: &str) -> Result<DecodedConfig, Vec<Finding>> {
         return Err(vec![source.finding(line, 0, None, "", message)]);
     };
     let value = source.parse(document).map_err(|finding| vec![finding])?;
-    let lines = Lines::of(document.text, document.line);
+    let lines = LineIndex::of(document.text, document.line);
     read(value, &|path, message| source.finding(lines.line(path), 0, Some(KIND.to_owned()), path, message))
 }
 
@@ -64,7 +64,10 @@ pub fn config(source: &str, text: &str) -> Result<DecodedConfig, Vec<Finding>> {
 pub(super) const KIND: &str = "EnvoyGateway";
 
 /// Reads a configuration. `finding` builds a finding with the location of a field.
-pub(super) fn read(value: Value, finding: &dyn Fn(&str, String) -> Finding) -> Result<DecodedConfig, Vec<Finding>> {
+pub(super) fn read(
+    value: Value,
+    finding: &dyn Fn(&str, String) -> ManifestFinding,
+) -> Result<DecodedConfig, Vec<ManifestFinding>> {
     let Value::Mapping(mut map) = value else {
         return Err(vec![finding(
             "",
@@ -74,20 +77,20 @@ pub(super) fn read(value: Value, finding: &dyn Fn(&str, String) -> Finding) -> R
     let mut take = |key: &str| map.remove(key).and_then(|value| value.as_str().map(str::to_owned));
     let extras = ConfigExtras { dns_domain: take("x-dnsDomain"), namespace: take("x-namespace") };
     // Both may be left out, as in Envoy Gateway.
-    for (key, right) in [("apiVersion", "gateway.envoyproxy.io/v1alpha1"), ("kind", KIND)] {
+    for (key, expected) in [("apiVersion", "gateway.envoyproxy.io/v1alpha1"), ("kind", KIND)] {
         if let Some(found) = take(key)
-            && found != right
+            && found != expected
         {
-            return Err(vec![finding(key, format!("must be {right}, not {found}"))]);
+            return Err(vec![finding(key, format!("must be {expected}, not {found}"))]);
         }
     }
     let mut value = serde_json::to_value(Value::Mapping(map)).map_err(|error| vec![finding("", not_json(&error))])?;
-    let Admitted { unknown: pruned, faults } = service_settings::admit(&mut value);
+    let AdmissionResult { unknown: pruned, faults } = service_settings::admit(&mut value);
     let found = |FieldError { path, message, instead: _ }| finding(&path, message);
     if !faults.is_empty() {
         return Err(faults.into_iter().map(found).collect());
     }
-    let (typed, empty) = filled::<EnvoyGateway>(value);
+    let (typed, empty) = decode_with_zero_values::<EnvoyGateway>(value);
     let empty = empty.iter().map(|path| finding(path, "is required, but is empty".to_owned()));
     let unknown = typed.unknown.iter().map(|path| finding(path, super::typed::UNKNOWN_FIELD.to_owned()));
     let unknown = unknown.chain(pruned.into_iter().map(found));
@@ -108,9 +111,9 @@ fn unknown_flags(config: &EnvoyGateway) -> Vec<(String, String)> {
     for (list, flags) in [("enabled", enabled), ("disabled", disabled)] {
         for (index, flag) in flags.iter().enumerate() {
             let RuntimeFlag::Other(name) = flag else { continue };
-            let meant =
+            let suggestion =
                 similar(name, RuntimeFlag::NAMES.iter().copied()).first().map(|it| format!("; did you mean {it}?"));
-            let message = format!("unknown runtime flag {name:?} has no effect{}", meant.unwrap_or_default());
+            let message = format!("unknown runtime flag {name:?} has no effect{}", suggestion.unwrap_or_default());
             found.push((format!("runtimeFlags.{list}[{index}]"), message));
         }
     }
@@ -132,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn a_configuration_with_extra_keys() {
+    fn config_reads_extra_keys_and_warns_about_unknown_fields() {
         let text = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: EnvoyGateway\nx-dnsDomain: example.net\n\
                     x-namespace: gw\ngateway:\n  controllerName: example.com/gw\n  colour: red\nextensionApis:\n  enableBackend: true\n";
         let decoded = config("eg.yaml", text).unwrap();
@@ -146,8 +149,8 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_configuration() {
-        for (text, line, words) in [
+    fn invalid_config_file_is_rejected_with_line_and_reason() {
+        for (text, line, expected) in [
             ("", 1, "empty"),
             ("kind: EnvoyGateway\n---\nkind: EnvoyGateway\n", 2, "one document"),
             ("apiVersion: v1\nkind: Service\n", 1, "must be gateway.envoyproxy.io/v1alpha1"),
@@ -157,7 +160,7 @@ mod tests {
         ] {
             let findings = config("eg.yaml", text).unwrap_err();
             let [finding] = findings.as_slice() else { panic!("{findings:?}") };
-            assert!(finding.message.contains(words), "{finding}");
+            assert!(finding.message.contains(expected), "{finding}");
             assert_eq!(finding.line, line, "{finding}");
         }
     }

@@ -4,36 +4,35 @@ use gateway_api::any_object::AnyObject;
 use gateway_api::envoy_gateway::extension::GroupVersionKind;
 
 use super::config::FoundConfig;
-use super::finding::Finding;
+use super::finding::ManifestFinding;
 
 /// The decoded contents of a file.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Decoded {
+pub struct DecodedFile {
     /// The objects that could be read, in file order. Duplicates are kept.
     pub objects: Vec<DecodedObject>,
     /// EnvoyGateway configurations found among the objects. Each carries its own findings.
     pub configurations: Vec<FoundConfig>,
     /// Fields and objects that were ignored.
-    pub warnings: Vec<Finding>,
+    pub warnings: Vec<ManifestFinding>,
     /// Documents and objects that could not be read.
-    pub errors: Vec<Finding>,
+    pub errors: Vec<ManifestFinding>,
     /// Objects of kinds we don't read, each with its entry in `warnings` or `errors`, if it has one. An extension server may handle them.
-    pub foreign: Vec<(DecodedObject, Finding)>,
+    pub foreign: Vec<(DecodedObject, ManifestFinding)>,
 }
 
-impl Decoded {
+impl DecodedFile {
     /// Moves the foreign objects of these kinds to `objects`, and removes their warnings.
     #[must_use]
-    pub fn knowing(mut self, kinds: &[GroupVersionKind]) -> Self {
+    pub fn with_extension_kinds(mut self, kinds: &[GroupVersionKind]) -> Self {
         for (object, finding) in std::mem::take(&mut self.foreign) {
-            let AnyObject::Raw(written) = &object.object else { continue };
-            let is_it = |kind: &GroupVersionKind| {
+            let AnyObject::Raw(raw) = &object.object else { continue };
+            let matches_kind = |kind: &GroupVersionKind| {
                 let GroupVersionKind { group, version, kind } = kind;
-                written.spec.get("apiVersion").and_then(serde_json::Value::as_str)
-                    == Some(&format!("{group}/{version}"))
-                    && written.id.group_kind().1 == kind
+                raw.spec.get("apiVersion").and_then(serde_json::Value::as_str) == Some(&format!("{group}/{version}"))
+                    && raw.id.group_kind().1 == kind
             };
-            if kinds.iter().any(is_it) {
+            if kinds.iter().any(matches_kind) {
                 self.warnings.retain(|warning| *warning != finding);
                 self.errors.retain(|error| *error != finding);
                 self.objects.push(object);
@@ -55,5 +54,5 @@ pub struct DecodedObject {
     /// Which document of the file, from 0.
     pub document: usize,
     /// Why a cluster would reject it. A policy is still read, because we need to know what it may protect.
-    pub refused: Vec<Finding>,
+    pub refused: Vec<ManifestFinding>,
 }

@@ -2,7 +2,7 @@
 
 /// One document of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Document<'a> {
+pub struct YamlDocument<'a> {
     /// Which one, from 0; documents without content don't count.
     pub index: usize,
     /// The line of the file its text begins on, from 1.
@@ -14,7 +14,7 @@ pub struct Document<'a> {
 }
 
 /// Splits at YAML document markers: `---` or `...` in the first column, where YAML allows them only as markers.
-pub fn documents(text: &str) -> Vec<Document<'_>> {
+pub fn documents(text: &str) -> Vec<YamlDocument<'_>> {
     let mut found = Vec::new();
     let (mut start, mut start_line, mut has_content) = (0, 1, false);
     let mut offset = 0;
@@ -22,7 +22,7 @@ pub fn documents(text: &str) -> Vec<Document<'_>> {
         if has_content && let Some(text) = text.get(from..to) {
             let mut line = line;
             for (offset, text) in json_values(text).unwrap_or_else(|| vec![(0, text)]) {
-                found.push(Document { index: found.len(), line, start: from + offset, text });
+                found.push(YamlDocument { index: found.len(), line, start: from + offset, text });
                 line += text.matches('\n').count();
             }
         }
@@ -69,14 +69,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn documents_know_their_line_and_empty_ones_do_not_count() {
+    fn split_records_start_lines_and_skips_empty_documents() {
         let text = "# licence\n---\na: 1\n--- # next\nb: |\n  ---\n  text\n---\n\n...\n--- {c: 1}\n";
         let found: Vec<_> = documents(text).into_iter().map(|d| (d.index, d.line, d.text)).collect();
         assert_eq!(found, [(0, 2, "\na: 1\n"), (1, 4, " # next\nb: |\n  ---\n  text\n"), (2, 11, " {c: 1}\n")]);
     }
 
     #[test]
-    fn nothing_has_no_documents() {
+    fn empty_or_comment_only_file_has_no_documents() {
         assert!(documents("").is_empty());
         assert!(documents("---\n# only a comment\n---\n").is_empty());
     }

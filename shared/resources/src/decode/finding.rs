@@ -9,7 +9,7 @@ use crate::schema::Suggestion;
 
 /// A warning or error for the author of a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Finding {
+pub struct ManifestFinding {
     /// The file, as the caller named it, or whatever else the object came from.
     pub file: String,
     /// The line in the file, from 1; 0 for a source without lines, such as a cluster.
@@ -26,17 +26,18 @@ pub struct Finding {
     pub instead: Option<Box<Suggestion>>,
 }
 
-impl Finding {
-    /// The finding for an object (`HTTPRoute shop/checkout`) that is also defined at `place`, where that definition
+impl ManifestFinding {
+    /// The finding for an object (`HTTPRoute shop/checkout`) that is also defined at `location`, where that definition
     /// wins.
-    pub fn overruled(file: String, line: usize, object: String, place: &str) -> Self {
-        let message = format!("it is also defined at {place}, which takes precedence: remove or rename one of the two");
+    pub fn duplicate_definition(file: String, line: usize, object: String, location: &str) -> Self {
+        let message =
+            format!("it is also defined at {location}, which takes precedence: remove or rename one of the two");
         let path = "metadata.name".to_owned();
         Self { file, line, document: 0, object: Some(object), path, message, instead: None }
     }
 
     /// Where it is: `file:line`, or what the object came from.
-    pub fn place(&self) -> String {
+    pub fn location(&self) -> String {
         if self.line == 0 { self.file.clone() } else { format!("{}:{}", self.file, self.line) }
     }
 
@@ -56,25 +57,25 @@ impl Finding {
     }
 
     /// The name of the ignored object, if this finding reports an unknown kind or version.
-    pub fn passed_over(&self) -> Option<&str> {
+    pub fn ignored_object_name(&self) -> Option<&str> {
         self.object.as_ref().filter(|_| self.path.is_empty())?.rsplit(['/', ' ']).next()
     }
 
     /// Whether the ignored object may be the one called `key`.
-    pub fn passes_over(&self, key: &ObjectKey) -> bool {
-        self.passed_over() == Some(&*key.name)
+    pub fn ignores_object(&self, key: &ObjectKey) -> bool {
+        self.ignored_object_name() == Some(&*key.name)
     }
 
     /// Whether it is about an object called `key` with an unknown kind, which could be a typo for any kind.
-    pub fn mistypes(&self, key: &ObjectKey) -> bool {
+    pub fn is_unknown_kind_for(&self, key: &ObjectKey) -> bool {
         let kind = self.object.as_ref().and_then(|object| object.split(' ').next());
-        self.passes_over(key) && kind.is_some_and(|kind| ObjectKind::named(kind).is_none())
+        self.ignores_object(key) && kind.is_some_and(|kind| ObjectKind::named(kind).is_none())
     }
 }
 
-impl fmt::Display for Finding {
+impl fmt::Display for ManifestFinding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: ", self.place())?;
+        write!(f, "{}: ", self.location())?;
         if let Some(object) = &self.object {
             write!(f, "{object}: ")?;
         }

@@ -8,15 +8,15 @@ use gateway_api::kubernetes::metadata::Object;
 use gateway_api::kubernetes::secret::Secret;
 use gateway_api::raw_object::{Document, RawKind, RawObject};
 use gateway_api::unknown_fields::UnknownFields;
-use gateway_documents::reading::{ReadError, read, read_noting};
+use gateway_documents::reading::{ReadError, read, read_with_unknown_fields};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::typed::{message_of, with_values};
+use super::typed::{reword_serde_error, with_values};
 
 /// Why an object can't be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Fault {
+pub struct ObjectDecodeError {
     /// The field at fault, such as `spec.rules[1].matches[0]`; empty for the object as a whole.
     pub path: String,
     /// What is wrong with it.
@@ -32,7 +32,7 @@ macro_rules! reader {
         ///
         /// # Errors
         /// When a field is missing or its value doesn't fit its type. Messages never quote values of a Secret.
-        pub fn object(kind: ObjectKind, value: &Value) -> Result<AnyObject, Fault> {
+        pub fn object(kind: ObjectKind, value: &Value) -> Result<AnyObject, ObjectDecodeError> {
             let object = match kind {
                 $(ObjectKind::$kind => with_unknown_fields::<gateway_api::$($type)::+>(kind, value),)+
                 $(ObjectKind::$raw => {
@@ -41,10 +41,10 @@ macro_rules! reader {
                 ObjectKind::Extension => {
                     let message = "the object has no kind".to_owned();
                     let object = RawObject::for_extension(value.clone());
-                    return object.map(Into::into).ok_or_else(|| Fault { path: "apiVersion".to_owned(), message });
+                    return object.map(Into::into).ok_or_else(|| ObjectDecodeError { path: "apiVersion".to_owned(), message });
                 }
             };
-            object.map_err(|misfit| fault(&misfit, kind.names().kind))
+            object.map_err(|misfit| decode_error(&misfit, kind.names().kind))
         }
     };
 }
@@ -58,16 +58,16 @@ fn with_unknown_fields<T: DeserializeOwned + Into<AnyObject>>(
     if !UnknownFields::are_tracked(kind) {
         return read::<T>(value).map(Into::into);
     }
-    let (object, unknown) = read_noting::<T>(value);
+    let (object, unknown) = read_with_unknown_fields::<T>(value);
     Ok(object?.into().with_unknown_fields(with_values(value, &unknown)))
 }
 
 /// What is wrong with an object that can't be read.
-fn fault(misfit: &ReadError, kind: &str) -> Fault {
-    let path = misfit.path().to_string();
-    let mut message = message_of(misfit.message());
+fn decode_error(error: &ReadError, kind: &str) -> ObjectDecodeError {
+    let path = error.path().to_string();
+    let mut message = reword_serde_error(error.message());
     without_values(kind, &path, &mut message);
-    Fault { path, message }
+    ObjectDecodeError { path, message }
 }
 
 /// Replaces a message about a Secret's values with one that doesn't quote them.
@@ -84,20 +84,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_fault_has_the_path_of_its_field_and_says_what_belongs_there() {
+    fn decode_error_has_field_path_and_expected_type() {
         let route = json!({
             "apiVersion": "gateway.networking.k8s.io/v1",
             "kind": "HTTPRoute",
             "metadata": {"namespace": "shop", "name": "cart"},
             "spec": {"rules": [{}, {"backendRefs": [{"name": "cart", "port": "eighty"}]}]},
         });
-        let Fault { path, message } = object(ObjectKind::HttpRoute, &route).unwrap_err();
+        let ObjectDecodeError { path, message } = object(ObjectKind::HttpRoute, &route).unwrap_err();
         assert_eq!(path, "spec.rules[1].backendRefs[0].port");
         assert!(message.starts_with("must be an integer in the allowed range, not"), "{message}");
     }
 
     #[test]
-    fn an_object_is_read_whole() {
+    fn valid_route_decodes_with_key_and_spec() {
         let route = json!({"metadata": {"namespace": "shop", "name": "cart"}, "spec": {"hostnames": ["a.example"]}});
         let object = object(ObjectKind::HttpRoute, &route).unwrap();
         assert_eq!(object.key().to_string(), "shop/cart");
@@ -106,9 +106,9 @@ mod tests {
     }
 
     #[test]
-    fn values_of_a_secret_are_not_quoted() {
+    fn decode_error_does_not_quote_secret_values() {
         let secret = json!({"metadata": {"name": "s"}, "data": {"password": 12_345}});
-        let Fault { path, message } = object(ObjectKind::Secret, &secret).unwrap_err();
+        let ObjectDecodeError { path, message } = object(ObjectKind::Secret, &secret).unwrap_err();
         assert_eq!(path, "data.password");
         assert!(!message.contains("12345"), "{message}");
     }

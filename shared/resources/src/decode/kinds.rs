@@ -7,7 +7,7 @@ use gateway_documents::similar::similar;
 use serde_json::Value;
 
 use super::json::without_values;
-use super::typed::{Typed, typed, written};
+use super::typed::{LenientDecode, typed, written};
 use crate::schema::Suggestion;
 
 /// Generates the decoder for hand-written objects. Its messages never quote values of a Secret.
@@ -15,7 +15,7 @@ macro_rules! reader {
     (built { $($kind:ident: $($type:ident)::+ => $table:ident, $names:expr;)+ }
      raw { $($raw:ident: $($checked:ident)::+, $raw_names:expr;)+ }) => {
         /// Reads a hand-written object of `kind`.
-        pub(super) fn read(kind: ObjectKind, value: Value) -> Typed<AnyObject> {
+        pub(super) fn read(kind: ObjectKind, value: Value) -> LenientDecode<AnyObject> {
             let mut object = match kind {
                 $(ObjectKind::$kind => typed::<gateway_api::$($type)::+>(value).map(Into::into),)+
                 $(ObjectKind::$raw => {
@@ -35,100 +35,100 @@ macro_rules! reader {
 gateway_api::with_kinds!(reader);
 
 /// Whether it is a policy. A policy that a cluster would reject still names what to protect, so it isn't ignored.
-pub(super) fn is_written(kind: ObjectKind) -> bool {
-    RawKind::ALL.iter().any(|written| written.row() == kind)
+pub(super) fn is_policy(kind: ObjectKind) -> bool {
+    RawKind::ALL.iter().any(|raw| raw.row() == kind)
 }
 
 /// The built-in Kubernetes API groups, besides those ending in `.k8s.io`.
 const KUBERNETES_GROUPS: &[&str] = &["", "apps", "autoscaling", "batch", "policy"];
 
 /// What can be done with an object of some kind.
-pub(super) enum Reading {
+pub(super) enum KindSupport {
     /// It can be read.
-    Known(ObjectKind),
+    Supported(ObjectKind),
     /// It is the control plane's configuration, which may appear among the objects but isn't one.
     Configuration,
     /// It isn't read.
-    Other(Other),
+    Unsupported(UnsupportedKind),
 }
 
 /// A kind that isn't read.
-pub(super) struct Other {
-    pub(super) doubt: Doubt,
+pub(super) struct UnsupportedKind {
+    pub(super) typo: TypoLikelihood,
     pub(super) message: String,
     /// The correction, if there is an obvious one.
-    pub(super) instead: Option<Suggestion>,
+    pub(super) suggestion: Option<Suggestion>,
 }
 
 /// Whether one of our kinds was meant.
-pub(super) enum Doubt {
+pub(super) enum TypoLikelihood {
     /// No, it has nothing to do with a gateway.
     None,
     /// It has the name of one, in a group that another project may own.
     Possible,
     /// No cluster has this kind, or this version of it.
-    Wrong,
+    Certain,
 }
 
 /// The groups of other projects that are known to reuse the names of our kinds.
-const NAMESAKES: &[&str] =
+const GROUPS_WITH_SAME_KINDS: &[&str] =
     &["istio.io", "knative.dev", "linkerd.io", "kgateway.dev", "solo.io", "crossplane.io", "upbound.io"];
 
 /// Looks a kind up.
-pub(super) fn reading(api_version: &str, kind: &str) -> Reading {
+pub(super) fn classify(api_version: &str, kind: &str) -> KindSupport {
     let (group, version) = api_version.rsplit_once('/').unwrap_or(("", api_version));
     if (group, kind) == (ENVOY_GATEWAY, "EnvoyGateway") {
-        return Reading::Configuration;
+        return KindSupport::Configuration;
     }
     let is_builtin = KUBERNETES_GROUPS.contains(&group) || group.ends_with(".k8s.io");
     if let Some(known) = ObjectKind::named(kind) {
-        let KindNames { versions, group: right, .. } = known.names();
+        let KindNames { versions, group: expected_group, .. } = known.names();
         // Policies are read in any version, since they may protect something.
-        if group == right && (is_written(known) || versions.contains(&version)) {
-            return Reading::Known(known);
+        if group == expected_group && (is_policy(known) || versions.contains(&version)) {
+            return KindSupport::Supported(known);
         }
-        let meant = known.names().api_version();
-        let message = if group == right {
+        let intended = known.names().api_version();
+        let message = if group == expected_group {
             format!(
                 "{kind} is not supported in version {version:?}, so the object is ignored; use {}",
                 versions.join(" or ")
             )
         } else {
             format!(
-                "{kind} of {api_version:?} is not supported, so the object is ignored; did you mean apiVersion {meant}?"
+                "{kind} of {api_version:?} is not supported, so the object is ignored; did you mean apiVersion {intended}?"
             )
         };
         let is_near = !group.contains('.')
             || group.contains("envoy")
             || group.contains("k8s")
-            || !similar(group, [right]).is_empty();
-        let doubt = match NAMESAKES.iter().any(|domain| group.ends_with(domain)) {
-            true => Doubt::None,
-            false if is_builtin || is_near => Doubt::Wrong,
-            false => Doubt::Possible,
+            || !similar(group, [expected_group]).is_empty();
+        let typo = match GROUPS_WITH_SAME_KINDS.iter().any(|domain| group.ends_with(domain)) {
+            true => TypoLikelihood::None,
+            false if is_builtin || is_near => TypoLikelihood::Certain,
+            false => TypoLikelihood::Possible,
         };
-        let instead = Some(Suggestion { path: "apiVersion".to_owned(), value: meant.into() });
-        return Reading::Other(Other { doubt, message, instead });
+        let suggestion = Some(Suggestion { path: "apiVersion".to_owned(), value: intended.into() });
+        return KindSupport::Unsupported(UnsupportedKind { typo, message, suggestion });
     }
     let of_group = ObjectKind::ALL.iter().map(|known| known.names()).filter(|names| names.group == group);
     let of_group: Vec<&str> = of_group.map(|names| names.kind).collect();
     let is_ours = [GATEWAY_API, ENVOY_GATEWAY].contains(&group);
     let in_other_case = of_group.iter().find(|name| name.eq_ignore_ascii_case(kind)).copied();
     // Other groups have many kinds beside ours, such as ServiceAccount and ServiceExport.
-    let is_slip = |meant: &&str| is_ours || (group.is_empty() && meant.len().abs_diff(kind.len()) < 2);
-    let meant = in_other_case.or_else(|| similar(kind, of_group).first().copied().filter(is_slip));
-    let instead = meant.map(|meant| Suggestion { path: "kind".to_owned(), value: meant.into() });
-    let doubt = match (is_ours, meant) {
-        (true, _) => Doubt::Wrong,
-        (false, Some(_)) => Doubt::Possible,
-        (false, None) => Doubt::None,
+    let is_typo = |intended: &&str| is_ours || (group.is_empty() && intended.len().abs_diff(kind.len()) < 2);
+    let intended = in_other_case.or_else(|| similar(kind, of_group).first().copied().filter(is_typo));
+    let suggestion = intended.map(|intended| Suggestion { path: "kind".to_owned(), value: intended.into() });
+    let typo = match (is_ours, intended) {
+        (true, _) => TypoLikelihood::Certain,
+        (false, Some(_)) => TypoLikelihood::Possible,
+        (false, None) => TypoLikelihood::None,
     };
-    let meant = meant.map(|meant| format!("; did you mean {meant}?")).unwrap_or_default();
-    let message = match doubt {
-        Doubt::None => format!("the gateway does not use kind {kind}, so the object is ignored"),
-        Doubt::Possible | Doubt::Wrong => {
-            format!("unknown kind {kind} of {api_version:?}, so the object is ignored{meant}")
+    let intended = intended.map(|intended| format!("; did you mean {intended}?")).unwrap_or_default();
+    let message = match typo {
+        TypoLikelihood::None => format!("the gateway does not use kind {kind}, so the object is ignored"),
+        TypoLikelihood::Possible | TypoLikelihood::Certain => {
+            format!("unknown kind {kind} of {api_version:?}, so the object is ignored{intended}")
         }
     };
-    Reading::Other(Other { doubt, message, instead })
+    KindSupport::Unsupported(UnsupportedKind { typo, message, suggestion })
 }

@@ -6,10 +6,10 @@ use granit_parser::{Event, Parser};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The length of the longest path that has a line. Every field below a key repeats that key in its path.
-const LONGEST_PATH: usize = 1024;
+const MAX_PATH_LENGTH: usize = 1024;
 
 /// The lines of the fields of one document, by path.
-pub(super) struct Lines {
+pub(super) struct LineIndex {
     /// By the hash of the path.
     by_path: HashMap<u64, usize>,
     first: usize,
@@ -21,7 +21,7 @@ enum Frame {
     Sequence { path: String, next: usize },
 }
 
-impl Lines {
+impl LineIndex {
     /// Walks a document whose text begins on line `first` of its file. Stops where the text stops being YAML.
     pub(super) fn of(text: &str, first: usize) -> Self {
         let mut by_path = HashMap::new();
@@ -60,7 +60,7 @@ impl Lines {
                     }
                 },
             };
-            let path = if path.len() > LONGEST_PATH { String::from("?") } else { path };
+            let path = if path.len() > MAX_PATH_LENGTH { String::from("?") } else { path };
             match opens {
                 Some(true) => stack.push(Frame::Mapping { path, key: None }),
                 Some(false) => stack.push(Frame::Sequence { path, next: 0 }),
@@ -96,9 +96,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_field_has_the_line_of_its_name() {
+    fn field_path_maps_to_line_of_its_key_or_nearest_ancestor() {
         let text = "\nkind: A\nspec:\n  rules:\n  - name: x\n    value: |\n      text\n  - {name: y,\n     value: z}\n";
-        let lines = Lines::of(text, 10);
+        let lines = LineIndex::of(text, 10);
         for (path, line) in [
             ("kind", 11),
             ("spec", 12),

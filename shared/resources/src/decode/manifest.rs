@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use gateway_api::any_object::AnyObject;
 use gateway_api::kinds::ObjectKind;
-use gateway_api::kubernetes::metadata::{Object as _, Refusal};
+use gateway_api::kubernetes::metadata::{AdmissionError, Object as _};
 use gateway_api::kubernetes::secret::Secret;
 use gateway_api::raw_object::RawObject;
 use gateway_api::unknown_fields;
@@ -12,92 +12,93 @@ use gateway_documents::yaml::Budget;
 use serde_yaml::{Mapping, Value};
 
 use super::config::{self, FoundConfig};
-use super::decoded::{Decoded, DecodedObject};
-use super::documents::Document;
-use super::finding::Finding;
-use super::json::{self, Fault};
-use super::kinds::{self, Doubt, Other, Reading};
-use super::lines::{self, Lines};
+use super::decoded::{DecodedFile, DecodedObject};
+use super::documents::YamlDocument;
+use super::finding::ManifestFinding;
+use super::json::{self, ObjectDecodeError};
+use super::kinds::{self, KindSupport, TypoLikelihood, UnsupportedKind};
+use super::lines::{self, LineIndex};
 use super::salvage;
-use super::source::{Source, not_json, template_line};
-use super::typed::{CAPITALIZED, Mistake, UNKNOWN_AND_CLOSING, UNKNOWN_FIELD, UNQUOTED};
-use crate::schema::{Admitted, Definition, FieldError, IGNORED, Suggestion};
+use super::source::{ManifestSource, not_json, template_line};
+use super::typed::{CAPITALIZED, FieldMismatch, UNKNOWN_FIELD, UNKNOWN_FIELD_FAILS_CLOSED, UNQUOTED};
+use crate::schema::{AdmissionResult, CrdSchema, FieldError, IGNORED, Suggestion};
 
 /// The consequence of an invalid policy for its targets.
-const STAYS_CLOSED: &str = "until it is corrected, the object's targets fail closed";
+const TARGETS_FAIL_CLOSED: &str = "until it is corrected, the object's targets fail closed";
 
 /// The consequence of an invalid policy whose targets can't be determined.
 const PROTECTS_NOTHING: &str = "until it is corrected, the object protects nothing: its targets can't be determined";
 
 /// The message for a policy field that is null.
-const EMPTY: &str = "is empty, so it has no effect; set a value or remove it";
+const EMPTY_FIELD: &str = "is empty, so it has no effect; set a value or remove it";
 
 /// The message for a document with `{{ … }}` that can't be read.
-const TEMPLATE: &str = "this is a Helm template; render it first: helm template CHART | kubectl gateway analyze -f -";
+const HELM_TEMPLATE: &str =
+    "this is a Helm template; render it first: helm template CHART | kubectl gateway analyze -f -";
 
 /// Where the objects come from.
 #[derive(Clone, Copy, PartialEq)]
-pub(super) enum Form {
+pub(super) enum ManifestForm {
     /// Written by hand.
     Applied,
     /// Stored by an API server.
     Stored,
 }
 
-pub(super) fn manifest(source: &str, text: &str, form: Form, budget: &mut Budget) -> Decoded {
+pub(super) fn manifest(source: &str, text: &str, form: ManifestForm, budget: &mut Budget) -> DecodedFile {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-    let mut reading = ReadingFile { source: Source { file: source }, form, decoded: Decoded::default() };
-    let documents = match reading.source.documents(text, budget) {
+    let mut decoder = FileDecoder { source: ManifestSource { file: source }, form, decoded: DecodedFile::default() };
+    let documents = match decoder.source.documents(text, budget) {
         Ok(documents) => documents,
-        Err(finding) => return Decoded { errors: vec![finding], ..Decoded::default() },
+        Err(finding) => return DecodedFile { errors: vec![finding], ..DecodedFile::default() },
     };
     if documents.is_empty() {
         let message = "the file contains no objects".to_owned();
-        reading.decoded.warnings.push(reading.source.finding(1, 0, None, "", message));
+        decoder.decoded.warnings.push(decoder.source.finding(1, 0, None, "", message));
     }
     for document in &documents {
-        let known = reading.decoded.errors.len();
-        match reading.source.parse(document) {
-            Ok(value) => reading.document(document, value),
+        let earlier_errors = decoder.decoded.errors.len();
+        match decoder.source.parse(document) {
+            Ok(value) => decoder.document(document, value),
             Err(finding) => {
                 if let Some(policy) = salvage::policy(document.text, &finding) {
                     let (line, refused) = (first_line(document), vec![finding.clone()]);
                     let object = DecodedObject { object: policy.into(), line, document: document.index, refused };
-                    reading.decoded.objects.push(object);
+                    decoder.decoded.objects.push(object);
                 }
-                reading.decoded.errors.push(finding);
+                decoder.decoded.errors.push(finding);
             }
         }
-        if let Some(first) = reading.decoded.errors.get_mut(known)
+        if let Some(first) = decoder.decoded.errors.get_mut(earlier_errors)
             && let Some(line) = template_line(document.text)
         {
-            (first.line, first.message, first.instead) = (document.line + line - 1, TEMPLATE.to_owned(), None);
-            reading.decoded.errors.truncate(known + 1);
+            (first.line, first.message, first.instead) = (document.line + line - 1, HELM_TEMPLATE.to_owned(), None);
+            decoder.decoded.errors.truncate(earlier_errors + 1);
         }
     }
-    reading.decoded
+    decoder.decoded
 }
 
 /// A file being read.
-struct ReadingFile<'a> {
-    source: Source<'a>,
-    form: Form,
-    decoded: Decoded,
+struct FileDecoder<'a> {
+    source: ManifestSource<'a>,
+    form: ManifestForm,
+    decoded: DecodedFile,
 }
 
 /// The location of the object being read.
-struct Place<'a> {
-    document: &'a Document<'a>,
+struct ObjectLocation<'a> {
+    document: &'a YamlDocument<'a>,
     /// Path to the object inside its document: empty, or `items[3]`.
     path: String,
     /// The document's line index, built on first use.
-    lines: &'a mut Option<Lines>,
+    lines: &'a mut Option<LineIndex>,
 }
 
-impl Place<'_> {
+impl ObjectLocation<'_> {
     fn line(&mut self, path: &str) -> usize {
         let document = self.document;
-        self.lines.get_or_insert_with(|| Lines::of(document.text, document.line)).line(path)
+        self.lines.get_or_insert_with(|| LineIndex::of(document.text, document.line)).line(path)
     }
 
     /// Makes a path inside the object relative to the document.
@@ -106,31 +107,37 @@ impl Place<'_> {
     }
 }
 
-impl ReadingFile<'_> {
-    fn document(&mut self, document: &Document<'_>, value: Value) {
+impl FileDecoder<'_> {
+    fn document(&mut self, document: &YamlDocument<'_>, value: Value) {
         let mut lines = None;
-        self.object(Place { document, path: String::new(), lines: &mut lines }, value, None);
+        self.object(ObjectLocation { document, path: String::new(), lines: &mut lines }, value, None);
     }
 
-    fn finding(&self, place: &mut Place<'_>, object: Option<String>, path: &str, message: String) -> Finding {
-        let path = place.within(path);
-        let line = place.line(&path);
-        self.source.finding(line, place.document.index, object, &path, message)
+    fn finding(
+        &self,
+        location: &mut ObjectLocation<'_>,
+        object: Option<String>,
+        path: &str,
+        message: String,
+    ) -> ManifestFinding {
+        let path = location.within(path);
+        let line = location.line(&path);
+        self.source.finding(line, location.document.index, object, &path, message)
     }
 
-    fn error(&mut self, place: &mut Place<'_>, object: Option<String>, path: &str, message: String) {
-        self.decoded.errors.push(self.finding(place, object, path, message));
+    fn error(&mut self, location: &mut ObjectLocation<'_>, object: Option<String>, path: &str, message: String) {
+        self.decoded.errors.push(self.finding(location, object, path, message));
     }
 
-    fn warning(&mut self, place: &mut Place<'_>, object: Option<String>, path: &str, message: String) {
-        self.decoded.warnings.push(self.finding(place, object, path, message));
+    fn warning(&mut self, location: &mut ObjectLocation<'_>, object: Option<String>, path: &str, message: String) {
+        self.decoded.warnings.push(self.finding(location, object, path, message));
     }
 
     /// Reads one object. Items of a typed list may omit `apiVersion` and `kind`, and then use `inherited`.
-    fn object(&mut self, mut place: Place<'_>, value: Value, inherited: Option<(&str, &str)>) {
+    fn object(&mut self, mut location: ObjectLocation<'_>, value: Value, inherited: Option<(&str, &str)>) {
         let Value::Mapping(mut map) = value else {
             let message = "expected a Kubernetes object with apiVersion, kind and metadata".to_owned();
-            return self.error(&mut place, None, "", message);
+            return self.error(&mut location, None, "", message);
         };
         let mut take = |key: &str| match map.remove(key) {
             Some(Value::String(text)) => Ok(text),
@@ -140,115 +147,120 @@ impl ReadingFile<'_> {
         let (api_version, kind) = match (take("apiVersion"), take("kind"), inherited) {
             (Ok(api_version), Ok(kind), _) => (api_version, kind),
             (_, _, Some((api_version, kind))) => (api_version.to_owned(), kind.to_owned()),
-            (Err(message), ..) | (_, Err(message), _) => return self.error(&mut place, None, "", message),
+            (Err(message), ..) | (_, Err(message), _) => return self.error(&mut location, None, "", message),
         };
         if let Some(item_kind) = kind.strip_suffix("List")
             && matches!(map.get("items"), Some(Value::Sequence(_) | Value::Null))
         {
             let inherited = (!item_kind.is_empty()).then_some((api_version.as_str(), item_kind));
-            return self.list(place, map, inherited);
+            return self.list(location, map, inherited);
         }
         let identity = Some(identity_of(&kind, &map));
-        let known = match kinds::reading(&api_version, &kind) {
-            Reading::Known(kind) => kind,
-            Reading::Configuration => return self.configuration(&mut place, map),
-            Reading::Other(other) => return self.other(place, identity, [api_version, kind], map, other),
+        let known = match kinds::classify(&api_version, &kind) {
+            KindSupport::Supported(kind) => kind,
+            KindSupport::Configuration => return self.configuration(&mut location, map),
+            KindSupport::Unsupported(other) => {
+                return self.unsupported_kind(location, identity, [api_version, kind], map, other);
+            }
         };
         if matches!(known, ObjectKind::Secret | ObjectKind::ConfigMap) {
             unwrap_base64(map.get_mut(if known == ObjectKind::Secret { "data" } else { "binaryData" }));
         }
         let object = match serde_json::to_value(Value::Mapping(map)) {
             Ok(object) => object,
-            Err(error) => return self.error(&mut place, identity, "", not_json(&error)),
+            Err(error) => return self.error(&mut location, identity, "", not_json(&error)),
         };
-        if self.form == Form::Applied && kinds::is_written(known) {
-            return self.policy(&mut place, identity, &api_version, known, object);
+        if self.form == ManifestForm::Applied && kinds::is_policy(known) {
+            return self.admit_policy(&mut location, identity, &api_version, known, object);
         }
-        if self.form == Form::Applied
+        if self.form == ManifestForm::Applied
             && known != Secret::ROW
-            && let Some(definition) = Definition::of(&api_version, &kind)
+            && let Some(schema) = CrdSchema::of(&api_version, &kind)
         {
-            let object = self.applied(&mut place, identity.as_ref(), &definition, known, object);
-            return self.keep(&mut place, identity, object, Vec::new());
+            let object = self.admit_object(&mut location, identity.as_ref(), &schema, known, object);
+            return self.keep(&mut location, identity, object, Vec::new());
         }
         let mut typed = kinds::read(known, object);
-        typed.result = typed.result.map(|object| object.with_unknown_fields(typed.unread));
-        let is_written = matches!(typed.result, Ok(AnyObject::Raw(_)));
+        typed.result = typed.result.map(|object| object.with_unknown_fields(typed.unknown_with_values));
+        let is_raw = matches!(typed.result, Ok(AnyObject::Raw(_)));
         let mut refused = Vec::new();
         for path in &typed.unknown {
-            let closes =
-                typed.result.as_ref().is_ok_and(|it| it.metadata().unknown_fields.closing().any(|it| it == path));
-            let unknown = if is_written || closes { UNKNOWN_AND_CLOSING } else { UNKNOWN_FIELD };
-            let finding = self.finding(&mut place, identity.clone(), path, unknown.to_owned());
-            refused.extend(is_written.then(|| finding.clone()));
+            let fails_closed = typed
+                .result
+                .as_ref()
+                .is_ok_and(|it| it.metadata().unknown_fields.failing_closed().any(|it| it == path));
+            let unknown = if is_raw || fails_closed { UNKNOWN_FIELD_FAILS_CLOSED } else { UNKNOWN_FIELD };
+            let finding = self.finding(&mut location, identity.clone(), path, unknown.to_owned());
+            refused.extend(is_raw.then(|| finding.clone()));
             self.decoded.warnings.push(finding);
         }
-        if let Some(Mistake { path, message, .. }) = typed.doubt {
-            refused.push(self.finding(&mut place, identity.clone(), &path, message.clone()));
-            let message = format!("{message}; {STAYS_CLOSED}");
-            self.warning(&mut place, identity.clone(), &path, message);
+        if let Some(FieldMismatch { path, message, .. }) = typed.tolerated_error {
+            refused.push(self.finding(&mut location, identity.clone(), &path, message.clone()));
+            let message = format!("{message}; {TARGETS_FAIL_CLOSED}");
+            self.warning(&mut location, identity.clone(), &path, message);
         }
         for path in &typed.unquoted {
-            self.warning(&mut place, identity.clone(), path, UNQUOTED.to_owned());
+            self.warning(&mut location, identity.clone(), path, UNQUOTED.to_owned());
         }
         for path in &typed.capitalized {
-            self.warning(&mut place, identity.clone(), path, CAPITALIZED.to_owned());
+            self.warning(&mut location, identity.clone(), path, CAPITALIZED.to_owned());
         }
         match typed.result {
-            Ok(object) => self.keep(&mut place, identity, Some(object), refused),
-            Err(mistake) => self.error(&mut place, identity, &mistake.path, mistake.message),
+            Ok(object) => self.keep(&mut location, identity, Some(object), refused),
+            Err(mistake) => self.error(&mut location, identity, &mistake.path, mistake.message),
         }
     }
 
     /// Reports an object of a kind that isn't read, and keeps it aside for extension servers.
-    fn other(
+    fn unsupported_kind(
         &mut self,
-        mut place: Place<'_>,
+        mut location: ObjectLocation<'_>,
         identity: Option<String>,
         [api_version, kind]: [String; 2],
         map: Mapping,
-        other: Other,
+        other: UnsupportedKind,
     ) {
-        let Other { doubt, message, instead } = other;
-        let finding = Finding { instead: instead.map(Box::new), ..self.finding(&mut place, identity, "", message) };
+        let UnsupportedKind { typo, message, suggestion } = other;
+        let finding =
+            ManifestFinding { instead: suggestion.map(Box::new), ..self.finding(&mut location, identity, "", message) };
         let object = [("apiVersion", api_version), ("kind", kind)].map(|(key, value)| (key.into(), value.into()));
         let object = object.into_iter().chain(map).collect::<Mapping>();
         if let Some(object) = serde_json::to_value(object).ok().and_then(RawObject::for_extension) {
-            let (line, document) = (first_line(place.document), place.document.index);
+            let (line, document) = (first_line(location.document), location.document.index);
             let object = DecodedObject { object: object.into(), line, document, refused: Vec::new() };
             self.decoded.foreign.push((object, finding.clone()));
         }
-        match (doubt, self.form) {
-            (Doubt::None, _) => {}
-            (Doubt::Wrong, Form::Applied) => self.decoded.errors.push(finding),
+        match (typo, self.form) {
+            (TypoLikelihood::None, _) => {}
+            (TypoLikelihood::Certain, ManifestForm::Applied) => self.decoded.errors.push(finding),
             // An object read back from a cluster may just have a newer version.
-            (Doubt::Wrong | Doubt::Possible, _) => self.decoded.warnings.push(finding),
+            (TypoLikelihood::Certain | TypoLikelihood::Possible, _) => self.decoded.warnings.push(finding),
         }
     }
 
     /// Converts an object to what a cluster would store, and reports the cluster's warnings and errors. `None` if the
     /// cluster would reject it.
-    fn applied(
+    fn admit_object(
         &mut self,
-        place: &mut Place<'_>,
+        location: &mut ObjectLocation<'_>,
         identity: Option<&String>,
-        definition: &Definition,
+        schema: &CrdSchema,
         kind: ObjectKind,
         mut object: serde_json::Value,
     ) -> Option<AnyObject> {
-        let Admitted { mut unknown, faults } = definition.admit(&mut object);
+        let AdmissionResult { mut unknown, faults } = schema.admit(&mut object);
         let mut restricting = Vec::new();
         for field in unknown.iter_mut().filter(|field| unknown_fields::is_restricting(&field.path)) {
             restricting.push(field.path.clone());
             (field.message, field.instead) = (unknown_fields::message("the affected routes return 500"), None);
         }
         let refused = !faults.is_empty();
-        let mut told = |FieldError { path, message, instead }| {
-            let finding = self.finding(place, identity.cloned(), &path, message);
-            Finding { instead: instead.map(Box::new), ..finding }
+        let mut to_finding = |FieldError { path, message, instead }| {
+            let finding = self.finding(location, identity.cloned(), &path, message);
+            ManifestFinding { instead: instead.map(Box::new), ..finding }
         };
         let (warnings, errors): (Vec<_>, Vec<_>) =
-            (unknown.into_iter().map(&mut told).collect(), faults.into_iter().map(&mut told).collect());
+            (unknown.into_iter().map(&mut to_finding).collect(), faults.into_iter().map(&mut to_finding).collect());
         self.decoded.warnings.extend(warnings);
         self.decoded.errors.extend(errors);
         if refused {
@@ -256,8 +268,8 @@ impl ReadingFile<'_> {
         }
         match json::object(kind, &object) {
             Ok(object) => Some(object.with_unknown_fields(restricting)),
-            Err(Fault { path, message }) => {
-                self.error(place, identity.cloned(), &path, message);
+            Err(ObjectDecodeError { path, message }) => {
+                self.error(location, identity.cloned(), &path, message);
                 None
             }
         }
@@ -265,78 +277,79 @@ impl ReadingFile<'_> {
 
     /// Converts a policy to what a cluster would store. A policy that the cluster would reject is kept with the
     /// reasons, so that its targets fail closed.
-    fn policy(
+    fn admit_policy(
         &mut self,
-        place: &mut Place<'_>,
+        location: &mut ObjectLocation<'_>,
         identity: Option<String>,
         api_version: &str,
         kind: ObjectKind,
         mut object: serde_json::Value,
     ) {
         let ours = kind.names().api_version();
-        let known = Definition::of(api_version, kind.names().kind);
+        let known = CrdSchema::of(api_version, kind.names().kind);
         let version = known.is_none().then(|| FieldError {
             path: "apiVersion".to_owned(),
             message: format!("this kind is not served in {api_version}; use {ours}"),
             instead: Some(Suggestion { path: "apiVersion".to_owned(), value: ours.clone().into() }),
         });
-        let Some(definition) = known.or_else(|| Definition::of(&ours, kind.names().kind)) else {
-            return self.error(place, identity, "", format!("no CRD is known for {ours}"));
+        let Some(schema) = known.or_else(|| CrdSchema::of(&ours, kind.names().kind)) else {
+            return self.error(location, identity, "", format!("no CRD is known for {ours}"));
         };
         for field in empty_fields(&object) {
-            self.warning(place, identity.clone(), &field, EMPTY.to_owned());
+            self.warning(location, identity.clone(), &field, EMPTY_FIELD.to_owned());
         }
-        let Admitted { mut unknown, faults } = definition.admit(&mut object);
+        let AdmissionResult { mut unknown, faults } = schema.admit(&mut object);
         unknown
             .iter_mut()
-            .for_each(|said| said.message = said.message.replace(IGNORED, "the setting can't be applied"));
+            .for_each(|error| error.message = error.message.replace(IGNORED, "the setting can't be applied"));
         let policy = match json::object(kind, &object) {
             Ok(AnyObject::Raw(policy)) => policy,
-            Ok(other) => return self.keep(place, identity, Some(other), Vec::new()),
-            Err(Fault { path, message }) => return self.error(place, identity, &path, message),
+            Ok(other) => return self.keep(location, identity, Some(other), Vec::new()),
+            Err(ObjectDecodeError { path, message }) => return self.error(location, identity, &path, message),
         };
-        let said: Vec<FieldError> = version.into_iter().chain(unknown).chain(faults).collect();
-        let refusals = said
-            .iter()
-            .map(|FieldError { path, message, instead: _ }| Refusal { path: path.clone(), message: message.clone() });
-        let policy = Arc::unwrap_or_clone(policy).refused(refusals.collect());
-        let consequence = if policy.targets.is_empty() { PROTECTS_NOTHING } else { STAYS_CLOSED };
-        let refused = said.into_iter().map(|FieldError { path, message, instead }| {
-            let finding = self.finding(place, identity.clone(), &path, message);
-            Finding { instead: instead.map(Box::new), ..finding }
+        let error: Vec<FieldError> = version.into_iter().chain(unknown).chain(faults).collect();
+        let refusals = error.iter().map(|FieldError { path, message, instead: _ }| AdmissionError {
+            path: path.clone(),
+            message: message.clone(),
         });
-        let refused: Vec<Finding> = refused.collect();
-        let told = refused.iter().cloned();
-        let told = told.map(|it| Finding { message: format!("{}; {consequence}", it.message), ..it });
-        self.decoded.warnings.extend(told);
-        self.keep(place, identity, Some(policy.into()), refused);
+        let policy = Arc::unwrap_or_clone(policy).with_admission_errors(refusals.collect());
+        let consequence = if policy.targets.is_empty() { PROTECTS_NOTHING } else { TARGETS_FAIL_CLOSED };
+        let refused = error.into_iter().map(|FieldError { path, message, instead }| {
+            let finding = self.finding(location, identity.clone(), &path, message);
+            ManifestFinding { instead: instead.map(Box::new), ..finding }
+        });
+        let refused: Vec<ManifestFinding> = refused.collect();
+        let warnings = refused.iter().cloned();
+        let warnings = warnings.map(|it| ManifestFinding { message: format!("{}; {consequence}", it.message), ..it });
+        self.decoded.warnings.extend(warnings);
+        self.keep(location, identity, Some(policy.into()), refused);
     }
 
     /// Keeps an object that could be read.
     fn keep(
         &mut self,
-        place: &mut Place<'_>,
+        location: &mut ObjectLocation<'_>,
         identity: Option<String>,
         object: Option<AnyObject>,
-        refused: Vec<Finding>,
+        refused: Vec<ManifestFinding>,
     ) {
         match object {
             None => {}
             Some(object) if object.metadata().name.is_empty() => {
-                self.error(place, identity, "metadata", "the object has no name; set metadata.name".to_owned());
+                self.error(location, identity, "metadata", "the object has no name; set metadata.name".to_owned());
             }
             Some(object) => {
-                let line = first_line(place.document);
-                self.decoded.objects.push(DecodedObject { object, line, document: place.document.index, refused });
+                let line = first_line(location.document);
+                self.decoded.objects.push(DecodedObject { object, line, document: location.document.index, refused });
             }
         }
     }
 
     /// Reads a configuration of the control plane.
-    fn configuration(&mut self, place: &mut Place<'_>, map: Mapping) {
-        let document = place.document;
-        let lines = &*place.lines.get_or_insert_with(|| Lines::of(document.text, document.line));
-        let (source, within) = (self.source, place.path.as_str());
+    fn configuration(&mut self, location: &mut ObjectLocation<'_>, map: Mapping) {
+        let document = location.document;
+        let lines = &*location.lines.get_or_insert_with(|| LineIndex::of(document.text, document.line));
+        let (source, within) = (self.source, location.path.as_str());
         let read = config::read(Value::Mapping(map), &|path, message| {
             let path = if path.is_empty() { within.to_owned() } else { lines::join(within, path) };
             source.finding(lines.line(&path), document.index, Some(config::KIND.to_owned()), &path, message)
@@ -344,12 +357,12 @@ impl ReadingFile<'_> {
         self.decoded.configurations.push(FoundConfig { line: first_line(document), read });
     }
 
-    fn list(&mut self, place: Place<'_>, mut map: Mapping, inherited: Option<(&str, &str)>) {
+    fn list(&mut self, location: ObjectLocation<'_>, mut map: Mapping, inherited: Option<(&str, &str)>) {
         let Some(Value::Sequence(items)) = map.remove("items") else { return };
-        let Place { document, path, lines } = place;
+        let ObjectLocation { document, path, lines } = location;
         for (index, item) in items.into_iter().enumerate() {
             let path = format!("{}[{index}]", lines::join(&path, "items"));
-            self.object(Place { document, path, lines: &mut *lines }, item, inherited);
+            self.object(ObjectLocation { document, path, lines: &mut *lines }, item, inherited);
         }
     }
 }
@@ -381,7 +394,7 @@ fn identity_of(kind: &str, map: &Mapping) -> String {
 }
 
 /// The line of the first content of a document.
-fn first_line(document: &Document<'_>) -> usize {
+fn first_line(document: &YamlDocument<'_>) -> usize {
     let skipped = document.text.lines().take_while(|line| {
         let line = line.trim_start();
         line.is_empty() || line.starts_with('#')

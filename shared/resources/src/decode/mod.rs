@@ -26,22 +26,23 @@ use gateway_documents::yaml::Budget;
 use serde::de::DeserializeOwned;
 
 pub use self::config::{ConfigExtras, DecodedConfig, FoundConfig, config};
-pub use self::decoded::{Decoded, DecodedObject};
-pub use self::documents::{Document, documents};
-pub use self::finding::Finding;
-pub use self::json::{Fault, object};
-use self::lines::Lines;
-use self::manifest::{Form, manifest};
-use self::source::{Source, not_json};
-use self::typed::message_of;
+pub use self::decoded::{DecodedFile, DecodedObject};
+pub use self::documents::{YamlDocument, documents};
+pub use self::finding::ManifestFinding;
+pub use self::json::{ObjectDecodeError, object};
+use self::lines::LineIndex;
+use self::manifest::{ManifestForm, manifest};
+use self::source::{ManifestSource, not_json};
+use self::typed::reword_serde_error;
 
 /// Reads a hand-written manifest from bytes, which may not be valid text. `source` names the file in messages.
-pub fn bytes(source: &str, bytes: &[u8]) -> Decoded {
+pub fn bytes(source: &str, bytes: &[u8]) -> DecodedFile {
     match text(bytes) {
         Ok(text) => applied(source, &text),
-        Err((line, message)) => {
-            Decoded { errors: vec![Source { file: source }.finding(line, 0, None, "", message)], ..Decoded::default() }
-        }
+        Err((line, message)) => DecodedFile {
+            errors: vec![ManifestSource { file: source }.finding(line, 0, None, "", message)],
+            ..DecodedFile::default()
+        },
     }
 }
 
@@ -79,19 +80,19 @@ fn utf8(bytes: &[u8]) -> Result<&str, (usize, String)> {
 
 /// Reads a hand-written manifest: YAML or JSON, one document or many, with lists flattened. `source` names the file in
 /// messages.
-pub fn applied(source: &str, text: &str) -> Decoded {
-    manifest(source, text, Form::Applied, &mut Budget::of_files())
+pub fn applied(source: &str, text: &str) -> DecodedFile {
+    manifest(source, text, ManifestForm::Applied, &mut Budget::of_files())
 }
 
 /// Reads a manifest as it is, such as one that was read back from a cluster; otherwise like [`applied`].
-pub fn manifests(source: &str, text: &str) -> Decoded {
-    manifest(source, text, Form::Stored, &mut Budget::of_files())
+pub fn manifests(source: &str, text: &str) -> DecodedFile {
+    manifest(source, text, ManifestForm::Stored, &mut Budget::of_files())
 }
 
 /// Reads several files, each given by name and text, like [`manifests`] or else like [`applied`]. The limit on what
 /// aliases expand to applies to all of them together.
-pub fn files<'f>(files: impl Iterator<Item = (&'f str, &'f str)>, as_stored: bool) -> Vec<Decoded> {
-    let (form, mut budget) = (if as_stored { Form::Stored } else { Form::Applied }, Budget::of_files());
+pub fn files<'f>(files: impl Iterator<Item = (&'f str, &'f str)>, as_stored: bool) -> Vec<DecodedFile> {
+    let (form, mut budget) = (if as_stored { ManifestForm::Stored } else { ManifestForm::Applied }, Budget::of_files());
     files.map(|(source, text)| manifest(source, text, form, &mut budget)).collect()
 }
 
@@ -100,8 +101,8 @@ pub fn files<'f>(files: impl Iterator<Item = (&'f str, &'f str)>, as_stored: boo
 ///
 /// # Errors
 /// What is wrong with it, with its line.
-pub fn plain<T: DeserializeOwned>(source: &str, text: &str) -> Result<T, Finding> {
-    let source = Source { file: source };
+pub fn plain<T: DeserializeOwned>(source: &str, text: &str) -> Result<T, ManifestFinding> {
+    let source = ManifestSource { file: source };
     let documents = source.documents(text, &mut Budget::of_files())?;
     if let Some(second) = documents.get(1) {
         let message = "the file must contain one document; remove this one".to_owned();
@@ -111,11 +112,11 @@ pub fn plain<T: DeserializeOwned>(source: &str, text: &str) -> Result<T, Finding
         return read(&serde_json::json!({})).map_err(|misfit| source.finding(1, 0, None, "", misfit.to_string()));
     };
     let fault = |path: &str, message| {
-        let line = Lines::of(document.text, document.line).line(path);
+        let line = LineIndex::of(document.text, document.line).line(path);
         source.finding(line, document.index, None, path, message)
     };
     let value = serde_json::to_value(source.parse(document)?).map_err(|error| fault("", not_json(&error)))?;
-    read(&value).map_err(|misfit| fault(&misfit.path().to_string(), message_of(misfit.message())))
+    read(&value).map_err(|misfit| fault(&misfit.path().to_string(), reword_serde_error(misfit.message())))
 }
 
 #[cfg(test)]

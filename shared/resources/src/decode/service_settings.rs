@@ -2,12 +2,12 @@
 
 use serde_json::{Value, json};
 
-use crate::schema::{Admitted, Definition, FieldError};
+use crate::schema::{AdmissionResult, CrdSchema, FieldError};
 
 const PATH: &str = "rateLimit.serviceSettings";
 
 /// The settings that can't work for the rate limit service, each with the reason.
-const REFUSED: &[(&str, &str)] = &[
+const UNSUPPORTED: &[(&str, &str)] = &[
     ("retry", "calls to the rate limit service aren't retried"),
     ("http1", "the rate limit service uses HTTP/2"),
     ("http3", "the rate limit service uses HTTP/2"),
@@ -18,11 +18,11 @@ const REFUSED: &[(&str, &str)] = &[
 ];
 
 /// Prunes, defaults and validates the settings in `config`, if it has any. Paths are relative to `config`.
-pub(super) fn admit(config: &mut Value) -> Admitted {
+pub(super) fn admit(config: &mut Value) -> AdmissionResult {
     let settings = config.pointer_mut("/rateLimit/serviceSettings").filter(|settings| settings.is_object());
-    let Some(settings) = settings else { return Admitted::default() };
-    let Some(definition) = Definition::of("gateway.envoyproxy.io/v1alpha1", "BackendTrafficPolicy") else {
-        return Admitted::default();
+    let Some(settings) = settings else { return AdmissionResult::default() };
+    let Some(definition) = CrdSchema::of("gateway.envoyproxy.io/v1alpha1", "BackendTrafficPolicy") else {
+        return AdmissionResult::default();
     };
     let is_set = |field: &str| field.split('.').try_fold(&*settings, Value::get).is_some_and(|it| !it.is_null());
     let refusal = |(field, why): &(&str, &str)| FieldError {
@@ -30,9 +30,9 @@ pub(super) fn admit(config: &mut Value) -> Admitted {
         message: format!("is not supported: {why}"),
         instead: None,
     };
-    let faults: Vec<FieldError> = REFUSED.iter().filter(|(field, _)| is_set(field)).map(refusal).collect();
+    let faults: Vec<FieldError> = UNSUPPORTED.iter().filter(|(field, _)| is_set(field)).map(refusal).collect();
     if !faults.is_empty() {
-        return Admitted { unknown: Vec::new(), faults };
+        return AdmissionResult { unknown: Vec::new(), faults };
     }
     let target = json!([{"group": "gateway.networking.k8s.io", "kind": "Gateway", "name": "any"}]);
     if let Value::Object(fields) = settings {
@@ -54,28 +54,28 @@ pub(super) fn admit(config: &mut Value) -> Admitted {
 mod tests {
     use super::*;
 
-    fn admitted(settings: &Value) -> (Value, Vec<String>) {
+    fn admit_settings(settings: &Value) -> (Value, Vec<String>) {
         let mut config = json!({"rateLimit": {"serviceSettings": settings}});
         let faults = admit(&mut config).faults.into_iter().map(|fault| fault.path).collect();
         (config["rateLimit"]["serviceSettings"].take(), faults)
     }
 
     #[test]
-    fn the_defaults_of_the_crd_apply() {
-        let (settings, faults) = admitted(&json!({"healthCheck": {"passive": {}}}));
+    fn service_settings_get_backend_traffic_policy_defaults() {
+        let (settings, faults) = admit_settings(&json!({"healthCheck": {"passive": {}}}));
         assert_eq!(faults, [""; 0]);
         assert_eq!(settings["healthCheck"]["passive"]["interval"], "3s");
         assert_eq!(settings.get("targetRefs"), None);
     }
 
     #[test]
-    fn invalid_and_unsupported_settings_are_named() {
+    fn invalid_or_unsupported_service_setting_is_reported_with_its_path() {
         for (settings, field) in [
             (json!({"healthCheck": {"panicThreshold": 101}}), "healthCheck.panicThreshold"),
             (json!({"http1": {}}), "http1"),
             (json!({"timeout": {"http": {"requestTimeout": "1s"}}}), "timeout.http.requestTimeout"),
         ] {
-            assert_eq!(admitted(&settings).1, [format!("{PATH}.{field}")]);
+            assert_eq!(admit_settings(&settings).1, [format!("{PATH}.{field}")]);
         }
     }
 }

@@ -3,8 +3,8 @@
 use gateway_documents::yaml::Budget;
 use serde_yaml::Value;
 
-use super::documents::{Document, documents};
-use super::finding::Finding;
+use super::documents::{YamlDocument, documents};
+use super::finding::ManifestFinding;
 
 /// The message for YAML that can't be represented in JSON, such as a list used as a key.
 pub(super) fn not_json(error: &serde_json::Error) -> String {
@@ -12,10 +12,10 @@ pub(super) fn not_json(error: &serde_json::Error) -> String {
 }
 
 /// Looks for a common cause of a YAML syntax error on the line where it was detected and the line before.
-fn mishap(text: &str, noticed: usize) -> Option<(usize, &'static str)> {
-    let lines = text.lines().zip(1..).skip(noticed.saturating_sub(2)).take(2);
+fn common_syntax_mistake(text: &str, detected_line: usize) -> Option<(usize, &'static str)> {
+    let lines = text.lines().zip(1..).skip(detected_line.saturating_sub(2)).take(2);
     let found = lines.filter_map(|(line, number)| {
-        let words = if line.trim_start_matches(' ').starts_with('\t') {
+        let message = if line.trim_start_matches(' ').starts_with('\t') {
             "the line is indented by a tab; use spaces"
         } else if line.contains('\u{a0}') {
             "the line contains a non-breaking space, as in text copied from a web page; replace it with a normal space"
@@ -24,7 +24,7 @@ fn mishap(text: &str, noticed: usize) -> Option<(usize, &'static str)> {
         } else {
             return None;
         };
-        Some((number, words))
+        Some((number, message))
     });
     found.last()
 }
@@ -45,18 +45,18 @@ pub(super) fn template_line(text: &str) -> Option<usize> {
 }
 
 /// The line number in a YAML parser message, such as `a simple key at line 10 column 3`.
-fn line_in(words: &str) -> Option<usize> {
-    let (_, behind) = words.split_once(" at line ")?;
-    behind.split(' ').next()?.parse().ok()
+fn line_in(message: &str) -> Option<usize> {
+    let (_, rest) = message.split_once(" at line ")?;
+    rest.split(' ').next()?.parse().ok()
 }
 
 /// The file that findings refer to.
 #[derive(Clone, Copy)]
-pub(super) struct Source<'a> {
+pub(super) struct ManifestSource<'a> {
     pub(super) file: &'a str,
 }
 
-impl Source<'_> {
+impl ManifestSource<'_> {
     pub(super) fn finding(
         self,
         line: usize,
@@ -64,12 +64,24 @@ impl Source<'_> {
         object: Option<String>,
         path: &str,
         message: String,
-    ) -> Finding {
-        Finding { file: self.file.to_owned(), line, document, object, path: path.to_owned(), message, instead: None }
+    ) -> ManifestFinding {
+        ManifestFinding {
+            file: self.file.to_owned(),
+            line,
+            document,
+            object,
+            path: path.to_owned(),
+            message,
+            instead: None,
+        }
     }
 
     /// Splits the file into documents. A file that exceeds a limit is refused as a whole.
-    pub(super) fn documents<'t>(self, text: &'t str, budget: &mut Budget) -> Result<Vec<Document<'t>>, Finding> {
+    pub(super) fn documents<'t>(
+        self,
+        text: &'t str,
+        budget: &mut Budget,
+    ) -> Result<Vec<YamlDocument<'t>>, ManifestFinding> {
         let documents = documents(text);
         let texts: Vec<&str> = documents.iter().map(|document| document.text).collect();
         budget.admit(&texts).map_err(|(index, limit)| {
@@ -80,7 +92,7 @@ impl Source<'_> {
     }
 
     /// Parses one of [`Self::documents`].
-    pub(super) fn parse(self, document: &Document<'_>) -> Result<Value, Finding> {
+    pub(super) fn parse(self, document: &YamlDocument<'_>) -> Result<Value, ManifestFinding> {
         // JSON is almost a subset of YAML; the JSON parser handles the exceptions, such as tabs.
         if document.text.trim_start().starts_with(['{', '['])
             && let Ok(value) = serde_json::from_str(document.text)
@@ -93,30 +105,30 @@ impl Source<'_> {
         });
         parsed.map_err(|error| {
             let text = error.to_string();
-            let noticed = error.location().map_or(1, |location| location.line().max(1));
-            let told = |line: usize, words: &str| {
+            let detected_line = error.location().map_or(1, |location| location.line().max(1));
+            let syntax_error = |line: usize, message: &str| {
                 let line = document.line + line - 1;
-                self.finding(line, document.index, None, "", format!("not YAML: {words}"))
+                self.finding(line, document.index, None, "", format!("not YAML: {message}"))
             };
             if let Some(line) = second_object(document.text) {
-                return told(
+                return syntax_error(
                     line,
                     &format!("`---` is missing before line {}, where another object begins", document.line + line - 1),
                 );
             }
-            if let Some((line, words)) = mishap(document.text, noticed) {
-                return told(line, words);
+            if let Some((line, message)) = common_syntax_mistake(document.text, detected_line) {
+                return syntax_error(line, message);
             }
             // The mistake is where the scanned token began; the parser only detects it later.
-            let (words, begun) = match text.split_once(", while scanning ") {
+            let (message, start_line) = match text.split_once(", while scanning ") {
                 Some((_, alias)) if alias.starts_with("an alias") => ("a string that begins with * needs quotes", None),
-                Some((words, rest)) => (words, line_in(rest)),
+                Some((message, rest)) => (message, line_in(rest)),
                 None => (text.as_str(), None),
             };
             // The parser counts lines from the start of the document, so drop its position: the finding has the file's
             // line.
-            let words = words.split_once(" at line ").map_or(words, |(words, _)| words);
-            told(begun.unwrap_or(noticed), words)
+            let message = message.split_once(" at line ").map_or(message, |(message, _)| message);
+            syntax_error(start_line.unwrap_or(detected_line), message)
         })
     }
 }

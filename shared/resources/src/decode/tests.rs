@@ -2,13 +2,13 @@
 
 use gateway_api::any_object::AnyObject;
 
-use super::typed::{CAPITALIZED, UNKNOWN_AND_CLOSING, UNKNOWN_FIELD, UNQUOTED};
+use super::typed::{CAPITALIZED, UNKNOWN_FIELD, UNKNOWN_FIELD_FAILS_CLOSED, UNQUOTED};
 use super::*;
 
-const GOOD: &str = "apiVersion: v1\nkind: Namespace\nmetadata:\n  name: good\n";
+const VALID_NAMESPACE: &str = "apiVersion: v1\nkind: Namespace\nmetadata:\n  name: good\n";
 
 /// (line, path, message) of each finding.
-fn told(findings: &[Finding]) -> Vec<(usize, &str, &str)> {
+fn summarize(findings: &[ManifestFinding]) -> Vec<(usize, &str, &str)> {
     findings.iter().map(|finding| (finding.line, finding.path.as_str(), finding.message.as_str())).collect()
 }
 
@@ -18,23 +18,26 @@ fn an_unknown_field_is_a_warning_with_its_line() {
                 spec:\n  rules:\n  - backendRefs:\n    - name: a\n      prot: 80\n  colour: red\n";
     let decoded = manifests("r.yaml", text);
     assert_eq!(
-        told(&decoded.warnings),
-        [(12, "spec.rules[0].backendRefs[0].prot", UNKNOWN_AND_CLOSING), (13, "spec.colour", UNKNOWN_AND_CLOSING)]
+        summarize(&decoded.warnings),
+        [
+            (12, "spec.rules[0].backendRefs[0].prot", UNKNOWN_FIELD_FAILS_CLOSED),
+            (13, "spec.colour", UNKNOWN_FIELD_FAILS_CLOSED)
+        ]
     );
     assert_eq!(decoded.errors, []);
     let [object] = decoded.objects.as_slice() else { panic!() };
     assert_eq!((object.line, object.document), (3, 0));
     assert_eq!(
         decoded.warnings[1].to_string(),
-        format!("r.yaml:13: HTTPRoute shop/r: spec.colour: {UNKNOWN_AND_CLOSING}")
+        format!("r.yaml:13: HTTPRoute shop/r: spec.colour: {UNKNOWN_FIELD_FAILS_CLOSED}")
     );
 }
 
 #[test]
-fn a_wrong_type_is_an_error_with_its_line_and_the_others_are_used() {
+fn wrong_type_is_an_error_with_its_line_and_other_objects_are_kept() {
     let text = format!(
-        "{GOOD}---\napiVersion: gateway.networking.k8s.io/v1\nkind: Gateway\nmetadata: {{name: g}}\nspec:\n  \
-         gatewayClassName: eg\n  listeners:\n  - name: http\n    protocol: HTTP\n    port: eighty\n---\n{GOOD}"
+        "{VALID_NAMESPACE}---\napiVersion: gateway.networking.k8s.io/v1\nkind: Gateway\nmetadata: {{name: g}}\nspec:\n  \
+         gatewayClassName: eg\n  listeners:\n  - name: http\n    protocol: HTTP\n    port: eighty\n---\n{VALID_NAMESPACE}"
     );
     let decoded = manifests("g.yaml", &text);
     let [error] = decoded.errors.as_slice() else { panic!("{:?}", decoded.errors) };
@@ -46,7 +49,7 @@ fn a_wrong_type_is_an_error_with_its_line_and_the_others_are_used() {
 }
 
 #[test]
-fn kinds_that_are_not_read_say_why() {
+fn unsupported_kind_group_or_version_is_reported_with_a_suggestion() {
     let object = |api_version: &str, kind: &str| {
         format!("apiVersion: {api_version}\nkind: {kind}\nmetadata: {{name: x}}\n---\n")
     };
@@ -80,8 +83,9 @@ fn kinds_that_are_not_read_say_why() {
 }
 
 #[test]
-fn text_that_is_not_yaml_stops_only_its_document() {
-    let decoded = manifests("b.yaml", &format!("{GOOD}---\na: [1,\nb: }}\n---\n{GOOD}---\njust text\n"));
+fn yaml_syntax_error_affects_only_its_document() {
+    let decoded =
+        manifests("b.yaml", &format!("{VALID_NAMESPACE}---\na: [1,\nb: }}\n---\n{VALID_NAMESPACE}---\njust text\n"));
     assert_eq!(decoded.objects.len(), 2);
     assert_eq!(decoded.errors.len(), 2);
     assert!(decoded.errors[0].message.starts_with("not YAML: "), "{}", decoded.errors[0]);
@@ -90,11 +94,11 @@ fn text_that_is_not_yaml_stops_only_its_document() {
 }
 
 #[test]
-fn what_is_not_yaml_is_told_at_the_line_where_it_begins() {
+fn yaml_syntax_error_is_reported_at_the_line_where_it_begins() {
     let line = |text: &str| {
-        let decoded = manifests("b.yaml", &format!("{GOOD}---\n{text}"));
+        let decoded = manifests("b.yaml", &format!("{VALID_NAMESPACE}---\n{text}"));
         let message = decoded.errors[0].message.clone();
-        (decoded.errors[0].line - GOOD.lines().count() - 1, message)
+        (decoded.errors[0].line - VALID_NAMESPACE.lines().count() - 1, message)
     };
     let colon = "a: b\nhostnames [x]\nrules:\n- a: b\n";
     assert_eq!(line(colon), (2, "not YAML: could not find expected ':'".to_owned()));
@@ -111,16 +115,16 @@ fn what_is_not_yaml_is_told_at_the_line_where_it_begins() {
 }
 
 #[test]
-fn binary_and_empty_files() {
+fn binary_or_misencoded_file_is_an_error_and_empty_file_a_warning() {
     let decoded = bytes("x.png", b"\x89PNG\n\x00");
-    assert_eq!(told(&decoded.errors), [(2, "", "this is a binary file, not a manifest: it has a zero byte here")]);
+    assert_eq!(summarize(&decoded.errors), [(2, "", "this is a binary file, not a manifest: it has a zero byte here")]);
     assert!(bytes("powershell.yaml", b"\xff\xfea\0:").errors[0].message.contains("UTF-16"));
     assert_eq!(bytes("latin.yaml", b"a: b\nc: \xe9\n").errors[0].line, 2);
-    assert_eq!(told(&bytes("e.yaml", b"").warnings), [(1, "", "the file contains no objects")]);
+    assert_eq!(summarize(&bytes("e.yaml", b"").warnings), [(1, "", "the file contains no objects")]);
 }
 
 #[test]
-fn lists_and_json() {
+fn nested_json_lists_are_flattened_and_findings_have_item_paths() {
     let text = r#"{"apiVersion":"v1","kind":"List","items":[
 	{"apiVersion":"v1","kind":"Secret","metadata":{"name":"a"},"data":{"k":"dg=="}},
 	{"apiVersion":"v1","kind":"Secret","metadata":{"name":"b"},"data":{"k":"?"}},
@@ -129,13 +133,13 @@ fn lists_and_json() {
     let decoded = manifests("l.json", text);
     assert_eq!(decoded.objects.len(), 2, "{:?}", decoded.errors);
     assert!(matches!(&decoded.objects[0].object, AnyObject::Secret(secret) if secret.value("k") == Some(b"v")));
-    assert_eq!(told(&decoded.warnings), [(4, "items[2].items[0].spec.color", UNKNOWN_FIELD)]);
+    assert_eq!(summarize(&decoded.warnings), [(4, "items[2].items[0].spec.color", UNKNOWN_FIELD)]);
     let [error] = decoded.errors.as_slice() else { panic!() };
     assert_eq!((error.line, error.path.as_str()), (3, "items[1].data.k"));
 }
 
 #[test]
-fn what_an_api_server_shows_is_read_without_a_word() {
+fn managed_fields_and_null_values_decode_without_findings() {
     let text = "apiVersion: gateway.networking.k8s.io/v1\nkind: Gateway\nmetadata:\n  name: g\n  creationTimestamp: null\n  \
                 managedFields:\n  - manager: kubectl\nspec:\n  gatewayClassName: eg\n  listeners: null\n";
     let decoded = manifests("g.yaml", text);
@@ -144,7 +148,7 @@ fn what_an_api_server_shows_is_read_without_a_word() {
 }
 
 #[test]
-fn amounts_may_be_bare_numbers() {
+fn bare_number_quantity_becomes_a_string_and_patch_keeps_nulls() {
     let text = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: EnvoyProxy\nmetadata: {name: p}\nspec:\n  provider:\n    \
                 type: Kubernetes\n    kubernetes:\n      envoyDeployment:\n        container:\n          resources:\n            \
                 limits: {cpu: 2, memory: 1Gi}\n        patch: {value: {spec: {replicas: null}}}\n";
@@ -168,7 +172,7 @@ fn an_alias_bomb_is_refused() {
 }
 
 #[test]
-fn ten_thousand_documents() {
+fn file_with_ten_thousand_documents_decodes_with_correct_lines() {
     let mut text = String::new();
     for index in 0..10_000 {
         text.push_str(&format!("apiVersion: v1\nkind: Namespace\nmetadata:\n  name: n{index}\n  odd: 1\n---\n"));
@@ -180,51 +184,51 @@ fn ten_thousand_documents() {
 }
 
 #[test]
-fn a_number_where_text_belongs_is_read_as_text_with_a_warning() {
+fn unquoted_label_value_is_read_as_string_with_a_warning() {
     let text =
         "apiVersion: v1\nkind: Service\nmetadata:\n  name: s\n  labels: {app.kubernetes.io/version: 2, live: true}\n";
     let decoded = manifests("s.yaml", text);
     assert_eq!(
-        told(&decoded.warnings),
+        summarize(&decoded.warnings),
         [(5, "metadata.labels.app.kubernetes.io/version", UNQUOTED), (5, "metadata.labels.live", UNQUOTED)]
     );
     assert_eq!(decoded.objects[0].object.metadata().labels.get("app.kubernetes.io/version"), Some("2"));
 }
 
 #[test]
-fn a_field_with_a_capital_is_read_as_what_it_means_with_a_warning() {
+fn capitalized_field_name_is_read_as_lowercase_with_a_warning() {
     let text = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: Backend\nmetadata: {name: b, namespace: n}\nspec:\n  \
                 AppProtocols: [gateway.envoyproxy.io/h2c]\n  Nonsense: 1\n";
     let decoded = manifests("b.yaml", text);
     assert_eq!(
-        told(&decoded.warnings),
-        [(6, "spec.Nonsense", UNKNOWN_AND_CLOSING), (5, "spec.AppProtocols", CAPITALIZED)]
+        summarize(&decoded.warnings),
+        [(6, "spec.Nonsense", UNKNOWN_FIELD_FAILS_CLOSED), (5, "spec.AppProtocols", CAPITALIZED)]
     );
     let json = decoded.objects[0].object.manifest().unwrap();
     assert_eq!(json["spec"]["appProtocols"][0], "gateway.envoyproxy.io/h2c");
 }
 
 #[test]
-fn what_people_write_becomes_what_a_cluster_would_store() {
+fn applied_manifest_is_pruned_defaulted_and_validated() {
     let text = "apiVersion: gateway.networking.k8s.io/v1\nkind: HTTPRoute\nmetadata: {name: r, namespace: n}\nspec:\n  \
                 hostname: [a.example]\n  rules:\n  - backendRefs:\n    - {name: cart, port: 80}\n";
-    let matches = |decoded: &Decoded| {
+    let matches = |decoded: &DecodedFile| {
         let [DecodedObject { object: AnyObject::HttpRoute(route), .. }] = decoded.objects.as_slice() else { panic!() };
         route.spec.rules[0].matches.len()
     };
     let decoded = applied("r.yaml", text);
     let ignored = "unknown field, it is ignored, as it would be in a cluster; did you mean hostnames?";
-    assert_eq!(told(&decoded.warnings), [(5, "spec.hostname", ignored)]);
+    assert_eq!(summarize(&decoded.warnings), [(5, "spec.hostname", ignored)]);
     assert_eq!((matches(&decoded), matches(&manifests("r.yaml", text))), (1, 0));
 
     let refused = applied("r.yaml", &text.replace("port: 80", "port: eighty"));
     let wrong = "must be an integer, not \"eighty\"";
-    assert_eq!(told(&refused.errors), [(8, "spec.rules[0].backendRefs[0].port", wrong)]);
+    assert_eq!(summarize(&refused.errors), [(8, "spec.rules[0].backendRefs[0].port", wrong)]);
     assert!(refused.objects.is_empty());
 }
 
 #[test]
-fn a_policy_gets_defaults_and_one_that_a_cluster_would_refuse_is_kept_with_the_reasons() {
+fn policy_gets_crd_defaults_and_invalid_policy_is_kept_with_its_errors() {
     let policy = |spec: &str| {
         let text = format!(
             "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: BackendTrafficPolicy\nmetadata: {{name: p, namespace: shop}}\nspec:\n  {spec}\n"
@@ -250,7 +254,7 @@ fn a_policy_gets_defaults_and_one_that_a_cluster_would_refuse_is_kept_with_the_r
 }
 
 #[test]
-fn examples_of_the_documentation_are_read_as_they_stand() {
+fn configuration_reference_examples_decode_without_warnings() {
     let page = include_str!("../../../../docs/reference/configuration.md");
     let examples: Vec<&str> = page.split("```yaml\n").skip(1).filter_map(|rest| rest.split("```").next()).collect();
     assert!(!examples.is_empty());

@@ -2,7 +2,7 @@
 
 use gateway_api::raw_object::{Document, RawKind, RawObject};
 use gateway_documents::field_path::{FieldPath, Step};
-use gateway_documents::reading::{self, ReadError, read_noting};
+use gateway_documents::reading::{self, ReadError, read_with_unknown_fields};
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 pub(super) const UNKNOWN_FIELD: &str = "unknown field, it is ignored; check its spelling and indentation";
 
 /// The message for an unknown field that makes its object fail closed.
-pub(super) const UNKNOWN_AND_CLOSING: &str =
+pub(super) const UNKNOWN_FIELD_FAILS_CLOSED: &str =
     "unknown field, the setting can't be applied; check its spelling and indentation";
 
 /// The message for a field name that begins with a capital letter.
@@ -22,21 +22,21 @@ pub(super) const UNQUOTED: &str =
     "must be a string and is read as one here; put it in quotes, because the API server would reject it";
 
 /// A typed value or the field that failed to decode, along with the unknown fields.
-pub(super) struct Typed<T> {
-    pub(super) result: Result<T, Mistake>,
+pub(super) struct LenientDecode<T> {
+    pub(super) result: Result<T, FieldMismatch>,
     pub(super) unknown: Vec<String>,
     /// Those of the unknown fields that ask for something ([`with_values`]).
-    pub(super) unread: Vec<String>,
+    pub(super) unknown_with_values: Vec<String>,
     /// Numbers and booleans that were read as the strings their fields expect.
     pub(super) unquoted: Vec<String>,
     /// Capitalized field names that were read as their lowercase form.
     pub(super) capitalized: Vec<String>,
     /// A value that doesn't fit its field, in an object that is kept anyway.
-    pub(super) doubt: Option<Mistake>,
+    pub(super) tolerated_error: Option<FieldMismatch>,
 }
 
 /// A value that doesn't fit its field.
-pub(super) struct Mistake {
+pub(super) struct FieldMismatch {
     /// The field.
     pub(super) path: String,
     /// What is wrong with it.
@@ -45,62 +45,70 @@ pub(super) struct Mistake {
     pub(super) steps: FieldPath,
 }
 
-impl Mistake {
-    fn of(misfit: ReadError) -> Self {
-        Self { path: misfit.path().to_string(), message: message_of(misfit.message()), steps: misfit.path() }
+impl FieldMismatch {
+    fn of(error: ReadError) -> Self {
+        Self { path: error.path().to_string(), message: reword_serde_error(error.message()), steps: error.path() }
     }
 }
 
-impl<T> Typed<T> {
-    pub(super) fn map<U>(self, f: impl FnOnce(T) -> U) -> Typed<U> {
-        let Self { result, unknown, unread, unquoted, capitalized, doubt } = self;
-        Typed { result: result.map(f), unknown, unread, unquoted, capitalized, doubt }
+impl<T> LenientDecode<T> {
+    pub(super) fn map<U>(self, f: impl FnOnce(T) -> U) -> LenientDecode<U> {
+        let Self { result, unknown, unknown_with_values, unquoted, capitalized, tolerated_error } = self;
+        LenientDecode { result: result.map(f), unknown, unknown_with_values, unquoted, capitalized, tolerated_error }
     }
 }
 
 /// The maximum number of unquoted values that are read as strings before decoding fails.
-const MOST_UNQUOTED: usize = 64;
+const MAX_UNQUOTED: usize = 64;
 
 /// Reads a `T` from an object without `apiVersion` and `kind`.
 ///
 /// Two common mistakes are corrected and recorded, as Envoy Gateway tolerates them in files: a number or boolean where
 /// a string is expected, and a field name that begins with a capital letter.
-pub(super) fn typed<T: DeserializeOwned>(mut value: Value) -> Typed<T> {
-    put_right(&mut value)
+pub(super) fn typed<T: DeserializeOwned>(mut value: Value) -> LenientDecode<T> {
+    decode_with_corrections(&mut value)
 }
 
 /// Reads an object of a kind that is kept as written. Its type `T` is only used to validate it.
-pub(super) fn written<T: DeserializeOwned>(kind: RawKind, mut value: Value) -> Typed<RawObject> {
-    let Typed { result, unknown, unread, unquoted, capitalized, doubt: _ } = put_right::<T>(&mut value);
+pub(super) fn written<T: DeserializeOwned>(kind: RawKind, mut value: Value) -> LenientDecode<RawObject> {
+    let LenientDecode { result, unknown, unknown_with_values, unquoted, capitalized, tolerated_error: _ } =
+        decode_with_corrections::<T>(&mut value);
     let document = reading::read::<Document>(&value);
-    let written = document.map(|document| document.of(kind)).map_err(Mistake::of);
-    Typed { doubt: result.err().filter(|_| written.is_ok()), result: written, unknown, unread, unquoted, capitalized }
+    let raw = document.map(|document| document.of(kind)).map_err(FieldMismatch::of);
+    LenientDecode {
+        tolerated_error: result.err().filter(|_| raw.is_ok()),
+        result: raw,
+        unknown,
+        unknown_with_values,
+        unquoted,
+        capitalized,
+    }
 }
 
 /// Reads a `T` from `value`, correcting common mistakes in place.
-fn put_right<T: DeserializeOwned>(value: &mut Value) -> Typed<T> {
+fn decode_with_corrections<T: DeserializeOwned>(value: &mut Value) -> LenientDecode<T> {
     normalize(value);
     let mut unquoted = Vec::new();
     let mut capitalized = Vec::new();
     loop {
         let Attempt { result, unknown } = attempt::<T>(value);
-        if let Err(mistake) = &result
-            && unquoted.len() < MOST_UNQUOTED
-            && mistake.message.starts_with("must be a string")
-            && quote(value, &mistake.steps)
+        if let Err(error) = &result
+            && unquoted.len() < MAX_UNQUOTED
+            && error.message.starts_with("must be a string")
+            && quote(value, &error.steps)
         {
-            unquoted.push(mistake.path.clone());
+            unquoted.push(error.path.clone());
             continue;
         }
         // Fields nested under an unknown field only show up once that field is corrected.
-        let lowered = lower_known::<T>(value, &unknown);
+        let lowered = lowercase_known_fields::<T>(value, &unknown);
         if !lowered.is_empty() {
             capitalized.extend(lowered);
             continue;
         }
-        let unread = with_values(value, &unknown);
+        let unknown_with_values = with_values(value, &unknown);
         let unknown = unknown.iter().map(ToString::to_string).collect();
-        return Typed { result, unknown, unread, unquoted, capitalized, doubt: None };
+        return LenientDecode { result, unknown, unknown_with_values, unquoted, capitalized, tolerated_error: None };
     }
 }
 
@@ -119,24 +127,24 @@ pub(super) fn with_values(object: &Value, fields: &[FieldPath]) -> Vec<String> {
 
 /// The result of one attempt to decode a value.
 struct Attempt<T> {
-    result: Result<T, Mistake>,
+    result: Result<T, FieldMismatch>,
     /// The paths of the unknown fields.
     unknown: Vec<FieldPath>,
 }
 
 /// The typed value, and the unknown fields.
 fn attempt<T: DeserializeOwned>(value: &Value) -> Attempt<T> {
-    let (result, mut unknown) = read_noting(value);
+    let (result, mut unknown) = read_with_unknown_fields(value);
     unknown.retain(|steps| !matches!(steps.to_string().as_str(), "metadata.managedFields" | "metadata.selfLink"));
-    Attempt { result: result.map_err(Mistake::of), unknown }
+    Attempt { result: result.map_err(FieldMismatch::of), unknown }
 }
 
 /// Lowercases the first letter of unknown fields where that makes them known fields. Returns their paths as written.
-fn lower_known<T: DeserializeOwned>(value: &mut Value, unknown: &[FieldPath]) -> Vec<String> {
+fn lowercase_known_fields<T: DeserializeOwned>(value: &mut Value, unknown: &[FieldPath]) -> Vec<String> {
     let mut lowered = Vec::new();
     for steps in unknown {
         let mut changed = value.clone();
-        let Some(respelled) = lower_last(&mut changed, steps) else { continue };
+        let Some(respelled) = lowercase_field(&mut changed, steps) else { continue };
         let still_unknown = attempt::<T>(&changed).unknown;
         if !still_unknown.contains(&respelled) {
             *value = changed;
@@ -148,7 +156,7 @@ fn lower_known<T: DeserializeOwned>(value: &mut Value, unknown: &[FieldPath]) ->
 
 /// Lowercases the first letter of the field at `steps` and returns its new path; `None` if it isn't capitalized or a
 /// sibling already has that name.
-fn lower_last(value: &mut Value, steps: &FieldPath) -> Option<FieldPath> {
+fn lowercase_field(value: &mut Value, steps: &FieldPath) -> Option<FieldPath> {
     let (last, parents) = steps.split_last()?;
     let Step::Field(name) = last else { return None };
     let mut letters = name.chars();
@@ -165,13 +173,13 @@ fn lower_last(value: &mut Value, steps: &FieldPath) -> Option<FieldPath> {
 
 /// Converts the number or boolean at `steps` to a string, and returns whether there was one.
 fn quote(value: &mut Value, steps: &FieldPath) -> bool {
-    let Some(place) = steps.get_mut(value) else { return false };
-    let text = match place {
+    let Some(field) = steps.get_mut(value) else { return false };
+    let text = match field {
         Value::Number(number) => number.to_string(),
-        Value::Bool(truth) => truth.to_string(),
+        Value::Bool(flag) => flag.to_string(),
         _ => return false,
     };
-    *place = Value::String(text);
+    *field = Value::String(text);
     true
 }
 
@@ -186,10 +194,10 @@ fn normalize(value: &mut Value) {
                     // A patch: null means removal there.
                     ("value", Value::Object(_)) => {}
                     ("limits" | "requests", Value::Object(amounts)) => {
-                        amounts.iter_mut().for_each(|(_, amount)| amount_as_text(amount));
+                        amounts.iter_mut().for_each(|(_, amount)| stringify_quantity(amount));
                     }
-                    ("sizeLimit" | "divisor" | "averageValue", amount) => amount_as_text(amount),
-                    ("target", Value::Object(target)) => target_as_text(target),
+                    ("sizeLimit" | "divisor" | "averageValue", amount) => stringify_quantity(amount),
+                    ("target", Value::Object(target)) => stringify_metric_target(target),
                     (_, value) => normalize(value),
                 }
             }
@@ -200,26 +208,26 @@ fn normalize(value: &mut Value) {
 }
 
 /// The target of an autoscaling metric.
-fn target_as_text(target: &mut Map<String, Value>) {
+fn stringify_metric_target(target: &mut Map<String, Value>) {
     target.retain(|_, value| !value.is_null());
     for (key, value) in target.iter_mut() {
         if matches!(key.as_str(), "value" | "averageValue") {
-            amount_as_text(value);
+            stringify_quantity(value);
         }
     }
 }
 
-fn amount_as_text(value: &mut Value) {
+fn stringify_quantity(value: &mut Value) {
     if let Value::Number(number) = value {
         *value = Value::String(number.to_string());
     }
 }
 
 /// Rewords a serde error message for authors of manifests.
-pub(super) fn message_of(text: &str) -> String {
+pub(super) fn reword_serde_error(text: &str) -> String {
     match text.strip_prefix("invalid type: ").or_else(|| text.strip_prefix("invalid value: ")) {
         Some(rest) => match rest.split_once(", expected ") {
-            Some((found, expected)) => format!("must be {}, not {}", words(expected), words(found)),
+            Some((found, expected)) => format!("must be {}, not {}", yaml_type_name(expected), yaml_type_name(found)),
             None => format!("has the wrong type: {rest}"),
         },
         None => match text.strip_prefix("missing field ") {
@@ -230,7 +238,7 @@ pub(super) fn message_of(text: &str) -> String {
 }
 
 /// Maps serde's Rust type names to YAML terms.
-fn words(serde: &str) -> &str {
+fn yaml_type_name(serde: &str) -> &str {
     match serde {
         "i8" | "i16" | "i32" | "i64" | "u8" | "u16" | "u32" | "u64" | "usize" | "isize" => {
             "an integer in the allowed range"

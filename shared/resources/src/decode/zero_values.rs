@@ -5,49 +5,51 @@ use gateway_documents::field_path::{FieldPath, Step};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::typed::{Mistake, Typed, typed};
+use super::typed::{FieldMismatch, LenientDecode, typed};
 
 /// The most fields that are filled in or dropped.
-const MOST: usize = 64;
+const MAX_CORRECTIONS: usize = 64;
 
 /// Reads a `T`. Also returns the path of each required field that was left empty.
-pub(super) fn filled<T: DeserializeOwned>(mut value: Value) -> (Typed<T>, Vec<String>) {
+pub(super) fn decode_with_zero_values<T: DeserializeOwned>(mut value: Value) -> (LenientDecode<T>, Vec<String>) {
     let mut empty = Vec::new();
-    for _ in 0..MOST {
+    for _ in 0..MAX_CORRECTIONS {
         let read = typed::<T>(value.clone());
-        let Some((path, better)) = read.result.as_ref().err().and_then(|mistake| mended::<T>(&value, mistake)) else {
+        let Some((path, corrected)) =
+            read.result.as_ref().err().and_then(|error| with_field_corrected::<T>(&value, error))
+        else {
             return (read, empty);
         };
-        if path.get(&better).is_some_and(|filled| filled == "" || filled == 0) {
+        if path.get(&corrected).is_some_and(|filled| filled == "" || filled == 0) {
             empty.push(path.to_string());
         }
-        value = better;
+        value = corrected;
     }
     (typed(value), empty)
 }
 
-/// `value` without `mistake`, and the path of the field that was changed.
-fn mended<T: DeserializeOwned>(value: &Value, mistake: &Mistake) -> Option<(FieldPath, Value)> {
+/// `value` without `error`, and the path of the field that was changed.
+fn with_field_corrected<T: DeserializeOwned>(value: &Value, error: &FieldMismatch) -> Option<(FieldPath, Value)> {
     let with = |object: &FieldPath, field: &str, content: Value| {
         let mut changed = value.clone();
         object.get_mut(&mut changed)?.as_object_mut()?.insert(field.to_owned(), content);
         Some(changed)
     };
-    let at = mistake.steps.get(value)?;
+    let at = error.steps.get(value)?;
     if at == "" {
-        let (Step::Field(field), object) = mistake.steps.split_last()? else { return None };
-        return Some((mistake.steps.clone(), with(&object, field, Value::Null)?));
+        let (Step::Field(field), object) = error.steps.split_last()? else { return None };
+        return Some((error.steps.clone(), with(&object, field, Value::Null)?));
     }
-    let field = mistake.message.strip_prefix("the field `")?.strip_suffix("` is missing")?;
-    let path = mistake.steps.clone().child(field.to_owned());
+    let field = error.message.strip_prefix("the field `")?.strip_suffix("` is missing")?;
+    let path = error.steps.clone().child(field.to_owned());
     let fits = |changed: &Value| typed::<T>(changed.clone()).result.err().is_none_or(|next| next.steps != path);
-    let candidates = if field == "type" { types(&mistake.path, at) } else { vec!["".into(), 0.into()] };
-    let better = candidates.into_iter().filter_map(|content| with(&mistake.steps, field, content)).find(fits)?;
-    Some((path, better))
+    let candidates = if field == "type" { type_candidates(&error.path, at) } else { vec!["".into(), 0.into()] };
+    let corrected = candidates.into_iter().filter_map(|content| with(&error.steps, field, content)).find(fits)?;
+    Some((path, corrected))
 }
 
 /// The values that the missing `type` of `object` may have: the names of its blocks, then its default.
-fn types(path: &str, object: &Value) -> Vec<Value> {
+fn type_candidates(path: &str, object: &Value) -> Vec<Value> {
     let blocks = object.as_object().into_iter().flatten().filter(|(_, block)| block.is_object());
     let named = blocks.filter_map(|(name, _)| {
         let (first, rest) = name.split_at_checked(1)?;
@@ -70,14 +72,14 @@ mod tests {
 
     #[test]
     fn missing_types_and_empty_strings_are_read_as_envoy_gateway_reads_them() {
-        let (read, empty) = filled::<EnvoyGateway>(json!({
+        let (read, empty) = decode_with_zero_values::<EnvoyGateway>(json!({
             "provider": {"kubernetes": {"deploy": {"type": ""}}},
             "logging": {"encoder": ""},
             "envoyProxy": {"provider": {"kubernetes": {"envoyDeployment": {"replicas": 2}}}},
             "telemetry": {"metrics": {"sinks": [{"openTelemetry": {"host": "otel"}}]}},
             "rateLimit": {"backend": {"redis": {"url": "redis:6379"}}},
         }));
-        let config = serde_json::to_value(read.result.map_err(|mistake| mistake.message).unwrap()).unwrap();
+        let config = serde_json::to_value(read.result.map_err(|error| error.message).unwrap()).unwrap();
         assert_eq!(config["provider"]["type"], "Kubernetes");
         assert_eq!(config["envoyProxy"]["provider"]["type"], "Kubernetes");
         assert_eq!(config["rateLimit"]["backend"]["type"], "Redis");
@@ -85,8 +87,8 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_value_is_still_an_error() {
-        let (read, _) = filled::<EnvoyGateway>(json!({"provider": {"type": "Nomad"}}));
+    fn unknown_provider_type_is_an_error_and_not_defaulted() {
+        let (read, _) = decode_with_zero_values::<EnvoyGateway>(json!({"provider": {"type": "Nomad"}}));
         assert_eq!(read.result.err().unwrap().path, "provider.type");
     }
 }

@@ -14,28 +14,28 @@ use regex::Regex;
 use serde_json::Value;
 use xxhash_rust::xxh3::Xxh3;
 
-use super::pattern::expression;
+use super::pattern::compile_regex;
 
 /// The rules for one value.
 #[derive(Debug)]
-pub(super) struct Rules {
-    pub(super) all: Vec<Rule>,
+pub(super) struct CelRules {
+    pub(super) all: Vec<CelRule>,
     /// A cache of the hashes of values that passed. A file is reread on every edit, and thousands of routes have the
     /// same parent.
-    kept: Mutex<HashSet<u128>>,
+    passed: Mutex<HashSet<u128>>,
 }
 
 /// The size at which the cache is cleared.
-const MOST_KEPT: usize = 1 << 16;
+const MAX_CACHED: usize = 1 << 16;
 
-impl Rules {
+impl CelRules {
     pub(super) fn new(rules: Option<&Value>) -> Self {
         let rules = rules.and_then(Value::as_array).into_iter().flatten();
-        Self { all: rules.filter_map(Rule::new).collect(), kept: Mutex::default() }
+        Self { all: rules.filter_map(CelRule::new).collect(), passed: Mutex::default() }
     }
 
-    /// The messages of the rules that `value` breaks. `seen` converts it to a CEL value, and is called at most once.
-    pub(super) fn broken<'v, F>(&self, value: &Value, seen: F) -> Vec<String>
+    /// The messages of the rules that `value` breaks. `to_cel` converts it to a CEL value, and is called at most once.
+    pub(super) fn violations<'v, F>(&self, value: &Value, to_cel: F) -> Vec<String>
     where
         F: FnOnce() -> Box<dyn Val + 'v>,
     {
@@ -45,19 +45,19 @@ impl Rules {
         let mut content = Xxh3::new();
         value.hash(&mut content);
         let content = content.digest128();
-        let kept = || self.kept.lock().unwrap_or_else(PoisonError::into_inner);
-        if kept().contains(&content) {
+        let passed = || self.passed.lock().unwrap_or_else(PoisonError::into_inner);
+        if passed().contains(&content) {
             return Vec::new();
         }
         let mut context = Context::with_env(Arc::clone(&ENVIRONMENT));
-        context.add_variable_as_val("self", seen());
-        let broken: Vec<String> = self.all.iter().filter_map(|rule| rule.broken(&context)).collect();
+        context.add_variable_as_val("self", to_cel());
+        let broken: Vec<String> = self.all.iter().filter_map(|rule| rule.violation(&context)).collect();
         if broken.is_empty() {
-            let mut kept = kept();
-            if kept.len() >= MOST_KEPT {
-                kept.clear();
+            let mut passed = passed();
+            if passed.len() >= MAX_CACHED {
+                passed.clear();
             }
-            kept.insert(content);
+            passed.insert(content);
         }
         broken
     }
@@ -65,20 +65,24 @@ impl Rules {
 
 /// A rule and its error message.
 #[derive(Debug)]
-pub(super) struct Rule {
+pub(super) struct CelRule {
     pub(super) text: String,
     message: String,
     /// Parsed on first use.
     parsed: OnceLock<Option<Expression>>,
 }
 
-impl Rule {
+impl CelRule {
     /// Reads a rule. Transition rules (`oldSelf`) are skipped, since they don't apply to a new object.
     fn new(rule: &Value) -> Option<Self> {
         let text = rule.get("rule")?.as_str()?.trim();
         let message = rule.get("message").and_then(Value::as_str).unwrap_or(text);
-        let about_before = text.contains("oldSelf");
-        (!about_before).then(|| Self { text: text.to_owned(), message: message.to_owned(), parsed: OnceLock::new() })
+        let is_transition_rule = text.contains("oldSelf");
+        (!is_transition_rule).then(|| Self {
+            text: text.to_owned(),
+            message: message.to_owned(),
+            parsed: OnceLock::new(),
+        })
     }
 
     /// The parsed rule; `None` if it doesn't parse, which a test rules out.
@@ -87,12 +91,12 @@ impl Rule {
     }
 
     /// The error message, if the rule is broken.
-    fn broken(&self, context: &Context<'_, '_>) -> Option<String> {
+    fn violation(&self, context: &Context<'_, '_>) -> Option<String> {
         let Some(parsed) = self.parsed() else {
             return Some(format!("can't be validated against the rule {}", self.text));
         };
         match cel::Value::resolve_val(parsed, context) {
-            Ok(answer) if answer.downcast_ref::<CelBool>().is_some_and(|it| *it.inner()) => None,
+            Ok(result) if result.downcast_ref::<CelBool>().is_some_and(|it| *it.inner()) => None,
             // An evaluation error, such as a missing field, breaks the rule, as in a cluster.
             Ok(_) | Err(_) => Some(self.message.clone()),
         }
@@ -121,16 +125,16 @@ fn is_ip(text: &CelString<'_>) -> CelBool {
 }
 
 /// Whether a string matches a regular expression. Rules have few of them, so each is compiled once and cached.
-fn matches(text: &CelString<'_>, wanted: &CelString<'_>) -> Result<CelBool, ExecutionError> {
+fn matches(text: &CelString<'_>, pattern: &CelString<'_>) -> Result<CelBool, ExecutionError> {
     static COMPILED: Mutex<Option<HashMap<String, Regex>>> = Mutex::new(None);
     let mut compiled = COMPILED.lock().unwrap_or_else(PoisonError::into_inner);
     let compiled = compiled.get_or_insert_default();
-    if let Some(known) = compiled.get(wanted.inner()) {
+    if let Some(known) = compiled.get(pattern.inner()) {
         return Ok(CelBool::from(known.is_match(text.inner())));
     }
-    let new = expression(wanted.inner())
+    let new = compile_regex(pattern.inner())
         .ok_or_else(|| ExecutionError::function_error("matches", "invalid regular expression"))?;
-    let answer = new.is_match(text.inner());
-    compiled.insert(wanted.inner().to_owned(), new);
-    Ok(CelBool::from(answer))
+    let result = new.is_match(text.inner());
+    compiled.insert(pattern.inner().to_owned(), new);
+    Ok(CelBool::from(result))
 }

@@ -10,13 +10,13 @@ use gateway_documents::field_path::Cursor;
 use gateway_documents::similar::similar;
 use serde_json::{Map, Value};
 
-use super::node::{Also, Bounds, Node, Type};
+use super::node::{Bounds, Combinator, SchemaNode, SchemaType};
 use super::{FieldError, Suggestion};
 
 /// Collects every fault of `value` and its children.
-pub(super) fn check(node: &Node, value: &Value, path: Cursor<'_>, faults: &mut Vec<FieldError>) {
+pub(super) fn check(node: &SchemaNode, value: &Value, path: Cursor<'_>, faults: &mut Vec<FieldError>) {
     if !has_type(node.type_, value) {
-        let fits = fitting(node, value);
+        let fits = coerced(node, value);
         let with_unit = if fits.is_none() { in_seconds(node, value) } else { None };
         let message = match &with_unit {
             Some(time) => format!("must be a duration with a unit, not {value}; write {time}"),
@@ -32,7 +32,7 @@ pub(super) fn check(node: &Node, value: &Value, path: Cursor<'_>, faults: &mut V
         faults.push(FieldError { instead, ..FieldError::new(path, message) });
     }
     if let Value::String(text) = value {
-        check_form(node, text, path, faults);
+        check_pattern(node, text, path, faults);
     }
     let mut fault = |message: String| faults.push(FieldError::new(path, message));
     match value {
@@ -60,34 +60,34 @@ pub(super) fn check(node: &Node, value: &Value, path: Cursor<'_>, faults: &mut V
         }
         Value::Null | Value::Bool(_) => {}
     }
-    node.also.iter().for_each(|also| check_also(also, value, path, faults));
+    node.combinators.iter().for_each(|also| check_combinator(also, value, path, faults));
 }
 
-fn has_type(type_: Type, value: &Value) -> bool {
+fn has_type(type_: SchemaType, value: &Value) -> bool {
     match type_ {
-        Type::Mapping => value.is_object(),
-        Type::List => value.is_array(),
-        Type::Text => value.is_string(),
-        Type::Integer => is_whole(value),
-        Type::Number => value.is_number(),
-        Type::Truth => value.is_boolean(),
-        Type::IntegerOrText => value.is_string() || is_whole(value),
-        Type::Any => true,
+        SchemaType::Mapping => value.is_object(),
+        SchemaType::List => value.is_array(),
+        SchemaType::String => value.is_string(),
+        SchemaType::Integer => is_integer(value),
+        SchemaType::Number => value.is_number(),
+        SchemaType::Boolean => value.is_boolean(),
+        SchemaType::IntOrString => value.is_string() || is_integer(value),
+        SchemaType::Any => true,
     }
 }
 
-fn is_whole(value: &Value) -> bool {
+fn is_integer(value: &Value) -> bool {
     value.is_i64() || value.is_u64()
 }
 
 /// The value coerced to the type of `node`, if that makes it valid: an item to a list, a number to a string, a string
 /// to a number.
-pub(super) fn fitting(node: &Node, value: &Value) -> Option<Value> {
+pub(super) fn coerced(node: &SchemaNode, value: &Value) -> Option<Value> {
     let fitting = match (node.type_, value) {
         (type_, value) if has_type(type_, value) => value.clone(),
-        (Type::List, _) => Value::Array(vec![fitting(node.items.as_deref()?, value)?]),
-        (Type::Text, Value::Number(_) | Value::Bool(_)) => value.to_string().into(),
-        (Type::Integer, Value::String(text)) => text.parse::<i64>().ok()?.into(),
+        (SchemaType::List, _) => Value::Array(vec![coerced(node.items.as_deref()?, value)?]),
+        (SchemaType::String, Value::Number(_) | Value::Bool(_)) => value.to_string().into(),
+        (SchemaType::Integer, Value::String(text)) => text.parse::<i64>().ok()?.into(),
         _ => return None,
     };
     let mut faults = Vec::new();
@@ -96,39 +96,41 @@ pub(super) fn fitting(node: &Node, value: &Value) -> Option<Value> {
 }
 
 /// A number with the unit `s`, if `node` accepts that but not the bare number.
-fn in_seconds(node: &Node, value: &Value) -> Option<String> {
-    let time = value.as_u64().filter(|_| node.type_ == Type::Text).map(|number| format!("{number}s"))?;
+fn in_seconds(node: &SchemaNode, value: &Value) -> Option<String> {
+    let time = value.as_u64().filter(|_| node.type_ == SchemaType::String).map(|number| format!("{number}s"))?;
     let mut faults = Vec::new();
     check(node, &Value::from(time.as_str()), Cursor::Root, &mut faults);
     faults.is_empty().then_some(time)
 }
 
 /// The message for a value of the wrong type.
-fn wrong_type(wanted: Type, found: &Value) -> String {
-    let wanted = match wanted {
-        Type::Mapping => "a mapping",
-        Type::List => "a list",
-        Type::Text => "a string",
-        Type::Integer => "an integer",
-        Type::Number => "a number",
-        Type::Truth => "true or false",
-        Type::IntegerOrText => "an integer or a string",
-        Type::Any => "something",
+fn wrong_type(expected: SchemaType, found: &Value) -> String {
+    let expected = match expected {
+        SchemaType::Mapping => "a mapping",
+        SchemaType::List => "a list",
+        SchemaType::String => "a string",
+        SchemaType::Integer => "an integer",
+        SchemaType::Number => "a number",
+        SchemaType::Boolean => "true or false",
+        SchemaType::IntOrString => "an integer or a string",
+        SchemaType::Any => "something",
     };
     match found {
-        Value::Null => format!("must be {wanted}, but is empty"),
-        Value::Object(_) => format!("must be {wanted}, not a mapping"),
-        Value::Array(_) => format!("must be {wanted}, not a list"),
-        Value::Bool(_) | Value::Number(_) if wanted == "a string" => {
+        Value::Null => format!("must be {expected}, but is empty"),
+        Value::Object(_) => format!("must be {expected}, not a mapping"),
+        Value::Array(_) => format!("must be {expected}, not a list"),
+        Value::Bool(_) | Value::Number(_) if expected == "a string" => {
             format!("must be a string, not {found}; put it in quotes")
         }
-        Value::String(text) if wanted == "a list" => format!("must be a list, not {}; write [{text}]", short(found)),
-        _ => format!("must be {wanted}, not {}", short(found)),
+        Value::String(text) if expected == "a list" => {
+            format!("must be a list, not {}; write [{text}]", abbreviated(found))
+        }
+        _ => format!("must be {expected}, not {}", abbreviated(found)),
     }
 }
 
 /// A value as text, truncated for messages.
-fn short(value: &Value) -> String {
+fn abbreviated(value: &Value) -> String {
     const LONGEST: usize = 60;
     let text = value.to_string();
     if text.chars().count() <= LONGEST { text } else { text.chars().take(LONGEST).chain("…".chars()).collect() }
@@ -145,11 +147,11 @@ fn not_allowed(allowed: &[Value], found: &Value) -> (String, Option<Value>) {
         Some((last, rest)) if !rest.is_empty() => format!("{} or {last}", rest.join(", ")),
         _ => words.concat(),
     };
-    (format!("must be {words}, not {}{near}", short(found)), instead)
+    (format!("must be {words}, not {}{near}", abbreviated(found)), instead)
 }
 
 /// Descriptions of known patterns, by prefix of the pattern.
-const FORMS: &[(&str, &str)] = &[
+const PATTERN_DESCRIPTIONS: &[(&str, &str)] = &[
     ("^((25[0-5]|", "an IP address such as 10.0.0.1; put a hostname such as localhost in `fqdn`"),
     ("((25[0-5]|", "a CIDR such as 10.0.0.0/8"),
     (
@@ -173,60 +175,60 @@ const FORMS: &[(&str, &str)] = &[
 ];
 
 /// Checks `text` against the pattern of `node`, and suggests a fix if a small change makes it match.
-fn check_form(node: &Node, text: &str, path: Cursor<'_>, faults: &mut Vec<FieldError>) {
-    let Some(pattern) = node.pattern.as_ref().filter(|pattern| !pattern.fits(text)) else { return };
-    let form = FORMS.iter().find(|(form, _)| pattern.text.starts_with(form));
+fn check_pattern(node: &SchemaNode, text: &str, path: Cursor<'_>, faults: &mut Vec<FieldError>) {
+    let Some(pattern) = node.pattern.as_ref().filter(|pattern| !pattern.is_match(text)) else { return };
+    let form = PATTERN_DESCRIPTIONS.iter().find(|(form, _)| pattern.text.starts_with(form));
     let form = form.map_or_else(|| format!("a string that matches {}", pattern.text), |(_, words)| (*words).to_owned());
-    let message = format!("{} isn't allowed here: write {form}", short(&text.into()));
+    let message = format!("{} isn't allowed here: write {form}", abbreviated(&text.into()));
     let address = text.parse::<IpAddr>().map(|address| if address.is_ipv4() { "/32" } else { "/128" });
     let near = address.map_or_else(|_| text.to_lowercase(), |length| format!("{text}{length}"));
-    let instead = pattern.fits(&near).then(|| Suggestion { path: path.path().to_string(), value: near.into() });
+    let instead = pattern.is_match(&near).then(|| Suggestion { path: path.path().to_string(), value: near.into() });
     faults.push(FieldError { instead, ..FieldError::new(path, message) });
 }
 
-fn check_text(node: &Node, text: &str, fault: &mut impl FnMut(String)) {
+fn check_text(node: &SchemaNode, text: &str, fault: &mut impl FnMut(String)) {
     if matches!(node.size, (Some(_), _) | (_, Some(_))) {
         check_size(node, text.chars().count(), "character", fault);
     }
-    let wanted = match node.format.as_str() {
+    let expected = match node.format.as_str() {
         "date-time" if text.parse::<Timestamp>().is_err() => "a timestamp such as 2026-01-31T12:00:00Z",
         "byte" if STANDARD.decode(text).is_err() => "base64",
         "ipv4" if text.parse::<std::net::Ipv4Addr>().is_err() => "an IPv4 address",
         "ipv6" if text.parse::<std::net::Ipv6Addr>().is_err() => "an IPv6 address",
         _ => return,
     };
-    fault(format!("must be {wanted}, not {}", short(&text.into())));
+    fault(format!("must be {expected}, not {}", abbreviated(&text.into())));
 }
 
-fn check_number(node: &Node, number: &serde_json::Number, fault: &mut impl FnMut(String)) {
+fn check_number(node: &SchemaNode, number: &serde_json::Number, fault: &mut impl FnMut(String)) {
     let (format_least, format_most) = match node.format.as_str() {
         "int32" => (Some(f64::from(i32::MIN)), Some(f64::from(i32::MAX))),
         _ => (None, None),
     };
     let Some(value) = number.as_f64() else { return };
-    let (least, most) = node.range;
-    if let Some(least) = least.or(format_least).filter(|least| value < *least) {
-        fault(format!("must be {least} or more, not {number}"));
+    let (min, max) = node.range;
+    if let Some(min) = min.or(format_least).filter(|min| value < *min) {
+        fault(format!("must be {min} or more, not {number}"));
     }
-    if let Some(most) = most.or(format_most).filter(|most| value > *most) {
-        fault(format!("must be {most} or less, not {number}"));
+    if let Some(max) = max.or(format_most).filter(|max| value > *max) {
+        fault(format!("must be {max} or less, not {number}"));
     }
 }
 
-fn check_size(node: &Node, size: usize, what: &str, fault: &mut impl FnMut(String)) {
-    let (least, most): Bounds<u64> = node.size;
+fn check_size(node: &SchemaNode, size: usize, unit: &str, fault: &mut impl FnMut(String)) {
+    let (min, max): Bounds<u64> = node.size;
     let size = size as u64;
-    let several = |count: u64| if count == 1 { String::new() } else { "s".to_owned() };
-    if let Some(least) = least.filter(|least| size < *least) {
-        fault(format!("must have at least {least} {what}{}, not {size}", several(least)));
+    let plural_suffix = |count: u64| if count == 1 { String::new() } else { "s".to_owned() };
+    if let Some(min) = min.filter(|min| size < *min) {
+        fault(format!("must have at least {min} {unit}{}, not {size}", plural_suffix(min)));
     }
-    if let Some(most) = most.filter(|most| size > *most) {
-        fault(format!("must have at most {most} {what}{}, not {size}", several(most)));
+    if let Some(max) = max.filter(|max| size > *max) {
+        fault(format!("must have at most {max} {unit}{}, not {size}", plural_suffix(max)));
     }
 }
 
 /// Reports duplicate items in a list of type `set` or `map`.
-fn check_unique(node: &Node, items: &[Value], path: Cursor<'_>, faults: &mut Vec<FieldError>) {
+fn check_unique(node: &SchemaNode, items: &[Value], path: Cursor<'_>, faults: &mut Vec<FieldError>) {
     let Some(keys) = &node.unique_by else { return };
     let mut seen = BTreeSet::new();
     for (index, item) in items.iter().enumerate() {
@@ -243,30 +245,30 @@ fn check_unique(node: &Node, items: &[Value], path: Cursor<'_>, faults: &mut Vec
     }
 }
 
-fn check_also(also: &Also, value: &Value, path: Cursor<'_>, faults: &mut Vec<FieldError>) {
-    let broken = |node: &Node| {
+fn check_combinator(combinator: &Combinator, value: &Value, path: Cursor<'_>, faults: &mut Vec<FieldError>) {
+    let broken = |node: &SchemaNode| {
         let mut faults = Vec::new();
         check(node, value, path, &mut faults);
         faults
     };
-    match also {
-        Also::All(nodes) => nodes.iter().for_each(|node| check(node, value, path, faults)),
-        Also::Any(nodes) => {
+    match combinator {
+        Combinator::AllOf(nodes) => nodes.iter().for_each(|node| check(node, value, path, faults)),
+        Combinator::AnyOf(nodes) => {
             let mut broken: Vec<_> = nodes.iter().map(broken).collect();
             if broken.iter().all(|faults| !faults.is_empty()) {
                 faults.append(&mut broken.swap_remove(0));
             }
         }
-        Also::One(nodes) => {
+        Combinator::OneOf(nodes) => {
             let mut broken: Vec<_> = nodes.iter().map(broken).collect();
             if broken.iter().filter(|faults| faults.is_empty()).count() != 1 {
-                let said = broken.drain(..).find(|faults| !faults.is_empty()).unwrap_or_default();
-                faults.extend(said);
+                let first_errors = broken.drain(..).find(|faults| !faults.is_empty()).unwrap_or_default();
+                faults.extend(first_errors);
             }
         }
-        Also::Not(node) => {
+        Combinator::Not(node) => {
             if broken(node).is_empty() {
-                let message = format!("{} isn't allowed here", short(value));
+                let message = format!("{} isn't allowed here", abbreviated(value));
                 faults.push(FieldError::new(path, message));
             }
         }

@@ -20,7 +20,7 @@ use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
 use flate2::read::GzDecoder;
 use gateway_documents::field_path::Cursor;
-use node::Node;
+use node::SchemaNode;
 pub(crate) use prune::IGNORED;
 use serde_json::{Map, Value, json};
 
@@ -28,16 +28,16 @@ use crate::crds;
 
 /// The schema of one version of a kind.
 #[derive(Debug)]
-pub struct Definition {
-    root: Node,
+pub struct CrdSchema {
+    root: SchemaNode,
 }
 
 /// Definitions by `apiVersion` and kind; `None` where there is none.
-type Known = BTreeMap<(String, String), Option<Arc<Definition>>>;
+type SchemaCache = BTreeMap<(String, String), Option<Arc<CrdSchema>>>;
 
 /// The result of admitting an object.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Admitted {
+pub struct AdmissionResult {
     /// The unknown fields that were pruned.
     pub unknown: Vec<FieldError>,
     /// Validation errors; empty if the object is accepted.
@@ -70,13 +70,13 @@ impl FieldError {
     }
 }
 
-impl Definition {
+impl CrdSchema {
     /// The definition of a kind, if there is one; Kubernetes' built-in kinds have none.
     pub fn of(api_version: &str, kind: &str) -> Option<Arc<Self>> {
-        static KNOWN: Mutex<Known> = Mutex::new(BTreeMap::new());
+        static KNOWN: Mutex<SchemaCache> = Mutex::new(BTreeMap::new());
         let (group, version) = api_version.split_once('/')?;
-        let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
-        let definition = known.entry((api_version.to_owned(), kind.to_owned())).or_insert_with(|| {
+        let mut cache = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+        let crd_schema = cache.entry((api_version.to_owned(), kind.to_owned())).or_insert_with(|| {
             let schema = match (group, version) {
                 ("gateway.envoyproxy.io", "v1alpha1") => crds::schema_of(kind),
                 ("gateway.networking.k8s.io", _) => GATEWAY_API.get(&format!("{kind}/{version}")).cloned(),
@@ -84,25 +84,25 @@ impl Definition {
             };
             schema.map(|schema| Arc::new(Self::new(schema)))
         });
-        definition.clone()
+        crd_schema.clone()
     }
 
     fn new(mut schema: Value) -> Self {
         if let Some(Value::Object(properties)) = schema.get_mut("properties") {
             properties.insert("metadata".to_owned(), metadata());
         }
-        Self { root: Node::new(&schema) }
+        Self { root: SchemaNode::new(&schema) }
     }
 
     /// Prunes, defaults and validates an object (without `apiVersion` and `kind`) in place.
-    pub fn admit(&self, object: &mut Value) -> Admitted {
+    pub fn admit(&self, object: &mut Value) -> AdmissionResult {
         // The status is a subresource, and is never applied with its object.
         if let Value::Object(fields) = object {
             fields.remove("status");
         }
-        let mut admitted = Admitted::default();
+        let mut admitted = AdmissionResult::default();
         prune::prune(&self.root, object, Cursor::Root, &mut admitted.unknown);
-        prune::fill(&self.root, object);
+        prune::apply_defaults(&self.root, object);
         check::check(&self.root, object, Cursor::Root, &mut admitted.faults);
         // CEL rules assume that the types are valid.
         if admitted.faults.is_empty() {

@@ -4,31 +4,31 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::cel_rules::Rules;
+use super::cel_rules::CelRules;
 use super::pattern::Pattern;
 
 /// The type of a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Type {
+pub(super) enum SchemaType {
     Mapping,
     List,
-    Text,
+    String,
     Integer,
     Number,
-    Truth,
+    Boolean,
     /// An integer or a string.
-    IntegerOrText,
+    IntOrString,
     Any,
 }
 
 /// The schema of one value.
 #[derive(Debug)]
-pub(super) struct Node {
-    pub(super) type_: Type,
-    pub(super) properties: BTreeMap<String, Node>,
+pub(super) struct SchemaNode {
+    pub(super) type_: SchemaType,
+    pub(super) properties: BTreeMap<String, SchemaNode>,
     /// `additionalProperties`: the schema of a map's values.
-    pub(super) additional: Option<Box<Node>>,
-    pub(super) items: Option<Box<Node>>,
+    pub(super) additional: Option<Box<SchemaNode>>,
+    pub(super) items: Option<Box<SchemaNode>>,
     pub(super) keeps_unknown: bool,
     /// The defaults of `properties`.
     pub(super) defaults: Vec<(String, Value)>,
@@ -43,8 +43,8 @@ pub(super) struct Node {
     /// The key fields that make a list's items unique; if empty, the items themselves must be unique.
     pub(super) unique_by: Option<Vec<String>>,
     /// Further schemas to check, in order.
-    pub(super) also: Vec<Also>,
-    pub(super) rules: Rules,
+    pub(super) combinators: Vec<Combinator>,
+    pub(super) rules: CelRules,
 }
 
 /// A minimum and a maximum.
@@ -52,14 +52,14 @@ pub(super) type Bounds<T> = (Option<T>, Option<T>);
 
 /// `allOf`, `anyOf`, `oneOf` and `not`.
 #[derive(Debug)]
-pub(super) enum Also {
-    All(Vec<Node>),
-    Any(Vec<Node>),
-    One(Vec<Node>),
-    Not(Box<Node>),
+pub(super) enum Combinator {
+    AllOf(Vec<SchemaNode>),
+    AnyOf(Vec<SchemaNode>),
+    OneOf(Vec<SchemaNode>),
+    Not(Box<SchemaNode>),
 }
 
-impl Node {
+impl SchemaNode {
     /// Reads a schema.
     pub(super) fn new(schema: &Value) -> Self {
         let text = |keyword: &str| schema.get(keyword).and_then(Value::as_str).unwrap_or_default();
@@ -72,20 +72,20 @@ impl Node {
         };
         let properties = schema.get("properties").and_then(Value::as_object);
         let type_ = match text("type") {
-            _ if flag("x-kubernetes-int-or-string") => Type::IntegerOrText,
-            "object" => Type::Mapping,
-            "array" => Type::List,
-            "string" => Type::Text,
-            "integer" => Type::Integer,
-            "number" => Type::Number,
-            "boolean" => Type::Truth,
-            _ => Type::Any,
+            _ if flag("x-kubernetes-int-or-string") => SchemaType::IntOrString,
+            "object" => SchemaType::Mapping,
+            "array" => SchemaType::List,
+            "string" => SchemaType::String,
+            "integer" => SchemaType::Integer,
+            "number" => SchemaType::Number,
+            "boolean" => SchemaType::Boolean,
+            _ => SchemaType::Any,
         };
-        let also = [
-            several("allOf").map(Also::All),
-            several("anyOf").map(Also::Any),
-            several("oneOf").map(Also::One),
-            inner("not").map(Also::Not),
+        let combinators = [
+            several("allOf").map(Combinator::AllOf),
+            several("anyOf").map(Combinator::AnyOf),
+            several("oneOf").map(Combinator::OneOf),
+            inner("not").map(Combinator::Not),
         ];
         Self {
             type_,
@@ -98,23 +98,23 @@ impl Node {
                 .flatten()
                 .filter_map(|(name, it)| Some((name.clone(), it.get("default")?.clone())))
                 .collect(),
-            required: texts(schema.get("required")),
+            required: strings(schema.get("required")),
             allowed: schema.get("enum").and_then(Value::as_array).cloned().unwrap_or_default(),
             format: text("format").to_owned(),
             pattern: schema.get("pattern").and_then(Value::as_str).map(Pattern::new),
             range: (number("minimum"), number("maximum")),
             size: match type_ {
-                Type::List => (count("minItems"), count("maxItems")),
-                Type::Mapping => (count("minProperties"), count("maxProperties")),
+                SchemaType::List => (count("minItems"), count("maxItems")),
+                SchemaType::Mapping => (count("minProperties"), count("maxProperties")),
                 _ => (count("minLength"), count("maxLength")),
             },
             unique_by: match text("x-kubernetes-list-type") {
                 "set" => Some(Vec::new()),
-                "map" => Some(texts(schema.get("x-kubernetes-list-map-keys"))),
+                "map" => Some(strings(schema.get("x-kubernetes-list-map-keys"))),
                 _ => None,
             },
-            also: also.into_iter().flatten().collect(),
-            rules: Rules::new(schema.get("x-kubernetes-validations")),
+            combinators: combinators.into_iter().flatten().collect(),
+            rules: CelRules::new(schema.get("x-kubernetes-validations")),
         }
     }
 
@@ -124,6 +124,6 @@ impl Node {
     }
 }
 
-fn texts(list: Option<&Value>) -> Vec<String> {
+fn strings(list: Option<&Value>) -> Vec<String> {
     list.and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect()
 }

@@ -17,12 +17,12 @@ impl Pattern {
     }
 
     /// Whether `text` matches. An invalid pattern matches nothing; a test checks that there is none.
-    pub(super) fn fits(&self, text: &str) -> bool {
-        self.compiled.get_or_init(|| expression(&self.text)).as_ref().is_some_and(|it| it.is_match(text))
+    pub(super) fn is_match(&self, text: &str) -> bool {
+        self.compiled.get_or_init(|| compile_regex(&self.text)).as_ref().is_some_and(|it| it.is_match(text))
     }
 }
 
 /// Compiles a regular expression as an API server does: `\w` and `\d` match only ASCII.
-pub(super) fn expression(text: &str) -> Option<Regex> {
+pub(super) fn compile_regex(text: &str) -> Option<Regex> {
     Regex::new(&text.replace(r"\w", "[0-9A-Za-z_]").replace(r"\d", "[0-9]")).ok()
 }

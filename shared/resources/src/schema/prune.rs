@@ -4,21 +4,21 @@ use gateway_documents::field_path::Cursor;
 use gateway_documents::similar::similar;
 use serde_json::Value;
 
-use super::check::fitting;
-use super::node::{Node, Type};
+use super::check::coerced;
+use super::node::{SchemaNode, SchemaType};
 use super::{FieldError, Suggestion};
 
 /// The part of the message that says what happens to an unknown field.
 pub(crate) const IGNORED: &str = "it is ignored, as it would be in a cluster";
 
 /// Removes the fields of `value` that `node` doesn't define, and records them.
-pub(super) fn prune(node: &Node, value: &mut Value, path: Cursor<'_>, unknown: &mut Vec<FieldError>) {
+pub(super) fn prune(node: &SchemaNode, value: &mut Value, path: Cursor<'_>, unknown: &mut Vec<FieldError>) {
     match value {
-        Value::Object(fields) if node.type_ == Type::Mapping => fields.retain(|name, value| {
+        Value::Object(fields) if node.type_ == SchemaType::Mapping => fields.retain(|name, value| {
             let path = Cursor::Field(&path, name);
             let Some(field) = node.field(name) else {
                 if !node.keeps_unknown {
-                    unknown.push(said(node, name, value, path));
+                    unknown.push(unknown_field_error(node, name, value, path));
                 }
                 return node.keeps_unknown;
             };
@@ -37,18 +37,18 @@ pub(super) fn prune(node: &Node, value: &mut Value, path: Cursor<'_>, unknown: &
 }
 
 /// The message for the field `name`, which `node` doesn't define.
-fn said(node: &Node, name: &str, value: &Value, path: Cursor<'_>) -> FieldError {
+fn unknown_field_error(node: &SchemaNode, name: &str, value: &Value, path: Cursor<'_>) -> FieldError {
     let Some(near) = similar(name, node.properties.keys().map(String::as_str)).first().copied() else {
         return FieldError::new(path, format!("unknown field, {IGNORED}; check its spelling and indentation"));
     };
     let message = format!("unknown field, {IGNORED}; did you mean {near}?");
-    let value = node.field(near).and_then(|field| fitting(field, value));
-    let instead = value.map(|value| Suggestion { path: path.beside(near).to_string(), value });
+    let value = node.field(near).and_then(|field| coerced(field, value));
+    let instead = value.map(|value| Suggestion { path: path.sibling_path(near).to_string(), value });
     FieldError { instead, ..FieldError::new(path, message) }
 }
 
 /// Sets the omitted fields of `value` to their defaults.
-pub(super) fn fill(node: &Node, value: &mut Value) {
+pub(super) fn apply_defaults(node: &SchemaNode, value: &mut Value) {
     match value {
         Value::Object(fields) => {
             for (name, default) in &node.defaults {
@@ -58,13 +58,13 @@ pub(super) fn fill(node: &Node, value: &mut Value) {
             }
             for (name, value) in fields.iter_mut() {
                 if let Some(field) = node.field(name) {
-                    fill(field, value);
+                    apply_defaults(field, value);
                 }
             }
         }
         Value::Array(items) => {
             if let Some(item) = &node.items {
-                items.iter_mut().for_each(|value| fill(item, value));
+                items.iter_mut().for_each(|value| apply_defaults(item, value));
             }
         }
         _ => {}

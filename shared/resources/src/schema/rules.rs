@@ -7,17 +7,17 @@ use cel::common::value::Val;
 use gateway_documents::field_path::Cursor;
 use serde_json::Value;
 
-use super::node::Node;
+use super::node::SchemaNode;
 use super::{FieldError, Suggestion};
 
 /// Collects every rule that `value` or one of its children breaks.
-pub(super) fn check(node: &Node, value: &Value, path: Cursor<'_>, faults: &mut Vec<FieldError>) {
-    let broken = node.rules.broken(value, || seen_by_rules(node, value));
-    let meant = if broken.is_empty() { None } else { with_slash(node, value) };
-    faults.extend(broken.into_iter().map(|message| match &meant {
-        Some(meant) => {
+pub(super) fn check(node: &SchemaNode, value: &Value, path: Cursor<'_>, faults: &mut Vec<FieldError>) {
+    let broken = node.rules.violations(value, || to_cel_value(node, value));
+    let corrected = if broken.is_empty() { None } else { with_leading_slash(node, value) };
+    faults.extend(broken.into_iter().map(|message| match &corrected {
+        Some(corrected) => {
             let path = Cursor::Field(&path, "value");
-            let instead = Suggestion { path: path.path().to_string(), value: meant.as_str().into() };
+            let instead = Suggestion { path: path.path().to_string(), value: corrected.as_str().into() };
             FieldError { instead: Some(instead), ..FieldError::new(path, message) }
         }
         None => FieldError::new(path, message),
@@ -42,19 +42,19 @@ pub(super) fn check(node: &Node, value: &Value, path: Cursor<'_>, faults: &mut V
 }
 
 /// The corrected path of a match that only lacks the leading slash.
-fn with_slash(node: &Node, value: &Value) -> Option<String> {
+fn with_leading_slash(node: &SchemaNode, value: &Value) -> Option<String> {
     let path = value.get("value")?.as_str().filter(|path| !path.starts_with('/'))?;
     let path = format!("/{path}");
     let mut whole = value.clone();
     *whole.get_mut("value")? = path.as_str().into();
-    node.rules.broken(&whole, || seen_by_rules(node, &whole)).is_empty().then_some(path)
+    node.rules.violations(&whole, || to_cel_value(node, &whole)).is_empty().then_some(path)
 }
 
 /// Converts a value to CEL. Field names that are reserved words in CEL are escaped.
-fn seen_by_rules<'v>(node: &Node, value: &'v Value) -> Box<dyn Val + 'v> {
+fn to_cel_value<'v>(node: &SchemaNode, value: &'v Value) -> Box<dyn Val + 'v> {
     match value {
         Value::Null => Box::new(CelNull),
-        Value::Bool(truth) => Box::new(CelBool::from(*truth)),
+        Value::Bool(flag) => Box::new(CelBool::from(*flag)),
         Value::Number(number) => match number.as_i64() {
             Some(whole) => Box::new(CelInt::from(whole)),
             None => Box::new(CelDouble::from(number.as_f64().unwrap_or_default())),
@@ -62,13 +62,13 @@ fn seen_by_rules<'v>(node: &Node, value: &'v Value) -> Box<dyn Val + 'v> {
         Value::String(text) => Box::new(CelString::from(text.as_str())),
         Value::Array(items) => {
             let item = node.items.as_deref().unwrap_or(node);
-            Box::new(CelList::from(items.iter().map(|value| seen_by_rules(item, value)).collect::<Vec<_>>()))
+            Box::new(CelList::from(items.iter().map(|value| to_cel_value(item, value)).collect::<Vec<_>>()))
         }
         Value::Object(fields) => {
             let fields = fields.iter().map(|(name, value)| {
                 let known = node.properties.contains_key(name);
                 let seen = if known && name == "namespace" { "__namespace__" } else { name.as_str() };
-                (CelMapKey::from(seen), seen_by_rules(node.field(name).unwrap_or(node), value))
+                (CelMapKey::from(seen), to_cel_value(node.field(name).unwrap_or(node), value))
             });
             Box::new(CelMap::from(fields.collect::<HashMap<_, _>>()))
         }

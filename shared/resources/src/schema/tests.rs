@@ -2,31 +2,31 @@
 
 use serde_json::{Value, json};
 
-use super::node::Node;
-use super::pattern::expression;
-use super::{Admitted, Definition, GATEWAY_API};
+use super::node::SchemaNode;
+use super::pattern::compile_regex;
+use super::{AdmissionResult, CrdSchema, GATEWAY_API};
 
 const GATEWAY: &str = "gateway.networking.k8s.io/v1";
-const OURS: &str = "gateway.envoyproxy.io/v1alpha1";
+const ENVOY_GATEWAY_V1ALPHA1: &str = "gateway.envoyproxy.io/v1alpha1";
 
-fn admitted(api_version: &str, kind: &str, spec: Value) -> (Value, Admitted) {
+fn admit_spec(api_version: &str, kind: &str, spec: Value) -> (Value, AdmissionResult) {
     let mut object = json!({"metadata": {"name": "a", "namespace": "n"}, "spec": spec});
-    let admitted = Definition::of(api_version, kind).unwrap().admit(&mut object);
+    let admitted = CrdSchema::of(api_version, kind).unwrap().admit(&mut object);
     (object["spec"].take(), admitted)
 }
 
 /// Holds that exactly these faults are found.
 #[track_caller]
-fn refused(api_version: &str, kind: &str, spec: Value, faults: &[(&str, &str)]) {
-    let (_, admitted) = admitted(api_version, kind, spec);
+fn assert_rejected(api_version: &str, kind: &str, spec: Value, faults: &[(&str, &str)]) {
+    let (_, admitted) = admit_spec(api_version, kind, spec);
     let found: Vec<_> = admitted.faults.iter().map(|it| (it.path.as_str(), it.message.as_str())).collect();
     assert_eq!(found, faults);
 }
 
 #[test]
-fn defaults_come_at_every_level_whose_parent_is_there() {
+fn defaults_are_applied_at_every_level_whose_parent_is_present() {
     let filters = json!([{"type": "CORS", "cors": {"allowOrigins": ["https://a.example"]}}]);
-    let (spec, admitted) = admitted(
+    let (spec, admitted) = admit_spec(
         GATEWAY,
         "HTTPRoute",
         json!({
@@ -34,7 +34,7 @@ fn defaults_come_at_every_level_whose_parent_is_there() {
             "rules": [{"filters": filters, "backendRefs": [{"name": "cart", "port": 80}]}, {"matches": [{"method": "GET"}]}],
         }),
     );
-    assert_eq!(admitted, Admitted::default());
+    assert_eq!(admitted, AdmissionResult::default());
     assert_eq!(
         spec,
         json!({
@@ -52,8 +52,8 @@ fn defaults_come_at_every_level_whose_parent_is_there() {
 }
 
 #[test]
-fn unknown_fields_go_and_are_said_with_what_may_be_meant() {
-    let (spec, admitted) = admitted(
+fn unknown_fields_are_pruned_and_reported_with_a_suggestion() {
+    let (spec, admitted) = admit_spec(
         GATEWAY,
         "HTTPRoute",
         json!({
@@ -62,10 +62,10 @@ fn unknown_fields_go_and_are_said_with_what_may_be_meant() {
         }),
     );
     assert_eq!(spec, json!({"rules": [{"matches": [{"path": {"type": "PathPrefix", "value": "/"}}]}]}));
-    let said: Vec<_> = admitted.unknown.iter().map(|it| (it.path.as_str(), it.message.as_str())).collect();
+    let warnings: Vec<_> = admitted.unknown.iter().map(|it| (it.path.as_str(), it.message.as_str())).collect();
     let ignored = "unknown field, it is ignored, as it would be in a cluster";
     assert_eq!(
-        said,
+        warnings,
         [
             ("spec.hostname", format!("{ignored}; did you mean hostnames?").as_str()),
             ("spec.rules[0].backendRef", &format!("{ignored}; did you mean backendRefs?")),
@@ -75,19 +75,19 @@ fn unknown_fields_go_and_are_said_with_what_may_be_meant() {
 }
 
 #[test]
-fn what_breaks_a_rule_is_refused_with_its_field() {
+fn schema_or_cel_violation_is_rejected_with_its_field_path() {
     let endpoints =
         json!([{"ip": {"address": "10.0.0.1", "port": 80}}, {"fqdn": {"hostname": "a.example", "port": 80}}]);
-    let (_, mixed) = admitted(OURS, "Backend", json!({"endpoints": endpoints}));
+    let (_, mixed) = admit_spec(ENVOY_GATEWAY_V1ALPHA1, "Backend", json!({"endpoints": endpoints}));
     assert_eq!(mixed.faults.len(), 1, "{mixed:?}");
     assert_eq!(mixed.faults[0].path, "spec.endpoints");
-    refused(
+    assert_rejected(
         GATEWAY,
         "HTTPRoute",
         json!({"hostnames": "a.example"}),
         &[("spec.hostnames", "must be a list, not \"a.example\"; write [a.example]")],
     );
-    refused(
+    assert_rejected(
         GATEWAY,
         "Gateway",
         json!({"gatewayClassName": "eg", "listeners": [
@@ -103,7 +103,7 @@ fn what_breaks_a_rule_is_refused_with_its_field() {
             ("spec.listeners[1]", "its name is already in this list; duplicates are not allowed"),
         ],
     );
-    refused(
+    assert_rejected(
         GATEWAY,
         "HTTPRoute",
         json!({"rules": [{"matches": [{"path": {"value": "cart"}}]}]}),
@@ -112,7 +112,7 @@ fn what_breaks_a_rule_is_refused_with_its_field() {
             "value must be an absolute path and start with '/' when type one of ['Exact', 'PathPrefix']",
         )],
     );
-    refused(
+    assert_rejected(
         GATEWAY,
         "HTTPRoute",
         json!({"rules": [{"timeouts": {"request": "ten"}}]}),
@@ -126,8 +126,8 @@ fn what_breaks_a_rule_is_refused_with_its_field() {
 #[test]
 fn files_for_gateway_api_1_6_and_1_7_are_admitted() {
     let stored = |kind: &str, field: &str, value: Value| {
-        let (mut spec, admitted) = admitted(GATEWAY, kind, json!({"rules": [{field: value}]}));
-        assert_eq!(admitted, Admitted::default(), "{kind} {field}");
+        let (mut spec, admitted) = admit_spec(GATEWAY, kind, json!({"rules": [{field: value}]}));
+        assert_eq!(admitted, AdmissionResult::default(), "{kind} {field}");
         spec["rules"][0][field].take()
     };
     assert_eq!(stored("HTTPRoute", "retry", json!({})), json!({"attempts": 1}));
@@ -138,19 +138,24 @@ fn files_for_gateway_api_1_6_and_1_7_are_admitted() {
         let cookie = json!({"path": "/", "lifetimeType": "Session"});
         assert_eq!(session(json!({"cookie": {}})), json!({"cookie": cookie, "type": "Cookie"}));
         let without_type = json!({"rules": [{"sessionPersistence": {"header": {"name": "x-session"}}}]});
-        refused(GATEWAY, kind, without_type, &[("spec.rules[0].sessionPersistence", "header needs type Header")]);
+        assert_rejected(
+            GATEWAY,
+            kind,
+            without_type,
+            &[("spec.rules[0].sessionPersistence", "header needs type Header")],
+        );
     }
 }
 
 #[test]
-fn every_function_of_rules_answers() {
+fn cel_rules_with_is_ip_duration_and_string_functions_are_evaluated() {
     let route =
         |hostnames: Value| json!({"hostnames": hostnames, "rules": [{"backendRefs": [{"name": "a", "port": 1}]}]});
-    assert!(admitted(GATEWAY, "TLSRoute", route(json!(["*.example.com", "a.example"]))).1.faults.is_empty());
-    assert!(!admitted(GATEWAY, "TLSRoute", route(json!(["10.0.0.1"]))).1.faults.is_empty());
+    assert!(admit_spec(GATEWAY, "TLSRoute", route(json!(["*.example.com", "a.example"]))).1.faults.is_empty());
+    assert!(!admit_spec(GATEWAY, "TLSRoute", route(json!(["10.0.0.1"]))).1.faults.is_empty());
     let timeouts = |request: &str| json!({"rules": [{"timeouts": {"request": request, "backendRequest": "2s"}}]});
-    assert!(admitted(GATEWAY, "HTTPRoute", timeouts("1m")).1.faults.is_empty());
-    refused(
+    assert!(admit_spec(GATEWAY, "HTTPRoute", timeouts("1m")).1.faults.is_empty());
+    assert_rejected(
         GATEWAY,
         "HTTPRoute",
         timeouts("1s"),
@@ -158,33 +163,34 @@ fn every_function_of_rules_answers() {
     );
     let listeners = json!([{"name": "a", "port": 1, "protocol": "HTTP"}]);
     let labels = |name: &str| json!({"gatewayClassName": "eg", "listeners": listeners, "infrastructure": {"labels": {name: "x"}}});
-    assert!(admitted(GATEWAY, "Gateway", labels("namespace")).1.faults.is_empty());
-    assert!(!admitted(GATEWAY, "Gateway", labels(&format!("{}/a", "a".repeat(253)))).1.faults.is_empty());
+    assert!(admit_spec(GATEWAY, "Gateway", labels("namespace")).1.faults.is_empty());
+    assert!(!admit_spec(GATEWAY, "Gateway", labels(&format!("{}/a", "a".repeat(253)))).1.faults.is_empty());
 }
 
 #[test]
-fn every_rule_and_pattern_is_understood() {
+fn every_cel_rule_and_pattern_in_the_crds_compiles() {
     let ours = ["Backend", "BackendTrafficPolicy", "ClientTrafficPolicy", "EnvoyExtensionPolicy", "EnvoyPatchPolicy"];
     let more = ["EnvoyProxy", "HTTPRouteFilter", "SecurityPolicy"];
-    let mut definitions: Vec<_> = ours.iter().chain(&more).map(|kind| Definition::of(OURS, kind).unwrap()).collect();
+    let mut definitions: Vec<_> =
+        ours.iter().chain(&more).map(|kind| CrdSchema::of(ENVOY_GATEWAY_V1ALPHA1, kind).unwrap()).collect();
     assert!(GATEWAY_API.len() > 10);
     for name in GATEWAY_API.keys() {
         let (kind, version) = name.split_once('/').unwrap();
-        definitions.push(Definition::of(&format!("gateway.networking.k8s.io/{version}"), kind).unwrap());
+        definitions.push(CrdSchema::of(&format!("gateway.networking.k8s.io/{version}"), kind).unwrap());
     }
     let mut rules = 0;
-    definitions.iter().for_each(|definition| understood(&definition.root, &mut rules));
+    definitions.iter().for_each(|definition| assert_rules_and_patterns_compile(&definition.root, &mut rules));
     assert!(rules > 500, "{rules}");
 }
 
-fn understood(node: &Node, rules: &mut usize) {
+fn assert_rules_and_patterns_compile(node: &SchemaNode, rules: &mut usize) {
     for rule in &node.rules.all {
         assert!(rule.parsed().is_some(), "{}", rule.text);
         *rules += 1;
     }
     if let Some(pattern) = &node.pattern {
-        assert!(expression(&pattern.text).is_some(), "{}", pattern.text);
+        assert!(compile_regex(&pattern.text).is_some(), "{}", pattern.text);
     }
     let inside = node.properties.values().chain(node.items.as_deref()).chain(node.additional.as_deref());
-    inside.for_each(|node| understood(node, rules));
+    inside.for_each(|node| assert_rules_and_patterns_compile(node, rules));
 }

@@ -4,14 +4,14 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::fleets::fleet::{ListenerContext, Neighbour};
+use crate::fleets::fleet::{ListenerContext, MergedGatewayListener};
 
 /// The wildcard that matches every hostname.
 pub const ANY: &str = "*";
 
 /// The intersection of a route's and a listener's hostnames.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Common {
+pub struct HostnameIntersection {
     /// The hostnames the route serves on the listener, sorted.
     pub names: Vec<String>,
     /// The IR name of a more specific listener that claims hostnames which would otherwise be in the intersection.
@@ -21,26 +21,31 @@ pub struct Common {
 /// The hostnames that a route with `route` hostnames serves on the listener at `index` of `listeners`. Among all
 /// listeners on a port, including `neighbours`, a hostname belongs to the most specific match, whether or not the route
 /// is attached to it (the Gateway API's listener isolation). So each hostname is served once per port.
-pub fn in_common(route: &[String], listeners: &[ListenerContext], index: usize, neighbours: &[Neighbour]) -> Common {
-    let Some(own) = listeners.get(index) else { return Common::default() };
+pub fn intersect(
+    route: &[String],
+    listeners: &[ListenerContext],
+    index: usize,
+    neighbours: &[MergedGatewayListener],
+) -> HostnameIntersection {
+    let Some(own) = listeners.get(index) else { return HostnameIntersection::default() };
     let own_name = hostname(own);
     if route.is_empty() {
-        return Common { names: vec![own_name.unwrap_or(ANY).to_owned()], left_to: None };
+        return HostnameIntersection { names: vec![own_name.unwrap_or(ANY).to_owned()], left_to: None };
     }
     let mut names = BTreeSet::new();
     for wanted in route {
         match own_name {
             None => drop(names.insert(wanted.as_str())),
-            Some(own_name) => names.extend(narrower(own_name, wanted)),
+            Some(own_name) => names.extend(more_specific(own_name, wanted)),
         }
     }
     // A listener of another parent claims no hostnames unless it is ready.
-    let counts = |it: &ListenerContext| it.ready || it.parent == own.parent;
-    let beside = listeners.iter().enumerate().filter(|(other, it)| *other != index && counts(it));
-    let beside = beside.filter_map(|(_, other)| Some((other.listener.port, hostname(other)?, &other.ir_name)));
+    let claims_hostnames = |it: &ListenerContext| it.ready || it.parent == own.parent;
+    let siblings = listeners.iter().enumerate().filter(|(other, it)| *other != index && claims_hostnames(it));
+    let siblings = siblings.filter_map(|(_, other)| Some((other.listener.port, hostname(other)?, &other.ir_name)));
     let neighbours = neighbours.iter().map(|it| (it.port, it.hostname.as_str(), &it.ir_name));
     // Listeners with the same hostname conflict, which their status reports: neither is more specific.
-    let others = beside.chain(neighbours).filter(|(_, hostname, _)| Some(*hostname) != own_name);
+    let others = siblings.chain(neighbours).filter(|(_, hostname, _)| Some(*hostname) != own_name);
     let mut left_to = None;
     for (port, closer, ir_name) in others {
         if port == own.listener.port && own_name.is_none_or(|own_name| covers(own_name, closer)) {
@@ -51,7 +56,7 @@ pub fn in_common(route: &[String], listeners: &[ListenerContext], index: usize, 
             }
         }
     }
-    Common { names: names.into_iter().map(str::to_owned).collect(), left_to }
+    HostnameIntersection { names: names.into_iter().map(str::to_owned).collect(), left_to }
 }
 
 /// How closely a route's hostnames match one that it serves. The closer one sorts first.
@@ -70,7 +75,7 @@ fn hostname(listener: &ListenerContext) -> Option<&str> {
 }
 
 /// The more specific of two hostnames, where one includes the other.
-fn narrower<'n>(a: &'n str, b: &'n str) -> Option<&'n str> {
+fn more_specific<'n>(a: &'n str, b: &'n str) -> Option<&'n str> {
     if covers(b, a) {
         Some(a)
     } else if covers(a, b) {
@@ -100,49 +105,49 @@ mod tests {
     use super::*;
     use crate::attachment::parents::tests::listener;
 
-    fn common(route: &[&str], own: Option<&str>, others: &[&str]) -> Vec<String> {
+    fn intersection_names(route: &[&str], own: Option<&str>, others: &[&str]) -> Vec<String> {
         let route: Vec<String> = route.iter().map(|&name| name.to_owned()).collect();
         let mut listeners = vec![listener("own", 80, own)];
         listeners.extend(others.iter().map(|&name| listener("other", 80, Some(name))));
-        in_common(&route, &listeners, 0, &[]).names
+        intersect(&route, &listeners, 0, &[]).names
     }
 
     #[test]
-    fn without_hostnames_the_listeners_own_is_served() {
-        assert_eq!(common(&[], None, &[]), ["*"]);
-        assert_eq!(common(&[], Some("*.example.com"), &["a.example.com"]), ["*.example.com"]);
+    fn route_without_hostnames_inherits_listener_hostname() {
+        assert_eq!(intersection_names(&[], None, &[]), ["*"]);
+        assert_eq!(intersection_names(&[], Some("*.example.com"), &["a.example.com"]), ["*.example.com"]);
     }
 
     #[test]
-    fn the_narrower_name_wins() {
-        assert_eq!(common(&["b.com", "a.com"], None, &[]), ["a.com", "b.com"]);
-        assert_eq!(common(&["a.com"], Some("a.com"), &[]), ["a.com"]);
-        assert_eq!(common(&["*.com"], Some("a.com"), &[]), ["a.com"]);
-        assert_eq!(common(&["a.example.com", "x.org"], Some("*.example.com"), &[]), ["a.example.com"]);
-        assert_eq!(common(&["a.b.example.com"], Some("*.example.com"), &[]), ["a.b.example.com"]);
-        assert_eq!(common(&["*.com"], Some("*.example.com"), &[]), ["*.example.com"]);
-        assert_eq!(common(&["*.a.example.com"], Some("*.example.com"), &[]), ["*.a.example.com"]);
+    fn hostname_intersection_yields_the_more_specific_name() {
+        assert_eq!(intersection_names(&["b.com", "a.com"], None, &[]), ["a.com", "b.com"]);
+        assert_eq!(intersection_names(&["a.com"], Some("a.com"), &[]), ["a.com"]);
+        assert_eq!(intersection_names(&["*.com"], Some("a.com"), &[]), ["a.com"]);
+        assert_eq!(intersection_names(&["a.example.com", "x.org"], Some("*.example.com"), &[]), ["a.example.com"]);
+        assert_eq!(intersection_names(&["a.b.example.com"], Some("*.example.com"), &[]), ["a.b.example.com"]);
+        assert_eq!(intersection_names(&["*.com"], Some("*.example.com"), &[]), ["*.example.com"]);
+        assert_eq!(intersection_names(&["*.a.example.com"], Some("*.example.com"), &[]), ["*.a.example.com"]);
     }
 
     #[test]
-    fn names_that_only_look_alike_have_nothing_in_common() {
-        assert!(common(&["example.com"], Some("*.example.com"), &[]).is_empty());
-        assert!(common(&["a.com"], Some("b.com"), &[]).is_empty());
-        assert!(common(&["*.myexample.com"], Some("*.example.com"), &[]).is_empty());
+    fn hostname_intersection_is_empty_without_label_boundary_match() {
+        assert!(intersection_names(&["example.com"], Some("*.example.com"), &[]).is_empty());
+        assert!(intersection_names(&["a.com"], Some("b.com"), &[]).is_empty());
+        assert!(intersection_names(&["*.myexample.com"], Some("*.example.com"), &[]).is_empty());
     }
 
     #[test]
-    fn a_name_of_another_listener_is_left_to_it() {
+    fn hostname_of_another_listener_on_same_port_is_excluded() {
         assert_eq!(
-            common(&["a.example.com", "b.example.com"], Some("*.example.com"), &["a.example.com"]),
+            intersection_names(&["a.example.com", "b.example.com"], Some("*.example.com"), &["a.example.com"]),
             ["b.example.com"]
         );
         let listeners = [listener("own", 80, None), listener("other", 81, Some("a.com"))];
-        assert_eq!(in_common(&["a.com".to_owned()], &listeners, 0, &[]).names, ["a.com"], "another port is no rival");
+        assert_eq!(intersect(&["a.com".to_owned()], &listeners, 0, &[]).names, ["a.com"], "another port is no rival");
     }
 
     #[test]
-    fn a_name_is_served_by_the_closest_of_all_listeners_that_cover_it() {
+    fn hostname_is_served_only_by_most_specific_matching_listener() {
         let names = [None, Some("*.example.com"), Some("*.dev.example.com"), Some("a.dev.example.com")];
         let listeners: Vec<_> =
             names.iter().zip(["any", "all", "dev", "a"]).map(|(name, it)| listener(it, 80, *name)).collect();
@@ -156,20 +161,21 @@ mod tests {
             ("a.dev.example.com", 3),
         ] {
             for index in 0..listeners.len() {
-                let common = in_common(&[wanted.to_owned()], &listeners, index, &[]);
+                let common = intersect(&[wanted.to_owned()], &listeners, index, &[]);
                 assert_eq!(common.names == [wanted], index == serving, "{wanted} on {index}: {common:?}");
             }
         }
-        let common = in_common(&["test.dev.example.com".to_owned()], &listeners, 1, &[]);
+        let common = intersect(&["test.dev.example.com".to_owned()], &listeners, 1, &[]);
         assert_eq!(common.left_to.as_deref(), Some("infra/edge/dev"));
     }
 
     #[test]
-    fn merged_gateways_leave_each_other_what_is_closer() {
-        let neighbour = |hostname: &str| Neighbour { port: 80, hostname: hostname.to_owned(), ir_name: "other".into() };
+    fn more_specific_listener_of_merged_gateway_claims_hostname() {
+        let neighbour =
+            |hostname: &str| MergedGatewayListener { port: 80, hostname: hostname.to_owned(), ir_name: "other".into() };
         let served = |own: Option<&str>, other: &str| {
             let route = ["test.dev.example.com".to_owned()];
-            in_common(&route, &[listener("own", 80, own)], 0, &[neighbour(other)]).names.len()
+            intersect(&route, &[listener("own", 80, own)], 0, &[neighbour(other)]).names.len()
         };
         assert_eq!(served(Some("*.example.com"), "*.dev.example.com"), 0);
         assert_eq!(served(None, "*.example.com"), 0);

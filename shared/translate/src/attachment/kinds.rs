@@ -10,7 +10,7 @@ use crate::fleets::fleet::ListenerContext;
 pub const ROUTE_GROUP: &str = "gateway.networking.k8s.io";
 
 /// The kinds of route that can be served on the listener's protocol; `None` when the protocol can't be served at all.
-pub fn served(listener: &Listener) -> Option<&'static [&'static str]> {
+pub fn supported_route_kinds(listener: &Listener) -> Option<&'static [&'static str]> {
     let passthrough = listener.tls.as_ref().is_some_and(|tls| tls.mode == Some(TlsModeType::Passthrough));
     match listener.protocol {
         ProtocolType::Http | ProtocolType::Https => Some(&["HTTPRoute", "GRPCRoute"]),
@@ -23,7 +23,7 @@ pub fn served(listener: &Listener) -> Option<&'static [&'static str]> {
 }
 
 /// Whether the listener allows routes of `kind`. An empty group means the Gateway API group.
-pub fn takes(listener: &ListenerContext, kind: RouteKind) -> bool {
+pub fn allows_kind(listener: &ListenerContext, kind: RouteKind) -> bool {
     listener
         .supported_kinds
         .iter()

@@ -2,11 +2,11 @@
 
 use gateway_api::kubernetes::label_selector::LabelSelector;
 
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 use crate::fleets::fleet::AllowedNamespaces;
 
 /// Whether a parent in namespace `own` allows objects from `namespace`. Labels are looked up only for a selector.
-pub fn takes(view: &View<'_>, allowed: &AllowedNamespaces, own: &str, namespace: &str) -> bool {
+pub fn allows_namespace(view: &TrackedResources<'_>, allowed: &AllowedNamespaces, own: &str, namespace: &str) -> bool {
     let labels = match allowed {
         AllowedNamespaces::Selector(_) => view.namespace_labels(namespace),
         AllowedNamespaces::All | AllowedNamespaces::Same | AllowedNamespaces::None => None,
@@ -15,17 +15,17 @@ pub fn takes(view: &View<'_>, allowed: &AllowedNamespaces, own: &str, namespace:
 }
 
 /// The `allowedRoutes.namespaces` setting as text.
-pub fn words(allowed: &AllowedNamespaces) -> String {
+pub fn describe(allowed: &AllowedNamespaces) -> String {
     match allowed {
         AllowedNamespaces::All => "All".to_owned(),
         AllowedNamespaces::Same => "Same".to_owned(),
         AllowedNamespaces::None => "None".to_owned(),
-        AllowedNamespaces::Selector(selector) => selector_words(selector),
+        AllowedNamespaces::Selector(selector) => format_selector(selector),
     }
 }
 
 /// A selector in `kubectl get -l` syntax.
-fn selector_words(LabelSelector { match_labels, match_expressions }: &LabelSelector) -> String {
+fn format_selector(LabelSelector { match_labels, match_expressions }: &LabelSelector) -> String {
     let labels = match_labels.iter().map(|(key, value)| format!("{key}={value}"));
     let expressions = match_expressions.iter().map(|requirement| {
         let (key, operator) = (&requirement.key, requirement.operator.as_str());

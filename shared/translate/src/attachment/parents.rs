@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use gateway_api::gateway_api::references::ParentReference;
 
-use crate::attachment::hostnames::Common;
+use crate::attachment::hostnames::HostnameIntersection;
 use crate::attachment::{hostnames, kinds, namespaces};
 use crate::decision::{ListenerDecision, ListenerOutcome, ParentOutcome, RouteKind};
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 use crate::fleets::fleet::{GatewayContext, ListenerContext};
 use crate::parent::{Parent, ParentKind};
 
@@ -27,7 +27,7 @@ pub struct AttachingRoute<'r> {
 impl AttachingRoute<'_> {
     /// Whether the number of rules is valid for the kind. TCP and UDP routes have no matches, so they need exactly one
     /// rule.
-    pub const fn has_the_rules_of_its_kind(&self) -> bool {
+    pub const fn has_valid_rule_count(&self) -> bool {
         match self.kind {
             RouteKind::Http | RouteKind::Grpc | RouteKind::Tls => true,
             RouteKind::Tcp | RouteKind::Udp => self.rules == 1,
@@ -36,8 +36,12 @@ impl AttachingRoute<'_> {
 }
 
 /// Resolves a parentRef. Attached listeners have no IR routes or policies yet: the rules are translated afterwards.
-pub fn parent_outcome(view: &View<'_>, meeting: AttachingRoute<'_>, reference: &ParentReference) -> ParentOutcome {
-    let Some(parent) = Parent::named(reference, meeting.namespace) else { return ParentOutcome::ForeignKind };
+pub fn parent_outcome(
+    view: &TrackedResources<'_>,
+    route: AttachingRoute<'_>,
+    reference: &ParentReference,
+) -> ParentOutcome {
+    let Some(parent) = Parent::named(reference, route.namespace) else { return ParentOutcome::ForeignKind };
     let gateway = match parent.kind {
         ParentKind::Gateway => parent.key.clone(),
         ParentKind::ListenerSet => match view.listener_set(&parent.key).and_then(|set| set.gateway()) {
@@ -50,7 +54,7 @@ pub fn parent_outcome(view: &View<'_>, meeting: AttachingRoute<'_>, reference: &
         Some(context) if !context.has(&parent) => ParentOutcome::UnattachedSet { set: parent.key },
         Some(context) => ParentOutcome::Ours {
             ir_key: Arc::clone(&context.ir_key),
-            listeners: listener_decisions(view, meeting, reference, &parent, context),
+            listeners: listener_decisions(view, route, reference, &parent, context),
             parent,
             gateway,
         },
@@ -64,8 +68,8 @@ pub fn parent_outcome(view: &View<'_>, meeting: AttachingRoute<'_>, reference: &
 
 /// One decision for each listener of `parent`, in order.
 fn listener_decisions(
-    view: &View<'_>,
-    meeting: AttachingRoute<'_>,
+    view: &TrackedResources<'_>,
+    route: AttachingRoute<'_>,
     reference: &ParentReference,
     parent: &Parent,
     context: &GatewayContext,
@@ -75,7 +79,7 @@ fn listener_decisions(
         listener: listener.listener.name.clone(),
         port: listener.listener.port,
         ir_name: Arc::clone(&listener.ir_name),
-        outcome: listener_outcome(view, meeting, reference, context, (index, listener)),
+        outcome: listener_outcome(view, route, reference, context, (index, listener)),
         closed: Vec::new(),
         policies: Vec::new(),
         clusters: Vec::new(),
@@ -88,14 +92,14 @@ fn listener_decisions(
 
 /// The first check that fails, or attachment (design §6 rule 4).
 fn listener_outcome(
-    view: &View<'_>,
-    meeting: AttachingRoute<'_>,
+    view: &TrackedResources<'_>,
+    route: AttachingRoute<'_>,
     reference: &ParentReference,
     context: &GatewayContext,
     (index, listener): (usize, &ListenerContext),
 ) -> ListenerOutcome {
-    if !meeting.has_the_rules_of_its_kind() {
-        return ListenerOutcome::NotOneRule { rules: meeting.rules };
+    if !route.has_valid_rule_count() {
+        return ListenerOutcome::NotOneRule { rules: route.rules };
     }
     if reference.section_name.as_ref().is_some_and(|name| *name != listener.listener.name) {
         return ListenerOutcome::OtherSection;
@@ -103,14 +107,14 @@ fn listener_outcome(
     if reference.port.is_some_and(|port| port != listener.listener.port) {
         return ListenerOutcome::OtherPort;
     }
-    if !kinds::takes(listener, meeting.kind) {
+    if !kinds::allows_kind(listener, route.kind) {
         return ListenerOutcome::KindNotAllowed { allowed: kinds::names(listener) };
     }
-    if !namespaces::takes(view, &listener.namespaces, &listener.parent.key.namespace, meeting.namespace) {
-        return ListenerOutcome::NamespaceNotAllowed { allowed: namespaces::words(&listener.namespaces) };
+    if !namespaces::allows_namespace(view, &listener.namespaces, &listener.parent.key.namespace, route.namespace) {
+        return ListenerOutcome::NamespaceNotAllowed { allowed: namespaces::describe(&listener.namespaces) };
     }
-    let Common { names: hostnames, left_to } =
-        hostnames::in_common(meeting.hostnames, &context.listeners, index, &context.neighbours);
+    let HostnameIntersection { names: hostnames, left_to } =
+        hostnames::intersect(route.hostnames, &context.listeners, index, &context.neighbours);
     if hostnames.is_empty() {
         return ListenerOutcome::NoHostname { listener: listener.listener.hostname.clone(), left_to };
     }
@@ -184,21 +188,21 @@ pub(super) mod tests {
         let mut attachments = Attachments::default();
         attachments.insert(ObjectKey::new("infra", "edge"), context);
         let (resources, config) = (Resources::default(), Config::default());
-        let view = View::new(&resources, &attachments, &config);
+        let view = TrackedResources::new(&resources, &attachments, &config);
         let hostnames = ["shop.example.com".to_owned()];
-        let meeting = AttachingRoute { kind: RouteKind::Http, namespace: "shop", hostnames: &hostnames, rules: 1 };
-        match parent_outcome(&view, meeting, parent) {
+        let route = AttachingRoute { kind: RouteKind::Http, namespace: "shop", hostnames: &hostnames, rules: 1 };
+        match parent_outcome(&view, route, parent) {
             ParentOutcome::Ours { listeners, .. } => listeners.into_iter().map(|decision| decision.outcome).collect(),
             other => panic!("not ours: {other:?}"),
         }
     }
 
-    fn edge() -> ParentReference {
+    fn edge_parent_ref() -> ParentReference {
         ParentReference { name: "edge".to_owned(), namespace: Some("infra".to_owned()), ..ParentReference::default() }
     }
 
     #[test]
-    fn each_listener_gets_the_first_reason_against_it() {
+    fn listener_outcome_is_the_first_failed_attachment_check() {
         let mut no_kind = listener("no-kind", 80, None);
         no_kind.supported_kinds = vec![RouteGroupKind { group: String::new(), kind: "GRPCRoute".to_owned() }];
         let mut same = listener("same", 80, None);
@@ -211,7 +215,7 @@ pub(super) mod tests {
         let other_name = listener("other-name", 80, Some("x.org"));
         let listeners = vec![no_kind, same, selected, other_name, listener("open", 8080, None)];
         assert_eq!(
-            outcomes(listeners.clone(), &edge()),
+            outcomes(listeners.clone(), &edge_parent_ref()),
             [
                 ListenerOutcome::KindNotAllowed { allowed: vec!["GRPCRoute".to_owned()] },
                 ListenerOutcome::NamespaceNotAllowed { allowed: "Same".to_owned() },
@@ -225,21 +229,23 @@ pub(super) mod tests {
                 },
             ]
         );
-        let by_port = outcomes(listeners.clone(), &ParentReference { port: Some(8080), ..edge() });
+        let by_port = outcomes(listeners.clone(), &ParentReference { port: Some(8080), ..edge_parent_ref() });
         assert_eq!(by_port[..4], [const { ListenerOutcome::OtherPort }; 4]);
-        let by_section = outcomes(listeners, &ParentReference { section_name: Some("same".to_owned()), ..edge() });
+        let by_section =
+            outcomes(listeners, &ParentReference { section_name: Some("same".to_owned()), ..edge_parent_ref() });
         assert_eq!(by_section[0], ListenerOutcome::OtherSection);
         assert!(matches!(by_section[1], ListenerOutcome::NamespaceNotAllowed { .. }));
     }
 
     #[test]
-    fn parents_of_others_are_told_apart() {
+    fn service_parent_is_foreign_kind_and_missing_gateway_is_reported() {
         let (resources, attachments, config) = (Resources::default(), Attachments::default(), Config::default());
-        let view = View::new(&resources, &attachments, &config);
-        let meeting = AttachingRoute { kind: RouteKind::Http, namespace: "shop", hostnames: &[], rules: 1 };
-        let mesh = ParentReference { kind: Some("Service".to_owned()), group: Some(String::new()), ..edge() };
-        assert_eq!(parent_outcome(&view, meeting, &mesh), ParentOutcome::ForeignKind);
+        let view = TrackedResources::new(&resources, &attachments, &config);
+        let route = AttachingRoute { kind: RouteKind::Http, namespace: "shop", hostnames: &[], rules: 1 };
+        let mesh =
+            ParentReference { kind: Some("Service".to_owned()), group: Some(String::new()), ..edge_parent_ref() };
+        assert_eq!(parent_outcome(&view, route, &mesh), ParentOutcome::ForeignKind);
         let gateway = ObjectKey::new("infra", "edge");
-        assert_eq!(parent_outcome(&view, meeting, &edge()), ParentOutcome::NoSuchGateway { gateway });
+        assert_eq!(parent_outcome(&view, route, &edge_parent_ref()), ParentOutcome::NoSuchGateway { gateway });
     }
 }

@@ -3,13 +3,16 @@
 
 use gateway_ir::destination::AppProtocol;
 
-/// The upstream protocol, given the referrer's protocol (`speaks`) and the backend's application protocols (`names`),
+/// The upstream protocol, given the referrer's protocol (`referrer_protocol`) and the backend's application protocols (`names`),
 /// and whether HTTP/1.1 must be forced (WebSockets).
-pub fn spoken<'p>(speaks: AppProtocol, names: impl IntoIterator<Item = &'p str>) -> (AppProtocol, bool) {
-    if speaks != AppProtocol::Http {
-        return (speaks, false);
+pub fn upstream_protocol<'p>(
+    referrer_protocol: AppProtocol,
+    names: impl IntoIterator<Item = &'p str>,
+) -> (AppProtocol, bool) {
+    if referrer_protocol != AppProtocol::Http {
+        return (referrer_protocol, false);
     }
-    let mut protocol = speaks;
+    let mut protocol = referrer_protocol;
     let mut http1 = false;
     for name in names {
         let next = match name {
@@ -34,8 +37,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn both_spellings_and_grpc() {
-        let of = |names: &[&'static str]| spoken(AppProtocol::Http, names.iter().copied());
+    fn app_protocol_selects_http2_grpc_or_forced_http1() {
+        let of = |names: &[&'static str]| upstream_protocol(AppProtocol::Http, names.iter().copied());
         assert_eq!(of(&[]), (AppProtocol::Http, false));
         assert_eq!(of(&["kubernetes.io/h2c"]), (AppProtocol::Http2, false));
         assert_eq!(of(&["grpc"]), (AppProtocol::Grpc, false));
@@ -45,9 +48,12 @@ mod tests {
     }
 
     #[test]
-    fn who_does_not_speak_http_is_not_told_which() {
-        for speaks in [AppProtocol::Tcp, AppProtocol::Udp, AppProtocol::Grpc] {
-            assert_eq!(spoken(speaks, ["kubernetes.io/h2c", "kubernetes.io/ws"]), (speaks, false));
+    fn app_protocol_is_ignored_for_tcp_udp_and_grpc_referrers() {
+        for referrer_protocol in [AppProtocol::Tcp, AppProtocol::Udp, AppProtocol::Grpc] {
+            assert_eq!(
+                upstream_protocol(referrer_protocol, ["kubernetes.io/h2c", "kubernetes.io/ws"]),
+                (referrer_protocol, false)
+            );
         }
     }
 }

@@ -17,8 +17,10 @@ use crate::routes::reason;
 /// # Errors
 /// FQDNs are mixed with IP addresses or sockets.
 pub fn setting(referrer: &Referrer<'_>, backend: &Arc<Backend>) -> Result<DestinationSetting, RouteFault> {
-    let (protocol, force_http1_upstream) =
-        app_protocol::spoken(referrer.speaks, backend.spec.app_protocols.iter().map(AppProtocolType::as_str));
+    let (protocol, force_http1_upstream) = app_protocol::upstream_protocol(
+        referrer.speaks,
+        backend.spec.app_protocols.iter().map(AppProtocolType::as_str),
+    );
     let bare = DestinationSetting { protocol: Some(protocol), force_http1_upstream, ..DestinationSetting::default() };
     if backend.spec.r#type == Some(BackendType::DynamicResolver) {
         return Ok(DestinationSetting { is_dynamic_resolver: true, ..bare });
@@ -35,7 +37,7 @@ pub fn setting(referrer: &Referrer<'_>, backend: &Arc<Backend>) -> Result<Destin
         let message =
             "the Backend mixes FQDN endpoints with IP or Unix socket endpoints: use one Backend for each type";
         let fault = RouteFault::reference(FieldPath::field("name"), reason::UNSUPPORTED_ADDRESS_TYPE, message);
-        return Err(fault.lies_in(Backend::KIND, &backend.key(), FieldPath::field("endpoints").within("spec")));
+        return Err(fault.with_origin(Backend::KIND, &backend.key(), FieldPath::field("endpoints").within("spec")));
     }
     Ok(DestinationSetting {
         endpoints,
@@ -83,7 +85,7 @@ mod tests {
         routing_type: None,
     };
 
-    fn of(spec: &str) -> Result<DestinationSetting, RouteFault> {
+    fn setting_for_spec(spec: &str) -> Result<DestinationSetting, RouteFault> {
         setting(
             &REFERRER,
             &Arc::new(serde_json::from_str(&format!(r#"{{"metadata":{{"name":"b"}},"spec":{spec}}}"#)).unwrap()),
@@ -91,12 +93,13 @@ mod tests {
     }
 
     #[test]
-    fn names_do_not_mix_with_addresses() {
+    fn backend_mixing_fqdn_and_ip_endpoints_is_rejected() {
         let ip = r#"{"ip":{"address":"10.0.0.1","port":80}}"#;
         let name = r#"{"fqdn":{"hostname":"a.com","port":80},"zone":"z"}"#;
         let socket = r#"{"unix":{"path":"/run/s"}}"#;
-        let kind =
-            |endpoints: &str| of(&format!(r#"{{"endpoints":[{endpoints}]}}"#)).map(|setting| setting.address_type);
+        let kind = |endpoints: &str| {
+            setting_for_spec(&format!(r#"{{"endpoints":[{endpoints}]}}"#)).map(|setting| setting.address_type)
+        };
         assert_eq!(kind(ip), Ok(Some(DestinationAddressType::Ip)));
         assert_eq!(kind(name), Ok(Some(DestinationAddressType::Fqdn)));
         assert_eq!(kind(&format!("{ip},{socket}")), Ok(Some(DestinationAddressType::Static)));
@@ -104,9 +107,9 @@ mod tests {
     }
 
     #[test]
-    fn a_fallback_has_the_second_priority() {
-        assert_eq!(of(r#"{"fallback":true}"#).unwrap().priority, Some(1));
-        assert_eq!(of(r#"{"fallback":false}"#).unwrap().priority, None);
-        assert!(of(r#"{"type":"DynamicResolver"}"#).unwrap().is_dynamic_resolver);
+    fn fallback_backend_has_priority_1_and_dynamic_resolver_is_flagged() {
+        assert_eq!(setting_for_spec(r#"{"fallback":true}"#).unwrap().priority, Some(1));
+        assert_eq!(setting_for_spec(r#"{"fallback":false}"#).unwrap().priority, None);
+        assert!(setting_for_spec(r#"{"type":"DynamicResolver"}"#).unwrap().is_dynamic_resolver);
     }
 }

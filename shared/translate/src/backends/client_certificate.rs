@@ -15,7 +15,7 @@ use gateway_ir::tls::{TlsCertificate, TlsConfig};
 
 use crate::attachment::kinds::ROUTE_GROUP;
 use crate::backends::Referrer;
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 use crate::fleets::envoy_proxy::INVALID_PARAMETERS;
 use crate::reference_grants::{ReferenceFrom, ReferenceTo, permitted};
 use crate::secrets::certificates;
@@ -39,7 +39,7 @@ pub fn fault_of_proxy<'a>(
 ///
 /// # Errors
 /// The EnvoyProxy's certificate is missing. (A missing Gateway certificate is reported on the Gateway.)
-pub fn of_gateway(view: &View<'_>, referrer: &Referrer<'_>) -> Result<TlsConfig, String> {
+pub fn gateway_backend_tls(view: &TrackedResources<'_>, referrer: &Referrer<'_>) -> Result<TlsConfig, String> {
     let of_gateway = referrer.gateway.and_then(|gateway| Some((gateway, gateway.spec.tls.as_ref()?.backend.as_ref()?)));
     if let Some((gateway, backend)) = of_gateway {
         let own = gateway.key();
@@ -68,7 +68,7 @@ pub fn of_gateway(view: &View<'_>, referrer: &Referrer<'_>) -> Result<TlsConfig,
         fingerprints: _,
     } = settings;
     let certificate = match client_certificate_ref {
-        Some(reference) => Some(of_backend(view, &proxy.key(), reference)?),
+        Some(reference) => Some(referenced_by(view, &proxy.key(), reference)?),
         None => None,
     };
     Ok(TlsConfig {
@@ -78,13 +78,13 @@ pub fn of_gateway(view: &View<'_>, referrer: &Referrer<'_>) -> Result<TlsConfig,
         ciphers: ciphers.clone(),
         ecdh_curves: ecdh_curves.clone(),
         signature_algorithms: signature_algorithms.clone(),
-        alpn_protocols: alpn_protocols.as_deref().map(names),
+        alpn_protocols: alpn_protocols.as_deref().map(alpn_names),
         ..TlsConfig::default()
     })
 }
 
 /// The ALPN protocol names. An empty list is meaningful: it disables ALPN.
-pub(super) fn names(protocols: &[AlpnProtocol]) -> Vec<String> {
+pub(super) fn alpn_names(protocols: &[AlpnProtocol]) -> Vec<String> {
     protocols.iter().map(|protocol| protocol.as_str().to_owned()).collect()
 }
 
@@ -92,8 +92,8 @@ pub(super) fn names(protocols: &[AlpnProtocol]) -> Vec<String> {
 ///
 /// # Errors
 /// The Secret is in another namespace, or is missing.
-pub fn of_backend(
-    view: &View<'_>,
+pub fn referenced_by(
+    view: &TrackedResources<'_>,
     owner: &ObjectKey,
     reference: &SecretObjectReference,
 ) -> Result<TlsCertificate, String> {
@@ -101,7 +101,7 @@ pub fn of_backend(
 }
 
 /// The client certificate that proxies present to the control plane, if it exists.
-pub fn of_proxies(view: &View<'_>) -> Option<TlsCertificate> {
+pub fn for_control_plane(view: &TrackedResources<'_>) -> Option<TlsCertificate> {
     let key = ObjectKey::new(&view.config().controller_namespace, PROXY_SECRET);
     certificate(&key, view.secret(&key), view.config()).ok()
 }

@@ -11,7 +11,7 @@ use gateway_resources::ServiceOwner;
 use k8s_openapi::api::discovery::v1::EndpointConditions;
 
 use crate::decision::RouteFault;
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 use crate::routes::reason;
 
 /// Identifies a Service port in EndpointSlices.
@@ -29,7 +29,7 @@ pub struct PortName<'p> {
 /// There are no endpoints, FQDNs and IP addresses are mixed, or an address is invalid. The path is relative to the
 /// backendRef.
 pub fn endpoints(
-    view: &View<'_>,
+    view: &TrackedResources<'_>,
     owner: ServiceOwner,
     kind: &str,
     key: &ObjectKey,
@@ -40,7 +40,7 @@ pub fn endpoints(
         return Err(fault);
     }
     let mut endpoints = Vec::with_capacity(slices.iter().map(|slice| slice.endpoints.len()).sum());
-    endpoints.extend(slices.iter().flat_map(|slice| of_slice(slice, port)));
+    endpoints.extend(slices.iter().flat_map(|slice| slice_endpoints(slice, port)));
     if endpoints.is_empty() {
         let message = format!(
             "{kind} {key} has no endpoints for this port: check that its selector matches pods and that they are ready"
@@ -94,22 +94,24 @@ fn address_fault(slice: &EndpointSlice, protects_loopback: bool) -> Option<Route
         let message = format!("{text:?} in EndpointSlice {} {fault}", slice.key());
         let path = FieldPath::root().within_item("addresses", index).within_item("endpoints", endpoint);
         let fault = RouteFault::reference(FieldPath::field("name"), reason::INVALID_ADDRESS, message);
-        Some(fault.lies_in(EndpointSlice::KIND, &slice.key(), path))
+        Some(fault.with_origin(EndpointSlice::KIND, &slice.key(), path))
     })
 }
 
 /// The endpoints of one slice for a port.
-fn of_slice<'s>(slice: &'s EndpointSlice, port: PortName<'s>) -> impl Iterator<Item = DestinationEndpoint> + 's {
+fn slice_endpoints<'s>(slice: &'s EndpointSlice, port: PortName<'s>) -> impl Iterator<Item = DestinationEndpoint> + 's {
     slice.endpoints.iter().flat_map(move |endpoint| {
         let numbers = slice.ports.iter().filter(move |candidate| {
             candidate.name.as_deref().unwrap_or_default() == port.name
                 && candidate.protocol.as_deref().unwrap_or("TCP") == port.transport
         });
-        numbers.filter_map(|port| u32::try_from(port.port?).ok()).flat_map(move |number| of_endpoint(endpoint, number))
+        numbers
+            .filter_map(|port| u32::try_from(port.port?).ok())
+            .flat_map(move |number| endpoint_addresses(endpoint, number))
     })
 }
 
-fn of_endpoint(endpoint: &Endpoint, port: u32) -> impl Iterator<Item = DestinationEndpoint> {
+fn endpoint_addresses(endpoint: &Endpoint, port: u32) -> impl Iterator<Item = DestinationEndpoint> {
     let draining = endpoint.conditions.as_ref().is_some_and(is_draining);
     endpoint.addresses.iter().map(move |address| DestinationEndpoint {
         hostname: None,
@@ -138,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn what_terminates_or_does_not_serve_drains() {
+    fn terminating_or_not_serving_endpoint_is_draining() {
         let (yes, no) = (Some(true), Some(false));
         assert!(!is_draining(&conditions(None, None, None)));
         assert!(is_draining(&conditions(no, None, None)));
@@ -149,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn only_addresses_are_addresses() {
+    fn endpoint_slice_with_non_ip_or_loopback_hostname_is_rejected() {
         let place = |kind: &str, address: &str| {
             let endpoints = format!(r#"[{{"addresses":["::2"]}},{{"addresses":["10.0.0.1","{address}"]}}]"#);
             let json = format!(r#"{{"metadata":{{"name":"s"}},"addressType":"{kind}","endpoints":{endpoints}}}"#);
@@ -163,14 +165,14 @@ mod tests {
     }
 
     #[test]
-    fn only_the_named_port_and_every_address_of_it() {
+    fn endpoint_slice_yields_every_address_for_matching_port_only() {
         let slice: EndpointSlice = serde_json::from_str(
             r#"{"metadata":{"name":"s"},"addressType":"IPv4",
                 "endpoints":[{"addresses":["10.0.0.1","10.0.0.2"],"zone":"a"},{"addresses":["10.0.0.3"],"conditions":{"ready":false}}],
                 "ports":[{"name":"http","port":8080,"protocol":"TCP"},{"name":"http","port":8080,"protocol":"UDP"},{"name":"x","port":1}]}"#,
         )
         .unwrap();
-        let found: Vec<_> = of_slice(&slice, PortName { name: "http", transport: "TCP" }).collect();
+        let found: Vec<_> = slice_endpoints(&slice, PortName { name: "http", transport: "TCP" }).collect();
         let shown: Vec<_> = found.iter().map(|e| (e.host.as_str(), e.port, e.draining, e.zone.as_deref())).collect();
         assert_eq!(
             shown,

@@ -7,9 +7,9 @@ use gateway_api::diagnostic::FieldPath;
 use gateway_ir::destination::{DestinationSetting, RouteDestination};
 use gateway_ir::metadata::ResourceMetadata;
 
-use crate::backends::{Referrer, Target, resolve};
+use crate::backends::{BackendTarget, Referrer, resolve};
 use crate::decision::RouteFault;
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 use crate::routes::reason;
 
 /// Resolves a policy's `backendRefs` to the destination `name`; `owner` is the policy.
@@ -18,7 +18,7 @@ use crate::routes::reason;
 /// There are no references, or one can't be used (the first is reported): a partial service would give wrong answers.
 /// The path is relative to the parent of `backendRefs`.
 pub fn destination(
-    view: &View<'_>,
+    view: &TrackedResources<'_>,
     referrer: &Referrer<'_>,
     owner: ResourceMetadata,
     name: &str,
@@ -30,7 +30,7 @@ pub fn destination(
     }
     let mut settings = Vec::with_capacity(references.len());
     for (index, reference) in references.iter().enumerate() {
-        let found = resolve(view, referrer, &Target::from(reference));
+        let found = resolve(view, referrer, &BackendTarget::from(reference));
         let Some(setting) = found.map_err(|fault| fault.within_item("backendRefs", index))? else { continue };
         settings.push(DestinationSetting {
             name: format!("{name}/backend/{index}").into(),
@@ -61,7 +61,7 @@ mod tests {
     use crate::engine::view::Attachments;
     use crate::reference_grants::ReferenceFrom;
 
-    fn of(references: &str) -> Result<RouteDestination, RouteFault> {
+    fn destination_for_refs(references: &str) -> Result<RouteDestination, RouteFault> {
         let backend = |name: &str, namespace: &str, spec: &str| -> AnyObject {
             let json = format!(r#"{{"metadata":{{"name":"{name}","namespace":"{namespace}"}},"spec":{spec}}}"#);
             serde_json::from_str::<Backend>(&json).unwrap().into()
@@ -88,14 +88,15 @@ mod tests {
         };
         let references = references.replace('}', r#","kind":"Backend","group":"gateway.envoyproxy.io"}"#);
         let references: Vec<EnvoyBackendRef> = serde_json::from_str(&references).unwrap();
-        let view = View::new(&resources, &attachments, &config);
+        let view = TrackedResources::new(&resources, &attachments, &config);
         destination(&view, &referrer, ResourceMetadata::default(), "policy/0", &references)
     }
 
     #[test]
-    fn every_backend_has_its_share_and_its_turn() {
-        let made =
-            of(r#"[{"name":"address"},{"name":"name","weight":0},{"name":"socket","weight":3,"fallback":true}]"#);
+    fn external_service_keeps_weights_and_fallback_and_drops_weight_0() {
+        let made = destination_for_refs(
+            r#"[{"name":"address"},{"name":"name","weight":0},{"name":"socket","weight":3,"fallback":true}]"#,
+        );
         let settings = made.unwrap().settings;
         let shown: Vec<_> = settings.iter().map(|it| (&*it.name, it.weight, it.priority, it.protocol)).collect();
         let grpc = Some(AppProtocol::Grpc);
@@ -106,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_cannot_be_used_spoils_all() {
+    fn one_invalid_backend_ref_rejects_the_external_service() {
         for (references, reason, path) in [
             ("[]", "InvalidBackendRef", "backendRefs"),
             (r#"[{"name":"address"},{"name":"gone"}]"#, "BackendNotFound", "backendRefs[1].name"),
@@ -114,7 +115,7 @@ mod tests {
             (r#"[{"name":"far","namespace":"other"}]"#, "RefNotPermitted", "backendRefs[0].namespace"),
             (r#"[{"name":"address"},{"name":"name"}]"#, "UnsupportedAddressType", "backendRefs"),
         ] {
-            let fault = of(references).unwrap_err().diagnostic;
+            let fault = destination_for_refs(references).unwrap_err().diagnostic;
             assert_eq!((fault.reason, fault.path.to_string().as_str()), (reason, path), "{references}");
         }
     }

@@ -8,14 +8,14 @@ use gateway_ir::destination::DestinationSetting;
 use crate::backends::referrer::Referrer;
 use crate::backends::{references, service};
 use crate::decision::RouteFault;
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 
 /// Adds the endpoints of `named`, the Service of `backend`, to the Backend's `own` setting.
 ///
 /// # Errors
 /// As for a reference to the Service. The path is relative to the reference to the Backend.
 pub fn setting(
-    view: &View<'_>,
+    view: &TrackedResources<'_>,
     referrer: &Referrer<'_>,
     backend: &Backend,
     named: &KubernetesService,
@@ -28,9 +28,9 @@ pub fn setting(
         found.and_then(|(found, port)| service::setting(view, referrer, found, port)).map_err(|mut fault| {
             let field = std::mem::replace(&mut fault.diagnostic.path, FieldPath::field("name"));
             fault.diagnostic.message = format!("Backend {key}: {}", fault.diagnostic.message);
-            fault.lies_in(Backend::KIND, &key, field.within("kubernetesService").within("spec"))
+            fault.with_origin(Backend::KIND, &key, field.within("kubernetesService").within("spec"))
         })?;
-    let speaking = if backend.spec.app_protocols.is_empty() { &found } else { &own };
-    let (protocol, force_http1_upstream) = (speaking.protocol, speaking.force_http1_upstream);
+    let protocol_source = if backend.spec.app_protocols.is_empty() { &found } else { &own };
+    let (protocol, force_http1_upstream) = (protocol_source.protocol, protocol_source.force_http1_upstream);
     Ok(DestinationSetting { protocol, force_http1_upstream, priority: own.priority, metadata: own.metadata, ..found })
 }

@@ -15,12 +15,12 @@ pub mod tls;
 pub mod validity;
 
 use gateway_ir::destination::DestinationSetting;
-use references::BackendKind;
+use references::ResolvedBackend;
 pub use referrer::Referrer;
-pub use target::Target;
+pub use target::BackendTarget;
 
 use crate::decision::RouteFault;
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 
 /// The destination setting for `target`, without name, weight and filters. A reference with weight 0 is only validated,
 /// and yields `None`.
@@ -28,9 +28,9 @@ use crate::engine::view::View;
 /// # Errors
 /// The reference can't be used. The path is relative to the reference.
 pub fn resolve(
-    view: &View<'_>,
+    view: &TrackedResources<'_>,
     referrer: &Referrer<'_>,
-    target: &Target<'_>,
+    target: &BackendTarget<'_>,
 ) -> Result<Option<DestinationSetting>, RouteFault> {
     let found = references::find(view, referrer, target)?;
     if target.weight == Some(0) {
@@ -38,13 +38,15 @@ pub fn resolve(
     }
     let tls = tls::tls(view, referrer, found, target.port)?;
     let setting = match found {
-        BackendKind::Service(service, port) => service::setting(view, referrer, service, port)?,
-        BackendKind::ServiceImport(import, port) => service_import::setting(view, referrer, import, port)?,
-        BackendKind::Backend(backend) if let Some(named) = &backend.spec.kubernetes_service => {
+        ResolvedBackend::Service(service, port) => service::setting(view, referrer, service, port)?,
+        ResolvedBackend::ServiceImport(import, port) => service_import::setting(view, referrer, import, port)?,
+        ResolvedBackend::Backend(backend) if let Some(named) = &backend.spec.kubernetes_service => {
             kubernetes_service::setting(view, referrer, backend, named, backend::setting(referrer, backend)?)?
         }
-        BackendKind::Backend(backend) => backend::setting(referrer, backend)?,
-        BackendKind::Extension(_) => DestinationSetting { is_custom_backend: true, ..DestinationSetting::default() },
+        ResolvedBackend::Backend(backend) => backend::setting(referrer, backend)?,
+        ResolvedBackend::Extension(_) => {
+            DestinationSetting { is_custom_backend: true, ..DestinationSetting::default() }
+        }
     };
     Ok(Some(DestinationSetting { tls: tls.map(Box::new), ..setting }))
 }

@@ -12,16 +12,16 @@ use gateway_api::raw_object::RawObject;
 use k8s_openapi::api::core::v1::ServicePort;
 
 use crate::backends::referrer::Referrer;
-use crate::backends::target::Target;
+use crate::backends::target::BackendTarget;
 use crate::backends::validity;
 use crate::decision::RouteFault;
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 use crate::reference_grants::{ReferenceTo, permitted};
 use crate::routes::reason;
 
 /// The object a reference resolves to, with the referenced port.
 #[derive(Clone, Copy, Debug)]
-pub enum BackendKind<'a> {
+pub enum ResolvedBackend<'a> {
     /// A Service and one of its ports, with the referrer's transport protocol.
     Service(&'a Arc<Service>, &'a ServicePort),
     /// A ServiceImport and one of its ports, with the referrer's transport protocol.
@@ -36,11 +36,15 @@ pub enum BackendKind<'a> {
 ///
 /// # Errors
 /// The first check that fails, in Envoy Gateway's order. The path is relative to the reference.
-pub fn find<'a>(view: &View<'a>, referrer: &Referrer<'_>, target: &Target<'_>) -> Result<BackendKind<'a>, RouteFault> {
+pub fn find<'a>(
+    view: &TrackedResources<'a>,
+    referrer: &Referrer<'_>,
+    target: &BackendTarget<'_>,
+) -> Result<ResolvedBackend<'a>, RouteFault> {
     let kind = kind(target);
     let group = target.group.unwrap_or_default();
     let servers = &view.config().extension_servers;
-    let extension = referrer.is_route() && servers.iter().any(|server| server.is_referred_to(group, kind));
+    let extension = referrer.is_route() && servers.iter().any(|server| server.handles_filter_or_backend(group, kind));
     if !extension {
         check_group(group)?;
         check_kind(kind)?;
@@ -50,10 +54,10 @@ pub fn find<'a>(view: &View<'a>, referrer: &Referrer<'_>, target: &Target<'_>) -
     check_grant(view, referrer, ReferenceTo { group, kind, namespace, name: target.name })?;
     if extension {
         let found = view.extension_object(group, kind, &key);
-        return found.map(BackendKind::Extension).ok_or_else(|| not_found(kind, &key));
+        return found.map(ResolvedBackend::Extension).ok_or_else(|| not_found(kind, &key));
     }
     if kind == Backend::KIND {
-        return backend(view, referrer, &key).map(BackendKind::Backend);
+        return backend(view, referrer, &key).map(ResolvedBackend::Backend);
     }
     let Some(port) = target.port else {
         let message = format!("a reference to a {kind} requires a port number");
@@ -63,12 +67,12 @@ pub fn find<'a>(view: &View<'a>, referrer: &Referrer<'_>, target: &Target<'_>) -
     if kind == ServiceImport::KIND {
         service_import(view, &key, port)
     } else {
-        service(view, &key, port).map(|(service, port)| BackendKind::Service(service, port))
+        service(view, &key, port).map(|(service, port)| ResolvedBackend::Service(service, port))
     }
 }
 
 /// The kind a reference names.
-pub fn kind<'t>(target: &Target<'t>) -> &'t str {
+pub fn kind<'t>(target: &BackendTarget<'t>) -> &'t str {
     target.kind.filter(|kind| !kind.is_empty()).unwrap_or(Service::KIND)
 }
 
@@ -101,7 +105,7 @@ fn check_kind(kind: &str) -> Result<(), RouteFault> {
     Err(fault("kind", reason::INVALID_KIND, message))
 }
 
-fn check_grant(view: &View<'_>, referrer: &Referrer<'_>, to: ReferenceTo<'_>) -> Result<(), RouteFault> {
+fn check_grant(view: &TrackedResources<'_>, referrer: &Referrer<'_>, to: ReferenceTo<'_>) -> Result<(), RouteFault> {
     let from = referrer.from;
     if !referrer.needs_grant() || permitted(view, from, to) {
         return Ok(());
@@ -111,13 +115,13 @@ fn check_grant(view: &View<'_>, referrer: &Referrer<'_>, to: ReferenceTo<'_>) ->
         to.namespace, from.kind, from.namespace, to.kind, to.name
     );
     let mut refused = fault("namespace", reason::REF_NOT_PERMITTED, message);
-    refused.diagnostic = refused.diagnostic.mended_by(Remedy::Grant);
+    refused.diagnostic = refused.diagnostic.with_remedy(Remedy::Grant);
     Err(refused)
 }
 
 /// The Service `key` and its port with this transport protocol and number.
 pub(super) fn service<'a>(
-    view: &View<'a>,
+    view: &TrackedResources<'a>,
     key: &ObjectKey,
     (transport, number): (&str, i32),
 ) -> Result<(&'a Arc<Service>, &'a ServicePort), RouteFault> {
@@ -130,7 +134,7 @@ pub(super) fn service<'a>(
         return Err(fault("name", reason::UNSUPPORTED_VALUE, message));
     }
     let ports = service.spec.ports.as_deref().unwrap_or_default();
-    let port = ports.iter().find(|port| port.port == number && is_of(transport, port.protocol.as_deref()));
+    let port = ports.iter().find(|port| port.port == number && has_transport(transport, port.protocol.as_deref()));
     match port {
         Some(port) => Ok((service, port)),
         None => Err(no_such_port(Service::KIND, key, (transport, number), ports.iter().map(|port| port.port))),
@@ -138,20 +142,20 @@ pub(super) fn service<'a>(
 }
 
 fn service_import<'a>(
-    view: &View<'a>,
+    view: &TrackedResources<'a>,
     key: &ObjectKey,
     (transport, number): (&str, i32),
-) -> Result<BackendKind<'a>, RouteFault> {
+) -> Result<ResolvedBackend<'a>, RouteFault> {
     let import = view.service_import(key).ok_or_else(|| not_found(ServiceImport::KIND, key))?;
     let ports = &import.spec.ports;
-    match ports.iter().find(|port| port.port == number && is_of(transport, port.protocol.as_deref())) {
-        Some(port) => Ok(BackendKind::ServiceImport(import, port)),
+    match ports.iter().find(|port| port.port == number && has_transport(transport, port.protocol.as_deref())) {
+        Some(port) => Ok(ResolvedBackend::ServiceImport(import, port)),
         None => Err(no_such_port(ServiceImport::KIND, key, (transport, number), ports.iter().map(|port| port.port))),
     }
 }
 
 /// The protocol defaults to TCP.
-fn is_of(transport: &str, protocol: Option<&str>) -> bool {
+fn has_transport(transport: &str, protocol: Option<&str>) -> bool {
     protocol.filter(|protocol| !protocol.is_empty()).unwrap_or("TCP") == transport
 }
 
@@ -166,7 +170,11 @@ fn no_such_port(
     fault("port", reason::PORT_NOT_FOUND, message)
 }
 
-fn backend<'a>(view: &View<'a>, referrer: &Referrer<'_>, key: &ObjectKey) -> Result<&'a Arc<Backend>, RouteFault> {
+fn backend<'a>(
+    view: &TrackedResources<'a>,
+    referrer: &Referrer<'_>,
+    key: &ObjectKey,
+) -> Result<&'a Arc<Backend>, RouteFault> {
     let config = view.config();
     if !config.backend_enabled {
         let message =
@@ -174,17 +182,17 @@ fn backend<'a>(view: &View<'a>, referrer: &Referrer<'_>, key: &ObjectKey) -> Res
         return Err(fault("kind", reason::UNSUPPORTED_VALUE, message));
     }
     let backend = view.backend(key).ok_or_else(|| not_found(Backend::KIND, key))?;
-    match validity::fault(view, backend).or_else(|| unfit_for(referrer, backend)) {
+    match validity::fault(view, backend).or_else(|| referrer_fault(referrer, backend)) {
         None => Ok(backend),
         Some(found) => {
             let message = format!("Backend {key} can't be used: {found}");
-            Err(fault("name", found.reason, message).lies_in(Backend::KIND, key, found.path))
+            Err(fault("name", found.reason, message).with_origin(Backend::KIND, key, found.path))
         }
     }
 }
 
 /// Why this referrer can't use an otherwise valid Backend.
-fn unfit_for(referrer: &Referrer<'_>, backend: &Backend) -> Option<Diagnostic> {
+fn referrer_fault(referrer: &Referrer<'_>, backend: &Backend) -> Option<Diagnostic> {
     let (path, reason, message) = if referrer.is_route() {
         let index = backend.spec.endpoints.iter().position(|endpoint| endpoint.unix.is_some())?;
         let path = FieldPath::field("unix").within_item("endpoints", index);

@@ -13,7 +13,7 @@ use k8s_openapi::api::core::v1::ServicePort;
 use crate::backends::endpoints::PortName;
 use crate::backends::{Referrer, app_protocol, endpoints};
 use crate::decision::RouteFault;
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 use crate::metadata::resource_metadata;
 
 /// The annotation that asks for topology-aware routing.
@@ -24,12 +24,13 @@ const TOPOLOGY_MODE: &str = "service.kubernetes.io/topology-mode";
 /// # Errors
 /// There are no endpoints, or they can't be used together.
 pub fn setting(
-    view: &View<'_>,
+    view: &TrackedResources<'_>,
     referrer: &Referrer<'_>,
     service: &Arc<Service>,
     port: &ServicePort,
 ) -> Result<DestinationSetting, RouteFault> {
-    let (protocol, force_http1_upstream) = app_protocol::spoken(referrer.speaks, port.app_protocol.as_deref());
+    let (protocol, force_http1_upstream) =
+        app_protocol::upstream_protocol(referrer.speaks, port.app_protocol.as_deref());
     let cluster_ip = service.cluster_ip().filter(|_| referrer.routes_to_services());
     let (endpoints, address_type) = if let Some(address) = cluster_ip {
         (vec![cluster_ip_endpoint(address, port.port)], None)

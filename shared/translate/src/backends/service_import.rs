@@ -13,7 +13,7 @@ use crate::backends::endpoints::PortName;
 use crate::backends::service::cluster_ip_endpoint;
 use crate::backends::{Referrer, app_protocol, endpoints};
 use crate::decision::RouteFault;
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 use crate::metadata::resource_metadata;
 
 /// The destination setting for one port of a ServiceImport. One without IPs always uses its endpoints.
@@ -21,12 +21,13 @@ use crate::metadata::resource_metadata;
 /// # Errors
 /// There are no endpoints, or they can't be used together.
 pub fn setting(
-    view: &View<'_>,
+    view: &TrackedResources<'_>,
     referrer: &Referrer<'_>,
     import: &Arc<ServiceImport>,
     port: &ServiceImportPort,
 ) -> Result<DestinationSetting, RouteFault> {
-    let (protocol, force_http1_upstream) = app_protocol::spoken(referrer.speaks, port.app_protocol.as_deref());
+    let (protocol, force_http1_upstream) =
+        app_protocol::upstream_protocol(referrer.speaks, port.app_protocol.as_deref());
     // The CRD doesn't validate these. In a pod, Envoy's admin interface is on loopback.
     let is_usable = |address: IpAddr| !view.config().protects_loopback || !local_address::is_loopback(address);
     let mut addresses = import.spec.ips.iter().filter(|text| text.parse().is_ok_and(is_usable)).peekable();

@@ -7,7 +7,7 @@ use gateway_api::gateway_api::references::{BackendObjectReference, BackendRef};
 
 /// A backendRef, from any kind of object.
 #[derive(Clone, Copy, Debug)]
-pub struct Target<'t> {
+pub struct BackendTarget<'t> {
     /// API group; defaults to the core group.
     pub group: Option<&'t str>,
     /// Kind; defaults to Service.
@@ -24,7 +24,7 @@ pub struct Target<'t> {
     pub filters: &'t [HttpRouteRuleFilter],
 }
 
-impl<'t> From<&'t HttpBackendRef> for Target<'t> {
+impl<'t> From<&'t HttpBackendRef> for BackendTarget<'t> {
     fn from(reference: &'t HttpBackendRef) -> Self {
         let HttpBackendRef { group, kind, name, namespace, port, weight, filters } = reference;
         Self {
@@ -39,7 +39,7 @@ impl<'t> From<&'t HttpBackendRef> for Target<'t> {
     }
 }
 
-impl<'t> From<&'t BackendObjectReference> for Target<'t> {
+impl<'t> From<&'t BackendObjectReference> for BackendTarget<'t> {
     fn from(reference: &'t BackendObjectReference) -> Self {
         let BackendObjectReference { group, kind, name, namespace, port } = reference;
         Self {
@@ -54,7 +54,7 @@ impl<'t> From<&'t BackendObjectReference> for Target<'t> {
     }
 }
 
-impl<'t> From<&'t BackendRef> for Target<'t> {
+impl<'t> From<&'t BackendRef> for BackendTarget<'t> {
     fn from(reference: &'t BackendRef) -> Self {
         let BackendRef { group, kind, name, namespace, port, weight } = reference;
         Self {
@@ -69,7 +69,7 @@ impl<'t> From<&'t BackendRef> for Target<'t> {
     }
 }
 
-impl<'t> From<&'t EnvoyBackendRef> for Target<'t> {
+impl<'t> From<&'t EnvoyBackendRef> for BackendTarget<'t> {
     fn from(reference: &'t EnvoyBackendRef) -> Self {
         let EnvoyBackendRef { group, kind, name, namespace, port, weight, fallback: _ } = reference;
         Self {

@@ -11,11 +11,11 @@ use gateway_api::raw_object::TargetKind;
 use gateway_ir::tls::{TlsConfig, TlsUpstreamConfig};
 
 use crate::backends::client_certificate;
-use crate::backends::references::BackendKind;
+use crate::backends::references::ResolvedBackend;
 use crate::backends::referrer::Referrer;
 use crate::decision::RouteFault;
-use crate::engine::view::View;
-use crate::policies::backend_tls::{self, Target, Unenforceable};
+use crate::engine::view::TrackedResources;
+use crate::policies::backend_tls::{self, BackendTlsTarget, UnenforceablePolicy};
 use crate::reference_grants::ReferenceFrom;
 use crate::routes::reason;
 use crate::secrets::upstream_ca;
@@ -27,29 +27,29 @@ use crate::tls_parameters;
 /// The configured TLS can't be set up, so no traffic may be sent to the backend. The path is relative to the
 /// backendRef.
 pub fn tls(
-    view: &View<'_>,
+    view: &TrackedResources<'_>,
     referrer: &Referrer<'_>,
-    found: BackendKind<'_>,
+    found: ResolvedBackend<'_>,
     port: Option<i32>,
 ) -> Result<Option<TlsUpstreamConfig>, RouteFault> {
-    let of_policy = of_policy(view, referrer, found, port)?;
+    let of_policy = policy_validation(view, referrer, found, port)?;
     let backend = match found {
-        BackendKind::Backend(backend) => Some(backend),
-        BackendKind::Service(..) | BackendKind::ServiceImport(..) | BackendKind::Extension(_) => None,
+        ResolvedBackend::Backend(backend) => Some(backend),
+        ResolvedBackend::Service(..) | ResolvedBackend::ServiceImport(..) | ResolvedBackend::Extension(_) => None,
     };
     let own = backend.and_then(|backend| Some((backend.key(), backend.spec.tls.as_ref()?)));
     let own_validation = match &own {
         // A policy overrides the Backend's CA, so the Backend's CA references needn't resolve.
-        Some((key, settings)) => Some(validation(view, key, settings, of_policy.is_some())?),
+        Some((key, settings)) => Some(backend_validation(view, key, settings, of_policy.is_some())?),
         None => None,
     };
-    let Some(validation) = both(own_validation, of_policy) else { return Ok(None) };
-    let shared = client_certificate::of_gateway(view, referrer).map_err(|words| {
-        let message = format!("the client certificate for all backends can't be used: {words}");
+    let Some(validation) = combine_validation(own_validation, of_policy) else { return Ok(None) };
+    let shared = client_certificate::gateway_backend_tls(view, referrer).map_err(|detail| {
+        let message = format!("the client certificate for all backends can't be used: {detail}");
         RouteFault::reference(FieldPath::field("name"), reason::INVALID_BACKEND_TLS, message)
     })?;
     let client = match &own {
-        Some((key, settings)) => client(view, key, settings, shared)?,
+        Some((key, settings)) => client_tls_config(view, key, settings, shared)?,
         None => shared,
     };
     let ca_certificate = validation.tls.ca_certificate;
@@ -59,29 +59,32 @@ pub fn tls(
 }
 
 /// The validation settings of the BackendTLSPolicy that targets the backend.
-fn of_policy(
-    view: &View<'_>,
+fn policy_validation(
+    view: &TrackedResources<'_>,
     referrer: &Referrer<'_>,
-    found: BackendKind<'_>,
+    found: ResolvedBackend<'_>,
     port: Option<i32>,
 ) -> Result<Option<TlsUpstreamConfig>, RouteFault> {
     let (kind, key, port_name) = match found {
-        BackendKind::Service(service, port) => (TargetKind::Service, service.key(), port.name.as_deref()),
-        BackendKind::ServiceImport(import, port) => (TargetKind::ServiceImport, import.key(), port.name.as_deref()),
-        BackendKind::Backend(backend) => (TargetKind::Backend, backend.key(), None),
+        ResolvedBackend::Service(service, port) => (TargetKind::Service, service.key(), port.name.as_deref()),
+        ResolvedBackend::ServiceImport(import, port) => (TargetKind::ServiceImport, import.key(), port.name.as_deref()),
+        ResolvedBackend::Backend(backend) => (TargetKind::Backend, backend.key(), None),
         // The extension server that builds the cluster also configures its TLS.
-        BackendKind::Extension(_) => return Ok(None),
+        ResolvedBackend::Extension(_) => return Ok(None),
     };
-    let target = Target { kind, key: &key, port_name, port };
-    backend_tls::validation(view, referrer, &target).map_err(|Unenforceable { policy, fault }| {
+    let target = BackendTlsTarget { kind, key: &key, port_name, port };
+    backend_tls::validation(view, referrer, &target).map_err(|UnenforceablePolicy { policy, fault }| {
         let message = format!("{policy} has invalid TLS settings, so no traffic is sent to the backend: {fault}");
-        let made = RouteFault::reference(FieldPath::field("name"), reason::INVALID_BACKEND_TLS, message);
-        made.lies_in(policy.kind.names().kind, &policy.key, fault.path)
+        let route_fault = RouteFault::reference(FieldPath::field("name"), reason::INVALID_BACKEND_TLS, message);
+        route_fault.with_origin(policy.kind.names().kind, &policy.key, fault.path)
     })
 }
 
 /// Combines the validation settings of a Backend and of a policy that targets it.
-fn both(own: Option<TlsUpstreamConfig>, of_policy: Option<TlsUpstreamConfig>) -> Option<TlsUpstreamConfig> {
+fn combine_validation(
+    own: Option<TlsUpstreamConfig>,
+    of_policy: Option<TlsUpstreamConfig>,
+) -> Option<TlsUpstreamConfig> {
     match (own, of_policy) {
         // As in Envoy Gateway, the Backend's `insecureSkipVerify` still applies.
         (Some(own), Some(policy)) => {
@@ -92,15 +95,15 @@ fn both(own: Option<TlsUpstreamConfig>, of_policy: Option<TlsUpstreamConfig>) ->
 }
 
 /// A fault of a field of `spec.tls` of a Backend.
-fn fault(key: &ObjectKey, field: &'static str, words: &str) -> RouteFault {
-    let message = format!("Backend {key}, spec.tls.{field}: {words}");
-    let made = RouteFault::reference(FieldPath::field("name"), reason::INVALID_BACKEND_TLS, message);
-    made.lies_in(Backend::KIND, key, FieldPath::field(field).within("tls").within("spec"))
+fn fault(key: &ObjectKey, field: &'static str, detail: &str) -> RouteFault {
+    let message = format!("Backend {key}, spec.tls.{field}: {detail}");
+    let route_fault = RouteFault::reference(FieldPath::field("name"), reason::INVALID_BACKEND_TLS, message);
+    route_fault.with_origin(Backend::KIND, key, FieldPath::field(field).within("tls").within("spec"))
 }
 
 /// A Backend's own certificate validation settings.
-fn validation(
-    view: &View<'_>,
+fn backend_validation(
+    view: &TrackedResources<'_>,
     key: &ObjectKey,
     settings: &BackendTlsSettings,
     overridden: bool,
@@ -128,8 +131,8 @@ fn validation(
 }
 
 /// A Backend's TLS parameters and client certificate; unset fields fall back to `shared`.
-fn client(
-    view: &View<'_>,
+fn client_tls_config(
+    view: &TrackedResources<'_>,
     key: &ObjectKey,
     settings: &BackendTlsSettings,
     shared: TlsConfig,
@@ -153,13 +156,13 @@ fn client(
         tls_parameters::fault(ciphers, ecdh_curves, signature_algorithms, reason::INVALID_BACKEND_TLS)
     {
         let message = format!("Backend {key}, spec.tls.{unknown}");
-        let made = RouteFault::reference(FieldPath::field("name"), unknown.reason, message);
-        return Err(made.lies_in(Backend::KIND, key, unknown.path.within("tls").within("spec")));
+        let route_fault = RouteFault::reference(FieldPath::field("name"), unknown.reason, message);
+        return Err(route_fault.with_origin(Backend::KIND, key, unknown.path.within("tls").within("spec")));
     }
     let client_certificates = match client_certificate_ref {
         Some(reference) => {
-            let own = client_certificate::of_backend(view, key, reference);
-            vec![own.map_err(|words| fault(key, "clientCertificateRef", &words))?]
+            let own = client_certificate::referenced_by(view, key, reference);
+            vec![own.map_err(|detail| fault(key, "clientCertificateRef", &detail))?]
         }
         None => shared.client_certificates,
     };
@@ -171,7 +174,7 @@ fn client(
         ciphers: or(ciphers, shared.ciphers),
         ecdh_curves: or(ecdh_curves, shared.ecdh_curves),
         signature_algorithms: or(signature_algorithms, shared.signature_algorithms),
-        alpn_protocols: alpn_protocols.as_deref().map(client_certificate::names).or(shared.alpn_protocols),
+        alpn_protocols: alpn_protocols.as_deref().map(client_certificate::alpn_names).or(shared.alpn_protocols),
         ..TlsConfig::default()
     })
 }

@@ -7,14 +7,14 @@ use gateway_api::kubernetes::metadata::Object;
 use gateway_api::unknown_fields;
 use gateway_ir::values::local_address;
 
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 use crate::policies::backend_tls;
 use crate::routes::hostname::{ip_address, is_ip_address, is_subdomain};
 use crate::routes::reason;
 
 /// Why `backend` is invalid, if it is. Loopback addresses and single-label hostnames are allowed when proxies run on
 /// this host.
-pub fn fault(view: &View<'_>, backend: &Backend) -> Option<Diagnostic> {
+pub fn fault(view: &TrackedResources<'_>, backend: &Backend) -> Option<Diagnostic> {
     if let Some(path) = backend.metadata.unknown_fields.first() {
         let message = unknown_fields::message("the Backend gets no traffic");
         return Some(Diagnostic::new(FieldPath::field(path), reason::UNSUPPORTED_VALUE, message));
@@ -43,11 +43,11 @@ fn spec_fault(path: FieldPath, reason: &'static str, message: impl Into<String>)
 }
 
 /// TLS needs a CA to validate certificates with, and the client certificate must be in the Backend's own namespace.
-fn tls_fault(view: &View<'_>, backend: &Backend) -> Option<Diagnostic> {
+fn tls_fault(view: &TrackedResources<'_>, backend: &Backend) -> Option<Diagnostic> {
     let tls = backend.spec.tls.as_ref()?;
     let checked = tls.insecure_skip_verify != Some(true);
-    let names_authorities = tls.well_known_ca_certificates.is_some() || !tls.ca_certificate_refs.is_empty();
-    if checked && !names_authorities && !backend_tls::names_authorities(view, &backend.key(), &ports(backend)) {
+    let has_ca = tls.well_known_ca_certificates.is_some() || !tls.ca_certificate_refs.is_empty();
+    if checked && !has_ca && !backend_tls::provides_ca(view, &backend.key(), &ports(backend)) {
         let message = "no trusted CA is configured: set caCertificateRefs or wellKnownCACertificates here or in a \
              BackendTLSPolicy, or set insecureSkipVerify";
         return Some(spec_fault(FieldPath::field("tls"), reason::INVALID_BACKEND_REF, message));
@@ -117,7 +117,7 @@ mod tests {
     use crate::engine::view::Attachments;
 
     /// Where a Backend with this `spec` is at fault.
-    fn place(spec: &str, running_on_host: bool, policy: &str) -> Option<String> {
+    fn fault_path(spec: &str, running_on_host: bool, policy: &str) -> Option<String> {
         let backend: Backend =
             serde_json::from_str(&format!(r#"{{"metadata":{{"name":"b","namespace":"shop"}},"spec":{spec}}}"#))
                 .unwrap();
@@ -127,11 +127,11 @@ mod tests {
             Attachments::default(),
             Config { running_on_host, protects_loopback: !running_on_host, ..Config::default() },
         );
-        fault(&View::new(&resources, &attachments, &config), &backend).map(|fault| fault.path.to_string())
+        fault(&TrackedResources::new(&resources, &attachments, &config), &backend).map(|fault| fault.path.to_string())
     }
 
     #[test]
-    fn endpoints_by_name_and_address() {
+    fn invalid_backend_spec_is_reported_at_its_field() {
         for (spec, path) in [
             (
                 r#"{"endpoints":[{"fqdn":{"hostname":"a.example.com","port":80}},{"ip":{"address":"10.0.0.1","port":80}}]}"#,
@@ -160,18 +160,18 @@ mod tests {
                 Some("spec.tls.clientCertificateRef.namespace"),
             ),
         ] {
-            assert_eq!(place(spec, false, "").as_deref(), path, "{spec}");
+            assert_eq!(fault_path(spec, false, "").as_deref(), path, "{spec}");
         }
     }
 
     #[test]
-    fn on_this_host_loopback_and_short_names_are_fine() {
+    fn standalone_mode_allows_loopback_and_single_label_hostnames() {
         let spec = r#"{"endpoints":[{"fqdn":{"hostname":"jaeger","port":80}},{"ip":{"address":"::1","port":80}}]}"#;
-        assert_eq!(place(spec, true, ""), None);
+        assert_eq!(fault_path(spec, true, ""), None);
     }
 
     #[test]
-    fn a_policy_may_say_whom_to_trust() {
+    fn backend_tls_policy_can_supply_the_ca_of_a_backend() {
         let spec = r#"{"tls":{},"endpoints":[{"ip":{"address":"10.0.0.1","port":443}}]}"#;
         let policy = |section: &str| {
             format!(
@@ -180,9 +180,9 @@ mod tests {
                  validation: {{hostname: b, wellKnownCACertificates: System}}}}\n"
             )
         };
-        assert_eq!(place(spec, false, "").as_deref(), Some("spec.tls"));
-        assert_eq!(place(spec, false, &policy("")), None);
-        assert_eq!(place(spec, false, &policy(", sectionName: '443'")), None);
-        assert_eq!(place(spec, false, &policy(", sectionName: '80'")).as_deref(), Some("spec.tls"));
+        assert_eq!(fault_path(spec, false, "").as_deref(), Some("spec.tls"));
+        assert_eq!(fault_path(spec, false, &policy("")), None);
+        assert_eq!(fault_path(spec, false, &policy(", sectionName: '443'")), None);
+        assert_eq!(fault_path(spec, false, &policy(", sectionName: '80'")).as_deref(), Some("spec.tls"));
     }
 }

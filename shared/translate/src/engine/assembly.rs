@@ -60,9 +60,9 @@ struct ListenerRoutes {
     keep_order: bool,
     attached: i32,
     /// How many of the attached ones are GRPCRoutes.
-    grpc: i32,
+    grpc_routes: i32,
     /// How many of the entries call a service of the control plane.
-    calling: i32,
+    control_plane_callers: i32,
     /// The routes grouped by identical matches, with one element for each IR route.
     overlaps: OrdMap<OverlapKey, Vec<RouteId>>,
 }
@@ -95,7 +95,7 @@ impl ListenerSummary {
 
     /// The routes in overlap groups that changed since `earlier` and that have or had more than one member. Takes time
     /// proportional to the diff.
-    pub fn rivals_changed_since<'a>(&'a self, earlier: &'a Self) -> impl Iterator<Item = &'a RouteId> {
+    pub fn overlaps_changed_since<'a>(&'a self, earlier: &'a Self) -> impl Iterator<Item = &'a RouteId> {
         earlier.overlaps.diff(&self.overlaps).flat_map(|item| {
             let (old, new): (&[RouteId], &[RouteId]) = match item {
                 DiffItem::Add(_, new) => (&[], new),
@@ -110,27 +110,27 @@ impl ListenerSummary {
 impl Assembly {
     /// Removes the entries of `fragment`, and adds the affected listeners to `touched`.
     pub(crate) fn remove(&mut self, fragment: &RouteFragment, touched: &mut FxHashSet<Arc<str>>) {
-        for piece in pieces(fragment) {
-            let Some(listener) = self.listeners.get_mut(piece.listener) else { continue };
+        for contribution in contributions(fragment) {
+            let Some(listener) = self.listeners.get_mut(contribution.listener) else { continue };
             listener.attached -= 1;
-            listener.grpc -= i32::from(fragment.kind == RouteKind::Grpc);
-            for (index, route) in piece.routes.iter().enumerate() {
-                if listener.entries.remove(&piece.position(index, route, listener.keep_order)).is_some() {
-                    listener.calling -= i32::from(calls_control_plane(route));
-                    listener.forget_overlap(&piece.owner(), route);
+            listener.grpc_routes -= i32::from(fragment.kind == RouteKind::Grpc);
+            for (index, route) in contribution.routes.iter().enumerate() {
+                if listener.entries.remove(&contribution.position(index, route, listener.keep_order)).is_some() {
+                    listener.control_plane_callers -= i32::from(calls_control_plane(route));
+                    listener.forget_overlap(&contribution.owner(), route);
                 }
             }
-            if piece.layer4.is_some() {
-                listener.layer4.remove(&piece.place(0, None));
-                listener.layer4_hostnames.remove(&piece.place(0, None));
+            if contribution.layer4.is_some() {
+                listener.layer4.remove(&contribution.position_at(0, None));
+                listener.layer4_hostnames.remove(&contribution.position_at(0, None));
             }
-            for index in 0..piece.clusters.len() {
-                listener.clusters.remove(&piece.place(index, None));
+            for index in 0..contribution.clusters.len() {
+                listener.clusters.remove(&contribution.position_at(index, None));
             }
             if listener.attached <= 0 && listener.entries.is_empty() && listener.layer4.is_empty() {
-                self.listeners.remove(piece.listener);
+                self.listeners.remove(contribution.listener);
             }
-            touched.insert(Arc::clone(piece.listener));
+            touched.insert(Arc::clone(contribution.listener));
         }
     }
 
@@ -141,32 +141,34 @@ impl Assembly {
         keeps_order: impl Fn(&str) -> bool,
         touched: &mut FxHashSet<Arc<str>>,
     ) {
-        for piece in pieces(fragment) {
-            let listener = self.listeners.entry(Arc::clone(piece.listener)).or_insert_with(|| ListenerRoutes {
-                keep_order: keeps_order(piece.listener),
+        for contribution in contributions(fragment) {
+            let listener = self.listeners.entry(Arc::clone(contribution.listener)).or_insert_with(|| ListenerRoutes {
+                keep_order: keeps_order(contribution.listener),
                 ..ListenerRoutes::default()
             });
             listener.attached += 1;
-            listener.grpc += i32::from(fragment.kind == RouteKind::Grpc);
-            for (index, route) in piece.routes.iter().enumerate() {
-                listener.entries.insert(piece.position(index, route, listener.keep_order), Arc::clone(route));
-                listener.calling += i32::from(calls_control_plane(route));
+            listener.grpc_routes += i32::from(fragment.kind == RouteKind::Grpc);
+            for (index, route) in contribution.routes.iter().enumerate() {
+                listener.entries.insert(contribution.position(index, route, listener.keep_order), Arc::clone(route));
+                listener.control_plane_callers += i32::from(calls_control_plane(route));
                 // There is nearly always just one owner.
                 let owners = listener.overlaps.entry(overlap_key(route)).or_insert_with(|| Vec::with_capacity(1));
                 // Keep the owners sorted regardless of insertion order, so that full and incremental runs agree.
-                let owner = piece.owner();
+                let owner = contribution.owner();
                 owners.insert(owners.partition_point(|other| *other <= owner), owner);
             }
-            if let Some(route) = piece.layer4 {
-                listener.layer4.insert(piece.place(0, None), route.clone());
+            if let Some(route) = contribution.layer4 {
+                listener.layer4.insert(contribution.position_at(0, None), route.clone());
                 if !fragment.ranked_hostnames.is_empty() {
-                    listener.layer4_hostnames.insert(piece.place(0, None), fragment.ranked_hostnames.clone());
+                    listener
+                        .layer4_hostnames
+                        .insert(contribution.position_at(0, None), fragment.ranked_hostnames.clone());
                 }
             }
-            for (index, cluster) in piece.clusters.iter().enumerate() {
-                listener.clusters.insert(piece.place(index, None), Arc::clone(cluster));
+            for (index, cluster) in contribution.clusters.iter().enumerate() {
+                listener.clusters.insert(contribution.position_at(index, None), Arc::clone(cluster));
             }
-            touched.insert(Arc::clone(piece.listener));
+            touched.insert(Arc::clone(contribution.listener));
         }
     }
 
@@ -201,12 +203,12 @@ impl Assembly {
 
     /// Whether GRPCRoutes are attached to the listener.
     pub(crate) fn has_grpc(&self, listener: &str) -> bool {
-        self.listeners.get(listener).is_some_and(|listener| listener.grpc > 0)
+        self.listeners.get(listener).is_some_and(|listener| listener.grpc_routes > 0)
     }
 
     /// Whether a route of the listener calls a service of the control plane.
     pub(crate) fn calls_control_plane(&self, listener: &str) -> bool {
-        self.listeners.get(listener).is_some_and(|listener| listener.calling > 0)
+        self.listeners.get(listener).is_some_and(|listener| listener.control_plane_callers > 0)
     }
 
     /// The routes one TCP or TLS listener serves: every TLSRoute, since SNI distinguishes them, or else the first
@@ -216,7 +218,7 @@ impl Assembly {
         let Some(listener) = self.listeners.get(listener) else { return Vec::new() };
         let tcp = |(position, route): (&Position, &Layer4Route)| match route {
             Layer4Route::Tcp(route) => {
-                Some((position.kind, listener.without_closer_names(position, (**route).clone())))
+                Some((position.kind, listener.without_more_specific_snis(position, (**route).clone())))
             }
             Layer4Route::Udp(_) => None,
         };
@@ -225,7 +227,7 @@ impl Assembly {
             Some((RouteKind::Tls, _)) => {
                 let mut taken = FxHashSet::default();
                 let routes = routes.take_while(|(kind, _)| *kind == RouteKind::Tls);
-                routes.filter_map(|(_, route)| with_free_names(route, &mut taken)).collect()
+                routes.filter_map(|(_, route)| without_duplicate_snis(route, &mut taken)).collect()
             }
             _ => routes.take(1).map(|(_, route)| route).collect(),
         }
@@ -250,7 +252,7 @@ impl Assembly {
 
 impl ListenerRoutes {
     /// The route at `position`, without the server names that another route's hostnames match more closely.
-    fn without_closer_names(&self, position: &Position, mut route: TcpRoute) -> TcpRoute {
+    fn without_more_specific_snis(&self, position: &Position, mut route: TcpRoute) -> TcpRoute {
         let own = self.layer4_hostnames.get(position).map(Vec::as_slice).unwrap_or_default();
         if let Some(inspector) = route.tls.as_mut().and_then(|tls| tls.inspector.as_mut()) {
             // No route can match more closely than one that lists the name itself.
@@ -283,14 +285,14 @@ fn calls_control_plane(route: &ir::route::http::HttpRoute) -> bool {
 
 /// The route without the server names that are already `taken`; `None` if none is left. Envoy rejects a listener with
 /// two filter chains for the same server name.
-fn with_free_names(mut route: TcpRoute, taken: &mut FxHashSet<String>) -> Option<TcpRoute> {
+fn without_duplicate_snis(mut route: TcpRoute, taken: &mut FxHashSet<String>) -> Option<TcpRoute> {
     let names = &mut route.tls.as_mut()?.inspector.as_mut()?.snis;
     names.retain(|name| taken.insert(name.clone()));
     if names.is_empty() { None } else { Some(route) }
 }
 
 /// The IR that one parentRef of a route contributes to one listener.
-struct Piece<'a> {
+struct ListenerContribution<'a> {
     fragment: &'a RouteFragment,
     parent: usize,
     listener: &'a Arc<str>,
@@ -299,17 +301,17 @@ struct Piece<'a> {
     clusters: &'a [Arc<BackendCluster>],
 }
 
-impl Piece<'_> {
+impl ListenerContribution<'_> {
     fn owner(&self) -> RouteId {
         RouteId { kind: self.fragment.kind, key: self.fragment.key.clone() }
     }
 
     fn position(&self, index: usize, route: &ir::route::http::HttpRoute, keep_order: bool) -> Position {
         let hostname = closeness(&self.fragment.ranked_hostnames, &route.hostname);
-        Position { hostname, ..self.place(index, (!keep_order).then(|| Precedence::of(route))) }
+        Position { hostname, ..self.position_at(index, (!keep_order).then(|| Precedence::of(route))) }
     }
 
-    fn place(&self, index: usize, precedence: Option<Precedence>) -> Position {
+    fn position_at(&self, index: usize, precedence: Option<Precedence>) -> Position {
         Position {
             hostname: Closeness::default(),
             precedence,
@@ -322,17 +324,19 @@ impl Piece<'_> {
     }
 }
 
-fn pieces(fragment: &RouteFragment) -> impl Iterator<Item = Piece<'_>> {
+fn contributions(fragment: &RouteFragment) -> impl Iterator<Item = ListenerContribution<'_>> {
     fragment.parents.iter().flat_map(move |parent| {
-        parent.met().iter().filter_map(move |decision| match &decision.outcome {
-            ListenerOutcome::Attached { routes, layer4, hostnames: _, listener_ready: _ } => Some(Piece {
-                fragment,
-                parent: parent.index,
-                listener: &decision.ir_name,
-                routes,
-                layer4: layer4.as_ref(),
-                clusters: &decision.clusters,
-            }),
+        parent.listeners().iter().filter_map(move |decision| match &decision.outcome {
+            ListenerOutcome::Attached { routes, layer4, hostnames: _, listener_ready: _ } => {
+                Some(ListenerContribution {
+                    fragment,
+                    parent: parent.index,
+                    listener: &decision.ir_name,
+                    routes,
+                    layer4: layer4.as_ref(),
+                    clusters: &decision.clusters,
+                })
+            }
             _ => None,
         })
     })

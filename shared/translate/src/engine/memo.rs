@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::hash::{BuildHasher as _, Hash};
 use std::sync::Arc;
 
-use gateway_resources::Read;
+use gateway_resources::LookupKey;
 use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 
 /// Cached results of type `V`, keyed by `K`.
@@ -16,7 +16,7 @@ pub struct Memo<K, V> {
     /// are always `Some`; `None` is only the lower bound of a range query.
     readers: BTreeSet<(Fingerprint, Option<Reader<K>>)>,
     /// The look-ups for external data rather than for objects, and how many results made each.
-    external_reads: FxHashMap<Read, usize>,
+    external_reads: FxHashMap<LookupKey, usize>,
 }
 
 /// A 64-bit hash of a look-up. A collision only causes a needless recomputation.
@@ -24,7 +24,7 @@ pub struct Memo<K, V> {
 struct Fingerprint(u64);
 
 impl Fingerprint {
-    fn of(read: &Read) -> Self {
+    fn of(read: &LookupKey) -> Self {
         Self(FxBuildHasher.hash_one(read))
     }
 }
@@ -57,7 +57,7 @@ impl<K> Eq for Reader<K> {}
 struct Entry<V> {
     value: Arc<V>,
     reads: Box<[Fingerprint]>,
-    external_reads: Box<[Read]>,
+    external_reads: Box<[LookupKey]>,
 }
 
 impl<K, V> Default for Memo<K, V> {
@@ -73,7 +73,7 @@ impl<K: Clone + Eq + Hash + Ord, V> Memo<K, V> {
     }
 
     /// The sorted keys of the results that made any of the `changed` look-ups.
-    pub fn readers_of(&self, changed: &FxHashSet<Read>) -> Vec<K> {
+    pub fn readers_of(&self, changed: &FxHashSet<LookupKey>) -> Vec<K> {
         let of = |read| self.readers.range((read, None)..).take_while(move |(other, _)| *other == read);
         let readers = changed.iter().map(Fingerprint::of).flat_map(of);
         let mut keys: Vec<K> = readers.filter_map(|(_, reader)| Some(K::clone(&reader.as_ref()?.0))).collect();
@@ -83,8 +83,8 @@ impl<K: Clone + Eq + Hash + Ord, V> Memo<K, V> {
     }
 
     /// Caches `value` and its look-ups (`reads`), replacing any entry for `key`.
-    pub fn put(&mut self, key: K, value: Arc<V>, reads: &[Read]) {
-        let external_reads: Box<[Read]> = reads.iter().filter(|read| read.kind.is_external()).cloned().collect();
+    pub fn put(&mut self, key: K, value: Arc<V>, reads: &[LookupKey]) {
+        let external_reads: Box<[LookupKey]> = reads.iter().filter(|read| read.kind.is_external()).cloned().collect();
         let reads: Box<[Fingerprint]> = reads.iter().map(Fingerprint::of).collect();
         if let Some(entry) = self.entries.get_mut(&key)
             && (&entry.reads, &entry.external_reads) == (&reads, &external_reads)
@@ -121,7 +121,7 @@ impl<K: Clone + Eq + Hash + Ord, V> Memo<K, V> {
     }
 
     /// The look-ups for external data, unordered.
-    pub fn external_reads(&self) -> impl Iterator<Item = &Read> {
+    pub fn external_reads(&self) -> impl Iterator<Item = &LookupKey> {
         self.external_reads.keys()
     }
 }
@@ -133,12 +133,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_question_is_open_until_its_last_reader_goes() {
-        let asked = [Read::issuer(&Arc::new(Issuer { url: "https://a".into(), authorities: "".into() }))];
-        let changed = asked.iter().cloned().collect();
+    fn external_lookup_is_tracked_until_its_last_reader_is_removed() {
+        let issuer_lookup = [LookupKey::issuer(&Arc::new(Issuer { url: "https://a".into(), authorities: "".into() }))];
+        let changed = issuer_lookup.iter().cloned().collect();
         let mut memo = Memo::default();
         for key in [2, 1, 1] {
-            memo.put(key, Arc::new(()), &asked);
+            memo.put(key, Arc::new(()), &issuer_lookup);
         }
         assert_eq!((memo.readers_of(&changed), memo.external_reads().count()), (vec![1, 2], 1));
         memo.put(1, Arc::new(()), &[]);

@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn what_matches_alike_is_alike() {
+    fn equivalent_matches_have_the_same_overlap_key() {
         assert_eq!(overlap_key(&HttpRoute::default()), overlap_key(&prefix("/")));
         assert_eq!(overlap_key(&prefix("/a")), overlap_key(&prefix("/a/")));
         let with = |headers: Vec<StringMatch>| overlap_key(&HttpRoute { header_matches: headers, ..prefix("/a") });
@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn what_matches_otherwise_is_not() {
+    fn different_matches_have_different_overlap_keys() {
         assert_ne!(overlap_key(&prefix("/a")), overlap_key(&prefix("/b")));
         assert_ne!(overlap_key(&prefix("/a")), overlap_key(&HttpRoute { hostname: "a.com".into(), ..prefix("/a") }));
         let header_route = HttpRoute { header_matches: vec![header("a", "1")], ..prefix("/a") };

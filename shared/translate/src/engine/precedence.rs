@@ -38,7 +38,7 @@ impl Precedence {
         let (path, length) = route.path_match.as_ref().map_or((PathPrecedence::Prefix, 0), path);
         Self {
             path,
-            path_length: few(length),
+            path_length: descending(length),
             headers: Conditions::of(&route.header_matches),
             cookies: Conditions::of(&route.cookie_matches),
             query_params: Conditions::of(&route.query_param_matches),
@@ -58,14 +58,14 @@ fn path(path: &StringMatch) -> (PathPrecedence, usize) {
 }
 
 /// A count that sorts in descending order. Saturates at `u32::MAX`.
-fn few(count: usize) -> Reverse<u32> {
+fn descending(count: usize) -> Reverse<u32> {
     Reverse(u32::try_from(count).unwrap_or(u32::MAX))
 }
 
 impl Conditions {
     fn of(conditions: &[StringMatch]) -> Self {
         let exact = conditions.iter().filter(|condition| condition.exact.is_some()).count();
-        Self { all: few(conditions.len()), exact: few(exact) }
+        Self { all: descending(conditions.len()), exact: descending(exact) }
     }
 }
 
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn from_the_most_specific_to_the_least() {
+    fn precedence_orders_by_path_then_headers_cookies_and_query() {
         let order = [
             route("=/longer", ["", "", ""]),
             route("=/a", ["", "", ""]),
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn no_path_is_the_root() {
+    fn missing_path_match_has_precedence_of_root_prefix() {
         assert_eq!(Precedence::of(&route("", ["", "", ""])), Precedence::of(&route("/", ["", "", ""])));
     }
 }

@@ -23,9 +23,9 @@ use gateway_api::kubernetes::secret::Secret;
 use gateway_api::kubernetes::service::Service;
 use gateway_api::kubernetes::service_import::ServiceImport;
 use gateway_api::raw_object::{RawId, RawKind, RawObject, TargetKind, extension_key};
-use gateway_resources::externals::{Answer, Endpoints, Module};
+use gateway_resources::externals::{FetchResult, OidcEndpoints, WasmModule};
 use gateway_resources::questions::{Issuer, ModuleSource};
-use gateway_resources::{Kind, Read, ReadKind, Resources, ServiceOwner};
+use gateway_resources::{Kind, LookupKey, LookupKind, Resources, ServiceOwner};
 use rustc_hash::FxHashMap;
 
 use crate::fleets::fleet::GatewayContext;
@@ -36,16 +36,16 @@ pub type Attachments = FxHashMap<ObjectKey, Arc<GatewayContext>>;
 
 /// A read-only view of the inputs that records every look-up.
 #[derive(Debug)]
-pub struct View<'a> {
+pub struct TrackedResources<'a> {
     resources: &'a Resources,
     attachments: &'a Attachments,
     config: &'a Config,
-    reads: RefCell<Vec<Read>>,
-    holds_until: Cell<Option<i64>>,
+    reads: RefCell<Vec<LookupKey>>,
+    expires_at: Cell<Option<i64>>,
     decisions: RefCell<BTreeMap<RawId, Vec<PolicyDecision>>>,
 }
 
-impl<'a> View<'a> {
+impl<'a> TrackedResources<'a> {
     /// A fresh view, with nothing looked up yet.
     pub const fn new(resources: &'a Resources, attachments: &'a Attachments, config: &'a Config) -> Self {
         Self {
@@ -53,13 +53,13 @@ impl<'a> View<'a> {
             attachments,
             config,
             reads: RefCell::new(Vec::new()),
-            holds_until: Cell::new(None),
+            expires_at: Cell::new(None),
             decisions: RefCell::new(BTreeMap::new()),
         }
     }
 
     /// The recorded look-ups, sorted and deduplicated.
-    pub fn into_reads(self) -> Vec<Read> {
+    pub fn into_reads(self) -> Vec<LookupKey> {
         let mut reads = self.reads.into_inner();
         reads.sort_unstable();
         reads.dedup();
@@ -85,18 +85,18 @@ impl<'a> View<'a> {
     }
 
     /// Records that the result may change at `moment` (Unix seconds), because something expires or becomes valid then.
-    pub(crate) fn note_until(&self, moment: i64) {
-        self.holds_until.set(Some(self.holds_until.get().map_or(moment, |until| until.min(moment))));
+    pub(crate) fn record_expiry(&self, moment: i64) {
+        self.expires_at.set(Some(self.expires_at.get().map_or(moment, |until| until.min(moment))));
     }
 
     /// The earliest expiry time recorded.
-    pub(crate) const fn holds_until(&self) -> Option<i64> {
-        self.holds_until.get()
+    pub(crate) const fn expires_at(&self) -> Option<i64> {
+        self.expires_at.get()
     }
 
     /// Records a decision about a policy on a referenced backend. Such policies are found wherever a reference is
     /// resolved, and are reported with the route or fleet being translated.
-    pub(crate) fn note_decision(&self, decision: PolicyDecision) {
+    pub(crate) fn record_decision(&self, decision: PolicyDecision) {
         let mut decisions = self.decisions.borrow_mut();
         let about_it = decisions.entry(decision.policy.clone()).or_default();
         if !about_it.contains(&decision) {
@@ -109,19 +109,19 @@ impl<'a> View<'a> {
         self.decisions.take().into_values().flatten().collect()
     }
 
-    fn note(&self, kind: ReadKind, key: &ObjectKey) {
-        self.reads.borrow_mut().push(Read::new(kind, key.clone()));
+    fn record_lookup(&self, kind: LookupKind, key: &ObjectKey) {
+        self.reads.borrow_mut().push(LookupKey::new(kind, key.clone()));
     }
 
     /// Looks up `key` and records the look-up.
     fn look_up<T: Object + PartialEq>(&self, table: &'a Kind<T>, key: &ObjectKey) -> Option<&'a Arc<T>> {
-        self.note(ReadKind::Object(T::ROW), key);
+        self.record_lookup(LookupKind::Object(T::ROW), key);
         table.get(key)
     }
 
     /// One Gateway of ours as routes see it; `None` when there is no such Gateway or it isn't ours.
     pub fn attachment(&self, key: &ObjectKey) -> Option<&'a Arc<GatewayContext>> {
-        self.note(ReadKind::Attachment, key);
+        self.record_lookup(LookupKind::Attachment, key);
         self.attachments.get(key)
     }
 
@@ -137,7 +137,7 @@ impl<'a> View<'a> {
 
     /// The ListenerSets whose parent is `gateway`, in canonical order.
     pub fn listener_sets_of(&self, gateway: &ObjectKey) -> Vec<&'a Arc<ListenerSet>> {
-        self.note(ReadKind::ListenerSetsOf, gateway);
+        self.record_lookup(LookupKind::ListenerSetsOf, gateway);
         self.resources.listener_sets_of(gateway)
     }
 
@@ -163,7 +163,7 @@ impl<'a> View<'a> {
 
     /// The first Service (by name) of `namespace` whose labels include all of `labels`.
     pub fn service_by_labels(&self, namespace: &str, labels: &BTreeMap<String, String>) -> Option<&'a Arc<Service>> {
-        self.reads.borrow_mut().push(Read::named(ReadKind::ServicesOfNamespace, namespace));
+        self.reads.borrow_mut().push(LookupKey::named(LookupKind::ServicesOfNamespace, namespace));
         self.resources.services().in_namespace(namespace).find(|service| {
             labels.iter().all(|(name, value)| service.metadata.labels.get(name) == Some(value.as_str()))
         })
@@ -176,7 +176,7 @@ impl<'a> View<'a> {
 
     /// The EndpointSlices of a Service or ServiceImport, in canonical order.
     pub fn endpoint_slices(&self, owner: ServiceOwner, key: &ObjectKey) -> Vec<&'a Arc<EndpointSlice>> {
-        self.note(owner.read(), key);
+        self.record_lookup(owner.lookup_kind(), key);
         self.resources.slices_of(owner, key)
     }
 
@@ -207,43 +207,47 @@ impl<'a> View<'a> {
         target: TargetKind,
         key: &ObjectKey,
     ) -> impl Iterator<Item = &'a Arc<RawObject>> + use<'a> {
-        self.note(ReadKind::AttachedTo(target), key);
-        self.resources.raw_objects().looked_up(Read::new(ReadKind::AttachedTo(target), key.clone()))
+        self.record_lookup(LookupKind::AttachedTo(target), key);
+        self.resources.raw_objects().looked_up(LookupKey::new(LookupKind::AttachedTo(target), key.clone()))
     }
 
     /// The policies that select objects of a kind in `namespace` by labels: first the policies in that namespace, then
     /// the cross-namespace ones.
-    pub fn selecting(&self, target: TargetKind, namespace: &str) -> impl Iterator<Item = &'a Arc<RawObject>> + use<'a> {
-        let reads = [namespace, ""].map(|place| Read::named(ReadKind::Selecting(target), place));
+    pub fn policies_selecting(
+        &self,
+        target: TargetKind,
+        namespace: &str,
+    ) -> impl Iterator<Item = &'a Arc<RawObject>> + use<'a> {
+        let reads = [namespace, ""].map(|place| LookupKey::named(LookupKind::Selecting(target), place));
         self.reads.borrow_mut().extend(reads.iter().cloned());
-        let written = self.resources.raw_objects();
-        reads.into_iter().flat_map(|read| written.looked_up(read))
+        let raw_objects = self.resources.raw_objects();
+        reads.into_iter().flat_map(|read| raw_objects.looked_up(read))
     }
 
     /// One object of a kind defined by an extension server.
     pub fn extension_object(&self, group: &str, kind: &str, key: &ObjectKey) -> Option<&'a Arc<RawObject>> {
         let key = extension_key(group, kind, &key.namespace, &key.name);
-        self.note(ReadKind::Object(ObjectKind::Extension), &key);
+        self.record_lookup(LookupKind::Object(ObjectKind::Extension), &key);
         self.resources.raw_objects().with_id(&RawId { kind: RawKind::Extension, key })
     }
 
     /// The result of OIDC discovery for an issuer; `None` if it hasn't been fetched yet.
-    pub fn issuer(&self, issuer: Issuer) -> Option<&'a Answer<Endpoints>> {
+    pub fn issuer(&self, issuer: Issuer) -> Option<&'a FetchResult<OidcEndpoints>> {
         let issuer = Arc::new(issuer);
-        self.reads.borrow_mut().push(Read::issuer(&issuer));
+        self.reads.borrow_mut().push(LookupKey::issuer(&issuer));
         self.resources.externals().issuer(&issuer)
     }
 
     /// A Wasm module; `None` if no fetch has been attempted yet.
-    pub fn wasm_module(&self, source: ModuleSource) -> Option<&'a Answer<Module>> {
+    pub fn wasm_module(&self, source: ModuleSource) -> Option<&'a FetchResult<WasmModule>> {
         let source = Arc::new(source);
-        self.reads.borrow_mut().push(Read::module(&source));
+        self.reads.borrow_mut().push(LookupKey::module(&source));
         self.resources.externals().module(&source)
     }
 
     /// The ReferenceGrants of `namespace`, by name.
     pub fn grants_in<'n>(&self, namespace: &'n str) -> impl Iterator<Item = &'a Arc<ReferenceGrant>> + use<'a, 'n> {
-        self.reads.borrow_mut().push(Read::named(ReadKind::Grants, namespace));
+        self.reads.borrow_mut().push(LookupKey::named(LookupKind::Grants, namespace));
         self.resources.reference_grants().in_namespace(namespace)
     }
 }

@@ -61,14 +61,14 @@ pub fn decide(resources: &Resources, config: &Config) -> BTreeMap<Arc<str>, Clas
     resources
         .gateway_classes()
         .iter()
-        .filter(|class| class.spec.controller_name == config.controller_name && !is_gone(class))
+        .filter(|class| class.spec.controller_name == config.controller_name && !is_finalized(class))
         .map(|class| decide_one(resources, config, class))
         .map(|decision| (Arc::clone(&decision.name), decision))
         .collect()
 }
 
 /// Whether the class is being deleted and no longer has our finalizer.
-fn is_gone(class: &GatewayClass) -> bool {
+fn is_finalized(class: &GatewayClass) -> bool {
     class.metadata.deletion_timestamp.is_some() && !class.metadata.finalizers.iter().any(|name| name == FINALIZER)
 }
 
@@ -159,7 +159,7 @@ mod tests {
         .unwrap()
     }
 
-    fn decided(objects: Vec<AnyObject>) -> Option<ClassDecision> {
+    fn class_decision(objects: Vec<AnyObject>) -> Option<ClassDecision> {
         let config = Config { controller_name: "example.com/ours".into(), ..Config::default() };
         decide(&objects.into_iter().collect(), &config).remove("eg")
     }
@@ -174,38 +174,38 @@ mod tests {
     }
 
     #[test]
-    fn another_controllers_class_is_not_ours() {
+    fn gateway_class_of_another_controller_is_ignored() {
         let mut foreign = class("");
         foreign.spec.controller_name = "example.com/theirs".into();
-        assert_eq!(decided(vec![foreign.into()]), None);
-        assert_eq!(decided(vec![class("").into()]).unwrap().fault, None);
+        assert_eq!(class_decision(vec![foreign.into()]), None);
+        assert_eq!(class_decision(vec![class("").into()]).unwrap().fault, None);
     }
 
     #[test]
-    fn parameters_that_are_not_there_are_invalid() {
-        let decision = decided(vec![class(REF).into()]).unwrap();
+    fn class_with_missing_envoy_proxy_has_invalid_parameters() {
+        let decision = class_decision(vec![class(REF).into()]).unwrap();
         let fault = decision.fault.unwrap();
         assert_eq!((fault.reason, fault.path.to_string().as_str()), (INVALID_PARAMETERS, "spec.parametersRef"));
         assert!(fault.message.contains("no EnvoyProxy n/p"), "{}", fault.message);
     }
 
     #[test]
-    fn parameters_of_another_kind_are_invalid() {
+    fn class_parameters_ref_to_config_map_is_rejected() {
         let reference = REF.replace("EnvoyProxy", "ConfigMap");
-        assert!(decided(vec![class(&reference).into()]).unwrap().fault.is_some());
+        assert!(class_decision(vec![class(&reference).into()]).unwrap().fault.is_some());
     }
 
     #[test]
-    fn broken_parameters_are_invalid_and_kept_for_judgement() {
-        let decision = decided(vec![class(REF).into(), proxy(r#"{"provider":{"type":"Host"}}"#)]).unwrap();
+    fn class_with_invalid_envoy_proxy_is_rejected_and_keeps_its_faults() {
+        let decision = class_decision(vec![class(REF).into(), proxy(r#"{"provider":{"type":"Host"}}"#)]).unwrap();
         assert!(decision.fault.is_some() && decision.envoy_proxy.is_some());
         assert_eq!(decision.envoy_proxy_faults.len(), 1);
     }
 
     #[test]
-    fn a_missing_client_certificate_is_told_and_its_gateways_are_served() {
+    fn missing_backend_client_certificate_is_a_non_fatal_class_fault() {
         let named = r#"{"backendTLS":{"clientCertificateRef":{"name":"client"}}}"#;
-        let decision = decided(vec![class(REF).into(), proxy(named)]).unwrap();
+        let decision = class_decision(vec![class(REF).into(), proxy(named)]).unwrap();
         assert_eq!(decision.fault, None);
         let refusal = decision.refusal().unwrap();
         assert_eq!((refusal.reason, refusal.path.to_string().as_str()), (INVALID_PARAMETERS, "spec.parametersRef"));
@@ -213,29 +213,29 @@ mod tests {
         assert!(refusal.message.contains(words), "{}", refusal.message);
         let mut secret = crate::secrets::certificates::tests::secret("client", &["client.example.com"]);
         secret.metadata.namespace = Some("n".into());
-        assert_eq!(decided(vec![class(REF).into(), proxy(named), secret.into()]).unwrap().refusal(), None);
+        assert_eq!(class_decision(vec![class(REF).into(), proxy(named), secret.into()]).unwrap().refusal(), None);
     }
 
     #[test]
-    fn the_classs_parameters_say_whether_gateways_are_merged() {
-        assert!(!decided(vec![class(REF).into(), proxy("{}")]).unwrap().merge_gateways);
-        assert!(decided(vec![class(REF).into(), proxy(r#"{"mergeGateways":true}"#)]).unwrap().merge_gateways);
+    fn class_takes_merge_gateways_from_its_envoy_proxy() {
+        assert!(!class_decision(vec![class(REF).into(), proxy("{}")]).unwrap().merge_gateways);
+        assert!(class_decision(vec![class(REF).into(), proxy(r#"{"mergeGateways":true}"#)]).unwrap().merge_gateways);
     }
 
     #[test]
-    fn a_class_that_is_held_up_keeps_its_parameters() {
+    fn deleted_class_with_finalizer_keeps_its_envoy_proxy() {
         let mut going = class(REF);
         going.metadata.deletion_timestamp = "2024-01-01T00:00:00Z".parse().ok();
         going.metadata.finalizers.push(FINALIZER.to_owned());
-        assert!(decided(vec![going.into(), proxy(r#"{"mergeGateways":true}"#)]).unwrap().merge_gateways);
+        assert!(class_decision(vec![going.into(), proxy(r#"{"mergeGateways":true}"#)]).unwrap().merge_gateways);
     }
 
     #[test]
-    fn a_class_that_is_gone_is_no_more() {
+    fn deleted_class_is_dropped_once_finalizer_is_removed() {
         let mut gone = class("");
         gone.metadata.deletion_timestamp = "2024-01-01T00:00:00Z".parse().ok();
-        assert_eq!(decided(vec![gone.clone().into()]), None);
+        assert_eq!(class_decision(vec![gone.clone().into()]), None);
         gone.metadata.finalizers.push(FINALIZER.to_owned());
-        assert!(decided(vec![gone.into()]).is_some());
+        assert!(class_decision(vec![gone.into()]).is_some());
     }
 }

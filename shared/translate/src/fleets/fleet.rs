@@ -17,7 +17,7 @@ use gateway_ir::listener::client_settings::Http1Settings;
 use crate::parent::{Parent, ParentKind};
 use crate::policies::attachment::applied::InheritedPolicy;
 use crate::policies::attachment::decision::PolicyDecision;
-use crate::policies::enforcement::Closing;
+use crate::policies::enforcement::FailClosedCause;
 use crate::policies::security::geo_ip::Databases;
 
 /// Everything that shares one IR key.
@@ -42,7 +42,7 @@ pub struct Fleet {
 
 impl Fleet {
     /// Whether this result is still valid at `now`. Without a time it never expires.
-    pub fn holds_at(&self, now: Option<Timestamp>) -> bool {
+    pub fn is_valid_at(&self, now: Option<Timestamp>) -> bool {
         match (self.holds_until, now) {
             (Some(until), Some(now)) => now.unix_seconds() < until,
             _ => true,
@@ -56,12 +56,12 @@ impl Fleet {
 
     /// Whether the fleet keeps its current configuration: none of its Gateways can be used, or a Gateway's EnvoyProxy
     /// is missing. Falling back to the class's settings could make an internal load balancer public.
-    pub fn stays_as_it_is(&self) -> bool {
+    pub fn keeps_current_config(&self) -> bool {
         self.is_failed() || self.gateways.iter().any(|gateway| gateway.misses_its_envoy_proxy)
     }
 
     /// Reuses the `Arc`s of parts that are unchanged from `old`, so that results derived from them stay cached.
-    pub(crate) fn keep_equal_parts(&mut self, old: &Self) {
+    pub(crate) fn reuse_unchanged_ir(&mut self, old: &Self) {
         if *self.frame == *old.frame {
             self.frame = Arc::clone(&old.frame);
         }
@@ -94,7 +94,7 @@ pub struct GatewayContext {
     /// The attached ListenerSets, oldest first.
     pub listener_sets: Vec<ObjectKey>,
     /// The listeners that claim a hostname on the other Gateways that share its ports.
-    pub neighbours: Vec<Neighbour>,
+    pub neighbours: Vec<MergedGatewayListener>,
     /// Set when `spec.infrastructure.parametersRef` names this EnvoyProxy and it was used.
     pub own_envoy_proxy: Option<ObjectKey>,
     /// What is wrong with that EnvoyProxy, with paths into it.
@@ -140,7 +140,7 @@ impl GatewayContext {
 
 /// A listener with a hostname on another Gateway of the same fleet.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Neighbour {
+pub struct MergedGatewayListener {
     /// Its port.
     pub port: i32,
     /// Its hostname.
@@ -169,7 +169,7 @@ pub struct ListenerContext {
     /// The faults behind its false conditions, with field paths into its parent (`spec.listeners[1].tls…`).
     pub faults: Vec<Diagnostic>,
     /// The reasons its routes fail closed, regardless of their own policies.
-    pub closing_routes: Vec<Closing>,
+    pub closing_routes: Vec<FailClosedCause>,
     /// The policies its routes inherit unless they have their own policy of the same kind.
     pub above: Vec<InheritedPolicy>,
     /// The GeoIP databases used to locate its clients.

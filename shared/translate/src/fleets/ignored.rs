@@ -7,12 +7,12 @@ use gateway_api::envoy_proxy::access_log::ProxyAccessLogSink;
 use gateway_api::envoy_proxy::{EnvoyProxySpec, ProxyTelemetry};
 
 use super::envoy_proxy;
-use super::member::Member;
-use crate::engine::view::View;
+use super::member::FleetGateway;
+use crate::engine::view::TrackedResources;
 use crate::telemetry;
 
 /// `member` without the invalid settings that may be ignored, and with a warning for each.
-pub(super) fn without_invalid(view: &View<'_>, mut member: Member, merged: bool) -> Member {
+pub(super) fn without_invalid(view: &TrackedResources<'_>, mut member: FleetGateway, merged: bool) -> FleetGateway {
     let Some(proxy) = member.envoy_proxy.as_deref().filter(|_| envoy_proxy::has_warnings(view.config())) else {
         return member;
     };
@@ -20,7 +20,7 @@ pub(super) fn without_invalid(view: &View<'_>, mut member: Member, merged: bool)
     // Translation stops at its first fault, so it runs again after each.
     while let Some(fault) = faults.next().or_else(|| telemetry::fault(view, &member, merged)) {
         let Some(proxy) = &mut member.envoy_proxy else { break };
-        let (spec, warning) = (&mut Arc::make_mut(proxy).spec, envoy_proxy::ignored(fault));
+        let (spec, warning) = (&mut Arc::make_mut(proxy).spec, envoy_proxy::as_ignored_warning(fault));
         // If removing the setting didn't help, only this ends the loop.
         if member.warnings.contains(&warning) {
             spec.telemetry = None;
@@ -29,7 +29,7 @@ pub(super) fn without_invalid(view: &View<'_>, mut member: Member, merged: bool)
             member.warnings.push(warning);
         }
     }
-    member.warnings.extend(member.own.iter().flat_map(|own| envoy_proxy::deprecated(&own.spec)));
+    member.warnings.extend(member.own_envoy_proxy.iter().flat_map(|own| envoy_proxy::deprecated(&own.spec)));
     member
 }
 

@@ -12,13 +12,13 @@ use gateway_ir::metadata::ResourceMetadata;
 
 use super::FleetPlan;
 use super::labels::owner_labels;
-use super::member::Member;
-use crate::engine::view::View;
+use super::member::FleetGateway;
+use crate::engine::view::TrackedResources;
 use crate::status::gateways;
-use crate::telemetry::Observability;
+use crate::telemetry::FleetTelemetry;
 
 /// The namespace a fleet runs in.
-pub(crate) fn namespace(view: &View<'_>, gateway: &Gateway) -> String {
+pub(crate) fn namespace(view: &TrackedResources<'_>, gateway: &Gateway) -> String {
     let config = view.config();
     if config.gateway_namespace_mode {
         gateway.key().namespace.to_string()
@@ -30,15 +30,16 @@ pub(crate) fn namespace(view: &View<'_>, gateway: &Gateway) -> String {
 /// The InfraIR. With merged Gateways, addresses come from the last accepted one; labels and annotations come from the
 /// last failed one, or else the last accepted one.
 pub(crate) fn infra(
-    view: &View<'_>,
+    view: &TrackedResources<'_>,
     plan: &FleetPlan,
-    members: &[Member],
+    members: &[FleetGateway],
     listeners: &[ProxyListener],
-    observability: Option<&Observability>,
+    observability: Option<&FleetTelemetry>,
 ) -> Infra {
-    let (failed, accepted): (Vec<&Member>, Vec<&Member>) = members.iter().partition(|member| member.failed.is_some());
-    let Some(speaker) = failed.last().or(accepted.last()) else { return Infra::default() };
-    let gateway = &speaker.gateway;
+    let (failed, accepted): (Vec<&FleetGateway>, Vec<&FleetGateway>) =
+        members.iter().partition(|member| member.failed.is_some());
+    let Some(label_source) = failed.last().or(accepted.last()) else { return Infra::default() };
+    let gateway = &label_source.gateway;
     let own_namespace = view.config().gateway_namespace_mode;
     let proxy = ProxyInfra {
         metadata: Some(metadata(plan, gateway, own_namespace)),
@@ -75,9 +76,9 @@ fn metadata(plan: &FleetPlan, gateway: &Gateway, own_namespace: bool) -> InfraMe
 }
 
 /// The effective EnvoyProxy. Its status has only the ancestor entry for the Gateway that references it.
-fn config(member: &Member) -> Option<EnvoyProxy> {
+fn config(member: &FleetGateway) -> Option<EnvoyProxy> {
     let mut proxy = member.envoy_proxy.as_deref()?.clone();
-    proxy.status = member.own.as_ref().map(|own| EnvoyProxyStatus {
+    proxy.status = member.own_envoy_proxy.as_ref().map(|own| EnvoyProxyStatus {
         ancestors: vec![gateways::for_gateway(own, &member.own_faults, &[], &member.gateway.key())],
     });
     Some(proxy)

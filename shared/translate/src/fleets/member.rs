@@ -12,18 +12,18 @@ use super::classes::ClassDecision;
 use super::envoy_proxy::{self, INVALID_PARAMETERS};
 use super::fleet::GatewayContext;
 use crate::backends::client_certificate;
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 use crate::ip_family;
 
 /// One Gateway of a fleet.
 #[derive(Clone, Debug)]
-pub(crate) struct Member {
+pub(crate) struct FleetGateway {
     /// The Gateway.
     pub(crate) gateway: Arc<Gateway>,
     /// Its effective EnvoyProxy.
     pub(crate) envoy_proxy: Option<Arc<EnvoyProxy>>,
     /// The EnvoyProxy in its own `parametersRef`, if that resolves and is allowed.
-    pub(crate) own: Option<Arc<EnvoyProxy>>,
+    pub(crate) own_envoy_proxy: Option<Arc<EnvoyProxy>>,
     /// The faults of that EnvoyProxy.
     pub(crate) own_faults: Vec<Diagnostic>,
     /// The ignored settings of its effective EnvoyProxy, and the deprecated fields of its own.
@@ -38,7 +38,7 @@ pub(crate) struct Member {
     pub(crate) merge_backends: Option<MergeBackendsConfig>,
 }
 
-impl Member {
+impl FleetGateway {
     /// The Gateway's context, without its fleet key and listeners.
     pub(crate) fn without_listeners(&self) -> GatewayContext {
         GatewayContext {
@@ -52,7 +52,7 @@ impl Member {
             listeners: Vec::new(),
             listener_sets: Vec::new(),
             neighbours: Vec::new(),
-            own_envoy_proxy: self.own.as_ref().map(|proxy| proxy.key()),
+            own_envoy_proxy: self.own_envoy_proxy.as_ref().map(|proxy| proxy.key()),
             own_envoy_proxy_faults: self.own_faults.clone(),
             envoy_proxy_warnings: self.warnings.clone(),
             traffic: None,
@@ -62,18 +62,18 @@ impl Member {
 }
 
 /// Resolves one Gateway's EnvoyProxy and decides whether the Gateway can be used.
-pub(crate) fn judge(view: &View<'_>, class: &ClassDecision, gateway: &Arc<Gateway>) -> Member {
+pub(crate) fn evaluate(view: &TrackedResources<'_>, class: &ClassDecision, gateway: &Arc<Gateway>) -> FleetGateway {
     let of_class = class.parameters().and_then(|key| view.envoy_proxy(&key)).filter(|_| class.envoy_proxy.is_some());
     let (own, rejected) = match own_envoy_proxy(view, class, gateway) {
         Ok(own) => {
-            let going = own.as_deref().and_then(going_envoy_proxy);
-            (own, going)
+            let deleted = own.as_deref().and_then(deleted_envoy_proxy_fault);
+            (own, deleted)
         }
         Err(fault) => (None, Some(fault)),
     };
     // Merged Gateways use their class's settings, regardless of their own `parametersRef`.
     let misses_its_envoy_proxy =
-        own.is_none() && rejected.is_some() && names_parameters(gateway) && !class.merge_gateways;
+        own.is_none() && rejected.is_some() && has_parameters_ref(gateway) && !class.merge_gateways;
     let rejected = rejected.or_else(|| {
         let own = own.as_ref()?;
         let fault = client_certificate::fault_of_proxy(own, view.config(), |key| view.secret(key))?;
@@ -91,16 +91,16 @@ pub(crate) fn judge(view: &View<'_>, class: &ClassDecision, gateway: &Arc<Gatewa
     // replaced.
     let specs = [effective.as_deref().map(|proxy| &proxy.spec), of_class.map(|proxy| &proxy.spec), default];
     let merge_backends = specs.into_iter().flatten().find_map(|spec| spec.merge_backends.clone());
-    let failed = merges_too_much(view, class, effective.as_deref())
+    let failed = merge_settings_conflict(view, class, effective.as_deref())
         .or(unmergeable)
         .or_else(|| own.as_ref().zip(own_faults.first()).map(|(own, fault)| cannot_be_used(&own.key(), fault)))
         .or_else(|| class_fault(class, own.as_deref()))
         .or_else(|| unsupported_address(gateway));
     let gateway = Arc::clone(gateway);
-    Member {
+    FleetGateway {
         gateway,
         envoy_proxy: ip_family::with_default(effective, view.config()),
-        own,
+        own_envoy_proxy: own,
         own_faults,
         warnings: Vec::new(),
         failed,
@@ -110,12 +110,12 @@ pub(crate) fn judge(view: &View<'_>, class: &ClassDecision, gateway: &Arc<Gatewa
     }
 }
 
-fn names_parameters(gateway: &Gateway) -> bool {
+fn has_parameters_ref(gateway: &Gateway) -> bool {
     gateway.spec.infrastructure.as_ref().is_some_and(|infrastructure| infrastructure.parameters_ref.is_some())
 }
 
 /// The fault for an EnvoyProxy that was deleted but is still referenced.
-fn going_envoy_proxy(own: &EnvoyProxy) -> Option<Diagnostic> {
+fn deleted_envoy_proxy_fault(own: &EnvoyProxy) -> Option<Diagnostic> {
     own.metadata.deletion_timestamp?;
     Some(invalid(format!(
         "EnvoyProxy {} was deleted, and the Gateway keeps its previous settings: recreate it, or remove the reference",
@@ -137,7 +137,7 @@ fn cannot_be_used(key: &ObjectKey, fault: &Diagnostic) -> Diagnostic {
 
 /// The EnvoyProxy a Gateway names in `spec.infrastructure.parametersRef`.
 fn own_envoy_proxy(
-    view: &View<'_>,
+    view: &TrackedResources<'_>,
     class: &ClassDecision,
     gateway: &Gateway,
 ) -> Result<Option<Arc<EnvoyProxy>>, Diagnostic> {
@@ -186,7 +186,11 @@ fn class_fault(class: &ClassDecision, own: Option<&EnvoyProxy>) -> Option<Diagno
 }
 
 /// The fault for setting both `mergeGateways` and `mergeBackends`.
-fn merges_too_much(view: &View<'_>, class: &ClassDecision, effective: Option<&EnvoyProxy>) -> Option<Diagnostic> {
+fn merge_settings_conflict(
+    view: &TrackedResources<'_>,
+    class: &ClassDecision,
+    effective: Option<&EnvoyProxy>,
+) -> Option<Diagnostic> {
     let of_class = class.envoy_proxy.as_ref().map(|proxy| &proxy.spec);
     let specs = effective
         .map(|proxy| &proxy.spec)

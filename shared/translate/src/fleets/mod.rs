@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use classes::ClassDecision;
-use fleet::{Fleet, GatewayContext, ListenerContext, Neighbour};
+use fleet::{Fleet, GatewayContext, ListenerContext, MergedGatewayListener};
 use gateway_api::config::Config;
 use gateway_api::envoy_proxy::{EnvoyProxy, IpFamily};
 use gateway_api::gateway_api::gateway::Gateway;
@@ -22,16 +22,16 @@ use gateway_ir::listener::ReadyListener;
 use gateway_ir::route::extension_ref::UnstructuredRef;
 use gateway_ir::xds::{GlobalResources, Xds};
 use gateway_resources::Resources;
-use member::Member;
+use member::FleetGateway;
 
 use super::backends::client_certificate;
-use super::engine::view::View;
+use super::engine::view::TrackedResources;
 use super::ip_family;
 use super::listeners::{self, GatewayInput, GatewayListeners, Listeners};
 use super::policies::extension_server;
 use super::policies::patch::{self, Patches};
 use super::secrets::gateway_tls::{self, GatewayTls};
-use super::telemetry::{self, Observability};
+use super::telemetry::{self, FleetTelemetry};
 use crate::policies::attachment::decision;
 
 /// The port a proxy answers readiness probes on.
@@ -72,7 +72,7 @@ pub fn plan(resources: &Resources, classes: &BTreeMap<Arc<str>, ClassDecision>) 
 /// The IR keys under which Gateways may have had a fleet before they lost their class, because it was deleted or its
 /// name or controller name is mistyped. When fleets run on this host, a class that isn't ours counts as lost: no other
 /// controller could serve it.
-pub fn unclassed(
+pub fn orphaned_ir_keys(
     resources: &Resources,
     config: &Config,
     classes: &BTreeMap<Arc<str>, ClassDecision>,
@@ -87,20 +87,20 @@ pub fn unclassed(
 }
 
 /// Makes a fleet, without routes.
-pub fn fleet(view: &View<'_>, plan: &FleetPlan) -> Fleet {
+pub fn fleet(view: &TrackedResources<'_>, plan: &FleetPlan) -> Fleet {
     let merged = plan.class.merge_gateways;
-    let members: Vec<Member> = plan
+    let members: Vec<FleetGateway> = plan
         .gateways
         .iter()
-        .map(|gateway| member::judge(view, &plan.class, gateway))
+        .map(|gateway| member::evaluate(view, &plan.class, gateway))
         .map(|member| ignored::without_invalid(view, member, merged))
         .collect();
-    let accepted: Vec<&Member> = members.iter().filter(|member| member.failed.is_none()).collect();
+    let accepted: Vec<&FleetGateway> = members.iter().filter(|member| member.failed.is_none()).collect();
 
     let tls: Vec<GatewayTls> = accepted.iter().map(|member| gateway_tls::read(view, &member.gateway)).collect();
     let (class_policies, class_decisions) = extension_server::on_class(view, &plan.class.class, merged);
     let listeners = listeners::translate(view, &inputs(&accepted, &tls, &class_policies), merged);
-    let observability: Vec<Observability> =
+    let observability: Vec<FleetTelemetry> =
         accepted.iter().map(|member| telemetry::translate(view, member, merged)).collect();
 
     let infra = infra::infra(view, plan, &members, &listeners.infra, observability.last());
@@ -108,7 +108,8 @@ pub fn fleet(view: &View<'_>, plan: &FleetPlan) -> Fleet {
     policies.extend(class_decisions);
     policies.extend(view.take_decisions());
     let Patches { policies: patches, decisions } = patch::of_fleet(view, &plan.class.name, merged, &plan.gateways);
-    let frame = frame(view, plan, &accepted, Xds { envoy_patch_policies: patches, ..xds }, observability.last());
+    let frame =
+        xds_without_routes(view, plan, &accepted, Xds { envoy_patch_policies: patches, ..xds }, observability.last());
     policies.extend(decisions);
     decision::sort(&mut policies);
     let gateways = contexts_of(plan, &members, tls, observability, gateways);
@@ -119,12 +120,12 @@ pub fn fleet(view: &View<'_>, plan: &FleetPlan) -> Fleet {
         frame: Arc::new(frame),
         infra: Arc::new(infra),
         policies,
-        holds_until: holds_until.into_iter().chain(view.holds_until()).min(),
+        holds_until: holds_until.into_iter().chain(view.expires_at()).min(),
     }
 }
 
 fn inputs<'a>(
-    accepted: &[&'a Member],
+    accepted: &[&'a FleetGateway],
     tls: &'a [GatewayTls],
     class_policies: &'a [UnstructuredRef],
 ) -> Vec<GatewayInput<'a>> {
@@ -142,12 +143,12 @@ fn inputs<'a>(
 
 /// The XdsIR: the listeners and the fleet-wide settings. With merged Gateways the settings come from the last one; they
 /// all use the class's EnvoyProxy.
-fn frame(
-    view: &View<'_>,
+fn xds_without_routes(
+    view: &TrackedResources<'_>,
     plan: &FleetPlan,
-    accepted: &[&Member],
+    accepted: &[&FleetGateway],
     listeners: Xds,
-    observability: Option<&Observability>,
+    observability: Option<&FleetTelemetry>,
 ) -> Xds {
     let (Some(first), Some(last)) = (accepted.first(), accepted.last()) else { return Xds::default() };
     let envoy_proxy = last.envoy_proxy.as_deref();
@@ -159,11 +160,11 @@ fn frame(
             proxy_service_cluster: proxy_service.map(Arc::new),
             rate_limit_endpoints: proxy_service::rate_limit_endpoints(view),
             rate_limit_traffic: proxy_service::rate_limit_traffic(view),
-            envoy_client_certificate: client_certificate::of_proxies(view),
+            envoy_client_certificate: client_certificate::for_control_plane(view),
         }),
         ..listeners
     };
-    if let Some(Observability { access_log, tracing, metrics, metric_sinks: _, health_check_log, fault: _ }) =
+    if let Some(FleetTelemetry { access_log, tracing, metrics, metric_sinks: _, health_check_log, fault: _ }) =
         observability
     {
         frame.access_log.clone_from(access_log);
@@ -187,9 +188,9 @@ fn ready_listener(envoy_proxy: Option<&EnvoyProxy>) -> ReadyListener {
 /// The Gateways as their routes and statuses see them; those that failed have no listeners.
 fn contexts_of(
     plan: &FleetPlan,
-    members: &[Member],
+    members: &[FleetGateway],
     tls: Vec<GatewayTls>,
-    observability: Vec<Observability>,
+    observability: Vec<FleetTelemetry>,
     listeners: Vec<GatewayListeners>,
 ) -> Vec<Arc<GatewayContext>> {
     let neighbours = neighbours(&listeners);
@@ -215,10 +216,10 @@ fn contexts_of(
 }
 
 /// For each Gateway, the ready listeners with a hostname on the other Gateways that share its ports.
-fn neighbours(gateways: &[GatewayListeners]) -> Vec<Vec<Neighbour>> {
+fn neighbours(gateways: &[GatewayListeners]) -> Vec<Vec<MergedGatewayListener>> {
     let neighbour = |it: &ListenerContext| {
         let hostname = it.listener.hostname.clone().filter(|name| it.ready && !name.is_empty())?;
-        Some(Neighbour { port: it.listener.port, hostname, ir_name: Arc::clone(&it.ir_name) })
+        Some(MergedGatewayListener { port: it.listener.port, hostname, ir_name: Arc::clone(&it.ir_name) })
     };
     let others = |index: usize| gateways.iter().enumerate().filter(move |(other, _)| *other != index);
     (0..gateways.len())
@@ -265,11 +266,11 @@ mod tests {
         let (attachments, config) = (Attachments::default(), Config::default());
         let classes = classes::decide(&resources, &config);
         let plans = plan(&resources, &classes);
-        plans.iter().map(|plan| fleet(&View::new(&resources, &attachments, &config), plan)).collect()
+        plans.iter().map(|plan| fleet(&TrackedResources::new(&resources, &attachments, &config), plan)).collect()
     }
 
     #[test]
-    fn each_gateway_has_its_fleet() {
+    fn each_unmerged_gateway_gets_its_own_fleet() {
         let fleets = fleets(vec![class(false), gateway("a", ""), gateway("b", "")]);
         let keys: Vec<_> = fleets.iter().map(|fleet| &*fleet.ir_key).collect();
         assert_eq!(keys, ["infra/a", "infra/b"]);
@@ -292,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn a_gateway_that_fails_keeps_its_slots() {
+    fn failed_gateway_has_infra_ir_but_no_listeners() {
         let fleets = fleets(vec![class(false), gateway("a", r#","addresses":[{"type":"NamedAddress","value":"x"}]"#)]);
         let context = &fleets[0].gateways[0];
         assert_eq!(context.failed.as_ref().unwrap().reason, "UnsupportedAddress");
@@ -302,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn a_gateway_without_the_envoy_proxy_it_names_says_so_and_its_fleet_stays_as_it_is() {
+    fn gateway_with_missing_envoy_proxy_is_rejected_and_keeps_its_config() {
         let reference =
             r#","infrastructure":{"parametersRef":{"group":"gateway.envoyproxy.io","kind":"EnvoyProxy","name":"x"}}"#;
         let fleets = fleets(vec![class(true), proxy(r#"{"ipFamily":"IPv6"}"#), gateway("a", reference)]);
@@ -311,11 +312,11 @@ mod tests {
         assert!(context.failed.is_none());
         // What a new one would be like, as Envoy Gateway has it.
         assert_eq!(fleets[0].frame.http[0].core.address, "::");
-        assert!(fleets[0].stays_as_it_is());
+        assert!(fleets[0].keeps_current_config());
     }
 
     #[test]
-    fn parameters_of_the_class_that_are_not_there_fail_the_gateways_that_would_use_them() {
+    fn missing_class_envoy_proxy_fails_only_gateways_that_depend_on_it() {
         let own = |name: &str| {
             format!(
                 r#","infrastructure":{{"parametersRef":{{"group":"gateway.envoyproxy.io","kind":"EnvoyProxy","name":"{name}"}}}}"#
@@ -342,7 +343,7 @@ mod tests {
     }
 
     #[test]
-    fn broken_parameters_of_the_class_fail_the_gateways_that_use_them() {
+    fn invalid_class_envoy_proxy_fails_its_gateways() {
         let fleets = fleets(vec![class(true), proxy(r#"{"provider":{"type":"Host"}}"#), gateway("a", "")]);
         assert_eq!(fleets[0].gateways[0].failed.as_ref().unwrap().reason, "InvalidParameters");
     }

@@ -12,14 +12,14 @@ use gateway_ir::traffic::ClusterTrafficFeatures;
 
 use super::{FleetPlan, infra};
 use crate::backends::{Referrer, service};
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 use crate::policies::cluster_settings::of_rate_limit_service;
 use crate::reference_grants::ReferenceFrom;
 
 const RATE_LIMIT_PORT: i32 = 8081;
 
 /// The ready pods of the rate limit service. Through its cluster IP, each proxy would keep one connection to one pod.
-pub(crate) fn rate_limit_endpoints(view: &View<'_>) -> Vec<DestinationEndpoint> {
+pub(crate) fn rate_limit_endpoints(view: &TrackedResources<'_>) -> Vec<DestinationEndpoint> {
     let config = view.config();
     let namespace = config.controller_namespace.as_str();
     let endpoints = || {
@@ -40,12 +40,16 @@ pub(crate) fn rate_limit_endpoints(view: &View<'_>) -> Vec<DestinationEndpoint> 
 }
 
 /// The settings of the rate limit service's cluster. The agent doesn't start with invalid ones.
-pub(crate) fn rate_limit_traffic(view: &View<'_>) -> Option<Arc<ClusterTrafficFeatures>> {
+pub(crate) fn rate_limit_traffic(view: &TrackedResources<'_>) -> Option<Arc<ClusterTrafficFeatures>> {
     of_rate_limit_service(view.config().rate_limit_cluster.as_deref()?).ok().map(Arc::new)
 }
 
 /// The fleet's own Service; none while there is no such Service, or it has no endpoints yet.
-pub(crate) fn destination(view: &View<'_>, plan: &FleetPlan, gateway: &Gateway) -> Option<RouteDestination> {
+pub(crate) fn destination(
+    view: &TrackedResources<'_>,
+    plan: &FleetPlan,
+    gateway: &Gateway,
+) -> Option<RouteDestination> {
     let labels = super::labels::owner_labels(&plan.class, gateway);
     let namespace = infra::namespace(view, gateway);
     let found = view.service_by_labels(&namespace, &labels)?;

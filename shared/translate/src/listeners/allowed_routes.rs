@@ -6,12 +6,12 @@ use gateway_api::gateway_api::gateway::Gateway;
 use gateway_api::gateway_api::gateway::listener::{FromNamespaces, Listener, ListenerNamespaces};
 
 use super::faults::{ListenerCondition, ListenerFault};
-use crate::attachment::kinds::{ROUTE_GROUP as GROUP, served};
+use crate::attachment::kinds::{ROUTE_GROUP as GROUP, supported_route_kinds};
 use crate::fleets::fleet::{AllowedNamespaces, RouteGroupKind};
 
 /// The route kinds the listener allows: all that its protocol supports, or the supported ones that it lists.
 pub(super) fn kinds(listener: &Listener, faults: &mut Vec<ListenerFault>) -> Vec<RouteGroupKind> {
-    let Some(served) = served(listener) else {
+    let Some(served) = supported_route_kinds(listener) else {
         faults.push(ListenerFault::new(
             ListenerCondition::Accepted,
             FieldPath::field("protocol"),
@@ -27,14 +27,15 @@ pub(super) fn kinds(listener: &Listener, faults: &mut Vec<ListenerFault>) -> Vec
             .map(|kind| RouteGroupKind { group: GROUP.to_owned(), kind: (*kind).to_owned() })
             .collect();
     }
-    let mut taken = Vec::new();
+    let mut allowed_kinds = Vec::new();
     for (index, listed) in listed.iter().enumerate() {
         let path = |field: &str| FieldPath::field(field).within_item("kinds", index).within("allowedRoutes");
         let group = listed.group.as_deref();
         let fault = if group.is_some_and(|group| group != GROUP) {
             Some((path("group"), format!("route group {:?} is not supported; use {GROUP}", group.unwrap_or_default())))
         } else if served.contains(&listed.kind.as_str()) {
-            taken.push(RouteGroupKind { group: group.unwrap_or_default().to_owned(), kind: listed.kind.clone() });
+            allowed_kinds
+                .push(RouteGroupKind { group: group.unwrap_or_default().to_owned(), kind: listed.kind.clone() });
             None
         } else {
             let message = format!(
@@ -49,7 +50,7 @@ pub(super) fn kinds(listener: &Listener, faults: &mut Vec<ListenerFault>) -> Vec
             faults.push(ListenerFault::new(ListenerCondition::ResolvedRefs, path, "InvalidRouteKinds", message));
         }
     }
-    taken
+    allowed_kinds
 }
 
 /// The namespaces the listener allows routes from.
@@ -77,7 +78,7 @@ pub(super) fn namespaces(listener: &Listener, faults: &mut Vec<ListenerFault>) -
 }
 
 /// The namespaces the Gateway allows ListenerSets from; none by default.
-pub(super) fn of_sets(gateway: &Gateway) -> AllowedNamespaces {
+pub(super) fn listener_set_namespaces(gateway: &Gateway) -> AllowedNamespaces {
     let allowed = gateway.spec.allowed_listeners.as_ref().and_then(|allowed| allowed.namespaces.as_ref());
     let Some(ListenerNamespaces { from, selector }) = allowed else { return AllowedNamespaces::None };
     match (from, selector) {
@@ -107,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn the_protocol_says_which_kinds_can_be_served() {
+    fn default_route_kinds_follow_listener_protocol() {
         assert_eq!(kinds_of(&listener("HTTP", "")).0, ["HTTPRoute", "GRPCRoute"]);
         assert_eq!(kinds_of(&listener("TLS", "")).0, ["TCPRoute", "TLSRoute"]);
         assert_eq!(kinds_of(&listener("TLS", r#","tls":{"mode":"Passthrough"}"#)).0, ["TLSRoute"]);
@@ -115,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn a_listed_kind_that_cannot_be_served_is_a_fault_and_the_others_stay() {
+    fn unsupported_route_kind_is_reported_and_valid_kinds_are_kept() {
         let listed =
             r#","allowedRoutes":{"kinds":[{"kind":"HTTPRoute"},{"kind":"UDPRoute"},{"group":"x","kind":"HTTPRoute"}]}"#;
         let (kinds, faults) = kinds_of(&listener("HTTP", listed));
@@ -127,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn a_broken_selector_lets_nobody_in() {
+    fn invalid_namespace_selector_allows_no_namespace() {
         let mut faults = Vec::new();
         let of = |namespaces: &str| listener("HTTP", &format!(r#","allowedRoutes":{{"namespaces":{namespaces}}}"#));
         assert_eq!(namespaces(&listener("HTTP", ""), &mut faults), AllowedNamespaces::Same);

@@ -11,7 +11,7 @@ use super::tls::Termination;
 use crate::fleets::fleet::{AllowedNamespaces, RouteGroupKind};
 use crate::parent::{Parent, ParentKind};
 use crate::policies::attachment::applied::InheritedPolicy;
-use crate::policies::enforcement::Closing;
+use crate::policies::enforcement::FailClosedCause;
 use crate::secrets::frontend_validation::FrontendValidation;
 
 /// The parts of a Gateway that listener translation needs.
@@ -29,7 +29,7 @@ pub(crate) struct GatewayInput<'a> {
 
 /// A listener that has been validated in isolation.
 #[derive(Clone, Debug)]
-pub(super) struct Candidate<'a> {
+pub(super) struct ListenerCandidate<'a> {
     pub(super) gateway: &'a Gateway,
     /// The index of that Gateway in the fleet.
     pub(super) gateway_index: usize,
@@ -39,34 +39,34 @@ pub(super) struct Candidate<'a> {
     /// The generation its conditions are about.
     pub(super) generation: i64,
     pub(super) listener: &'a Listener,
-    pub(super) spec: Spec,
+    pub(super) spec: ValidatedListener,
 }
 
 /// A listener's spec, validated in isolation.
 #[derive(Clone, Debug)]
-pub(super) struct Spec {
+pub(super) struct ValidatedListener {
     pub(super) namespaces: AllowedNamespaces,
     pub(super) kinds: Vec<RouteGroupKind>,
     pub(super) tls: Termination,
     pub(super) faults: Vec<ListenerFault>,
     /// The policies its routes inherit.
-    pub(super) above: Vec<InheritedPolicy>,
+    pub(super) inherited_policies: Vec<InheritedPolicy>,
     /// Whether policies specific to this listener affect the clusters of its routes.
     pub(super) shapes_clusters: bool,
     /// The policies that are sent to extension servers with it.
     pub(super) extension_policies: Vec<UnstructuredRef>,
     /// Set if a field that this version doesn't know covers it.
-    pub(super) unknown_field: Option<Closing>,
+    pub(super) unknown_field: Option<FailClosedCause>,
 }
 
-impl Default for Spec {
+impl Default for ValidatedListener {
     fn default() -> Self {
         Self {
             namespaces: AllowedNamespaces::Same,
             kinds: Vec::new(),
             tls: Termination::default(),
             faults: Vec::new(),
-            above: Vec::new(),
+            inherited_policies: Vec::new(),
             shapes_clusters: false,
             extension_policies: Vec::new(),
             unknown_field: None,
@@ -74,7 +74,7 @@ impl Default for Spec {
     }
 }
 
-impl Candidate<'_> {
+impl ListenerCandidate<'_> {
     /// `namespace/gateway/listener`; a ListenerSet has its own namespace and name before the listener.
     pub(super) fn ir_name(&self) -> String {
         match self.parent.kind {

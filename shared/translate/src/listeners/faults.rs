@@ -60,7 +60,7 @@ impl ListenerFault {
 }
 
 /// The fault that each condition reports: the last one found for it.
-fn speaking(faults: &[ListenerFault]) -> impl Iterator<Item = &ListenerFault> {
+fn reported_faults(faults: &[ListenerFault]) -> impl Iterator<Item = &ListenerFault> {
     faults
         .iter()
         .enumerate()
@@ -70,59 +70,59 @@ fn speaking(faults: &[ListenerFault]) -> impl Iterator<Item = &ListenerFault> {
 
 /// Whether a listener with these faults of its own is considered in conflict detection. An invalid listener must not
 /// block a valid one.
-pub(super) fn takes_part(faults: &[ListenerFault]) -> bool {
-    speaking(faults).all(|fault| fault.diagnostic.reason == PARTIALLY_INVALID_CERTIFICATE_REF)
+pub(super) fn is_conflict_candidate(faults: &[ListenerFault]) -> bool {
+    reported_faults(faults).all(|fault| fault.diagnostic.reason == PARTIALLY_INVALID_CERTIFICATE_REF)
 }
 
 /// The conditions of a listener with these faults, and whether it is ready. `parent` is the kind of object that defines
 /// it.
 pub(super) fn conditions(faults: &[ListenerFault], parent: ParentKind, generation: i64) -> (Vec<Condition>, bool) {
-    let speaking: Vec<&ListenerFault> = speaking(faults).collect();
-    let certificates_only = match speaking.as_slice() {
+    let reported: Vec<&ListenerFault> = reported_faults(faults).collect();
+    let certificates_only = match reported.as_slice() {
         [fault] if fault.condition == ListenerCondition::ResolvedRefs => Some(fault.diagnostic.reason),
         _ => None,
     };
     let ready = faults.is_empty() || certificates_only == Some(PARTIALLY_INVALID_CERTIFICATE_REF);
     let accepted = ready || certificates_only == Some(INVALID_CERTIFICATE_REF);
     let mut conditions = Vec::new();
-    for ListenerFault { condition, diagnostic } in speaking {
+    for ListenerFault { condition, diagnostic } in reported {
         let kind = condition.as_str();
         let message = diagnostic.to_string();
         status::set(
             &mut conditions,
             match condition {
-                ListenerCondition::Conflicted => status::holds(kind, diagnostic.reason, message, generation),
-                _ => status::fails(kind, diagnostic.reason, message, generation),
+                ListenerCondition::Conflicted => status::true_condition(kind, diagnostic.reason, message, generation),
+                _ => status::false_condition(kind, diagnostic.reason, message, generation),
             },
         );
     }
     if accepted {
         let message = "the listener is valid";
-        status::set(&mut conditions, status::holds("Accepted", "Accepted", message, generation));
+        status::set(&mut conditions, status::true_condition("Accepted", "Accepted", message, generation));
     }
     if ready {
         let message = "the listener is being sent to the proxies";
-        status::set(&mut conditions, status::holds("Programmed", "Programmed", message, generation));
+        status::set(&mut conditions, status::true_condition("Programmed", "Programmed", message, generation));
     } else if status::find(&conditions, "Programmed").is_none() {
         let message = "the listener is not sent to the proxies; see its other conditions";
-        status::set(&mut conditions, status::fails("Programmed", INVALID, message, generation));
+        status::set(&mut conditions, status::false_condition("Programmed", INVALID, message, generation));
     }
     if status::find(&conditions, "ResolvedRefs").is_none() {
         let message = "all references of the listener are resolved";
-        status::set(&mut conditions, status::holds("ResolvedRefs", "ResolvedRefs", message, generation));
+        status::set(&mut conditions, status::true_condition("ResolvedRefs", "ResolvedRefs", message, generation));
     }
     if parent == ParentKind::ListenerSet {
-        as_in_a_listener_set(&mut conditions, faults.is_empty(), generation);
+        adapt_for_listener_set(&mut conditions, faults.is_empty(), generation);
     }
     (conditions, ready)
 }
 
 /// For a ListenerSet, the Gateway API also requires `Conflicted=False`, and uses `ListenersNotValid` instead of
 /// `Invalid`.
-fn as_in_a_listener_set(conditions: &mut Vec<Condition>, is_right: bool, generation: i64) {
-    if is_right {
+fn adapt_for_listener_set(conditions: &mut Vec<Condition>, is_valid: bool, generation: i64) {
+    if is_valid {
         let message = "the listener has no conflicts";
-        status::set(conditions, status::fails("Conflicted", "NoConflicts", message, generation));
+        status::set(conditions, status::false_condition("Conflicted", "NoConflicts", message, generation));
     }
     for condition in conditions.iter_mut().filter(|condition| condition.reason == INVALID) {
         "ListenersNotValid".clone_into(&mut condition.reason);
@@ -137,18 +137,18 @@ mod tests {
         ListenerFault::new(condition, FieldPath::root(), reason, "because")
     }
 
-    fn shown(faults: &[ListenerFault]) -> (Vec<String>, bool) {
-        shown_in(ParentKind::Gateway, faults)
+    fn gateway_listener_conditions(faults: &[ListenerFault]) -> (Vec<String>, bool) {
+        listener_conditions(ParentKind::Gateway, faults)
     }
 
-    fn shown_in(parent: ParentKind, faults: &[ListenerFault]) -> (Vec<String>, bool) {
+    fn listener_conditions(parent: ParentKind, faults: &[ListenerFault]) -> (Vec<String>, bool) {
         let (conditions, ready) = conditions(faults, parent, 1);
         (conditions.iter().map(|c| format!("{}={}/{}", c.r#type, c.status, c.reason)).collect(), ready)
     }
 
     #[test]
     fn a_listener_without_faults_is_ready() {
-        let (conditions, ready) = shown(&[]);
+        let (conditions, ready) = gateway_listener_conditions(&[]);
         assert!(ready);
         assert_eq!(
             conditions,
@@ -157,10 +157,10 @@ mod tests {
     }
 
     #[test]
-    fn a_listener_with_one_fit_certificate_serves() {
+    fn listener_with_partially_invalid_certificates_is_programmed() {
         let faults = [fault(ListenerCondition::ResolvedRefs, PARTIALLY_INVALID_CERTIFICATE_REF)];
-        let (conditions, ready) = shown(&faults);
-        assert!(ready && takes_part(&faults));
+        let (conditions, ready) = gateway_listener_conditions(&faults);
+        assert!(ready && is_conflict_candidate(&faults));
         assert_eq!(conditions[0], "ResolvedRefs=False/PartiallyInvalidCertificateRef");
         assert!(conditions.contains(&"Programmed=True/Programmed".to_owned()));
     }
@@ -168,8 +168,8 @@ mod tests {
     #[test]
     fn a_listener_without_its_certificate_is_accepted_and_not_programmed() {
         let faults = [fault(ListenerCondition::ResolvedRefs, INVALID_CERTIFICATE_REF)];
-        let (conditions, ready) = shown(&faults);
-        assert!(!ready && !takes_part(&faults));
+        let (conditions, ready) = gateway_listener_conditions(&faults);
+        assert!(!ready && !is_conflict_candidate(&faults));
         assert_eq!(
             conditions,
             ["ResolvedRefs=False/InvalidCertificateRef", "Accepted=True/Accepted", "Programmed=False/Invalid"]
@@ -177,8 +177,9 @@ mod tests {
     }
 
     #[test]
-    fn a_conflict_is_told_and_leaves_references_resolved() {
-        let (conditions, ready) = shown(&[fault(ListenerCondition::Conflicted, "HostnameConflict")]);
+    fn conflicted_listener_is_not_programmed_but_has_resolved_refs() {
+        let (conditions, ready) =
+            gateway_listener_conditions(&[fault(ListenerCondition::Conflicted, "HostnameConflict")]);
         assert!(!ready);
         assert_eq!(
             conditions,
@@ -187,19 +188,21 @@ mod tests {
     }
 
     #[test]
-    fn the_last_fault_of_a_condition_speaks() {
+    fn condition_reports_the_last_of_its_faults() {
         let faults = [
             fault(ListenerCondition::Conflicted, "HostnameConflict"),
             fault(ListenerCondition::Conflicted, "ProtocolConflict"),
         ];
-        assert_eq!(shown(&faults).0[0], "Conflicted=True/ProtocolConflict");
+        assert_eq!(gateway_listener_conditions(&faults).0[0], "Conflicted=True/ProtocolConflict");
     }
 
     #[test]
-    fn a_listener_set_has_words_of_its_own() {
+    fn listener_set_uses_listeners_not_valid_and_no_conflicts_reasons() {
         let invalid = [fault(ListenerCondition::Programmed, INVALID)];
         let wanted = ["Programmed=False/ListenersNotValid", "ResolvedRefs=True/ResolvedRefs"];
-        assert_eq!(shown_in(ParentKind::ListenerSet, &invalid), (wanted.map(str::to_owned).to_vec(), false));
-        assert!(shown_in(ParentKind::ListenerSet, &[]).0.contains(&"Conflicted=False/NoConflicts".to_owned()));
+        assert_eq!(listener_conditions(ParentKind::ListenerSet, &invalid), (wanted.map(str::to_owned).to_vec(), false));
+        assert!(
+            listener_conditions(ParentKind::ListenerSet, &[]).0.contains(&"Conflicted=False/NoConflicts".to_owned())
+        );
     }
 }

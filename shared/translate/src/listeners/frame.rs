@@ -16,7 +16,7 @@ use gateway_ir::listener::udp::UdpListener;
 use gateway_ir::tls::TlsConfig;
 use gateway_ir::xds::Xds;
 
-use super::candidate::{Candidate, GatewayInput};
+use super::candidate::{GatewayInput, ListenerCandidate};
 use super::faults::{ListenerCondition, ListenerFault};
 use super::overlaps::Overlap;
 use crate::ip_family;
@@ -26,7 +26,7 @@ use crate::secrets::frontend_validation::{ClientValidation, FrontendValidation};
 
 /// A listener as IR.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Frame {
+pub(crate) enum IrListener {
     /// HTTP or HTTPS.
     Http(Box<HttpListener>),
     /// TCP or TLS.
@@ -35,7 +35,7 @@ pub(crate) enum Frame {
     Udp(Box<UdpListener>),
 }
 
-impl Frame {
+impl IrListener {
     /// Adds the listener to its fleet's XdsIR.
     pub(super) fn add_to(self, xds: &mut Xds) {
         match self {
@@ -46,7 +46,7 @@ impl Frame {
     }
 
     /// Resolves the listener's GeoIP databases. Call it after client traffic policies are applied.
-    pub(super) fn find_databases(&mut self, envoy_proxy: Option<&EnvoyProxy>) -> Databases {
+    pub(super) fn resolve_geo_ip_databases(&mut self, envoy_proxy: Option<&EnvoyProxy>) -> Databases {
         let Self::Http(listener) = self else {
             return Err("geolocation is supported only on HTTP and HTTPS listeners");
         };
@@ -65,33 +65,33 @@ impl Frame {
 }
 
 /// The IR of a ready listener, before policies are applied.
-pub(super) fn frame(
-    candidate: &Candidate<'_>,
+pub(super) fn ir_listener(
+    candidate: &ListenerCandidate<'_>,
     input: &GatewayInput<'_>,
     port: i32,
     overlap: Option<&Overlap>,
     config: &Config,
-) -> Option<Frame> {
+) -> Option<IrListener> {
     let core = core(candidate, ip_family::of_listeners(input.envoy_proxy, config), port);
     let validation = validation(candidate.listener, input.frontend);
     Some(match candidate.listener.protocol {
         ProtocolType::Http | ProtocolType::Https => {
             let tls = tls(candidate, validation);
             let tls_overlaps = overlap.is_some_and(|overlap| overlap.of_certificates);
-            Frame::Http(Box::new(http(core, candidate.listener, input.envoy_proxy, tls, tls_overlaps)))
+            IrListener::Http(Box::new(http(core, candidate.listener, input.envoy_proxy, tls, tls_overlaps)))
         }
         ProtocolType::Tcp | ProtocolType::Tls => {
             // No ALPN by default: the protocol inside the connection is unknown.
             let tls = tls(candidate, validation)
                 .map(|tls| TlsConfig { alpn_protocols: Some(tls.alpn_protocols.unwrap_or_default()), ..tls });
-            Frame::Tcp(Box::new(TcpListener { core, tls, ..TcpListener::default() }))
+            IrListener::Tcp(Box::new(TcpListener { core, tls, ..TcpListener::default() }))
         }
-        ProtocolType::Udp => Frame::Udp(Box::new(UdpListener { core, route: None })),
+        ProtocolType::Udp => IrListener::Udp(Box::new(UdpListener { core, route: None })),
         ProtocolType::Other(_) => return None,
     })
 }
 
-fn core(candidate: &Candidate<'_>, family: Option<IpFamily>, port: i32) -> CoreListenerDetails {
+fn core(candidate: &ListenerCandidate<'_>, family: Option<IpFamily>, port: i32) -> CoreListenerDetails {
     let gateway = candidate.gateway;
     CoreListenerDetails {
         name: candidate.ir_name(),
@@ -131,7 +131,7 @@ fn http(
 }
 
 /// The listener's TLS termination config; `None` if it has neither certificates nor client validation.
-fn tls(candidate: &Candidate<'_>, validation: Option<&ClientValidation>) -> Option<TlsConfig> {
+fn tls(candidate: &ListenerCandidate<'_>, validation: Option<&ClientValidation>) -> Option<TlsConfig> {
     let certificates = candidate.spec.tls.certificates.clone();
     if certificates.is_empty() && validation.is_none() {
         return None;
@@ -175,7 +175,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_listener_without_hostname_takes_every_name() {
+    fn http_listener_without_hostname_gets_wildcard_hostname() {
         let listener: Listener = serde_json::from_str(r#"{"name":"l","port":80,"protocol":"HTTP"}"#).unwrap();
         let listener = http(CoreListenerDetails::default(), &listener, None, None, false);
         assert_eq!(listener.hostnames, ["*"]);

@@ -41,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_overlap_when_one_covers_the_other() {
+    fn hostnames_overlap_if_equal_or_matched_by_single_label_wildcard() {
         for (one, other, expected) in [
             (None, Some("a.example.com"), true),
             (Some("a.example.com"), Some("a.example.com"), true),
@@ -58,7 +58,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tcp_listener_has_no_hostname() {
+    fn hostname_on_tcp_or_udp_listener_is_rejected() {
         let listener = |protocol: &str| -> Listener {
             serde_json::from_str(&format!(r#"{{"name":"l","port":80,"protocol":"{protocol}","hostname":"a.b"}}"#))
                 .unwrap()

@@ -23,15 +23,15 @@ use gateway_ir::infra::ProxyListener;
 use gateway_ir::xds::Xds;
 
 pub(super) use self::candidate::GatewayInput;
-use self::candidate::{Candidate, Spec};
+use self::candidate::{ListenerCandidate, ValidatedListener};
 use self::faults::ListenerFault;
 use self::overlaps::Overlap;
 use self::parents::ListenerParent;
-use super::engine::view::View;
+use super::engine::view::TrackedResources;
 use super::fleets::fleet::ListenerContext;
 use super::parent::{Parent, ParentKind};
 use super::policies::client_traffic::{ClientTraffic, PortNeighbour};
-use super::policies::enforcement::Closing;
+use super::policies::enforcement::FailClosedCause;
 use super::policies::extension_server;
 use super::policies::security::geo_ip::Databases;
 use crate::policies::attachment::applied::InheritedPolicy;
@@ -65,7 +65,7 @@ pub(super) struct GatewayListeners {
 }
 
 /// Translates the listeners of a fleet's Gateways; `merged` says whether they share their ports.
-pub(super) fn translate(view: &View<'_>, gateways: &[GatewayInput<'_>], merged: bool) -> Listeners {
+pub(super) fn translate(view: &TrackedResources<'_>, gateways: &[GatewayInput<'_>], merged: bool) -> Listeners {
     let parents = parents::find(view, gateways);
     let policies: Vec<ListenerPolicies<'_, '_>> = parents
         .iter()
@@ -74,38 +74,47 @@ pub(super) fn translate(view: &View<'_>, gateways: &[GatewayInput<'_>], merged: 
     let mut client_traffic = ClientTraffic::new(&parents);
     let candidates = candidates(view, gateways, &parents, &policies);
     let conflicts = conflicts::find(&candidates, merged);
-    let judged: Vec<Judged> =
-        candidates.iter().zip(conflicts).map(|(candidate, conflicts)| judge(candidate, conflicts)).collect();
-    let ready: Vec<bool> = judged.iter().map(|judged| judged.ready).collect();
+    let validity: Vec<ListenerValidity> = candidates
+        .iter()
+        .zip(conflicts)
+        .map(|(candidate, conflicts)| listener_validity(candidate, conflicts))
+        .collect();
+    let ready: Vec<bool> = validity.iter().map(|validity| validity.ready).collect();
     let overlaps = overlaps::find(&candidates, &ready, merged);
 
-    let mut listeners = Listeners { gateways: taken_sets(gateways, &parents), ..Listeners::default() };
+    let mut listeners = Listeners { gateways: attached_listener_sets(gateways, &parents), ..Listeners::default() };
     let mut ports = ports::Ports::default();
-    for ((candidate, judged), overlap) in candidates.iter().zip(judged).zip(overlaps) {
-        listeners.holds_until = tls::sooner(listeners.holds_until, candidate.spec.tls.holds_until);
+    for ((candidate, validity), overlap) in candidates.iter().zip(validity).zip(overlaps) {
+        listeners.holds_until = tls::earliest(listeners.holds_until, candidate.spec.tls.expires_at);
         let Some(input) = gateways.get(candidate.gateway_index) else { continue };
-        let (mut closing, mut http1) = (None, None);
+        let (mut fail_closed_cause, mut http1) = (None, None);
         let mut geo_ip = Err("the listener isn't ready");
-        let port = judged.ready.then(|| ports.container(candidate.listener.port, input.envoy_proxy, view.config()));
+        let port = validity.ready.then(|| ports.container(candidate.listener.port, input.envoy_proxy, view.config()));
         if let Some(port) = port
-            && let Some(mut frame) = frame::frame(candidate, input, port, overlap.as_ref(), view.config())
+            && let Some(mut frame) = frame::ir_listener(candidate, input, port, overlap.as_ref(), view.config())
         {
-            let neighbours = without_tls_beside(candidate, &candidates, &ready);
-            closing =
-                client_traffic.put_on(view, input, candidate.parent, &candidate.listener.name, &neighbours, &mut frame);
-            geo_ip = frame.find_databases(input.envoy_proxy);
+            let neighbours = plaintext_listeners_on_same_port(candidate, &candidates, &ready);
+            fail_closed_cause = client_traffic.apply_to(
+                view,
+                input,
+                candidate.parent,
+                &candidate.listener.name,
+                &neighbours,
+                &mut frame,
+            );
+            geo_ip = frame.resolve_geo_ip_databases(input.envoy_proxy);
             let opened = ports.open(candidate.listener, candidate.ir_name(), port);
             listeners.infra.extend(opened.map(|opened| ProxyListener { http3: frame.http3(), ..opened }));
-            if let frame::Frame::Http(made) = &mut frame {
-                made.http1_for_clients_only = view.config().http1_for_clients_only;
-                http1 = made.http1.clone().filter(|_| !made.http1_for_clients_only);
+            if let frame::IrListener::Http(http_listener) = &mut frame {
+                http_listener.http1_for_clients_only = view.config().http1_for_clients_only;
+                http1 = http_listener.http1.clone().filter(|_| !http_listener.http1_for_clients_only);
             }
             frame.add_to(&mut listeners.xds);
         }
         if let Some(of_gateway) = listeners.gateways.get_mut(candidate.gateway_index) {
             of_gateway
                 .listeners
-                .push(ListenerContext { http1, ..context(candidate, judged, overlap, closing, geo_ip) });
+                .push(ListenerContext { http1, ..context(candidate, validity, overlap, fail_closed_cause, geo_ip) });
         }
     }
     listeners.policies = client_traffic.decisions().collect();
@@ -124,9 +133,9 @@ pub(super) fn translate(view: &View<'_>, gateways: &[GatewayInput<'_>], merged: 
 }
 
 /// For each Gateway, an entry with its attached ListenerSets and no listeners yet.
-fn taken_sets(gateways: &[GatewayInput<'_>], parents: &[ListenerParent<'_>]) -> Vec<GatewayListeners> {
+fn attached_listener_sets(gateways: &[GatewayInput<'_>], parents: &[ListenerParent<'_>]) -> Vec<GatewayListeners> {
     let mut found = vec![GatewayListeners::default(); gateways.len()];
-    for parent in parents.iter().filter(|parent| parent.is_taken && parent.name.kind == ParentKind::ListenerSet) {
+    for parent in parents.iter().filter(|parent| parent.is_allowed && parent.name.kind == ParentKind::ListenerSet) {
         if let Some(of_gateway) = found.get_mut(parent.gateway_index) {
             of_gateway.listener_sets.push(parent.name.key.clone());
         }
@@ -136,16 +145,16 @@ fn taken_sets(gateways: &[GatewayInput<'_>], parents: &[ListenerParent<'_>]) -> 
 
 /// The other plain HTTP listeners that share an Envoy filter chain with `own`, since their connections can't be
 /// distinguished.
-fn without_tls_beside<'c>(
-    own: &Candidate<'_>,
-    candidates: &'c [Candidate<'_>],
+fn plaintext_listeners_on_same_port<'c>(
+    own: &ListenerCandidate<'_>,
+    candidates: &'c [ListenerCandidate<'_>],
     ready: &[bool],
 ) -> Vec<PortNeighbour<'c>> {
-    let is_plain = |it: &Candidate<'_>| it.listener.protocol == ProtocolType::Http;
+    let is_plain = |it: &ListenerCandidate<'_>| it.listener.protocol == ProtocolType::Http;
     let others = candidates.iter().zip(ready).filter(|(it, ready)| {
         **ready && is_plain(own) && is_plain(it) && it.listener.port == own.listener.port && !std::ptr::eq(*it, own)
     });
-    let neighbour = |(it, _): (&'c Candidate<'_>, _)| PortNeighbour {
+    let neighbour = |(it, _): (&'c ListenerCandidate<'_>, _)| PortNeighbour {
         name: it.ir_name(),
         parent: it.parent,
         same_gateway: it.gateway_index == own.gateway_index,
@@ -155,11 +164,11 @@ fn without_tls_beside<'c>(
 
 /// Every listener of the Gateways and their attached ListenerSets, validated in isolation.
 fn candidates<'p>(
-    view: &View<'_>,
+    view: &TrackedResources<'_>,
     gateways: &[GatewayInput<'p>],
     parents: &'p [ListenerParent<'_>],
     policies: &[ListenerPolicies<'_, '_>],
-) -> Vec<Candidate<'p>> {
+) -> Vec<ListenerCandidate<'p>> {
     let mut candidates = Vec::new();
     // A Gateway comes before its ListenerSets.
     let mut of_gateway = None;
@@ -168,23 +177,23 @@ fn candidates<'p>(
         if parent.name.kind == ParentKind::Gateway {
             of_gateway = Some(policies);
         }
-        for (index, listener) in parent.listeners.iter().enumerate().filter(|_| parent.is_taken) {
-            candidates.push(Candidate {
+        for (index, listener) in parent.listeners.iter().enumerate().filter(|_| parent.is_allowed) {
+            candidates.push(ListenerCandidate {
                 gateway: input.gateway,
                 gateway_index: parent.gateway_index,
                 parent: &parent.name,
                 index,
                 generation: parent.metadata.generation,
                 listener,
-                spec: Spec {
-                    above: policies.above(&listener.name, of_gateway),
-                    shapes_clusters: policies.shape_clusters_of(&listener.name, view.config()),
+                spec: ValidatedListener {
+                    inherited_policies: policies.inherited(&listener.name, of_gateway),
+                    shapes_clusters: policies.has_cluster_settings_for(&listener.name, view.config()),
                     extension_policies: of_gateway
                         .map(|of| {
                             extension_server::on_listener(view, input.class_policies, of.parent, parent, &listener.name)
                         })
                         .unwrap_or_default(),
-                    unknown_field: unknown_fields::closing(input.gateway, parent, index),
+                    unknown_field: unknown_fields::fail_closed_cause(input.gateway, parent, index),
                     ..check(view, input, &parent.name, listener)
                 },
             });
@@ -193,7 +202,12 @@ fn candidates<'p>(
     candidates
 }
 
-fn check(view: &View<'_>, input: &GatewayInput<'_>, parent: &Parent, listener: &Listener) -> Spec {
+fn check(
+    view: &TrackedResources<'_>,
+    input: &GatewayInput<'_>,
+    parent: &Parent,
+    listener: &Listener,
+) -> ValidatedListener {
     let mut faults = Vec::new();
     let namespaces = allowed_routes::namespaces(listener, &mut faults);
     let kinds = allowed_routes::kinds(listener, &mut faults);
@@ -201,17 +215,17 @@ fn check(view: &View<'_>, input: &GatewayInput<'_>, parent: &Parent, listener: &
     faults.extend(frame::frontend_fault(listener, input.frontend));
     faults.extend(hostnames::check(listener));
     faults.extend(ports::fault(listener, input.envoy_proxy, view.config()));
-    Spec { namespaces, kinds, tls, faults, ..Spec::default() }
+    ValidatedListener { namespaces, kinds, tls, faults, ..ValidatedListener::default() }
 }
 
 /// A listener's status after conflict detection.
-struct Judged {
+struct ListenerValidity {
     conditions: Vec<Condition>,
     ready: bool,
     faults: Vec<Diagnostic>,
 }
 
-fn judge(candidate: &Candidate<'_>, conflicts: Vec<ListenerFault>) -> Judged {
+fn listener_validity(candidate: &ListenerCandidate<'_>, conflicts: Vec<ListenerFault>) -> ListenerValidity {
     let mut faults = candidate.spec.faults.clone();
     faults.extend(conflicts);
     let (conditions, ready) = faults::conditions(&faults, candidate.parent.kind, candidate.generation);
@@ -219,22 +233,25 @@ fn judge(candidate: &Candidate<'_>, conflicts: Vec<ListenerFault>) -> Judged {
         .into_iter()
         .map(|fault| fault.diagnostic.within_item("listeners", candidate.index).within("spec"))
         .collect();
-    Judged { conditions, ready, faults }
+    ListenerValidity { conditions, ready, faults }
 }
 
 fn context(
-    candidate: &Candidate<'_>,
-    judged: Judged,
+    candidate: &ListenerCandidate<'_>,
+    validity: ListenerValidity,
     overlap: Option<Overlap>,
-    closing: Option<Closing>,
+    fail_closed_cause: Option<FailClosedCause>,
     geo_ip: Databases,
 ) -> ListenerContext {
-    let Judged { mut conditions, ready, faults } = judged;
+    let ListenerValidity { mut conditions, ready, faults } = validity;
     if let Some(Overlap { reason, message, of_certificates: _ }) = overlap {
-        status::set(&mut conditions, status::holds("OverlappingTLSConfig", reason, message, candidate.generation));
+        status::set(
+            &mut conditions,
+            status::true_condition("OverlappingTLSConfig", reason, message, candidate.generation),
+        );
     }
-    if let Some(closing) = &candidate.spec.unknown_field {
-        unknown_fields::report(closing, &mut conditions, candidate.generation);
+    if let Some(fail_closed_cause) = &candidate.spec.unknown_field {
+        unknown_fields::report(fail_closed_cause, &mut conditions, candidate.generation);
     }
     ListenerContext {
         listener: candidate.listener.clone(),
@@ -245,8 +262,8 @@ fn context(
         ready,
         conditions,
         faults,
-        closing_routes: closing.into_iter().chain(candidate.spec.unknown_field.clone()).collect(),
-        above: candidate.spec.above.clone(),
+        closing_routes: fail_closed_cause.into_iter().chain(candidate.spec.unknown_field.clone()).collect(),
+        above: candidate.spec.inherited_policies.clone(),
         geo_ip,
         shapes_clusters: candidate.spec.shapes_clusters,
         http1: None,

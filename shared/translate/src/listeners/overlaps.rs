@@ -5,7 +5,7 @@
 
 use gateway_api::gateway_api::gateway::listener::ProtocolType;
 
-use super::candidate::Candidate;
+use super::candidate::ListenerCandidate;
 use super::hostnames;
 
 /// An overlap between two listeners, as reported in the `OverlappingTLSConfig` condition.
@@ -21,12 +21,12 @@ pub(super) struct Overlap {
 
 /// The overlap of each candidate, in the order of `candidates` (all listeners of one fleet); `ready` marks the ones
 /// that serve.
-pub(super) fn find(candidates: &[Candidate<'_>], ready: &[bool], merged: bool) -> Vec<Option<Overlap>> {
+pub(super) fn find(candidates: &[ListenerCandidate<'_>], ready: &[bool], merged: bool) -> Vec<Option<Overlap>> {
     let https = |index: usize| {
         ready.get(index).copied().unwrap_or(false)
             && candidates.get(index).is_some_and(|it| it.listener.protocol == ProtocolType::Https)
     };
-    let meet = |one: usize, other: usize| {
+    let https_pair_on_same_port = |one: usize, other: usize| {
         let (Some(one_it), Some(other_it)) = (candidates.get(one), candidates.get(other)) else { return None };
         let same_port = one_it.listener.port == other_it.listener.port;
         let together = merged || one_it.gateway_index == other_it.gateway_index;
@@ -34,25 +34,25 @@ pub(super) fn find(candidates: &[Candidate<'_>], ready: &[bool], merged: bool) -
     };
     let mut overlaps: Vec<Option<Overlap>> = vec![None; candidates.len()];
     let by_hostname = pair(candidates.len(), |one, other| {
-        let (one, other) = meet(one, other)?;
+        let (one, other) = https_pair_on_same_port(one, other)?;
         let (mine, theirs) = (one.listener.hostname.as_deref(), other.listener.hostname.as_deref());
-        hostnames::overlap(mine, theirs).then(|| (words(mine), words(theirs)))
+        hostnames::overlap(mine, theirs).then(|| (hostname_or_wildcard(mine), hostname_or_wildcard(theirs)))
     });
-    say(candidates, &mut overlaps, by_hostname, "OverlappingHostnames", false);
-    opaque(candidates, &mut overlaps, &meet);
+    record_overlaps(candidates, &mut overlaps, by_hostname, "OverlappingHostnames", false);
+    record_sds_overlaps(candidates, &mut overlaps, &https_pair_on_same_port);
     let by_certificate = pair(candidates.len(), |one, other| {
-        let (one, other) = meet(one, other)?;
+        let (one, other) = https_pair_on_same_port(one, other)?;
         let theirs = &other.spec.tls.dns_names;
         one.spec.tls.dns_names.iter().find_map(|mine| {
             let theirs = theirs.iter().find(|theirs| hostnames::overlap(Some(mine), Some(theirs)))?;
             Some((mine.clone(), theirs.clone()))
         })
     });
-    say(candidates, &mut overlaps, by_certificate, "OverlappingCertificates", true);
+    record_overlaps(candidates, &mut overlaps, by_certificate, "OverlappingCertificates", true);
     overlaps
 }
 
-fn words(hostname: Option<&str>) -> String {
+fn hostname_or_wildcard(hostname: Option<&str>) -> String {
     hostname.unwrap_or("*").to_owned()
 }
 
@@ -82,8 +82,8 @@ fn pair(count: usize, overlap: impl Fn(usize, usize) -> Option<(String, String)>
     pairs
 }
 
-fn say(
-    candidates: &[Candidate<'_>],
+fn record_overlaps(
+    candidates: &[ListenerCandidate<'_>],
     overlaps: &mut [Option<Overlap>],
     pairs: Vec<Pair>,
     reason: &'static str,
@@ -91,7 +91,7 @@ fn say(
 ) {
     for (overlap, pair) in overlaps.iter_mut().zip(pairs) {
         let Some((other, mine, theirs)) = pair else { continue };
-        let other = candidates.get(other).map(Candidate::ir_name).unwrap_or_default();
+        let other = candidates.get(other).map(ListenerCandidate::ir_name).unwrap_or_default();
         let message = if certificates {
             format!(
                 "the certificate name {mine} overlaps with {theirs} of listener {other}; HTTP/2 clients that reuse a \
@@ -109,18 +109,20 @@ fn say(
 
 /// Certificates from an SDS server can't be inspected, so they may overlap with anything their listener's hostname
 /// matches.
-fn opaque<'c, 'a: 'c>(
-    candidates: &'c [Candidate<'a>],
+fn record_sds_overlaps<'c, 'a: 'c>(
+    candidates: &'c [ListenerCandidate<'a>],
     overlaps: &mut [Option<Overlap>],
-    meet: &impl Fn(usize, usize) -> Option<(&'c Candidate<'a>, &'c Candidate<'a>)>,
+    https_pair_on_same_port: &impl Fn(usize, usize) -> Option<(&'c ListenerCandidate<'a>, &'c ListenerCandidate<'a>)>,
 ) {
     for (index, overlap) in overlaps.iter_mut().enumerate() {
         let Some(own) = candidates.get(index) else { continue };
-        let mut others = (0..candidates.len()).filter(|other| *other != index).filter_map(|other| meet(index, other));
+        let mut others = (0..candidates.len())
+            .filter(|other| *other != index)
+            .filter_map(|other| https_pair_on_same_port(index, other));
         let shares = others.any(|(_, other)| {
             let hostname = other.listener.hostname.as_deref();
-            own.spec.tls.opaque
-                || other.spec.tls.opaque
+            own.spec.tls.has_sds_certificate
+                || other.spec.tls.has_sds_certificate
                     && (hostname.is_none()
                         || own.spec.tls.dns_names.iter().any(|name| hostnames::overlap(hostname, Some(name))))
         });
@@ -144,13 +146,13 @@ mod tests {
     use gateway_api::kubernetes::metadata::ObjectKey;
 
     use super::*;
-    use crate::listeners::candidate::Spec;
+    use crate::listeners::candidate::ValidatedListener;
     use crate::listeners::tls::Termination;
     use crate::parent::Parent;
 
     struct Case(usize, &'static str, &'static [&'static str], bool);
 
-    fn found(cases: &[Case], merged: bool) -> Vec<Option<(&'static str, bool)>> {
+    fn overlap_reasons(cases: &[Case], merged: bool) -> Vec<Option<(&'static str, bool)>> {
         let (gateway, parent) = (Gateway::default(), Parent::gateway(ObjectKey::new("infra", "edge")));
         let listeners: Vec<Listener> = cases
             .iter()
@@ -159,24 +161,24 @@ mod tests {
                 serde_json::from_str(&json).unwrap()
             })
             .collect();
-        let candidates: Vec<Candidate<'_>> = cases
+        let candidates: Vec<ListenerCandidate<'_>> = cases
             .iter()
             .zip(&listeners)
             .enumerate()
-            .map(|(index, (Case(gateway_index, _, names, opaque), listener))| Candidate {
+            .map(|(index, (Case(gateway_index, _, names, opaque), listener))| ListenerCandidate {
                 gateway: &gateway,
                 gateway_index: *gateway_index,
                 parent: &parent,
                 index,
                 generation: 1,
                 listener,
-                spec: Spec {
+                spec: ValidatedListener {
                     tls: Termination {
                         dns_names: names.iter().map(|name| (*name).to_owned()).collect(),
-                        opaque: *opaque,
+                        has_sds_certificate: *opaque,
                         ..Termination::default()
                     },
-                    ..Spec::default()
+                    ..ValidatedListener::default()
                 },
             })
             .collect();
@@ -188,30 +190,30 @@ mod tests {
     }
 
     #[test]
-    fn hostnames_overlap_and_http2_stays() {
+    fn overlapping_hostnames_are_reported_without_certificate_overlap() {
         let cases = [Case(0, "*.b.c", &[], false), Case(0, "a.b.c", &[], false), Case(0, "x.y", &[], false)];
         let overlap = Some(("OverlappingHostnames", false));
-        assert_eq!(found(&cases, false), [overlap, overlap, None]);
+        assert_eq!(overlap_reasons(&cases, false), [overlap, overlap, None]);
     }
 
     #[test]
-    fn certificates_overlap_and_http2_goes() {
+    fn overlapping_certificate_names_are_reported_on_both_listeners() {
         let cases = [Case(0, "a.b.c", &["*.b.c"], false), Case(0, "d.b.c", &["d.b.c"], false)];
-        assert_eq!(found(&cases, false), [Some(("OverlappingCertificates", true)); 2]);
+        assert_eq!(overlap_reasons(&cases, false), [Some(("OverlappingCertificates", true)); 2]);
     }
 
     #[test]
-    fn gateways_overlap_only_when_merged() {
+    fn listeners_of_different_gateways_overlap_only_when_merged() {
         let cases = [Case(0, "a.b", &[], false), Case(1, "a.b", &[], false)];
-        assert_eq!(found(&cases, false), [None, None]);
-        assert_eq!(found(&cases, true), [Some(("OverlappingHostnames", false)); 2]);
+        assert_eq!(overlap_reasons(&cases, false), [None, None]);
+        assert_eq!(overlap_reasons(&cases, true), [Some(("OverlappingHostnames", false)); 2]);
     }
 
     #[test]
-    fn a_certificate_nobody_sees_may_overlap_with_its_listeners_hostname() {
+    fn sds_certificate_is_assumed_to_cover_its_listener_hostname() {
         let cases = [Case(0, "a.b", &[], true), Case(0, "c.d", &["a.b"], false), Case(0, "e.f", &["e.f"], false)];
         let overlap = Some(("SDSCertificateOpaque", true));
-        assert_eq!(found(&cases, false), [overlap, overlap, None]);
-        assert_eq!(found(&cases[..1], false), [None]);
+        assert_eq!(overlap_reasons(&cases, false), [overlap, overlap, None]);
+        assert_eq!(overlap_reasons(&cases[..1], false), [None]);
     }
 }

@@ -6,9 +6,9 @@ use gateway_api::kubernetes::metadata::{Object, ObjectMeta};
 use super::allowed_routes;
 use super::candidate::GatewayInput;
 use crate::attachment::namespaces;
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 use crate::parent::Parent;
-use crate::policies::attachment::attached::{Attached, Holder, attached};
+use crate::policies::attachment::attached::{AttachedPolicy, TargetObject, attached};
 
 /// A Gateway or ListenerSet, as its listeners and their policies see it.
 #[derive(Debug)]
@@ -22,9 +22,9 @@ pub(crate) struct ListenerParent<'a> {
     /// Its listeners.
     pub(crate) listeners: &'a [Listener],
     /// Whether its listeners are used: always for a Gateway, and for a ListenerSet if its Gateway allows it.
-    pub(crate) is_taken: bool,
+    pub(crate) is_allowed: bool,
     /// The policies on it.
-    pub(crate) attached: Vec<Attached<'a>>,
+    pub(crate) attached: Vec<AttachedPolicy<'a>>,
 }
 
 impl ListenerParent<'_> {
@@ -34,28 +34,28 @@ impl ListenerParent<'_> {
     }
 
     /// Whether its listener `name` has the protocol TLS, TCP or UDP.
-    pub(crate) fn is_below_http(&self, name: &str) -> bool {
+    pub(crate) fn is_layer4_listener(&self, name: &str) -> bool {
         let mut named = self.listeners.iter().filter(|listener| listener.name == name);
         named.any(|listener| matches!(listener.protocol, ProtocolType::Tls | ProtocolType::Tcp | ProtocolType::Udp))
     }
 }
 
 /// Each Gateway followed by its ListenerSets, oldest first. Earlier ones win port and hostname conflicts.
-pub(super) fn find<'a>(view: &View<'a>, gateways: &[GatewayInput<'a>]) -> Vec<ListenerParent<'a>> {
+pub(super) fn find<'a>(view: &TrackedResources<'a>, gateways: &[GatewayInput<'a>]) -> Vec<ListenerParent<'a>> {
     let mut parents = Vec::with_capacity(gateways.len());
     for (gateway_index, GatewayInput { gateway, .. }) in gateways.iter().enumerate() {
-        let parent = |name: Parent, metadata: &'a ObjectMeta, listeners: &'a [Listener], is_taken| {
-            let holder = Holder { kind: name.kind.target(), key: &name.key, labels: &metadata.labels };
+        let parent = |name: Parent, metadata: &'a ObjectMeta, listeners: &'a [Listener], is_allowed| {
+            let holder = TargetObject { kind: name.kind.target(), key: &name.key, labels: &metadata.labels };
             let attached = attached(view, holder);
-            ListenerParent { name, gateway_index, metadata, listeners, is_taken, attached }
+            ListenerParent { name, gateway_index, metadata, listeners, is_allowed, attached }
         };
         let own = gateway.key();
-        let allowed = allowed_routes::of_sets(gateway);
+        let allowed = allowed_routes::listener_set_namespaces(gateway);
         parents.push(parent(Parent::gateway(own.clone()), &gateway.metadata, &gateway.spec.listeners, true));
         for set in view.listener_sets_of(&own) {
             let key = set.key();
-            let is_taken = namespaces::takes(view, &allowed, &own.namespace, &key.namespace);
-            parents.push(parent(Parent::listener_set(key), &set.metadata, &set.spec.listeners, is_taken));
+            let is_allowed = namespaces::allows_namespace(view, &allowed, &own.namespace, &key.namespace);
+            parents.push(parent(Parent::listener_set(key), &set.metadata, &set.spec.listeners, is_allowed));
         }
     }
     parents

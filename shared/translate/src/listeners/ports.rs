@@ -20,14 +20,14 @@ const SHIFT: i32 = 10_000;
 /// The ports a fleet exposes so far, each once per protocol class.
 #[derive(Debug, Default)]
 pub(super) struct Ports {
-    open: BTreeSet<(Carrier, i32)>,
+    open: BTreeSet<(ProtocolClass, i32)>,
     /// The container port for each listener port.
     containers: BTreeMap<i32, i32>,
 }
 
 /// A protocol class. A port is exposed at most once for each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Carrier {
+enum ProtocolClass {
     Layer7,
     Tcp,
     Udp,
@@ -55,16 +55,16 @@ impl Ports {
 
     /// Exposes a listener's port, unless an earlier listener did already.
     pub(super) fn open(&mut self, listener: &Listener, name: String, container_port: i32) -> Option<ProxyListener> {
-        let (protocol, carrier, prefix) = match listener.protocol {
-            ProtocolType::Http => (infra::ProtocolType::Http, Carrier::Layer7, "http"),
-            ProtocolType::Https => (infra::ProtocolType::Https, Carrier::Layer7, "https"),
-            ProtocolType::Tls => (infra::ProtocolType::Tls, Carrier::Layer7, "tls"),
-            ProtocolType::Tcp => (infra::ProtocolType::Tcp, Carrier::Tcp, "tcp"),
-            ProtocolType::Udp => (infra::ProtocolType::Udp, Carrier::Udp, "udp"),
+        let (protocol, class, prefix) = match listener.protocol {
+            ProtocolType::Http => (infra::ProtocolType::Http, ProtocolClass::Layer7, "http"),
+            ProtocolType::Https => (infra::ProtocolType::Https, ProtocolClass::Layer7, "https"),
+            ProtocolType::Tls => (infra::ProtocolType::Tls, ProtocolClass::Layer7, "tls"),
+            ProtocolType::Tcp => (infra::ProtocolType::Tcp, ProtocolClass::Tcp, "tcp"),
+            ProtocolType::Udp => (infra::ProtocolType::Udp, ProtocolClass::Udp, "udp"),
             ProtocolType::Other(_) => return None,
         };
         let service_port = listener.port;
-        self.open.insert((carrier, service_port)).then(|| {
+        self.open.insert((class, service_port)).then(|| {
             let name_of_port = format!("{prefix}-{service_port}");
             let port = ListenerPort { name: name_of_port, protocol, service_port, container_port };
             ProxyListener { name, ports: vec![port], http3: None }
@@ -97,7 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_port_that_is_taken_is_shifted_in_a_container() {
+    fn container_port_already_in_use_is_shifted() {
         let (config, mut ports) = (Config::default(), Ports::default());
         let opened = [80, 10_080, 19_003, 80, 60_000].map(|port| ports.container(port, None, &config));
         assert_eq!(opened, [10_080, 20_080, 29_003, 10_080, 60_000]);
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn a_port_of_the_proxy_is_refused_where_nothing_may_shift_it() {
+    fn reserved_port_is_rejected_with_use_listener_port_as_container_port() {
         let keeps: EnvoyProxy = serde_json::from_str(
             r#"{"spec":{"provider":{"type":"Kubernetes","kubernetes":{"useListenerPortAsContainerPort":true}}}}"#,
         )
@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn a_port_is_exposed_once_for_what_it_carries() {
+    fn service_port_is_exposed_once_per_protocol_class() {
         let mut ports = Ports::default();
         let mut open = |protocol: &str, port: i32| {
             let json = format!(r#"{{"name":"l","port":{port},"protocol":"{protocol}"}}"#);

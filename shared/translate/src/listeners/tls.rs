@@ -13,7 +13,7 @@ use gateway_ir::tls::TlsCertificate;
 use super::faults::{
     INVALID_CERTIFICATE_REF, ListenerCondition, ListenerFault, PARTIALLY_INVALID_CERTIFICATE_REF, REF_NOT_PERMITTED,
 };
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 use crate::reference_grants::{ReferenceFrom, ReferenceTo, permitted};
 use crate::secrets::certificates::{self, CERTIFICATE, PRIVATE_KEY};
 use crate::secrets::sds::{self, SDS_SECRET_TYPE};
@@ -26,15 +26,15 @@ pub(super) struct Termination {
     /// The DNS names of the certificates that can be inspected.
     pub(super) dns_names: Vec<String>,
     /// Whether a certificate comes from an SDS server, so that its names are unknown.
-    pub(super) opaque: bool,
+    pub(super) has_sds_certificate: bool,
     /// When (Unix seconds) this result may become stale.
-    pub(super) holds_until: Option<i64>,
+    pub(super) expires_at: Option<i64>,
 }
 
-/// Checks the TLS of a listener against its protocol and reads its certificates. `holder` is the Gateway or ListenerSet.
+/// Checks the TLS of a listener against its protocol and reads its certificates. `referrer` is the Gateway or ListenerSet.
 pub(super) fn check(
-    view: &View<'_>,
-    holder: ReferenceFrom<'_>,
+    view: &TrackedResources<'_>,
+    referrer: ReferenceFrom<'_>,
     listener: &Listener,
     faults: &mut Vec<ListenerFault>,
 ) -> Termination {
@@ -52,7 +52,7 @@ pub(super) fn check(
             faults.push(ListenerFault::invalid(tls, message));
         }
         (ProtocolType::Https, Some(config)) => match &config.mode {
-            None | Some(TlsModeType::Terminate) => return terminate(view, holder, config, faults),
+            None | Some(TlsModeType::Terminate) => return terminate(view, referrer, config, faults),
             Some(mode) => faults.push(ListenerFault::new(
                 ListenerCondition::Programmed,
                 FieldPath::field("mode").within("tls"),
@@ -61,7 +61,7 @@ pub(super) fn check(
             )),
         },
         (ProtocolType::Tls, Some(config)) => match &config.mode {
-            Some(TlsModeType::Terminate) => return terminate(view, holder, config, faults),
+            Some(TlsModeType::Terminate) => return terminate(view, referrer, config, faults),
             Some(TlsModeType::Passthrough) if !config.certificate_refs.is_empty() => {
                 let path = FieldPath::field("certificateRefs").within("tls");
                 let message = "are not used in mode Passthrough, where the backend terminates TLS; remove them";
@@ -75,15 +75,15 @@ pub(super) fn check(
 }
 
 /// A resolved certificateRef.
-enum Found<'a> {
+enum ResolvedCertificate<'a> {
     Certificate(ObjectKey, &'a Secret),
     Sds(TlsCertificate),
 }
 
 /// Reads the certificates a listener refers to. It serves with the valid ones.
 fn terminate(
-    view: &View<'_>,
-    holder: ReferenceFrom<'_>,
+    view: &TrackedResources<'_>,
+    referrer: ReferenceFrom<'_>,
     config: &ListenerTlsConfig,
     faults: &mut Vec<ListenerFault>,
 ) -> Termination {
@@ -97,36 +97,38 @@ fn terminate(
     let mut served = BTreeSet::new();
     let mut sds_names = BTreeSet::new();
     for (index, reference) in config.certificate_refs.iter().enumerate() {
-        let fault = match secret(view, holder, reference) {
-            Ok(Found::Sds(certificate)) => {
-                termination.opaque = true;
+        let fault = match secret(view, referrer, reference) {
+            Ok(ResolvedCertificate::Sds(certificate)) => {
+                termination.has_sds_certificate = true;
                 if sds_names.insert(certificate.name.clone()) {
                     termination.certificates.push(certificate);
                 }
                 continue;
             }
-            Ok(Found::Certificate(key, secret)) => match certificates::serving(secret, &key.to_string(), view.now()) {
-                Ok(serving) => {
-                    termination.holds_until = sooner(termination.holds_until, serving.holds_until);
-                    match certificates::taken_domain(&serving, &mut served) {
-                        None => {
-                            termination.dns_names.extend(serving.dns_names);
-                            termination.certificates.push(serving.certificate);
-                            continue;
-                        }
-                        Some(domain) => unfit(format!(
-                            "Secret {key} is for {domain}, and an earlier certificate has the same domain and key \
+            Ok(ResolvedCertificate::Certificate(key, secret)) => {
+                match certificates::serving(secret, &key.to_string(), view.now()) {
+                    Ok(serving) => {
+                        termination.expires_at = earliest(termination.expires_at, serving.expires_at);
+                        match certificates::duplicate_domain(&serving, &mut served) {
+                            None => {
+                                termination.dns_names.extend(serving.dns_names);
+                                termination.certificates.push(serving.certificate);
+                                continue;
+                            }
+                            Some(domain) => invalid_certificate_ref(format!(
+                                "Secret {key} is for {domain}, and an earlier certificate has the same domain and key \
                              type ({}); remove one of them",
-                            serving.algorithm
-                        )),
+                                serving.algorithm
+                            )),
+                        }
+                    }
+                    Err(refusal) => {
+                        termination.expires_at = earliest(termination.expires_at, refusal.valid_from);
+                        let fault = invalid_certificate_ref(format!("Secret {key}: {}", refusal.message));
+                        fault.with_origin(Secret::KIND, &key, FieldPath::root())
                     }
                 }
-                Err(refusal) => {
-                    termination.holds_until = sooner(termination.holds_until, refusal.holds_until);
-                    let fault = unfit(format!("Secret {key}: {}", refusal.message));
-                    fault.lies_in(Secret::KIND, &key, FieldPath::root())
-                }
-            },
+            }
             Err(fault) => fault,
         };
         refused.push(fault.within_item("certificateRefs", index).within("tls"));
@@ -138,45 +140,45 @@ fn terminate(
 /// Combines the rejected certificateRefs into one listener fault, with the path of the first.
 fn refs_fault(refused: Vec<Diagnostic>, none_is_left: bool) -> Option<ListenerFault> {
     let Diagnostic { path, reason: _, message: _, origin, remedy } = refused.first()?.clone();
-    let words: Vec<&str> = refused.iter().map(|fault| fault.message.as_str()).collect();
-    let words = words.join("; ");
+    let details: Vec<&str> = refused.iter().map(|fault| fault.message.as_str()).collect();
+    let details = details.join("; ");
     let (reason, message) = if !none_is_left {
-        (PARTIALLY_INVALID_CERTIFICATE_REF, format!("the listener uses its other certificates: {words}"))
+        (PARTIALLY_INVALID_CERTIFICATE_REF, format!("the listener uses its other certificates: {details}"))
     } else if refused.iter().all(|fault| fault.reason == REF_NOT_PERMITTED) {
-        (REF_NOT_PERMITTED, words)
+        (REF_NOT_PERMITTED, details)
     } else {
-        (INVALID_CERTIFICATE_REF, words)
+        (INVALID_CERTIFICATE_REF, details)
     };
     let diagnostic = Diagnostic { path, reason, message, origin, remedy };
     Some(ListenerFault { condition: ListenerCondition::ResolvedRefs, diagnostic })
 }
 
 /// The earlier of two times.
-pub(super) fn sooner(one: Option<i64>, other: Option<i64>) -> Option<i64> {
+pub(super) fn earliest(one: Option<i64>, other: Option<i64>) -> Option<i64> {
     one.into_iter().chain(other).min()
 }
 
-fn unfit(message: String) -> Diagnostic {
+fn invalid_certificate_ref(message: String) -> Diagnostic {
     Diagnostic::new(FieldPath::root(), INVALID_CERTIFICATE_REF, message)
 }
 
 /// Resolves a certificateRef to its Secret.
 fn secret<'a>(
-    view: &View<'a>,
-    holder: ReferenceFrom<'_>,
+    view: &TrackedResources<'a>,
+    referrer: ReferenceFrom<'_>,
     reference: &SecretObjectReference,
-) -> Result<Found<'a>, Diagnostic> {
+) -> Result<ResolvedCertificate<'a>, Diagnostic> {
     let SecretObjectReference { group, kind, name, namespace } = reference;
     if group.as_deref().is_some_and(|group| !group.is_empty()) || kind.as_deref().is_some_and(|kind| kind != "Secret") {
-        return Err(unfit(format!(
+        return Err(invalid_certificate_ref(format!(
             "{}/{} is not supported as a certificate reference; refer to a Secret of the core group",
             group.as_deref().unwrap_or_default(),
             kind.as_deref().unwrap_or("Secret")
         )));
     }
-    let ReferenceFrom { group: _, kind: holders, namespace: own } = holder;
+    let ReferenceFrom { group: _, kind: holders, namespace: own } = referrer;
     let namespace = namespace.as_deref().filter(|namespace| !namespace.is_empty()).unwrap_or(own);
-    if !permitted(view, holder, ReferenceTo { group: "", kind: "Secret", namespace, name }) {
+    if !permitted(view, referrer, ReferenceTo { group: "", kind: "Secret", namespace, name }) {
         return Err(Diagnostic::new(
             FieldPath::root(),
             REF_NOT_PERMITTED,
@@ -188,18 +190,20 @@ fn secret<'a>(
     }
     let key = ObjectKey::new(namespace, name);
     let Some(secret) = view.secret(&key) else {
-        return Err(unfit(format!("there is no Secret {key}; create it or correct the reference")));
+        return Err(invalid_certificate_ref(format!("there is no Secret {key}; create it or correct the reference")));
     };
-    let wrong = |message, path| unfit(message).lies_in(Secret::KIND, &key, path);
+    let wrong = |message, path| invalid_certificate_ref(message).with_origin(Secret::KIND, &key, path);
     match secret.r#type.as_deref() {
-        Some(SDS_SECRET_TYPE) if !view.config().sds_secret_ref_enabled => Err(unfit(format!(
+        Some(SDS_SECRET_TYPE) if !view.config().sds_secret_ref_enabled => Err(invalid_certificate_ref(format!(
             "Secret {key} is an SDS reference, and SDS references are disabled; set extensionApis.enableSDSSecretRef \
              in the EnvoyGateway configuration"
         ))),
         Some(SDS_SECRET_TYPE) => match sds::config(secret) {
-            Ok(config) => {
-                Ok(Found::Sds(TlsCertificate { name: key.to_string(), sds: Some(config), ..TlsCertificate::default() }))
-            }
+            Ok(config) => Ok(ResolvedCertificate::Sds(TlsCertificate {
+                name: key.to_string(),
+                sds: Some(config),
+                ..TlsCertificate::default()
+            })),
             Err(fault) => Err(wrong(format!("Secret {key} {fault}"), FieldPath::root())),
         },
         Some(TLS_SECRET_TYPE) => {
@@ -207,7 +211,7 @@ fn secret<'a>(
                 [CERTIFICATE, PRIVATE_KEY].into_iter().find(|name| secret.value(name).is_none_or(<[u8]>::is_empty));
             match missing {
                 Some(missing) => Err(wrong(format!("Secret {key} has no {missing}"), FieldPath::root())),
-                None => Ok(Found::Certificate(key, secret)),
+                None => Ok(ResolvedCertificate::Certificate(key, secret)),
             }
         }
         other => {
@@ -230,14 +234,14 @@ mod tests {
     use crate::engine::view::Attachments;
     use crate::secrets::certificates::tests::secret as certificate;
 
-    fn checked(listener: &str, objects: Vec<AnyObject>) -> (Termination, Vec<String>) {
+    fn check_listener(listener: &str, objects: Vec<AnyObject>) -> (Termination, Vec<String>) {
         let resources: Resources = objects.into_iter().collect();
         let (attachments, config) = (Attachments::default(), Config::default());
-        let view = View::new(&resources, &attachments, &config);
-        let holder = ReferenceFrom { group: Gateway::GROUP, kind: Gateway::KIND, namespace: "infra" };
+        let view = TrackedResources::new(&resources, &attachments, &config);
+        let referrer = ReferenceFrom { group: Gateway::GROUP, kind: Gateway::KIND, namespace: "infra" };
         let listener = format!(r#"{{"name":"l","port":443,{listener}}}"#);
         let mut faults = Vec::new();
-        let termination = check(&view, holder, &serde_json::from_str(&listener).unwrap(), &mut faults);
+        let termination = check(&view, referrer, &serde_json::from_str(&listener).unwrap(), &mut faults);
         let faults = faults
             .iter()
             .map(|fault| format!("{:?} {} {}", fault.condition, fault.diagnostic.reason, fault.diagnostic.path))
@@ -250,26 +254,26 @@ mod tests {
     }
 
     #[test]
-    fn tls_stands_where_the_protocol_has_it() {
-        assert_eq!(checked(r#""protocol":"HTTP","tls":{}"#, vec![]).1, ["Programmed Invalid tls"]);
-        assert_eq!(checked(r#""protocol":"HTTPS""#, vec![]).1, ["Programmed Invalid tls"]);
-        assert_eq!(checked(r#""protocol":"TLS""#, vec![]).1, ["Programmed Invalid tls"]);
-        assert_eq!(checked(&https(""), vec![]).1, ["Programmed Invalid tls.certificateRefs"]);
+    fn listener_tls_that_contradicts_its_protocol_is_rejected() {
+        assert_eq!(check_listener(r#""protocol":"HTTP","tls":{}"#, vec![]).1, ["Programmed Invalid tls"]);
+        assert_eq!(check_listener(r#""protocol":"HTTPS""#, vec![]).1, ["Programmed Invalid tls"]);
+        assert_eq!(check_listener(r#""protocol":"TLS""#, vec![]).1, ["Programmed Invalid tls"]);
+        assert_eq!(check_listener(&https(""), vec![]).1, ["Programmed Invalid tls.certificateRefs"]);
         let passthrough = r#""protocol":"HTTPS","tls":{"mode":"Passthrough"}"#;
-        assert_eq!(checked(passthrough, vec![]).1, ["Programmed UnsupportedTLSMode tls.mode"]);
+        assert_eq!(check_listener(passthrough, vec![]).1, ["Programmed UnsupportedTLSMode tls.mode"]);
         let refs = r#""protocol":"TLS","tls":{"mode":"Passthrough","certificateRefs":[{"name":"a"}]}"#;
-        assert_eq!(checked(refs, vec![]).1, ["Programmed Invalid tls.certificateRefs"]);
-        assert!(checked(r#""protocol":"TLS","tls":{"mode":"Passthrough"}"#, vec![]).1.is_empty());
+        assert_eq!(check_listener(refs, vec![]).1, ["Programmed Invalid tls.certificateRefs"]);
+        assert!(check_listener(r#""protocol":"TLS","tls":{"mode":"Passthrough"}"#, vec![]).1.is_empty());
     }
 
     #[test]
-    fn a_missing_secret_and_a_missing_grant_are_two_things() {
-        let missing = checked(&https(r#"{"name":"a"}"#), vec![]).1;
+    fn missing_secret_and_missing_reference_grant_have_different_reasons() {
+        let missing = check_listener(&https(r#"{"name":"a"}"#), vec![]).1;
         assert_eq!(missing, ["ResolvedRefs InvalidCertificateRef tls.certificateRefs[0]"]);
         let elsewhere = r#"{"name":"tls","namespace":"certs"}"#;
         let mut secret = certificate("tls", &["a.example.com"]);
         secret.metadata.namespace = Some("certs".to_owned());
-        let refused = checked(&https(elsewhere), vec![secret.clone().into()]).1;
+        let refused = check_listener(&https(elsewhere), vec![secret.clone().into()]).1;
         assert_eq!(refused, ["ResolvedRefs RefNotPermitted tls.certificateRefs[0]"]);
         let grant: ReferenceGrant = serde_json::from_str(
             r#"{"metadata":{"name":"g","namespace":"certs"},"spec":{
@@ -277,35 +281,35 @@ mod tests {
                 "to":[{"group":"","kind":"Secret"}]}}"#,
         )
         .unwrap();
-        let (termination, faults) = checked(&https(elsewhere), vec![secret.into(), grant.into()]);
+        let (termination, faults) = check_listener(&https(elsewhere), vec![secret.into(), grant.into()]);
         assert!(faults.is_empty(), "{faults:?}");
         assert_eq!(termination.certificates[0].name, "certs/tls");
     }
 
     #[test]
-    fn a_listener_serves_with_the_certificates_that_are_fit() {
+    fn listener_with_one_invalid_certificate_ref_keeps_the_valid_one() {
         let objects = vec![certificate("good", &["a.example.com"]).into()];
-        let (termination, faults) = checked(&https(r#"{"name":"bad"},{"name":"good"}"#), objects);
+        let (termination, faults) = check_listener(&https(r#"{"name":"bad"},{"name":"good"}"#), objects);
         assert_eq!(faults, ["ResolvedRefs PartiallyInvalidCertificateRef tls.certificateRefs[0]"]);
         assert_eq!(termination.certificates.len(), 1);
         assert_eq!(termination.dns_names, ["a.example.com"]);
     }
 
     #[test]
-    fn a_secret_of_another_type_is_no_certificate() {
+    fn opaque_secret_is_rejected_as_listener_certificate() {
         let mut opaque = certificate("tls", &["a.example.com"]);
         opaque.r#type = None;
-        let faults = checked(&https(r#"{"name":"tls"}"#), vec![opaque.into()]).1;
+        let faults = check_listener(&https(r#"{"name":"tls"}"#), vec![opaque.into()]).1;
         assert_eq!(faults, ["ResolvedRefs InvalidCertificateRef tls.certificateRefs[0]"]);
     }
 
     #[test]
-    fn secrets_of_an_sds_server_have_to_be_switched_on() {
+    fn sds_certificate_ref_is_rejected_unless_enabled() {
         let mut sds = Secret::default();
         sds.metadata.name = "tls".to_owned();
         sds.metadata.namespace = Some("infra".to_owned());
         sds.r#type = Some(SDS_SECRET_TYPE.to_owned());
-        let (termination, faults) = checked(&https(r#"{"name":"tls"}"#), vec![sds.into()]);
+        let (termination, faults) = check_listener(&https(r#"{"name":"tls"}"#), vec![sds.into()]);
         assert_eq!(faults, ["ResolvedRefs InvalidCertificateRef tls.certificateRefs[0]"]);
         assert!(termination.certificates.is_empty());
     }

@@ -12,29 +12,33 @@ use gateway_api::unknown_fields::message;
 
 use super::parents::ListenerParent;
 use crate::parent::ParentKind;
-use crate::policies::enforcement::{ClosedBy, Closing, Covered};
+use crate::policies::enforcement::{FailClosedCause, FailClosedOwner, FailClosedScope};
 
 /// The closing of listener `index` of `parent`, by a field of that listener, of `parent` as a whole, or of `gateway`
 /// as a whole.
-pub(super) fn closing(gateway: &Gateway, parent: &ListenerParent<'_>, index: usize) -> Option<Closing> {
+pub(super) fn fail_closed_cause(
+    gateway: &Gateway,
+    parent: &ListenerParent<'_>,
+    index: usize,
+) -> Option<FailClosedCause> {
     let kind = match parent.name.kind {
         ParentKind::Gateway => ObjectKind::Gateway,
         ParentKind::ListenerSet => ObjectKind::ListenerSet,
     };
     let (by, field) = match parent.metadata.unknown_fields.covering("listeners", Some(index)) {
-        Some(field) => (ClosedBy::Parent(kind, parent.name.key.clone()), field),
+        Some(field) => (FailClosedOwner::Parent(kind, parent.name.key.clone()), field),
         None => {
             let field = gateway.metadata.unknown_fields.covering("listeners", None)?;
-            (ClosedBy::Parent(ObjectKind::Gateway, gateway.key()), field)
+            (FailClosedOwner::Parent(ObjectKind::Gateway, gateway.key()), field)
         }
     };
-    Some(Closing { by, field: field.to_owned(), covered: Covered::Routes, fault: None })
+    Some(FailClosedCause { by, field: field.to_owned(), covered: FailClosedScope::Routes, fault: None })
 }
 
-/// Reports `closing` in the listener's conditions.
-pub(super) fn report(closing: &Closing, conditions: &mut Vec<Condition>, generation: i64) {
-    let message = format!("{}, {}: {}", closing.by, closing.field, message("the listener's routes fail closed"));
+/// Reports `cause` in the listener's conditions.
+pub(super) fn report(cause: &FailClosedCause, conditions: &mut Vec<Condition>, generation: i64) {
+    let message = format!("{}, {}: {}", cause.by, cause.field, message("the listener's routes fail closed"));
     for (condition, reason) in [("Accepted", "UnsupportedValue"), ("Programmed", "Invalid")] {
-        status::set(conditions, status::fails(condition, reason, message.clone(), generation));
+        status::set(conditions, status::false_condition(condition, reason, message.clone(), generation));
     }
 }

@@ -12,16 +12,16 @@ use gateway_ir::tls::{SubjectAltName, TlsConfig, TlsUpstreamConfig};
 use serde_json::Value;
 
 use crate::backends::referrer::Referrer;
-use crate::engine::view::View;
-use crate::policies::attachment::attached::{Attached, attached_by_name};
+use crate::engine::view::TrackedResources;
+use crate::policies::attachment::attached::{AttachedPolicy, attached_by_name};
 use crate::policies::attachment::decision::{PolicyDecision, reason};
-use crate::policies::attachment::spec::{INVALID, Spec};
+use crate::policies::attachment::spec::{INVALID, ParsedSpec};
 use crate::reference_grants::ReferenceFrom;
 use crate::secrets::upstream_ca;
 
 /// A referenced backend, as a policy target.
 #[derive(Clone, Copy, Debug)]
-pub struct Target<'b> {
+pub struct BackendTlsTarget<'b> {
     /// Its kind.
     pub kind: TargetKind,
     /// Its namespace and name.
@@ -32,7 +32,7 @@ pub struct Target<'b> {
     pub port: Option<i32>,
 }
 
-impl Target<'_> {
+impl BackendTlsTarget<'_> {
     fn is_at(&self, section: &str) -> bool {
         self.port_name == Some(section) || self.port.is_some_and(|port| port.to_string() == section)
     }
@@ -40,7 +40,7 @@ impl Target<'_> {
 
 /// A policy that can't be enforced: no traffic may be sent to its targets.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Unenforceable {
+pub struct UnenforceablePolicy {
     /// The policy.
     pub policy: RawId,
     /// Why, with the path in the policy.
@@ -53,48 +53,48 @@ pub struct Unenforceable {
 /// # Errors
 /// The policy can't be enforced.
 pub fn validation(
-    view: &View<'_>,
+    view: &TrackedResources<'_>,
     referrer: &Referrer<'_>,
-    target: &Target<'_>,
-) -> Result<Option<TlsUpstreamConfig>, Unenforceable> {
+    target: &BackendTlsTarget<'_>,
+) -> Result<Option<TlsUpstreamConfig>, UnenforceablePolicy> {
     let mut attached = attached_by_name(view, target.kind, target.key);
     attached.retain(|it| it.policy.id.kind == RawKind::BackendTlsPolicy);
     let on_port = attached.iter().find(|it| it.section.is_some_and(|section| target.is_at(section)));
-    let Some(&Attached { policy, section }) = on_port.or_else(|| attached.iter().find(|it| it.section.is_none()))
+    let Some(&AttachedPolicy { policy, section }) = on_port.or_else(|| attached.iter().find(|it| it.section.is_none()))
     else {
         return Ok(None);
     };
-    let note = |policy: &RawObject, fault: Option<Diagnostic>| {
+    let record = |policy: &RawObject, fault: Option<Diagnostic>| {
         let mut decision = PolicyDecision::accepted(policy.id.clone(), referrer.reference());
         decision.faults.extend(fault);
-        view.note_decision(decision);
+        view.record_decision(decision);
     };
     for rival in attached.iter().filter(|it| it.section == section && it.policy.id != policy.id) {
         let message = format!("{} is older and has the same target", policy.id);
         let path = FieldPath::field("targetRefs").within("spec");
-        note(rival.policy, Some(Diagnostic::new(path, reason::CONFLICTED, message)));
+        record(rival.policy, Some(Diagnostic::new(path, reason::CONFLICTED, message)));
     }
-    let made = read(view, policy);
-    note(policy, made.as_ref().err().cloned());
-    made.map(Some).map_err(|fault| Unenforceable { policy: policy.id.clone(), fault })
+    let translated = read(view, policy);
+    record(policy, translated.as_ref().err().cloned());
+    translated.map(Some).map_err(|fault| UnenforceablePolicy { policy: policy.id.clone(), fault })
 }
 
 /// Whether policies provide CAs for a Backend: one policy on the whole Backend, or one on each of its ports.
-pub fn names_authorities(view: &View<'_>, backend: &ObjectKey, ports: &[i32]) -> bool {
+pub fn provides_ca(view: &TrackedResources<'_>, backend: &ObjectKey, ports: &[i32]) -> bool {
     let attached = attached_by_name(view, TargetKind::Backend, backend);
-    let names_some = |it: &Attached<'_>| {
+    let has_ca = |it: &AttachedPolicy<'_>| {
         let refs = it.policy.spec.pointer("/validation/caCertificateRefs").and_then(Value::as_array);
         let of_system = it.policy.spec.pointer("/validation/wellKnownCACertificates");
         it.policy.id.kind == RawKind::BackendTlsPolicy
             && (of_system.is_some() || refs.is_some_and(|refs| !refs.is_empty()))
     };
-    let on = |section: Option<&str>| attached.iter().any(|it| it.section == section && names_some(it));
+    let on = |section: Option<&str>| attached.iter().any(|it| it.section == section && has_ca(it));
     on(None) || (!ports.is_empty() && ports.iter().all(|port| on(Some(&port.to_string()))))
 }
 
 /// Translates the policy's own settings, leaving the other TLS settings unset.
-fn read(view: &View<'_>, policy: &RawObject) -> Result<TlsUpstreamConfig, Diagnostic> {
-    let Spec { value, faults } = Spec::<BackendTlsPolicySpec>::of(policy);
+fn read(view: &TrackedResources<'_>, policy: &RawObject) -> Result<TlsUpstreamConfig, Diagnostic> {
+    let ParsedSpec { value, faults } = ParsedSpec::<BackendTlsPolicySpec>::of(policy);
     if let Some(fault) = faults.into_iter().next() {
         return Err(fault);
     }
@@ -129,12 +129,12 @@ fn read(view: &View<'_>, policy: &RawObject) -> Result<TlsUpstreamConfig, Diagno
         sni: Some(hostname),
         use_system_trust_store,
         tls: TlsConfig { ca_certificate: Some(ca_certificate), ..TlsConfig::default() },
-        subject_alt_names: subject_alt_names.into_iter().map(accepted_name).collect(),
+        subject_alt_names: subject_alt_names.into_iter().map(subject_alt_name).collect(),
         ..TlsUpstreamConfig::default()
     })
 }
 
-fn accepted_name(NameSpec { r#type, hostname, uri }: NameSpec) -> SubjectAltName {
+fn subject_alt_name(NameSpec { r#type, hostname, uri }: NameSpec) -> SubjectAltName {
     match r#type {
         SubjectAltNameType::Hostname => SubjectAltName { hostname: hostname.or(Some(String::new())), uri: None },
         SubjectAltNameType::Uri => SubjectAltName { hostname: None, uri: uri.or(Some(String::new())) },

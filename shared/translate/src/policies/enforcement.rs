@@ -15,7 +15,7 @@ use serde_json::Value;
 
 /// What a policy protects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Covered {
+pub enum FailClosedScope {
     /// Every route.
     Routes,
     /// HTTP routes. Non-HTTP routes only if the policy is attached to them.
@@ -26,7 +26,7 @@ pub enum Covered {
 
 /// The fields below `spec` that are enforced: those of the kind's type. Translation destructures these types without
 /// `..`, so none of their fields can be forgotten.
-fn enforced(kind: RawKind) -> Option<&'static [&'static str]> {
+fn known_fields(kind: RawKind) -> Option<&'static [&'static str]> {
     match kind {
         RawKind::SecurityPolicy => Some(field_names::<SecurityPolicySpec>()),
         RawKind::BackendTrafficPolicy => Some(field_names::<BackendTrafficPolicySpec>()),
@@ -36,15 +36,15 @@ fn enforced(kind: RawKind) -> Option<&'static [&'static str]> {
 }
 
 /// The fields of a policy that this version doesn't know.
-pub fn unknown(policy: &RawObject) -> Vec<String> {
-    let Some(known) = enforced(policy.id.kind) else { return Vec::new() };
+pub fn unknown_fields(policy: &RawObject) -> Vec<String> {
+    let Some(known) = known_fields(policy.id.kind) else { return Vec::new() };
     let fields = policy.spec.as_object().into_iter().flatten();
     fields.filter(|(field, _)| !known.contains(&field.as_str())).map(|(field, _)| format!("spec.{field}")).collect()
 }
 
 /// Fields below `spec` that have no effect in Envoy Gateway either. Statuses match Envoy Gateway's, so only `explain`
 /// reports them.
-pub const IDLE: &[(RawKind, &[&str])] = &[
+pub const IGNORED_FIELDS: &[(RawKind, &[&str])] = &[
     (RawKind::ClientTrafficPolicy, &["connection.socketBufferLimit"]),
     (RawKind::BackendTrafficPolicy, &["connection.socketBufferLimit", "loadBalancer.dynamicModule"]),
     // Each implementation defines options under its own domain, and we define none.
@@ -52,8 +52,8 @@ pub const IDLE: &[(RawKind, &[&str])] = &[
 ];
 
 /// The fields without effect that a policy sets.
-pub fn idle(policy: &RawObject) -> impl Iterator<Item = String> {
-    let fields = IDLE.iter().filter(|(kind, _)| *kind == policy.id.kind).flat_map(|(_, fields)| *fields);
+pub fn ignored_fields(policy: &RawObject) -> impl Iterator<Item = String> {
+    let fields = IGNORED_FIELDS.iter().filter(|(kind, _)| *kind == policy.id.kind).flat_map(|(_, fields)| *fields);
     let set = fields.filter(|field| policy.spec.pointer(&format!("/{}", field.replace('.', "/"))).is_some());
     set.map(|field| format!("spec.{field}")).chain(without_codec(policy))
 }
@@ -71,32 +71,32 @@ fn without_codec(policy: &RawObject) -> impl Iterator<Item = String> {
 
 /// A message explaining why a policy isn't enforced as written; `None` if it is.
 pub fn not_enforced(policy: &RawObject) -> Option<String> {
-    let unknown = unknown(policy);
-    let consequence = match most(policy.id.kind) {
-        Covered::Routes | Covered::HttpRoutes => "the affected routes return 500",
-        Covered::Backends => "no traffic is sent to the affected backends",
+    let unknown = unknown_fields(policy);
+    let consequence = match widest_scope(policy.id.kind) {
+        FailClosedScope::Routes | FailClosedScope::HttpRoutes => "the affected routes return 500",
+        FailClosedScope::Backends => "no traffic is sent to the affected backends",
     };
     (!unknown.is_empty()).then(|| format!("{}: unknown to this version, so {consequence}", unknown.join(", ")))
 }
 
 /// The widest scope that a policy of `kind` can cover.
-const fn most(kind: RawKind) -> Covered {
+const fn widest_scope(kind: RawKind) -> FailClosedScope {
     match kind {
-        RawKind::BackendTlsPolicy => Covered::Backends,
-        _ => Covered::Routes,
+        RawKind::BackendTlsPolicy => FailClosedScope::Backends,
+        _ => FailClosedScope::Routes,
     }
 }
 
 /// The object with a setting that isn't enforced.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ClosedBy {
+pub enum FailClosedOwner {
     /// A policy, which closes its targets.
     Policy(RawId),
     /// A Gateway or ListenerSet, which closes the routes of its listeners.
     Parent(ObjectKind, ObjectKey),
 }
 
-impl ClosedBy {
+impl FailClosedOwner {
     /// The policy, if it is one.
     pub const fn policy(&self) -> Option<&RawId> {
         match self {
@@ -106,7 +106,7 @@ impl ClosedBy {
     }
 }
 
-impl fmt::Display for ClosedBy {
+impl fmt::Display for FailClosedOwner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Policy(policy) => policy.fmt(f),
@@ -117,26 +117,26 @@ impl fmt::Display for ClosedBy {
 
 /// A setting that isn't enforced and so closes what it covers.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Closing {
+pub struct FailClosedCause {
     /// The object that has it.
-    pub by: ClosedBy,
+    pub by: FailClosedOwner,
     /// Its field: `spec.jwt`.
     pub field: String,
     /// What is closed.
-    pub covered: Covered,
+    pub covered: FailClosedScope,
     /// The fault; `None` if the field is unknown.
     pub fault: Option<Box<Diagnostic>>,
 }
 
-impl Closing {
+impl FailClosedCause {
     /// The closing caused by a fault of a policy.
-    pub fn because_of(policy: &RawId, covered: Covered, fault: &Diagnostic) -> Self {
+    pub fn because_of(policy: &RawId, covered: FailClosedScope, fault: &Diagnostic) -> Self {
         let field = fault.path.to_string();
-        Self { by: ClosedBy::Policy(policy.clone()), field, covered, fault: Some(Box::new(fault.clone())) }
+        Self { by: FailClosedOwner::Policy(policy.clone()), field, covered, fault: Some(Box::new(fault.clone())) }
     }
 }
 
-impl fmt::Display for Closing {
+impl fmt::Display for FailClosedCause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.fault {
             Some(fault) if self.field.is_empty() => write!(f, "{} can't be enforced: {}", self.by, fault.message),
@@ -147,10 +147,11 @@ impl fmt::Display for Closing {
 }
 
 /// The closings caused by a policy's unknown fields.
-pub fn closings(policy: &RawObject) -> Vec<Closing> {
-    let covered = most(policy.id.kind);
-    let closing = |field| Closing { by: ClosedBy::Policy(policy.id.clone()), field, covered, fault: None };
-    unknown(policy).into_iter().map(closing).collect()
+pub fn unknown_field_causes(policy: &RawObject) -> Vec<FailClosedCause> {
+    let covered = widest_scope(policy.id.kind);
+    let closing =
+        |field| FailClosedCause { by: FailClosedOwner::Policy(policy.id.clone()), field, covered, fault: None };
+    unknown_fields(policy).into_iter().map(closing).collect()
 }
 
 #[cfg(test)]
@@ -165,25 +166,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_not_known_closes() {
+    fn unknown_security_policy_field_fails_closed() {
         let spec = json!({"cors": {}, "jwt": {}, "mergeType": "x", "newAuth": false});
         let policy = Document::deserialize(json!({"metadata": {"name": "p"}, "spec": spec})).unwrap();
-        let closings = closings(&policy.of(RawKind::SecurityPolicy));
-        let told: Vec<_> = closings.iter().map(|it| (it.field.as_str(), it.covered)).collect();
-        assert_eq!(told, [("spec.newAuth", Covered::Routes)]);
+        let closings = unknown_field_causes(&policy.of(RawKind::SecurityPolicy));
+        let fields: Vec<_> = closings.iter().map(|it| (it.field.as_str(), it.covered)).collect();
+        assert_eq!(fields, [("spec.newAuth", FailClosedScope::Routes)]);
     }
 
     #[test]
-    fn a_compressor_without_the_field_of_its_type_does_nothing() {
+    fn compressor_without_its_codec_field_is_listed_as_ignored() {
         let compressors = json!([{"type": "Gzip"}, {"type": "Brotli", "brotli": {}}]);
         let policy = json!({"metadata": {"name": "p"}, "spec": {"compressor": compressors}});
         let policy = Document::deserialize(policy).unwrap().of(RawKind::BackendTrafficPolicy);
-        assert_eq!(idle(&policy).collect::<Vec<_>>(), ["spec.compressor[0]"]);
+        assert_eq!(ignored_fields(&policy).collect::<Vec<_>>(), ["spec.compressor[0]"]);
     }
 
     #[test]
-    fn every_field_of_every_policy_is_known() {
-        for (kind, known) in RawKind::ALL.iter().filter_map(|kind| Some((kind, enforced(*kind)?))) {
+    fn known_policy_fields_equal_those_of_the_crd_schema() {
+        for (kind, known) in RawKind::ALL.iter().filter_map(|kind| Some((kind, known_fields(*kind)?))) {
             // The other definition is the Gateway API's.
             let Some(schema) = crds::schema_of(kind.names().kind) else {
                 assert_eq!(*kind, RawKind::BackendTlsPolicy);

@@ -9,15 +9,15 @@ use gateway_api::raw_object::{RawObject, TargetKind};
 use gateway_ir::route::extension_ref::UnstructuredRef;
 
 use crate::decision::{ParentDecision, ParentOutcome, RouteKind};
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 use crate::listeners::parents::ListenerParent;
-use crate::policies::attachment::attached::{Attached, Holder, attached};
+use crate::policies::attachment::attached::{AttachedPolicy, TargetObject, attached};
 use crate::policies::attachment::decision::{PolicyDecision, ancestor, reason};
 use crate::policies::attachment::spec::INVALID;
 
 /// Whether any extension server registers the object's kind as a policy.
 fn is_policy(config: &Config, object: &RawObject) -> bool {
-    config.extension_servers.iter().any(|server| server.has_policies(object.id.group_kind()))
+    config.extension_servers.iter().any(|server| server.handles_policy(object.id.group_kind()))
 }
 
 fn fault(reason: &'static str, message: String) -> Diagnostic {
@@ -26,13 +26,13 @@ fn fault(reason: &'static str, message: String) -> Diagnostic {
 
 /// The policies on one route.
 #[derive(Debug, Default)]
-pub struct OnRoute<'a> {
-    attached: Vec<Attached<'a>>,
+pub struct ExtensionServerPolicies<'a> {
+    attached: Vec<AttachedPolicy<'a>>,
 }
 
-impl<'a> OnRoute<'a> {
+impl<'a> ExtensionServerPolicies<'a> {
     /// Looks up the policies attached to the route.
-    pub fn find(view: &View<'a>, route: Holder<'_>) -> Self {
+    pub fn find(view: &TrackedResources<'a>, route: TargetObject<'_>) -> Self {
         if view.config().extension_servers.iter().all(|server| server.policies.is_empty()) {
             return Self::default();
         }
@@ -56,7 +56,7 @@ impl<'a> OnRoute<'a> {
         parents: &[ParentDecision],
     ) -> Vec<PolicyDecision> {
         let mut decisions = Vec::new();
-        for Attached { policy, section } in &self.attached {
+        for AttachedPolicy { policy, section } in &self.attached {
             let missing = section.filter(|section| !names.contains(&Some(section)));
             let fault = if !kind.is_http() {
                 Some(fault(
@@ -82,7 +82,7 @@ impl<'a> OnRoute<'a> {
 
 /// The policies on a GatewayClass, and their decisions. They apply only if its Gateways are `merged`.
 pub(crate) fn on_class(
-    view: &View<'_>,
+    view: &TrackedResources<'_>,
     class: &GatewayClass,
     merged: bool,
 ) -> (Vec<UnstructuredRef>, Vec<PolicyDecision>) {
@@ -91,8 +91,10 @@ pub(crate) fn on_class(
         return (policies, decisions);
     }
     let key = class.key();
-    let holder = Holder { kind: TargetKind::GatewayClass, key: &key, labels: &class.metadata.labels };
-    for Attached { policy, section } in attached(view, holder).iter().filter(|it| is_policy(view.config(), it.policy)) {
+    let holder = TargetObject { kind: TargetKind::GatewayClass, key: &key, labels: &class.metadata.labels };
+    for AttachedPolicy { policy, section } in
+        attached(view, holder).iter().filter(|it| is_policy(view.config(), it.policy))
+    {
         let mut decision = PolicyDecision::accepted(policy.id.clone(), ancestor(GatewayClass::KIND, &key, None));
         if section.is_some() {
             let message = "a GatewayClass has no sections: remove sectionName, or target a Gateway";
@@ -120,7 +122,7 @@ pub(crate) fn extend(policies: &mut Vec<UnstructuredRef>, more: impl IntoIterato
 /// The policies passed to servers with `listener` of `parent`, which is `gateway` or one of its ListenerSets: those on
 /// the listener, on `parent`, on the Gateway, then `of_class`.
 pub(crate) fn on_listener(
-    view: &View<'_>,
+    view: &TrackedResources<'_>,
     of_class: &[UnstructuredRef],
     gateway: &ListenerParent<'_>,
     parent: &ListenerParent<'_>,
@@ -137,14 +139,16 @@ pub(crate) fn on_listener(
 
 /// The policies on Gateways, ListenerSets and their listeners, deduplicated, and their decisions.
 pub(crate) fn on_gateways(
-    view: &View<'_>,
+    view: &TrackedResources<'_>,
     parents: &[ListenerParent<'_>],
 ) -> (Vec<UnstructuredRef>, Vec<PolicyDecision>) {
     let (mut policies, mut decisions) = (Vec::new(), Vec::new());
     for parent in parents {
-        for Attached { policy, section } in parent.attached.iter().filter(|it| is_policy(view.config(), it.policy)) {
+        for AttachedPolicy { policy, section } in
+            parent.attached.iter().filter(|it| is_policy(view.config(), it.policy))
+        {
             let mut decision = PolicyDecision::accepted(policy.id.clone(), parent.name.ancestor(*section));
-            if !parent.is_taken {
+            if !parent.is_allowed {
                 let message = format!("{} is not allowed by allowedListeners of its Gateway", parent.name);
                 decision.faults.push(fault(INVALID, message));
             } else if let Some(section) = section.filter(|section| !parent.has_listener(section)) {

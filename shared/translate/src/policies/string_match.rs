@@ -14,20 +14,20 @@ use crate::policies::attachment::spec::INVALID;
 ///
 /// # Errors
 /// A regular expression that Envoy would reject; the path is relative to the match.
-pub(super) fn string_match(name: &str, written: &RawObject) -> Result<StringMatch, Diagnostic> {
-    let RawObject { r#type, value } = written;
+pub(super) fn string_match(name: &str, spec: &RawObject) -> Result<StringMatch, Diagnostic> {
+    let RawObject { r#type, value } = spec;
     let text = || Some(value.clone());
-    let made = StringMatch { name: name.to_owned(), ..StringMatch::default() };
+    let translated = StringMatch { name: name.to_owned(), ..StringMatch::default() };
     Ok(match r#type {
-        None | Some(StringMatchType::Exact) => StringMatch { exact: text(), ..made },
-        Some(StringMatchType::Prefix) => StringMatch { prefix: text(), ..made },
-        Some(StringMatchType::Suffix) => StringMatch { suffix: text(), ..made },
+        None | Some(StringMatchType::Exact) => StringMatch { exact: text(), ..translated },
+        Some(StringMatchType::Prefix) => StringMatch { prefix: text(), ..translated },
+        Some(StringMatchType::Suffix) => StringMatch { suffix: text(), ..translated },
         Some(StringMatchType::RegularExpression) => {
             let expression = RegularExpression::new(value.as_str()).map_err(|fault| {
-                let meant = RegularExpression::meant(value).map(String::from);
-                Diagnostic::new(FieldPath::field("value"), INVALID, fault).meaning(meant)
+                let meant = RegularExpression::suggest_correction(value).map(String::from);
+                Diagnostic::new(FieldPath::field("value"), INVALID, fault).with_suggestion(meant)
             })?;
-            StringMatch { safe_regex: Some(expression), ..made }
+            StringMatch { safe_regex: Some(expression), ..translated }
         }
     })
 }
@@ -36,31 +36,33 @@ pub(super) fn string_match(name: &str, written: &RawObject) -> Result<StringMatc
 pub(super) fn string_matches(
     field: &'static str,
     name: &str,
-    written: &[RawObject],
+    spec: &[RawObject],
     mut refused: impl FnMut(Diagnostic),
 ) -> Vec<StringMatch> {
-    let made = written.iter().enumerate().filter_map(|(index, it)| {
+    let translated = spec.iter().enumerate().filter_map(|(index, it)| {
         string_match(name, it).map_err(|fault| refused(fault.within_item(field, index))).ok()
     });
-    made.collect()
+    translated.collect()
 }
 
 /// Translates a path match.
 ///
 /// # Errors
 /// A message, if Envoy wouldn't accept the expression.
-pub(super) fn path_match(written: &PathMatch) -> Result<StringMatch, String> {
-    let PathMatch { r#type, value, invert } = written;
-    let made = StringMatch { invert: *invert, ..StringMatch::default() };
+pub(super) fn path_match(spec: &PathMatch) -> Result<StringMatch, String> {
+    let PathMatch { r#type, value, invert } = spec;
+    let translated = StringMatch { invert: *invert, ..StringMatch::default() };
     Ok(match r#type {
-        Some(PathMatchType::Exact) => StringMatch { exact: Some(value.clone()), ..made },
+        Some(PathMatchType::Exact) => StringMatch { exact: Some(value.clone()), ..translated },
         Some(PathMatchType::RegularExpression) => {
-            StringMatch { safe_regex: Some(RegularExpression::new(value.as_str())?), ..made }
+            StringMatch { safe_regex: Some(RegularExpression::new(value.as_str())?), ..translated }
         }
-        Some(PathMatchType::PathPrefix) | None if value == "/" => StringMatch { prefix: Some(value.clone()), ..made },
+        Some(PathMatchType::PathPrefix) | None if value == "/" => {
+            StringMatch { prefix: Some(value.clone()), ..translated }
+        }
         Some(PathMatchType::PathPrefix) | None => {
             let expression = of_path(value, true);
-            StringMatch { safe_regex: Some(RegularExpression::new(expression)?), ..made }
+            StringMatch { safe_regex: Some(RegularExpression::new(expression)?), ..translated }
         }
         Some(PathMatchType::Other(name)) => return Err(format!("{name:?} is not a supported path match type")),
     })

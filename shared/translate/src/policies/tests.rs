@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use gateway_api::config::Config;
-use gateway_ir::served::Served;
+use gateway_ir::served::XdsBuildReport;
 use gateway_resources::externals::Externals;
 use gateway_resources::{Resources, decode};
 use serde_json::Value;
 
 use crate::status::object::object_statuses;
-use crate::translate::{Cache, Translation, translate};
+use crate::translate::{Translation, TranslationCache, translate};
 
 const EDGE: &str = r#"
 apiVersion: gateway.networking.k8s.io/v1
@@ -72,38 +72,38 @@ fn policy(kind: &str, name: &str, spec: &str) -> String {
 }
 
 /// Reference to an object: `HTTPRoute home first`.
-fn on(target: &str) -> String {
-    let mut words = target.split(' ');
-    let (kind, name, section) = (words.next().unwrap(), words.next().unwrap(), words.next());
+fn target_refs(target: &str) -> String {
+    let mut expected = target.split(' ');
+    let (kind, name, section) = (expected.next().unwrap(), expected.next().unwrap(), expected.next());
     let group = if kind == "Service" { "''" } else { "gateway.networking.k8s.io" };
     let section = section.map(|section| format!(", sectionName: {section}")).unwrap_or_default();
     format!("targetRefs: [{{group: {group}, kind: {kind}, name: {name}{section}}}]")
 }
 
-struct World {
+struct Fixture {
     resources: Resources,
     config: Config,
     translation: Translation,
 }
 
-fn world(more: &str) -> World {
-    world_with(more, Externals::default())
+fn fixture(more: &str) -> Fixture {
+    fixture_with_externals(more, Externals::default())
 }
 
 /// The same, where others answered this.
-fn world_with(more: &str, externals: Externals) -> World {
+fn fixture_with_externals(more: &str, externals: Externals) -> Fixture {
     let decoded = decode::manifests("test.yaml", &format!("{EDGE}{more}"));
     assert_eq!(decoded.errors, []);
     let mut resources: Resources = decoded.objects.into_iter().map(|found| found.object).collect();
     resources.set_externals(Arc::new(externals));
     let config = Config { sds_secret_ref_enabled: true, envoy_patch_policy_enabled: true, ..Config::default() };
-    let translation = translate(&resources, &config, &mut Cache::default());
-    World { resources, config, translation }
+    let translation = translate(&resources, &config, &mut TranslationCache::default());
+    Fixture { resources, config, translation }
 }
 
-impl World {
+impl Fixture {
     /// What is open: of each listener the rules of `home` that are served, and `tcp` where connections are.
-    fn open(&self) -> String {
+    fn served_routes(&self) -> String {
         let xds = &self.translation.xds["shop/edge"];
         let mut open = Vec::new();
         for listener in &xds.http {
@@ -123,8 +123,9 @@ impl World {
     }
 
     /// The status of an object: where it is told, what and why.
-    fn told(&self, kind: &str, name: &str) -> String {
-        let statuses = object_statuses(&self.resources, &self.config, &self.translation, None, &Served::default());
+    fn status_summary(&self, kind: &str, name: &str) -> String {
+        let statuses =
+            object_statuses(&self.resources, &self.config, &self.translation, None, &XdsBuildReport::default());
         let found = statuses.iter().find(|it| it.kind == kind && &*it.metadata["name"] == name);
         let Some(found) = found else { return "nothing".to_owned() };
         let text =
@@ -145,30 +146,30 @@ impl World {
     }
 }
 
-const ALL: &str = "a1 a2 b1 b2 tcp tls";
+const ALL_SERVED: &str = "a1 a2 b1 b2 tcp tls";
 
 #[test]
-fn without_policies_everything_is_open() {
-    assert_eq!(world("").open(), ALL);
+fn all_routes_are_served_without_policies() {
+    assert_eq!(fixture("").served_routes(), ALL_SERVED);
 }
 
 #[test]
-fn what_a_policy_covers_is_closed_whatever_it_is_attached_to() {
+fn unenforceable_policy_fails_closed_for_exactly_its_targets() {
     for (kind, target, setting, open) in [
-        ("SecurityPolicy", on("HTTPRoute home"), "apiKeyAuth: {}", "tcp tls"),
-        ("SecurityPolicy", on("HTTPRoute home first"), "jwt: {}", "a2 b2 tcp tls"),
-        ("SecurityPolicy", on("Gateway edge"), "basicAuth: {}", "tcp tls"),
-        ("SecurityPolicy", on("Gateway edge"), "authorization: {rules: [{action: Allow, cel: '('}]}", "tls"),
+        ("SecurityPolicy", target_refs("HTTPRoute home"), "apiKeyAuth: {}", "tcp tls"),
+        ("SecurityPolicy", target_refs("HTTPRoute home first"), "jwt: {}", "a2 b2 tcp tls"),
+        ("SecurityPolicy", target_refs("Gateway edge"), "basicAuth: {}", "tcp tls"),
+        ("SecurityPolicy", target_refs("Gateway edge"), "authorization: {rules: [{action: Allow, cel: '('}]}", "tls"),
         (
             "SecurityPolicy",
-            on("Gateway edge"),
+            target_refs("Gateway edge"),
             "jwt: {providers: [{name: a}]}, authorization: {rules: [{action: Allow, principal: {jwt: {provider: a, scopes: [b]}}}]}",
             "tls",
         ),
-        ("SecurityPolicy", on("Gateway edge a"), "oidc: {}", "b1 b2 tcp tls"),
-        ("SecurityPolicy", on("TCPRoute till"), "jwt: {}", "a1 a2 b1 b2 tls"),
-        ("SecurityPolicy", on("HTTPRoute other"), "jwt: {}", ALL),
-        ("SecurityPolicy", on("HTTPRoute home"), "cors: {}", ALL),
+        ("SecurityPolicy", target_refs("Gateway edge a"), "oidc: {}", "b1 b2 tcp tls"),
+        ("SecurityPolicy", target_refs("TCPRoute till"), "jwt: {}", "a1 a2 b1 b2 tls"),
+        ("SecurityPolicy", target_refs("HTTPRoute other"), "jwt: {}", ALL_SERVED),
+        ("SecurityPolicy", target_refs("HTTPRoute home"), "cors: {}", ALL_SERVED),
         (
             "SecurityPolicy",
             "targetSelectors: [{kind: HTTPRoute, matchLabels: {team: x}}]".to_owned(),
@@ -179,7 +180,7 @@ fn what_a_policy_covers_is_closed_whatever_it_is_attached_to() {
             "SecurityPolicy",
             "targetSelectors: [{kind: HTTPRoute, matchLabels: {team: y}}]".to_owned(),
             "extAuth: {}",
-            ALL,
+            ALL_SERVED,
         ),
         (
             "SecurityPolicy",
@@ -189,123 +190,142 @@ fn what_a_policy_covers_is_closed_whatever_it_is_attached_to() {
         ),
         (
             "SecurityPolicy",
-            on("HTTPRoute home").replace("targetRefs: [", "targetRef: ").replace(']', ""),
+            target_refs("HTTPRoute home").replace("targetRefs: [", "targetRef: ").replace(']', ""),
             "jwt: {}",
             "tcp tls",
         ),
-        ("SecurityPolicy", on("HTTPRoute home"), "unheardOf: {}", "tcp tls"),
+        ("SecurityPolicy", target_refs("HTTPRoute home"), "unheardOf: {}", "tcp tls"),
         (
             "BackendTrafficPolicy",
-            on("Gateway edge b"),
+            target_refs("Gateway edge b"),
             "rateLimit: {type: Global, global: {rules: [{limit: {requests: 1, unit: Hour}}]}}",
             "a1 a2 tcp tls",
         ),
-        ("BackendTrafficPolicy", on("HTTPRoute home"), "retry: {}", ALL),
-        ("EnvoyExtensionPolicy", on("HTTPRoute home"), "extProc: [{}]", "tcp tls"),
+        ("BackendTrafficPolicy", target_refs("HTTPRoute home"), "retry: {}", ALL_SERVED),
+        ("EnvoyExtensionPolicy", target_refs("HTTPRoute home"), "extProc: [{}]", "tcp tls"),
         (
             "EnvoyExtensionPolicy",
-            on("HTTPRoute home first"),
+            target_refs("HTTPRoute home first"),
             "wasm: [{code: {type: HTTP, http: {url: 'http://a/b'}}}]",
             "a2 b2 tcp tls",
         ),
         (
             "EnvoyExtensionPolicy",
-            on("HTTPRoute home"),
+            target_refs("HTTPRoute home"),
             "wasm: [{failOpen: true, code: {type: HTTP, http: {url: 'http://a/b'}}}]",
-            ALL,
+            ALL_SERVED,
         ),
-        ("EnvoyExtensionPolicy", on("Gateway edge"), "lua: [{inline: 'function envoy_on_request(h) end'}]", "tcp tls"),
-        ("EnvoyExtensionPolicy", on("Gateway edge a"), "dynamicModule: [{name: unknown}]", "b1 b2 tcp tls"),
-        ("EnvoyExtensionPolicy", on("TCPRoute till"), "extProc: [{}]", "a1 a2 b1 b2 tls"),
-        ("EnvoyPatchPolicy", on("Gateway edge"), "type: JSONPatch, jsonPatches: [{}]", ALL),
-        ("EnvoyPatchPolicy", on("GatewayClass eg"), "type: JSONPatch, jsonPatches: [{}]", ALL),
-        ("ClientTrafficPolicy", on("Gateway edge a"), "headers: {earlyRequestHeaders: {}}", "b1 b2 tcp tls"),
-        ("ClientTrafficPolicy", on("Gateway edge"), "headers: {earlyRequestHeaders: {}}", "tcp tls"),
-        ("ClientTrafficPolicy", on("Gateway edge"), "connection: {bufferLimit: 500m}", "tls"),
-        ("ClientTrafficPolicy", on("Gateway edge"), "connection: {connectionLimit: {value: 1}}", ALL),
-        ("ClientTrafficPolicy", on("Gateway edge"), "timeout: {}", ALL),
-        ("BackendTLSPolicy", on("Service cart"), "validation: {hostname: cart}", "tls"),
-        ("BackendTLSPolicy", on("Service cart http"), "validation: {hostname: cart}", "tls"),
-        ("BackendTLSPolicy", on("Service cart other"), "validation: {hostname: cart}", ALL),
+        (
+            "EnvoyExtensionPolicy",
+            target_refs("Gateway edge"),
+            "lua: [{inline: 'function envoy_on_request(h) end'}]",
+            "tcp tls",
+        ),
+        ("EnvoyExtensionPolicy", target_refs("Gateway edge a"), "dynamicModule: [{name: unknown}]", "b1 b2 tcp tls"),
+        ("EnvoyExtensionPolicy", target_refs("TCPRoute till"), "extProc: [{}]", "a1 a2 b1 b2 tls"),
+        ("EnvoyPatchPolicy", target_refs("Gateway edge"), "type: JSONPatch, jsonPatches: [{}]", ALL_SERVED),
+        ("EnvoyPatchPolicy", target_refs("GatewayClass eg"), "type: JSONPatch, jsonPatches: [{}]", ALL_SERVED),
+        ("ClientTrafficPolicy", target_refs("Gateway edge a"), "headers: {earlyRequestHeaders: {}}", "b1 b2 tcp tls"),
+        ("ClientTrafficPolicy", target_refs("Gateway edge"), "headers: {earlyRequestHeaders: {}}", "tcp tls"),
+        ("ClientTrafficPolicy", target_refs("Gateway edge"), "connection: {bufferLimit: 500m}", "tls"),
+        ("ClientTrafficPolicy", target_refs("Gateway edge"), "connection: {connectionLimit: {value: 1}}", ALL_SERVED),
+        ("ClientTrafficPolicy", target_refs("Gateway edge"), "timeout: {}", ALL_SERVED),
+        ("BackendTLSPolicy", target_refs("Service cart"), "validation: {hostname: cart}", "tls"),
+        ("BackendTLSPolicy", target_refs("Service cart http"), "validation: {hostname: cart}", "tls"),
+        ("BackendTLSPolicy", target_refs("Service cart other"), "validation: {hostname: cart}", ALL_SERVED),
     ] {
         let spec = format!("{target}, {setting}");
-        assert_eq!(world(&policy(kind, "p", &spec)).open(), open, "{kind} {spec}");
+        assert_eq!(fixture(&policy(kind, "p", &spec)).served_routes(), open, "{kind} {spec}");
     }
 }
 
 #[test]
-fn a_module_that_is_not_there_takes_no_neighbour_with_it_and_closes_unless_it_may_fail_open() {
+fn unavailable_wasm_module_fails_closed_unless_fail_open() {
     let down = "error: no route to host";
-    for (fail_open, answer, runs, told) in [
+    for (fail_open, answer, runs, summary) in [
         (false, "sha256: '00'", Some((1, 1)), "edge:a True Accepted: "),
         (true, "sha256: '00'", Some((1, 1)), "edge:a True Accepted: "),
         (true, down, Some((1, 0)), "edge:a False Invalid: spec.wasm[0].code.http: "),
         (false, down, None, "edge:a False Invalid: spec.wasm[0].code.http: "),
     ] {
         let wasm = format!("wasm: [{{failOpen: {fail_open}, code: {{type: HTTP, http: {{url: 'http://a/b'}}}}}}]");
-        let spec = format!("{}, extProc: [{{backendRefs: [{{name: cart, port: 80}}]}}], {wasm}", on("HTTPRoute home"));
+        let spec = format!(
+            "{}, extProc: [{{backendRefs: [{{name: cart, port: 80}}]}}], {wasm}",
+            target_refs("HTTPRoute home")
+        );
         let externals = Externals::read(&format!("wasm: {{'http://a/b': {{{answer}}}}}")).unwrap();
-        let world = world_with(&policy("EnvoyExtensionPolicy", "p", &spec), externals);
+        let world = fixture_with_externals(&policy("EnvoyExtensionPolicy", "p", &spec), externals);
         for route in world.translation.xds["shop/edge"].http.iter().flat_map(|listener| listener.routes.iter()) {
             let extensions = route.envoy_extensions.as_ref().filter(|_| route.direct_response.is_none());
             assert_eq!(extensions.map(|it| (it.ext_procs.len(), it.wasms.len())), runs, "{fail_open} {answer}");
         }
-        let status = world.told("EnvoyExtensionPolicy", "p");
-        assert!(status.starts_with(told), "{status}");
+        let status = world.status_summary("EnvoyExtensionPolicy", "p");
+        assert!(status.starts_with(summary), "{status}");
     }
     // Nobody was asked yet, which is neither.
-    let spec = format!("{}, wasm: [{{code: {{type: HTTP, http: {{url: 'http://a/b'}}}}}}]", on("HTTPRoute home"));
-    let world = world(&policy("EnvoyExtensionPolicy", "p", &spec));
-    assert!(world.told("EnvoyExtensionPolicy", "p").starts_with("edge:a Unknown Pending: "));
-    assert_eq!(world.open(), "tcp tls");
+    let spec =
+        format!("{}, wasm: [{{code: {{type: HTTP, http: {{url: 'http://a/b'}}}}}}]", target_refs("HTTPRoute home"));
+    let world = fixture(&policy("EnvoyExtensionPolicy", "p", &spec));
+    assert!(world.status_summary("EnvoyExtensionPolicy", "p").starts_with("edge:a Unknown Pending: "));
+    assert_eq!(world.served_routes(), "tcp tls");
 }
 
 #[test]
-fn of_several_policies_the_most_specific_counts_and_then_the_oldest() {
-    let on_route = |spec: &str| policy("SecurityPolicy", "on-route", &format!("{}, {spec}", on("HTTPRoute home")));
-    let on_gateway = policy("SecurityPolicy", "on-gateway", &format!("{}, jwt: {{}}", on("Gateway edge")));
-    let on_listener = policy("SecurityPolicy", "on-listener", &format!("{}, cors: {{}}", on("Gateway edge a")));
-    let on_rule = policy("SecurityPolicy", "on-rule", &format!("{}, cors: {{}}", on("HTTPRoute home first")));
-    assert_eq!(world(&format!("{on_gateway}{on_listener}")).open(), "a1 a2 tcp tls");
-    assert_eq!(world(&format!("{on_gateway}{}", on_route("cors: {}"))).open(), ALL);
-    assert_eq!(world(&format!("{on_gateway}{}", on_route("mergeType: StrategicMerge, cors: {}"))).open(), "tcp tls");
-    assert_eq!(world(&format!("{on_rule}{}", on_route("jwt: {}"))).open(), "a1 b1 tcp tls");
+fn most_specific_then_oldest_policy_takes_precedence() {
+    let on_route =
+        |spec: &str| policy("SecurityPolicy", "on-route", &format!("{}, {spec}", target_refs("HTTPRoute home")));
+    let on_gateway = policy("SecurityPolicy", "on-gateway", &format!("{}, jwt: {{}}", target_refs("Gateway edge")));
+    let on_listener =
+        policy("SecurityPolicy", "on-listener", &format!("{}, cors: {{}}", target_refs("Gateway edge a")));
+    let on_rule = policy("SecurityPolicy", "on-rule", &format!("{}, cors: {{}}", target_refs("HTTPRoute home first")));
+    assert_eq!(fixture(&format!("{on_gateway}{on_listener}")).served_routes(), "a1 a2 tcp tls");
+    assert_eq!(fixture(&format!("{on_gateway}{}", on_route("cors: {}"))).served_routes(), ALL_SERVED);
+    assert_eq!(
+        fixture(&format!("{on_gateway}{}", on_route("mergeType: StrategicMerge, cors: {}"))).served_routes(),
+        "tcp tls"
+    );
+    assert_eq!(fixture(&format!("{on_rule}{}", on_route("jwt: {}"))).served_routes(), "a1 b1 tcp tls");
     let older = on_route("cors: {}").replace("name: on-route", "name: z, creationTimestamp: '2024-01-01T00:00:00Z'");
     let younger = on_route("jwt: {}").replace("name: on-route", "name: a, creationTimestamp: '2025-01-01T00:00:00Z'");
-    assert_eq!(world(&format!("{younger}{older}")).open(), ALL);
+    assert_eq!(fixture(&format!("{younger}{older}")).served_routes(), ALL_SERVED);
     let rate_limit = policy(
         "BackendTrafficPolicy",
         "b",
         &format!(
             "{}, rateLimit: {{type: Global, global: {{rules: [{{limit: {{requests: 1, unit: Hour}}}}]}}}}",
-            on("Gateway edge")
+            target_refs("Gateway edge")
         ),
     );
-    assert_eq!(world(&format!("{rate_limit}{}", on_route("cors: {}"))).open(), "tcp tls", "each kind for itself");
-}
-
-#[test]
-fn a_policy_that_cant_be_merged_closes_what_it_covers() {
-    let extensions = |place: &str, told: &str| format!("{}, extAuth: {{contextExtensions: [{told}]}}", on(place));
-    let above = policy("SecurityPolicy", "above", &extensions("Gateway edge b", "{name: a, type: Value, value: x}"));
-    let own = extensions("HTTPRoute home", "{value: x}") + ", mergeType: StrategicMerge";
-    let world = world(&format!("{above}{}", policy("SecurityPolicy", "own", &own)));
-    assert_eq!(world.open(), "tcp tls");
-    let told = world.told("SecurityPolicy", "own");
-    assert!(
-        told.contains("edge:b False Invalid: spec.mergeType: can't be merged with SecurityPolicy shop/above"),
-        "{told}"
+    assert_eq!(
+        fixture(&format!("{rate_limit}{}", on_route("cors: {}"))).served_routes(),
+        "tcp tls",
+        "each kind for itself"
     );
 }
 
 #[test]
-fn rules_about_addresses_count_for_connections_and_close_what_has_none() {
+fn security_policy_with_failed_merge_fails_closed() {
+    let extensions =
+        |place: &str, summary: &str| format!("{}, extAuth: {{contextExtensions: [{summary}]}}", target_refs(place));
+    let above = policy("SecurityPolicy", "above", &extensions("Gateway edge b", "{name: a, type: Value, value: x}"));
+    let own = extensions("HTTPRoute home", "{value: x}") + ", mergeType: StrategicMerge";
+    let world = fixture(&format!("{above}{}", policy("SecurityPolicy", "own", &own)));
+    assert_eq!(world.served_routes(), "tcp tls");
+    let summary = world.status_summary("SecurityPolicy", "own");
+    assert!(
+        summary.contains("edge:b False Invalid: spec.mergeType: can't be merged with SecurityPolicy shop/above"),
+        "{summary}"
+    );
+}
+
+#[test]
+fn gateway_cidr_authorization_applies_to_tcp_and_fails_udp_closed() {
     let datagrams = "---\napiVersion: gateway.networking.k8s.io/v1\nkind: UDPRoute\nmetadata: {name: names, namespace: shop}\n\
                      spec: {parentRefs: [{name: edge, sectionName: udp}], rules: [{backendRefs: [{name: cart, port: 80}]}]}\n";
     let rules =
         "authorization: {defaultAction: Deny, rules: [{action: Allow, principal: {clientCIDRs: [10.1.2.3/8]}}]}";
-    let guard = policy("SecurityPolicy", "p", &format!("{}, {rules}", on("Gateway edge")));
-    let world = world(&format!("{datagrams}{guard}"));
+    let guard = policy("SecurityPolicy", "p", &format!("{}, {rules}", target_refs("Gateway edge")));
+    let world = fixture(&format!("{datagrams}{guard}"));
     let xds = &world.translation.xds["shop/edge"];
     let rules = xds.tcp[0].routes[0].authorization.as_ref().unwrap();
     assert_eq!(rules.rules[0].principal.client_cidrs[0].cidr, "10.0.0.0/8");
@@ -317,55 +337,61 @@ fn a_policy_on_a_tcp_route_is_translated_although_its_listener_is_conflicted() {
     let conflicted = "---\napiVersion: gateway.networking.k8s.io/v1\nkind: Gateway\nmetadata: {name: edge, namespace: shop}\n\
                       spec: {gatewayClassName: eg, listeners: [{name: a, protocol: HTTP, port: 80}, \
                       {name: b, protocol: HTTP, port: 5000}, {name: tcp, protocol: TCP, port: 5000}]}\n";
-    let spec = format!("{}, authorization: {{defaultAction: Deny}}", on("TCPRoute till"));
-    let world = world(&format!("{conflicted}{}", policy("SecurityPolicy", "p", &spec)));
-    let open = world.open();
+    let spec = format!("{}, authorization: {{defaultAction: Deny}}", target_refs("TCPRoute till"));
+    let world = fixture(&format!("{conflicted}{}", policy("SecurityPolicy", "p", &spec)));
+    let open = world.served_routes();
     assert!(open.starts_with("a1 a2") && !open.contains("tcp"), "{open}");
-    assert!(world.told("SecurityPolicy", "p").starts_with("edge:tcp True Accepted"));
+    assert!(world.status_summary("SecurityPolicy", "p").starts_with("edge:tcp True Accepted"));
 }
 
 #[test]
-fn a_selector_reaches_other_namespaces_where_these_grant_it() {
+fn cross_namespace_target_selector_requires_reference_grant() {
     let elsewhere = policy(
         "SecurityPolicy",
         "far",
         "targetSelectors: [{kind: HTTPRoute, matchLabels: {team: x}, namespaces: {from: All}}], jwt: {}",
     )
     .replace("namespace: shop", "namespace: security");
-    assert_eq!(world(&elsewhere).open(), ALL);
+    assert_eq!(fixture(&elsewhere).served_routes(), ALL_SERVED);
     let grant = "---\napiVersion: gateway.networking.k8s.io/v1\nkind: ReferenceGrant\nmetadata: {name: g, namespace: shop}\n\
                  spec:\n  from: [{group: gateway.envoyproxy.io, kind: SecurityPolicy, namespace: security}]\n  \
                  to: [{group: gateway.networking.k8s.io, kind: HTTPRoute}]\n";
-    assert_eq!(world(&format!("{elsewhere}{grant}")).open(), "tcp tls");
+    assert_eq!(fixture(&format!("{elsewhere}{grant}")).served_routes(), "tcp tls");
 }
 
 #[test]
-fn a_policy_says_what_of_it_is_not_enforced_and_what_is_closed() {
-    let spec = format!("{}, basicAuth: {{users: {{name: gone}}}}", on("HTTPRoute home"));
-    let words = "False Invalid: spec.basicAuth.users: there is no Secret shop/gone; create it or correct the reference";
-    let both = format!("edge:a {words}\nedge:b {words}");
-    assert_eq!(world(&policy("SecurityPolicy", "p", &spec)).told("SecurityPolicy", "p"), both);
-    let tls = policy("BackendTLSPolicy", "t", &format!("{}, validation: {{}}", on("Service cart")));
-    let world_with_tls = world(&tls);
-    let words = "False Invalid: spec.validation.hostname: is required: set the hostname that the backend's certificate must match";
-    let each = ["a", "b", "tcp"].map(|section| format!("edge:{section} {words}"));
-    assert_eq!(world_with_tls.told("BackendTLSPolicy", "t"), each.join("\n"));
-    assert!(world_with_tls.told("HTTPRoute", "home").contains("edge:a True Accepted"));
-    let elsewhere = policy("SecurityPolicy", "p", &format!("{}, jwt: {{}}", on("HTTPRoute other")));
-    assert_eq!(world(&elsewhere).told("SecurityPolicy", "p"), "", "its status is empty: it is attached to nothing");
-    let empty = policy("SecurityPolicy", "p", &on("Gateway edge b"));
-    assert!(world(&empty).told("SecurityPolicy", "p").starts_with("edge:b True Accepted"));
+fn invalid_policy_status_names_the_field_at_each_ancestor() {
+    let spec = format!("{}, basicAuth: {{users: {{name: gone}}}}", target_refs("HTTPRoute home"));
+    let expected =
+        "False Invalid: spec.basicAuth.users: there is no Secret shop/gone; create it or correct the reference";
+    let both = format!("edge:a {expected}\nedge:b {expected}");
+    assert_eq!(fixture(&policy("SecurityPolicy", "p", &spec)).status_summary("SecurityPolicy", "p"), both);
+    let tls = policy("BackendTLSPolicy", "t", &format!("{}, validation: {{}}", target_refs("Service cart")));
+    let world_with_tls = fixture(&tls);
+    let expected = "False Invalid: spec.validation.hostname: is required: set the hostname that the backend's certificate must match";
+    let each = ["a", "b", "tcp"].map(|section| format!("edge:{section} {expected}"));
+    assert_eq!(world_with_tls.status_summary("BackendTLSPolicy", "t"), each.join("\n"));
+    assert!(world_with_tls.status_summary("HTTPRoute", "home").contains("edge:a True Accepted"));
+    let elsewhere = policy("SecurityPolicy", "p", &format!("{}, jwt: {{}}", target_refs("HTTPRoute other")));
+    assert_eq!(
+        fixture(&elsewhere).status_summary("SecurityPolicy", "p"),
+        "",
+        "its status is empty: it is attached to nothing"
+    );
+    let empty = policy("SecurityPolicy", "p", &target_refs("Gateway edge b"));
+    assert!(fixture(&empty).status_summary("SecurityPolicy", "p").starts_with("edge:b True Accepted"));
 }
 
 /// A BackendTLSPolicy on `target` for this host name, from this year.
-fn tls(target: &str, hostname: &str, year: u16) -> String {
-    let spec = format!("{}, validation: {{hostname: {hostname}, wellKnownCACertificates: System}}", on(target));
+fn backend_tls_policy(target: &str, hostname: &str, year: u16) -> String {
+    let spec =
+        format!("{}, validation: {{hostname: {hostname}, wellKnownCACertificates: System}}", target_refs(target));
     let aged = format!("name: {hostname}, creationTimestamp: '{year}-01-01T00:00:00Z'");
     policy("BackendTLSPolicy", hostname, &spec)
         .replace(&format!("name: {hostname}, namespace"), &format!("{aged}, namespace"))
 }
 
-impl World {
+impl Fixture {
     /// The server names that backends are asked for on the first listener, one for each rule.
     fn server_names(&self) -> Vec<Option<&str>> {
         let routes = &self.translation.xds["shop/edge"].http[0].routes;
@@ -375,23 +401,28 @@ impl World {
 }
 
 #[test]
-fn a_port_has_its_own_tls_before_that_of_its_service_whatever_the_ages() {
-    let whole = tls("Service cart", "whole", 2020);
-    assert_eq!(world(&whole).server_names(), [Some("whole"); 2]);
-    let both = world(&format!("{whole}{}", tls("Service cart http", "port", 2025)));
+fn backend_tls_policy_on_port_overrides_older_one_on_service() {
+    let whole = backend_tls_policy("Service cart", "whole", 2020);
+    assert_eq!(fixture(&whole).server_names(), [Some("whole"); 2]);
+    let both = fixture(&format!("{whole}{}", backend_tls_policy("Service cart http", "port", 2025)));
     assert_eq!(both.server_names(), [Some("port"); 2]);
     // Nobody uses the other ports.
-    assert_eq!(both.told("BackendTLSPolicy", "whole"), "");
-    let elsewhere = world(&format!("{whole}{}", tls("Service cart other", "port", 2019)));
+    assert_eq!(both.status_summary("BackendTLSPolicy", "whole"), "");
+    let elsewhere = fixture(&format!("{whole}{}", backend_tls_policy("Service cart other", "port", 2019)));
     assert_eq!(elsewhere.server_names(), [Some("whole"); 2]);
-    assert_eq!(world(&tls("Service cart other", "port", 2019)).server_names(), [None; 2]);
+    assert_eq!(fixture(&backend_tls_policy("Service cart other", "port", 2019)).server_names(), [None; 2]);
 }
 
 #[test]
-fn of_two_on_the_same_port_the_younger_is_told_that_it_has_to_stand_back() {
-    let world = world(&format!("{}{}", tls("Service cart http", "b", 2020), tls("Service cart http", "a", 2025)));
+fn newer_backend_tls_policy_on_same_port_is_conflicted() {
+    let world = fixture(&format!(
+        "{}{}",
+        backend_tls_policy("Service cart http", "b", 2020),
+        backend_tls_policy("Service cart http", "a", 2025)
+    ));
     assert_eq!(world.server_names(), [Some("b"); 2]);
-    let (kept, refused) = (world.told("BackendTLSPolicy", "b"), world.told("BackendTLSPolicy", "a"));
+    let (kept, refused) =
+        (world.status_summary("BackendTLSPolicy", "b"), world.status_summary("BackendTLSPolicy", "a"));
     for place in ["edge:a", "edge:b", "edge:tcp"] {
         assert!(kept.contains(&format!("{place} True ResolvedRefs")), "{kept}");
         assert!(refused.contains(&format!("{place} False Conflicted")), "{refused}");
@@ -399,7 +430,7 @@ fn of_two_on_the_same_port_the_younger_is_told_that_it_has_to_stand_back() {
 }
 
 /// A Gateway of its own, with a route to the Service that all share. The order of the routes isn't that of the Gateways.
-fn another_edge(number: usize) -> String {
+fn gateway_with_route(number: usize) -> String {
     let route = 100 - number;
     format!(
         "---
@@ -417,35 +448,37 @@ spec: {{parentRefs: [{{name: g{number}}}], rules: [{{backendRefs: [{{name: cart,
 }
 
 #[test]
-fn of_more_than_sixteen_places_the_same_sixteen_are_told_whatever_comes_first() {
-    let mut edges: Vec<String> = (20..40).map(another_edge).collect();
+fn policy_status_keeps_the_same_16_ancestors_in_any_input_order() {
+    let mut edges: Vec<String> = (20..40).map(gateway_with_route).collect();
     let ancestors = |edges: &[String]| {
-        let world = world(&format!("{}{}", edges.concat(), tls("Service cart", "cart", 2020)));
-        let statuses = object_statuses(&world.resources, &world.config, &world.translation, None, &Served::default());
+        let world = fixture(&format!("{}{}", edges.concat(), backend_tls_policy("Service cart", "cart", 2020)));
+        let statuses =
+            object_statuses(&world.resources, &world.config, &world.translation, None, &XdsBuildReport::default());
         let status = statuses.into_iter().find(|it| it.kind == "BackendTLSPolicy").unwrap().status;
         status["ancestors"].as_array().unwrap().clone()
     };
-    let told = ancestors(&edges);
+    let summary = ancestors(&edges);
     let in_words = |ancestor: &Value| {
         let conditions = ancestor["conditions"].as_array().unwrap();
         let is_last = conditions.iter().any(|condition| condition["type"] == "Aggregated");
         format!("{}{}", ancestor["ancestorRef"]["name"].as_str().unwrap(), if is_last { " and more" } else { "" })
     };
-    let words: Vec<String> = told.iter().map(in_words).collect();
+    let expected: Vec<String> = summary.iter().map(in_words).collect();
     assert_eq!(
-        words.join(", "),
+        expected.join(", "),
         "edge, edge, edge, g20, g21, g22, g23, g24, g25, g26, g27, g28, g29, g30, g31, g32 and more"
     );
     edges.reverse();
-    assert_eq!(ancestors(&edges), told);
+    assert_eq!(ancestors(&edges), summary);
 }
 
 #[test]
-fn the_closest_policy_says_how_backends_are_reached() {
-    let on =
-        |target: &str, spec: &str, name: &str| policy("BackendTrafficPolicy", name, &format!("{}, {spec}", on(target)));
+fn routing_type_comes_from_most_specific_backend_traffic_policy() {
+    let on = |target: &str, spec: &str, name: &str| {
+        policy("BackendTrafficPolicy", name, &format!("{}, {spec}", target_refs(target)))
+    };
     let addresses = |policies: &[String]| {
-        let made = world(&format!("{}{}", EDGE_BY_ADDRESS, policies.concat()));
+        let made = fixture(&format!("{}{}", SERVICE_WITH_CLUSTER_IP, policies.concat()));
         let routes = &made.translation.xds["shop/edge"].http[0].routes;
         let hosts = routes.iter().map(|route| &route.destination.as_ref().unwrap().settings[0].endpoints[0].host);
         hosts.cloned().collect::<Vec<_>>().join(" ")
@@ -465,7 +498,7 @@ fn the_closest_policy_says_how_backends_are_reached() {
 }
 
 /// The Service with an address of its own, which takes the place of the other one.
-const EDGE_BY_ADDRESS: &str = "---
+const SERVICE_WITH_CLUSTER_IP: &str = "---
 apiVersion: v1
 kind: Service
 metadata: {name: cart, namespace: shop}
@@ -473,17 +506,24 @@ spec: {clusterIP: 10.96.0.1, ports: [{name: http, port: 80}, {name: other, port:
 ";
 
 #[test]
-fn what_a_grpc_route_says_itself_is_not_overwritten_by_the_gateway() {
+fn traffic_policy_on_grpc_route_overrides_policy_on_gateway() {
     let route = "---\napiVersion: gateway.networking.k8s.io/v1\nkind: GRPCRoute\nmetadata: {name: calls, namespace: shop}\n\
                  spec: {parentRefs: [{name: edge, sectionName: b}], hostnames: [rpc.example.com], \
                  rules: [{backendRefs: [{name: cart, port: 80}]}]}\n";
-    let above =
-        policy("BackendTrafficPolicy", "above", &format!("{}, tcpKeepalive: {{probes: 9}}", on("Gateway edge")));
-    let own = policy("BackendTrafficPolicy", "own", &format!("{}, tcpKeepalive: {{probes: 3}}", on("GRPCRoute calls")));
-    let world = world(&format!("{route}{above}{own}"));
+    let above = policy(
+        "BackendTrafficPolicy",
+        "above",
+        &format!("{}, tcpKeepalive: {{probes: 9}}", target_refs("Gateway edge")),
+    );
+    let own = policy(
+        "BackendTrafficPolicy",
+        "own",
+        &format!("{}, tcpKeepalive: {{probes: 3}}", target_refs("GRPCRoute calls")),
+    );
+    let world = fixture(&format!("{route}{above}{own}"));
     let routes = &world.translation.xds["shop/edge"].http[1].routes;
     let route = routes.iter().find(|route| &*route.hostname == "rpc.example.com").unwrap();
     let keepalive = route.traffic.as_ref().unwrap().cluster.tcp_keepalive.as_ref().unwrap();
     assert_eq!(keepalive.probes, Some(3));
-    assert!(world.told("BackendTrafficPolicy", "own").starts_with("edge:b True Accepted"));
+    assert!(world.status_summary("BackendTrafficPolicy", "own").starts_with("edge:b True Accepted"));
 }

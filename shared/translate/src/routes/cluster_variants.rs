@@ -17,7 +17,7 @@ use crate::fleets::fleet::ListenerContext;
 /// What a cluster depends on besides its destination.
 #[derive(PartialEq)]
 #[expect(clippy::large_enum_variant, reason = "only a few exist at a time")]
-enum Settings {
+enum ClusterSettingsKey {
     Http {
         traffic: ClusterTrafficFeatures,
         use_client_protocol: bool,
@@ -29,10 +29,10 @@ enum Settings {
 }
 
 /// One cluster: its fleet, its usual name, its settings, and the listener it is named after unless it is the first.
-struct Variant {
+struct ClusterVariant {
     ir_key: Arc<str>,
     name: Arc<str>,
-    settings: Settings,
+    settings: ClusterSettingsKey,
     listener: Option<Arc<str>>,
 }
 
@@ -41,46 +41,46 @@ pub(super) fn separate<'l>(
     parents: &mut [ParentDecision],
     context: impl Fn(&ObjectKey, &str) -> Option<&'l ListenerContext>,
 ) {
-    if parents.iter().flat_map(ParentDecision::met).filter(|listener| listener.is_attached()).nth(1).is_none() {
+    if parents.iter().flat_map(ParentDecision::listeners).filter(|listener| listener.is_attached()).nth(1).is_none() {
         return;
     }
-    let mut variants: Vec<Variant> = Vec::new();
+    let mut variants: Vec<ClusterVariant> = Vec::new();
     for parent in parents {
         let ParentOutcome::Ours { ir_key, gateway, listeners, .. } = &mut parent.outcome else { continue };
         for ListenerDecision { ir_name, outcome, .. } in listeners {
             let ListenerOutcome::Attached { routes, layer4, .. } = outcome else { continue };
-            let mut renamed = |destination: Option<&Arc<RouteDestination>>, settings: Settings| {
+            let mut renamed = |destination: Option<&Arc<RouteDestination>>, settings: ClusterSettingsKey| {
                 let destination =
                     destination.filter(|it| it.backend_cluster_refs.is_empty() || !it.settings.is_empty())?;
                 let others = || variants.iter().filter(|it| it.ir_key == *ir_key && it.name == destination.name);
                 if let Some(known) = others().find(|it| it.settings == settings) {
-                    return Some(of_listener(destination, known.listener.as_ref()?));
+                    return Some(renamed_for_listener(destination, known.listener.as_ref()?));
                 }
                 let listener = others().next().map(|_| Arc::clone(ir_name));
-                let made = listener.as_ref().map(|listener| of_listener(destination, listener));
-                variants.push(Variant {
+                let variant_destination = listener.as_ref().map(|listener| renamed_for_listener(destination, listener));
+                variants.push(ClusterVariant {
                     ir_key: Arc::clone(ir_key),
                     name: Arc::clone(&destination.name),
                     settings,
                     listener,
                 });
-                made
+                variant_destination
             };
             let http1 = context(gateway, ir_name).and_then(|listener| listener.http1.as_ref());
             for route in routes {
-                if let Some(destination) = renamed(route.destination.as_ref(), of_http(route, http1)) {
+                if let Some(destination) = renamed(route.destination.as_ref(), http_settings(route, http1)) {
                     Arc::make_mut(route).destination = Some(destination);
                 }
             }
             match layer4 {
                 Some(Layer4Route::Tcp(route)) => {
-                    if let Some(destination) = renamed(route.destination.as_ref(), of_tcp(route)) {
+                    if let Some(destination) = renamed(route.destination.as_ref(), tcp_settings(route)) {
                         Arc::make_mut(route).destination = Some(destination);
                     }
                 }
                 Some(Layer4Route::Udp(route)) => {
                     let bare = UdpRoute { destination: None, authorization: None, ..UdpRoute::clone(route) };
-                    let settings = Settings::Udp(bare, is_closed(route.destination.as_deref()));
+                    let settings = ClusterSettingsKey::Udp(bare, is_closed(route.destination.as_deref()));
                     if let Some(destination) = renamed(route.destination.as_ref(), settings) {
                         Arc::make_mut(route).destination = Some(destination);
                     }
@@ -91,16 +91,16 @@ pub(super) fn separate<'l>(
     }
 }
 
-fn of_http(route: &HttpRoute, http1: Option<&Http1Settings>) -> Settings {
+fn http_settings(route: &HttpRoute, http1: Option<&Http1Settings>) -> ClusterSettingsKey {
     let Http1Settings { enable_trailers, preserve_header_case, http10, .. } = http1.cloned().unwrap_or_default();
-    Settings::Http {
+    ClusterSettingsKey::Http {
         traffic: route.traffic.as_ref().map(|traffic| traffic.cluster.clone()).unwrap_or_default(),
         use_client_protocol: route.use_client_protocol.unwrap_or_default(),
         http1: Http1Settings { enable_trailers, preserve_header_case, http10, ..Http1Settings::default() },
     }
 }
 
-fn of_tcp(route: &TcpRoute) -> Settings {
+fn tcp_settings(route: &TcpRoute) -> ClusterSettingsKey {
     let bare = TcpRoute {
         destination: None,
         tls: None,
@@ -109,16 +109,16 @@ fn of_tcp(route: &TcpRoute) -> Settings {
         stat_name: None,
         ..route.clone()
     };
-    Settings::Tcp(bare, is_closed(route.destination.as_deref()))
+    ClusterSettingsKey::Tcp(bare, is_closed(route.destination.as_deref()))
 }
 
 fn is_closed(destination: Option<&RouteDestination>) -> bool {
     destination.is_none_or(|destination| destination.settings.is_empty())
 }
 
-fn of_listener(destination: &RouteDestination, listener: &str) -> Arc<RouteDestination> {
+fn renamed_for_listener(destination: &RouteDestination, listener: &str) -> Arc<RouteDestination> {
     let renamed = |name: &str| Arc::from(format!("{name}/listener/{listener}"));
-    let mut made = RouteDestination { name: renamed(&destination.name), ..destination.clone() };
-    made.settings.iter_mut().for_each(|setting| setting.name = renamed(&setting.name));
-    Arc::new(made)
+    let mut variant_destination = RouteDestination { name: renamed(&destination.name), ..destination.clone() };
+    variant_destination.settings.iter_mut().for_each(|setting| setting.name = renamed(&setting.name));
+    Arc::new(variant_destination)
 }

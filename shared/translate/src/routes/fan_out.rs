@@ -5,11 +5,11 @@ use std::sync::Arc;
 use gateway_ir::route::http::HttpRoute as IrRoute;
 
 use crate::decision::RulePolicies;
-use crate::routes::rules::{RuleRoutes, status};
+use crate::routes::rules::{RuleRoutes, direct_response};
 
 /// The effect of policies on a route's rules at one listener.
 #[derive(Clone, Debug, Default)]
-pub struct Policies<'r> {
+pub struct ListenerRulePolicies<'r> {
     /// The rules that are closed there.
     pub closed: Vec<usize>,
     /// The effective policies of each rule; empty if no rule has any.
@@ -18,9 +18,9 @@ pub struct Policies<'r> {
     pub apart: Vec<usize>,
 }
 
-impl Policies<'_> {
+impl ListenerRulePolicies<'_> {
     /// Whether both have the same effect on every rule.
-    fn are(&self, other: &Self) -> bool {
+    fn has_same_effect(&self, other: &Self) -> bool {
         let same = |one: &RulePolicies, other: &RulePolicies| {
             one.len() == other.len() && one.iter().zip(other).all(|(one, other)| Arc::ptr_eq(one, other))
         };
@@ -40,14 +40,14 @@ pub struct FanOut<'r> {
     rules: &'r [RuleRoutes],
     /// Whether a redirect goes to the listener's port.
     needs_port: bool,
-    made: Vec<Made<'r>>,
+    cache: Vec<CachedRoutes<'r>>,
 }
 
 /// The IR routes built for one listener, kept for reuse.
 #[derive(Debug)]
-struct Made<'r> {
+struct CachedRoutes<'r> {
     hostnames: Vec<String>,
-    policies: Policies<'r>,
+    policies: ListenerRulePolicies<'r>,
     routes: Vec<Arc<IrRoute>>,
 }
 
@@ -56,24 +56,26 @@ impl<'r> FanOut<'r> {
     pub fn new(rules: &'r [RuleRoutes]) -> Self {
         let mut routes = rules.iter().flat_map(|rule| &rule.routes);
         let needs_port = routes.any(|route| route.redirect.as_ref().is_some_and(|redirect| redirect.port.is_none()));
-        Self { rules, needs_port, made: Vec::new() }
+        Self { rules, needs_port, cache: Vec::new() }
     }
 
     /// The routes for `hostnames` on a listener with this port, grouped by hostname. Routes of closed rules respond
     /// with 500.
-    pub fn on(&mut self, hostnames: &[String], port: i32, policies: Policies<'r>) -> Vec<Arc<IrRoute>> {
+    pub fn on(&mut self, hostnames: &[String], port: i32, policies: ListenerRulePolicies<'r>) -> Vec<Arc<IrRoute>> {
         if self.needs_port {
-            return self.make(hostnames, port, &policies);
+            return self.build(hostnames, port, &policies);
         }
-        if let Some(made) = self.made.iter().find(|made| made.hostnames == hostnames && made.policies.are(&policies)) {
-            return made.routes.clone();
+        if let Some(cached) =
+            self.cache.iter().find(|cached| cached.hostnames == hostnames && cached.policies.has_same_effect(&policies))
+        {
+            return cached.routes.clone();
         }
-        let routes = self.make(hostnames, port, &policies);
-        self.made.push(Made { hostnames: hostnames.to_vec(), policies, routes: routes.clone() });
+        let routes = self.build(hostnames, port, &policies);
+        self.cache.push(CachedRoutes { hostnames: hostnames.to_vec(), policies, routes: routes.clone() });
         routes
     }
 
-    fn make(&self, hostnames: &[String], port: i32, policies: &Policies<'_>) -> Vec<Arc<IrRoute>> {
+    fn build(&self, hostnames: &[String], port: i32, policies: &ListenerRulePolicies<'_>) -> Vec<Arc<IrRoute>> {
         let mut routes = Vec::with_capacity(hostnames.len() * self.rules.len());
         for hostname in hostnames {
             // Envoy splits stat names into tags at dots.
@@ -97,9 +99,9 @@ impl<'r> FanOut<'r> {
                 {
                     route.destination = Some(Arc::clone(&shared.destination));
                 }
-                policies.counting.get(index).into_iter().flatten().for_each(|policy| policy.put_on(&mut route));
+                policies.counting.get(index).into_iter().flatten().for_each(|policy| policy.apply_to_route(&mut route));
                 if policies.closed.contains(&index) {
-                    route.direct_response = Some(status(500));
+                    route.direct_response = Some(direct_response(500));
                 }
                 routes.push(Arc::new(route));
             }
@@ -132,25 +134,28 @@ mod tests {
     }
 
     #[test]
-    fn each_hostname_gets_each_route() {
+    fn fan_out_builds_one_ir_route_per_hostname_and_rule() {
         let rules = ["r/0", "r/1"].map(|name| rule(IrRoute { name: name.into(), ..IrRoute::default() }));
         let mut fan_out = FanOut::new(&rules);
-        let routes = fan_out.on(&hostnames(&["*.a.com", "b.com"]), 80, Policies::default());
+        let routes = fan_out.on(&hostnames(&["*.a.com", "b.com"]), 80, ListenerRulePolicies::default());
         let names: Vec<_> = routes.iter().map(|route| (&*route.name, &*route.hostname)).collect();
         assert_eq!(
             names,
             [("r/0/*_a_com", "*.a.com"), ("r/1/*_a_com", "*.a.com"), ("r/0/b_com", "b.com"), ("r/1/b_com", "b.com")]
         );
-        let again = fan_out.on(&hostnames(&["*.a.com", "b.com"]), 8080, Policies::default());
+        let again = fan_out.on(&hostnames(&["*.a.com", "b.com"]), 8080, ListenerRulePolicies::default());
         assert!(Arc::ptr_eq(&routes[0], &again[0]), "the same on every listener");
-        let closed =
-            fan_out.on(&hostnames(&["*.a.com", "b.com"]), 8080, Policies { closed: vec![1], ..Policies::default() });
+        let closed = fan_out.on(
+            &hostnames(&["*.a.com", "b.com"]),
+            8080,
+            ListenerRulePolicies { closed: vec![1], ..ListenerRulePolicies::default() },
+        );
         let answers = closed.iter().map(|route| route.direct_response.as_ref().and_then(|it| it.status_code));
         assert_eq!(answers.collect::<Vec<_>>(), [None, Some(500), None, Some(500)]);
     }
 
     #[test]
-    fn a_redirect_goes_to_the_port_of_its_scheme_or_listener() {
+    fn redirect_port_defaults_to_scheme_port_or_listener_port() {
         let redirect = |scheme: Option<&str>| {
             let redirect = Redirect { scheme: scheme.map(str::to_owned), ..Redirect::default() };
             rule(IrRoute { redirect: Some(Box::new(redirect)), ..IrRoute::default() })
@@ -159,7 +164,7 @@ mod tests {
         let mut fan_out = FanOut::new(&rules);
         for port in [80, 8080] {
             let ports: Vec<_> = fan_out
-                .on(&hostnames(&["*"]), port, Policies::default())
+                .on(&hostnames(&["*"]), port, ListenerRulePolicies::default())
                 .iter()
                 .map(|route| route.redirect.as_ref().unwrap().port)
                 .collect();

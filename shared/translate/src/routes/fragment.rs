@@ -11,20 +11,20 @@ use crate::decision::{
     FaultCondition, ListenerDecision, ListenerOutcome, ParentDecision, ParentOutcome, RouteFault, RouteFragment,
     RouteKind,
 };
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 use crate::fleets::fleet::GatewayContext;
-use crate::policies::attachment::attached::Holder;
+use crate::policies::attachment::attached::TargetObject;
 use crate::policies::attachment::decision::{self, PolicyDecision};
 use crate::policies::attachment::of_backend;
-use crate::policies::attachment::of_route::{AtListener, RoutePolicies, target_kind};
-use crate::policies::extension_server::OnRoute;
+use crate::policies::attachment::of_route::{PoliciesAtListener, RoutePolicies, target_kind};
+use crate::policies::extension_server::ExtensionServerPolicies;
 use crate::policies::routing::Routing;
 use crate::routes::cluster_variants;
-use crate::routes::scope::Scope;
+use crate::routes::scope::RouteScope;
 
 /// The parts of a route that are needed to attach it to its parents.
 #[derive(Clone, Copy, Debug)]
-pub struct Attaching<'r> {
+pub struct RouteInput<'r> {
     /// Its kind.
     pub kind: RouteKind,
     /// Its namespace and name.
@@ -41,7 +41,7 @@ pub struct Attaching<'r> {
 
 /// The rules of one route, translated for one Gateway.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Rules<T> {
+pub struct TranslatedRules<T> {
     /// The listener-independent result.
     pub pieces: T,
     /// The faults, with paths relative to the route.
@@ -51,43 +51,44 @@ pub struct Rules<T> {
 }
 
 /// A route's rules as translated for one Gateway and one set of routing types.
-type Made<'v, T> = (Option<&'v Arc<GatewayContext>>, Routing, Rules<T>);
+type CachedRules<'v, T> = (Option<&'v Arc<GatewayContext>>, Routing, TranslatedRules<T>);
 
 /// Translates a route into its decisions and IR, by attaching it to each of its parents. `rules` runs once for each
 /// Gateway (rules depend on its EnvoyProxy) and set of routing types. `place` puts the result on that Gateway's
 /// attached and ready listeners, or returns the fault that prevents this, which replaces all other faults.
 pub fn fragment<'a, T>(
-    view: &View<'a>,
-    route: &Attaching<'_>,
-    rules: impl Fn(&Scope<'_, 'a>) -> Rules<T>,
+    view: &TrackedResources<'a>,
+    route: &RouteInput<'_>,
+    rules: impl Fn(&RouteScope<'_, 'a>) -> TranslatedRules<T>,
     place: impl Fn(&T, Option<&GatewayContext>, &mut [ListenerDecision]) -> Option<RouteFault>,
 ) -> RouteFragment {
-    let &Attaching { kind, key, metadata, parents, hostnames, rules: names } = route;
+    let &RouteInput { kind, key, metadata, parents, hostnames, rules: names } = route;
     let number = names.len();
     let policies = RoutePolicies::find(view, kind, key, &metadata.labels);
-    let extension_policies = OnRoute::find(view, Holder { kind: target_kind(kind), key, labels: &metadata.labels });
-    let meeting = AttachingRoute { kind, namespace: &key.namespace, hostnames, rules: number };
-    let mut made: Vec<Made<'_, T>> = Vec::new();
+    let extension_policies =
+        ExtensionServerPolicies::find(view, TargetObject { kind: target_kind(kind), key, labels: &metadata.labels });
+    let attaching_route = AttachingRoute { kind, namespace: &key.namespace, hostnames, rules: number };
+    let mut cache: Vec<CachedRules<'_, T>> = Vec::new();
     let mut decisions = Vec::with_capacity(parents.len());
     for (index, parent) in parents.iter().enumerate() {
-        let mut outcome = parent_outcome(view, meeting, parent);
+        let mut outcome = parent_outcome(view, attaching_route, parent);
         let mut faults = Vec::new();
         let mut dropped_rules = Vec::new();
         if let ParentOutcome::Ours { parent: named, gateway, listeners, .. } = &mut outcome
-            && meeting.has_the_rules_of_its_kind()
+            && attaching_route.has_valid_rule_count()
         {
             let allowed = listeners.iter().any(|decision| is_allowed(&decision.outcome));
             let context = if allowed { view.attachment(gateway) } else { None };
-            apply(listeners, context.map(|context| &**context), &policies, names);
+            record_effective_policies(listeners, context.map(|context| &**context), &policies, names);
             let routing = context
                 .map(|context| policies.routing(names, context, named, parent.section_name.as_deref()))
                 .unwrap_or_default();
-            let known = made.iter().position(|(other, of_other, _)| {
+            let cache_index = cache.iter().position(|(other, of_other, _)| {
                 other.map(Arc::as_ptr) == context.map(Arc::as_ptr) && *of_other == routing
             });
-            let known = known.unwrap_or_else(|| {
+            let cache_index = cache_index.unwrap_or_else(|| {
                 let extension_policies = &extension_policies;
-                let scope = Scope {
+                let scope = RouteScope {
                     view,
                     kind,
                     route: key,
@@ -97,10 +98,10 @@ pub fn fragment<'a, T>(
                     rule: None,
                 };
                 let rules = rules(&scope);
-                made.push((context, routing, rules));
-                made.len() - 1
+                cache.push((context, routing, rules));
+                cache.len() - 1
             });
-            if let Some((.., rules)) = made.get(known) {
+            if let Some((.., rules)) = cache.get(cache_index) {
                 match place(&rules.pieces, context.map(|context| &**context), listeners) {
                     Some(fault) => {
                         if fault.condition == FaultCondition::Accepted {
@@ -116,7 +117,7 @@ pub fn fragment<'a, T>(
                 // Rules with unknown fields keep their requests, which another route would serve unprotected.
                 let is_unusable = !dropped_rules.is_empty() && dropped_rules.len() == number;
                 if kind == RouteKind::Grpc && is_unusable && metadata.unknown_fields.first().is_none() {
-                    turn_away(listeners);
+                    detach_unusable(listeners);
                 }
             }
         }
@@ -135,7 +136,7 @@ pub fn fragment<'a, T>(
     };
     cluster_variants::separate(&mut decisions, context);
     let mut policies = policies.decisions(names, &decisions, context);
-    policies.extend(of_backends(view.take_decisions(), kind, &decisions));
+    policies.extend(backend_policy_decisions(view.take_decisions(), kind, &decisions));
     policies.extend(of_backend::decisions(view, &decisions, kind.is_http()));
     policies.extend(extension_policies.decisions(kind, names, &decisions));
     decision::sort(&mut policies);
@@ -151,7 +152,7 @@ pub fn fragment<'a, T>(
 }
 
 /// Detaches a route without a usable rule from every listener that allowed it.
-fn turn_away(decisions: &mut [ListenerDecision]) {
+fn detach_unusable(decisions: &mut [ListenerDecision]) {
     for decision in decisions.iter_mut().filter(|decision| is_allowed(&decision.outcome)) {
         decision.outcome = ListenerOutcome::NoUsableRule;
         decision.clusters.clear();
@@ -160,7 +161,11 @@ fn turn_away(decisions: &mut [ListenerDecision]) {
 
 /// The decisions about policies on backends. A decision whose ancestor is the route itself is repeated for each of the
 /// route's parents.
-fn of_backends(found: Vec<PolicyDecision>, kind: RouteKind, parents: &[ParentDecision]) -> Vec<PolicyDecision> {
+fn backend_policy_decisions(
+    found: Vec<PolicyDecision>,
+    kind: RouteKind,
+    parents: &[ParentDecision],
+) -> Vec<PolicyDecision> {
     let mut decisions = Vec::with_capacity(found.len());
     for decision in found {
         if decision.ancestor.kind.as_deref() != Some(kind.kind()) {
@@ -179,7 +184,7 @@ fn of_backends(found: Vec<PolicyDecision>, kind: RouteKind, parents: &[ParentDec
 
 /// Records, for every listener the route is attached to, the effective policies of its rules and which rules are
 /// closed.
-fn apply(
+fn record_effective_policies(
     decisions: &mut [ListenerDecision],
     gateway: Option<&GatewayContext>,
     policies: &RoutePolicies<'_, '_>,
@@ -188,7 +193,8 @@ fn apply(
     for decision in decisions {
         let listener = gateway.into_iter().flat_map(|it| &it.listeners).find(|it| it.ir_name == decision.ir_name);
         if let (Some(listener), ListenerOutcome::Attached { .. }) = (listener, &decision.outcome) {
-            AtListener { rules: decision.policies, closed: decision.closed } = policies.at(names, gateway, listener);
+            PoliciesAtListener { rules: decision.policies, closed: decision.closed } =
+                policies.at(names, gateway, listener);
         }
     }
 }

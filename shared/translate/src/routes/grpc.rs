@@ -21,9 +21,9 @@ impl RequestMatch for GrpcRouteMatch {
         let named = |name: &Option<String>| name.clone().filter(|name| !name.is_empty());
         let (service, method) = (named(service), named(method));
         match r#type.as_ref().unwrap_or(&GrpcMethodMatchType::Exact) {
-            GrpcMethodMatchType::Exact => equal(route, service, method),
+            GrpcMethodMatchType::Exact => add_exact_method_match(route, service, method),
             GrpcMethodMatchType::RegularExpression => {
-                alike(route, service, method).map_err(|fault| fault.within("method"))?;
+                add_regex_method_match(route, service, method).map_err(|fault| fault.within("method"))?;
             }
             GrpcMethodMatchType::Other(other) => {
                 return Err(unknown_type(other, "Exact or RegularExpression").within("method"));
@@ -34,7 +34,7 @@ impl RequestMatch for GrpcRouteMatch {
 }
 
 /// Adds an exact match on service and method.
-fn equal(route: &mut IrRoute, service: Option<String>, method: Option<String>) {
+fn add_exact_method_match(route: &mut IrRoute, service: Option<String>, method: Option<String>) {
     let none = StringMatch::default();
     match (service, method) {
         (Some(service), Some(method)) => {
@@ -51,7 +51,11 @@ fn equal(route: &mut IrRoute, service: Option<String>, method: Option<String>) {
 }
 
 /// Adds a regular expression match on service and method.
-fn alike(route: &mut IrRoute, service: Option<String>, method: Option<String>) -> Result<(), RouteFault> {
+fn add_regex_method_match(
+    route: &mut IrRoute,
+    service: Option<String>,
+    method: Option<String>,
+) -> Result<(), RouteFault> {
     if service.is_none() && method.is_none() {
         return Ok(());
     }
@@ -74,7 +78,7 @@ fn alike(route: &mut IrRoute, service: Option<String>, method: Option<String>) -
 mod tests {
     use super::*;
 
-    fn asked(json: serde_json::Value) -> Result<IrRoute, String> {
+    fn translate_match(json: serde_json::Value) -> Result<IrRoute, String> {
         let mut route = IrRoute::default();
         let matched: GrpcRouteMatch = serde_json::from_value(json).unwrap();
         matched.put_on(&mut route).map_err(|fault| fault.diagnostic.path.to_string())?;
@@ -82,25 +86,25 @@ mod tests {
     }
 
     #[test]
-    fn what_is_called_is_the_path() {
-        let path = |method| asked(serde_json::json!({ "method": method })).unwrap().path_match.unwrap();
+    fn grpc_method_match_becomes_a_path_match() {
+        let path = |method| translate_match(serde_json::json!({ "method": method })).unwrap().path_match.unwrap();
         let both = path(serde_json::json!({"service": "shop.Cart", "method": "Add"}));
         assert_eq!(both.exact.as_deref(), Some("/shop.Cart/Add"));
         assert_eq!(path(serde_json::json!({"service": "shop.Cart"})).prefix.as_deref(), Some("/shop.Cart"));
         let either = path(serde_json::json!({"type": "RegularExpression", "service": "a|b", "method": "Get.*"}));
         assert_eq!(either.safe_regex.unwrap().as_str(), "/(?:a|b)/Get.*");
-        let method = asked(serde_json::json!({"method": {"method": "Add", "service": ""}})).unwrap();
+        let method = translate_match(serde_json::json!({"method": {"method": "Add", "service": ""}})).unwrap();
         assert_eq!((method.path_match, method.header_matches[0].suffix.as_deref()), (None, Some("/Add")));
     }
 
     #[test]
-    fn a_broken_expression_is_a_fault_at_its_field() {
+    fn invalid_grpc_method_match_is_reported_at_its_field() {
         for (method, path) in [
             (serde_json::json!({"type": "RegularExpression", "service": "a("}), "method.service"),
             (serde_json::json!({"type": "RegularExpression", "method": "a("}), "method.method"),
             (serde_json::json!({"type": "Magic", "method": "a"}), "method.type"),
         ] {
-            assert_eq!(asked(serde_json::json!({ "method": method })).unwrap_err(), path);
+            assert_eq!(translate_match(serde_json::json!({ "method": method })).unwrap_err(), path);
         }
     }
 }

@@ -18,7 +18,7 @@ pub fn header_value(name: &str, value: &str) -> Result<SubstitutionFormat, Strin
 }
 
 /// Suggests a fix for a value with a single percent sign: a literal one must be written as `%%`.
-pub fn meant(value: &str) -> Option<String> {
+pub fn suggestion(value: &str) -> Option<String> {
     let doubled = value.replace('%', "%%");
     let is_it = value.matches('%').count() == 1 && header_value("", &doubled).is_ok();
     is_it.then_some(doubled)
@@ -39,10 +39,10 @@ fn is_text(value: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{header_value, meant};
+    use super::{header_value, suggestion};
 
     #[test]
-    fn words_with_single_blanks() {
+    fn header_value_with_extra_spaces_or_invalid_text_is_rejected() {
         for good in ["a", "a b\tc", "%REQ(x)%"] {
             assert!(header_value("x", good).is_ok(), "{good:?}");
         }
@@ -52,9 +52,9 @@ mod tests {
     }
 
     #[test]
-    fn a_percent_sign_is_written_twice() {
-        assert_eq!(meant("50%").as_deref(), Some("50%%"));
-        assert_eq!(meant("%REQ(x"), Some("%%REQ(x".to_owned()));
-        assert_eq!(meant("%REQ(A?B?C)%"), None);
+    fn single_percent_sign_in_header_value_gets_escape_suggestion() {
+        assert_eq!(suggestion("50%").as_deref(), Some("50%%"));
+        assert_eq!(suggestion("%REQ(x"), Some("%%REQ(x".to_owned()));
+        assert_eq!(suggestion("%REQ(A?B?C)%"), None);
     }
 }

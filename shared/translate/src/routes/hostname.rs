@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_of_hosts() {
+    fn rewrite_hostname_must_be_a_lowercase_dns_subdomain() {
         for good in ["shop.example.com", "a", "1a.b-c", &"a".repeat(63)] {
             assert_eq!(fault(good), None, "{good}");
         }
@@ -59,7 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses_with_zones() {
+    fn only_ipv6_address_may_have_a_zone() {
         assert!(is_ip_address("fe80::1%eth0"));
         assert!(!is_ip_address("10.0.0.1%eth0"));
         assert!(!is_ip_address("example.com"));

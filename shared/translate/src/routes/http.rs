@@ -6,20 +6,24 @@ use gateway_api::gateway_api::http_route::RequestRoute;
 use gateway_api::kubernetes::metadata::Object;
 
 use crate::decision::{ListenerOutcome, RouteFragment, RouteKind};
-use crate::engine::view::View;
-use crate::routes::fan_out::{FanOut, Policies};
+use crate::engine::view::TrackedResources;
+use crate::routes::fan_out::{FanOut, ListenerRulePolicies};
 use crate::routes::filters::backend_priority;
-use crate::routes::fragment::{Attaching, fragment};
+use crate::routes::fragment::{RouteInput, fragment};
 use crate::routes::matches::RequestMatch;
 use crate::routes::rules::{rule_of, rules, shared_clusters};
 
 /// Translates a route into its decisions and IR.
-pub fn request_route<M: RequestMatch>(view: &View<'_>, kind: RouteKind, route: &Arc<RequestRoute<M>>) -> RouteFragment
+pub fn request_route<M: RequestMatch>(
+    view: &TrackedResources<'_>,
+    kind: RouteKind,
+    route: &Arc<RequestRoute<M>>,
+) -> RouteFragment
 where
     RequestRoute<M>: Object,
 {
     let names: Vec<Option<&str>> = route.spec.rules.iter().map(|rule| rule.name.as_deref()).collect();
-    let attaching = Attaching {
+    let input = RouteInput {
         kind,
         key: &route.key(),
         metadata: &route.metadata,
@@ -27,21 +31,21 @@ where
         hostnames: &route.spec.hostnames,
         rules: &names,
     };
-    let mut made = fragment(
+    let mut translated = fragment(
         view,
-        &attaching,
+        &input,
         |scope| rules(scope, route),
-        |made, gateway, listeners| {
-            let mut fan_out = FanOut::new(made);
+        |translated, gateway, listeners| {
+            let mut fan_out = FanOut::new(translated);
             for decision in listeners {
                 let context = gateway.and_then(|gateway| gateway.listener(&decision.ir_name));
                 let is_apart = |rule: usize| {
                     let policies = decision.policies.get(rule).map(Vec::as_slice).unwrap_or_default();
                     context.is_some_and(|context| shared_clusters::needs_own_clusters(context, policies))
                 };
-                let sharing = made.iter().enumerate().filter_map(|(rule, it)| Some((rule, it.shared.as_ref()?)));
+                let sharing = translated.iter().enumerate().filter_map(|(rule, it)| Some((rule, it.shared.as_ref()?)));
                 let (apart, sharing): (Vec<_>, Vec<_>) = sharing.partition(|(rule, _)| is_apart(*rule));
-                let policies = Policies {
+                let policies = ListenerRulePolicies {
                     closed: decision.closed.iter().map(|closed| closed.rule).collect(),
                     counting: &decision.policies,
                     apart: apart.into_iter().map(|(rule, _)| rule).collect(),
@@ -56,10 +60,10 @@ where
             None
         },
     );
-    for parent in &mut made.parents {
+    for parent in &mut translated.parents {
         let routes = parent.attachments().flat_map(|(_, _, routes)| routes).map(Arc::as_ref);
-        let found = backend_priority::ineffective(view, &made.key.namespace, &route.spec.rules, routes, rule_of);
+        let found = backend_priority::ineffective(view, &translated.key.namespace, &route.spec.rules, routes, rule_of);
         parent.ineffective_priorities = found;
     }
-    made
+    translated
 }

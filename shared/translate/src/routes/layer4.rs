@@ -4,20 +4,20 @@ use std::sync::Arc;
 
 use gateway_api::diagnostic::FieldPath;
 use gateway_api::gateway_api::references::BackendRef;
-use gateway_api::kubernetes::metadata::{ObjectKey, ObjectMeta, Refusal};
+use gateway_api::kubernetes::metadata::{AdmissionError, ObjectKey, ObjectMeta};
 use gateway_api::raw_object::RawKind;
 use gateway_api::unknown_fields;
 use gateway_ir::destination::RouteDestination;
 use gateway_ir::metadata::ResourceMetadata;
 
-use crate::backends::Target;
+use crate::backends::BackendTarget;
 use crate::decision::{Layer4Route, ListenerDecision, ListenerOutcome, RouteFault, RouteKind};
 use crate::fleets::fleet::{GatewayContext, ListenerContext};
-use crate::routes::fragment::Rules;
+use crate::routes::fragment::TranslatedRules;
 use crate::routes::reason;
 use crate::routes::rules::destination::{Destination, destination};
-use crate::routes::rules::shared_clusters::{self, Shared};
-use crate::routes::scope::Scope;
+use crate::routes::rules::shared_clusters::{self, SharedDestination};
+use crate::routes::scope::RouteScope;
 
 /// The IR name of a route: `tcproute/namespace/name`.
 pub fn route_name(kind: RouteKind, key: &ObjectKey) -> String {
@@ -30,16 +30,16 @@ pub struct Forwarding {
     /// The destination.
     pub destination: Arc<RouteDestination>,
     /// The destination to use instead when clusters are shared.
-    pub shared: Option<Shared>,
+    pub shared: Option<SharedDestination>,
 }
 
 /// The backends of all `rules` as one destination. Layer 4 has no way to send an error response, so an unusable backend
 /// is left out and its fault is reported in `ResolvedRefs`.
 pub fn forwarding<'r>(
-    scope: &Scope<'_, '_>,
+    scope: &RouteScope<'_, '_>,
     rules: impl Iterator<Item = &'r [BackendRef]>,
     metadata: &Arc<ResourceMetadata>,
-) -> Rules<Forwarding> {
+) -> TranslatedRules<Forwarding> {
     // The destination belongs to no single rule, which Envoy Gateway writes as -1.
     let name = format!("{}/rule/-1", route_name(scope.kind, scope.route));
     let mut settings = Vec::new();
@@ -49,7 +49,7 @@ pub fn forwarding<'r>(
     for (rule, backend_refs) in rules.enumerate() {
         let scope = &scope.of_rule(rule);
         for (index, reference) in backend_refs.iter().enumerate() {
-            let target = Target::from(reference);
+            let target = BackendTarget::from(reference);
             if !all.iter().any(|other| is_same(other, reference)) {
                 all.push(reference);
             }
@@ -78,7 +78,7 @@ pub fn forwarding<'r>(
         metadata: Some(Arc::clone(metadata)),
     };
     let shared = shared_clusters::shared(scope, &destination, &clusters);
-    Rules { pieces: Forwarding { destination: Arc::new(destination), shared }, faults, dropped: Vec::new() }
+    TranslatedRules { pieces: Forwarding { destination: Arc::new(destination), shared }, faults, dropped: Vec::new() }
 }
 
 /// Whether both refer to the same port of the same object.
@@ -90,14 +90,14 @@ fn is_same(one: &BackendRef, other: &BackendRef) -> bool {
 /// Sets the IR route of every attached and ready listener to the result of `make` for that listener, its hostnames and
 /// the destination. A closed route keeps its position, with an empty destination. A route that proxies rejected gets no
 /// IR, and the reason is returned.
-pub fn place(
+pub fn build_listener_routes(
     metadata: &ObjectMeta,
     gateway: Option<&GatewayContext>,
     decisions: &mut [ListenerDecision],
     forwarding: &Forwarding,
     mut make: impl FnMut(&ListenerContext, &[String], Arc<RouteDestination>) -> Option<Layer4Route>,
 ) -> Option<RouteFault> {
-    if let Some(Refusal { path: _, message }) = metadata.refused.as_deref() {
+    if let Some(AdmissionError { path: _, message }) = metadata.refused.as_deref() {
         return Some(RouteFault::accepted(FieldPath::field("spec"), reason::UNSUPPORTED_VALUE, message.clone()));
     }
     let unknown_field = metadata.unknown_fields.first();
@@ -129,8 +129,8 @@ pub fn place(
             };
             *layer4 = make(context, hostnames, destination);
             // There is one rule.
-            if let Some(made) = layer4 {
-                decision.policies.iter().take(1).flatten().for_each(|policy| policy.put_below_http(made));
+            if let Some(ir_route) = layer4 {
+                decision.policies.iter().take(1).flatten().for_each(|policy| policy.apply_to_layer4_route(ir_route));
             }
         }
     }
@@ -148,7 +148,7 @@ mod tests {
     use super::*;
     use crate::engine::assembly::RouteId;
     use crate::status::routes::route_status;
-    use crate::translate::{Cache, Translation, translate};
+    use crate::translate::{Translation, TranslationCache, translate};
 
     const EDGE: &str = r#"
 apiVersion: gateway.networking.k8s.io/v1
@@ -217,7 +217,7 @@ spec: {type: DynamicResolver}
         assert_eq!((&*decoded.errors, &*decoded.warnings), (&[][..], &[][..]));
         let resources: Resources = decoded.objects.into_iter().map(|found| found.object).collect();
         let config = Config { backend_enabled: true, sds_secret_ref_enabled: true, ..Config::default() };
-        translate(&resources, &config, &mut Cache::default())
+        translate(&resources, &config, &mut TranslationCache::default())
     }
 
     /// The conditions under the only parent: `Accepted=True Accepted`.
@@ -230,11 +230,11 @@ spec: {type: DynamicResolver}
         status.parents[0].conditions.iter().map(shown).collect()
     }
 
-    fn attached(translation: &Translation, listener: &str) -> i32 {
+    fn attached_route_count(translation: &Translation, listener: &str) -> i32 {
         translation.listeners.get(&*format!("shop/edge/{listener}")).map_or(0, |summary| summary.attached)
     }
 
-    fn served<'t>(translation: &'t Translation, listener: &str) -> &'t [TcpRoute] {
+    fn served_routes<'t>(translation: &'t Translation, listener: &str) -> &'t [TcpRoute] {
         let listeners = &translation.xds["shop/edge"].tcp;
         &listeners.iter().find(|found| found.core.name == format!("shop/edge/{listener}")).unwrap().routes
     }
@@ -248,10 +248,10 @@ spec: {type: DynamicResolver}
         inspector.map(|inspector| inspector.snis.iter().map(String::as_str).collect()).unwrap_or_default()
     }
 
-    const FINE: [&str; 2] = ["Accepted=True Accepted", "ResolvedRefs=True ResolvedRefs"];
+    const ACCEPTED_AND_RESOLVED: [&str; 2] = ["Accepted=True Accepted", "ResolvedRefs=True ResolvedRefs"];
 
     #[test]
-    fn a_route_that_cannot_choose_has_one_rule() {
+    fn tcp_and_udp_routes_need_exactly_one_rule_but_tls_routes_do_not() {
         let (two, missing) = ([DNS, DNS], ["{name: gone, port: 53}", DNS]);
         let it = translated(&[
             route("TCPRoute", "t", "tcp", "", &two),
@@ -260,14 +260,17 @@ spec: {type: DynamicResolver}
         ]);
         assert_eq!(conditions(&it, RouteKind::Tcp, "t"), ["Accepted=False InvalidRule"]);
         assert_eq!(conditions(&it, RouteKind::Udp, "u"), ["Accepted=False InvalidRule"]);
-        assert_eq!((attached(&it, "tcp"), served(&it, "tcp").len(), attached(&it, "udp")), (0, 0, 0));
-        assert_eq!(conditions(&it, RouteKind::Tls, "s"), FINE);
-        let destination = served(&it, "through")[0].destination.as_ref().unwrap();
+        assert_eq!(
+            (attached_route_count(&it, "tcp"), served_routes(&it, "tcp").len(), attached_route_count(&it, "udp")),
+            (0, 0, 0)
+        );
+        assert_eq!(conditions(&it, RouteKind::Tls, "s"), ACCEPTED_AND_RESOLVED);
+        let destination = served_routes(&it, "through")[0].destination.as_ref().unwrap();
         assert_eq!((&*destination.name, destination.settings.len()), ("tlsroute/shop/s/rule/-1", 2));
     }
 
     #[test]
-    fn of_several_routes_that_match_alike_the_first_is_served_and_all_are_attached() {
+    fn oldest_tcp_or_udp_route_is_served_and_all_count_as_attached() {
         let mut routes: Vec<String> = ["b", "a"].map(|name| route("TCPRoute", name, "tcp", "", &[DNS])).into();
         routes.extend(["d", "c"].map(|name| route("UDPRoute", name, "udp", "", &[DNS])));
         // Age comes before the name.
@@ -281,51 +284,51 @@ spec: {type: DynamicResolver}
         for (it, tcp, udp) in
             [(by_name, "tcproute/shop/a", "udproute/shop/c"), (by_age, "tcproute/shop/b", "udproute/shop/d")]
         {
-            assert_eq!(names(served(&it, "tcp")), [tcp]);
+            assert_eq!(names(served_routes(&it, "tcp")), [tcp]);
             assert_eq!(it.xds["shop/edge"].udp[0].route.as_ref().unwrap().name, udp);
-            assert_eq!((attached(&it, "tcp"), attached(&it, "udp")), (2, 2));
-            assert_eq!(conditions(&it, RouteKind::Tcp, "a"), FINE);
-            assert_eq!(conditions(&it, RouteKind::Udp, "d"), FINE);
+            assert_eq!((attached_route_count(&it, "tcp"), attached_route_count(&it, "udp")), (2, 2));
+            assert_eq!(conditions(&it, RouteKind::Tcp, "a"), ACCEPTED_AND_RESOLVED);
+            assert_eq!(conditions(&it, RouteKind::Udp, "d"), ACCEPTED_AND_RESOLVED);
         }
     }
 
     #[test]
-    fn server_names_are_those_route_and_listener_have_in_common() {
+    fn tls_route_snis_are_intersection_of_route_and_listener_hostnames() {
         let it = translated(&[
             tls("both", "through", "b.example.com, a.example.com, x.org", &[DNS]),
             tls("wild", "through", "'*.org', '*.com'", &[DNS]),
             tls("none", "through", "x.org", &[DNS]),
         ]);
-        let routes = served(&it, "through");
+        let routes = served_routes(&it, "through");
         assert_eq!(names(routes), ["tlsroute/shop/both", "tlsroute/shop/wild"]);
         assert_eq!(
             (snis(&routes[0]), snis(&routes[1])),
             (vec!["a.example.com", "b.example.com"], vec!["*.example.com"])
         );
         assert!(routes[0].tls.as_ref().unwrap().terminate.is_none());
-        assert_eq!(attached(&it, "through"), 2);
+        assert_eq!(attached_route_count(&it, "through"), 2);
         let refused = ["Accepted=False NoMatchingListenerHostname", "ResolvedRefs=True ResolvedRefs"];
         assert_eq!(conditions(&it, RouteKind::Tls, "none"), refused);
     }
 
     #[test]
-    fn where_tls_ends_the_routes_end_it_as_the_listener_does() {
+    fn routes_on_terminating_tls_listener_use_its_certificate() {
         let tcp = route("TCPRoute", "t", "ending", "", &[DNS]);
         let alone = translated(std::slice::from_ref(&tcp));
         let both = translated(&[tcp, tls("s", "ending", "in.example.com", &[DNS])]);
         for (it, name) in [(&alone, "tcproute/shop/t"), (&both, "tlsroute/shop/s")] {
-            let [route] = served(it, "ending") else { panic!("one route") };
+            let [route] = served_routes(it, "ending") else { panic!("one route") };
             assert_eq!((route.name.as_str(), snis(route)), (name, vec!["in.example.com"]));
             let certificates = &route.tls.as_ref().unwrap().terminate.as_ref().unwrap().certificates;
             assert_eq!(certificates[0].name, "shop/web");
         }
-        assert_eq!(attached(&both, "ending"), 2);
+        assert_eq!(attached_route_count(&both, "ending"), 2);
         let passed = translated(&[route("TCPRoute", "t", "through", "", &[DNS])]);
         assert_eq!(conditions(&passed, RouteKind::Tcp, "t")[0], "Accepted=False NotAllowedByListeners");
     }
 
     #[test]
-    fn a_backend_that_cannot_be_used_is_left_out() {
+    fn unusable_layer4_backend_is_omitted_and_reported_in_resolved_refs() {
         let refs = "{name: gone, port: 53}, {name: dns, port: 53, weight: 3}, {name: dns, port: 53, weight: 0}";
         let it = translated(&[
             route("TCPRoute", "t", "tcp", "", &[refs]),
@@ -340,29 +343,31 @@ spec: {type: DynamicResolver}
             conditions(&it, RouteKind::Tls, "s"),
             ["Accepted=True Accepted", "ResolvedRefs=False EndpointsNotFound"]
         );
-        let [setting] = &*served(&it, "tcp")[0].destination.as_ref().unwrap().settings else { panic!("one setting") };
+        let [setting] = &*served_routes(&it, "tcp")[0].destination.as_ref().unwrap().settings else {
+            panic!("one setting")
+        };
         assert_eq!(&*setting.name, "tcproute/shop/t/rule/-1/backend/1");
         assert_eq!(
             (setting.weight, &setting.protocol, setting.endpoints[0].port),
             (Some(3), &Some(AppProtocol::Tcp), 5353)
         );
-        assert!(served(&it, "through")[0].destination.as_ref().unwrap().settings.is_empty());
+        assert!(served_routes(&it, "through")[0].destination.as_ref().unwrap().settings.is_empty());
         let udp = it.xds["shop/edge"].udp[0].route.as_ref().unwrap().destination.as_ref().unwrap();
         assert_eq!((&udp.settings[0].protocol, udp.settings[0].endpoints[0].port), (&Some(AppProtocol::Udp), 5454));
     }
 
     #[test]
-    fn a_dynamic_resolver_is_alone_and_where_tls_passes_through() {
+    fn tls_route_dynamic_resolver_must_be_sole_backend_with_passthrough() {
         let it = translated(&[
             tls("alone", "through", "a.example.com", &[ANY]),
             tls("beside", "through", "b.example.com", &[ANY, DNS]),
             tls("ended", "ending", "in.example.com", &[ANY]),
         ]);
-        let settings = |index: usize| &served(&it, "through")[index].destination.as_ref().unwrap().settings;
+        let settings = |index: usize| &served_routes(&it, "through")[index].destination.as_ref().unwrap().settings;
         assert!(settings(0)[0].is_dynamic_resolver && settings(1).is_empty());
-        assert_eq!(conditions(&it, RouteKind::Tls, "alone"), FINE);
+        assert_eq!(conditions(&it, RouteKind::Tls, "alone"), ACCEPTED_AND_RESOLVED);
         assert_eq!(conditions(&it, RouteKind::Tls, "beside")[1], "ResolvedRefs=False InvalidBackendRef");
         assert_eq!(conditions(&it, RouteKind::Tls, "ended")[1], "ResolvedRefs=False UnsupportedValue");
-        assert_eq!((attached(&it, "ending"), served(&it, "ending").len()), (1, 0));
+        assert_eq!((attached_route_count(&it, "ending"), served_routes(&it, "ending").len()), (1, 0));
     }
 }

@@ -48,7 +48,10 @@ pub fn combinations<'r, M>(rule: &'r [M], filters: &'r [HttpRouteMatchFilter]) -
 ///
 /// # Errors
 /// An unsupported match type, or a regular expression that Envoy would reject. The path is relative to the rule.
-pub fn put_on<M: RequestMatch>(route: &mut IrRoute, combination: Combination<'_, M>) -> Result<(), RouteFault> {
+pub fn apply_combination<M: RequestMatch>(
+    route: &mut IrRoute,
+    combination: Combination<'_, M>,
+) -> Result<(), RouteFault> {
     if let Some((index, rule)) = combination.rule {
         rule.put_on(route).map_err(|fault| fault.within_item("matches", index))?;
     }
@@ -65,7 +68,7 @@ fn cookie_matches(cookies: &[HttpCookieMatch]) -> Result<Vec<StringMatch>, Route
         .iter()
         .map(|HttpCookieMatch { r#type, name, value }| match r#type.unwrap_or(CookieMatchType::Exact) {
             CookieMatchType::Exact => Ok(exact(name, value)),
-            CookieMatchType::RegularExpression => regular(name, value, || FieldPath::field("filters")),
+            CookieMatchType::RegularExpression => regex_match(name, value, || FieldPath::field("filters")),
         })
         .collect()
 }
@@ -114,7 +117,7 @@ fn header_match(header: &HttpHeaderMatch) -> Result<StringMatch, RouteFault> {
     let HttpHeaderMatch { r#type, name, value } = header;
     match r#type.as_ref().unwrap_or(&HeaderMatchType::Exact) {
         HeaderMatchType::Exact => Ok(exact(name, value)),
-        HeaderMatchType::RegularExpression => regular(name, value, || FieldPath::field("value")),
+        HeaderMatchType::RegularExpression => regex_match(name, value, || FieldPath::field("value")),
         HeaderMatchType::Other(other) => Err(unknown_type(other, "Exact or RegularExpression")),
     }
 }
@@ -123,7 +126,7 @@ fn query_param_match(param: &HttpQueryParamMatch) -> Result<StringMatch, RouteFa
     let HttpQueryParamMatch { r#type, name, value } = param;
     match r#type.as_ref().unwrap_or(&QueryParamMatchType::Exact) {
         QueryParamMatchType::Exact => Ok(exact(name, value)),
-        QueryParamMatchType::RegularExpression => regular(name, value, || FieldPath::field("value")),
+        QueryParamMatchType::RegularExpression => regex_match(name, value, || FieldPath::field("value")),
         QueryParamMatchType::Other(other) => Err(unknown_type(other, "Exact or RegularExpression")),
     }
 }
@@ -139,7 +142,11 @@ pub(in crate::routes) fn exact(name: &str, value: &str) -> StringMatch {
 }
 
 /// A match of the regular expression `value`, or a fault at `path`.
-pub(super) fn regular(name: &str, value: &str, path: impl FnOnce() -> FieldPath) -> Result<StringMatch, RouteFault> {
+pub(super) fn regex_match(
+    name: &str,
+    value: &str,
+    path: impl FnOnce() -> FieldPath,
+) -> Result<StringMatch, RouteFault> {
     Ok(StringMatch { name: name.to_owned(), safe_regex: Some(expression(value, path)?), ..StringMatch::default() })
 }
 
@@ -150,8 +157,8 @@ pub(in crate::routes) fn expression(
 ) -> Result<RegularExpression, RouteFault> {
     RegularExpression::new(value).map_err(|fault| {
         let message = format!("{value:?} is not a valid RE2 regular expression: {fault}");
-        let meant = RegularExpression::meant(value).map(String::from);
-        RouteFault::accepted(path(), reason::UNSUPPORTED_VALUE, message).meaning(meant)
+        let meant = RegularExpression::suggest_correction(value).map(String::from);
+        RouteFault::accepted(path(), reason::UNSUPPORTED_VALUE, message).with_suggestion(meant)
     })
 }
 
@@ -162,7 +169,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_match_of_the_rule_meets_every_match_of_the_filter() {
+    fn rule_matches_and_filter_matches_combine_as_cross_product() {
         let rule = [HttpRouteMatch::default(), HttpRouteMatch::default()];
         let cookie = |name: &str| HttpRouteMatchFilter {
             cookies: vec![HttpCookieMatch { name: name.to_owned(), ..HttpCookieMatch::default() }],
@@ -177,27 +184,28 @@ mod tests {
     }
 
     #[test]
-    fn the_method_is_one_more_header() {
+    fn method_match_becomes_a_method_pseudo_header_match() {
         let rule = HttpRouteMatch {
             path: Some(HttpPathMatch { r#type: None, value: Some("/a".to_owned()) }),
             method: Some(HttpMethod::Get),
             ..HttpRouteMatch::default()
         };
         let mut route = IrRoute::default();
-        put_on(&mut route, Combination { rule: Some((0, &rule)), cookies: &[] }).unwrap();
+        apply_combination(&mut route, Combination { rule: Some((0, &rule)), cookies: &[] }).unwrap();
         assert_eq!(route.path_match.unwrap().prefix.as_deref(), Some("/a"));
         assert_eq!(route.header_matches, [exact(":method", "GET")]);
     }
 
     #[test]
-    fn a_broken_expression_is_a_fault_at_its_value() {
+    fn invalid_header_match_regex_is_reported_at_its_value() {
         let header = HttpHeaderMatch {
             r#type: Some(HeaderMatchType::RegularExpression),
             name: "x".to_owned(),
             value: "a(".to_owned(),
         };
         let rule = HttpRouteMatch { headers: vec![header], ..HttpRouteMatch::default() };
-        let fault = put_on(&mut IrRoute::default(), Combination { rule: Some((2, &rule)), cookies: &[] }).unwrap_err();
+        let fault = apply_combination(&mut IrRoute::default(), Combination { rule: Some((2, &rule)), cookies: &[] })
+            .unwrap_err();
         assert_eq!(fault.diagnostic.path.to_string(), "matches[2].headers[0].value");
         assert_eq!(fault.diagnostic.reason, "UnsupportedValue");
     }

@@ -8,17 +8,17 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use crate::attachment::kinds::ROUTE_GROUP;
 use crate::backends::Referrer;
 use crate::decision::RouteKind;
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 use crate::fleets::fleet::GatewayContext;
-use crate::policies::extension_server::OnRoute;
+use crate::policies::extension_server::ExtensionServerPolicies;
 use crate::policies::routing::Routing;
 use crate::reference_grants::ReferenceFrom;
 
 /// One route under one Gateway.
 #[derive(Clone, Copy, Debug)]
-pub struct Scope<'s, 'a> {
+pub struct RouteScope<'s, 'a> {
     /// Access to other objects.
-    pub view: &'s View<'a>,
+    pub view: &'s TrackedResources<'a>,
     /// The kind of the route.
     pub kind: RouteKind,
     /// The route.
@@ -28,12 +28,12 @@ pub struct Scope<'s, 'a> {
     /// The routing types set by policies.
     pub routing: &'s Routing,
     /// The policies that are sent to extension servers with the route.
-    pub extension_policies: &'s OnRoute<'a>,
+    pub extension_policies: &'s ExtensionServerPolicies<'a>,
     /// The index of the rule being translated; `None` for the route as a whole.
     pub rule: Option<usize>,
 }
 
-impl<'s> Scope<'s, '_> {
+impl<'s> RouteScope<'s, '_> {
     /// The effective EnvoyProxy of the Gateway.
     pub fn envoy_proxy(&self) -> Option<&'s EnvoyProxySpec> {
         self.gateway.and_then(|gateway| gateway.envoy_proxy.as_deref()).map(|proxy| &proxy.spec)
@@ -52,7 +52,7 @@ impl<'s> Scope<'s, '_> {
     }
 
     /// Whether a policy below the Gateway level gives this rule a different routing type than the Gateway's.
-    pub fn is_routed_apart(&self) -> bool {
+    pub fn overrides_routing_type(&self) -> bool {
         let otherwise = Referrer { routing_type: self.routing.default, ..self.referrer() };
         otherwise.routes_to_services() != self.referrer().routes_to_services()
     }
@@ -62,7 +62,7 @@ impl<'s> Scope<'s, '_> {
         Referrer {
             from: ReferenceFrom { group: ROUTE_GROUP, kind: self.kind.kind(), namespace: &self.route.namespace },
             name: &self.route.name,
-            speaks: self.kind.speaks(),
+            speaks: self.kind.upstream_protocol(),
             gateway: self.gateway.map(|context| &*context.gateway),
             envoy_proxy: self.gateway.and_then(|context| context.envoy_proxy.as_deref()),
             routing_type: self.routing_type(),

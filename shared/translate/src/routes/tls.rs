@@ -8,25 +8,25 @@ use gateway_api::kubernetes::metadata::Object;
 use gateway_ir::listener::tcp::{TcpRoute, Tls, TlsInspectorConfig};
 
 use crate::decision::{Layer4Route, RouteFault, RouteFragment, RouteKind};
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 use crate::metadata::resource_metadata;
-use crate::routes::fragment::{Attaching, Rules, fragment};
+use crate::routes::fragment::{RouteInput, TranslatedRules, fragment};
 use crate::routes::layer4::{self, Forwarding};
 use crate::routes::reason;
 
 /// Where the connections of a route go.
-struct ByName {
+struct TlsForwarding {
     forwarding: Forwarding,
     /// Whether a backend is resolved from the SNI (a dynamic resolver), which only works with TLS passthrough.
     by_server_name: bool,
 }
 
 /// Translates a route into its decisions and IR. Its rules have no matches, so their backends are combined.
-pub fn tls_route(view: &View<'_>, route: &Arc<TlsRoute>) -> RouteFragment {
+pub fn tls_route(view: &TrackedResources<'_>, route: &Arc<TlsRoute>) -> RouteFragment {
     let key = route.key();
     let TlsRouteSpec { parent_refs, use_default_gateways: _, hostnames, rules } = &route.spec;
     let names: Vec<Option<&str>> = rules.iter().map(|rule| rule.name.as_deref()).collect();
-    let attaching = Attaching {
+    let input = RouteInput {
         kind: RouteKind::Tls,
         key: &key,
         metadata: &route.metadata,
@@ -38,17 +38,17 @@ pub fn tls_route(view: &View<'_>, route: &Arc<TlsRoute>) -> RouteFragment {
     let backend_refs = || rules.iter().map(|rule| rule.backend_refs.as_slice());
     fragment(
         view,
-        &attaching,
-        |scope| judge(layer4::forwarding(scope, backend_refs(), &metadata)),
-        |by_name, gateway, listeners| {
+        &input,
+        |scope| check_dynamic_resolver(layer4::forwarding(scope, backend_refs(), &metadata)),
+        |tls_forwarding, gateway, listeners| {
             let mut fault = None;
-            let refused = layer4::place(
+            let refused = layer4::build_listener_routes(
                 &route.metadata,
                 gateway,
                 listeners,
-                &by_name.forwarding,
+                &tls_forwarding.forwarding,
                 |listener, hostnames, destination| {
-                    if by_name.by_server_name && listener.terminates_tls() {
+                    if tls_forwarding.by_server_name && listener.terminates_tls() {
                         fault = Some(not_on_a_terminating_listener(&listener.listener.name));
                         return None;
                     }
@@ -70,8 +70,8 @@ pub fn tls_route(view: &View<'_>, route: &Arc<TlsRoute>) -> RouteFragment {
 }
 
 /// A dynamic resolver must be the only backend; otherwise no backend is used.
-fn judge(rules: Rules<Forwarding>) -> Rules<ByName> {
-    let Rules { pieces: mut forwarding, mut faults, dropped } = rules;
+fn check_dynamic_resolver(rules: TranslatedRules<Forwarding>) -> TranslatedRules<TlsForwarding> {
+    let TranslatedRules { pieces: mut forwarding, mut faults, dropped } = rules;
     let destination = &mut forwarding.destination;
     let by_server_name = destination.settings.iter().any(|setting| setting.is_dynamic_resolver);
     if by_server_name && destination.settings.len() > 1 {
@@ -80,7 +80,7 @@ fn judge(rules: Rules<Forwarding>) -> Rules<ByName> {
         faults.push(RouteFault::reference(path, reason::INVALID_BACKEND_REF, message));
         Arc::make_mut(destination).settings.clear();
     }
-    Rules { pieces: ByName { forwarding, by_server_name }, faults, dropped }
+    TranslatedRules { pieces: TlsForwarding { forwarding, by_server_name }, faults, dropped }
 }
 
 fn not_on_a_terminating_listener(listener: &str) -> RouteFault {

@@ -7,17 +7,17 @@ use gateway_api::kubernetes::metadata::Object;
 use gateway_ir::listener::udp::UdpRoute as IrRoute;
 
 use crate::decision::{Layer4Route, RouteFragment, RouteKind};
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 use crate::metadata::resource_metadata;
-use crate::routes::fragment::{Attaching, fragment};
+use crate::routes::fragment::{RouteInput, fragment};
 use crate::routes::layer4;
 
 /// Translates a route into its decisions and IR. It must have exactly one rule to be accepted.
-pub fn udp_route(view: &View<'_>, route: &Arc<UdpRoute>) -> RouteFragment {
+pub fn udp_route(view: &TrackedResources<'_>, route: &Arc<UdpRoute>) -> RouteFragment {
     let key = route.key();
     let UdpRouteSpec { parent_refs, use_default_gateways: _, rules } = &route.spec;
     let names: Vec<Option<&str>> = rules.iter().map(|rule| rule.name.as_deref()).collect();
-    let attaching = Attaching {
+    let input = RouteInput {
         kind: RouteKind::Udp,
         key: &key,
         metadata: &route.metadata,
@@ -30,10 +30,10 @@ pub fn udp_route(view: &View<'_>, route: &Arc<UdpRoute>) -> RouteFragment {
     let backend_refs = || rules.iter().map(|rule| rule.backend_refs.as_slice());
     fragment(
         view,
-        &attaching,
+        &input,
         |scope| layer4::forwarding(scope, backend_refs(), &metadata),
         |forwarding, gateway, listeners| {
-            layer4::place(&route.metadata, gateway, listeners, forwarding, |_, _, destination| {
+            layer4::build_listener_routes(&route.metadata, gateway, listeners, forwarding, |_, _, destination| {
                 Some(Layer4Route::Udp(Arc::new(IrRoute {
                     name: layer4::route_name(RouteKind::Udp, &key),
                     destination: Some(destination),

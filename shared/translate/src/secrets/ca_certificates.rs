@@ -7,9 +7,9 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::kubernetes::secret::Secret;
 use gateway_ir::tls::SdsConfig;
 
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 use crate::reference_grants::{ReferenceFrom, ReferenceTo, permitted};
-use crate::secrets::certificates::check_member;
+use crate::secrets::certificates::check_certificate_block;
 use crate::secrets::pem_blocks;
 use crate::secrets::sds::{self, SDS_SECRET_TYPE};
 
@@ -19,7 +19,7 @@ const INVALID_REF: &str = "InvalidCACertificateRef";
 
 /// The CAs to trust.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Authorities {
+pub(crate) enum CaCertificates {
     /// Certificates in PEM form, one after the other.
     Pem(String),
     /// A secret of an SDS server.
@@ -31,10 +31,10 @@ pub(crate) enum Authorities {
 /// # Errors
 /// The first invalid reference; the path starts at the list.
 pub(crate) fn read(
-    view: &View<'_>,
+    view: &TrackedResources<'_>,
     from: ReferenceFrom<'_>,
     references: &[ObjectReference],
-) -> Result<Authorities, Diagnostic> {
+) -> Result<CaCertificates, Diagnostic> {
     let mut pem: Vec<String> = Vec::new();
     let mut sds: Option<SdsConfig> = None;
     let mut supported = false;
@@ -57,7 +57,9 @@ pub(crate) fn read(
             "Secret" => match view.secret(&key).filter(|secret| secret.r#type.as_deref() == Some(SDS_SECRET_TYPE)) {
                 Some(secret) => {
                     if sds.replace(of_sds_server(view, &key, secret).map_err(at)?).is_some() {
-                        return Err(at(unfit(format!("Secret {key} is a second SDS reference; only one is allowed"))));
+                        return Err(at(invalid_ref(format!(
+                            "Secret {key} is a second SDS reference; only one is allowed"
+                        ))));
                     }
                     supported = true;
                     continue;
@@ -68,18 +70,18 @@ pub(crate) fn read(
         };
         supported = true;
         let found = found.map_err(at)?;
-        check(&found).map_err(|fault| at(unfit(format!("{kind} {name}: {fault}"))))?;
+        check(&found).map_err(|fault| at(invalid_ref(format!("{kind} {name}: {fault}"))))?;
         pem.push(found);
     }
     match (pem.is_empty(), sds) {
-        (false, None) => Ok(Authorities::Pem(pem.join("\n"))),
-        (true, Some(sds)) => Ok(Authorities::Sds(sds)),
+        (false, None) => Ok(CaCertificates::Pem(pem.join("\n"))),
+        (true, Some(sds)) => Ok(CaCertificates::Sds(sds)),
         (false, Some(_)) => {
-            Err(whole(INVALID_REF, "must not mix an SDS reference with other CA certificate references"))
+            Err(list_fault(INVALID_REF, "must not mix an SDS reference with other CA certificate references"))
         }
-        (true, None) if supported => Err(whole("NoValidCACertificate", "resolve to no CA certificate")),
+        (true, None) if supported => Err(list_fault("NoValidCACertificate", "resolve to no CA certificate")),
         (true, None) => {
-            Err(whole("InvalidCACertificateKind", "must refer to ConfigMaps, Secrets or ClusterTrustBundles"))
+            Err(list_fault("InvalidCACertificateKind", "must refer to ConfigMaps, Secrets or ClusterTrustBundles"))
         }
     }
 }
@@ -87,57 +89,59 @@ pub(crate) fn read(
 /// Checks that Envoy can load the bundle: one unparsable certificate makes it reject all of them, along with the
 /// backend or listener.
 fn check(bundle: &str) -> Result<(), String> {
-    let blocks = pem_blocks::all_blocks(bundle.as_bytes())?;
+    let blocks = pem_blocks::strict_blocks(bundle.as_bytes())?;
     if blocks.is_empty() {
         return Err("it contains no PEM certificate".to_owned());
     }
     blocks.iter().try_for_each(|block| {
-        check_member("a CA certificate", block.contents(), None).map(drop).map_err(|refusal| refusal.message)
+        check_certificate_block("a CA certificate", block.contents(), None).map(drop).map_err(|refusal| refusal.message)
     })
 }
 
-fn whole(reason: &'static str, message: &str) -> Diagnostic {
+fn list_fault(reason: &'static str, message: &str) -> Diagnostic {
     Diagnostic::new(FieldPath::field("caCertificateRefs"), reason, message)
 }
 
-fn unfit(message: String) -> Diagnostic {
+fn invalid_ref(message: String) -> Diagnostic {
     Diagnostic::new(FieldPath::root(), INVALID_REF, message)
 }
 
-fn config_map(view: &View<'_>, key: &ObjectKey) -> Result<String, Diagnostic> {
+fn config_map(view: &TrackedResources<'_>, key: &ObjectKey) -> Result<String, Diagnostic> {
     let Some(object) = view.config_map(key) else {
-        return Err(unfit(format!("there is no ConfigMap {key}; create it or correct the reference")));
+        return Err(invalid_ref(format!("there is no ConfigMap {key}; create it or correct the reference")));
     };
     let ConfigMap { data, .. } = object.as_ref();
     let only = || data.values().next().filter(|_| data.len() == 1);
     let found = KEYS.iter().find_map(|name| data.get(*name)).or_else(only);
-    found.cloned().ok_or_else(|| unfit(format!("ConfigMap {key} has no ca.crt")))
+    found.cloned().ok_or_else(|| invalid_ref(format!("ConfigMap {key} has no ca.crt")))
 }
 
-fn trust_bundle(view: &View<'_>, name: &str) -> Result<String, Diagnostic> {
+fn trust_bundle(view: &TrackedResources<'_>, name: &str) -> Result<String, Diagnostic> {
     let found = view.cluster_trust_bundle(name).map(|bundle| bundle.spec.trust_bundle.clone());
-    found.ok_or_else(|| unfit(format!("there is no ClusterTrustBundle {name}; create it or correct the reference")))
+    found.ok_or_else(|| {
+        invalid_ref(format!("there is no ClusterTrustBundle {name}; create it or correct the reference"))
+    })
 }
 
-fn secret(view: &View<'_>, key: &ObjectKey) -> Result<String, Diagnostic> {
+fn secret(view: &TrackedResources<'_>, key: &ObjectKey) -> Result<String, Diagnostic> {
     let Some(object) = view.secret(key) else {
-        return Err(unfit(format!("there is no Secret {key}; create it or correct the reference")));
+        return Err(invalid_ref(format!("there is no Secret {key}; create it or correct the reference")));
     };
     let mut keys = object.data.keys().chain(object.string_data.keys());
     let only = keys.next().filter(|_| keys.next().is_none());
     let found = KEYS.iter().find_map(|name| object.value(name)).or_else(|| object.value(only?));
     let found = found.map(|bytes| String::from_utf8_lossy(bytes).into_owned());
-    found.ok_or_else(|| unfit(format!("Secret {key} has no ca.crt")))
+    found.ok_or_else(|| invalid_ref(format!("Secret {key} has no ca.crt")))
 }
 
-fn of_sds_server(view: &View<'_>, key: &ObjectKey, secret: &Secret) -> Result<SdsConfig, Diagnostic> {
+fn of_sds_server(view: &TrackedResources<'_>, key: &ObjectKey, secret: &Secret) -> Result<SdsConfig, Diagnostic> {
     if !view.config().sds_secret_ref_enabled {
-        return Err(unfit(format!(
+        return Err(invalid_ref(format!(
             "Secret {key} is an SDS reference, and SDS references are disabled; set extensionApis.enableSDSSecretRef \
              in the EnvoyGateway configuration"
         )));
     }
-    sds::config(secret).map_err(|fault| unfit(format!("Secret {key} {fault}")))
+    sds::config(secret).map_err(|fault| invalid_ref(format!("Secret {key} {fault}")))
 }
 
 #[cfg(test)]
@@ -152,10 +156,10 @@ mod tests {
     use crate::engine::view::Attachments;
     use crate::secrets::certificates::tests::pem;
 
-    fn read_refs(refs: &str, objects: Vec<AnyObject>) -> Result<Authorities, &'static str> {
+    fn read_refs(refs: &str, objects: Vec<AnyObject>) -> Result<CaCertificates, &'static str> {
         let resources: Resources = objects.into_iter().collect();
         let (attachments, config) = (Attachments::default(), Config::default());
-        let view = View::new(&resources, &attachments, &config);
+        let view = TrackedResources::new(&resources, &attachments, &config);
         let from = ReferenceFrom { group: "gateway.networking.k8s.io", kind: "Gateway", namespace: "infra" };
         read(&view, from, &serde_json::from_str::<Vec<ObjectReference>>(refs).unwrap()).map_err(|fault| fault.reason)
     }
@@ -166,25 +170,25 @@ mod tests {
     }
 
     #[test]
-    fn several_bundles_stand_one_after_the_other() {
+    fn several_ca_certificate_refs_are_concatenated() {
         let refs = r#"[{"group":"","kind":"ConfigMap","name":"a"},{"group":"","kind":"ConfigMap","name":"b"}]"#;
         let (a, b) = (pem("a.example.com"), pem("b.example.com"));
         let read = read_refs(refs, vec![config_map("a", "ca.crt", a.trim_end()), config_map("b", "any", &b)]);
-        assert_eq!(read, Ok(Authorities::Pem(format!("{}\n{b}", a.trim_end()))));
+        assert_eq!(read, Ok(CaCertificates::Pem(format!("{}\n{b}", a.trim_end()))));
     }
 
     #[test]
-    fn a_trust_bundle_is_in_no_namespace() {
+    fn cluster_trust_bundle_is_resolved_without_namespace() {
         let all = pem("all.example.com");
         let bundle = json!({"metadata": {"name": "all"}, "spec": {"trustBundle": all}});
         let bundle: ClusterTrustBundle = serde_json::from_value(bundle).unwrap();
         let refs = r#"[{"group":"certificates.k8s.io","kind":"ClusterTrustBundle","name":"all"}]"#;
-        assert_eq!(read_refs(refs, vec![bundle.into()]), Ok(Authorities::Pem(all)));
+        assert_eq!(read_refs(refs, vec![bundle.into()]), Ok(CaCertificates::Pem(all)));
         assert_eq!(read_refs(refs, vec![]), Err(INVALID_REF));
     }
 
     #[test]
-    fn each_way_to_lead_nowhere_has_its_reason() {
+    fn missing_unsupported_and_forbidden_ca_refs_have_distinct_reasons() {
         let one = |kind: &str, rest: &str| format!(r#"[{{"group":"","kind":"{kind}","name":"a"{rest}}}]"#);
         assert_eq!(read_refs(&one("ConfigMap", ""), vec![]), Err(INVALID_REF));
         assert_eq!(read_refs(&one("Service", ""), vec![]), Err("InvalidCACertificateKind"));
@@ -192,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn one_broken_certificate_spoils_the_bundle() {
+    fn ca_bundle_with_one_unparsable_certificate_is_rejected() {
         let params = rcgen::CertificateParams::new(vec!["ca.example.com".to_owned()]).unwrap();
         let good = params.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap().pem();
         let broken = "-----BEGIN CERTIFICATE-----\nAQID\n-----END CERTIFICATE-----\n";

@@ -33,7 +33,7 @@ const CURVES: [&str; 3] = ["1.2.840.10045.3.1.7", "1.3.132.0.34", "1.3.132.0.35"
 
 /// A certificate that can be served.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Serving {
+pub(crate) struct ServingCertificate {
     /// The certificate in IR form.
     pub(crate) certificate: TlsCertificate,
     /// The DNS names among the leaf's alternative names, in order.
@@ -43,21 +43,21 @@ pub(crate) struct Serving {
     /// The leaf's key algorithm.
     pub(crate) algorithm: &'static str,
     /// When this result may change (Unix seconds): a certificate in the chain expires.
-    pub(crate) holds_until: Option<i64>,
+    pub(crate) expires_at: Option<i64>,
 }
 
 /// A certificate that can't be served.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Refused {
+pub(crate) struct CertificateError {
     /// The key of the Secret that is at fault, and what is wrong with it.
     pub(crate) message: String,
     /// When this result may change (Unix seconds): a certificate in the chain becomes valid.
-    pub(crate) holds_until: Option<i64>,
+    pub(crate) valid_from: Option<i64>,
 }
 
-impl From<String> for Refused {
+impl From<String> for CertificateError {
     fn from(message: String) -> Self {
-        Self { message, holds_until: None }
+        Self { message, valid_from: None }
     }
 }
 
@@ -66,15 +66,19 @@ impl From<String> for Refused {
 ///
 /// # Errors
 /// Why it can't be served.
-pub(crate) fn serving(secret: &Secret, name: &str, now: Option<Timestamp>) -> Result<Serving, Refused> {
+pub(crate) fn serving(
+    secret: &Secret,
+    name: &str,
+    now: Option<Timestamp>,
+) -> Result<ServingCertificate, CertificateError> {
     let chain = pem_blocks::blocks(secret.value(CERTIFICATE).unwrap_or_default());
     let Some(leaf_block) = chain.first() else {
         return Err(format!("{CERTIFICATE} contains no PEM certificate").into());
     };
-    let mut holds_until: Option<i64> = None;
+    let mut expires_at: Option<i64> = None;
     for block in &chain {
-        let expires = check_member(CERTIFICATE, block.contents(), now)?;
-        holds_until = Some(holds_until.map_or(expires, |until| until.min(expires)));
+        let expires = check_certificate_block(CERTIFICATE, block.contents(), now)?;
+        expires_at = Some(expires_at.map_or(expires, |until| until.min(expires)));
     }
     let (_, leaf) = X509Certificate::from_der(leaf_block.contents())
         .map_err(|error| format!("{CERTIFICATE} can't be read: {error}"))?;
@@ -94,7 +98,7 @@ pub(crate) fn serving(secret: &Secret, name: &str, now: Option<Timestamp>) -> Re
     }
     let dns_names = dns_names(&leaf);
     let domains = if dns_names.is_empty() { common_name(&leaf).into_iter().collect() } else { dns_names.clone() };
-    Ok(Serving {
+    Ok(ServingCertificate {
         certificate: TlsCertificate {
             name: name.to_owned(),
             sds: None,
@@ -105,7 +109,7 @@ pub(crate) fn serving(secret: &Secret, name: &str, now: Option<Timestamp>) -> Re
         dns_names,
         domains,
         algorithm: algorithm(&leaf),
-        holds_until,
+        expires_at,
     })
 }
 
@@ -127,7 +131,11 @@ fn check_key(key: &SubjectPublicKeyInfo<'_>) -> Result<(), String> {
 
 /// Checks that one PEM block of a chain holds certificates that are valid now. Returns the earliest expiry.
 /// Messages call the block `what`.
-pub(super) fn check_member(what: &str, mut der: &[u8], now: Option<Timestamp>) -> Result<i64, Refused> {
+pub(super) fn check_certificate_block(
+    what: &str,
+    mut der: &[u8],
+    now: Option<Timestamp>,
+) -> Result<i64, CertificateError> {
     let mut first_expiry = i64::MAX;
     loop {
         let (rest, certificate) =
@@ -141,7 +149,7 @@ pub(super) fn check_member(what: &str, mut der: &[u8], now: Option<Timestamp>) -
             }
             if now < from {
                 let message = format!("certificate {:?} isn't valid before {}", subject(), time(from));
-                return Err(Refused { message, holds_until: Some(from) });
+                return Err(CertificateError { message, valid_from: Some(from) });
             }
         }
         first_expiry = first_expiry.min(until.saturating_add(1));
@@ -191,7 +199,10 @@ fn algorithm(certificate: &X509Certificate<'_>) -> &'static str {
 /// choose between the two.
 ///
 /// Adds this certificate's domains to `served`, up to the first conflict.
-pub(crate) fn taken_domain<'s>(serving: &'s Serving, served: &mut BTreeSet<(&'static str, String)>) -> Option<&'s str> {
+pub(crate) fn duplicate_domain<'s>(
+    serving: &'s ServingCertificate,
+    served: &mut BTreeSet<(&'static str, String)>,
+) -> Option<&'s str> {
     let mut seen = BTreeSet::new();
     let mut taken =
         |domain: &String| seen.insert(domain.clone()) && !served.insert((serving.algorithm, domain.clone()));
@@ -239,30 +250,30 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_certificate_and_its_key_are_served() {
+    fn valid_tls_secret_yields_dns_names_algorithm_and_expiry() {
         let secret = secret("tls", &["a.example.com", "b.example.com"]);
         let serving = serving(&secret, "infra/tls", at("2025-01-01T00:00:00Z")).unwrap();
         assert_eq!(serving.certificate.name, "infra/tls");
         assert_eq!(serving.dns_names, ["a.example.com", "b.example.com"]);
         assert_eq!(serving.algorithm, "ECDSA");
-        assert_eq!(serving.holds_until, at("2030-01-01T00:00:01Z").map(|time| time.unix_seconds()));
+        assert_eq!(serving.expires_at, at("2030-01-01T00:00:01Z").map(|time| time.unix_seconds()));
     }
 
     #[test]
-    fn a_certificate_without_names_is_for_its_common_name() {
+    fn certificate_without_sans_uses_its_common_name() {
         let serving = serving(&secret("tls", &[]), "infra/tls", None).unwrap();
         assert!(serving.dns_names.is_empty());
         assert_eq!(serving.domains, ["common.example.com"]);
     }
 
     #[test]
-    fn a_certificate_out_of_its_time_is_refused() {
+    fn expired_or_not_yet_valid_certificate_is_rejected() {
         let secret = secret("tls", &["a.example.com"]);
         let late = serving(&secret, "infra/tls", at("2030-01-01T00:00:01Z")).unwrap_err();
         assert!(late.message.contains("expired at 2030-01-01T00:00:00Z"), "{}", late.message);
         let early = serving(&secret, "infra/tls", at("2019-12-31T23:59:59Z")).unwrap_err();
         assert!(early.message.contains("isn't valid before 2020-01-01T00:00:00Z"), "{}", early.message);
-        assert_eq!(early.holds_until, at("2020-01-01T00:00:00Z").map(|time| time.unix_seconds()));
+        assert_eq!(early.valid_from, at("2020-01-01T00:00:00Z").map(|time| time.unix_seconds()));
         assert!(serving(&secret, "infra/tls", None).is_ok());
     }
 
@@ -275,7 +286,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn one_broken_member_refuses_the_chain() {
+    fn chain_with_one_unparsable_certificate_is_rejected() {
         let key = KeyPair::generate().unwrap();
         let broken = "-----BEGIN CERTIFICATE-----\nAQID\n-----END CERTIFICATE-----\n";
         let secret = secret_with("tls", &format!("{}{broken}", chain(&["a.example.com"], &key)), &key.serialize_pem());
@@ -287,15 +298,15 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn keys_that_envoy_takes() {
-        let words = |certificate: &str| {
+    fn rsa_1024_and_p224_keys_are_rejected_and_p521_is_accepted() {
+        let key_error = |certificate: &str| {
             let pem = format!("-----BEGIN CERTIFICATE-----\n{certificate}\n-----END CERTIFICATE-----\n");
             let block = pem::parse(pem).unwrap();
             check_key(X509Certificate::from_der(block.contents()).unwrap().1.public_key()).err().unwrap_or_default()
         };
-        assert!(words(RSA_1024).contains("1024 bits"), "{}", words(RSA_1024));
-        assert!(words(P_224).contains("curve"), "{}", words(P_224));
-        assert_eq!(words(P_521), "");
+        assert!(key_error(RSA_1024).contains("1024 bits"), "{}", key_error(RSA_1024));
+        assert!(key_error(P_224).contains("curve"), "{}", key_error(P_224));
+        assert_eq!(key_error(P_521), "");
     }
 
     /// Certificates with such keys.
@@ -304,11 +315,11 @@ pub(crate) mod tests {
     const P_521: &str = "MIIB9jCCAVigAwIBAgIUAVOBKE0rtn9ItEHxFYbX0VXq4MIwCgYIKoZIzj0EAwIwDDEKMAgGA1UEAwwBYTAgFw0yNjEyMjEwNTIyNTFaGA8yMTI2MTEyNzA1MjI1MVowDDEKMAgGA1UEAwwBYTCBmzAQBgcqhkjOPQIBBgUrgQQAIwOBhgAEARGFnsOjAXNQeP3ZQX9b8U2aUDps7o9G3mqFaurc6oxuJF2ygZLa7jdhsvdM/Y1UogaYPp6iE5tOhHFXlfLkY4vhAUtp4aXrKWbjtUAR3kWYDDvh/DAddpmU79LwuktqBLW19emkKAtYzINyVn4nAnKshOQn6Y04XFT1hkWAySyrznvSo1MwUTAdBgNVHQ4EFgQUAOq0AAZKGTBf9CVLUpB4gUu2SiQwHwYDVR0jBBgwFoAUAOq0AAZKGTBf9CVLUpB4gUu2SiQwDwYDVR0TAQH/BAUwAwEB/zAKBggqhkjOPQQDAgOBiwAwgYcCQRXdMDEP7uaz2Go4aigdzrV9DP/qnQV2jkmEfxMx8jwJGmrRUTga2Wx7Oe8Qzy+s1kE/3tItkiFWP7e7VILcJxEsAkIBXCo0N6rjVbx17JR7a8n8b9RbYCt5ICSIR0N6zLUwgKR4iQ2ghafpuho8B9gzXxZ+aEefFakEDs1hm289sZyE9dM=";
 
     #[test]
-    fn two_certificates_for_one_domain_need_different_keys() {
+    fn second_certificate_with_same_domain_and_key_type_is_a_duplicate() {
         let mut served = BTreeSet::new();
         let first = serving(&secret("one", &["a.example.com", "a.example.com"]), "infra/one", None).unwrap();
         let second = serving(&secret("two", &["b.example.com", "a.example.com"]), "infra/two", None).unwrap();
-        assert_eq!(taken_domain(&first, &mut served), None);
-        assert_eq!(taken_domain(&second, &mut served), Some("a.example.com"));
+        assert_eq!(duplicate_domain(&first, &mut served), None);
+        assert_eq!(duplicate_domain(&second, &mut served), Some("a.example.com"));
     }
 }

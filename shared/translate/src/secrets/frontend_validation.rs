@@ -9,8 +9,8 @@ use gateway_api::kubernetes::metadata::Object;
 use gateway_ir::form::bytes::Bytes;
 use gateway_ir::tls::TlsCaCertificate;
 
-use super::ca_certificates::{self, Authorities};
-use crate::engine::view::View;
+use super::ca_certificates::{self, CaCertificates};
+use crate::engine::view::TrackedResources;
 use crate::reference_grants::ReferenceFrom;
 
 /// How clients are validated.
@@ -51,17 +51,18 @@ impl FrontendValidation {
 }
 
 /// Reads how a Gateway validates its clients.
-pub(crate) fn read(view: &View<'_>, gateway: &Gateway) -> FrontendValidation {
+pub(crate) fn read(view: &TrackedResources<'_>, gateway: &Gateway) -> FrontendValidation {
     let Some(frontend) = gateway.spec.tls.as_ref().and_then(|tls| tls.frontend.as_ref()) else {
         return FrontendValidation::default();
     };
     let inside = |fault: Diagnostic| fault.within("frontend").within("tls").within("spec");
     let default = frontend.default.validation.as_ref().map(|validation| {
-        one(view, gateway, validation, "default").map_err(|fault| inside(fault.within("validation").within("default")))
+        client_validation(view, gateway, validation, "default")
+            .map_err(|fault| inside(fault.within("validation").within("default")))
     });
     let per_port = frontend.per_port.iter().enumerate().map(|(index, entry)| {
         let validation = entry.tls.validation.as_ref().map(|validation| {
-            one(view, gateway, validation, &entry.port.to_string())
+            client_validation(view, gateway, validation, &entry.port.to_string())
                 .map_err(|fault| inside(fault.within("validation").within("tls").within_item("perPort", index)))
         });
         (entry.port, validation)
@@ -69,21 +70,21 @@ pub(crate) fn read(view: &View<'_>, gateway: &Gateway) -> FrontendValidation {
     FrontendValidation { default, per_port: per_port.collect() }
 }
 
-fn one(
-    view: &View<'_>,
+fn client_validation(
+    view: &TrackedResources<'_>,
     gateway: &Gateway,
     validation: &FrontendTlsValidation,
     suffix: &str,
 ) -> Result<ClientValidation, Diagnostic> {
     let key = gateway.key();
     let from = ReferenceFrom { group: Gateway::GROUP, kind: Gateway::KIND, namespace: &key.namespace };
-    let authorities = ca_certificates::read(view, from, &validation.ca_certificate_refs)?;
+    let ca_certs = ca_certificates::read(view, from, &validation.ca_certificate_refs)?;
     let name = format!("gateway/{key}/{suffix}/ca.crt");
-    let ca = match authorities {
-        Authorities::Pem(pem) => {
+    let ca = match ca_certs {
+        CaCertificates::Pem(pem) => {
             TlsCaCertificate { name, certificate: Bytes::from(pem.into_bytes()), ..TlsCaCertificate::default() }
         }
-        Authorities::Sds(sds) => TlsCaCertificate { name, sds: Some(sds), ..TlsCaCertificate::default() },
+        CaCertificates::Sds(sds) => TlsCaCertificate { name, sds: Some(sds), ..TlsCaCertificate::default() },
     };
     let insecure_fallback = validation.mode == Some(FrontendValidationModeType::AllowInsecureFallback);
     Ok(ClientValidation { ca, insecure_fallback })
@@ -100,7 +101,7 @@ mod tests {
     use crate::secrets::certificates::tests::pem;
 
     #[test]
-    fn a_port_has_its_own_validation_or_the_default() {
+    fn per_port_frontend_validation_overrides_the_default() {
         let gateway: Gateway = serde_json::from_str(
             r#"{"metadata":{"name":"edge","namespace":"infra"},"spec":{"gatewayClassName":"eg","tls":{"frontend":{
                 "default":{"validation":{"caCertificateRefs":[{"group":"","kind":"ConfigMap","name":"ca"}]}},
@@ -114,7 +115,7 @@ mod tests {
         let ca: ConfigMap = serde_json::from_value(ca).unwrap();
         let resources: Resources = [ca.into()].into_iter().collect();
         let (attachments, config) = (Attachments::default(), Config::default());
-        let read = read(&View::new(&resources, &attachments, &config), &gateway);
+        let read = read(&TrackedResources::new(&resources, &attachments, &config), &gateway);
         let default = read.on_port(443).unwrap().as_ref().unwrap();
         assert_eq!((default.ca.name.as_str(), default.insecure_fallback), ("gateway/infra/edge/default/ca.crt", false));
         assert_eq!(read.on_port(8443), None);

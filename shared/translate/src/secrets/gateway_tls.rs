@@ -9,7 +9,7 @@ use gateway_api::kubernetes::metadata::{Object, ObjectKey};
 use gateway_api::status;
 
 use super::frontend_validation::{self, FrontendValidation};
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 use crate::reference_grants::{ReferenceFrom, ReferenceTo, permitted};
 
 const INVALID_CLIENT_CERTIFICATE_REF: &str = "InvalidClientCertificateRef";
@@ -24,7 +24,7 @@ pub(crate) struct GatewayTls {
 }
 
 /// Reads `spec.tls` of a Gateway.
-pub(crate) fn read(view: &View<'_>, gateway: &Gateway) -> GatewayTls {
+pub(crate) fn read(view: &TrackedResources<'_>, gateway: &Gateway) -> GatewayTls {
     let Some(tls) = &gateway.spec.tls else { return GatewayTls::default() };
     let generation = gateway.metadata.generation;
     let frontend = frontend_validation::read(view, gateway);
@@ -34,7 +34,7 @@ pub(crate) fn read(view: &View<'_>, gateway: &Gateway) -> GatewayTls {
     if frontend.has_insecure_fallback() {
         let message = "clients without a valid certificate are allowed (mode AllowInsecureFallback)";
         let kind = "InsecureFrontendValidationMode";
-        conditions.push(status::holds(kind, "ConfigurationChanged", message, generation));
+        conditions.push(status::true_condition(kind, "ConfigurationChanged", message, generation));
     }
     let fault = match (&client, frontend.faults().last()) {
         (Some(fault), _) => Some((fault.reason, fault)),
@@ -42,15 +42,20 @@ pub(crate) fn read(view: &View<'_>, gateway: &Gateway) -> GatewayTls {
         (None, None) => None,
     };
     conditions.push(match fault {
-        Some((reason, fault)) => status::fails("ResolvedRefs", reason, fault.to_string(), generation),
-        None => status::holds("ResolvedRefs", "ResolvedRefs", "all references in spec.tls are resolved", generation),
+        Some((reason, fault)) => status::false_condition("ResolvedRefs", reason, fault.to_string(), generation),
+        None => status::true_condition(
+            "ResolvedRefs",
+            "ResolvedRefs",
+            "all references in spec.tls are resolved",
+            generation,
+        ),
     });
     GatewayTls { frontend, conditions }
 }
 
 /// Why the client certificate for backends can't be used.
 fn client_certificate_fault(
-    view: &View<'_>,
+    view: &TrackedResources<'_>,
     gateway: &Gateway,
     reference: &SecretObjectReference,
 ) -> Option<Diagnostic> {
@@ -98,12 +103,12 @@ mod tests {
         ))
         .unwrap();
         let (resources, attachments, config) = (Resources::default(), Attachments::default(), Config::default());
-        let tls = read(&View::new(&resources, &attachments, &config), &gateway);
+        let tls = read(&TrackedResources::new(&resources, &attachments, &config), &gateway);
         tls.conditions.first().map(|condition| condition.reason.clone())
     }
 
     #[test]
-    fn each_fault_of_the_certificate_for_backends_has_its_reason() {
+    fn invalid_backend_client_certificate_ref_sets_resolved_refs_reason() {
         assert_eq!(resolved_refs(r#"{"name":"c"}"#).as_deref(), Some(INVALID_CLIENT_CERTIFICATE_REF));
         assert_eq!(resolved_refs(r#"{"name":"c","kind":"Service"}"#).as_deref(), Some(INVALID_CLIENT_CERTIFICATE_REF));
         assert_eq!(resolved_refs(r#"{"name":"c","namespace":"other"}"#).as_deref(), Some("RefNotPermitted"));

@@ -84,9 +84,9 @@ mod tests {
     }
 
     #[test]
-    fn a_response_is_about_one_certificate() {
+    fn ocsp_staple_must_be_der_response_for_only_the_leaf_certificate() {
         assert_eq!(check(&response(&[&[0, 0x81]]), &[0x81]), Ok(()));
-        for (bad, words) in [
+        for (bad, expected) in [
             (response(&[&[2]]), "another certificate"),
             (response(&[&[0x81], &[2]]), "several certificates"),
             (der(SEQUENCE, &[&der(ENUMERATED, &[&[3]])]), "is an error response"),
@@ -97,8 +97,8 @@ mod tests {
             ),
             (Vec::new(), "not a DER-encoded OCSP response"),
         ] {
-            let said = check(&bad, &[0x81]).unwrap_err();
-            assert!(said.contains(words), "{said}");
+            let error = check(&bad, &[0x81]).unwrap_err();
+            assert!(error.contains(expected), "{error}");
         }
     }
 }

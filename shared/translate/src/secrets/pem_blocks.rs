@@ -29,7 +29,7 @@ pub(super) fn blocks(text: &[u8]) -> Vec<Pem> {
 ///
 /// # Errors
 /// Why Envoy would reject it: Envoy doesn't skip broken blocks or recognize indented ones.
-pub(super) fn all_blocks(text: &[u8]) -> Result<Vec<Pem>, String> {
+pub(super) fn strict_blocks(text: &[u8]) -> Result<Vec<Pem>, String> {
     let found = blocks(text);
     match String::from_utf8_lossy(text).lines().filter(|line| line.starts_with(BEGIN)).count() {
         0 if !found.is_empty() => Err(format!("no line begins with {BEGIN}…: remove the characters before it")),
@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_no_block_is_passed_over() {
+    fn lenient_pem_parsing_skips_text_and_corrupt_blocks() {
         let text = "hello\n-----BEGIN A-----\nAQID\n-----END A-----\nbetween\n-----BEGIN B-----\n???\n-----END B-----\n\
                     -----BEGIN C-----\n-----BEGIN D-----\r\nBAUG\r\n-----END D-----";
         let blocks = blocks(text.as_bytes());
@@ -62,9 +62,9 @@ mod tests {
     }
 
     #[test]
-    fn envoy_passes_over_no_block() {
+    fn strict_pem_parsing_rejects_truncated_or_indented_blocks() {
         let one = encode(&[Pem::new("CERTIFICATE", [1, 2, 3])]);
-        let of = |text: String| all_blocks(text.as_bytes()).ok().map(|blocks| blocks.len());
+        let of = |text: String| strict_blocks(text.as_bytes()).ok().map(|blocks| blocks.len());
         assert_eq!(of(format!("# ours\n{one}\n{one}")), Some(2));
         assert_eq!(of(format!("{one}-----BEGIN CERTIFICATE-----\nAQ")), None);
         assert_eq!(of(format!("  {one}")), None);

@@ -86,7 +86,7 @@ pub(super) fn belongs_to(half: &PublicHalf, certificate: &SubjectPublicKeyInfo<'
             significant(key.modulus) == modulus.as_slice() && significant(key.exponent) == exponent.as_slice()
         }
         (PublicHalf::Ec(point), Ok(PublicKey::EC(key))) => point.as_slice() == key.data(),
-        (PublicHalf::EcNumber(number), Ok(PublicKey::EC(key))) => makes_point(number.as_slice(), key.data()),
+        (PublicHalf::EcNumber(number), Ok(PublicKey::EC(key))) => scalar_yields_point(number.as_slice(), key.data()),
         (PublicHalf::Ed25519(key), _) => {
             certificate.algorithm.algorithm.as_bytes() == ED25519
                 && certificate.subject_public_key.data.as_ref() == key.as_slice()
@@ -98,7 +98,7 @@ pub(super) fn belongs_to(half: &PublicHalf, certificate: &SubjectPublicKeyInfo<'
 
 /// Whether this EC private scalar yields this point. False for an unsupported curve (P-521); such a key is accepted
 /// only if it includes its point.
-fn makes_point(number: &[u8], point: &[u8]) -> bool {
+fn scalar_yields_point(number: &[u8], point: &[u8]) -> bool {
     let algorithm = match point.len() {
         P256_POINT => &ECDSA_P256_SHA256_FIXED_SIGNING,
         P384_POINT => &ECDSA_P384_SHA384_FIXED_SIGNING,
@@ -165,7 +165,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_key_is_found_behind_its_parameters() {
+    fn private_key_block_is_found_after_ec_parameters() {
         let blocks = vec![Pem::new("EC PARAMETERS", vec![6, 1, 1]), Pem::new("EC PRIVATE KEY", vec![1])];
         assert_eq!(key_block(blocks).unwrap().tag(), "EC PRIVATE KEY");
         assert_eq!(key_block(vec![Pem::new("CERTIFICATE", vec![1])]).unwrap().tag(), "CERTIFICATE");
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn a_block_that_is_no_key_says_so() {
+    fn unparsable_private_key_error_names_the_pem_format() {
         assert!(parse(&Pem::new("CERTIFICATE", vec![1])).unwrap_err().contains("CERTIFICATE"));
         assert!(parse(&Pem::new("RSA PRIVATE KEY", vec![0x30, 0x82, 0xff, 0xff, 1])).unwrap_err().contains("PKCS#1"));
     }
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn an_ec_key_without_its_point_is_compared_by_the_one_it_makes() {
+    fn ec_key_without_public_point_matches_only_its_own_certificate() {
         for algorithm in [&rcgen::PKCS_ECDSA_P256_SHA256, &rcgen::PKCS_ECDSA_P384_SHA384] {
             let [key, other] = [0, 1].map(|_| rcgen::KeyPair::generate_for(algorithm).unwrap());
             // The secret number out of PKCS#8, and nothing else of it.
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn an_ed25519_key_is_compared() {
+    fn ed25519_key_matches_only_its_own_certificate() {
         let [key, other] = [0, 1].map(|_| rcgen::KeyPair::generate_for(&rcgen::PKCS_ED25519).unwrap());
         let written = Pem::new("PRIVATE KEY", key.serialize_der());
         assert!(belongs(&written, &key) && !belongs(&written, &other));

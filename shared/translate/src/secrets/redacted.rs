@@ -24,8 +24,8 @@ pub fn redacted(secret: &Secret) -> Secret {
     let mut keys: Vec<&String> = secret.data.keys().chain(secret.string_data.keys()).collect();
     keys.sort_unstable();
     keys.dedup();
-    let mut words = Words::default();
-    let data = keys.into_iter().map(|key| (key.clone(), ByteString(value(secret, key, &mut words))));
+    let mut placeholders = PlaceholderNumbers::default();
+    let data = keys.into_iter().map(|key| (key.clone(), ByteString(value(secret, key, &mut placeholders))));
     let ObjectMeta { name, namespace, creation_timestamp, .. } = secret.metadata.clone();
     Secret {
         metadata: ObjectMeta { name, namespace, creation_timestamp, ..ObjectMeta::default() },
@@ -44,9 +44,9 @@ pub fn public_blocks(text: &[u8]) -> Option<String> {
 
 /// The values seen so far; a value's index is its placeholder number.
 #[derive(Default)]
-struct Words<'s>(Vec<&'s [u8]>);
+struct PlaceholderNumbers<'s>(Vec<&'s [u8]>);
 
-impl<'s> Words<'s> {
+impl<'s> PlaceholderNumbers<'s> {
     fn of(&mut self, value: &'s [u8]) -> usize {
         let known = self.0.iter().position(|known| *known == value);
         known.unwrap_or_else(|| {
@@ -56,7 +56,7 @@ impl<'s> Words<'s> {
     }
 }
 
-fn value<'s>(secret: &'s Secret, key: &str, words: &mut Words<'s>) -> Vec<u8> {
+fn value<'s>(secret: &'s Secret, key: &str, placeholders: &mut PlaceholderNumbers<'s>) -> Vec<u8> {
     let value = secret.value(key).unwrap_or_default();
     // An SDS Secret holds only the location of a secret.
     let is_reference = secret.r#type.as_deref() == Some(sds::SDS_SECRET_TYPE);
@@ -76,7 +76,7 @@ fn value<'s>(secret: &'s Secret, key: &str, words: &mut Words<'s>) -> Vec<u8> {
     }
     // API keys of two Secrets mustn't become equal, and some values have to be base64.
     let place = xxh3_64(secret.key().to_string().as_bytes());
-    format!("redacted{place:016x}{:08}", words.of(value)).into_bytes()
+    format!("redacted{place:016x}{:08}", placeholders.of(value)).into_bytes()
 }
 
 /// The public half of `key`, from the certificate in the same Secret; `None` if the key doesn't match it.
@@ -89,7 +89,7 @@ fn public_half(secret: &Secret, key: &Pem) -> Option<Vec<u8>> {
 
 /// Anonymizes an htpasswd file, keeping the number of users. Invalid lines stay invalid.
 fn users(file: &str) -> String {
-    let mut names = Words::default();
+    let mut names = PlaceholderNumbers::default();
     let lines = file.lines().map(str::trim).map(|line| match line.split_once(':') {
         _ if line.is_empty() || line.starts_with('#') => "\n".to_owned(),
         Some((name, password)) => {
@@ -107,33 +107,33 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_certificate_is_judged_as_before_and_its_key_is_gone() {
+    fn redacted_tls_secret_has_no_private_key_but_validates_the_same() {
         let secret = certificates::secret("tls", &["a.example.com"]);
         let mut other = certificates::secret("tls", &["b.example.com"]);
         other.string_data.insert("tls.key".to_owned(), secret.string_data["tls.key"].clone());
         for (secret, is_good) in [(secret, true), (other, false)] {
             let key = secret.string_data["tls.key"].clone();
-            let mut covered = redacted(&secret);
-            let text = String::from_utf8(covered.data["tls.key"].0.clone()).unwrap();
+            let mut copy = redacted(&secret);
+            let text = String::from_utf8(copy.data["tls.key"].0.clone()).unwrap();
             assert!(text.starts_with("-----BEGIN REDACTED PRIVATE KEY-----"), "{text}");
             assert!(key.lines().skip(1).take(1).all(|line| !text.contains(line)));
-            assert!(serving(&covered, "n/tls", None).unwrap_err().message.contains("was redacted"));
-            covered.redacted = true;
-            assert_eq!(serving(&covered, "n/tls", None).is_ok(), is_good);
+            assert!(serving(&copy, "n/tls", None).unwrap_err().message.contains("was redacted"));
+            copy.redacted = true;
+            assert_eq!(serving(&copy, "n/tls", None).is_ok(), is_good);
         }
     }
 
     #[test]
-    fn nothing_of_other_values_is_left_but_which_are_equal() {
+    fn redacted_values_become_placeholders_that_preserve_equality() {
         let mut secret = Secret::default();
         for (key, value) in [("a", "one"), ("b", "two"), ("c", "one"), (".htpasswd", "joe:{SHA}x\neve:$apr1$y\n\nz")] {
             secret.string_data.insert(key.to_owned(), value.to_owned());
         }
         secret.metadata.annotations = [("last-applied".to_owned(), "one".to_owned())].into_iter().collect();
-        let covered = redacted(&secret);
-        let of = |key: &str| String::from_utf8(covered.data[key].0.clone()).unwrap();
+        let copy = redacted(&secret);
+        let of = |key: &str| String::from_utf8(copy.data[key].0.clone()).unwrap();
         assert!(of("a") == of("c") && of("a") != of("b") && of("a").starts_with("redacted"), "{}", of("a"));
         assert_eq!(of(".htpasswd"), format!("user-0:{NO_PASSWORD}\nuser-1:redacted\n\nredacted\n"));
-        assert!(covered.metadata.annotations.is_empty());
+        assert!(copy.metadata.annotations.is_empty());
     }
 }

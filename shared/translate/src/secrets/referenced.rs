@@ -8,14 +8,14 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use pem::Pem;
 use x509_parser::prelude::{CertificateRevocationList, FromDer};
 
-use super::certificates::check_member;
+use super::certificates::check_certificate_block;
 use super::pem_blocks;
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 use crate::policies::attachment::spec::INVALID;
 use crate::reference_grants::{ReferenceFrom, ReferenceTo, permitted};
 
 /// The data key for CA certificates; it is the only key of a ClusterTrustBundle.
-pub(crate) const AUTHORITIES: &str = "ca.crt";
+pub(crate) const CA_KEY: &str = "ca.crt";
 
 /// The value under `key`, or else the object's only value.
 ///
@@ -23,7 +23,7 @@ pub(crate) const AUTHORITIES: &str = "ca.crt";
 /// The value is missing, or the reference isn't permitted. Errors reveal nothing about an object that may not be
 /// referenced.
 pub(crate) fn value(
-    view: &View<'_>,
+    view: &TrackedResources<'_>,
     from: ReferenceFrom<'_>,
     reference: &SecretObjectReference,
     key: &str,
@@ -31,9 +31,9 @@ pub(crate) fn value(
     let mut entries = entries(view, from, reference)?;
     let value = entries.remove(key);
     // A ClusterTrustBundle holds only CAs, so it never serves as the fallback for another key.
-    let may_stand_for_it = entries.len() == 1 && reference.kind.as_deref() != Some("ClusterTrustBundle");
-    let only = if may_stand_for_it { entries.pop_first().map(|(_, only)| only) } else { None };
-    value.or(only).filter(|value| !value.is_empty()).ok_or_else(|| has_no(from, reference, key))
+    let may_fall_back = entries.len() == 1 && reference.kind.as_deref() != Some("ClusterTrustBundle");
+    let only = if may_fall_back { entries.pop_first().map(|(_, only)| only) } else { None };
+    value.or(only).filter(|value| !value.is_empty()).ok_or_else(|| missing_key_fault(from, reference, key))
 }
 
 /// The value under `key` and no other.
@@ -41,17 +41,17 @@ pub(crate) fn value(
 /// # Errors
 /// As for [`value`].
 pub(crate) fn entry(
-    view: &View<'_>,
+    view: &TrackedResources<'_>,
     from: ReferenceFrom<'_>,
     reference: &SecretObjectReference,
     key: &str,
 ) -> Result<Vec<u8>, Diagnostic> {
     let value = entries(view, from, reference)?.remove(key);
-    value.filter(|value| !value.is_empty()).ok_or_else(|| has_no(from, reference, key))
+    value.filter(|value| !value.is_empty()).ok_or_else(|| missing_key_fault(from, reference, key))
 }
 
 /// The fault for an object that lacks `key`, attributed to that object.
-fn has_no(from: ReferenceFrom<'_>, reference: &SecretObjectReference, key: &str) -> Diagnostic {
+fn missing_key_fault(from: ReferenceFrom<'_>, reference: &SecretObjectReference, key: &str) -> Diagnostic {
     let kind = match reference.kind.as_deref() {
         Some("ConfigMap") => "ConfigMap",
         Some("ClusterTrustBundle") => "ClusterTrustBundle",
@@ -59,7 +59,7 @@ fn has_no(from: ReferenceFrom<'_>, reference: &SecretObjectReference, key: &str)
     };
     let object = ObjectKey::new(reference.namespace.as_deref().unwrap_or(from.namespace), &reference.name);
     let fault = Diagnostic::new(FieldPath::root(), INVALID, format!("{kind} {object} has no {key}"));
-    fault.lies_in(kind, &object, FieldPath::root())
+    fault.with_origin(kind, &object, FieldPath::root())
 }
 
 /// All values of the referenced Secret or ConfigMap, by key.
@@ -68,7 +68,7 @@ fn has_no(from: ReferenceFrom<'_>, reference: &SecretObjectReference, key: &str)
 /// The object can't be found, or the reference isn't permitted. Errors reveal nothing about an object that may not be
 /// referenced.
 pub(crate) fn entries(
-    view: &View<'_>,
+    view: &TrackedResources<'_>,
     from: ReferenceFrom<'_>,
     reference: &SecretObjectReference,
 ) -> Result<BTreeMap<String, Vec<u8>>, Diagnostic> {
@@ -85,7 +85,7 @@ pub(crate) fn entries(
              to refer to it",
             from.kind, from.namespace
         ))
-        .mended_by(Remedy::Grant));
+        .with_remedy(Remedy::Grant));
     }
     let object = ObjectKey::new(namespace, name);
     let found = match kind {
@@ -99,7 +99,7 @@ pub(crate) fn entries(
             .map(|map| map.data.iter().map(|(key, value)| (key.clone(), value.clone().into_bytes())).collect()),
         "ClusterTrustBundle" => view
             .cluster_trust_bundle(name)
-            .map(|bundle| BTreeMap::from([(AUTHORITIES.to_owned(), bundle.spec.trust_bundle.clone().into_bytes())])),
+            .map(|bundle| BTreeMap::from([(CA_KEY.to_owned(), bundle.spec.trust_bundle.clone().into_bytes())])),
         _ => return Err(fault(format!("kind {kind} is not supported here; refer to a Secret or a ConfigMap"))),
     };
     found.ok_or_else(|| fault(format!("there is no {kind} {object}; create it or correct the reference")))
@@ -110,21 +110,25 @@ pub(crate) fn entries(
 ///
 /// # Errors
 /// Why none of them can be used.
-pub(crate) fn add_authorities(view: &View<'_>, bundle: &[u8], authorities: &mut Vec<Pem>) -> Result<(), String> {
+pub(crate) fn add_ca_certificates(
+    view: &TrackedResources<'_>,
+    bundle: &[u8],
+    certificates: &mut Vec<Pem>,
+) -> Result<(), String> {
     let blocks = pem_blocks::blocks(bundle);
     let mut refused = None;
     let mut usable = 0;
     for block in &blocks {
-        match check_member("a CA certificate", block.contents(), view.now()) {
+        match check_certificate_block("a CA certificate", block.contents(), view.now()) {
             Ok(expires) => {
                 usable += 1;
-                view.note_until(expires);
-                if !authorities.iter().any(|it| it.contents() == block.contents()) {
-                    authorities.push(block.clone());
+                view.record_expiry(expires);
+                if !certificates.iter().any(|it| it.contents() == block.contents()) {
+                    certificates.push(block.clone());
                 }
             }
             Err(refusal) => {
-                refusal.holds_until.into_iter().for_each(|until| view.note_until(until));
+                refusal.valid_from.into_iter().for_each(|until| view.record_expiry(until));
                 refused.get_or_insert(refusal.message);
             }
         }
@@ -145,8 +149,8 @@ pub(crate) fn encode(certificates: &[Pem]) -> String {
 ///
 /// # Errors
 /// Why it can't be used now.
-pub(crate) fn check_revoked(view: &View<'_>, list: &[u8]) -> Result<(), String> {
-    let blocks = pem_blocks::all_blocks(list)?;
+pub(crate) fn check_crl(view: &TrackedResources<'_>, list: &[u8]) -> Result<(), String> {
+    let blocks = pem_blocks::strict_blocks(list)?;
     let block = blocks.first().ok_or("it contains no PEM certificate revocation list (CRL)")?;
     let (_, list) = CertificateRevocationList::from_der(block.contents())
         .map_err(|error| format!("the certificate revocation list (CRL) can't be read: {error}"))?;
@@ -155,11 +159,11 @@ pub(crate) fn check_revoked(view: &View<'_>, list: &[u8]) -> Result<(), String> 
         if now > next {
             return Err("the certificate revocation list (CRL) has expired; renew it".to_owned());
         }
-        view.note_until(next.saturating_add(1));
+        view.record_expiry(next.saturating_add(1));
     }
     let since = list.last_update().timestamp();
     if now < since {
-        view.note_until(since);
+        view.record_expiry(since);
         return Err("the certificate revocation list (CRL) isn't valid yet".to_owned());
     }
     Ok(())

@@ -40,7 +40,7 @@ mod tests {
     }
 
     #[test]
-    fn only_sockets_of_this_host_are_taken() {
+    fn sds_secret_url_must_be_a_local_unix_socket() {
         assert_eq!(read("unix:///run/sds.sock").unwrap(), "/run/sds.sock");
         assert_eq!(read("unix://./sds.sock").unwrap(), "./sds.sock");
         for url in ["http://sds:80", "unix://host/sds.sock", "sds.sock"] {

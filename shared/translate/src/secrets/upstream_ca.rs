@@ -7,12 +7,12 @@ use gateway_api::names::SYSTEM_TRUST_STORE;
 use gateway_ir::form::bytes::Bytes;
 use gateway_ir::tls::TlsCaCertificate;
 
-use super::ca_certificates::{self, Authorities};
-use crate::engine::view::View;
+use super::ca_certificates::{self, CaCertificates};
+use crate::engine::view::TrackedResources;
 use crate::reference_grants::ReferenceFrom;
 
 /// The system trust store, for the object `owner`.
-pub(crate) fn of_system(view: &View<'_>, owner: &ObjectKey) -> TlsCaCertificate {
+pub(crate) fn of_system(view: &TrackedResources<'_>, owner: &ObjectKey) -> TlsCaCertificate {
     let name = if view.config().per_resource_system_ca_secret { name(owner) } else { SYSTEM_TRUST_STORE.to_owned() };
     TlsCaCertificate { name, ..TlsCaCertificate::default() }
 }
@@ -22,7 +22,7 @@ pub(crate) fn of_system(view: &View<'_>, owner: &ObjectKey) -> TlsCaCertificate 
 /// # Errors
 /// The first invalid reference; the path starts at the list.
 pub(crate) fn referenced(
-    view: &View<'_>,
+    view: &TrackedResources<'_>,
     from: ReferenceFrom<'_>,
     owner: &ObjectKey,
     references: &[LocalObjectReference],
@@ -37,8 +37,8 @@ pub(crate) fn referenced(
         })
         .collect();
     let (certificate, sds) = match ca_certificates::read(view, from, &references)? {
-        Authorities::Pem(pem) => (Bytes::from(pem), None),
-        Authorities::Sds(sds) => (Bytes::default(), Some(sds)),
+        CaCertificates::Pem(pem) => (Bytes::from(pem), None),
+        CaCertificates::Sds(sds) => (Bytes::default(), Some(sds)),
     };
     Ok(TlsCaCertificate { name: name(owner), certificate, sds })
 }

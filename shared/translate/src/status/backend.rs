@@ -2,11 +2,11 @@
 
 use gateway_api::backend::{Backend, BackendStatus};
 use gateway_api::config::Config;
-use gateway_api::status::{fails, holds};
+use gateway_api::status::{false_condition, true_condition};
 use gateway_resources::Resources;
 
 use crate::backends::validity;
-use crate::engine::view::{Attachments, View};
+use crate::engine::view::{Attachments, TrackedResources};
 
 /// The status of a Backend. Envoy Gateway reports a rejection as condition `Invalid` with reason `Accepted`, and users'
 /// scripts rely on that.
@@ -15,15 +15,15 @@ pub fn backend_status(resources: &Resources, config: &Config, backend: &Backend)
     let fault = if config.backend_enabled {
         // It doesn't depend on Gateways.
         let attachments = Attachments::default();
-        validity::fault(&View::new(resources, &attachments, config), backend).map(|fault| fault.to_string())
+        validity::fault(&TrackedResources::new(resources, &attachments, config), backend).map(|fault| fault.to_string())
     } else {
         Some(
             "the Backend API is disabled: set extensionApis.enableBackend in the EnvoyGateway configuration".to_owned(),
         )
     };
     let condition = match fault {
-        Some(fault) => fails("Invalid", "Accepted", fault, generation),
-        None => holds("Accepted", "Accepted", "The Backend is valid", generation),
+        Some(fault) => false_condition("Invalid", "Accepted", fault, generation),
+        None => true_condition("Accepted", "Accepted", "The Backend is valid", generation),
     };
     BackendStatus { conditions: vec![condition] }
 }

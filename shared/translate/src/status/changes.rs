@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use gateway_api::kubernetes::metadata::{Object, ObjectKey};
-use gateway_api::raw_object::{RawId, RawKind, Target, TargetKind};
+use gateway_api::raw_object::{PolicyTarget, RawId, RawKind, TargetKind};
 use imbl::ordmap::DiffItem;
 use rustc_hash::FxHashSet;
 
 use super::gateways::named_envoy_proxies;
 use super::object::{Statuses, live_of};
 use super::refused_rules;
-use super::subjects::{Subject, SubjectKind};
+use super::subjects::{StatusSubject, StatusSubjectKind};
 use crate::decision::ParentOutcome;
 use crate::engine::assembly::{ListenerSummary, RouteId};
 use crate::fleets::fleet::{Fleet, GatewayContext};
@@ -20,7 +20,7 @@ use crate::translate::Translation;
 impl Statuses<'_> {
     /// The objects whose status may have changed since `before`, in write order. Includes objects that no longer get a
     /// status. Takes time proportional to the diff.
-    pub fn changed_since(&self, before: &Statuses<'_>) -> BTreeSet<Subject> {
+    pub fn changed_since(&self, before: &Statuses<'_>) -> BTreeSet<StatusSubject> {
         if self.config != before.config {
             return self.subjects().into_iter().chain(before.subjects()).collect();
         }
@@ -30,21 +30,21 @@ impl Statuses<'_> {
         self.listener_sets(before, &mut changed);
         self.classes(before, &mut changed);
         self.backends(before, &mut changed);
-        self.written_objects(before, &mut changed);
+        self.changed_policies(before, &mut changed);
         changed
     }
 
     /// Backends that changed, and Backends targeted by a BackendTLSPolicy that changed.
-    fn backends(&self, before: &Statuses<'_>, changed: &mut BTreeSet<Subject>) {
+    fn backends(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
         let backends = before.resources.backends().changes(self.resources.backends());
-        changed.extend(backends.map(|change| Subject::new(SubjectKind::Backend, change.key.clone())));
+        changed.extend(backends.map(|change| StatusSubject::new(StatusSubjectKind::Backend, change.key.clone())));
         let (old, new) = (before.resources.raw_objects(), self.resources.raw_objects());
         for id in old.changed(new).filter(|id| id.kind == RawKind::BackendTlsPolicy) {
             let targets = [old, new].into_iter().filter_map(|objects| objects.with_id(id)).flat_map(|it| &it.targets);
             changed.extend(targets.filter_map(|target| match target {
-                Target::Named { kind: TargetKind::Backend, name, section: _ } => {
+                PolicyTarget::Named { kind: TargetKind::Backend, name, section: _ } => {
                     let key = ObjectKey { namespace: Arc::clone(&id.key.namespace), name: Arc::clone(name) };
-                    Some(Subject::new(SubjectKind::Backend, key))
+                    Some(StatusSubject::new(StatusSubjectKind::Backend, key))
                 }
                 _ => None,
             }));
@@ -52,12 +52,12 @@ impl Statuses<'_> {
     }
 
     /// Policies that changed, and policies with a decision in a fleet or route that was retranslated.
-    fn written_objects(&self, before: &Statuses<'_>, changed: &mut BTreeSet<Subject>) {
+    fn changed_policies(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
         let (old, new) = (before.resources.raw_objects(), self.resources.raw_objects());
         if old.is_empty() && new.is_empty() {
             return;
         }
-        let subject = |id: &RawId| Subject::new(SubjectKind::Raw(id.kind), id.key.clone());
+        let subject = |id: &RawId| StatusSubject::new(StatusSubjectKind::Raw(id.kind), id.key.clone());
         changed.extend(old.changed(new).map(subject));
         // Patches are few.
         if before.served.patched != self.served.patched {
@@ -81,13 +81,13 @@ impl Statuses<'_> {
                 fleets.extend(above.map(|(key, fleet)| (&**key, &**fleet)));
             }
         }
-        let fleets = fleets.into_values().chain(made_anew(old, new)).chain(made_anew(new, old));
+        let fleets = fleets.into_values().chain(retranslated_fleets(old, new)).chain(retranslated_fleets(new, old));
         changed.extend(fleets.flat_map(|fleet| &fleet.policies).map(|decision| subject(&decision.policy)));
     }
 
     /// Routes that were retranslated, and routes that began or ceased to overlap with another route.
-    fn routes(&self, before: &Statuses<'_>, changed: &mut BTreeSet<Subject>) {
-        let subject = |id: &RouteId| Subject::new(SubjectKind::Route(id.kind), id.key.clone());
+    fn routes(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
+        let subject = |id: &RouteId| StatusSubject::new(StatusSubjectKind::Route(id.kind), id.key.clone());
         for item in before.translation.routes.diff(&self.translation.routes) {
             match item {
                 DiffItem::Add(id, _) | DiffItem::Remove(id, _) => drop(changed.insert(subject(id))),
@@ -106,17 +106,17 @@ impl Statuses<'_> {
         let nothing = ListenerSummary::default();
         for (name, summary) in new {
             let earlier = old.get(name).unwrap_or(&nothing);
-            changed.extend(summary.rivals_changed_since(earlier).map(subject));
+            changed.extend(summary.overlaps_changed_since(earlier).map(subject));
         }
         for (_, gone) in old.iter().filter(|(name, _)| !new.contains_key(*name)) {
-            changed.extend(nothing.rivals_changed_since(gone).map(subject));
+            changed.extend(nothing.overlaps_changed_since(gone).map(subject));
         }
     }
 
     /// Gateways whose fleet was retranslated or changed its live state, or whose listeners' attached route counts
     /// changed.
-    fn gateways(&self, before: &Statuses<'_>, changed: &mut BTreeSet<Subject>) {
-        let counted = self.listeners_counted_anew(before);
+    fn gateways(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
+        let counted = self.listeners_with_changed_route_count(before);
         let (old, new) = (&before.translation.fleets, &self.translation.fleets);
         let nothing_new = |fleet: &Fleet, key: &str| {
             let same_live = match (before.live, self.live) {
@@ -145,17 +145,17 @@ impl Statuses<'_> {
     }
 
     /// ListenerSets that changed, or whose Gateway did.
-    fn listener_sets(&self, before: &Statuses<'_>, changed: &mut BTreeSet<Subject>) {
+    fn listener_sets(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
         let (old, new) = (before.resources.listener_sets(), self.resources.listener_sets());
-        let subject = |key: ObjectKey| Subject::new(SubjectKind::ListenerSet, key);
-        let gateways = changed.iter().filter(|subject| subject.kind == SubjectKind::Gateway);
+        let subject = |key: ObjectKey| StatusSubject::new(StatusSubjectKind::ListenerSet, key);
+        let gateways = changed.iter().filter(|subject| subject.kind == StatusSubjectKind::Gateway);
         let of_gateways = gateways.flat_map(|gateway| self.resources.listener_sets_of(&gateway.key));
         let of_gateways: Vec<ObjectKey> = of_gateways.map(|set| set.key()).collect();
         changed.extend(of_gateways.into_iter().map(subject));
         changed.extend(old.changes(new).map(|change| subject(change.key.clone())));
     }
 
-    fn listeners_counted_anew(&self, before: &Statuses<'_>) -> FxHashSet<Arc<str>> {
+    fn listeners_with_changed_route_count(&self, before: &Statuses<'_>) -> FxHashSet<Arc<str>> {
         let (old, new) = (&before.translation.listeners, &self.translation.listeners);
         let count = |statuses: &Translation, name: &Arc<str>| statuses.listeners.get(name).map_or(0, |it| it.attached);
         old.keys()
@@ -166,9 +166,9 @@ impl Statuses<'_> {
     }
 
     /// GatewayClasses (few, so all are compared), and the EnvoyProxies that a changed class or fleet may reference.
-    fn classes(&self, before: &Statuses<'_>, changed: &mut BTreeSet<Subject>) {
+    fn classes(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
         let (old, new) = (before.translation, self.translation);
-        let subject = |name: &Arc<str>| Subject::new(SubjectKind::GatewayClass, ObjectKey::cluster(name));
+        let subject = |name: &Arc<str>| StatusSubject::new(StatusSubjectKind::GatewayClass, ObjectKey::cluster(name));
         let shows_features = |statuses: &Statuses<'_>| statuses.live.is_some();
         for name in old.classes.keys().chain(new.classes.keys()) {
             if old.classes.get(name) != new.classes.get(name)
@@ -182,11 +182,11 @@ impl Statuses<'_> {
             return;
         }
         let differing = |ours: &Translation, theirs: &Translation| -> Vec<ObjectKey> {
-            let gateways = made_anew(ours, theirs).flat_map(|fleet| &fleet.gateways);
+            let gateways = retranslated_fleets(ours, theirs).flat_map(|fleet| &fleet.gateways);
             named_envoy_proxies(ours.classes.values(), gateways).collect()
         };
         let proxies = differing(old, new).into_iter().chain(differing(new, old));
-        changed.extend(proxies.map(|key| Subject::new(SubjectKind::EnvoyProxy, key)));
+        changed.extend(proxies.map(|key| StatusSubject::new(StatusSubjectKind::EnvoyProxy, key)));
     }
 }
 
@@ -197,13 +197,13 @@ fn same_fleets(old: &Translation, new: &Translation) -> bool {
 }
 
 /// The fleets of `ours` that are missing from `theirs` or were retranslated.
-fn made_anew<'t>(ours: &'t Translation, theirs: &'t Translation) -> impl Iterator<Item = &'t Fleet> {
+fn retranslated_fleets<'t>(ours: &'t Translation, theirs: &'t Translation) -> impl Iterator<Item = &'t Fleet> {
     let is_kept = |key: &Arc<str>, fleet: &Arc<Fleet>| theirs.fleets.get(key).is_some_and(|it| Arc::ptr_eq(it, fleet));
     ours.fleets.iter().filter(move |(key, fleet)| !is_kept(key, fleet)).map(|(_, fleet)| &**fleet)
 }
 
-fn gateways_of(fleet: &Fleet) -> impl Iterator<Item = Subject> {
-    fleet.gateways.iter().map(|context| Subject::new(SubjectKind::Gateway, context.gateway.key()))
+fn gateways_of(fleet: &Fleet) -> impl Iterator<Item = StatusSubject> {
+    fleet.gateways.iter().map(|context| StatusSubject::new(StatusSubjectKind::Gateway, context.gateway.key()))
 }
 
 #[cfg(test)]
@@ -211,12 +211,12 @@ mod tests {
     use gateway_api::any_object::AnyObject;
     use gateway_api::config::Config;
     use gateway_api::status::live::{LiveAddress, LiveFleet, LiveFleets, LiveService};
-    use gateway_ir::served::Served;
+    use gateway_ir::served::XdsBuildReport;
     use gateway_resources::Resources;
 
     use super::*;
     use crate::status::object::HeldFleets;
-    use crate::translate::{Cache, translate};
+    use crate::translate::{TranslationCache, translate};
 
     fn object<T: Object + serde::de::DeserializeOwned + Into<AnyObject>>(json: &str) -> AnyObject {
         serde_json::from_str::<T>(json).unwrap().into()
@@ -237,15 +237,15 @@ mod tests {
     }
 
     /// What changes in the statuses of some objects when `change` is made to them, and how a full reading differs.
-    struct World {
+    struct Fixture {
         resources: Resources,
         config: Config,
-        cache: Cache,
+        cache: TranslationCache,
         translation: Translation,
         live: LiveFleets,
     }
 
-    impl World {
+    impl Fixture {
         fn new() -> Self {
             let class = object::<gateway_api::gateway_api::gateway_class::GatewayClass>(&format!(
                 r#"{{"metadata":{{"name":"eg"}},"spec":{{"controllerName":"{}"}}}}"#,
@@ -260,7 +260,7 @@ mod tests {
                 route("three", "b", "/three"),
             ];
             let resources: Resources = objects.into_iter().collect();
-            let (config, mut cache) = (Config::default(), Cache::default());
+            let (config, mut cache) = (Config::default(), TranslationCache::default());
             let translation = translate(&resources, &config, &mut cache);
             Self { resources, config, cache, translation, live: LiveFleets::new() }
         }
@@ -277,7 +277,7 @@ mod tests {
                 translation: &translation,
                 live: Some(&live),
                 held: &held,
-                served: &Served::default(),
+                served: &XdsBuildReport::default(),
             };
             let after = Statuses {
                 resources: &self.resources,
@@ -285,7 +285,7 @@ mod tests {
                 translation: &self.translation,
                 live: Some(&self.live),
                 held: &held,
-                served: &Served::default(),
+                served: &XdsBuildReport::default(),
             };
             let found = after.changed_since(&before);
             for subject in before.subjects().into_iter().chain(after.subjects()) {
@@ -297,54 +297,54 @@ mod tests {
     }
 
     #[test]
-    fn nothing_changes_by_itself() {
-        assert!(World::new().change(|_, _| {}).is_empty());
+    fn no_status_changes_without_input_change() {
+        assert!(Fixture::new().change(|_, _| {}).is_empty());
     }
 
     #[test]
-    fn one_route_is_one_status() {
-        let changed = World::new().change(|resources, _| resources.insert(route("one", "a", "/1")));
+    fn editing_a_route_changes_only_its_own_status() {
+        let changed = Fixture::new().change(|resources, _| resources.insert(route("one", "a", "/1")));
         assert_eq!(changed, ["HTTPRoute infra/one"]);
     }
 
     #[test]
-    fn whoever_matches_the_same_is_told_too() {
-        let mut world = World::new();
-        let changed = world.change(|resources, _| resources.insert(route("one", "a", "/two")));
+    fn route_overlap_change_marks_both_routes_as_changed() {
+        let mut fixture = Fixture::new();
+        let changed = fixture.change(|resources, _| resources.insert(route("one", "a", "/two")));
         assert_eq!(changed, ["HTTPRoute infra/one", "HTTPRoute infra/two"]);
-        let changed = world.change(|resources, _| resources.insert(route("one", "a", "/one")));
+        let changed = fixture.change(|resources, _| resources.insert(route("one", "a", "/one")));
         assert_eq!(changed, ["HTTPRoute infra/one", "HTTPRoute infra/two"]);
     }
 
     #[test]
-    fn a_route_that_moves_changes_the_counts_of_both_gateways() {
-        let changed = World::new().change(|resources, _| resources.insert(route("one", "b", "/one")));
+    fn moving_a_route_changes_the_status_of_both_gateways() {
+        let changed = Fixture::new().change(|resources, _| resources.insert(route("one", "b", "/one")));
         assert_eq!(changed, ["Gateway infra/a", "Gateway infra/b", "HTTPRoute infra/one"]);
     }
 
     #[test]
-    fn what_is_gone_is_named() {
-        let changed = World::new().change(|resources, _| {
+    fn deleting_a_route_marks_it_and_its_gateway_as_changed() {
+        let changed = Fixture::new().change(|resources, _| {
             resources.remove(&route("three", "b", "/three"));
         });
         assert_eq!(changed, ["Gateway infra/b", "HTTPRoute infra/three"]);
     }
 
     #[test]
-    fn of_a_class_that_is_not_accepted_the_fleets_that_run_are_shown() {
-        let mut world = World::new();
+    fn gateways_of_rejected_class_keep_addresses_of_running_fleets() {
+        let mut fixture = Fixture::new();
         let unreadable = format!(
             r#"{{"metadata":{{"name":"eg"}},"spec":{{"controllerName":"{}","parametersRef":
                 {{"group":"gateway.envoyproxy.io","kind":"EnvoyProxy","name":"p","namespace":"n"}}}}}}"#,
             gateway_api::envoy_gateway::defaults::CONTROLLER_NAME
         );
         let unreadable = object::<gateway_api::gateway_api::gateway_class::GatewayClass>(&unreadable);
-        world.change(|resources, _| resources.insert(unreadable));
+        fixture.change(|resources, _| resources.insert(unreadable));
         let address = |ip: &str| LiveFleet {
             service: Some(LiveService { addresses: vec![LiveAddress::Ip(ip.to_owned())], fixed: Vec::new() }),
             ..LiveFleet::default()
         };
-        let changed = world.change(|_, live| {
+        let changed = fixture.change(|_, live| {
             live.insert("infra/a".into(), LiveFleet::default());
             live.insert("infra/b".into(), address("10.0.0.2"));
             live.insert("eg".into(), address("10.0.0.1"));
@@ -352,23 +352,24 @@ mod tests {
         assert_eq!(changed, ["Gateway infra/a", "Gateway infra/b"]);
         let held = HeldFleets::new();
         let statuses = Statuses {
-            resources: &world.resources,
-            config: &world.config,
-            translation: &world.translation,
-            live: Some(&world.live),
+            resources: &fixture.resources,
+            config: &fixture.config,
+            translation: &fixture.translation,
+            live: Some(&fixture.live),
             held: &held,
-            served: &Served::default(),
+            served: &XdsBuildReport::default(),
         };
         let shown = |name| {
-            let status = statuses.of(&Subject::new(SubjectKind::Gateway, ObjectKey::new("infra", name))).unwrap();
+            let status =
+                statuses.of(&StatusSubject::new(StatusSubjectKind::Gateway, ObjectKey::new("infra", name))).unwrap();
             status.pointer("/addresses/0/value").cloned()
         };
         assert_eq!((shown("a"), shown("b")), (Some("10.0.0.1".into()), Some("10.0.0.2".into())));
     }
 
     #[test]
-    fn a_fleet_that_runs_otherwise_is_its_gateways_alone() {
-        let changed = World::new().change(|_, live| {
+    fn live_fleet_change_affects_only_its_own_gateway_status() {
+        let changed = Fixture::new().change(|_, live| {
             live.insert("infra/b".into(), LiveFleet { problem: Some("no".to_owned()), ..LiveFleet::default() });
         });
         assert_eq!(changed, ["Gateway infra/b"]);

@@ -8,20 +8,20 @@ use gateway_api::config::Config;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::{Document, RawId, RawKind};
 use gateway_documents::reading::read;
-use gateway_ir::served::Served;
+use gateway_ir::served::XdsBuildReport;
 use gateway_resources::Resources;
 use gateway_resources::externals::Externals;
 use serde_json::Value;
 
 use super::object::{HeldFleets, Statuses};
 use super::policies::decisions;
-use super::subjects::{Subject, SubjectKind};
+use super::subjects::{StatusSubject, StatusSubjectKind};
 use super::unenforced::not_enforced;
 use crate::backends::backend;
 use crate::decision::ParentDecision;
 use crate::fleets::envoy_proxy;
-use crate::policies::enforcement::{Closing, unknown};
-use crate::translate::{Cache, Translation, translate};
+use crate::policies::enforcement::{FailClosedCause, unknown_fields};
+use crate::translate::{Translation, TranslationCache, translate};
 
 /// An object that would be served differently.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,7 +29,7 @@ pub struct Difference {
     /// Whether something is closed because of it; otherwise something is left out.
     pub closes: bool,
     /// The object.
-    pub object: Subject,
+    pub object: StatusSubject,
     /// A message saying what isn't enforced, and the consequence.
     pub words: String,
 }
@@ -45,21 +45,25 @@ pub fn difference(kind: RawKind, object: &Value, controller: &str) -> Option<Dif
         .copied()
         .filter(|entry| entry.get("controllerName").and_then(Value::as_str) == Some(controller))
         .collect();
-    if ours.is_empty() && !entries.is_empty() || !ours.is_empty() && ours.iter().all(|entry| is_refused(entry)) {
+    if ours.is_empty() && !entries.is_empty() || !ours.is_empty() && ours.iter().all(|entry| is_not_accepted(entry)) {
         return None;
     }
     let object = read::<Document>(object).ok()?.of(kind);
     let words = not_enforced(&object)?;
-    let object = Subject::new(SubjectKind::Raw(kind), object.id.key);
+    let object = StatusSubject::new(StatusSubjectKind::Raw(kind), object.id.key);
     Some(Difference { closes: true, object, words })
 }
 
 /// The objects that are accepted now but won't be after translating all resources. `before` has the statuses written
 /// for `config`'s controller. Look-ups of external data are assumed to succeed.
-pub fn changed(mut resources: Resources, before: &BTreeMap<Subject, Value>, config: &Config) -> Vec<Difference> {
-    let mut cache = Cache::default();
+pub fn takeover_differences(
+    mut resources: Resources,
+    before: &BTreeMap<StatusSubject, Value>,
+    config: &Config,
+) -> Vec<Difference> {
+    let mut cache = TranslationCache::default();
     let wanted = translate(&resources, config, &mut cache).wanted;
-    resources.set_externals(Arc::new(Externals::default().answered_by(&wanted)));
+    resources.set_externals(Arc::new(Externals::default().with_placeholders_for(&wanted)));
     let translation = translate(&resources, config, &mut cache);
     let held = HeldFleets::new();
     let statuses = Statuses {
@@ -68,9 +72,10 @@ pub fn changed(mut resources: Resources, before: &BTreeMap<Subject, Value>, conf
         translation: &translation,
         live: None,
         held: &held,
-        served: &Served::default(),
+        served: &XdsBuildReport::default(),
     };
-    let closing: BTreeSet<&RawId> = closings(&translation).filter_map(|(_, closing)| closing.by.policy()).collect();
+    let closing: BTreeSet<&RawId> =
+        fail_closed_rules(&translation).filter_map(|(_, closing)| closing.by.policy()).collect();
     let mut found = Vec::new();
     for object in statuses.subjects() {
         let Some(was) = before.get(&object) else { continue };
@@ -80,19 +85,19 @@ pub fn changed(mut resources: Resources, before: &BTreeMap<Subject, Value>, conf
             found.push(Difference { closes: false, object: object.clone(), words });
         }
         let status = statuses.of(&object).unwrap_or_default();
-        let was = told(was, &config.controller_name);
-        let held_before = |now: &FlatCondition<'_>| {
-            was.iter().any(|it| (&it.place, it.about) == (&now.place, now.about) && it.holds())
+        let was = flat_conditions(was, &config.controller_name);
+        let was_true = |now: &FlatCondition<'_>| {
+            was.iter().any(|it| (&it.place, it.about) == (&now.place, now.about) && it.is_true())
         };
         let mut words: Vec<&str> = Vec::new();
         let is_worse = |now: &&FlatCondition<'_>| match now.about {
-            "Accepted" | "ResolvedRefs" => !now.holds() && held_before(now),
+            "Accepted" | "ResolvedRefs" => !now.is_true() && was_true(now),
             "PartiallyInvalid" => {
-                now.holds() && !held_before(now) && held_before(&FlatCondition { about: "Accepted", ..(*now).clone() })
+                now.is_true() && !was_true(now) && was_true(&FlatCondition { about: "Accepted", ..(*now).clone() })
             }
             _ => false,
         };
-        let now = told(&status, &config.controller_name);
+        let now = flat_conditions(&status, &config.controller_name);
         for now in now.iter().filter(is_worse) {
             if !words.contains(&now.message) {
                 words.push(now.message);
@@ -104,11 +109,12 @@ pub fn changed(mut resources: Resources, before: &BTreeMap<Subject, Value>, conf
         }
     }
     // Other controllers reject such a policy too, but leave its target open.
-    for (route, closing) in closings(&translation).filter(|(route, _)| !is_http(route)) {
+    for (route, closing) in fail_closed_rules(&translation).filter(|(route, _)| !is_http(route)) {
         let Some(policy) = closing.by.policy() else { continue };
-        let policy = Subject::new(SubjectKind::Raw(policy.kind), policy.key.clone());
-        let is_told = |object: &Subject| found.iter().any(|it: &Difference| it.closes && it.object == *object);
-        if before.contains_key(&route) && !is_told(&policy) && !is_told(&route) {
+        let policy = StatusSubject::new(StatusSubjectKind::Raw(policy.kind), policy.key.clone());
+        let is_reported =
+            |object: &StatusSubject| found.iter().any(|it: &Difference| it.closes && it.object == *object);
+        if before.contains_key(&route) && !is_reported(&policy) && !is_reported(&route) {
             found.push(Difference { closes: true, object: route, words: closing.to_string() });
         }
     }
@@ -116,34 +122,40 @@ pub fn changed(mut resources: Resources, before: &BTreeMap<Subject, Value>, conf
 }
 
 /// The closings of all rules, each with its route.
-fn closings(translation: &Translation) -> impl Iterator<Item = (Subject, &Closing)> {
+fn fail_closed_rules(translation: &Translation) -> impl Iterator<Item = (StatusSubject, &FailClosedCause)> {
     translation.routes.iter().flat_map(|(id, fragment)| {
-        let closed = fragment.parents.iter().flat_map(ParentDecision::met).flat_map(|listener| &listener.closed);
-        closed.map(move |closed| (Subject::new(SubjectKind::Route(id.kind), id.key.clone()), &closed.because))
+        let closed = fragment.parents.iter().flat_map(ParentDecision::listeners).flat_map(|listener| &listener.closed);
+        closed
+            .map(move |closed| (StatusSubject::new(StatusSubjectKind::Route(id.kind), id.key.clone()), &closed.because))
     })
 }
 
-const fn is_http(route: &Subject) -> bool {
-    matches!(route.kind, SubjectKind::Route(kind) if kind.is_http())
+const fn is_http(route: &StatusSubject) -> bool {
+    matches!(route.kind, StatusSubjectKind::Route(kind) if kind.is_http())
 }
 
 /// Whether something is closed because `object` isn't accepted.
-fn closes(resources: &Resources, translation: &Translation, closing: &BTreeSet<&RawId>, object: &Subject) -> bool {
-    let SubjectKind::Raw(kind) = object.kind else { return true };
+fn closes(
+    resources: &Resources,
+    translation: &Translation,
+    closing: &BTreeSet<&RawId>,
+    object: &StatusSubject,
+) -> bool {
+    let StatusSubjectKind::Raw(kind) = object.kind else { return true };
     let id = RawId { kind, key: object.key.clone() };
     let Some(policy) = resources.raw_objects().with_id(&id) else { return false };
-    let is_unfit = || decisions(translation, policy).any(|decision| !decision.faults.is_empty());
-    closing.contains(&id) || !unknown(policy).is_empty() || kind == RawKind::BackendTlsPolicy && is_unfit()
+    let has_faults = || decisions(translation, policy).any(|decision| !decision.faults.is_empty());
+    closing.contains(&id) || !unknown_fields(policy).is_empty() || kind == RawKind::BackendTlsPolicy && has_faults()
 }
 
 /// The fields of an EnvoyProxy or Backend that have no effect here.
-fn without_effect(resources: &Resources, object: &Subject) -> Vec<String> {
+fn without_effect(resources: &Resources, object: &StatusSubject) -> Vec<String> {
     let fields = match object.kind {
-        SubjectKind::EnvoyProxy => {
+        StatusSubjectKind::EnvoyProxy => {
             let proxy = resources.envoy_proxies().get(&object.key);
             proxy.map(|proxy| envoy_proxy::without_effect(&proxy.spec)).unwrap_or_default()
         }
-        SubjectKind::Backend => {
+        StatusSubjectKind::Backend => {
             let backend = resources.backends().get(&object.key);
             backend.and_then(|backend| backend::without_effect(&backend.spec)).into_iter().collect()
         }
@@ -168,13 +180,13 @@ pub struct FlatCondition<'s> {
 }
 
 impl FlatCondition<'_> {
-    fn holds(&self) -> bool {
+    fn is_true(&self) -> bool {
         self.status == "True"
     }
 }
 
 /// The conditions of a status, excluding parent and ancestor entries of controllers other than `controller`.
-pub fn told<'s>(status: &'s Value, controller: &str) -> Vec<FlatCondition<'s>> {
+pub fn flat_conditions<'s>(status: &'s Value, controller: &str) -> Vec<FlatCondition<'s>> {
     let list = |name: &str| status.get(name).and_then(Value::as_array).into_iter().flatten();
     let text = |value: &'s Value, field: &str| value.get(field).and_then(Value::as_str).unwrap_or_default();
     let listeners = list("listeners").map(|listener| (format!("listener {}", text(listener, "name")), listener));
@@ -200,7 +212,7 @@ pub fn told<'s>(status: &'s Value, controller: &str) -> Vec<FlatCondition<'s>> {
 }
 
 /// Whether an entry of a status says that the object isn't accepted.
-fn is_refused(entry: &Value) -> bool {
+fn is_not_accepted(entry: &Value) -> bool {
     let conditions = entry.get("conditions").and_then(Value::as_array);
     conditions.into_iter().flatten().any(|condition| {
         let text = |field: &str| condition.get(field).and_then(Value::as_str);
@@ -217,7 +229,7 @@ mod tests {
 
     const US: &str = "gateway.envoyproxy.io/gatewayclass-controller";
 
-    fn of(kind: RawKind, spec: Value, controller: &str, accepted: &str) -> Option<(bool, String)> {
+    fn policy_difference(kind: RawKind, spec: Value, controller: &str, accepted: &str) -> Option<(bool, String)> {
         let conditions = json!([{"type": "Accepted", "status": accepted}]);
         let status = json!({"ancestors": [{"controllerName": controller, "conditions": conditions}]});
         let object = json!({"metadata": {"name": "p", "namespace": "shop"}, "spec": spec, "status": status});
@@ -225,12 +237,14 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_enforced_now_and_will_not_be_is_a_difference() {
-        let policy = |spec: Value, controller, accepted| of(RawKind::BackendTrafficPolicy, spec, controller, accepted);
+    fn takeover_reports_only_our_accepted_policies_with_unknown_fields() {
+        let policy = |spec: Value, controller, accepted| {
+            policy_difference(RawKind::BackendTrafficPolicy, spec, controller, accepted)
+        };
         let newer = || json!({"newLimit": {}});
         let (closes, words) = policy(newer(), US, "True").unwrap();
         assert!(closes && words.starts_with("spec.newLimit: unknown to this version"), "{words}");
-        assert_eq!(of(RawKind::BackendTlsPolicy, json!({"options": {"a": "b"}}), US, "True"), None);
+        assert_eq!(policy_difference(RawKind::BackendTlsPolicy, json!({"options": {"a": "b"}}), US, "True"), None);
         assert_eq!(policy(json!({"targetRefs": []}), US, "True"), None);
         assert_eq!(policy(newer(), US, "False"), None, "it is said already");
         assert_eq!(policy(newer(), "example.com/other", "True"), None, "it is none of ours");
@@ -297,7 +311,7 @@ spec:
 "#;
 
     #[test]
-    fn what_translation_closes_and_others_serve_is_a_difference() {
+    fn takeover_reports_tcp_route_that_would_fail_closed() {
         let decoded = gateway_resources::decode::manifests("f", MANIFESTS);
         assert_eq!(decoded.errors, []);
         let resources: Resources = decoded.objects.into_iter().map(|found| found.object).collect();
@@ -310,8 +324,8 @@ spec:
             json!({list: [{"controllerName": US, reference: place, "conditions": conditions}]})
         };
         let of_policy = |section, accepted| status("ancestors", "ancestorRef", Some(section), accepted);
-        let written = |kind, name: &str| Subject::new(SubjectKind::Raw(kind), ObjectKey::new("shop", name));
-        let route = |kind, name: &str| Subject::new(SubjectKind::Route(kind), ObjectKey::new("shop", name));
+        let written = |kind, name: &str| StatusSubject::new(StatusSubjectKind::Raw(kind), ObjectKey::new("shop", name));
+        let route = |kind, name: &str| StatusSubject::new(StatusSubjectKind::Route(kind), ObjectKey::new("shop", name));
         let before = BTreeMap::from([
             (written(RawKind::SecurityPolicy, "login"), of_policy("http", "True")),
             (written(RawKind::SecurityPolicy, "tokens"), of_policy("tcp", "False")),
@@ -319,9 +333,9 @@ spec:
             (route(RouteKind::Http, "home"), status("parents", "parentRef", Some("http"), "True")),
             (route(RouteKind::Tcp, "queue"), status("parents", "parentRef", Some("tcp"), "True")),
         ]);
-        let found = changed(resources, &before, &Config::default());
-        let told: Vec<_> = found.iter().map(|it| (it.closes, it.object.to_string())).collect();
+        let found = takeover_differences(resources, &before, &Config::default());
+        let summary: Vec<_> = found.iter().map(|it| (it.closes, it.object.to_string())).collect();
         // What the agent has to ask for is taken to be answered.
-        assert_eq!(told, [(true, "TCPRoute shop/queue".to_owned())], "{found:#?}");
+        assert_eq!(summary, [(true, "TCPRoute shop/queue".to_owned())], "{found:#?}");
     }
 }

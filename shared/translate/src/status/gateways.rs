@@ -28,8 +28,8 @@ const LISTENERS_NOT_VALID: &str = "ListenersNotValid";
 pub fn gateway_class_status(class: &ClassDecision) -> GatewayClassStatus {
     let generation = class.class.metadata.generation;
     let accepted = match class.refusal() {
-        Some(fault) => status::fails(ACCEPTED, fault.reason, fault.to_string(), generation),
-        None => status::holds(
+        Some(fault) => status::false_condition(ACCEPTED, fault.reason, fault.to_string(), generation),
+        None => status::true_condition(
             ACCEPTED,
             ACCEPTED,
             "the GatewayClass is managed by this controller and its parameters are valid",
@@ -59,7 +59,7 @@ pub fn gateway_status(context: &GatewayContext, found: &BTreeMap<Arc<str>, Liste
 fn accepted(context: &GatewayContext) -> Condition {
     let generation = context.gateway.metadata.generation;
     if let Some(fault) = context.failed.as_ref().or(context.rejected.as_ref()) {
-        return status::fails(ACCEPTED, fault.reason, fault.to_string(), generation);
+        return status::false_condition(ACCEPTED, fault.reason, fault.to_string(), generation);
     }
     let own = context.listeners_of(&context.parent());
     let invalid: BTreeSet<&str> = own
@@ -69,7 +69,7 @@ fn accepted(context: &GatewayContext) -> Condition {
         .collect();
     let names = invalid.iter().copied().collect::<Vec<_>>().join(", ");
     if invalid.is_empty() {
-        status::holds(
+        status::true_condition(
             ACCEPTED,
             ACCEPTED,
             "the Gateway is managed by this controller and its listeners are valid",
@@ -77,10 +77,10 @@ fn accepted(context: &GatewayContext) -> Condition {
         )
     } else if own.iter().any(|listener| status::is_true(&listener.conditions, ACCEPTED)) {
         let message = format!("some listeners are invalid; see their conditions: {names}");
-        status::holds(ACCEPTED, LISTENERS_NOT_VALID, message, generation)
+        status::true_condition(ACCEPTED, LISTENERS_NOT_VALID, message, generation)
     } else {
         let message = format!("no listener is valid; see their conditions: {names}");
-        status::fails(ACCEPTED, LISTENERS_NOT_VALID, message, generation)
+        status::false_condition(ACCEPTED, LISTENERS_NOT_VALID, message, generation)
     }
 }
 
@@ -180,15 +180,20 @@ fn ancestor(
     ancestor_ref: ParentReference,
 ) -> EnvoyProxyAncestorStatus {
     let generation = proxy.metadata.generation;
-    let words = |all: &[Diagnostic]| all.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
+    let join_messages = |all: &[Diagnostic]| all.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
     let condition = if faults.is_empty() {
-        status::holds(ACCEPTED, ACCEPTED, "EnvoyProxy has been accepted.", generation)
+        status::true_condition(ACCEPTED, ACCEPTED, "EnvoyProxy has been accepted.", generation)
     } else {
-        status::fails(ACCEPTED, INVALID_PARAMETERS, words(faults), generation)
+        status::false_condition(ACCEPTED, INVALID_PARAMETERS, join_messages(faults), generation)
     };
     let warning = warnings.first().map(|first| {
         let alike = warnings.iter().all(|warning| warning.reason == first.reason);
-        status::holds("Warning", if alike { first.reason } else { "Warnings" }, words(warnings), generation)
+        status::true_condition(
+            "Warning",
+            if alike { first.reason } else { "Warnings" },
+            join_messages(warnings),
+            generation,
+        )
     });
     EnvoyProxyAncestorStatus { conditions: [condition].into_iter().chain(warning).collect(), ancestor_ref }
 }
@@ -202,8 +207,11 @@ mod tests {
 
     fn listener(name: &str, accepted: bool) -> ListenerContext {
         let json = format!(r#"{{"name":"{name}","port":80,"protocol":"HTTP"}}"#);
-        let condition =
-            if accepted { status::holds(ACCEPTED, ACCEPTED, "", 4) } else { status::fails(ACCEPTED, "No", "", 4) };
+        let condition = if accepted {
+            status::true_condition(ACCEPTED, ACCEPTED, "", 4)
+        } else {
+            status::false_condition(ACCEPTED, "No", "", 4)
+        };
         ListenerContext {
             listener: serde_json::from_str(&json).unwrap(),
             parent: Parent::gateway(ObjectKey::new("infra", "edge")),
@@ -245,30 +253,33 @@ mod tests {
         }
     }
 
-    fn shown(context: &GatewayContext) -> String {
+    fn accepted_condition(context: &GatewayContext) -> String {
         let status = gateway_status(context, &BTreeMap::new());
         let condition = &status.conditions[0];
         format!("{}/{} {:?}", condition.status, condition.reason, condition.observed_generation)
     }
 
     #[test]
-    fn one_good_listener_is_enough_to_be_accepted() {
-        assert_eq!(shown(&context(vec![listener("a", true)])), "True/Accepted Some(4)");
-        assert_eq!(shown(&context(vec![listener("a", true), listener("b", false)])), "True/ListenersNotValid Some(4)");
-        assert_eq!(shown(&context(vec![listener("b", false)])), "False/ListenersNotValid Some(4)");
+    fn gateway_is_accepted_if_at_least_one_listener_is_valid() {
+        assert_eq!(accepted_condition(&context(vec![listener("a", true)])), "True/Accepted Some(4)");
+        assert_eq!(
+            accepted_condition(&context(vec![listener("a", true), listener("b", false)])),
+            "True/ListenersNotValid Some(4)"
+        );
+        assert_eq!(accepted_condition(&context(vec![listener("b", false)])), "False/ListenersNotValid Some(4)");
     }
 
     #[test]
-    fn a_failed_gateway_says_why() {
+    fn failed_gateway_reports_its_fault_as_accepted_reason() {
         let failed = GatewayContext {
             failed: Some(Diagnostic::new(FieldPath::field("spec"), "UnsupportedAddress", "no")),
             ..context(Vec::new())
         };
-        assert_eq!(shown(&failed), "False/UnsupportedAddress Some(4)");
+        assert_eq!(accepted_condition(&failed), "False/UnsupportedAddress Some(4)");
     }
 
     #[test]
-    fn routes_are_counted_by_listener() {
+    fn listener_status_has_its_own_attached_routes_count() {
         let mut summary = ListenerSummary::default();
         summary.attached = 2;
         let found = [(Arc::from("infra/edge/b"), summary)].into();

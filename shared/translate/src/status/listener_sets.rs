@@ -9,7 +9,7 @@ use std::sync::Arc;
 use gateway_api::gateway_api::gateway::listener_set::{ListenerSet, ListenerSetStatus};
 use gateway_api::kubernetes::condition::Condition;
 use gateway_api::kubernetes::metadata::Object;
-use gateway_api::status::{fails, holds, is_true};
+use gateway_api::status::{false_condition, is_true, true_condition};
 
 use super::gateways::listener_statuses;
 use crate::engine::assembly::ListenerSummary;
@@ -29,7 +29,7 @@ pub fn listener_set_status(
     let generation = set.metadata.generation;
     let (parent, gateway) = (Parent::listener_set(set.key()), context.parent());
     let refused = |reason: &str, message: String| ListenerSetStatus {
-        conditions: [ACCEPTED, PROGRAMMED].map(|it| fails(it, reason, message.clone(), generation)).into(),
+        conditions: [ACCEPTED, PROGRAMMED].map(|it| false_condition(it, reason, message.clone(), generation)).into(),
         listeners: Vec::new(),
     };
     if context.failed.is_some() {
@@ -43,11 +43,11 @@ pub fn listener_set_status(
     let listeners = context.listeners_of(&parent);
     let condition = |kind: &str| -> Condition {
         match listeners.iter().filter(|it| is_true(&it.conditions, kind)).count() {
-            0 => fails(kind, LISTENERS_NOT_VALID, "no listener is valid; see their conditions", generation),
-            number if number == listeners.len() => holds(kind, kind, "all listeners are valid", generation),
+            0 => false_condition(kind, LISTENERS_NOT_VALID, "no listener is valid; see their conditions", generation),
+            number if number == listeners.len() => true_condition(kind, kind, "all listeners are valid", generation),
             _ => {
                 let reason = if kind == ACCEPTED { LISTENERS_NOT_VALID } else { kind };
-                holds(kind, reason, "some listeners are invalid; see their conditions", generation)
+                true_condition(kind, reason, "some listeners are invalid; see their conditions", generation)
             }
         }
     };

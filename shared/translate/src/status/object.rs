@@ -10,7 +10,7 @@ use gateway_api::policy::status::PolicyStatus;
 use gateway_api::raw_object::{RawId, of_extension_key};
 use gateway_api::status::live::{LiveFleet, LiveFleets};
 use gateway_api::status::merge::DesiredStatus;
-use gateway_ir::served::Served;
+use gateway_ir::served::XdsBuildReport;
 use gateway_resources::Resources;
 use serde::Serialize;
 use serde_json::{Map, Value};
@@ -19,7 +19,7 @@ use super::backend::backend_status;
 use super::gateways::{envoy_proxy_status, gateway_class_status, gateway_status, named_envoy_proxies};
 use super::listener_sets::listener_set_status;
 use super::routes::route_status;
-use super::subjects::{Subject, SubjectKind};
+use super::subjects::{StatusSubject, StatusSubjectKind};
 use super::supported_features::supported_features;
 use super::{programmed, refused_rules};
 use crate::decision::{ParentOutcome, RouteKind};
@@ -55,7 +55,7 @@ pub struct Statuses<'a> {
     /// Why a fleet is still served an earlier translation, by IR key.
     pub held: &'a HeldFleets,
     /// The outcome of serving the translation to proxies, if it was served.
-    pub served: &'a Served,
+    pub served: &'a XdsBuildReport,
 }
 
 /// Messages explaining why fleets are still served an earlier translation, by IR key (design §6 rule 14).
@@ -80,64 +80,65 @@ pub fn object_statuses(
     config: &Config,
     translation: &Translation,
     live: Option<&LiveFleets>,
-    served: &Served,
+    served: &XdsBuildReport,
 ) -> Vec<ObjectStatus> {
     let held = HeldFleets::new();
     let statuses = Statuses { resources, config, translation, live, held: &held, served };
     let subjects = statuses.subjects();
     // A policy that targets none of our objects gets no status in the cluster, but is listed here with an empty one.
-    let nowhere =
-        |subject: &Subject| matches!(subject.kind, SubjectKind::Raw(_)).then(|| value(&PolicyStatus::default()));
-    let said =
+    let nowhere = |subject: &StatusSubject| {
+        matches!(subject.kind, StatusSubjectKind::Raw(_)).then(|| value(&PolicyStatus::default()))
+    };
+    let with_status =
         subjects.iter().filter_map(|subject| Some((subject, statuses.of(subject).or_else(|| nowhere(subject))?)));
-    said.map(|(subject, status)| named(resources, subject, status)).collect()
+    with_status.map(|(subject, status)| object_status(resources, subject, status)).collect()
 }
 
 impl Statuses<'_> {
     /// The objects that may get a status from us, by kind and then by name.
-    pub fn subjects(&self) -> Vec<Subject> {
+    pub fn subjects(&self) -> Vec<StatusSubject> {
         // Policies are subjects even if they have no decision.
         let Translation { classes, fleets, routes, policies: _, listeners: _, xds: _, unclassed: _, wanted: _ } =
             self.translation;
         let gateways = || fleets.values().flat_map(|fleet| &fleet.gateways);
-        let mut subjects: Vec<Subject> = Vec::new();
-        let mut add = |kind, key| subjects.push(Subject::new(kind, key));
-        classes.values().for_each(|class| add(SubjectKind::GatewayClass, class.class.key()));
-        named_envoy_proxies(classes.values(), gateways()).for_each(|key| add(SubjectKind::EnvoyProxy, key));
-        gateways().for_each(|context| add(SubjectKind::Gateway, context.gateway.key()));
+        let mut subjects: Vec<StatusSubject> = Vec::new();
+        let mut add = |kind, key| subjects.push(StatusSubject::new(kind, key));
+        classes.values().for_each(|class| add(StatusSubjectKind::GatewayClass, class.class.key()));
+        named_envoy_proxies(classes.values(), gateways()).for_each(|key| add(StatusSubjectKind::EnvoyProxy, key));
+        gateways().for_each(|context| add(StatusSubjectKind::Gateway, context.gateway.key()));
         let sets = self.resources.listener_sets().keys();
-        sets.for_each(|key| add(SubjectKind::ListenerSet, key.clone()));
-        routes.keys().for_each(|RouteId { kind, key }| add(SubjectKind::Route(*kind), key.clone()));
-        self.resources.backends().iter().for_each(|backend| add(SubjectKind::Backend, backend.key()));
-        let written = self.resources.raw_objects().iter();
-        written.for_each(|object| add(SubjectKind::Raw(object.id.kind), object.id.key.clone()));
+        sets.for_each(|key| add(StatusSubjectKind::ListenerSet, key.clone()));
+        routes.keys().for_each(|RouteId { kind, key }| add(StatusSubjectKind::Route(*kind), key.clone()));
+        self.resources.backends().iter().for_each(|backend| add(StatusSubjectKind::Backend, backend.key()));
+        let raw_objects = self.resources.raw_objects().iter();
+        raw_objects.for_each(|object| add(StatusSubjectKind::Raw(object.id.kind), object.id.key.clone()));
         subjects.sort_unstable();
         subjects.dedup();
         subjects
     }
 
     /// The status of one object; `None` if it gets none.
-    pub fn of(&self, subject: &Subject) -> Option<Value> {
-        let Subject { kind, key } = subject;
+    pub fn of(&self, subject: &StatusSubject) -> Option<Value> {
+        let StatusSubject { kind, key } = subject;
         match kind {
-            SubjectKind::GatewayClass => self.gateway_class(key),
-            SubjectKind::EnvoyProxy => self.envoy_proxy(key),
-            SubjectKind::Gateway => self.gateway(key),
-            SubjectKind::ListenerSet => self.listener_set(key),
-            SubjectKind::Route(kind) => self.route(*kind, key),
-            SubjectKind::Backend => {
+            StatusSubjectKind::GatewayClass => self.gateway_class(key),
+            StatusSubjectKind::EnvoyProxy => self.envoy_proxy(key),
+            StatusSubjectKind::Gateway => self.gateway(key),
+            StatusSubjectKind::ListenerSet => self.listener_set(key),
+            StatusSubjectKind::Route(kind) => self.route(*kind, key),
+            StatusSubjectKind::Backend => {
                 let backend = self.resources.backends().get(key)?;
                 Some(value(&backend_status(self.resources, self.config, backend)))
             }
-            SubjectKind::Raw(kind) => self.written(&RawId { kind: *kind, key: key.clone() }),
+            StatusSubjectKind::Raw(kind) => self.policy_status(&RawId { kind: *kind, key: key.clone() }),
         }
     }
 
     /// Like `of`, plus the parents whose entries must be left unchanged: our failed Gateways keep their fleets, so
     /// routes keep their previous status under them.
-    pub fn said(&self, subject: &Subject) -> DesiredStatus {
+    pub fn desired_status(&self, subject: &StatusSubject) -> DesiredStatus {
         let mut left_alone = Vec::new();
-        if let SubjectKind::Route(kind) = subject.kind
+        if let StatusSubjectKind::Route(kind) = subject.kind
             && let Some(fragment) = self.translation.routes.get(&RouteId { kind, key: subject.key.clone() })
         {
             let failed = fragment.parents.iter().filter(|it| matches!(it.outcome, ParentOutcome::FailedGateway { .. }));
@@ -196,8 +197,8 @@ pub(crate) fn value(status: &impl Serialize) -> Value {
     serde_json::to_value(status).unwrap_or_else(|_| Value::Object(Map::new()))
 }
 
-fn named(resources: &Resources, subject: &Subject, status: Value) -> ObjectStatus {
-    let Subject { kind, key } = subject;
+fn object_status(resources: &Resources, subject: &StatusSubject, status: Value) -> ObjectStatus {
+    let StatusSubject { kind, key } = subject;
     let names = kind.names();
     let mut metadata = BTreeMap::from([("name", Arc::clone(&key.name))]);
     if !key.namespace.is_empty() {

@@ -4,14 +4,14 @@ use gateway_api::config::Config;
 use gateway_api::gateway_api::gateway_class::GatewayClass;
 use gateway_api::gateway_api::references::ParentReference;
 use gateway_api::kubernetes::metadata::{Object, ObjectKey, ObjectMeta};
-use gateway_api::raw_object::{RawKind, RawObject, Target, TargetKind};
+use gateway_api::raw_object::{PolicyTarget, RawKind, RawObject, TargetKind};
 use gateway_resources::Resources;
 
 use crate::decision::{ParentDecision, ParentOutcome, RouteKind};
 use crate::engine::assembly::RouteId;
-use crate::engine::view::{Attachments, View};
+use crate::engine::view::{Attachments, TrackedResources};
 use crate::parent::Parent;
-use crate::policies::attachment::attached::{Holder, attached};
+use crate::policies::attachment::attached::{TargetObject, attached};
 use crate::policies::attachment::decision::ancestor;
 use crate::status::policies::decisions;
 use crate::translate::Translation;
@@ -32,13 +32,13 @@ impl PolicyAncestors<'_> {
         let mut found: Vec<ParentReference> = Vec::new();
         for target in &policy.targets {
             match target {
-                Target::Named { kind, name, section } => {
+                PolicyTarget::Named { kind, name, section } => {
                     let key = ObjectKey { namespace: own.clone(), name: name.clone() };
-                    self.at(*kind, &key, section.as_deref(), &mut found);
+                    self.add_ancestors(*kind, &key, section.as_deref(), &mut found);
                 }
-                Target::Selected { kind, .. } => {
+                PolicyTarget::Selected { kind, .. } => {
                     for key in self.selected(policy, *kind) {
-                        self.at(*kind, &key, None, &mut found);
+                        self.add_ancestors(*kind, &key, None, &mut found);
                     }
                 }
             }
@@ -56,7 +56,13 @@ impl PolicyAncestors<'_> {
     }
 
     /// Adds the ancestors of one target.
-    fn at(&self, kind: TargetKind, key: &ObjectKey, section: Option<&str>, found: &mut Vec<ParentReference>) {
+    fn add_ancestors(
+        &self,
+        kind: TargetKind,
+        key: &ObjectKey,
+        section: Option<&str>,
+        found: &mut Vec<ParentReference>,
+    ) {
         let route = match kind {
             TargetKind::Gateway => {
                 let gateway = self.translation.gateway(key);
@@ -89,10 +95,10 @@ impl PolicyAncestors<'_> {
     pub fn selected(&self, policy: &RawObject, kind: TargetKind) -> Vec<ObjectKey> {
         // Selection depends on neither attachments nor configuration.
         let (attachments, config) = (Attachments::default(), Config::default());
-        let view = View::new(self.resources, &attachments, &config);
+        let view = TrackedResources::new(self.resources, &attachments, &config);
         let resources = self.resources;
         let is_selected = |metadata: &ObjectMeta, key: &ObjectKey| {
-            let found = attached(&view, Holder { kind, key, labels: &metadata.labels });
+            let found = attached(&view, TargetObject { kind, key, labels: &metadata.labels });
             found.iter().any(|it| it.policy.id == policy.id)
         };
         macro_rules! among {

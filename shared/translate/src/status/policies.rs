@@ -9,8 +9,8 @@ use gateway_api::kubernetes::condition::{Condition, ConditionStatus};
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::policy::status::{PolicyAncestorStatus, PolicyStatus};
 use gateway_api::raw_object::{RawId, RawKind, RawObject};
-use gateway_api::status::{fails, find, holds, is_true, set};
-use gateway_ir::patch::{EnvoyPatchPolicyStatus, Patched};
+use gateway_api::status::{false_condition, find, is_true, set, true_condition};
+use gateway_ir::patch::{EnvoyPatchPolicyStatus, PatchResult};
 use serde_json::Value;
 
 use super::object::{ObjectStatus, Statuses, value};
@@ -20,7 +20,7 @@ use crate::engine::policy_index::Decider;
 use crate::fleets::fleet::Fleet;
 use crate::parent::{Parent, ParentKind};
 use crate::policies::attachment::applied::KINDS;
-use crate::policies::attachment::decision::{PolicyDecision, about, reason};
+use crate::policies::attachment::decision::{PolicyDecision, decisions_for, reason};
 use crate::policies::attachment::spec::INVALID;
 use crate::policies::enforcement::not_enforced;
 use crate::translate::Translation;
@@ -62,7 +62,7 @@ fn by_decider<'t>(
                 Decider::Fleet(key) => translation.fleets.get(key).map(|fleet| fleet.policies.as_slice()),
                 Decider::Route(id) => translation.routes.get(id).map(|route| route.policies.as_slice()),
             };
-            about(all.unwrap_or_default(), policy).iter().map(move |decision| (decider, decision))
+            decisions_for(all.unwrap_or_default(), policy).iter().map(move |decision| (decider, decision))
         })
     };
     // A policy on a backend is accepted at a Gateway if any route there uses the shared cluster.
@@ -78,7 +78,7 @@ fn by_decider<'t>(
 
 impl Statuses<'_> {
     /// The status of a listener or route policy; `None` if it is attached to none of our objects.
-    pub(super) fn decided(&self, policy: &RawObject) -> Option<Value> {
+    pub(super) fn status_from_decisions(&self, policy: &RawObject) -> Option<Value> {
         let generation = policy.metadata.generation;
         let mut ancestors: Vec<PolicyAncestorStatus> = Vec::new();
         for (decider, decision) in by_decider(self.translation, &policy.id) {
@@ -94,10 +94,12 @@ impl Statuses<'_> {
                 && has_place
                 && let Some(fleet) = self.translation.fleets.get(key)
             {
-                conditions.extend(self.below(fleet, decision, generation));
+                conditions.extend(self.merged_and_overridden_conditions(fleet, decision, generation));
             }
             if decision.faults.is_empty() && !decision.is_partial {
-                conditions.extend(not_enforced(policy).map(|words| fails("Accepted", "Invalid", words, generation)));
+                conditions.extend(
+                    not_enforced(policy).map(|words| false_condition("Accepted", "Invalid", words, generation)),
+                );
             }
             if decision.faults.is_empty() {
                 conditions.extend(self.patched(policy));
@@ -123,10 +125,10 @@ impl Statuses<'_> {
                 }
             }
         }
-        let ancestors = at_most(ancestors, generation);
+        let ancestors = truncate_ancestors(ancestors, generation);
         // An unused BackendTLSPolicy gets a status with no ancestors.
-        let is_told = !ancestors.is_empty() || policy.id.kind == RawKind::BackendTlsPolicy;
-        is_told.then(|| value(&PolicyStatus { ancestors }))
+        let has_status = !ancestors.is_empty() || policy.id.kind == RawKind::BackendTlsPolicy;
+        has_status.then(|| value(&PolicyStatus { ancestors }))
     }
 
     /// The Gateway or ListenerSet that an ancestor refers to, and its Gateway.
@@ -148,7 +150,12 @@ impl Statuses<'_> {
 
     /// The `Merged` and `Overridden` conditions of a policy on a Gateway or listener of `fleet`, caused by more
     /// specific policies of its kind.
-    fn below(&self, fleet: &Fleet, decision: &PolicyDecision, generation: i64) -> Vec<Condition> {
+    fn merged_and_overridden_conditions(
+        &self,
+        fleet: &Fleet,
+        decision: &PolicyDecision,
+        generation: i64,
+    ) -> Vec<Condition> {
         let kind = decision.policy.kind;
         if !KINDS.contains(&kind) {
             return Vec::new();
@@ -174,7 +181,8 @@ impl Statuses<'_> {
             if !has_own || !fragment.parents.iter().any(is_here) {
                 continue;
             }
-            let listeners = fragment.parents.iter().filter(|parent| is_here(parent)).flat_map(ParentDecision::met);
+            let listeners =
+                fragment.parents.iter().filter(|parent| is_here(parent)).flat_map(ParentDecision::listeners);
             let mut applied = listeners.flat_map(|listener| &listener.policies).flatten();
             let with_this = applied.any(|it| it.merged_with.as_ref() == Some(&decision.policy) && it.faults.is_empty());
             if with_this { &mut merged } else { &mut overridden }.push(format!("{} {}", id.kind.kind(), id.key));
@@ -192,29 +200,32 @@ impl Statuses<'_> {
                 })
             }));
         }
-        let say = |condition: &str, words: &str, places: Vec<String>| {
+        let condition_for = |condition: &str, words: &str, places: Vec<String>| {
             (!places.is_empty())
-                .then(|| holds(condition, condition, format!("{words} {}", places.join(", ")), generation))
+                .then(|| true_condition(condition, condition, format!("{words} {}", places.join(", ")), generation))
         };
-        [say("Merged", "merged with the policies of", merged), say("Overridden", "overridden for", overridden)]
-            .into_iter()
-            .flatten()
-            .collect()
+        [
+            condition_for("Merged", "merged with the policies of", merged),
+            condition_for("Overridden", "overridden for", overridden),
+        ]
+        .into_iter()
+        .flatten()
+        .collect()
     }
 }
 
-fn programmed(patched: &Patched, generation: i64) -> Condition {
-    let Patched { name: _, namespace: _, fault } = patched;
+fn programmed(patched: &PatchResult, generation: i64) -> Condition {
+    let PatchResult { name: _, namespace: _, fault } = patched;
     match fault {
         Some(fault) => {
-            fails("Programmed", fault.reason, format!("none of its patches is applied: {fault}"), generation)
+            false_condition("Programmed", fault.reason, format!("none of its patches is applied: {fault}"), generation)
         }
-        None => holds("Programmed", "Programmed", "all its patches are applied", generation),
+        None => true_condition("Programmed", "Programmed", "all its patches are applied", generation),
     }
 }
 
 /// The status of an EnvoyPatchPolicy in the IR, after its patches were applied.
-pub fn patched_status(policy: &EnvoyPatchPolicyStatus, patched: &Patched) -> ObjectStatus {
+pub fn patched_status(policy: &EnvoyPatchPolicyStatus, patched: &PatchResult) -> ObjectStatus {
     let EnvoyPatchPolicyStatus { name, namespace, generation, status } = policy;
     let mut status = status.clone().unwrap_or_default();
     for ancestor in &mut status.ancestors {
@@ -241,34 +252,34 @@ fn conditions(decision: &PolicyDecision, generation: i64) -> Vec<Condition> {
         warnings,
         default_host_from_routes: _,
     } = decision;
-    let words = |faults: &[Diagnostic]| faults.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
+    let join_messages = |faults: &[Diagnostic]| faults.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
     let mut conditions = Vec::new();
     match faults.first() {
         // The outcome is still pending, so the condition is `Unknown`.
-        Some(_) if faults.iter().all(Diagnostic::is_open) => conditions.push(Condition {
+        Some(_) if faults.iter().all(Diagnostic::is_awaiting_fetch) => conditions.push(Condition {
             status: ConditionStatus::Unknown,
-            ..holds("Accepted", "Pending", words(faults), generation)
+            ..true_condition("Accepted", "Pending", join_messages(faults), generation)
         }),
-        Some(first) => conditions.push(fails("Accepted", first.reason, words(faults), generation)),
+        Some(first) => conditions.push(false_condition("Accepted", first.reason, join_messages(faults), generation)),
         None if *is_partial => {}
-        None => conditions.push(holds("Accepted", "Accepted", "the policy is accepted", generation)),
+        None => conditions.push(true_condition("Accepted", "Accepted", "the policy is accepted", generation)),
     }
     if let Some(overridden) = overridden {
-        conditions.push(holds("Overridden", "Overridden", overridden.as_str(), generation));
+        conditions.push(true_condition("Overridden", "Overridden", overridden.as_str(), generation));
     }
     if let Some(merged) = merged {
-        conditions.push(holds("Merged", "Merged", merged.as_str(), generation));
+        conditions.push(true_condition("Merged", "Merged", merged.as_str(), generation));
     }
     if let Some(first) = warnings.first() {
         let alike = warnings.iter().all(|warning| warning.reason == first.reason);
         let reason = if alike { first.reason } else { "Warnings" };
-        conditions.push(holds("Warning", reason, words(warnings), generation));
+        conditions.push(true_condition("Warning", reason, join_messages(warnings), generation));
     }
     conditions
 }
 
 /// Truncates the ancestors to the limit, keeping those with the worst conditions and marking the last as `Aggregated`.
-fn at_most(mut ancestors: Vec<PolicyAncestorStatus>, generation: i64) -> Vec<PolicyAncestorStatus> {
+fn truncate_ancestors(mut ancestors: Vec<PolicyAncestorStatus>, generation: i64) -> Vec<PolicyAncestorStatus> {
     if ancestors.len() <= MAX_ANCESTORS {
         return ancestors;
     }
@@ -283,7 +294,7 @@ fn at_most(mut ancestors: Vec<PolicyAncestorStatus>, generation: i64) -> Vec<Pol
     ancestors.truncate(MAX_ANCESTORS);
     if let Some(last) = ancestors.last_mut() {
         let message = format!("the policy has more than {MAX_ANCESTORS} ancestors; the list is truncated");
-        set(&mut last.conditions, holds("Aggregated", "Aggregated", message, generation));
+        set(&mut last.conditions, true_condition("Aggregated", "Aggregated", message, generation));
     }
     ancestors
 }
@@ -295,8 +306,8 @@ const RESOLVED_REFS: &str = "ResolvedRefs";
 fn backend_tls_conditions(decision: &PolicyDecision, generation: i64) -> Vec<Condition> {
     let Some(fault) = decision.faults.first() else {
         return vec![
-            holds(RESOLVED_REFS, RESOLVED_REFS, "all CA certificate references are resolved", generation),
-            holds(
+            true_condition(RESOLVED_REFS, RESOLVED_REFS, "all CA certificate references are resolved", generation),
+            true_condition(
                 ACCEPTED,
                 ACCEPTED,
                 "connections to the backend use TLS, and its certificate is verified",
@@ -304,15 +315,15 @@ fn backend_tls_conditions(decision: &PolicyDecision, generation: i64) -> Vec<Con
             ),
         ];
     };
-    let words = fault.to_string();
+    let message = fault.to_string();
     // For a bad CA reference, the Gateway API defines one reason for `Accepted` and another for `ResolvedRefs`.
     let of_reference = match fault.reason {
         "InvalidCACertificateKind" => "InvalidKind",
         "InvalidCACertificateRef" | "NoValidCACertificate" | "RefNotPermitted" => "InvalidCACertificateRef",
-        reason => return vec![fails(ACCEPTED, reason, words, generation)],
+        reason => return vec![false_condition(ACCEPTED, reason, message, generation)],
     };
     vec![
-        fails(ACCEPTED, "NoValidCACertificate", words.clone(), generation),
-        fails(RESOLVED_REFS, of_reference, words, generation),
+        false_condition(ACCEPTED, "NoValidCACertificate", message.clone(), generation),
+        false_condition(RESOLVED_REFS, of_reference, message, generation),
     ]
 }

@@ -4,7 +4,7 @@ use gateway_api::config::Config;
 use gateway_api::gateway_api::gateway::{AddressType, GatewaySpecAddress, GatewayStatus, GatewayStatusAddress};
 use gateway_api::kubernetes::condition::Condition;
 use gateway_api::status::live::{LiveAddress, LiveFleet, LiveService, LiveWorkload};
-use gateway_api::status::{fails, holds, is_true};
+use gateway_api::status::{false_condition, is_true, true_condition};
 
 use crate::fleets::fleet::GatewayContext;
 
@@ -23,15 +23,15 @@ pub(crate) fn add(
 ) {
     let nothing = LiveFleet::default();
     let fleet = fleet.unwrap_or(&nothing);
-    let asked = RequestedAddresses::by(context);
-    status.addresses = addresses(fleet, &asked);
+    let requested = RequestedAddresses::by(context);
+    status.addresses = addresses(fleet, &requested);
     let accepted = is_true(&status.conditions, "Accepted");
     let condition = match held {
         Some(held) if accepted => {
             let message = format!("The latest configuration can't be served, so the previous one stays in use: {held}");
-            fails(PROGRAMMED, "Invalid", message, context.gateway.metadata.generation)
+            false_condition(PROGRAMMED, "Invalid", message, context.gateway.metadata.generation)
         }
-        _ => programmed(context, accepted, fleet, &asked, status.addresses.len(), config),
+        _ => programmed(context, accepted, fleet, &requested, status.addresses.len(), config),
     };
     status.addresses.truncate(MAX_ADDRESSES);
     status.conditions.push(condition);
@@ -62,10 +62,10 @@ impl<'a> RequestedAddresses<'a> {
 }
 
 /// The Gateway's current addresses. A Gateway that isn't accepted keeps its fleet, and so its addresses.
-fn addresses(fleet: &LiveFleet, asked: &RequestedAddresses<'_>) -> Vec<GatewayStatusAddress> {
+fn addresses(fleet: &LiveFleet, requested: &RequestedAddresses<'_>) -> Vec<GatewayStatusAddress> {
     let Some(LiveService { addresses, fixed }) = &fleet.service else { return Vec::new() };
     let address = |kind, value: &String| GatewayStatusAddress { r#type: Some(kind), value: value.clone() };
-    if !asked.is_empty() {
+    if !requested.is_empty() {
         return fixed.iter().map(|ip| address(AddressType::IpAddress, ip)).collect();
     }
     let of = |wanted: fn(&LiveAddress) -> bool| addresses.iter().filter(move |address| wanted(address));
@@ -83,7 +83,7 @@ fn programmed(
     context: &GatewayContext,
     accepted: bool,
     fleet: &LiveFleet,
-    asked: &RequestedAddresses<'_>,
+    requested: &RequestedAddresses<'_>,
     has: usize,
     config: &Config,
 ) -> Condition {
@@ -94,7 +94,7 @@ fn programmed(
         Some(problem) => format!("{message}: {problem}"),
         None => message,
     };
-    let not = |reason, message: String| fails(PROGRAMMED, reason, because(message), generation);
+    let not = |reason, message: String| false_condition(PROGRAMMED, reason, because(message), generation);
     if !accepted {
         return not("Invalid", "The Gateway is not accepted, so its resources are not created or updated".to_owned());
     }
@@ -102,7 +102,7 @@ fn programmed(
     if config.infra_remotely_managed && problem.is_some() {
         return not("NoResources", "The proxies may be missing or outdated".to_owned());
     }
-    if let Some(message) = unusable(fleet, asked) {
+    if let Some(message) = unusable(fleet, requested) {
         return not("AddressNotUsable", message);
     }
     if has == 0 {
@@ -117,30 +117,30 @@ fn programmed(
         let message = format!(
             "The Gateway has an address, and its proxies are managed by a remote infrastructure provider{more}"
         );
-        return holds(PROGRAMMED, PROGRAMMED, message, generation);
+        return true_condition(PROGRAMMED, PROGRAMMED, message, generation);
     }
     if available > 0 {
         let message = format!("The Gateway has an address, and {available}/{existing} proxies are available{more}");
-        return holds(PROGRAMMED, PROGRAMMED, message, generation);
+        return true_condition(PROGRAMMED, PROGRAMMED, message, generation);
     }
     // Until a proxy is available, it is unknown whether the network routes a requested address to the proxies.
-    let reason = if asked.is_empty() { "NoResources" } else { "AddressNotUsable" };
+    let reason = if requested.is_empty() { "NoResources" } else { "AddressNotUsable" };
     not(reason, format!("No proxy is available yet ({desired} desired, {existing} existing)"))
 }
 
 /// Why an address that the Gateway asks for can't be used, if one can't.
-fn unusable(fleet: &LiveFleet, asked: &RequestedAddresses<'_>) -> Option<String> {
-    if let Some(name) = asked.hostnames.first() {
+fn unusable(fleet: &LiveFleet, requested: &RequestedAddresses<'_>) -> Option<String> {
+    if let Some(name) = requested.hostnames.first() {
         return Some(format!(
             "A Service can't be assigned a hostname, so {name:?} can't be used; request IP addresses"
         ));
     }
     let LiveService { addresses: _, fixed } = match &fleet.service {
         Some(service) => service,
-        None if asked.ips.is_empty() => return None,
-        None => return Some(format!("There is no Service yet that has the addresses {}", asked.ips.join(", "))),
+        None if requested.ips.is_empty() => return None,
+        None => return Some(format!("There is no Service yet that has the addresses {}", requested.ips.join(", "))),
     };
-    let missing: Vec<&str> = asked.ips.iter().copied().filter(|ip| !fixed.iter().any(|has| has == ip)).collect();
+    let missing: Vec<&str> = requested.ips.iter().copied().filter(|ip| !fixed.iter().any(|has| has == ip)).collect();
     (!missing.is_empty()).then(|| format!("The Service doesn't have the addresses {}", missing.join(", ")))
 }
 
@@ -188,17 +188,21 @@ mod tests {
         Some(LiveWorkload { desired: 2, existing: 2, available })
     }
 
-    fn shown(asked: &str, accepted: bool, fleet: LiveFleet) -> (String, Vec<String>) {
-        let accepted = if accepted { holds("Accepted", "Accepted", "", 4) } else { fails("Accepted", "No", "", 4) };
+    fn programmed_and_addresses(requested: &str, accepted: bool, fleet: LiveFleet) -> (String, Vec<String>) {
+        let accepted = if accepted {
+            true_condition("Accepted", "Accepted", "", 4)
+        } else {
+            false_condition("Accepted", "No", "", 4)
+        };
         let mut status = GatewayStatus { conditions: vec![accepted], ..GatewayStatus::default() };
-        add(&mut status, &context(asked), Some(&fleet), None, &Config::default());
+        add(&mut status, &context(requested), Some(&fleet), None, &Config::default());
         let programmed = &status.conditions[1];
         assert_eq!(programmed.observed_generation, Some(4));
         let addresses = status.addresses.into_iter().map(|address| address.value).collect();
         (format!("{}/{}", programmed.status, programmed.reason), addresses)
     }
 
-    fn is(found: (String, Vec<String>), condition: &str, addresses: &[&str]) {
+    fn assert_status(found: (String, Vec<String>), condition: &str, addresses: &[&str]) {
         assert_eq!(
             (found.0.as_str(), found.1.iter().map(String::as_str).collect::<Vec<_>>().as_slice()),
             (condition, addresses)
@@ -206,56 +210,90 @@ mod tests {
     }
 
     #[test]
-    fn an_address_and_a_proxy_make_a_gateway_programmed() {
+    fn gateway_is_programmed_with_an_address_and_an_available_proxy() {
         let fleet = |service, workload| LiveFleet { service, workload, problem: None };
         let has = || Some(service(&["1.2.3.4"], &["10.96.0.7"]));
-        is(shown("[]", true, fleet(None, None)), "False/AddressNotAssigned", &[]);
-        is(shown("[]", true, fleet(Some(service(&[], &[])), available(1))), "False/AddressNotAssigned", &[]);
-        is(shown("[]", true, fleet(has(), None)), "False/NoResources", &["1.2.3.4"]);
-        is(shown("[]", true, fleet(has(), available(0))), "False/NoResources", &["1.2.3.4"]);
-        is(shown("[]", true, fleet(has(), available(1))), "True/Programmed", &["1.2.3.4"]);
+        assert_status(programmed_and_addresses("[]", true, fleet(None, None)), "False/AddressNotAssigned", &[]);
+        assert_status(
+            programmed_and_addresses("[]", true, fleet(Some(service(&[], &[])), available(1))),
+            "False/AddressNotAssigned",
+            &[],
+        );
+        assert_status(programmed_and_addresses("[]", true, fleet(has(), None)), "False/NoResources", &["1.2.3.4"]);
+        assert_status(
+            programmed_and_addresses("[]", true, fleet(has(), available(0))),
+            "False/NoResources",
+            &["1.2.3.4"],
+        );
+        assert_status(
+            programmed_and_addresses("[]", true, fleet(has(), available(1))),
+            "True/Programmed",
+            &["1.2.3.4"],
+        );
     }
 
     #[test]
     fn a_gateway_that_is_not_accepted_is_not_programmed_and_keeps_its_addresses() {
         let fleet = LiveFleet { service: Some(service(&["1.2.3.4"], &[])), workload: available(2), problem: None };
-        is(shown("[]", false, fleet), "False/Invalid", &["1.2.3.4"]);
+        assert_status(programmed_and_addresses("[]", false, fleet), "False/Invalid", &["1.2.3.4"]);
     }
 
     #[test]
-    fn addresses_that_are_asked_for_are_the_services_own() {
+    fn requested_address_missing_from_service_is_address_not_usable() {
         let fleet = |fixed: &[&str], available_proxies| LiveFleet {
             service: Some(service(&["1.2.3.4"], fixed)),
             workload: available(available_proxies),
             problem: None,
         };
-        let asked = r#"[{"value":"9.9.9.9"}]"#;
-        is(shown(asked, true, LiveFleet::default()), "False/AddressNotUsable", &[]);
-        is(shown(asked, true, fleet(&["8.8.8.8"], 1)), "False/AddressNotUsable", &["8.8.8.8"]);
-        is(shown(asked, true, fleet(&["9.9.9.9"], 0)), "False/AddressNotUsable", &["9.9.9.9"]);
-        is(shown(asked, true, fleet(&["9.9.9.9"], 1)), "True/Programmed", &["9.9.9.9"]);
+        let requested = r#"[{"value":"9.9.9.9"}]"#;
+        assert_status(programmed_and_addresses(requested, true, LiveFleet::default()), "False/AddressNotUsable", &[]);
+        assert_status(
+            programmed_and_addresses(requested, true, fleet(&["8.8.8.8"], 1)),
+            "False/AddressNotUsable",
+            &["8.8.8.8"],
+        );
+        assert_status(
+            programmed_and_addresses(requested, true, fleet(&["9.9.9.9"], 0)),
+            "False/AddressNotUsable",
+            &["9.9.9.9"],
+        );
+        assert_status(
+            programmed_and_addresses(requested, true, fleet(&["9.9.9.9"], 1)),
+            "True/Programmed",
+            &["9.9.9.9"],
+        );
         let name = r#"[{"type":"Hostname","value":"a.example"}]"#;
-        is(shown(name, true, fleet(&["10.96.0.7"], 1)), "False/AddressNotUsable", &["10.96.0.7"]);
+        assert_status(
+            programmed_and_addresses(name, true, fleet(&["10.96.0.7"], 1)),
+            "False/AddressNotUsable",
+            &["10.96.0.7"],
+        );
     }
 
     #[test]
-    fn an_address_without_a_value_asks_for_any() {
+    fn spec_address_without_value_accepts_any_assigned_address() {
         let fleet = LiveFleet { service: Some(service(&["1.2.3.4"], &[])), workload: available(1), problem: None };
-        is(shown(r#"[{"type":"IPAddress"}]"#, true, fleet), "True/Programmed", &["1.2.3.4"]);
+        assert_status(
+            programmed_and_addresses(r#"[{"type":"IPAddress"}]"#, true, fleet),
+            "True/Programmed",
+            &["1.2.3.4"],
+        );
     }
 
     #[test]
-    fn of_too_many_addresses_the_first_are_shown() {
+    fn gateway_status_lists_only_the_first_16_addresses() {
         let many: Vec<String> = (0..20).map(|last| format!("10.0.0.{last}")).collect();
         let many: Vec<&str> = many.iter().map(String::as_str).collect();
         let fleet = LiveFleet { service: Some(service(&many, &[])), workload: available(1), problem: None };
-        is(shown("[]", true, fleet), "True/Programmed", &many[..16]);
+        assert_status(programmed_and_addresses("[]", true, fleet), "True/Programmed", &many[..16]);
     }
 
     #[test]
-    fn what_stands_in_the_way_is_said() {
-        let mut status =
-            GatewayStatus { conditions: vec![holds("Accepted", "Accepted", "", 4)], ..GatewayStatus::default() };
+    fn programmed_message_includes_the_infrastructure_problem() {
+        let mut status = GatewayStatus {
+            conditions: vec![true_condition("Accepted", "Accepted", "", 4)],
+            ..GatewayStatus::default()
+        };
         let fleet = LiveFleet { problem: Some("Service a/b is somebody else's".to_owned()), ..LiveFleet::default() };
         add(&mut status, &context("[]"), Some(&fleet), None, &Config::default());
         assert!(
@@ -270,8 +308,10 @@ mod tests {
         let config = Config { infra_remotely_managed: true, ..Config::default() };
         let condition = |addresses: &[&str], problem: Option<&str>| {
             let (service, problem) = (Some(service(addresses, &[])), problem.map(str::to_owned));
-            let mut status =
-                GatewayStatus { conditions: vec![holds("Accepted", "Accepted", "", 4)], ..GatewayStatus::default() };
+            let mut status = GatewayStatus {
+                conditions: vec![true_condition("Accepted", "Accepted", "", 4)],
+                ..GatewayStatus::default()
+            };
             add(&mut status, &context("[]"), Some(&LiveFleet { service, workload: None, problem }), None, &config);
             let programmed = &status.conditions[1];
             format!("{}/{}: {}", programmed.status, programmed.reason, programmed.message)
@@ -285,10 +325,12 @@ mod tests {
     }
 
     #[test]
-    fn a_fleet_that_is_served_something_older_is_not_programmed() {
+    fn gateway_served_a_previous_snapshot_is_not_programmed() {
         let fleet = LiveFleet { service: Some(service(&["1.2.3.4"], &[])), workload: available(1), problem: None };
-        let mut status =
-            GatewayStatus { conditions: vec![holds("Accepted", "Accepted", "", 4)], ..GatewayStatus::default() };
+        let mut status = GatewayStatus {
+            conditions: vec![true_condition("Accepted", "Accepted", "", 4)],
+            ..GatewayStatus::default()
+        };
         add(&mut status, &context("[]"), Some(&fleet), Some("http: no port"), &Config::default());
         let programmed = &status.conditions[1];
         assert_eq!(format!("{}/{}", programmed.status, programmed.reason), "False/Invalid");

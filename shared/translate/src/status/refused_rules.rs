@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use gateway_api::gateway_api::route_status::RouteStatus;
 use gateway_api::kubernetes::metadata::ObjectKey;
-use gateway_api::status::{fails, holds, is_true, set};
+use gateway_api::status::{false_condition, is_true, set, true_condition};
 use gateway_ir::served::RefusedRule;
 
 use crate::decision::{RouteFragment, RouteKind};
@@ -39,10 +39,10 @@ pub(super) fn add(status: &mut RouteStatus, fragment: &RouteFragment, refused: &
         set(
             conditions,
             if all {
-                fails("Accepted", UNSUPPORTED_VALUE, *first, fragment.generation)
+                false_condition("Accepted", UNSUPPORTED_VALUE, *first, fragment.generation)
             } else {
                 let message = format!("Rules {:?} return 500. {first}", rules.keys().collect::<Vec<_>>());
-                holds("PartiallyInvalid", UNSUPPORTED_VALUE, message, fragment.generation)
+                true_condition("PartiallyInvalid", UNSUPPORTED_VALUE, message, fragment.generation)
             },
         );
     }

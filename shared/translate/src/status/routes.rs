@@ -6,7 +6,7 @@ use std::sync::Arc;
 use gateway_api::gateway_api::references::ParentReference;
 use gateway_api::gateway_api::route_status::{RouteParentStatus, RouteStatus};
 use gateway_api::kubernetes::condition::{Condition, ConditionStatus};
-use gateway_api::status::{fails, holds, set};
+use gateway_api::status::{false_condition, set, true_condition};
 
 use crate::decision::{FaultCondition, ListenerOutcome, ParentDecision, ParentOutcome, RouteFault, RouteFragment};
 use crate::engine::assembly::{ListenerSummary, RouteId};
@@ -35,7 +35,7 @@ pub fn route_status(
             })
         })
         .collect();
-    RouteStatus { parents: at_most(parents, fragment.generation) }
+    RouteStatus { parents: truncate_parents(parents, fragment.generation) }
 }
 
 /// The conditions under one parent, if it is ours.
@@ -47,58 +47,62 @@ fn conditions(
 ) -> Option<Vec<Condition>> {
     let ParentOutcome::Ours { listeners: decisions, .. } = &parent.outcome else { return None };
     let generation = fragment.generation;
-    let faults = Faults::of(&parent.faults);
+    let faults = FaultsByCondition::of(&parent.faults);
     let mut conditions = Vec::new();
-    let refusal = decisions_refusal(decisions.iter().map(|decision| &decision.outcome));
-    let looked_into = !decisions.iter().any(|decision| matches!(decision.outcome, ListenerOutcome::NotOneRule { .. }));
+    let refusal = attachment_failure(decisions.iter().map(|decision| &decision.outcome));
+    let rules_were_translated =
+        !decisions.iter().any(|decision| matches!(decision.outcome, ListenerOutcome::NotOneRule { .. }));
     let all_dropped = !parent.dropped_rules.is_empty() && parent.dropped_rules.len() == parent.rules;
     match refusal {
-        Some((reason, message)) => set(&mut conditions, fails("Accepted", reason, message, generation)),
+        Some((reason, message)) => set(&mut conditions, false_condition("Accepted", reason, message, generation)),
         None => match faults.get(FaultCondition::Accepted) {
             Some((reason, message)) if all_dropped => {
-                set(&mut conditions, fails("Accepted", &reason, message, generation));
+                set(&mut conditions, false_condition("Accepted", &reason, message, generation));
             }
-            _ => set(&mut conditions, holds("Accepted", "Accepted", "The route is attached", generation)),
+            _ => set(&mut conditions, true_condition("Accepted", "Accepted", "The route is attached", generation)),
         },
     }
-    if !looked_into {
+    if !rules_were_translated {
         return Some(conditions);
     }
     if let Some((reason, message)) = faults.get(FaultCondition::Accepted).filter(|_| !all_dropped) {
         let message = format!("Rules {:?} are dropped. {message}", parent.dropped_rules);
-        set(&mut conditions, holds("PartiallyInvalid", &reason, message, generation));
+        set(&mut conditions, true_condition("PartiallyInvalid", &reason, message, generation));
     }
     match faults.get(FaultCondition::ResolvedRefs) {
-        Some((reason, message)) => set(&mut conditions, fails("ResolvedRefs", &reason, message, generation)),
+        Some((reason, message)) => set(&mut conditions, false_condition("ResolvedRefs", &reason, message, generation)),
         None => {
             let message = "All references of the route are resolved and permitted";
-            set(&mut conditions, holds("ResolvedRefs", "ResolvedRefs", message, generation));
+            set(&mut conditions, true_condition("ResolvedRefs", "ResolvedRefs", message, generation));
         }
     }
     if let Some((reason, message)) = faults.get(FaultCondition::BackendsAvailable) {
-        set(&mut conditions, fails("BackendsAvailable", &reason, message, generation));
+        set(&mut conditions, false_condition("BackendsAvailable", &reason, message, generation));
     }
     // The policy is valid for other routes, so its own status doesn't report this.
     let mut closings = decisions.iter().flat_map(|decision| &decision.closed).map(|closed| &closed.because);
     if let Some(closing) = closings.find(|it| it.fault.as_ref().is_some_and(|fault| fault.reason == NOT_INHERITED)) {
         let message = format!("The route forwards nothing. {closing}");
-        set(&mut conditions, fails("PoliciesEnforced", NOT_INHERITED, message, generation));
+        set(&mut conditions, false_condition("PoliciesEnforced", NOT_INHERITED, message, generation));
     }
     if !parent.ineffective_priorities.is_empty() {
         let sentence = |(rule, why)| {
             format!("The priorities in rule {rule} have no effect: its backends need separate clusters, because {why}.")
         };
         let message = parent.ineffective_priorities.iter().map(sentence).collect::<Vec<_>>().join(" ");
-        set(&mut conditions, holds("BackendPriorityIneffective", "BackendPriorityIneffective", message, generation));
+        set(
+            &mut conditions,
+            true_condition("BackendPriorityIneffective", "BackendPriorityIneffective", message, generation),
+        );
     }
     if let Some(message) = overlaps(parent, listeners, owner) {
-        set(&mut conditions, holds("RouteRulesOverlap", "RouteRulesOverlap", message, generation));
+        set(&mut conditions, true_condition("RouteRulesOverlap", "RouteRulesOverlap", message, generation));
     }
     Some(conditions)
 }
 
 /// Why no listener accepts the route, if none does: the reason from the listener that came closest to accepting it.
-fn decisions_refusal<'d>(outcomes: impl Iterator<Item = &'d ListenerOutcome>) -> Option<(&'static str, String)> {
+fn attachment_failure<'d>(outcomes: impl Iterator<Item = &'d ListenerOutcome>) -> Option<(&'static str, String)> {
     let mut refusal: Option<(u8, &'static str, String)> = None;
     for outcome in outcomes {
         let (rank, reason, message) = match outcome {
@@ -152,9 +156,9 @@ fn decisions_refusal<'d>(outcomes: impl Iterator<Item = &'d ListenerOutcome>) ->
 }
 
 /// Faults grouped by the condition that reports them: sorted, deduplicated reasons and all messages.
-struct Faults<'f>(BTreeMap<FaultCondition, Vec<&'f RouteFault>>);
+struct FaultsByCondition<'f>(BTreeMap<FaultCondition, Vec<&'f RouteFault>>);
 
-impl<'f> Faults<'f> {
+impl<'f> FaultsByCondition<'f> {
     fn of(faults: &'f [RouteFault]) -> Self {
         let mut by_condition: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for fault in faults {
@@ -194,7 +198,7 @@ fn overlaps(
 }
 
 /// Truncates the parents to the limit, keeping those with the worst conditions and marking the last as `Aggregated`.
-fn at_most(mut parents: Vec<RouteParentStatus>, generation: i64) -> Vec<RouteParentStatus> {
+fn truncate_parents(mut parents: Vec<RouteParentStatus>, generation: i64) -> Vec<RouteParentStatus> {
     if parents.len() <= MAX_PARENTS {
         return parents;
     }
@@ -202,7 +206,7 @@ fn at_most(mut parents: Vec<RouteParentStatus>, generation: i64) -> Vec<RoutePar
     parents.truncate(MAX_PARENTS);
     if let Some(last) = parents.last_mut() {
         let message = format!("The route has more than {MAX_PARENTS} parents; the list is truncated");
-        set(&mut last.conditions, holds("Aggregated", "Aggregated", message, generation));
+        set(&mut last.conditions, true_condition("Aggregated", "Aggregated", message, generation));
     }
     parents
 }
@@ -300,7 +304,7 @@ mod tests {
         route_status(&fragment, &BTreeMap::new(), "us")
     }
 
-    fn shown(parent: ParentDecision) -> Vec<(String, &'static str, String)> {
+    fn condition_summary(parent: ParentDecision) -> Vec<(String, &'static str, String)> {
         status(vec![parent]).parents[0]
             .conditions
             .iter()
@@ -308,14 +312,14 @@ mod tests {
             .collect()
     }
 
-    fn is(found: &[(String, &'static str, String)], wanted: &[(&str, &str, &str)]) {
+    fn assert_conditions(found: &[(String, &'static str, String)], wanted: &[(&str, &str, &str)]) {
         let found: Vec<_> =
             found.iter().map(|(kind, status, reason)| (kind.as_str(), *status, reason.as_str())).collect();
         assert_eq!(found, wanted);
     }
 
     #[test]
-    fn the_listener_that_came_furthest_gives_the_reason() {
+    fn accepted_reason_comes_from_listener_closest_to_attaching() {
         let other = ListenerOutcome::OtherPort;
         let no_name = ListenerOutcome::NoHostname { listener: None, left_to: None };
         let no_namespace = ListenerOutcome::NamespaceNotAllowed { allowed: "Same".to_owned() };
@@ -328,19 +332,22 @@ mod tests {
             (vec![other, no_namespace.clone()], "False", "NotAllowedByListeners"),
             (vec![no_namespace, no_name], "False", "NoMatchingListenerHostname"),
         ] {
-            is(&shown(parent(0, outcomes, vec![], &[])), &[("Accepted", status, reason), resolved]);
+            assert_conditions(
+                &condition_summary(parent(0, outcomes, vec![], &[])),
+                &[("Accepted", status, reason), resolved],
+            );
         }
     }
 
     #[test]
-    fn faults_make_the_conditions_they_speak_through() {
+    fn route_faults_map_to_their_status_conditions() {
         let root = FieldPath::root;
         let accepted = RouteFault::accepted(root(), "UnsupportedValue", "x");
         let missing = RouteFault::reference(root(), "BackendNotFound", "y");
         let denied = RouteFault::reference(root(), "RefNotPermitted", "z");
         let empty = RouteFault::no_endpoints(root(), "e");
-        is(
-            &shown(parent(0, vec![attached()], vec![accepted.clone(), denied, missing, empty], &[1])),
+        assert_conditions(
+            &condition_summary(parent(0, vec![attached()], vec![accepted.clone(), denied, missing, empty], &[1])),
             &[
                 ("Accepted", "True", "Accepted"),
                 ("PartiallyInvalid", "True", "UnsupportedValue"),
@@ -348,14 +355,14 @@ mod tests {
                 ("BackendsAvailable", "False", "EndpointsNotFound"),
             ],
         );
-        is(
-            &shown(parent(0, vec![attached()], vec![accepted], &[0, 1])),
+        assert_conditions(
+            &condition_summary(parent(0, vec![attached()], vec![accepted], &[0, 1])),
             &[("Accepted", "False", "UnsupportedValue"), ("ResolvedRefs", "True", "ResolvedRefs")],
         );
     }
 
     #[test]
-    fn of_too_many_parents_the_worst_are_shown() {
+    fn route_status_keeps_32_parents_with_rejected_ones_first() {
         let mut parents: Vec<_> = (0..40).map(|index| parent(index, vec![attached()], vec![], &[])).collect();
         parents.push(parent(99, vec![], vec![], &[]));
         let status = status(parents);
@@ -366,7 +373,7 @@ mod tests {
     }
 
     #[test]
-    fn parents_of_others_get_no_status() {
+    fn parent_ref_of_foreign_kind_gets_no_status() {
         let mut foreign = parent(0, vec![], vec![], &[]);
         foreign.outcome = ParentOutcome::ForeignKind;
         assert!(status(vec![foreign]).parents.is_empty());

@@ -11,7 +11,7 @@ use crate::decision::RouteKind;
 
 /// A kind of object that gets a status from us, in the order in which they are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub enum SubjectKind {
+pub enum StatusSubjectKind {
     /// A GatewayClass.
     GatewayClass,
     /// An EnvoyProxy.
@@ -30,14 +30,14 @@ pub enum SubjectKind {
 
 /// One object that gets a status from us.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct Subject {
+pub struct StatusSubject {
     /// Its kind.
-    pub kind: SubjectKind,
+    pub kind: StatusSubjectKind,
     /// Its namespace and name.
     pub key: ObjectKey,
 }
 
-impl SubjectKind {
+impl StatusSubjectKind {
     /// All kinds with a name of their own.
     pub fn all() -> impl Iterator<Item = Self> {
         let routes = RouteKind::ALL.into_iter().map(Self::Route);
@@ -46,13 +46,13 @@ impl SubjectKind {
     }
 
     /// Its row in the table of kinds.
-    pub const fn row(self) -> ObjectKind {
+    pub const fn object_kind(self) -> ObjectKind {
         match self {
             Self::GatewayClass => ObjectKind::GatewayClass,
             Self::EnvoyProxy => ObjectKind::EnvoyProxy,
             Self::Gateway => ObjectKind::Gateway,
             Self::ListenerSet => ObjectKind::ListenerSet,
-            Self::Route(kind) => kind.row(),
+            Self::Route(kind) => kind.object_kind(),
             Self::Backend => ObjectKind::Backend,
             Self::Raw(kind) => kind.row(),
         }
@@ -60,11 +60,11 @@ impl SubjectKind {
 
     /// Its API names.
     pub const fn names(self) -> KindNames {
-        self.row().names()
+        self.object_kind().names()
     }
 
     /// Which part of a status is ours.
-    pub const fn claim(self) -> StatusOwnership {
+    pub const fn ownership(self) -> StatusOwnership {
         match self {
             Self::GatewayClass => StatusOwnership::Conditions,
             Self::EnvoyProxy | Self::Gateway | Self::ListenerSet | Self::Backend => StatusOwnership::All,
@@ -80,17 +80,17 @@ impl SubjectKind {
     }
 }
 
-impl Subject {
+impl StatusSubject {
     /// An object of `kind`.
-    pub const fn new(kind: SubjectKind, key: ObjectKey) -> Self {
+    pub const fn new(kind: StatusSubjectKind, key: ObjectKey) -> Self {
         Self { kind, key }
     }
 }
 
-impl fmt::Display for Subject {
+impl fmt::Display for StatusSubject {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.kind {
-            SubjectKind::Raw(kind) => RawId { kind, key: self.key.clone() }.fmt(f),
+            StatusSubjectKind::Raw(kind) => RawId { kind, key: self.key.clone() }.fmt(f),
             kind => write!(f, "{} {}", kind.names().kind, self.key),
         }
     }
@@ -101,8 +101,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_subjects_are_the_kinds_with_a_status() {
-        let mut subjects: Vec<ObjectKind> = SubjectKind::all().map(SubjectKind::row).collect();
+    fn status_subject_kinds_equal_the_kinds_that_have_a_status() {
+        let mut subjects: Vec<ObjectKind> = StatusSubjectKind::all().map(StatusSubjectKind::object_kind).collect();
         subjects.sort();
         assert_eq!(subjects, ObjectKind::ALL.iter().copied().filter(|kind| kind.names().status).collect::<Vec<_>>());
     }

@@ -47,7 +47,7 @@ pub(super) fn translate(
 }
 
 /// The settings shared by the sinks of one access log setting.
-struct Lines<'s> {
+struct SinkSettings<'s> {
     format: Format<'s>,
     cel_matches: Vec<String>,
     log_type: Option<ProxyAccessLogType>,
@@ -57,21 +57,21 @@ struct Lines<'s> {
 #[derive(Clone, Copy)]
 struct Format<'s> {
     kind: Option<ProxyAccessLogFormatType>,
-    written: Option<&'s ProxyAccessLogFormat>,
+    spec: Option<&'s ProxyAccessLogFormat>,
 }
 
 impl Format<'_> {
     fn is_text(self) -> bool {
-        let has_only_text = || self.written.is_some_and(|format| format.text.is_some() && format.json.is_empty());
+        let has_only_text = || self.spec.is_some_and(|format| format.text.is_some() && format.json.is_empty());
         self.kind.map_or_else(has_only_text, |kind| kind == ProxyAccessLogFormatType::Text)
     }
 
     fn text(self) -> Option<String> {
-        self.written.and_then(|format| format.text.clone())
+        self.spec.and_then(|format| format.text.clone())
     }
 
     fn json(self) -> Vec<gateway_ir::metadata::MapEntry> {
-        self.written.map(|format| entries(&format.json)).unwrap_or_default()
+        self.spec.map(|format| entries(&format.json)).unwrap_or_default()
     }
 }
 
@@ -94,10 +94,13 @@ fn add_setting(
         check_format(format).map_err(|fault| fault.within("format"))?;
     }
     let kind = format.as_ref().map_or(Some(ProxyAccessLogFormatType::Json), |format| format.r#type);
-    let lines =
-        Lines { format: Format { kind, written: format.as_ref() }, cel_matches: matches.clone(), log_type: *r#type };
+    let sink_settings = SinkSettings {
+        format: Format { kind, spec: format.as_ref() },
+        cel_matches: matches.clone(),
+        log_type: *r#type,
+    };
     if sinks.is_empty() {
-        add_file(&lines, STDOUT.to_owned(), log);
+        add_file(&sink_settings, STDOUT.to_owned(), log);
     }
     for (position, sink) in sinks.iter().enumerate() {
         let ProxyAccessLogSink { r#type, als, file, open_telemetry } = sink;
@@ -105,14 +108,15 @@ fn add_setting(
         let place = format!("{index}_{position}");
         match (r#type, als, file, open_telemetry) {
             (Some(ProxyAccessLogSinkType::File), _, Some(file), _) => {
-                add_file(&lines, file.path.clone().unwrap_or_default(), log);
+                add_file(&sink_settings, file.path.clone().unwrap_or_default(), log);
             }
             (Some(ProxyAccessLogSinkType::Als), Some(als), _, _) => {
-                log.als.push(service(collectors, &lines, als, &place).map_err(inside("als"))?);
+                log.als.push(service(collectors, &sink_settings, als, &place).map_err(inside("als"))?);
             }
             (Some(ProxyAccessLogSinkType::OpenTelemetry), _, _, Some(otel)) => {
-                log.open_telemetry
-                    .push(open_telemetry_sink(collectors, &lines, otel, &place).map_err(inside("openTelemetry"))?);
+                log.open_telemetry.push(
+                    open_telemetry_sink(collectors, &sink_settings, otel, &place).map_err(inside("openTelemetry"))?,
+                );
             }
             _ => {}
         }
@@ -134,46 +138,51 @@ fn check_format(format: &ProxyAccessLogFormat) -> Result<(), Diagnostic> {
     Ok(())
 }
 
-fn add_file(lines: &Lines<'_>, path: String, log: &mut AccessLog) {
-    if lines.format.is_text() {
-        log.text.push(text_file(lines, path));
+fn add_file(sink_settings: &SinkSettings<'_>, path: String, log: &mut AccessLog) {
+    if sink_settings.format.is_text() {
+        log.text.push(text_file(sink_settings, path));
     } else {
-        log.json.push(json_file(lines, path));
+        log.json.push(json_file(sink_settings, path));
     }
 }
 
-fn text_file(lines: &Lines<'_>, path: String) -> TextAccessLog {
+fn text_file(sink_settings: &SinkSettings<'_>, path: String) -> TextAccessLog {
     TextAccessLog {
-        cel_matches: lines.cel_matches.clone(),
-        format: lines.format.text(),
+        cel_matches: sink_settings.cel_matches.clone(),
+        format: sink_settings.format.text(),
         path,
-        log_type: lines.log_type,
+        log_type: sink_settings.log_type,
     }
 }
 
-fn json_file(lines: &Lines<'_>, path: String) -> JsonAccessLog {
-    JsonAccessLog { cel_matches: lines.cel_matches.clone(), json: lines.format.json(), path, log_type: lines.log_type }
+fn json_file(sink_settings: &SinkSettings<'_>, path: String) -> JsonAccessLog {
+    JsonAccessLog {
+        cel_matches: sink_settings.cel_matches.clone(),
+        json: sink_settings.format.json(),
+        path,
+        log_type: sink_settings.log_type,
+    }
 }
 
 /// A gRPC access log service.
 fn service(
     collectors: &Collectors<'_, '_>,
-    lines: &Lines<'_>,
+    sink_settings: &SinkSettings<'_>,
     als: &AlsEnvoyProxyAccessLog,
     place: &str,
 ) -> Result<AlsAccessLog, Diagnostic> {
     let name = format!("accesslog_als_{place}");
     let collector = collectors.collector(&name, &als.backend_refs, als.backend_settings.as_ref(), AppProtocol::Grpc)?;
     let headers = als.http.as_ref().filter(|_| als.r#type == AlsEnvoyProxyAccessLogType::Http);
-    let is_text = lines.format.is_text();
+    let is_text = sink_settings.format.is_text();
     Ok(AlsAccessLog {
-        cel_matches: lines.cel_matches.clone(),
+        cel_matches: sink_settings.cel_matches.clone(),
         name: als.log_name.clone().unwrap_or_else(|| collectors.proxy().key().to_string()),
         destination: collector.destination,
         traffic: collector.traffic,
         r#type: als.r#type,
-        text: lines.format.text().filter(|_| is_text),
-        attributes: if is_text { Vec::new() } else { lines.format.json() },
+        text: sink_settings.format.text().filter(|_| is_text),
+        attributes: if is_text { Vec::new() } else { sink_settings.format.json() },
         http: headers.map(|headers| {
             let AlsEnvoyProxyHttpAccessLogConfig { request_headers, response_headers, response_trailers } = headers;
             AlsAccessLogHttp {
@@ -182,14 +191,14 @@ fn service(
                 response_trailers: response_trailers.clone(),
             }
         }),
-        log_type: lines.log_type,
+        log_type: sink_settings.log_type,
     })
 }
 
 /// An OpenTelemetry sink. If the format has no type, it can send both text and attributes.
 fn open_telemetry_sink(
     collectors: &Collectors<'_, '_>,
-    lines: &Lines<'_>,
+    sink_settings: &SinkSettings<'_>,
     otel: &OpenTelemetryEnvoyProxyAccessLog,
     place: &str,
 ) -> Result<OpenTelemetryAccessLog, Diagnostic> {
@@ -199,17 +208,17 @@ fn open_telemetry_sink(
         collectors.collector(&name, &otel.backend_refs, otel.backend_settings.as_ref(), AppProtocol::Grpc)?;
     let host = otel.host.as_deref().map(|name| Host { name, port: otel.port.unwrap_or(4317) });
     let collector = collector.or_host(host.unwrap_or(Host { name: "", port: 0 }));
-    let kind = lines.format.kind;
+    let kind = sink_settings.format.kind;
     let attributes = if otel.resource_attributes.is_empty() { &otel.resources } else { &otel.resource_attributes };
     Ok(OpenTelemetryAccessLog {
-        cel_matches: lines.cel_matches.clone(),
+        cel_matches: sink_settings.cel_matches.clone(),
         authority: collector.authority,
-        text: lines.format.text().filter(|_| kind != Some(ProxyAccessLogFormatType::Json)),
-        attributes: if kind == Some(ProxyAccessLogFormatType::Text) { Vec::new() } else { lines.format.json() },
+        text: sink_settings.format.text().filter(|_| kind != Some(ProxyAccessLogFormatType::Json)),
+        attributes: if kind == Some(ProxyAccessLogFormatType::Text) { Vec::new() } else { sink_settings.format.json() },
         resource_attributes: entries(attributes),
         headers: otel.headers.clone(),
         destination: collector.destination,
         traffic: collector.traffic,
-        log_type: lines.log_type,
+        log_type: sink_settings.log_type,
     })
 }

@@ -18,11 +18,11 @@ use gateway_ir::metadata::MapEntry;
 use gateway_ir::traffic::TrafficFeatures;
 use serde_json::Value;
 
-use crate::backends::{self, Referrer, Target};
+use crate::backends::{self, BackendTarget, Referrer};
 use crate::decision::RouteFault;
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 use crate::fleets::envoy_proxy::INVALID_PARAMETERS;
-use crate::fleets::member::Member;
+use crate::fleets::member::FleetGateway;
 use crate::metadata::resource_metadata;
 use crate::policies::cluster_settings;
 use crate::reference_grants::{ReferenceFrom, ReferenceTo, permitted};
@@ -30,7 +30,7 @@ use crate::reference_grants::{ReferenceFrom, ReferenceTo, permitted};
 /// Finds the collectors of one EnvoyProxy.
 #[derive(Debug)]
 pub(super) struct Collectors<'p, 'a> {
-    view: &'p View<'a>,
+    view: &'p TrackedResources<'a>,
     proxy: &'p EnvoyProxy,
     key: ObjectKey,
     gateway: &'p Gateway,
@@ -64,8 +64,8 @@ pub(super) fn entries(map: &BTreeMap<String, String>) -> Vec<MapEntry> {
 }
 
 impl<'p, 'a> Collectors<'p, 'a> {
-    pub(super) fn new(view: &'p View<'a>, member: &'p Member, proxy: &'p EnvoyProxy) -> Self {
-        Self { view, proxy, key: proxy.key(), gateway: &member.gateway, own: member.own.as_deref() }
+    pub(super) fn new(view: &'p TrackedResources<'a>, member: &'p FleetGateway, proxy: &'p EnvoyProxy) -> Self {
+        Self { view, proxy, key: proxy.key(), gateway: &member.gateway, own: member.own_envoy_proxy.as_deref() }
     }
 
     /// The EnvoyProxy.
@@ -80,12 +80,12 @@ impl<'p, 'a> Collectors<'p, 'a> {
         name: &str,
         refs: &[EnvoyBackendRef],
         settings_of_cluster: Option<&ClusterSettings>,
-        speaks: AppProtocol,
+        app_protocol: AppProtocol,
     ) -> Result<Collector, Diagnostic> {
         let setting_name: Arc<str> = Arc::from(format!("{name}/backend/-1"));
         let mut settings = Vec::new();
         for (index, reference) in refs.iter().enumerate() {
-            let setting = self.setting(reference, speaks).map_err(|fault| {
+            let setting = self.setting(reference, app_protocol).map_err(|fault| {
                 Diagnostic { reason: INVALID_PARAMETERS, ..fault.diagnostic }.within_item("backendRefs", index)
             })?;
             settings.extend(setting.map(|setting| DestinationSetting { name: Arc::clone(&setting_name), ..setting }));
@@ -97,7 +97,7 @@ impl<'p, 'a> Collectors<'p, 'a> {
             metadata: Some(Arc::new(resource_metadata(self.proxy, None))),
             ..RouteDestination::default()
         };
-        let traffic = cluster_settings::of_service(settings_of_cluster)
+        let traffic = cluster_settings::backend_settings_features(settings_of_cluster)
             .map_err(|fault| Diagnostic { reason: INVALID_PARAMETERS, ..fault })?;
         let traffic = traffic.filter(|traffic| **traffic != TrafficFeatures::default());
         Ok(Collector { destination, traffic, authority, setting_name })
@@ -107,18 +107,18 @@ impl<'p, 'a> Collectors<'p, 'a> {
     fn setting(
         &self,
         reference: &EnvoyBackendRef,
-        speaks: AppProtocol,
+        app_protocol: AppProtocol,
     ) -> Result<Option<DestinationSetting>, RouteFault> {
         let referrer = Referrer {
             from: ReferenceFrom { group: EnvoyProxy::GROUP, kind: EnvoyProxy::KIND, namespace: &self.key.namespace },
             name: &self.key.name,
-            speaks,
+            speaks: app_protocol,
             gateway: Some(self.gateway),
             envoy_proxy: Some(self.proxy),
             routing_type: None,
         };
         self.check_client_certificate(referrer.from, reference)?;
-        let setting = backends::resolve(self.view, &referrer, &Target::from(reference))?;
+        let setting = backends::resolve(self.view, &referrer, &BackendTarget::from(reference))?;
         Ok(setting.map(with_server_name))
     }
 
@@ -130,7 +130,7 @@ impl<'p, 'a> Collectors<'p, 'a> {
         let key = ObjectKey::new(namespace, &reference.name);
         let backend = self.view.backend(&key).filter(|_| reference.kind.as_deref() == Some(Backend::KIND));
         let has_key = backend.and_then(|it| it.spec.tls.as_ref()?.client_certificate_ref.as_ref()).is_some();
-        let is_own = || serde_json::to_value(&own.spec.telemetry).map_or(true, |it| may_name(&it, &key));
+        let is_own = || serde_json::to_value(&own.spec.telemetry).map_or(true, |it| may_refer_to(&it, &key));
         if !has_key || !is_own() || permitted(self.view, from, to) {
             return Ok(());
         }
@@ -144,10 +144,10 @@ impl<'p, 'a> Collectors<'p, 'a> {
 }
 
 /// Whether `settings` have a reference with the name of `object`. A merge may supply the other fields of the reference.
-fn may_name(settings: &Value, object: &ObjectKey) -> bool {
+fn may_refer_to(settings: &Value, object: &ObjectKey) -> bool {
     match settings {
-        Value::Object(fields) => fields.values().any(|value| may_name(value, object)),
-        Value::Array(items) => items.iter().any(|value| may_name(value, object)),
+        Value::Object(fields) => fields.values().any(|value| may_refer_to(value, object)),
+        Value::Array(items) => items.iter().any(|value| may_refer_to(value, object)),
         value => value.as_str() == Some(&object.name),
     }
 }

@@ -34,12 +34,12 @@ mod tests {
     }
 
     #[test]
-    fn nothing_said_means_everything_to_stdout() {
+    fn health_check_log_defaults_to_all_events_on_stdout() {
         assert_eq!(read("{}"), (true, true, vec![STDOUT.to_owned()]));
     }
 
     #[test]
-    fn changes_alone_need_no_flag() {
+    fn health_check_log_transition_match_sets_no_always_log_flag() {
         let json = r#"{"matches":["HealthyTransition","Failure"],"sinks":[{"type":"File","file":{"path":"/log"}}]}"#;
         assert_eq!(read(json), (true, false, vec!["/log".to_owned()]));
     }

@@ -17,13 +17,13 @@ use gateway_ir::traffic::health_check::ProxyHealthCheckLog;
 use gateway_ir::values::{SubstitutionFormat, substitution_format};
 
 use self::collector::Collectors;
-use super::engine::view::View;
+use super::engine::view::TrackedResources;
 use super::fleets::envoy_proxy::INVALID_PARAMETERS;
-use super::fleets::member::Member;
+use super::fleets::member::FleetGateway;
 
 /// The translated telemetry. Translation stops at the first invalid part.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Observability {
+pub(super) struct FleetTelemetry {
     pub(super) access_log: Option<AccessLog>,
     pub(super) tracing: Option<Tracing>,
     pub(super) metrics: Option<Metrics>,
@@ -34,8 +34,8 @@ pub(super) struct Observability {
 }
 
 /// Reads the telemetry of a Gateway's EnvoyProxy; `merged` says whether the Gateway shares its fleet with others.
-pub(super) fn translate(view: &View<'_>, member: &Member, merged: bool) -> Observability {
-    let mut observability = Observability::default();
+pub(super) fn translate(view: &TrackedResources<'_>, member: &FleetGateway, merged: bool) -> FleetTelemetry {
+    let mut observability = FleetTelemetry::default();
     let Some(proxy) = member.envoy_proxy.as_deref() else {
         observability.access_log = Some(access_log::default());
         return observability;
@@ -51,8 +51,8 @@ pub(super) fn translate(view: &View<'_>, member: &Member, merged: bool) -> Obser
 }
 
 /// The first fault in the telemetry of a Gateway's EnvoyProxy, with its path in the EnvoyProxy.
-pub(super) fn fault(view: &View<'_>, member: &Member, merged: bool) -> Option<Diagnostic> {
-    let fault = fill(view, member, member.envoy_proxy.as_deref()?, merged, &mut Observability::default()).err()?;
+pub(super) fn fault(view: &TrackedResources<'_>, member: &FleetGateway, merged: bool) -> Option<Diagnostic> {
+    let fault = fill(view, member, member.envoy_proxy.as_deref()?, merged, &mut FleetTelemetry::default()).err()?;
     Some(fault.within("telemetry").within("spec"))
 }
 
@@ -77,11 +77,11 @@ fn unusable(text: &str, fault: &str) -> Diagnostic {
 
 /// Translates each part in turn.
 fn fill(
-    view: &View<'_>,
-    member: &Member,
+    view: &TrackedResources<'_>,
+    member: &FleetGateway,
     proxy: &EnvoyProxy,
     merged: bool,
-    observability: &mut Observability,
+    observability: &mut FleetTelemetry,
 ) -> Result<(), Diagnostic> {
     let empty = ProxyTelemetry::default();
     let telemetry = proxy.spec.telemetry.as_ref().unwrap_or(&empty);
@@ -114,13 +114,13 @@ mod tests {
     use super::*;
     use crate::engine::view::Attachments;
 
-    fn translated(telemetry: &str, objects: Vec<AnyObject>) -> Observability {
+    fn translated(telemetry: &str, objects: Vec<AnyObject>) -> FleetTelemetry {
         let proxy = format!(r#"{{"metadata":{{"name":"p","namespace":"infra"}},"spec":{{"telemetry":{telemetry}}}}}"#);
         let gateway = r#"{"metadata":{"name":"edge","namespace":"infra"},"spec":{"gatewayClassName":"eg"}}"#;
-        let member = Member {
+        let member = FleetGateway {
             gateway: Arc::new(serde_json::from_str(gateway).unwrap()),
             envoy_proxy: Some(Arc::new(serde_json::from_str(&proxy).unwrap())),
-            own: None,
+            own_envoy_proxy: None,
             own_faults: Vec::new(),
             warnings: Vec::new(),
             failed: None,
@@ -130,7 +130,7 @@ mod tests {
         };
         let resources: Resources = objects.into_iter().collect();
         let (attachments, config) = (Attachments::default(), Config::default());
-        translate(&View::new(&resources, &attachments, &config), &member, false)
+        translate(&TrackedResources::new(&resources, &attachments, &config), &member, false)
     }
 
     fn collector() -> Vec<AnyObject> {
@@ -146,14 +146,14 @@ mod tests {
     }
 
     #[test]
-    fn without_settings_json_goes_to_stdout() {
+    fn access_log_defaults_to_json_on_stdout_unless_disabled() {
         let log = translated("{}", vec![]).access_log.unwrap();
         assert_eq!(log.json[0].path, "/dev/stdout");
         assert_eq!(translated(r#"{"accessLog":{"disable":true}}"#, vec![]).access_log, None);
     }
 
     #[test]
-    fn a_collector_by_reference_is_known_by_its_service() {
+    fn tracing_backend_ref_uses_service_dns_name_as_authority() {
         let telemetry =
             r#"{"tracing":{"provider":{"type":"OpenTelemetry","backendRefs":[{"name":"otel","port":4317}]}}}"#;
         let tracing = translated(telemetry, collector()).tracing.unwrap();
@@ -163,8 +163,8 @@ mod tests {
     }
 
     #[test]
-    fn telemetry_speaks_its_own_protocol() {
-        for (said, provider, spoken) in [
+    fn tracing_protocol_ignores_app_protocol_of_collector_service() {
+        for (app_protocol, provider, expected) in [
             ("kubernetes.io/ws", "OpenTelemetry", AppProtocol::Grpc),
             ("kubernetes.io/h2c", "Datadog", AppProtocol::Tcp),
             ("kubernetes.io/ws", "Datadog", AppProtocol::Tcp),
@@ -173,18 +173,18 @@ mod tests {
                 r#"{{"tracing":{{"provider":{{"type":"{provider}","backendRefs":[{{"name":"otel","port":4317}}]}}}}}}"#
             );
             let mut objects = collector();
-            let port = format!(r#"{{"name":"grpc","port":4317,"appProtocol":"{said}"}}"#);
+            let port = format!(r#"{{"name":"grpc","port":4317,"appProtocol":"{app_protocol}"}}"#);
             let service =
                 format!(r#"{{"metadata":{{"name":"otel","namespace":"infra"}},"spec":{{"ports":[{port}]}}}}"#);
             objects[0] = serde_json::from_str::<Service>(&service).unwrap().into();
             let tracing = translated(&telemetry, objects).tracing.unwrap();
             let setting = &tracing.destination.settings[0];
-            assert_eq!((setting.protocol, setting.force_http1_upstream), (Some(spoken), false), "{provider}");
+            assert_eq!((setting.protocol, setting.force_http1_upstream), (Some(expected), false), "{provider}");
         }
     }
 
     #[test]
-    fn a_collector_by_host_is_known_by_it() {
+    fn tracing_provider_host_is_used_as_authority() {
         let telemetry = r#"{"tracing":{"provider":{"type":"OpenTelemetry","host":"otel.example.com","port":4318}}}"#;
         let tracing = translated(telemetry, vec![]).tracing.unwrap();
         let endpoint = &tracing.destination.settings[0].endpoints[0];
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn a_collector_that_is_not_there_is_told_with_its_place_and_what_came_before_stays() {
+    fn missing_metrics_collector_is_reported_and_access_log_is_kept() {
         let telemetry = r#"{"metrics":{"sinks":[{"type":"OpenTelemetry","openTelemetry":{"backendRefs":[{"name":"none","port":1}]}}]}}"#;
         let observability = translated(telemetry, vec![]);
         let fault = observability.fault.unwrap();
@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn formats_that_envoy_cannot_read_are_told_with_their_place() {
+    fn invalid_telemetry_format_string_is_reported_with_its_path() {
         let otel = r#""type":"OpenTelemetry","host":"otel.example.com""#;
         for (telemetry, place) in [
             (
@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn an_expression_that_is_no_cel_is_refused() {
+    fn access_log_match_with_invalid_cel_is_rejected() {
         let telemetry = r#"{"accessLog":{"settings":[{"matches":["response.code >= 400",")+"]}]}}"#;
         let observability = translated(telemetry, vec![]);
         assert_eq!(observability.access_log, None);

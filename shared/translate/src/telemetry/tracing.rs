@@ -28,12 +28,12 @@ pub(super) fn translate(
     service_name: String,
 ) -> Result<Tracing, Diagnostic> {
     let provider = &tracing.provider;
-    let speaks = match provider.r#type {
+    let app_protocol = match provider.r#type {
         TracingProviderType::OpenTelemetry => AppProtocol::Grpc,
         TracingProviderType::Datadog | TracingProviderType::Zipkin => AppProtocol::Tcp,
     };
     let collector = collectors
-        .collector("tracing", &provider.backend_refs, provider.backend_settings.as_ref(), speaks)
+        .collector("tracing", &provider.backend_refs, provider.backend_settings.as_ref(), app_protocol)
         .map_err(|fault| fault.within("provider").within("tracing"))?;
     let host = provider.host.as_deref().map(|name| Host { name, port: provider.port.unwrap_or(4317) });
     let collector = collector.or_host(host.unwrap_or(Host { name: "", port: 0 }));
@@ -91,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fractions_are_of_a_hundred_unless_they_say_of_what() {
+    fn sampling_fraction_denominator_defaults_to_100_and_is_clamped() {
         let percent = |numerator, denominator| percent(&Fraction { numerator, denominator });
         assert_eq!(percent(5, None), 5.0);
         assert_eq!(percent(1, Some(1000)), 0.1);

@@ -70,7 +70,7 @@ pub(super) fn dns_cluster(family: DnsLookupFamily, dns: Option<&Dns>) -> Cluster
         DnsLookupFamily::All => CommonDnsLookupFamily::All,
         DnsLookupFamily::Auto => CommonDnsLookupFamily::Auto,
     };
-    custom(
+    custom_cluster_type(
         DNS_CLUSTER,
         pack(&DnsCluster {
             dns_refresh_rate: Some(duration(dns.and_then(|dns| dns.dns_refresh_rate).unwrap_or(DEFAULT_REFRESH))),
@@ -120,10 +120,10 @@ pub(crate) fn dynamic_resolver(
     dns: Option<&Dns>,
     protected: bool,
 ) -> ClusterDiscoveryType {
-    custom(
+    custom_cluster_type(
         "envoy.clusters.dynamic_forward_proxy",
         pack(&ClusterConfig {
-            cluster_implementation_specifier: Some(ClusterImplementationSpecifier::DnsCacheConfig(cache(
+            cluster_implementation_specifier: Some(ClusterImplementationSpecifier::DnsCacheConfig(dns_cache_config(
                 ip_family, dns, protected,
             ))),
             ..ClusterConfig::default()
@@ -131,7 +131,7 @@ pub(crate) fn dynamic_resolver(
     )
 }
 
-fn custom(name: &str, config: crate::message::pb::wkt::Any) -> ClusterDiscoveryType {
+fn custom_cluster_type(name: &str, config: crate::message::pb::wkt::Any) -> ClusterDiscoveryType {
     ClusterDiscoveryType::ClusterType(CustomClusterType { name: name.to_owned(), typed_config: Some(config) })
 }
 
@@ -139,7 +139,7 @@ fn custom(name: &str, config: crate::message::pb::wkt::Any) -> ClusterDiscoveryT
 /// rejects two caches with one name and different settings, so a change of the ranges needs a new suffix.
 ///
 /// A `protected` cache filters the resolved addresses, since no list of hostnames covers all that resolve to them.
-pub(crate) fn cache(ip_family: Option<IpFamily>, dns: Option<&Dns>, protected: bool) -> DnsCacheConfig {
+pub(crate) fn dns_cache_config(ip_family: Option<IpFamily>, dns: Option<&Dns>, protected: bool) -> DnsCacheConfig {
     let family = lookup_family(ip_family, dns);
     let refresh =
         dns.and_then(|dns| dns.dns_refresh_rate).filter(|rate| *rate > Duration::ZERO).unwrap_or(DEFAULT_REFRESH);
@@ -168,7 +168,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_backends_family_rules_over_dns_settings_except_on_dual_stack() {
+    fn backend_ip_family_overrides_dns_lookup_family_unless_dual_stack() {
         let dns = Dns { lookup_family: Some(ApiLookupFamily::Ipv6), ..Dns::default() };
         assert_eq!(lookup_family(Some(IpFamily::Ipv4), Some(&dns)), DnsLookupFamily::V4Only);
         assert_eq!(lookup_family(Some(IpFamily::DualStack), Some(&dns)), DnsLookupFamily::V6Only);

@@ -8,14 +8,14 @@ use gateway_ir::traffic::load_balancer::{LoadBalancer, WeightedZoneConfig};
 
 use crate::message::address::{pipe, socket};
 use crate::message::encode::{encode, put_field};
-use crate::message::metadata::{Holder, with_metadata};
+use crate::message::metadata::{MetadataOwner, with_metadata};
 use crate::message::pb::core::socket_address::Protocol;
 use crate::message::pb::core::{self, HealthStatus};
 use crate::message::pb::endpoint::endpoint::HealthCheckConfig;
 use crate::message::pb::endpoint::lb_endpoint::HostIdentifier;
 use crate::message::pb::endpoint::{Endpoint, LbEndpoint, LocalityLbEndpoints};
 use crate::message::values::{structure, text, uint32};
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
 /// Field numbers of `ClusterLoadAssignment`.
 const CLUSTER_NAME: u32 = 1;
@@ -27,7 +27,7 @@ pub(crate) fn load_assignment(
     settings: &[DestinationSetting],
     health_check: Option<&HealthCheck>,
     load_balancer: Option<&LoadBalancer>,
-) -> Result<Vec<u8>, Invalid> {
+) -> Result<Vec<u8>, BuildError> {
     let weighted_zones = load_balancer.map_or(&[][..], |balancer| &balancer.weighted_zones);
     let prefer_local = load_balancer.is_some_and(|balancer| balancer.prefer_local.is_some());
     let mut assignment = Vec::with_capacity(512);
@@ -36,7 +36,7 @@ pub(crate) fn load_assignment(
         let marker = setting.tls.as_ref().map(|_| transport_socket_marker(&transport_socket_name(name, index)));
         let endpoint = |source: &DestinationEndpoint| lb_endpoint(source, marker.clone(), health_check);
         let mut add = |locality: &LocalityLbEndpoints| {
-            let locality = with_metadata(encode(locality), Holder::Locality, setting.metadata.as_deref());
+            let locality = with_metadata(encode(locality), MetadataOwner::Locality, setting.metadata.as_deref());
             put_field(&mut assignment, ENDPOINTS, &locality);
         };
         if !weighted_zones.is_empty() {
@@ -66,8 +66,8 @@ fn transport_socket_marker(name: &str) -> core::Metadata {
 /// One locality for the backend; its weight is the locality's.
 fn by_backend(
     setting: &DestinationSetting,
-    endpoint: impl Fn(&DestinationEndpoint) -> Result<LbEndpoint, Invalid>,
-) -> Result<LocalityLbEndpoints, Invalid> {
+    endpoint: impl Fn(&DestinationEndpoint) -> Result<LbEndpoint, BuildError>,
+) -> Result<LocalityLbEndpoints, BuildError> {
     Ok(LocalityLbEndpoints {
         locality: Some(core::Locality { region: setting.name.to_string(), ..core::Locality::default() }),
         lb_endpoints: setting.endpoints.iter().map(endpoint).collect::<Result<_, _>>()?,
@@ -81,8 +81,8 @@ fn by_backend(
 fn by_zone(
     setting: &DestinationSetting,
     weights: Option<&[WeightedZoneConfig]>,
-    endpoint: impl Fn(&DestinationEndpoint) -> Result<LbEndpoint, Invalid>,
-) -> Result<Vec<LocalityLbEndpoints>, Invalid> {
+    endpoint: impl Fn(&DestinationEndpoint) -> Result<LbEndpoint, BuildError>,
+) -> Result<Vec<LocalityLbEndpoints>, BuildError> {
     let mut zones: BTreeMap<&str, Vec<LbEndpoint>> = BTreeMap::new();
     for source in &setting.endpoints {
         zones.entry(source.zone.as_deref().unwrap_or_default()).or_default().push(endpoint(source)?);
@@ -106,9 +106,9 @@ fn by_zone(
         .collect()
 }
 
-fn locality_weight(weight: u32) -> Result<u32, Invalid> {
+fn locality_weight(weight: u32) -> Result<u32, BuildError> {
     if weight == 0 {
-        return Err(Invalid::new("weight", "a backend with weight 0 can't be an endpoint of a cluster"));
+        return Err(BuildError::new("weight", "a backend with weight 0 can't be an endpoint of a cluster"));
     }
     Ok(weight)
 }
@@ -117,7 +117,7 @@ fn lb_endpoint(
     source: &DestinationEndpoint,
     marker: Option<core::Metadata>,
     health_check: Option<&HealthCheck>,
-) -> Result<LbEndpoint, Invalid> {
+) -> Result<LbEndpoint, BuildError> {
     let address = match &source.path {
         Some(path) => pipe(path)?,
         None => socket(Protocol::Tcp, &source.host, source.port, false)?,
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn a_backends_weight_is_its_localitys() {
+    fn backend_weight_becomes_the_locality_weight() {
         let made = load_assignment("c", &[setting(vec![endpoint("1.1.1.1", "z")])], None, None).unwrap();
         let made = ClusterLoadAssignment::decode(made.as_slice()).unwrap();
         let locality = made.endpoints.first().unwrap();
@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn zones_come_in_order_with_their_weights() {
+    fn weighted_zones_become_sorted_localities_with_their_weights() {
         let weight = |zone: &str, weight| WeightedZoneConfig { zone: zone.to_owned(), weight };
         let balancer = LoadBalancer { weighted_zones: vec![weight("b", 7), weight("c", 0)], ..LoadBalancer::default() };
         let settings = [setting(vec![endpoint("1.1.1.3", "c"), endpoint("1.1.1.1", "b"), endpoint("1.1.1.2", "a")])];
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_host_is_refused() {
+    fn endpoint_with_an_empty_host_is_rejected() {
         assert!(load_assignment("c", &[setting(vec![endpoint("", "a")])], None, None).is_err());
     }
 }

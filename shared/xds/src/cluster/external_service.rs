@@ -9,13 +9,13 @@ use http::Uri;
 
 use super::add_cluster;
 use super::destination::EndpointType;
-use super::source::{ClusterSource, Traffic};
+use super::source::{ClusterSource, ClusterTraffic};
 use crate::message::pb::core::{HttpUri, RetryPolicy, http_uri};
 use crate::message::pb::wkt;
 use crate::message::values::duration;
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 use crate::route::retry::service_retry;
-use crate::table::resources::Resources;
+use crate::table::resources::ResourceCollector;
 use crate::tls::upstream::public_socket;
 
 /// The default request timeout.
@@ -33,7 +33,7 @@ pub(crate) struct ExternalService<'a> {
 
 impl ExternalService<'_> {
     /// The `HttpUri` for its URL.
-    pub(crate) fn http_uri(&self) -> Result<HttpUri, Invalid> {
+    pub(crate) fn http_uri(&self) -> Result<HttpUri, BuildError> {
         Ok(HttpUri {
             uri: self.url.to_owned(),
             timeout: Some(self.timeout()),
@@ -42,10 +42,10 @@ impl ExternalService<'_> {
     }
 
     /// The name of its cluster.
-    pub(crate) fn cluster_name(&self) -> Result<String, Invalid> {
+    pub(crate) fn cluster_name(&self) -> Result<String, BuildError> {
         match self.own_destination() {
             Some(destination) => Ok(destination.name.to_string()),
-            None => Ok(Server::of(self.url)?.cluster_name()),
+            None => Ok(UrlServer::of(self.url)?.cluster_name()),
         }
     }
 
@@ -57,26 +57,26 @@ impl ExternalService<'_> {
     }
 
     /// The retry policy for calls to the service.
-    pub(crate) fn retry_policy(&self) -> Result<Option<RetryPolicy>, Invalid> {
+    pub(crate) fn retry_policy(&self) -> Result<Option<RetryPolicy>, BuildError> {
         self.traffic.and_then(|traffic| traffic.retry.as_deref()).map(service_retry).transpose()
     }
 
     /// Adds its cluster with endpoints and secrets.
-    pub(crate) fn add_to(&self, resources: &mut Resources) -> Result<(), Invalid> {
-        let traffic = Traffic::of(self.traffic.map(|traffic| &traffic.cluster));
+    pub(crate) fn add_to(&self, resources: &mut ResourceCollector) -> Result<(), BuildError> {
+        let traffic = ClusterTraffic::of(self.traffic.map(|traffic| &traffic.cluster));
         if let Some(destination) = self.own_destination() {
             return add_cluster(&ClusterSource { traffic, ..ClusterSource::of(destination) }, resources);
         }
-        let server = Server::of(self.url)?;
+        let server = UrlServer::of(self.url)?;
         let name = server.cluster_name();
         let settings = [DestinationSetting {
             name: format!("{name}/backend/-1").into(),
             weight: Some(1),
             endpoints: vec![DestinationEndpoint::at(server.host.clone(), server.port)],
-            address_type: server.is_name().then_some(DestinationAddressType::Fqdn),
+            address_type: server.is_hostname().then_some(DestinationAddressType::Fqdn),
             ..DestinationSetting::default()
         }];
-        let endpoint_type = if server.is_name() { EndpointType::Dns } else { EndpointType::Static };
+        let endpoint_type = if server.is_hostname() { EndpointType::Dns } else { EndpointType::Static };
         let socket = server.tls.then(|| public_socket(&server.host));
         add_cluster(
             &ClusterSource {
@@ -101,16 +101,19 @@ pub fn service_cluster(destination: Option<&RouteDestination>, url: &str) -> Opt
 
 /// The server that a URL names.
 #[derive(Debug, PartialEq, Eq)]
-struct Server {
+struct UrlServer {
     host: String,
     port: u32,
     tls: bool,
 }
 
-impl Server {
-    fn of(url: &str) -> Result<Self, Invalid> {
+impl UrlServer {
+    fn of(url: &str) -> Result<Self, BuildError> {
         let wrong = || {
-            Invalid::new("url", format!("{url:?} is not a valid HTTP or HTTPS URL, such as https://example.com/keys"))
+            BuildError::new(
+                "url",
+                format!("{url:?} is not a valid HTTP or HTTPS URL, such as https://example.com/keys"),
+            )
         };
         let uri: Uri = url.parse().map_err(|_| wrong())?;
         let tls = match uri.scheme_str() {
@@ -134,7 +137,7 @@ impl Server {
         name
     }
 
-    fn is_name(&self) -> bool {
+    fn is_hostname(&self) -> bool {
         self.host.parse::<std::net::IpAddr>().is_err()
     }
 }
@@ -148,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn a_url_names_its_server() {
+    fn cluster_name_of_a_url_is_unique_for_host_port_and_scheme() {
         assert_eq!(cluster("https://keys.example.com/jwks.json").as_deref(), Some("keys_example_com_443"));
         assert_eq!(cluster("http://[2001:db8::1]:8080/keys").as_deref(), Some("2001:db8::1_8080"));
         for other in ["http://keys.example.com:443/", "https://keys_example.com/"] {

@@ -10,7 +10,7 @@ use gateway_ir::traffic::health_check::{
     ActiveHealthCheck, GrpcHealthChecker, HealthCheckPayload, HttpHealthChecker, ProxyHealthCheckLog, TcpHealthChecker,
 };
 
-use super::protocol_options::{Needs, alpn_decides};
+use super::protocol_options::{ProtocolRequirements, alpn_decides};
 use super::source::ClusterSource;
 use crate::message::pb::core::{self, health_check};
 use crate::message::pb::extensions::health_check::event_sinks::file::v3::HealthCheckEventFileSink;
@@ -24,7 +24,11 @@ const UNHEALTHY: u32 = 3;
 const HEALTHY: u32 = 1;
 
 /// The active health check of `cluster`.
-pub(super) fn health_check(source: &ActiveHealthCheck, cluster: &ClusterSource<'_>, needs: Needs) -> core::HealthCheck {
+pub(super) fn health_check(
+    source: &ActiveHealthCheck,
+    cluster: &ClusterSource<'_>,
+    requirements: ProtocolRequirements,
+) -> core::HealthCheck {
     use health_check::HealthChecker;
     // Overrides are set on the endpoints.
     let ActiveHealthCheck {
@@ -40,7 +44,7 @@ pub(super) fn health_check(source: &ActiveHealthCheck, cluster: &ClusterSource<'
         overrides: _,
         backend_health_check_log,
     } = source;
-    let (codec, alpn) = version(source, cluster, needs);
+    let (codec, alpn) = version(source, cluster, requirements);
     let has_tls = cluster.transport_socket.is_some() || cluster.settings.iter().any(|setting| setting.tls.is_some());
     let checker = if let Some(http) = http {
         Some(HealthChecker::HttpHealthCheck(http_check(http, &checked_host(cluster.hostname, cluster.settings), codec)))
@@ -90,9 +94,9 @@ pub(super) fn health_check(source: &ActiveHealthCheck, cluster: &ClusterSource<'
 }
 
 /// Whether the cluster's HTTP check negotiates its version by ALPN, as the cluster's requests do.
-pub(super) fn negotiates(cluster: &ClusterSource<'_>, needs: Needs) -> bool {
+pub(super) fn check_negotiates_alpn(cluster: &ClusterSource<'_>, requirements: ProtocolRequirements) -> bool {
     let http = cluster.traffic.health_check.and_then(|check| check.active.as_ref()?.http.as_ref());
-    http.is_some_and(|http| http.may_negotiate) && alpn_decides(cluster, needs)
+    http.is_some_and(|http| http.may_negotiate) && alpn_decides(cluster, requirements)
 }
 
 /// The HTTP version of a check, and the ALPN protocols that it offers instead of the backend's. By itself, Envoy sends
@@ -100,13 +104,13 @@ pub(super) fn negotiates(cluster: &ClusterSource<'_>, needs: Needs) -> bool {
 fn version(
     source: &ActiveHealthCheck,
     cluster: &ClusterSource<'_>,
-    needs: Needs,
+    requirements: ProtocolRequirements,
 ) -> (CodecClientType, &'static [&'static str]) {
     const HTTP1: (CodecClientType, &[&str]) = (CodecClientType::Http1, &["http/1.1"]);
     const HTTP2: (CodecClientType, &[&str]) = (CodecClientType::Http2, &["h2"]);
     const AS_CONFIGURED: (CodecClientType, &[&str]) = (CodecClientType::Http1, &[]);
     let Some(http) = &source.http else { return if source.grpc.is_some() { HTTP2 } else { AS_CONFIGURED } };
-    let speaks_http2 = needs.http2 && !needs.http1_only;
+    let speaks_http2 = requirements.http2 && !requirements.http1_only;
     // Another port may speak another protocol.
     let is_same_port = source.overrides.as_ref().is_none_or(|overrides| overrides.port == 0);
     let has_own_alpn = || cluster.settings.iter().flat_map(|it| &it.tls).any(|it| it.tls.alpn_protocols.is_some());
@@ -115,10 +119,12 @@ fn version(
         None => AS_CONFIGURED,
         Some(Protocol::Http2) => HTTP2,
         Some(Protocol::Auto) if speaks_http2 => HTTP2,
-        Some(Protocol::Auto) if negotiates(cluster, needs) => match needs.http3.is_none() && has_own_alpn() {
-            true => AS_CONFIGURED,
-            false => (CodecClientType::Http1, &["h2", "http/1.1"]),
-        },
+        Some(Protocol::Auto) if check_negotiates_alpn(cluster, requirements) => {
+            match requirements.http3.is_none() && has_own_alpn() {
+                true => AS_CONFIGURED,
+                false => (CodecClientType::Http1, &["h2", "http/1.1"]),
+            }
+        }
         Some(Protocol::Auto | Protocol::Http1) => HTTP1,
     }
 }
@@ -139,7 +145,7 @@ fn checked_host<'a>(hostname: &'a str, settings: &[DestinationSetting]) -> Cow<'
 }
 
 /// Methods whose requests have a body.
-const WITH_BODY: [core::RequestMethod; 4] =
+const METHODS_WITH_BODY: [core::RequestMethod; 4] =
     [core::RequestMethod::Post, core::RequestMethod::Put, core::RequestMethod::Patch, core::RequestMethod::Options];
 
 fn http_check(source: &HttpHealthChecker, hostname: &str, codec: CodecClientType) -> health_check::HttpHealthCheck {
@@ -164,7 +170,7 @@ fn http_check(source: &HttpHealthChecker, hostname: &str, codec: CodecClientType
         retriable_statuses: ranges(retriable_statuses),
         receive: expected_response.iter().map(payload).filter(|it| it.payload.is_some()).collect(),
         // Envoy refuses a body with any other method.
-        send: request_body.as_ref().filter(|_| WITH_BODY.contains(&method)).map(payload),
+        send: request_body.as_ref().filter(|_| METHODS_WITH_BODY.contains(&method)).map(payload),
         ..health_check::HttpHealthCheck::default()
     }
 }
@@ -210,7 +216,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nobody_is_asked_for_a_wildcard() {
+    fn health_check_host_is_service_name_for_wildcard_hostname() {
         let (name, namespace) = ("cart".to_owned(), "shop".to_owned());
         let metadata = Some(Arc::new(ResourceMetadata { name, namespace, ..ResourceMetadata::default() }));
         let settings = [DestinationSetting { metadata, ..DestinationSetting::default() }];
@@ -219,14 +225,14 @@ mod tests {
     }
 
     #[test]
-    fn neighbouring_statuses_join() {
+    fn adjacent_expected_statuses_merge_into_one_range() {
         let joined: Vec<(i64, i64)> =
             ranges(&[204, 200, 201, 300]).into_iter().map(|range| (range.start, range.end)).collect();
         assert_eq!(joined, [(200, 202), (204, 205), (300, 301)]);
     }
 
     #[test]
-    fn text_is_hexadecimal() {
+    fn health_check_text_payload_is_hex_encoded() {
         let made = payload(&HealthCheckPayload { text: Some("ok".to_owned()), ..HealthCheckPayload::default() });
         assert_eq!(made.payload, Some(health_check::payload::Payload::Text("6f6b".to_owned())));
     }

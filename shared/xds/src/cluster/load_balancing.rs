@@ -42,30 +42,34 @@ pub(super) fn load_balancing(
     balancer: Option<&LoadBalancer>,
     settings: &[DestinationSetting],
 ) -> Option<LoadBalancingPolicy> {
-    let near = balancer.and_then(|balancer| balancer.prefer_local.as_ref()).or(if let [only] = settings {
+    let local_zone = balancer.and_then(|balancer| balancer.prefer_local.as_ref()).or(if let [only] = settings {
         only.prefer_local.as_deref()
     } else {
         None
     });
     let Some(balancer) = balancer else {
-        return Some(match near {
+        return Some(match local_zone {
             None => DEFAULT.clone(),
             Some(_) => policy(
                 LEAST_REQUEST,
-                &LeastRequest { locality_lb_config: Some(localities(near)), ..LeastRequest::default() },
+                &LeastRequest { locality_lb_config: Some(localities(local_zone)), ..LeastRequest::default() },
             ),
         });
     };
     // Each backend is a locality, and so is each zone.
     let has_weights = settings.len() > 1 || !balancer.weighted_zones.is_empty();
     if let Some(source) = &balancer.endpoint_override {
-        let fallback = has_weights.then(|| chosen(balancer, localities(near), has_weights)).flatten();
+        let fallback = has_weights.then(|| algorithm_policy(balancer, localities(local_zone), has_weights)).flatten();
         return Some(endpoint_override(source, balancer, fallback));
     }
-    chosen(balancer, localities(near), has_weights)
+    algorithm_policy(balancer, localities(local_zone), has_weights)
 }
 
-fn chosen(balancer: &LoadBalancer, localities: LocalityLbConfig, has_weights: bool) -> Option<LoadBalancingPolicy> {
+fn algorithm_policy(
+    balancer: &LoadBalancer,
+    localities: LocalityLbConfig,
+    has_weights: bool,
+) -> Option<LoadBalancingPolicy> {
     if let Some(least_request) = &balancer.least_request {
         return Some(policy(
             LEAST_REQUEST,
@@ -118,8 +122,9 @@ fn policy<M: Message + Name>(kind: &str, config: &M) -> LoadBalancingPolicy {
 }
 
 /// Locality-weighted load balancing, or zone-aware routing if the local zone is preferred.
-fn localities(near: Option<&PreferLocalZone>) -> LocalityLbConfig {
-    let Some(PreferLocalZone { force, min_endpoints_threshold, fail_traffic_on_panic, percentage_enabled }) = near
+fn localities(local_zone: Option<&PreferLocalZone>) -> LocalityLbConfig {
+    let Some(PreferLocalZone { force, min_endpoints_threshold, fail_traffic_on_panic, percentage_enabled }) =
+        local_zone
     else {
         return weighted_localities();
     };

@@ -25,16 +25,16 @@ use gateway_ir::listener::client_connection::TcpKeepalive;
 use gateway_ir::telemetry::metrics::Metrics;
 use gateway_ir::tls::TlsUpstreamConfig;
 use gateway_ir::traffic::connection::Preconnect;
-use health_check::{health_check, negotiates};
+use health_check::{check_negotiates_alpn, health_check};
 use load_balancing::{cluster_provided, load_balancing};
 use outlier_detection::outlier_detection;
-use protocol_options::Needs;
+use protocol_options::ProtocolRequirements;
 use proxy_protocol::with_proxy_header;
 use source::ClusterSource;
 
 use super::http_filters::admission_control;
 use super::message::encode::{encode, insert_field, pack};
-use super::message::metadata::{Holder, with_metadata};
+use super::message::metadata::{MetadataOwner, with_metadata};
 use super::message::newer_fields::with_use_alpn_protocol;
 use super::message::pb::cluster::cluster::{ClusterDiscoveryType, TransportSocketMatch};
 use super::message::pb::cluster::{Cluster, TrackClusterStats, UpstreamConnectionOptions, cluster};
@@ -43,9 +43,9 @@ use super::message::pb::extensions::filters::http::upstream_codec::v3::UpstreamC
 use super::message::pb::hcm::{HttpFilter, http_filter};
 use super::message::pb::wkt;
 use super::message::values::{ads_with_default_wait, duration, percent, seconds, structure, text, uint32};
-use super::problem::Invalid;
+use super::problem::BuildError;
 use super::table::ResourceType;
-use super::table::resources::Resources;
+use super::table::resources::ResourceCollector;
 use super::tls::upstream::{placeholder_socket, upstream_socket};
 use super::tls::{sds, secrets};
 use crate::http_filters::security::credential_injector;
@@ -59,8 +59,8 @@ const LOAD_ASSIGNMENT: u32 = 33;
 
 /// Adds the cluster, its endpoints and its secrets. If any of them is invalid, adds an empty cluster instead, so
 /// that references to it still resolve.
-pub(super) fn add_cluster(source: &ClusterSource<'_>, resources: &mut Resources) -> Result<(), Invalid> {
-    let made = add_whole(source, resources);
+pub(super) fn add_cluster(source: &ClusterSource<'_>, resources: &mut ResourceCollector) -> Result<(), BuildError> {
+    let made = try_add_cluster(source, resources);
     if !source.name.is_empty() && !resources.has(ResourceType::Cluster, source.name) {
         resources.cluster(&empty::cluster(source.name));
     }
@@ -68,13 +68,13 @@ pub(super) fn add_cluster(source: &ClusterSource<'_>, resources: &mut Resources)
 }
 
 /// Like `add_cluster`, without the placeholder. A cluster whose endpoints never arrive would block Envoy's warming.
-fn add_whole(source: &ClusterSource<'_>, resources: &mut Resources) -> Result<(), Invalid> {
+fn try_add_cluster(source: &ClusterSource<'_>, resources: &mut ResourceCollector) -> Result<(), BuildError> {
     let assignment =
         load_assignment(source.name, source.settings, source.traffic.health_check, source.traffic.load_balancer)?;
-    let needs = needs(source);
-    let (cluster, credential) = build(source, needs)?;
-    let mut cluster = with_metadata(encode(&cluster), Holder::Cluster, source.metadata);
-    if negotiates(source, needs) {
+    let requirements = protocol_requirements(source);
+    let (cluster, credential) = build(source, requirements)?;
+    let mut cluster = with_metadata(encode(&cluster), MetadataOwner::Cluster, source.metadata);
+    if check_negotiates_alpn(source, requirements) {
         cluster = with_use_alpn_protocol(&cluster);
     }
     for tls in source.settings.iter().filter_map(|setting| setting.tls.as_deref()) {
@@ -97,17 +97,17 @@ fn add_whole(source: &ClusterSource<'_>, resources: &mut Resources) -> Result<()
 
 /// Adds what upstream TLS refers to: client certificates, the CA, and clusters for the external SDS servers that
 /// provide them.
-fn add_secrets(upstream: &TlsUpstreamConfig, resources: &mut Resources) -> Result<(), Invalid> {
-    let (certificates, authority) = (&upstream.tls.client_certificates, upstream.tls.ca_certificate.as_ref());
-    for url in sds::servers(certificates, authority) {
+fn add_secrets(upstream: &TlsUpstreamConfig, resources: &mut ResourceCollector) -> Result<(), BuildError> {
+    let (certificates, ca) = (&upstream.tls.client_certificates, upstream.tls.ca_certificate.as_ref());
+    for url in sds::servers(certificates, ca) {
         resources.cluster(&sds::server_cluster(&url)?);
     }
     for certificate in certificates {
         resources.optional_secret(secrets::certificate(certificate));
     }
-    match authority.filter(|_| !upstream.insecure_skip_verify) {
-        Some(system) if upstream.use_system_trust_store => resources.secret(secrets::system_authorities(&system.name)),
-        Some(authority) => resources.optional_secret(secrets::authority(authority, None)),
+    match ca.filter(|_| !upstream.insecure_skip_verify) {
+        Some(system) if upstream.use_system_trust_store => resources.secret(secrets::system_ca_bundle(&system.name)),
+        Some(ca) => resources.optional_secret(secrets::ca_certificate(ca, None)),
         None => {}
     }
     Ok(())
@@ -115,15 +115,15 @@ fn add_secrets(upstream: &TlsUpstreamConfig, resources: &mut Resources) -> Resul
 
 fn build(
     source: &ClusterSource<'_>,
-    needs: Needs,
-) -> Result<(Cluster, Option<super::message::pb::tls::Secret>), Invalid> {
+    requirements: ProtocolRequirements,
+) -> Result<(Cluster, Option<super::message::pb::tls::Secret>), BuildError> {
     if source.name.is_empty() {
-        return Err(Invalid::new("destination", "it has no name, which its cluster requires"));
+        return Err(BuildError::new("destination", "it has no name, which its cluster requires"));
     }
     let traffic = source.traffic;
-    let (transport_socket, transport_socket_matches) = transport_sockets(source, needs);
+    let (transport_socket, transport_socket_matches) = transport_sockets(source, requirements);
     let (filters, credential) = upstream_filters(source);
-    let protocol_options = protocol_options::upstream_options(source, needs, filters)
+    let protocol_options = protocol_options::upstream_options(source, requirements, filters)
         .map(|options| (protocol_options::KEY.to_owned(), options));
     let family = dns::lookup_family(source.ip_family, traffic.dns);
     let (discovery, eds_cluster_config) = match source.endpoint_type {
@@ -179,7 +179,7 @@ fn build(
         health_checks: traffic
             .health_check
             .and_then(|check| check.active.as_ref())
-            .map(|active| health_check(active, source, needs))
+            .map(|active| health_check(active, source, requirements))
             .into_iter()
             .collect(),
         outlier_detection: traffic.health_check.and_then(|check| check.passive.as_ref()).map(outlier_detection),
@@ -197,7 +197,7 @@ fn build(
 
 /// Cluster-wide protocol options derived from all settings. Auto SNI on the cluster would override the SNI of
 /// individual backends, so it is enabled only if no backend has one.
-fn needs(source: &ClusterSource<'_>) -> Needs {
+fn protocol_requirements(source: &ClusterSource<'_>) -> ProtocolRequirements {
     let settings = source.settings;
     let negotiation = !settings.is_empty()
         && settings.iter().all(|setting| setting.tls.is_some() && setting.protocol != Some(AppProtocol::Tcp));
@@ -211,7 +211,7 @@ fn needs(source: &ClusterSource<'_>) -> Needs {
     let without_alpn = negotiation && !http2 && lists.any(Vec::is_empty);
     let http3 = http3::mode(source);
     let prefers_http1 = without_alpn || (source.traffic.http1.is_some() && !http2);
-    Needs {
+    ProtocolRequirements {
         negotiation,
         http2,
         http3,
@@ -222,24 +222,27 @@ fn needs(source: &ClusterSource<'_>) -> Needs {
 
 /// The cluster's default transport socket, and a socket match for each TLS backend, which its endpoints select by name.
 /// A dynamic resolver has no endpoints, so its backend's socket becomes the default.
-fn transport_sockets(source: &ClusterSource<'_>, needs: Needs) -> (Option<TransportSocket>, Vec<TransportSocketMatch>) {
+fn transport_sockets(
+    source: &ClusterSource<'_>,
+    requirements: ProtocolRequirements,
+) -> (Option<TransportSocket>, Vec<TransportSocketMatch>) {
     let proxy_protocol = source.traffic.proxy_protocol;
     let given = source.transport_socket.cloned();
     let mut own = match proxy_protocol {
-        Some(proxy) => Some(with_proxy_header(proxy, given, needs.negotiation)),
+        Some(proxy) => Some(with_proxy_header(proxy, given, requirements.negotiation)),
         None => given,
     };
     let mut matches = Vec::new();
     for (index, setting) in source.settings.iter().enumerate() {
         let Some(tls) = setting.tls.as_deref() else { continue };
         let mut tls = Cow::Borrowed(tls);
-        if needs.http1_only && !source.use_client_protocol {
+        if requirements.http1_only && !source.use_client_protocol {
             // Don't offer h2: a backend that accepted it would still be sent HTTP/1.1.
             tls.to_mut().tls.alpn_protocols.iter_mut().for_each(|offered| offered.retain(|name| name != "h2"));
         }
-        let plain = upstream_socket(&tls, needs.auto_sni, source.endpoint_type);
+        let plain = upstream_socket(&tls, requirements.auto_sni, source.endpoint_type);
         let socket = match proxy_protocol {
-            Some(proxy) => with_proxy_header(proxy, Some(plain), needs.negotiation),
+            Some(proxy) => with_proxy_header(proxy, Some(plain), requirements.negotiation),
             None => plain,
         };
         if source.endpoint_type == EndpointType::DynamicResolver {
@@ -253,10 +256,10 @@ fn transport_sockets(source: &ClusterSource<'_>, needs: Needs) -> (Option<Transp
             transport_socket: Some(socket),
         });
     }
-    if needs.negotiation && own.is_none() && proxy_protocol.is_none() {
+    if requirements.negotiation && own.is_none() && proxy_protocol.is_none() {
         own = Some(placeholder_socket());
     }
-    if needs.http3.is_some() {
+    if requirements.http3.is_some() {
         for socket in own.iter_mut().chain(matches.iter_mut().flat_map(|it| &mut it.transport_socket)) {
             *socket = http3::quic_socket(socket);
         }

@@ -99,7 +99,7 @@ fn upstream_http2(source: Option<&Http2Settings>) -> Http2ProtocolOptions {
 
 /// The protocol requirements of all the cluster's settings together.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Needs {
+pub(super) struct ProtocolRequirements {
     /// Negotiate the version by ALPN: every backend uses TLS.
     pub(super) negotiation: bool,
     /// A backend speaks HTTP/2 without negotiation.
@@ -118,34 +118,39 @@ fn listener_sets_http1(source: &ClusterSource<'_>) -> bool {
 }
 
 /// Whether nothing but ALPN decides between HTTP/1.1 and HTTP/2.
-pub(super) fn alpn_decides(source: &ClusterSource<'_>, needs: Needs) -> bool {
-    needs.negotiation && !(source.use_client_protocol || needs.http1_only || needs.http2 || listener_sets_http1(source))
+pub(super) fn alpn_decides(source: &ClusterSource<'_>, requirements: ProtocolRequirements) -> bool {
+    requirements.negotiation
+        && !(source.use_client_protocol || requirements.http1_only || requirements.http2 || listener_sets_http1(source))
 }
 
 /// The cluster's HTTP protocol options, if any are needed; `filters` are the upstream HTTP filters.
-pub(super) fn upstream_options(source: &ClusterSource<'_>, needs: Needs, filters: Vec<HttpFilter>) -> Option<wkt::Any> {
+pub(super) fn upstream_options(
+    source: &ClusterSource<'_>,
+    requirements: ProtocolRequirements,
+    filters: Vec<HttpFilter>,
+) -> Option<wkt::Any> {
     let http1_set = listener_sets_http1(source);
     let common = common_options(source);
-    let hash_policy = if source.of_route {
+    let hash_policy = if source.is_route_destination {
         Vec::new()
     } else {
         hash_policies(source.traffic.load_balancer.and_then(|balancer| balancer.consistent_hash.as_ref()))
     };
     let wanted = source.use_client_protocol
-        || needs.negotiation
+        || requirements.negotiation
         || common.is_some()
         || http1_set
-        || needs.http2
+        || requirements.http2
         || !filters.is_empty()
-        || needs.auto_sni
-        || needs.http1_only
+        || requirements.auto_sni
+        || requirements.http1_only
         || !hash_policy.is_empty();
     wanted.then(|| {
         pack(&HttpProtocolOptions {
             hash_policy,
             common_http_protocol_options: common,
-            upstream_protocol_options: Some(version(source, needs, http1_set)),
-            upstream_http_protocol_options: server_name(source.endpoint_type, needs),
+            upstream_protocol_options: Some(version(source, requirements, http1_set)),
+            upstream_http_protocol_options: server_name(source.endpoint_type, requirements),
             http_filters: filters,
             ..HttpProtocolOptions::default()
         })
@@ -153,7 +158,7 @@ pub(super) fn upstream_options(source: &ClusterSource<'_>, needs: Needs, filters
 }
 
 /// Chooses the upstream HTTP version; the first case that applies wins.
-fn version(source: &ClusterSource<'_>, needs: Needs, http1_set: bool) -> UpstreamProtocolOptions {
+fn version(source: &ClusterSource<'_>, requirements: ProtocolRequirements, http1_set: bool) -> UpstreamProtocolOptions {
     let http1 = || upstream_http1(source.traffic.http1.or(source.http1));
     let http2 = || upstream_http2(source.traffic.http2);
     let explicit = |config| {
@@ -167,11 +172,11 @@ fn version(source: &ClusterSource<'_>, needs: Needs, http1_set: bool) -> Upstrea
             http2_protocol_options: Some(http2()),
             ..http_protocol_options::UseDownstreamHttpConfig::default()
         })
-    } else if needs.http1_only {
+    } else if requirements.http1_only {
         explicit(ProtocolConfig::HttpProtocolOptions(http1()))
-    } else if needs.http3 == Some(BackendHttp3Mode::Always) {
+    } else if requirements.http3 == Some(BackendHttp3Mode::Always) {
         explicit(ProtocolConfig::Http3ProtocolOptions(Http3ProtocolOptions::default()))
-    } else if needs.http3 == Some(BackendHttp3Mode::Auto) {
+    } else if requirements.http3 == Some(BackendHttp3Mode::Auto) {
         UpstreamProtocolOptions::AutoConfig(http_protocol_options::AutoHttpConfig {
             http_protocol_options: Some(http1()),
             http2_protocol_options: Some(http2()),
@@ -181,11 +186,11 @@ fn version(source: &ClusterSource<'_>, needs: Needs, http1_set: bool) -> Upstrea
                 ..AlternateProtocolsCacheOptions::default()
             }),
         })
-    } else if needs.http2 {
+    } else if requirements.http2 {
         explicit(ProtocolConfig::Http2ProtocolOptions(http2()))
     } else if http1_set {
         explicit(ProtocolConfig::HttpProtocolOptions(http1()))
-    } else if needs.negotiation {
+    } else if requirements.negotiation {
         UpstreamProtocolOptions::AutoConfig(http_protocol_options::AutoHttpConfig {
             http_protocol_options: Some(http1()),
             http2_protocol_options: Some(http2()),
@@ -197,9 +202,9 @@ fn version(source: &ClusterSource<'_>, needs: Needs, http1_set: bool) -> Upstrea
 }
 
 /// Auto SNI. A dynamic resolver must take both the SNI and the accepted SANs from the host it resolves.
-fn server_name(endpoint_type: EndpointType, needs: Needs) -> Option<UpstreamHttpProtocolOptions> {
+fn server_name(endpoint_type: EndpointType, requirements: ProtocolRequirements) -> Option<UpstreamHttpProtocolOptions> {
     let dynamic = endpoint_type == EndpointType::DynamicResolver;
-    (dynamic || needs.auto_sni).then(|| UpstreamHttpProtocolOptions {
+    (dynamic || requirements.auto_sni).then(|| UpstreamHttpProtocolOptions {
         auto_sni: true,
         auto_san_validation: dynamic,
         ..UpstreamHttpProtocolOptions::default()
@@ -214,7 +219,7 @@ fn common_options(source: &ClusterSource<'_>) -> Option<CommonOptions> {
         idle_timeout: timeout.and_then(|timeout| timeout.connection_idle_timeout).map(duration),
         max_connection_duration: timeout.and_then(|timeout| timeout.max_connection_duration).map(duration),
         max_stream_duration: timeout
-            .filter(|_| !source.of_route)
+            .filter(|_| !source.is_route_destination)
             .and_then(|timeout| timeout.max_stream_duration)
             .map(duration),
         max_requests_per_connection: source

@@ -20,7 +20,7 @@ use crate::message::pb::core::TransportSocket;
 
 /// The traffic policy settings of a cluster.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Traffic<'a> {
+pub(crate) struct ClusterTraffic<'a> {
     pub(crate) load_balancer: Option<&'a LoadBalancer>,
     pub(crate) proxy_protocol: Option<&'a ProxyProtocol>,
     pub(crate) health_check: Option<&'a HealthCheck>,
@@ -35,7 +35,7 @@ pub(crate) struct Traffic<'a> {
     pub(crate) dns: Option<&'a Dns>,
 }
 
-impl<'a> Traffic<'a> {
+impl<'a> ClusterTraffic<'a> {
     /// Borrows the cluster settings of a traffic policy.
     pub(crate) fn of(source: Option<&'a ClusterTrafficFeatures>) -> Self {
         let Some(source) = source else { return Self::default() };
@@ -76,7 +76,7 @@ pub(crate) struct ClusterSource<'a> {
     pub(crate) name: &'a str,
     pub(crate) settings: &'a [DestinationSetting],
     pub(crate) endpoint_type: EndpointType,
-    pub(crate) traffic: Traffic<'a>,
+    pub(crate) traffic: ClusterTraffic<'a>,
     /// The hostname of the route, for health checks.
     pub(crate) hostname: &'a str,
     /// The listener's HTTP/1 settings, which apply unless the traffic policy has its own.
@@ -90,7 +90,7 @@ pub(crate) struct ClusterSource<'a> {
     /// A transport socket supplied by the caller rather than by a backend's TLS settings.
     pub(crate) transport_socket: Option<&'a TransportSocket>,
     /// Whether a route sends requests here, in which case the route's own options apply.
-    pub(crate) of_route: bool,
+    pub(crate) is_route_destination: bool,
     /// Whether a dynamic resolver filters out loopback and cloud metadata addresses.
     pub(crate) dynamic_resolver_protection: bool,
 }
@@ -102,7 +102,7 @@ impl<'a> ClusterSource<'a> {
             name,
             settings,
             endpoint_type: endpoint_type(settings),
-            traffic: Traffic::default(),
+            traffic: ClusterTraffic::default(),
             hostname: "",
             http1: None,
             metrics: None,
@@ -112,7 +112,7 @@ impl<'a> ClusterSource<'a> {
             metadata: None,
             stat_name: None,
             transport_socket: None,
-            of_route: false,
+            is_route_destination: false,
             dynamic_resolver_protection: true,
         }
     }

@@ -4,24 +4,24 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use gateway_api::envoy_gateway::extension::XdsTranslatorHook as Hook;
-use gateway_api::extension_server::Answer;
+use gateway_api::extension_server::HookResponse;
 use gateway_proto::extension as api;
 use prost::{DecodeError, Message as _};
 
 use crate::message::encode::fields;
-use crate::message::json::settled;
+use crate::message::json::normalized;
 use crate::message::rules;
-use crate::table::{Resource, ResourceType, TypeTable};
+use crate::table::{Resource, ResourceType, ResourcesOfType};
 
 /// A validated extension server response.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Changed {
+pub(super) enum HookChange {
     /// No change.
-    Nothing,
+    Unchanged,
     /// A replacement for the message that was sent.
-    Piece(Bytes),
+    Message(Bytes),
     /// Replacements for all resources.
-    Everything(Arc<Lists>),
+    AllResources(Arc<ResourceLists>),
 }
 
 /// The field that holds the name of every resource.
@@ -29,24 +29,24 @@ const NAME: u32 = 1;
 
 /// The resources returned by the translation hook, by type.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Lists {
-    pub(super) clusters: TypeTable,
-    pub(super) secrets: TypeTable,
-    pub(super) listeners: TypeTable,
-    pub(super) routes: TypeTable,
+pub(super) struct ResourceLists {
+    pub(super) clusters: ResourcesOfType,
+    pub(super) secrets: ResourcesOfType,
+    pub(super) listeners: ResourcesOfType,
+    pub(super) routes: ResourcesOfType,
 }
 
 /// The resources in a response, if all of them are valid.
-fn lists(response: &api::PostTranslateModifyResponse) -> Result<Lists, String> {
+fn resource_lists(response: &api::PostTranslateModifyResponse) -> Result<ResourceLists, String> {
     let api::PostTranslateModifyResponse { clusters, secrets, listeners, routes } = response;
     let table = |kind: ResourceType, bodies: &[Bytes]| {
-        let mut table = TypeTable::default();
+        let mut table = ResourcesOfType::default();
         for body in bodies {
-            table.insert(Arc::new(named(kind, &fit(kind.message(), body)?.into())?));
+            table.insert(Arc::new(named_resource(kind, &validate_message(kind.message(), body)?.into())?));
         }
         Ok::<_, String>(table)
     };
-    Ok(Lists {
+    Ok(ResourceLists {
         clusters: table(ResourceType::Cluster, clusters)?,
         secrets: table(ResourceType::Secret, secrets)?,
         listeners: table(ResourceType::Listener, listeners)?,
@@ -55,7 +55,7 @@ fn lists(response: &api::PostTranslateModifyResponse) -> Result<Lists, String> {
 }
 
 /// Wraps an encoded resource, taking the name from its `name` field.
-pub(super) fn named(kind: ResourceType, body: &Bytes) -> Result<Resource, String> {
+pub(super) fn named_resource(kind: ResourceType, body: &Bytes) -> Result<Resource, String> {
     let name = fields(body).find(|field| field.number == NAME).and_then(|field| field.content);
     let name = name.map(|content| body.slice(content)).filter(|name| !name.is_empty());
     let name = name.ok_or_else(|| format!("a {} without a name can't be served", kind.label()))?;
@@ -63,18 +63,18 @@ pub(super) fn named(kind: ResourceType, body: &Bytes) -> Result<Resource, String
 }
 
 /// The validation error of a response, if any.
-pub fn unfit(hook: Hook, answer: &Answer) -> Option<String> {
-    judge(hook, answer).err()
+pub fn hook_response_error(hook: Hook, hook_response: &HookResponse) -> Option<String> {
+    validate_response(hook, hook_response).err()
 }
 
 /// Decodes and validates a response.
-pub(super) fn judge(hook: Hook, answer: &Answer) -> Result<Changed, String> {
-    let response = match answer {
-        Answer::Given(response) => response.clone(),
-        Answer::Failed { error } => return Err(error.clone()),
+pub(super) fn validate_response(hook: Hook, hook_response: &HookResponse) -> Result<HookChange, String> {
+    let response = match hook_response {
+        HookResponse::Given(response) => response.clone(),
+        HookResponse::Failed { error } => return Err(error.clone()),
     };
     let unreadable = |error: DecodeError| format!("its response can't be decoded: {error}");
-    let piece = match hook {
+    let modified = match hook {
         Hook::Route => api::PostRouteModifyResponse::decode(response).map(|it| it.route),
         Hook::VirtualHost => api::PostVirtualHostModifyResponse::decode(response).map(|it| it.virtual_host),
         Hook::HttpListener => api::PostHttpListenerModifyResponse::decode(response).map(|it| it.listener),
@@ -82,12 +82,14 @@ pub(super) fn judge(hook: Hook, answer: &Answer) -> Result<Changed, String> {
         Hook::Endpoints => api::PostEndpointsModifyResponse::decode(response).map(|it| it.load_assignment),
         Hook::Translation => {
             let response = api::PostTranslateModifyResponse::decode(response).map_err(unreadable)?;
-            return lists(&response).map(|lists| Changed::Everything(Arc::new(lists)));
+            return resource_lists(&response).map(|lists| HookChange::AllResources(Arc::new(lists)));
         }
     };
-    match piece.map_err(unreadable)? {
-        None => Ok(Changed::Nothing),
-        Some(piece) => fit(message(hook), &piece).map(|piece| Changed::Piece(piece.into())),
+    match modified.map_err(unreadable)? {
+        None => Ok(HookChange::Unchanged),
+        Some(modified) => {
+            validate_message(message(hook), &modified).map(|modified| HookChange::Message(modified.into()))
+        }
     }
 }
 
@@ -104,11 +106,11 @@ const fn message(hook: Hook) -> &'static str {
 }
 
 /// Normalizes the encoding of a message from a server and validates it against Envoy's rules.
-fn fit(message: &str, encoded: &[u8]) -> Result<Vec<u8>, String> {
-    let settled = settled(message, encoded).map_err(|error| error.message)?;
-    let what = message.rsplit('.').next().unwrap_or_default();
-    match rules::fault(message, &settled) {
-        Some(wrong) => Err(format!("Envoy does not accept the {what}, whose {wrong}")),
-        None => Ok(settled),
+fn validate_message(message: &str, encoded: &[u8]) -> Result<Vec<u8>, String> {
+    let normalized_bytes = normalized(message, encoded).map_err(|error| error.message)?;
+    let type_name = message.rsplit('.').next().unwrap_or_default();
+    match rules::violation(message, &normalized_bytes) {
+        Some(wrong) => Err(format!("Envoy does not accept the {type_name}, whose {wrong}")),
+        None => Ok(normalized_bytes),
     }
 }

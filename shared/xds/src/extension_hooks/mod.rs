@@ -11,40 +11,40 @@ mod listeners;
 mod objects;
 mod routes;
 
-pub use answers::unfit;
+pub use answers::hook_response_error;
 use asking::HookRunner;
 pub use asking::{FAILED_CLOSED, FAILED_OPEN, HookResults, ValidationCache};
-use gateway_api::extension_server::Answers;
+use gateway_api::extension_server::HookResponses;
 use gateway_ir::xds::Xds;
 pub use objects::objects_in;
 
-use super::options::Options;
-use super::table::Table;
+use super::options::XdsBuildOptions;
+use super::table::XdsResources;
 
 /// Applies all hooks to `table`. `patch` runs just before the translation hook.
 pub(super) fn apply(
     ir: &Xds,
-    options: &Options,
-    answers: &Answers,
-    judged: &mut ValidationCache,
-    table: &mut Table,
-    patch: impl FnOnce(&mut Table),
+    options: &XdsBuildOptions,
+    responses: &HookResponses,
+    cache: &mut ValidationCache,
+    table: &mut XdsResources,
+    patch: impl FnOnce(&mut XdsResources),
 ) -> HookResults {
     if options.extension_servers.is_empty() {
         patch(table);
         return HookResults::default();
     }
-    let mut asking = HookRunner::new(&options.extension_servers, answers, std::mem::take(judged));
-    let lost = clusters::apply(ir, &mut asking, table);
-    routes::apply(ir, options, &lost, &mut asking, table);
-    listeners::apply(ir, &mut asking, table);
+    let mut runner = HookRunner::new(&options.extension_servers, responses, std::mem::take(cache));
+    let failed_clusters = clusters::apply(ir, &mut runner, table);
+    routes::apply(ir, options, &failed_clusters, &mut runner, table);
+    listeners::apply(ir, &mut runner, table);
     patch(table);
-    if asking.is_settled() {
-        everything::apply(&ir.extension_server_policies, &mut asking, table);
+    if runner.is_complete() {
+        everything::apply(&ir.extension_server_policies, &mut runner, table);
     }
-    let (heard, known) = asking.end();
-    *judged = known;
-    heard
+    let (results, new_cache) = runner.finish();
+    *cache = new_cache;
+    results
 }
 
 #[cfg(test)]

@@ -2,27 +2,27 @@
 
 use bytes::Bytes;
 use gateway_api::envoy_gateway::extension::{GroupVersionKind, XdsTranslatorHook as Hook};
-use gateway_api::extension_server::Question;
+use gateway_api::extension_server::HookRequest;
 use gateway_ir::route::extension_ref::UnstructuredRef;
 use gateway_proto::extension::{self as api, ExtensionResource};
 use prost::Message as _;
 use serde_json::Value;
 
 /// The objects of these `kinds`, ignoring the version. If `kinds` is empty, all objects, as in Envoy Gateway.
-pub(super) fn known_as<'k>(
+pub(super) fn resources_of_kinds<'k>(
     kinds: impl Iterator<Item = &'k GroupVersionKind> + Clone,
     objects: &[UnstructuredRef],
 ) -> Vec<ExtensionResource> {
     let all = kinds.clone().next().is_none();
     let objects = objects.iter().filter_map(|it| it.object.as_deref());
-    let known = objects.filter(|object| all || kinds.clone().any(|kind| is_of(kind, object)));
-    known.map(|object| ExtensionResource { unstructured_bytes: object.to_string().into() }).collect()
+    let matching = objects.filter(|object| all || kinds.clone().any(|kind| has_kind(kind, object)));
+    matching.map(|object| ExtensionResource { unstructured_bytes: object.to_string().into() }).collect()
 }
 
 /// The objects included in a hook request, as JSON.
-pub fn objects_in(question: &Question) -> Vec<Bytes> {
-    let request = question.request.clone();
-    let objects = match question.hook {
+pub fn objects_in(hook_request: &HookRequest) -> Vec<Bytes> {
+    let request = hook_request.request.clone();
+    let objects = match hook_request.hook {
         Hook::Route => {
             api::PostRouteModifyRequest::decode(request).ok().and_then(|it| it.post_route_context).map(|it| {
                 let api::PostRouteExtensionContext { extension_resources, hostnames: _, extension_policies } = it;
@@ -46,7 +46,7 @@ pub fn objects_in(question: &Question) -> Vec<Bytes> {
     objects.into_iter().flatten().map(|object| object.unstructured_bytes).collect()
 }
 
-fn is_of(kind: &GroupVersionKind, object: &Value) -> bool {
+fn has_kind(kind: &GroupVersionKind, object: &Value) -> bool {
     let text = |field| object.get(field).and_then(Value::as_str).unwrap_or_default();
     let group = text("apiVersion").rsplit_once('/').map_or("", |(group, _)| group);
     kind.group == group && kind.kind == text("kind")

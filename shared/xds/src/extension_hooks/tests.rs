@@ -5,7 +5,7 @@ use std::sync::Arc;
 use gateway_api::config::Config;
 use gateway_api::envoy_gateway::EnvoyGateway;
 use gateway_api::envoy_gateway::extension::XdsTranslatorHook as Hook;
-use gateway_api::extension_server::{Answer, Answers, Question};
+use gateway_api::extension_server::{HookRequest, HookResponse, HookResponses};
 use gateway_ir::xds::Xds;
 use gateway_proto::extension as api;
 use prost::Message as _;
@@ -15,7 +15,7 @@ use crate::message::pb::core::{HeaderValue, HeaderValueOption};
 use crate::message::pb::route::Route;
 use crate::message::pb::tls::Secret;
 use crate::table::ResourceType;
-use crate::{Cache, Options, Translated, ValidationCache, translate};
+use crate::{TranslatedXds, ValidationCache, XdsBuildCache, XdsBuildOptions, translate};
 
 /// A fleet with a route that refers to an object of each of two kinds, and one that refers to nothing.
 fn ir() -> Arc<Xds> {
@@ -32,9 +32,9 @@ fn ir() -> Arc<Xds> {
     Arc::new(serde_json::from_value(json!({"http": [listener]})).unwrap())
 }
 
-fn options(servers: serde_json::Value) -> Options {
+fn options(servers: serde_json::Value) -> XdsBuildOptions {
     let file: EnvoyGateway = serde_json::from_value(json!({"extensionManagers": servers})).unwrap();
-    Options::from(&Config::new(&file))
+    XdsBuildOptions::from(&Config::new(&file))
 }
 
 fn server(name: &str, kind: &str, hooks: &[&str], fail_open: bool) -> serde_json::Value {
@@ -43,48 +43,50 @@ fn server(name: &str, kind: &str, hooks: &[&str], fail_open: bool) -> serde_json
 }
 
 /// Has everything answered that is asked. Returns what came of it, and what was asked in each round.
-fn settled(options: &Options, answer: impl Fn(&Question) -> Answer) -> (Translated, Vec<Vec<String>>) {
-    let draft = translate(&ir(), options, &mut Cache::default()).unwrap();
-    let (mut answers, mut judged, mut rounds) = (Answers::new(), ValidationCache::default(), Vec::new());
+fn run_hooks_to_completion(
+    options: &XdsBuildOptions,
+    answer: impl Fn(&HookRequest) -> HookResponse,
+) -> (TranslatedXds, Vec<Vec<String>>) {
+    let draft = translate(&ir(), options, &mut XdsBuildCache::default()).unwrap();
+    let (mut answers, mut cache, mut rounds) = (HookResponses::new(), ValidationCache::default(), Vec::new());
     loop {
-        let translated = draft.finish(options, &answers, &mut judged);
+        let translated = draft.finish(options, &answers, &mut cache);
         if translated.heard.open.is_empty() {
             return (translated, rounds);
         }
-        let asked = translated.heard.open.iter().map(|it| format!("{} {}", it.server, it.about));
-        rounds.push(asked.collect());
+        let requested = translated.heard.open.iter().map(|it| format!("{} {}", it.server, it.about));
+        rounds.push(requested.collect());
         answers.extend(translated.heard.open.iter().map(|it| (it.id(), Arc::new(answer(it)))));
         assert!(rounds.len() < 9, "{rounds:?}");
     }
 }
 
 /// A route with one more header, which names whoever adds it and the kinds of the objects it got.
-fn marked(question: &Question) -> Answer {
+fn add_marker_header(request: &HookRequest) -> HookResponse {
     let api::PostRouteModifyRequest { route, post_route_context } =
-        api::PostRouteModifyRequest::decode(question.request.clone()).unwrap();
+        api::PostRouteModifyRequest::decode(request.request.clone()).unwrap();
     let mut route = Route::decode(route).unwrap();
     let objects = post_route_context.unwrap().extension_resources;
     let kinds = objects.iter().map(|it| serde_json::from_slice::<serde_json::Value>(&it.unstructured_bytes).unwrap());
     let kinds: Vec<String> = kinds.map(|it| it["kind"].as_str().unwrap().to_owned()).collect();
-    let header =
-        HeaderValue { key: format!("x-{}", question.server), value: kinds.join(","), ..HeaderValue::default() };
+    let header = HeaderValue { key: format!("x-{}", request.server), value: kinds.join(","), ..HeaderValue::default() };
     route.request_headers_to_add.push(HeaderValueOption { header: Some(header), ..HeaderValueOption::default() });
-    given(api::PostRouteModifyResponse { route: Some(route.encode_to_vec().into()) })
+    encoded_response(api::PostRouteModifyResponse { route: Some(route.encode_to_vec().into()) })
 }
 
-fn given(message: impl prost::Message) -> Answer {
-    Answer::Given(message.encode_to_vec().into())
+fn encoded_response(message: impl prost::Message) -> HookResponse {
+    HookResponse::Given(message.encode_to_vec().into())
 }
 
-fn routes(translated: &Translated) -> String {
+fn routes(translated: &TranslatedXds) -> String {
     let found = translated.table.of(ResourceType::Route).iter().next().unwrap();
     crate::message::json::to_json(ResourceType::Route, found).unwrap().to_string()
 }
 
 #[test]
-fn each_server_gets_what_the_one_before_made_and_objects_of_its_kinds() {
+fn extension_servers_are_chained_and_get_only_their_own_kinds() {
     let options = options(json!([server("a", "One", &["Route"], false), server("b", "Two", &["Route"], false)]));
-    let (translated, rounds) = settled(&options, marked);
+    let (translated, rounds) = run_hooks_to_completion(&options, add_marker_header);
     let about = |server: &str| vec![format!("{server} route httproute/n/a/rule/0/match/0")];
     assert_eq!(rounds, [about("a"), about("b")]);
     let routes = routes(&translated);
@@ -95,20 +97,20 @@ fn each_server_gets_what_the_one_before_made_and_objects_of_its_kinds() {
 }
 
 #[test]
-fn what_cant_be_served_costs_the_route_or_nothing_and_never_the_others() {
-    let route = |route: &[u8]| given(api::PostRouteModifyResponse { route: Some(route.to_vec().into()) });
+fn bad_route_hook_response_closes_only_that_route_unless_fail_open() {
+    let route = |route: &[u8]| encoded_response(api::PostRouteModifyResponse { route: Some(route.to_vec().into()) });
     let answers = [
-        (Answer::Failed { error: "no route to host".to_owned() }, "no route to host"),
-        (Answer::Given(b"\xff\xff".as_slice().into()), "its response can't be decoded"),
+        (HookResponse::Failed { error: "no route to host".to_owned() }, "no route to host"),
+        (HookResponse::Given(b"\xff\xff".as_slice().into()), "its response can't be decoded"),
         (route(b"\x0a\x7f"), "the message is invalid"),
         (route(&Route::default().encode_to_vec()), "Envoy does not accept the Route, whose action is missing"),
     ];
-    for (answer, words) in answers {
+    for (answer, message) in answers {
         for fail_open in [false, true] {
             let options = options(json!([server("a", "One", &["Route"], fail_open)]));
-            let (translated, _) = settled(&options, |_| answer.clone());
+            let (translated, _) = run_hooks_to_completion(&options, |_| answer.clone());
             let [problem] = translated.problems.as_slice() else { panic!("{:?}", translated.problems) };
-            assert!(problem.message.contains(words), "{problem}");
+            assert!(problem.message.contains(message), "{problem}");
             assert_eq!(problem.object.contains("/rule/"), !fail_open, "{problem}");
             assert_eq!(routes(&translated).matches(r#""status":500"#).count(), usize::from(!fail_open));
             assert!(translated.heard.faults.is_empty());
@@ -117,35 +119,35 @@ fn what_cant_be_served_costs_the_route_or_nothing_and_never_the_others() {
 }
 
 #[test]
-fn an_answer_without_the_route_leaves_it_as_it_is() {
+fn empty_hook_response_leaves_resources_unchanged() {
     let options = options(json!([server("a", "One", &["Route", "Cluster"], false)]));
-    let (translated, rounds) = settled(&options, |_| Answer::Given(Vec::new().into()));
-    let plain = translate(&ir(), &Options::default(), &mut Cache::default()).unwrap();
-    let plain = plain.finish(&Options::default(), &Answers::new(), &mut ValidationCache::default());
+    let (translated, rounds) = run_hooks_to_completion(&options, |_| HookResponse::Given(Vec::new().into()));
+    let plain = translate(&ir(), &XdsBuildOptions::default(), &mut XdsBuildCache::default()).unwrap();
+    let plain = plain.finish(&XdsBuildOptions::default(), &HookResponses::new(), &mut ValidationCache::default());
     assert_eq!(translated.table, plain.table);
     assert_eq!(rounds[0].len(), 2, "{rounds:?}");
 }
 
 #[test]
-fn a_server_that_everything_goes_through_holds_the_fleet_back_when_it_fails() {
+fn failed_virtual_host_hook_blocks_the_fleet_and_skips_later_hooks() {
     let options = options(json!([server("a", "One", &["VirtualHost", "Translation"], false)]));
-    let refuses = |_: &Question| Answer::Failed { error: "no".to_owned() };
-    let (translated, rounds) = settled(&options, refuses);
+    let refuses = |_: &HookRequest| HookResponse::Failed { error: "no".to_owned() };
+    let (translated, rounds) = run_hooks_to_completion(&options, refuses);
     let [fault] = translated.heard.faults.as_slice() else { panic!("{:?}", translated.heard.faults) };
     assert_eq!(fault.message, "extension server a failed at virtual host n/g/http/*: no");
     assert_eq!(rounds.len(), 1, "nothing is asked about what isn't whole");
 }
 
 #[test]
-fn everything_is_what_the_server_says_of_what_it_gets() {
+fn translation_hook_replaces_only_the_resource_types_it_was_sent() {
     let options = options(json!([server("a", "One", &["Translation"], false)]));
-    let (translated, rounds) = settled(&options, |question| {
-        assert_eq!(question.hook, Hook::Translation);
+    let (translated, rounds) = run_hooks_to_completion(&options, |request| {
+        assert_eq!(request.hook, Hook::Translation);
         let api::PostTranslateModifyRequest { clusters, routes, listeners, .. } =
-            api::PostTranslateModifyRequest::decode(question.request.clone()).unwrap();
+            api::PostTranslateModifyRequest::decode(request.request.clone()).unwrap();
         assert_eq!((clusters.is_empty(), routes.len(), listeners.len()), (false, 0, 0));
         let secret = Secret { name: "new".to_owned(), ..Secret::default() };
-        given(api::PostTranslateModifyResponse {
+        encoded_response(api::PostTranslateModifyResponse {
             clusters: clusters.into_iter().take(1).collect(),
             secrets: vec![secret.encode_to_vec().into()],
             ..api::PostTranslateModifyResponse::default()

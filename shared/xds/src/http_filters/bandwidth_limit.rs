@@ -4,7 +4,7 @@ use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::traffic::bandwidth_limit::{BandwidthLimit, BandwidthLimitConfig};
 
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::encode::pack;
 use crate::message::pb::extensions::filters::http::bandwidth_limit::v3::BandwidthLimit as EnvoyBandwidthLimit;
@@ -12,15 +12,16 @@ use crate::message::pb::extensions::filters::http::bandwidth_limit::v3::bandwidt
 use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::route::Route;
 use crate::message::pb::wkt;
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
 const STAT_PREFIX: &str = "http_bandwidth_limiter";
 const REQUEST: &str = "envoy.filters.http.bandwidth_limit/request";
 const RESPONSE: &str = "envoy.filters.http.bandwidth_limit/response";
 
-pub(super) const KIND: Kind = Kind { route, ..Kind::new("envoy.filters.http.bandwidth_limit", chain) };
+pub(super) const KIND: HttpFilterKind =
+    HttpFilterKind { route, ..HttpFilterKind::new("envoy.filters.http.bandwidth_limit", chain) };
 
-fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let off = EnvoyBandwidthLimit {
         stat_prefix: STAT_PREFIX.to_owned(),
         enable_mode: EnableMode::Disabled.into(),

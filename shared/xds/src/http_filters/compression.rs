@@ -11,7 +11,7 @@ use gateway_ir::route::http::HttpRoute;
 use gateway_ir::traffic::compression::Compression;
 use serde_json::{Value, json};
 
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::encode::pack;
 use crate::message::json::packed_json;
@@ -29,13 +29,13 @@ use crate::message::pb::extensions::filters::http::compressor::v3::{
 use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::route::Route;
 use crate::message::values::{extension, uint32};
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
 const ACCEPT_ENCODING: &str = "accept-encoding";
 
-pub(super) const KIND: Kind = Kind::new("envoy.filters.http.compressor", chain);
+pub(super) const KIND: HttpFilterKind = HttpFilterKind::new("envoy.filters.http.compressor", chain);
 
-fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let mut used: Vec<&Compression> = Vec::new();
     for compression in chained.routes.iter().flat_map(|route| compressions(route)) {
         if !used.contains(&compression) {

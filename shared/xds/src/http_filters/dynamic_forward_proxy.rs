@@ -6,7 +6,7 @@ use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::route::url_rewrite::HttpHostModifier;
 
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::encode::pack;
 use crate::message::pb::cncf::core::v3::TypedExtensionConfig;
@@ -20,7 +20,7 @@ use crate::message::pb::matcher::HttpRequestHeaderMatchInput;
 use crate::message::pb::rbac::{Action, rbac};
 use crate::message::pb::route::Route;
 use crate::message::pb::wkt::Any;
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
 const NAME: &str = "envoy.filters.http.rbac.dfp_loopback_deny";
 
@@ -37,14 +37,14 @@ const LOOPBACK: [&str; 7] = [
 
 static FOR_AUTHORITY: LazyLock<Any> = LazyLock::new(|| pack(&deny_loopback(":authority")));
 
-pub(super) const KIND: Kind = Kind {
+pub(super) const KIND: HttpFilterKind = HttpFilterKind {
     route,
-    does: "returns 403 if the host to resolve is the proxy's own loopback address",
-    ..Kind::new(NAME, chain)
+    effect: "returns 403 if the host to resolve is the proxy's own loopback address",
+    ..HttpFilterKind::new(NAME, chain)
 };
 
 /// The RBAC filter has no rules of its own, so only per-route rules deny requests.
-fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let wanted = chained.routes.iter().any(|route| route.is_dynamic_resolver());
     Ok(wanted.then(|| kind::filter(NAME, &Rbac::default())).into_iter().collect())
 }

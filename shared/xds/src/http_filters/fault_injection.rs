@@ -4,7 +4,7 @@ use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::traffic::fault_injection::{FaultInjection, FaultInjectionAbort, FaultInjectionDelay};
 
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::encode::pack;
 use crate::message::pb::extensions::filters::common::fault::v3::FaultDelay;
@@ -14,13 +14,13 @@ use crate::message::pb::extensions::filters::http::fault::v3::{FaultAbort, HttpF
 use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::route::Route;
 use crate::message::values::{duration, millionths};
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
 const NAME: &str = "envoy.filters.http.fault";
 
-pub(super) const KIND: Kind = Kind { route, ..Kind::new(NAME, chain) };
+pub(super) const KIND: HttpFilterKind = HttpFilterKind { route, ..HttpFilterKind::new(NAME, chain) };
 
-fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let wanted = chained.routes.iter().any(|route| injection(route).is_some());
     Ok(wanted.then(|| kind::filter(NAME, &HttpFault::default())).into_iter().collect())
 }

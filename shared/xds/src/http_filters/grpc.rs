@@ -2,24 +2,24 @@
 
 use gateway_ir::listener::client_settings::GrpcSettings;
 
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::pb::extensions::filters::http::grpc_stats::v3::FilterConfig;
 use crate::message::pb::extensions::filters::http::grpc_stats::v3::filter_config::PerMethodStatSpecifier;
 use crate::message::pb::extensions::filters::http::grpc_web::v3::GrpcWeb;
 use crate::message::pb::hcm::HttpFilter;
 use crate::message::values::boolean;
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
-pub(super) const WEB: Kind = Kind::new("envoy.filters.http.grpc_web", web);
-pub(super) const STATS: Kind = Kind::new("envoy.filters.http.grpc_stats", stats);
+pub(super) const WEB: HttpFilterKind = HttpFilterKind::new("envoy.filters.http.grpc_web", web);
+pub(super) const STATS: HttpFilterKind = HttpFilterKind::new("envoy.filters.http.grpc_stats", stats);
 
-fn web(source: &HcmSource<'_>, _: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn web(source: &HcmSource<'_>, _: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let wanted = settings(source).and_then(|grpc| grpc.enable_grpc_web).unwrap_or_default();
     Ok(wanted.then(|| kind::filter(WEB.name, &GrpcWeb {})).into_iter().collect())
 }
 
-fn stats(source: &HcmSource<'_>, _: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn stats(source: &HcmSource<'_>, _: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let wanted = settings(source).and_then(|grpc| grpc.enable_grpc_stats).unwrap_or_default();
     let config = || FilterConfig {
         emit_filter_state: true,

@@ -5,32 +5,32 @@ use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::grpc_json_transcoder::GrpcJsonTranscoder;
 use gateway_ir::route::http::HttpRoute;
 
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::pb::extensions::filters::http::grpc_json_transcoder::v3 as pb;
 use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::route::Route;
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
-pub(super) const KIND: Kind = Kind {
+pub(super) const KIND: HttpFilterKind = HttpFilterKind {
     route,
-    does: "converts the request to a gRPC call if it matches a method, and returns 400 for invalid JSON",
-    ..Kind::new("envoy.filters.http.grpc_json_transcoder", chain)
+    effect: "converts the request to a gRPC call if it matches a method, and returns 400 for invalid JSON",
+    ..HttpFilterKind::new("envoy.filters.http.grpc_json_transcoder", chain)
 };
 
-fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
-    let all = chained.routes.iter().filter_map(|route| of_route(route));
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
+    let all = chained.routes.iter().filter_map(|route| route_transcoder(route));
     Ok(kind::first_by_name(all, |transcoder| &transcoder.name).into_iter().map(filter).collect())
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
-    if let Some(transcoder) = of_route(source) {
+    if let Some(transcoder) = route_transcoder(source) {
         kind::enable(route, filter_name(transcoder));
     }
 }
 
 /// A route that responds itself has none: the filter would respond first to a body that it can't convert.
-fn of_route(route: &HttpRoute) -> Option<&GrpcJsonTranscoder> {
+fn route_transcoder(route: &HttpRoute) -> Option<&GrpcJsonTranscoder> {
     route.grpc_json_transcoder.as_deref().filter(|_| route.direct_response.is_none() && route.redirect.is_none())
 }
 

@@ -1,6 +1,6 @@
 //! A path on which the proxy itself answers health checks.
 
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::pb::extensions::filters::http::health_check::v3::HealthCheck;
 use crate::message::pb::hcm::HttpFilter;
@@ -8,11 +8,11 @@ use crate::message::pb::route::HeaderMatcher;
 use crate::message::pb::route::header_matcher::HeaderMatchSpecifier;
 use crate::message::string_match::exact;
 use crate::message::values::boolean;
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
-pub(super) const KIND: Kind = Kind::new("envoy.filters.http.health_check", chain);
+pub(super) const KIND: HttpFilterKind = HttpFilterKind::new("envoy.filters.http.health_check", chain);
 
-fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     Ok(chained.listener.health_check.iter().map(|check| filter(&check.path)).collect())
 }
 

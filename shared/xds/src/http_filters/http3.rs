@@ -3,7 +3,7 @@
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
 
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::encode::pack;
 use crate::message::pb::core::HeaderValueOption;
@@ -15,7 +15,7 @@ use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::mutation_rules::HeaderMutation;
 use crate::message::pb::mutation_rules::header_mutation::Action;
 use crate::message::pb::route::Route;
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
 const HEADER: &str = "alt-svc";
 const CACHE_NAME: &str = "envoy.filters.http.alternate_protocols_cache";
@@ -23,9 +23,12 @@ const CACHE_NAME: &str = "envoy.filters.http.alternate_protocols_cache";
 const REMOVAL_NAME: &str = "envoy.filters.http.alternate_protocols_cache.alt_svc";
 
 /// Comes before [`CACHE`], and so sees responses after it.
-pub(super) const REMOVAL: Kind =
-    Kind { route, does: "removes the backend's alt-svc header", ..Kind::new(REMOVAL_NAME, removal) };
-pub(super) const CACHE: Kind = Kind::new(CACHE_NAME, cache);
+pub(super) const REMOVAL: HttpFilterKind = HttpFilterKind {
+    route,
+    effect: "removes the backend's alt-svc header",
+    ..HttpFilterKind::new(REMOVAL_NAME, removal)
+};
+pub(super) const CACHE: HttpFilterKind = HttpFilterKind::new(CACHE_NAME, cache);
 
 /// Whether a cluster of the route may use HTTP/3.
 pub(super) fn is_used(route: &HttpRoute) -> bool {
@@ -35,12 +38,12 @@ pub(super) fn is_used(route: &HttpRoute) -> bool {
         || (is_enabled && destination.settings.iter().any(|setting| setting.http3_obstacle().is_none()))
 }
 
-fn removal(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn removal(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let is_needed = chained.routes.iter().any(|route| is_used(route));
     Ok(is_needed.then(|| kind::disabled(REMOVAL_NAME, &MutationFilter::default())).into_iter().collect())
 }
 
-fn cache(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn cache(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let is_needed = chained.routes.iter().any(|route| is_used(route));
     Ok(is_needed.then(|| kind::disabled(CACHE_NAME, &FilterConfig::default())).into_iter().collect())
 }

@@ -11,30 +11,30 @@ use crate::message::encode::pack;
 use crate::message::pb::hcm::{HttpFilter, http_filter};
 use crate::message::pb::route::{FilterConfig, Route};
 use crate::message::pb::wkt::Any;
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
-type Chain = fn(&HcmSource<'_>, &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid>;
+type BuildFilters = fn(&HcmSource<'_>, &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError>;
 
 /// One kind of HTTP filter. Each feature's file defines its own.
-pub(crate) struct Kind {
+pub(crate) struct HttpFilterKind {
     /// Envoy's name for it. The names of all filters of this kind begin with it.
     pub(crate) name: &'static str,
     /// Builds the filters that a listener needs.
-    pub(super) chain: Chain,
+    pub(super) chain: BuildFilters,
     /// Adds the per-route config.
     pub(super) route: fn(&mut Route, &HttpRoute, &HttpListener),
     /// Checks that the per-route config can be built. A route that fails the check is closed.
-    pub(super) fault: fn(&HttpRoute, &HttpListener) -> Result<(), Invalid>,
+    pub(super) validate: fn(&HttpRoute, &HttpListener) -> Result<(), BuildError>,
     /// Whether a policy can list several. Their names then end with their index, which is the order they run in.
     pub(super) numbered: bool,
     /// What it does with a request, as `trace` prints it. Empty if `trace` works that out from the config.
-    pub(super) does: &'static str,
+    pub(super) effect: &'static str,
 }
 
-impl Kind {
+impl HttpFilterKind {
     /// A kind without per-route config.
-    pub(crate) const fn new(name: &'static str, chain: Chain) -> Self {
-        Self { name, chain, route: |_, _, _| {}, fault: |_, _| Ok(()), numbered: false, does: "" }
+    pub(crate) const fn new(name: &'static str, chain: BuildFilters) -> Self {
+        Self { name, chain, route: |_, _, _| {}, validate: |_, _| Ok(()), numbered: false, effect: "" }
     }
 }
 

@@ -8,15 +8,15 @@ use gateway_ir::route::http::HttpRoute;
 use gateway_ir::traffic::TrafficFeatures;
 use prost::Name as _;
 
-use self::kind::Kind;
+use self::kind::HttpFilterKind;
 use super::listener::header_mutation;
 use super::listener::source::{ChainListener, HcmSource};
 use super::message::encode::encode;
 use super::message::pb::hcm::HttpFilter;
 use super::message::pb::route::Route;
 use super::message::rules;
-use super::options::Options;
-use super::problem::Invalid;
+use super::options::XdsBuildOptions;
+use super::problem::BuildError;
 
 pub(super) mod admission_control;
 mod bandwidth_limit;
@@ -61,7 +61,7 @@ pub(super) mod security {
 /// Every kind in request order, which is Envoy Gateway's. In particular: response overrides come first, to see the
 /// responses of later filters; load balancers' health checks come before anything that could reject them; CORS comes
 /// before authentication, which preflight requests would fail; the router is last.
-const ORDER: &[Kind] = &[
+const ORDER: &[HttpFilterKind] = &[
     response_override::KIND,
     health_check::KIND,
     fault_injection::KIND,
@@ -99,22 +99,22 @@ const ORDER: &[Kind] = &[
 
 /// The short name of every kind, such as `cors`, with what it does with a request.
 pub fn http_filter_effects() -> impl Iterator<Item = (&'static str, &'static str)> {
-    ORDER.iter().map(|kind| (kind.name.trim_start_matches("envoy.filters.http."), kind.does))
+    ORDER.iter().map(|kind| (kind.name.trim_start_matches("envoy.filters.http."), kind.effect))
 }
 
-fn place(name: &str) -> Option<u32> {
+fn index_in_name(name: &str) -> Option<u32> {
     name.rsplit('/').next()?.parse().ok()
 }
 
 /// The filters of a connection manager. If listeners share it, the first listener that needs a filter sets its options.
-pub(super) fn http_filters(source: &HcmSource<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+pub(super) fn http_filters(source: &HcmSource<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let mut filters: Vec<HttpFilter> = Vec::new();
     for kind in ORDER {
         let mut of_kind: Vec<HttpFilter> = Vec::new();
         for chained in source.listeners {
             of_kind.extend((kind.chain)(source, chained)?);
         }
-        of_kind.sort_by_cached_key(|filter| (kind.numbered.then(|| place(&filter.name)), filter.name.clone()));
+        of_kind.sort_by_cached_key(|filter| (kind.numbered.then(|| index_in_name(&filter.name)), filter.name.clone()));
         // The sort is stable, so the first of each name stays.
         of_kind.dedup_by(|later, first| later.name == first.name);
         filters.append(&mut of_kind);
@@ -132,20 +132,20 @@ pub(super) fn configure_route(route: &mut Route, source: &HttpRoute, listener: &
 
 /// Errors in a route's filter config. A route with any must not be served, as it would be unprotected. Routes that
 /// respond with 500 anyway aren't checked.
-pub(super) fn faults(source: &HttpRoute, listener: &HttpListener) -> Vec<Invalid> {
+pub(super) fn route_filter_errors(source: &HttpRoute, listener: &HttpListener) -> Vec<BuildError> {
     if source.direct_response.as_ref().is_some_and(|response| response.status_code == Some(500)) {
         return Vec::new();
     }
-    ORDER.iter().filter_map(|kind| (kind.fault)(source, listener).err()).collect()
+    ORDER.iter().filter_map(|kind| (kind.validate)(source, listener).err()).collect()
 }
 
 /// Validates the filters that a route needs against Envoy's rules, and returns the first error.
-pub(super) fn refused_filter(source: &HttpRoute) -> Option<Invalid> {
-    static PLACEHOLDER: LazyLock<(HttpListener, Options)> = LazyLock::new(|| {
+pub(super) fn filter_rule_violation(source: &HttpRoute) -> Option<BuildError> {
+    static PLACEHOLDER: LazyLock<(HttpListener, XdsBuildOptions)> = LazyLock::new(|| {
         let mut listener = HttpListener::default();
         // Some filters are named after their listener.
         "listener".clone_into(&mut listener.core.name);
-        (listener, Options::default())
+        (listener, XdsBuildOptions::default())
     });
     let (listener, options) = &*PLACEHOLDER;
     let listeners = [ChainListener { listener, routes: vec![source] }];
@@ -160,13 +160,13 @@ pub(super) fn refused_filter(source: &HttpRoute) -> Option<Invalid> {
     };
     let filters = http_filters(&source).ok()?;
     filters.iter().find_map(|filter| {
-        let wrong = rules::fault(&HttpFilter::full_name(), &encode(filter))?;
-        Some(Invalid::new("value", format!("Envoy does not accept filter {}, whose {wrong}", filter.name)))
+        let wrong = rules::violation(&HttpFilter::full_name(), &encode(filter))?;
+        Some(BuildError::new("value", format!("Envoy does not accept filter {}, whose {wrong}", filter.name)))
     })
 }
 
 /// Whether the connection manager depends on this route.
-pub(super) fn concerns_chain(route: &HttpRoute) -> bool {
+pub(super) fn needs_http_filters(route: &HttpRoute) -> bool {
     route.cors.is_some()
         || route.security.is_some()
         || !route.external_auth.is_empty()
@@ -174,13 +174,13 @@ pub(super) fn concerns_chain(route: &HttpRoute) -> bool {
         || route.credential_injection.is_some()
         || route.grpc_json_transcoder.is_some()
         || route.envoy_extensions.is_some()
-        || route.traffic.as_deref().is_some_and(asks_filters)
+        || route.traffic.as_deref().is_some_and(traffic_needs_filters)
         || route.is_dynamic_resolver()
         || http3::is_used(route)
 }
 
 /// Whether these traffic settings need HTTP filters.
-const fn asks_filters(traffic: &TrafficFeatures) -> bool {
+const fn traffic_needs_filters(traffic: &TrafficFeatures) -> bool {
     let TrafficFeatures {
         cluster: _,
         rate_limit,
@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn kinds_move_together_before_and_after() {
+    fn filter_order_moves_all_filters_of_a_kind_together() {
         let before = FilterPosition { name: EnvoyFilter::Wasm, before: Some(EnvoyFilter::Cors), after: None };
         assert_eq!(names(&[before]), ["wasm/a/0", "wasm/a/1", "cors", "router"]);
         let after = FilterPosition { name: EnvoyFilter::Cors, before: None, after: Some(EnvoyFilter::Wasm) };
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn requests_meet_filters_in_this_order() {
+    fn default_http_filter_order_is_unchanged() {
         let kinds: Vec<&str> = ORDER.iter().map(|kind| kind.name.trim_start_matches("envoy.filters.http.")).collect();
         let wanted = "custom_response health_check fault cors csrf header_mutation ext_authz api_key_auth basic_auth \
                       pre_auth_rbac oauth2 jwt_authn stateful_session buffer lua ext_proc wasm dynamic_modules geoip rbac \
@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn the_order_names_every_kind_once_and_ends_with_the_router() {
+    fn default_filter_order_has_each_kind_once_and_ends_with_the_router() {
         let mut known: Vec<&str> = ORDER.iter().map(|kind| kind.name).collect();
         assert_eq!(known.last(), Some(&"envoy.filters.http.router"));
         known.sort_unstable();

@@ -6,7 +6,7 @@ use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::traffic::request_buffer::RequestBuffer;
 
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::encode::pack;
 use crate::message::pb::extensions::filters::http::buffer::v3::buffer_per_route::Override;
@@ -15,13 +15,13 @@ use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::route::Route;
 use crate::message::pb::wkt::UInt64Value;
 use crate::message::values::uint32;
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
 const NAME: &str = "envoy.filters.http.buffer";
 
-pub(super) const KIND: Kind = Kind { route, fault, ..Kind::new(NAME, chain) };
+pub(super) const KIND: HttpFilterKind = HttpFilterKind { route, validate, ..HttpFilterKind::new(NAME, chain) };
 
-fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     // Envoy requires a limit here although every route overrides it, so use the first route's.
     let mut buffering = chained.routes.iter().filter_map(|route| settings(route)).filter(|it| it.buffers());
     let first = buffering.find_map(|settings| bytes(settings).ok());
@@ -39,7 +39,7 @@ fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
 }
 
 /// Checks that the limit is in the range Envoy accepts.
-fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
+fn validate(source: &HttpRoute, _: &HttpListener) -> Result<(), BuildError> {
     settings(source).map(bytes).transpose().map(drop)
 }
 
@@ -47,11 +47,11 @@ fn settings(source: &HttpRoute) -> Option<&RequestBuffer> {
     source.traffic.as_ref()?.request_buffer.as_deref()
 }
 
-fn bytes(source: &RequestBuffer) -> Result<u32, Invalid> {
+fn bytes(source: &RequestBuffer) -> Result<u32, BuildError> {
     let RequestBuffer { limit, mode: _ } = source;
     let bytes = Quantity(limit.0.clone()).value().and_then(|bytes| u32::try_from(bytes).ok());
     bytes.filter(|bytes| *bytes > 0).ok_or_else(|| {
-        Invalid::new("traffic.requestBuffer", format!("{:?} must be a size from 1 to 4294967295", limit.0))
+        BuildError::new("traffic.requestBuffer", format!("{:?} must be a size from 1 to 4294967295", limit.0))
     })
 }
 

@@ -10,7 +10,7 @@ use gateway_ir::traffic::response_override::{
     CustomResponseMatch, ResponseOverride, ResponseOverrideRule, StatusCodeMatch, StatusCodeRange,
 };
 
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::cel::{CelMatcher, HttpAttributesCelMatchInput};
 use crate::message::encode::pack;
@@ -38,20 +38,20 @@ use crate::message::pb::route::{RedirectAction, Route, redirect_action};
 use crate::message::pb::wkt::Any;
 use crate::message::predicate::{all, any, extension, single};
 use crate::message::values::uint32;
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 use crate::route::headers::added_headers;
 
 /// The default status of a redirect.
 const FOUND: u32 = 302;
 
-pub(super) const KIND: Kind = Kind {
+pub(super) const KIND: HttpFilterKind = HttpFilterKind {
     route,
-    fault,
-    does: "replaces the response if its status matches `responseOverride`",
-    ..Kind::new("envoy.filters.http.custom_response", chain)
+    validate,
+    effect: "replaces the response if its status matches `responseOverride`",
+    ..HttpFilterKind::new("envoy.filters.http.custom_response", chain)
 };
 
-fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let all = kind::first_by_name(chained.routes.iter().filter_map(|route| overridden(route)), |one| &one.name);
     // Routes whose override config can't be built are closed.
     Ok(all.into_iter().filter_map(|one| filter(one).ok()).collect())
@@ -64,7 +64,7 @@ fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
 }
 
 /// Checks that the filter config of the route's response override can be built.
-fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
+fn validate(source: &HttpRoute, _: &HttpListener) -> Result<(), BuildError> {
     overridden(source).map_or(Ok(()), |one| filter(one).map(drop))
 }
 
@@ -76,7 +76,7 @@ fn filter_name(source: &ResponseOverride) -> String {
     format!("{}/{}", KIND.name, source.name)
 }
 
-fn filter(source: &ResponseOverride) -> Result<HttpFilter, Invalid> {
+fn filter(source: &ResponseOverride) -> Result<HttpFilter, BuildError> {
     let matchers = source.rules.iter().map(rule).collect::<Result<_, _>>()?;
     let config = Filter {
         custom_response_matcher: Some(Matcher {
@@ -87,17 +87,17 @@ fn filter(source: &ResponseOverride) -> Result<HttpFilter, Invalid> {
     Ok(kind::disabled(&filter_name(source), &config))
 }
 
-fn rule(source: &ResponseOverrideRule) -> Result<FieldMatcher, Invalid> {
-    let ResponseOverrideRule { name, r#match, response, redirect, source: whose } = source;
+fn rule(source: &ResponseOverrideRule) -> Result<FieldMatcher, BuildError> {
+    let ResponseOverrideRule { name, r#match, response, redirect, source: origin } = source;
     let CustomResponseMatch { status_codes, response_headers, request_headers } = r#match;
     let mut conditions = Vec::new();
     conditions.extend(any(status_codes.iter().map(status).collect()));
     conditions.extend(all(response_headers.iter().map(response_header).collect::<Result<_, _>>()?));
     conditions.extend(all(request_headers.iter().map(request_header).collect::<Result<_, _>>()?));
     if conditions.is_empty() {
-        return Err(Invalid::new("traffic.responseOverride", "a rule must match a status code or a header"));
+        return Err(BuildError::new("traffic.responseOverride", "a rule must match a status code or a header"));
     }
-    let local = match whose {
+    let local = match origin {
         Some(ResponseOverrideSource::Local) => Some("true"),
         Some(ResponseOverrideSource::Backend) => Some("false"),
         Some(ResponseOverrideSource::All) | None => None,
@@ -162,17 +162,17 @@ fn status_within(range: &StatusCodeRange) -> CelMatcher {
     CelMatcher { expr_match: Some(CelExpression { cel_expr_parsed: Some(parsed), ..CelExpression::default() }) }
 }
 
-fn response_header(source: &StringMatch) -> Result<Predicate, Invalid> {
+fn response_header(source: &StringMatch) -> Result<Predicate, BuildError> {
     let input = pack(&HttpResponseHeaderMatchInput { header_name: source.name.clone() });
     Ok(matches("http-response-header-match-input", input, pattern(source)?))
 }
 
-fn request_header(source: &StringMatch) -> Result<Predicate, Invalid> {
+fn request_header(source: &StringMatch) -> Result<Predicate, BuildError> {
     let input = pack(&HttpRequestHeaderMatchInput { header_name: source.name.clone() });
     Ok(matches("http-request-header-match-input", input, pattern(source)?))
 }
 
-fn pattern(source: &StringMatch) -> Result<MatchPattern, Invalid> {
+fn pattern(source: &StringMatch) -> Result<MatchPattern, BuildError> {
     let StringMatch { name, exact, prefix, suffix, safe_regex, distinct: _, invert: _ } = source;
     let regex = || {
         safe_regex.as_ref().map(|pattern| {
@@ -188,7 +188,7 @@ fn pattern(source: &StringMatch) -> Result<MatchPattern, Invalid> {
         .or_else(|| prefix.clone().map(MatchPattern::Prefix))
         .or_else(|| suffix.clone().map(MatchPattern::Suffix))
         .or_else(regex)
-        .ok_or_else(|| Invalid::new("traffic.responseOverride", format!("the match on header {name} has no value")))
+        .ok_or_else(|| BuildError::new("traffic.responseOverride", format!("the match on header {name} has no value")))
 }
 
 fn redirect_policy(source: &Redirect) -> RedirectPolicy {
@@ -207,7 +207,7 @@ fn redirect_policy(source: &Redirect) -> RedirectPolicy {
     }
 }
 
-fn response_policy(source: &CustomResponse) -> Result<LocalResponsePolicy, Invalid> {
+fn response_policy(source: &CustomResponse) -> Result<LocalResponsePolicy, BuildError> {
     let CustomResponse { content_type, body, status_code, add_response_headers } = source;
     #[expect(deprecated, reason = "the contents are Envoy Gateway's, which people patch")]
     let text = |body: &[u8]| Format::TextFormat(String::from_utf8_lossy(body).into_owned());

@@ -1,19 +1,19 @@
 //! The router, which ends every chain.
 
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::pb::accesslog::AccessLog;
 use crate::message::pb::extensions::filters::http::router::v3::Router;
 use crate::message::pb::extensions::filters::http::router::v3::router::UpstreamAccessLogOptions;
 use crate::message::pb::hcm::HttpFilter;
-use crate::problem::Invalid;
-use crate::telemetry::access_log::{Place, access_logs};
+use crate::problem::BuildError;
+use crate::telemetry::access_log::{AccessLogSite, access_logs};
 
-pub(super) const KIND: Kind = Kind::new("envoy.filters.http.router", chain);
+pub(super) const KIND: HttpFilterKind = HttpFilterKind::new("envoy.filters.http.router", chain);
 
-fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let envoy_headers = chained.listener.headers.as_ref().is_some_and(|headers| headers.enable_envoy_headers);
-    Ok(vec![filter(envoy_headers, access_logs(source.access_log, Place::Upstream)?)])
+    Ok(vec![filter(envoy_headers, access_logs(source.access_log, AccessLogSite::Upstream)?)])
 }
 
 /// The filter; with logs of upstream attempts, each is written when its stream ends.

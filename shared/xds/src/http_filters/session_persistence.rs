@@ -6,7 +6,7 @@ use gateway_ir::route::http::HttpRoute;
 use gateway_ir::route::session_persistence::SessionPersistence;
 use gateway_ir::route::string_match::StringMatch;
 
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::encode::pack;
 use crate::message::pb::core::TypedExtensionConfig;
@@ -17,13 +17,13 @@ use crate::message::pb::extensions::http::stateful_session::header::v3::HeaderBa
 use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::route::Route;
 use crate::message::values::{duration, extension};
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
 const NAME: &str = "envoy.filters.http.stateful_session";
 
-pub(super) const KIND: Kind = Kind { route, ..Kind::new(NAME, chain) };
+pub(super) const KIND: HttpFilterKind = HttpFilterKind { route, ..HttpFilterKind::new(NAME, chain) };
 
-fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     // Envoy requires options here although every route overrides them, so use the first route's.
     let first = chained.routes.iter().find_map(|route| session(route));
     Ok(first.map(|session| kind::disabled(NAME, &session)).into_iter().collect())
@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_expressions_cookie_path_ends_before_the_first_star() {
+    fn session_cookie_path_of_a_regex_match_ends_before_the_first_star() {
         let path = StringMatch { safe_regex: RegularExpression::new("/p1/p2/.*/p3").ok(), ..StringMatch::default() };
         assert_eq!(cookie_path(Some(&path)), "/p1/p2");
     }

@@ -10,12 +10,12 @@ use crate::message::pb::extensions::http::original_ip_detection::custom_header::
 use crate::message::pb::extensions::http::original_ip_detection::xff::v3::{XffConfig, XffTrustedCidrs};
 use crate::message::pb::types::{HttpStatus, StatusCode};
 use crate::message::values::{boolean, extension, uint32};
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
 /// The original IP detection extensions. If there are none, the connection's address is used.
 pub(super) fn original_ip_detection(
     source: Option<&ClientIpDetectionSettings>,
-) -> Result<Vec<TypedExtensionConfig>, Invalid> {
+) -> Result<Vec<TypedExtensionConfig>, BuildError> {
     let Some(ClientIpDetectionSettings { x_forwarded_for, custom_header, direct_source_ip: _ }) = source else {
         return Ok(Vec::new());
     };
@@ -43,7 +43,7 @@ pub(super) fn keeps_forwarded_for(source: Option<&ClientIpDetectionSettings>) ->
     })
 }
 
-fn xff_config(source: &XForwardedForSettings) -> Result<Option<XffConfig>, Invalid> {
+fn xff_config(source: &XForwardedForSettings) -> Result<Option<XffConfig>, BuildError> {
     let XForwardedForSettings { num_trusted_hops, trusted_cidrs, disable_x_forwarded_for_append } = source;
     let skip_xff_append = Some(boolean(disable_x_forwarded_for_append.unwrap_or_default()));
     if !trusted_cidrs.is_empty() {
@@ -62,8 +62,9 @@ fn xff_config(source: &XForwardedForSettings) -> Result<Option<XffConfig>, Inval
     }))
 }
 
-fn cidr_range(cidr: &str) -> Result<CidrRange, Invalid> {
-    let AddressRange { address, length } = AddressRange::read(cidr)
-        .ok_or_else(|| Invalid::new("clientIPDetection", format!("{cidr:?} {}", address_range::FORM)))?;
+fn cidr_range(cidr: &str) -> Result<CidrRange, BuildError> {
+    let AddressRange { address, length } = AddressRange::read(cidr).ok_or_else(|| {
+        BuildError::new("clientIPDetection", format!("{cidr:?} {}", address_range::INVALID_CIDR_MESSAGE))
+    })?;
     Ok(CidrRange { address_prefix: address.to_string(), prefix_len: Some(uint32(length.into())) })
 }

@@ -12,8 +12,8 @@ use crate::message::pb::extensions::filters::network::connection_limit::v3::Conn
 use crate::message::pb::listener::{Filter, FilterChain, Listener, filter};
 use crate::message::pb::wkt::UInt64Value;
 use crate::message::values::duration;
-use crate::options::Options;
-use crate::problem::Invalid;
+use crate::options::XdsBuildOptions;
+use crate::problem::BuildError;
 use crate::tls::downstream::{alpn, downstream_socket, quic_socket};
 
 /// The name of the connection manager's filter.
@@ -21,7 +21,7 @@ const CONNECTION_MANAGER: &str = "envoy.filters.network.http_connection_manager"
 
 /// Adds the filter chain of an HTTP listener. A TLS listener gets its own chain; plaintext listeners on one port share
 /// the default chain, since their connections can't be distinguished.
-pub(super) fn add_http_chain(listener: &mut Listener, source: &HcmSource<'_>, quic: bool) -> Result<(), Invalid> {
+pub(super) fn add_http_chain(listener: &mut Listener, source: &HcmSource<'_>, quic: bool) -> Result<(), BuildError> {
     let http = source.listener;
     let manager = connection_manager(source, quic)?;
     let mut filters = Vec::with_capacity(2);
@@ -48,7 +48,7 @@ pub(super) fn add_http_chain(listener: &mut Listener, source: &HcmSource<'_>, qu
 }
 
 /// Route configurations are named like their filter chain: with TLS each listener has its own, without they share one.
-pub(super) fn route_config_name(listener: &HttpListener, options: &Options) -> String {
+pub(super) fn route_config_name(listener: &HttpListener, options: &XdsBuildOptions) -> String {
     if options.name_scheme_v2 && listener.tls.is_none() {
         format!("http-{}", listener.core.external_port)
     } else {

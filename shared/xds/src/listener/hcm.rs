@@ -26,13 +26,13 @@ use crate::message::pb::hcm::{
     ForwardProtoConfig, HttpConnectionManager, Rds, RequestIdExtension, http_connection_manager,
 };
 use crate::message::values::{ads, boolean, duration, percent, uint32};
-use crate::options::Options;
-use crate::problem::Invalid;
-use crate::telemetry::access_log::{Place, access_logs};
+use crate::options::XdsBuildOptions;
+use crate::problem::BuildError;
+use crate::telemetry::access_log::{AccessLogSite, access_logs};
 use crate::telemetry::tracing::listener_tracing;
 
 /// The connection manager; for QUIC, HTTP/3 only.
-pub(super) fn connection_manager(source: &HcmSource<'_>, quic: bool) -> Result<HttpConnectionManager, Invalid> {
+pub(super) fn connection_manager(source: &HcmSource<'_>, quic: bool) -> Result<HttpConnectionManager, BuildError> {
     let listener = source.listener;
     let headers = listener.headers.as_ref();
     let detection = original_ip_detection(listener.client_ip_detection.as_ref())?;
@@ -40,7 +40,7 @@ pub(super) fn connection_manager(source: &HcmSource<'_>, quic: bool) -> Result<H
     let routes = source.listeners.iter().flat_map(|chained| &chained.routes).copied();
     let location_headers = geo_ip::headers(routes);
     let mut manager = HttpConnectionManager {
-        access_log: access_logs(source.access_log, Place::Route)?,
+        access_log: access_logs(source.access_log, AccessLogSite::Route)?,
         codec_type: if quic { CodecType::Http3 } else { CodecType::Auto }.into(),
         http3_protocol_options: quic.then(Http3ProtocolOptions::default),
         stat_prefix: stat_prefix(listener, source.options),
@@ -81,7 +81,7 @@ pub(super) fn connection_manager(source: &HcmSource<'_>, quic: bool) -> Result<H
 }
 
 /// The prefix of the listener's statistics.
-pub(crate) fn stat_prefix(listener: &HttpListener, options: &Options) -> String {
+pub(crate) fn stat_prefix(listener: &HttpListener, options: &XdsBuildOptions) -> String {
     let scheme = if listener.tls.is_some() { "https" } else { "http" };
     let port = if options.name_scheme_v2 { listener.core.external_port } else { listener.core.port };
     format!("{scheme}-{port}")

@@ -5,7 +5,7 @@ use gateway_ir::listener::header_mutation::{HeaderMutation as Ordered, HeaderWri
 use gateway_ir::route::header::AddHeader;
 use gateway_ir::route::string_match::StringMatch;
 
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::pb::core::header_value_option::HeaderAppendAction;
 use crate::message::pb::core::{HeaderValue, HeaderValueOption, TypedExtensionConfig};
@@ -15,14 +15,14 @@ use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::mutation_rules::{HeaderMutation, header_mutation};
 use crate::message::string_match::string_matcher;
 use crate::message::values::extension;
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 use crate::route::headers::added_headers;
 
 /// Request header mutations before routing. The internal headers in `ours` are removed, so that clients can't set them.
 pub(super) fn early_mutations(
     headers: Option<&HeaderSettings>,
     ours: &[&str],
-) -> Result<Vec<TypedExtensionConfig>, Invalid> {
+) -> Result<Vec<TypedExtensionConfig>, BuildError> {
     let mut mutations = headers
         .map(|headers| {
             mutations(
@@ -43,9 +43,9 @@ pub(super) fn early_mutations(
 }
 
 /// The filter that changes response headers last.
-pub(crate) const KIND: Kind = Kind::new("envoy.filters.http.header_mutation", late_mutations);
+pub(crate) const KIND: HttpFilterKind = HttpFilterKind::new("envoy.filters.http.header_mutation", late_mutations);
 
-fn late_mutations(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn late_mutations(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let Some(headers) = &chained.listener.headers else { return Ok(Vec::new()) };
     let response_mutations = mutations(
         &headers.late_response_header_mutations,
@@ -65,7 +65,7 @@ fn mutations(
     add: &[AddHeader],
     remove: &[String],
     remove_on_match: &[StringMatch],
-) -> Result<Vec<HeaderMutation>, Invalid> {
+) -> Result<Vec<HeaderMutation>, BuildError> {
     use header_mutation::{Action, RemoveOnMatch};
     let matching =
         |matcher: &StringMatch| Action::RemoveOnMatch(RemoveOnMatch { key_matcher: Some(string_matcher(matcher)) });

@@ -27,8 +27,8 @@ use super::message::pb::listener::{
     listener_filter,
 };
 use super::message::values::{boolean, duration, uint32};
-use super::options::Options;
-use super::problem::Invalid;
+use super::options::XdsBuildOptions;
+use super::problem::BuildError;
 use super::telemetry::access_log::{self, access_logs};
 
 const BUFFER_LIMIT: u32 = 32 * 1024;
@@ -42,8 +42,8 @@ pub(super) fn tcp_listener(
     connection: Option<&ClientConnection>,
     timeout: Option<&ClientTimeout>,
     access_log: Option<&AccessLog>,
-    options: &Options,
-) -> Result<Listener, Invalid> {
+    options: &XdsBuildOptions,
+) -> Result<Listener, BuildError> {
     let accept = match connection.and_then(|connection| connection.max_accept_per_socket_event) {
         // No limit.
         Some(0) => None,
@@ -51,7 +51,7 @@ pub(super) fn tcp_listener(
     };
     Ok(Listener {
         name: listener_name(core, Protocol::Tcp, options),
-        access_log: access_logs(access_log, access_log::Place::Listener)?,
+        access_log: access_logs(access_log, access_log::AccessLogSite::Listener)?,
         socket_options: keepalive.map(keepalive_options).unwrap_or_default(),
         per_connection_buffer_limit_bytes: Some(uint32(
             connection.and_then(|connection| connection.buffer_limit).unwrap_or(BUFFER_LIMIT),
@@ -69,8 +69,8 @@ pub(super) fn tcp_listener(
 pub(super) fn quic_listener(
     core: &CoreListenerDetails,
     access_log: Option<&AccessLog>,
-    options: &Options,
-) -> Result<Listener, Invalid> {
+    options: &XdsBuildOptions,
+) -> Result<Listener, BuildError> {
     let name = if options.name_scheme_v2 {
         listener_name(core, Protocol::Udp, options)
     } else {
@@ -78,7 +78,7 @@ pub(super) fn quic_listener(
     };
     Ok(Listener {
         name,
-        access_log: access_logs(access_log, access_log::Place::Listener)?,
+        access_log: access_logs(access_log, access_log::AccessLogSite::Listener)?,
         address: Some(listener_address(core, Protocol::Udp)?),
         udp_listener_config: Some(UdpListenerConfig {
             downstream_socket_config: Some(UdpSocketConfig::default()),
@@ -93,7 +93,7 @@ pub(super) fn quic_listener(
 
 /// The Envoy listener's name: by port with `XDSNameSchemeV2`, otherwise that of the first IR listener, so that it
 /// drains when that listener is removed.
-pub(super) fn listener_name(core: &CoreListenerDetails, protocol: Protocol, options: &Options) -> String {
+pub(super) fn listener_name(core: &CoreListenerDetails, protocol: Protocol, options: &XdsBuildOptions) -> String {
     if !options.name_scheme_v2 {
         return core.name.clone();
     }
@@ -101,7 +101,7 @@ pub(super) fn listener_name(core: &CoreListenerDetails, protocol: Protocol, opti
     format!("{protocol}-{}", core.external_port)
 }
 
-pub(super) fn listener_address(core: &CoreListenerDetails, protocol: Protocol) -> Result<Address, Invalid> {
+pub(super) fn listener_address(core: &CoreListenerDetails, protocol: Protocol) -> Result<Address, BuildError> {
     socket(protocol, &core.address, core.port, core.ip_family == Some(IpFamily::DualStack))
 }
 

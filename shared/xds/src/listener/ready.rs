@@ -13,8 +13,8 @@ use crate::message::pb::listener::{FilterChain, Listener};
 use crate::message::pb::route::{
     DirectResponseAction, Route, RouteConfiguration, RouteMatch, VirtualHost, route, route_match,
 };
-use crate::options::Options;
-use crate::problem::Invalid;
+use crate::options::XdsBuildOptions;
+use crate::problem::BuildError;
 
 const ROUTE: &str = "ready_route";
 /// The path that readiness probes request.
@@ -23,7 +23,7 @@ const PATH: &str = "/ready";
 /// The readiness listener. The health check filter responds, so the route is never reached.
 ///
 /// Fleets that share a host each get an ephemeral port: on a shared port, a probe could be answered by the wrong Envoy.
-pub(crate) fn ready_listener(source: &ReadyListener, options: &Options) -> Result<Listener, Invalid> {
+pub(crate) fn ready_listener(source: &ReadyListener, options: &XdsBuildOptions) -> Result<Listener, BuildError> {
     let ReadyListener { ip_family, address, port, path: _ } = source;
     let unreachable = Route {
         r#match: Some(RouteMatch {
@@ -75,7 +75,7 @@ mod tests {
     use crate::message::pb::core::socket_address::PortSpecifier;
 
     #[test]
-    fn fleets_that_share_a_host_share_no_port() {
+    fn readiness_listener_uses_an_ephemeral_port_in_standalone_mode() {
         let source = ReadyListener {
             ip_family: IpFamily::Ipv4,
             address: "0.0.0.0".to_owned(),
@@ -83,7 +83,8 @@ mod tests {
             path: PATH.to_owned(),
         };
         for (shares_host, port) in [(false, 19003), (true, 0)] {
-            let listener = ready_listener(&source, &Options { shares_host, ..Options::default() }).ok().unwrap();
+            let listener =
+                ready_listener(&source, &XdsBuildOptions { shares_host, ..XdsBuildOptions::default() }).ok().unwrap();
             let Some(SocketAddress(socket)) = listener.address.and_then(|it| it.address) else { panic!("no socket") };
             assert_eq!(socket.port_specifier, Some(PortSpecifier::PortValue(port)));
         }

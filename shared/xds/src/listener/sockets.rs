@@ -13,17 +13,17 @@ use super::filter_chain::{add_http_chain, route_config_name};
 use super::source::{ChainListener, HcmSource};
 use super::tcp::{TcpContext, add_tcp_chains};
 use super::{quic_listener, tcp_listener};
-use crate::cluster::control_plane::add_services;
+use crate::cluster::control_plane::add_control_plane_clusters;
 use crate::cluster::proxy_protocol::expect_proxy_protocol;
 use crate::message::pb::listener::Listener;
-use crate::options::Options;
-use crate::problem::{Invalid, Problem};
+use crate::options::XdsBuildOptions;
+use crate::problem::{BuildError, XdsProblem};
 use crate::table::ResourceType;
-use crate::table::resources::{Contribution, Resources};
+use crate::table::resources::{Contribution, ResourceCollector};
 
 /// The listeners on one address and port, in the IR's order.
 #[derive(Debug, Default)]
-pub(crate) struct Port<'a> {
+pub(crate) struct PortListeners<'a> {
     pub(crate) http: Vec<&'a HttpListener>,
     pub(crate) tcp: Vec<&'a TcpListener>,
 }
@@ -32,8 +32,8 @@ pub(crate) struct Port<'a> {
 pub(crate) type PortKey<'a> = (&'a str, u32);
 
 /// Groups the listeners of `ir` by where they listen.
-pub(crate) fn ports(ir: &Xds) -> BTreeMap<PortKey<'_>, Port<'_>> {
-    let mut ports: BTreeMap<PortKey<'_>, Port<'_>> = BTreeMap::new();
+pub(crate) fn listeners_by_port(ir: &Xds) -> BTreeMap<PortKey<'_>, PortListeners<'_>> {
+    let mut ports: BTreeMap<PortKey<'_>, PortListeners<'_>> = BTreeMap::new();
     for listener in &ir.http {
         ports.entry((&listener.core.address, listener.core.port)).or_default().http.push(listener);
     }
@@ -43,21 +43,21 @@ pub(crate) fn ports(ir: &Xds) -> BTreeMap<PortKey<'_>, Port<'_>> {
     ports
 }
 
-impl<'a> Port<'a> {
+impl<'a> PortListeners<'a> {
     /// Whether the port serves HTTP/3 too: one listener that wants it is enough.
     pub(crate) fn serves_http3(&self) -> bool {
         self.http.iter().any(|listener| listener.http3.is_some())
     }
 
     /// The plaintext listeners. Their connections can't be distinguished, so they share one connection manager.
-    fn plain(&self) -> impl Iterator<Item = &'a HttpListener> {
+    fn plaintext_listeners(&self) -> impl Iterator<Item = &'a HttpListener> {
         self.http.iter().copied().filter(|listener| listener.tls.is_none())
     }
 
     /// The route configuration name of `listener`: its own with TLS, otherwise that of the port's first plaintext
     /// listener.
-    pub(crate) fn route_config(&self, listener: &HttpListener, options: &Options) -> String {
-        let named_after = match (&listener.tls, self.plain().next()) {
+    pub(crate) fn route_config(&self, listener: &HttpListener, options: &XdsBuildOptions) -> String {
+        let named_after = match (&listener.tls, self.plaintext_listeners().next()) {
             (None, Some(first)) => first,
             _ => listener,
         };
@@ -65,32 +65,32 @@ impl<'a> Port<'a> {
     }
 }
 
-/// Builds the Envoy listeners of one port. `concerning` returns the routes of an HTTP listener that its filter chain
+/// Builds the Envoy listeners of one port. `chain_listener` returns the routes of an HTTP listener that its filter chain
 /// depends on.
-pub(crate) fn sockets<'a>(
-    port: &Port<'a>,
+pub(crate) fn build_port_listeners<'a>(
+    port: &PortListeners<'a>,
     ir: &'a Xds,
-    options: &'a Options,
-    concerning: impl Fn(&'a HttpListener) -> ChainListener<'a>,
-    problems: &mut Vec<Problem>,
+    options: &'a XdsBuildOptions,
+    chain_listener: impl Fn(&'a HttpListener) -> ChainListener<'a>,
+    problems: &mut Vec<XdsProblem>,
 ) -> Box<[Contribution]> {
-    let mut resources = Resources::default();
-    let (mut tcp, mut quic) = match open(port, ir, options) {
+    let mut resources = ResourceCollector::default();
+    let (mut tcp, mut quic) = match listeners_without_chains(port, ir, options) {
         Ok(opened) => opened,
         Err((name, invalid)) => {
-            problems.push(invalid.of(name));
+            problems.push(invalid.into_problem(name));
             return resources.into_contributions();
         }
     };
     let mut shared_chain_made = false;
     for listener in &port.http {
         let listeners: Vec<ChainListener<'a>> = if listener.tls.is_some() {
-            vec![concerning(listener)]
+            vec![chain_listener(listener)]
         } else if shared_chain_made {
             continue;
         } else {
             shared_chain_made = true;
-            port.plain().map(&concerning).collect()
+            port.plaintext_listeners().map(&chain_listener).collect()
         };
         let source = HcmSource {
             listener,
@@ -106,9 +106,9 @@ pub(crate) fn sockets<'a>(
             made = made.and_then(|()| add_http_chain(quic, &source, true));
         }
         for chained in &listeners {
-            made = made.and_then(|()| add_services(&chained.routes, ir, options, &mut resources));
+            made = made.and_then(|()| add_control_plane_clusters(&chained.routes, ir, options, &mut resources));
         }
-        problems.extend(made.err().map(|invalid| invalid.of(&listener.core.name)));
+        problems.extend(made.err().map(|invalid| invalid.into_problem(&listener.core.name)));
     }
     let context = TcpContext {
         access_log: ir.access_log.as_ref(),
@@ -132,7 +132,7 @@ pub(crate) fn sockets<'a>(
 }
 
 /// The socket settings of an IR listener.
-struct Socket<'a> {
+struct SocketSettings<'a> {
     core: &'a CoreListenerDetails,
     keepalive: Option<&'a TcpKeepalive>,
     connection: Option<&'a ClientConnection>,
@@ -143,10 +143,14 @@ struct Socket<'a> {
 /// A port's TCP and QUIC listeners, without chains. They are named after its first IR listener, as is the error. The
 /// order of listeners must not change behavior, so each setting comes from the first listener by name that has it, and
 /// the PROXY header is required if any listener requires it.
-fn open<'a>(port: &Port<'a>, ir: &Xds, options: &Options) -> Result<(Listener, Option<Listener>), (&'a str, Invalid)> {
+fn listeners_without_chains<'a>(
+    port: &PortListeners<'a>,
+    ir: &Xds,
+    options: &XdsBuildOptions,
+) -> Result<(Listener, Option<Listener>), (&'a str, BuildError)> {
     macro_rules! socket {
         ($listener:expr) => {
-            Socket {
+            SocketSettings {
                 core: &$listener.core,
                 keepalive: $listener.tcp_keepalive.as_ref(),
                 connection: $listener.connection.as_ref(),
@@ -155,7 +159,7 @@ fn open<'a>(port: &Port<'a>, ir: &Xds, options: &Options) -> Result<(Listener, O
             }
         };
     }
-    let mut all: Vec<Socket<'a>> =
+    let mut all: Vec<SocketSettings<'a>> =
         port.http.iter().map(|it| socket!(it)).chain(port.tcp.iter().map(|it| socket!(it))).collect();
     let Some(core) = all.first().map(|first| first.core) else { return Ok((Listener::default(), None)) };
     all.sort_by_key(|socket| &socket.core.name);

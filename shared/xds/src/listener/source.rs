@@ -6,7 +6,7 @@ use gateway_ir::route::http::HttpRoute;
 use gateway_ir::telemetry::access_log::AccessLog;
 use gateway_ir::telemetry::tracing::Tracing;
 
-use crate::options::Options;
+use crate::options::XdsBuildOptions;
 
 /// All inputs for building a connection manager.
 #[derive(Clone, Copy, Debug)]
@@ -20,7 +20,7 @@ pub(crate) struct HcmSource<'a> {
     pub(crate) access_log: Option<&'a AccessLog>,
     pub(crate) tracing: Option<&'a Tracing>,
     pub(crate) filter_order: &'a [FilterPosition],
-    pub(crate) options: &'a Options,
+    pub(crate) options: &'a XdsBuildOptions,
 }
 
 /// A listener of a filter chain, with its routes that need HTTP filters. Plaintext listeners on one port share a chain,

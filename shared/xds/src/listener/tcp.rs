@@ -13,10 +13,10 @@ use gateway_ir::traffic::load_balancer::LoadBalancer;
 use super::filter_chain::{connection_limit, network_filter};
 use super::{add_chain_for_names, inspect_tls, port_of};
 use crate::cluster::destination::{needs_own_cluster, single_cluster_name};
-use crate::cluster::dns::cache;
-use crate::cluster::source::{ClusterSource, Traffic};
+use crate::cluster::dns::dns_cache_config;
+use crate::cluster::source::{ClusterSource, ClusterTraffic};
 use crate::cluster::{add_cluster, empty};
-use crate::http_filters::security::authorization::rules_of_connections;
+use crate::http_filters::security::authorization::tcp_rbac_matcher;
 use crate::message::pb::extensions::filters::network::rbac::v3::Rbac;
 use crate::message::pb::extensions::filters::network::sni_dynamic_forward_proxy::v3::{FilterConfig, filter_config};
 use crate::message::pb::extensions::filters::network::tcp_proxy::v3::{TcpProxy, tcp_proxy};
@@ -25,11 +25,11 @@ use crate::message::pb::matcher::StringMatcher;
 use crate::message::pb::matcher::string_matcher::MatchPattern;
 use crate::message::pb::rbac::{Permission, Policy, Principal, Rbac as Rules, permission, principal, rbac};
 use crate::message::pb::types::{HashPolicy, hash_policy};
-use crate::message::string_match::own_regex;
+use crate::message::string_match::trusted_regex;
 use crate::message::values::duration;
-use crate::problem::{Invalid, Problem};
-use crate::table::resources::Resources;
-use crate::telemetry::access_log::{Place, access_logs};
+use crate::problem::{BuildError, XdsProblem};
+use crate::table::resources::ResourceCollector;
+use crate::telemetry::access_log::{AccessLogSite, access_logs};
 use crate::tls::downstream::{alpn, downstream_socket};
 use crate::tls::{sds, secrets};
 
@@ -55,7 +55,7 @@ pub(super) fn add_tcp_chains(
     listener: &mut Listener,
     source: &TcpListener,
     context: &TcpContext<'_>,
-    problems: &mut Vec<Problem>,
+    problems: &mut Vec<XdsProblem>,
 ) {
     if source.routes.is_empty() {
         if listener.filter_chains.iter().any(|chain| chain.filter_chain_match.is_none()) {
@@ -66,11 +66,11 @@ pub(super) fn add_tcp_chains(
             destination: Some(Arc::new(RouteDestination { name: empty::NAME.into(), ..RouteDestination::default() })),
             ..TcpRoute::default()
         };
-        note(add_chain(listener, source, &empty, context), &empty.name, problems);
+        record_problem(add_chain(listener, source, &empty, context), &empty.name, problems);
         return;
     }
     for route in &source.routes {
-        note(add_chain(listener, source, route, context), &route.name, problems);
+        record_problem(add_chain(listener, source, route, context), &route.name, problems);
     }
 }
 
@@ -78,8 +78,8 @@ pub(super) fn add_tcp_chains(
 pub(crate) fn add_tcp_resources(
     source: &TcpListener,
     context: &TcpContext<'_>,
-    resources: &mut Resources,
-    problems: &mut Vec<Problem>,
+    resources: &mut ResourceCollector,
+    problems: &mut Vec<XdsProblem>,
 ) {
     if source.routes.is_empty() {
         resources.cluster(&empty::cluster(empty::NAME));
@@ -87,26 +87,26 @@ pub(crate) fn add_tcp_resources(
     for route in &source.routes {
         let Some(destination) = route.destination.as_deref() else { continue };
         if needs_own_cluster(destination) {
-            note(add_cluster(&cluster_source(route, destination, context), resources), &route.name, problems);
+            record_problem(add_cluster(&cluster_source(route, destination, context), resources), &route.name, problems);
         }
         let Some(terminating) = route.tls.as_ref().and_then(|tls| tls.terminate.as_ref()) else { continue };
         add_terminating_secrets(terminating, resources);
         for url in sds::servers(&terminating.certificates, terminating.ca_certificate.as_ref()) {
-            note(sds::server_cluster(&url).map(|cluster| resources.cluster(&cluster)), &route.name, problems);
+            record_problem(sds::server_cluster(&url).map(|cluster| resources.cluster(&cluster)), &route.name, problems);
         }
     }
 }
 
-fn note(result: Result<(), Invalid>, object: &str, problems: &mut Vec<Problem>) {
-    problems.extend(result.err().map(|invalid| invalid.of(object)));
+fn record_problem(result: Result<(), BuildError>, object: &str, problems: &mut Vec<XdsProblem>) {
+    problems.extend(result.err().map(|invalid| invalid.into_problem(object)));
 }
 
-fn add_terminating_secrets(tls: &TlsConfig, resources: &mut Resources) {
+fn add_terminating_secrets(tls: &TlsConfig, resources: &mut ResourceCollector) {
     for certificate in tls.client_certificates.iter().chain(&tls.certificates) {
         resources.optional_secret(secrets::certificate(certificate));
     }
-    if let Some(authority) = &tls.ca_certificate {
-        resources.optional_secret(secrets::authority(authority, tls.crl.as_ref()));
+    if let Some(ca) = &tls.ca_certificate {
+        resources.optional_secret(secrets::ca_certificate(ca, tls.crl.as_ref()));
     }
 }
 
@@ -134,7 +134,7 @@ fn cluster_source<'a>(
         authorization: _,
     } = route;
     ClusterSource {
-        traffic: Traffic {
+        traffic: ClusterTraffic {
             load_balancer: load_balancer.as_ref(),
             proxy_protocol: proxy_protocol.as_ref(),
             health_check: health_check.as_ref(),
@@ -143,11 +143,11 @@ fn cluster_source<'a>(
             tcp_keepalive: tcp_keepalive.as_ref(),
             backend_connection: backend_connection.as_ref(),
             dns: dns.as_ref(),
-            ..Traffic::default()
+            ..ClusterTraffic::default()
         },
         metrics: context.metrics,
         health_check_log: context.health_check_log,
-        of_route: true,
+        is_route_destination: true,
         dynamic_resolver_protection: context.dynamic_resolver_protection,
         ..ClusterSource::of(destination)
     }
@@ -158,9 +158,9 @@ fn add_chain(
     source: &TcpListener,
     route: &TcpRoute,
     context: &TcpContext<'_>,
-) -> Result<(), Invalid> {
+) -> Result<(), BuildError> {
     let Some(destination) = route.destination.as_deref() else {
-        return Err(Invalid::new("destination", "the route has no destination"));
+        return Err(BuildError::new("destination", "the route has no destination"));
     };
     let inspector = route.tls.as_ref().and_then(|tls| tls.inspector.as_ref());
     let terminate = route.tls.as_ref().and_then(|tls| tls.terminate.as_ref());
@@ -183,7 +183,7 @@ fn add_chain(
         filters.push(resolve_server_name(route, context.dynamic_resolver_protection));
     }
     if let Some(authorization) = &route.authorization {
-        let matcher = Some(rules_of_connections(authorization)?);
+        let matcher = Some(tcp_rbac_matcher(authorization)?);
         let rules = Rbac { stat_prefix: stat_prefix.clone(), matcher, ..Rbac::default() };
         filters.push(network_filter("envoy.filters.network.rbac", &rules));
     }
@@ -191,7 +191,7 @@ fn add_chain(
     filters.push(network_filter(
         "envoy.filters.network.tcp_proxy",
         &TcpProxy {
-            access_log: access_logs(context.access_log, Place::Route)?,
+            access_log: access_logs(context.access_log, AccessLogSite::Route)?,
             stat_prefix,
             cluster_specifier: Some(tcp_proxy::ClusterSpecifier::Cluster(single_cluster_name(destination).to_string())),
             hash_policy: hash_policy_of(route.load_balancer.as_ref()),
@@ -232,7 +232,7 @@ fn resolve_server_name(route: &TcpRoute, protected: bool) -> Filter {
     network_filter(
         "envoy.filters.network.sni_dynamic_forward_proxy",
         &FilterConfig {
-            dns_cache_config: Some(cache(None, route.dns.as_ref(), protected)),
+            dns_cache_config: Some(dns_cache_config(None, route.dns.as_ref(), protected)),
             port_specifier: Some(filter_config::PortSpecifier::PortValue(PASSTHROUGH_PORT)),
             ..FilterConfig::default()
         },
@@ -241,7 +241,7 @@ fn resolve_server_name(route: &TcpRoute, protected: bool) -> Filter {
 
 fn deny_loopback(stat_prefix: &str) -> Filter {
     let names = StringMatcher {
-        match_pattern: Some(MatchPattern::SafeRegex(own_regex(LOOPBACK_NAMES))),
+        match_pattern: Some(MatchPattern::SafeRegex(trusted_regex(LOOPBACK_NAMES))),
         ..StringMatcher::default()
     };
     let policy = Policy {

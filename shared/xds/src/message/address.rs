@@ -1,7 +1,7 @@
 //! Socket addresses of listeners and endpoints.
 
 use super::pb::core::{Address, Pipe, SocketAddress, address, socket_address};
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
 /// A socket of this protocol; Envoy takes no empty address and no port above 65535.
 pub(crate) fn socket(
@@ -9,12 +9,12 @@ pub(crate) fn socket(
     host: &str,
     port: u32,
     ipv4_compat: bool,
-) -> Result<Address, Invalid> {
+) -> Result<Address, BuildError> {
     if host.is_empty() {
-        return Err(Invalid::new("address", "the address is empty; set an IP address or a hostname"));
+        return Err(BuildError::new("address", "the address is empty; set an IP address or a hostname"));
     }
     if port > u32::from(u16::MAX) {
-        return Err(Invalid::new("address", format!("port {port} is above 65535")));
+        return Err(BuildError::new("address", format!("port {port} is above 65535")));
     }
     Ok(Address {
         address: Some(address::Address::SocketAddress(SocketAddress {
@@ -28,9 +28,9 @@ pub(crate) fn socket(
 }
 
 /// A Unix domain socket.
-pub(crate) fn pipe(path: &str) -> Result<Address, Invalid> {
+pub(crate) fn pipe(path: &str) -> Result<Address, BuildError> {
     if path.is_empty() {
-        return Err(Invalid::new("address", "the path of the Unix domain socket is empty"));
+        return Err(BuildError::new("address", "the path of the Unix domain socket is empty"));
     }
     Ok(Address { address: Some(address::Address::Pipe(Pipe { path: path.to_owned(), ..Pipe::default() })) })
 }

@@ -56,14 +56,14 @@ pub(crate) fn cel_matcher(expression: &str) -> Result<CelMatcher, String> {
 /// Parses `expression`, with the source position of each node, as Envoy Gateway's parser does.
 fn parsed(expression: &str) -> Result<ParsedExpr, String> {
     let tree = gateway_ir::values::cel::parse(expression)?;
-    let mut places = Places::new(expression);
+    let mut places = TokenPositions::new(expression);
     let expr = places.expression(&tree)?;
     Ok(ParsedExpr {
         expr: Some(expr),
         source_info: Some(SourceInfo {
             location: "<input>".to_owned(),
             line_offsets: line_offsets(expression),
-            positions: places.found,
+            positions: places.positions,
             ..SourceInfo::default()
         }),
     })
@@ -86,13 +86,13 @@ fn number(value: usize) -> i32 {
 }
 
 /// Walks the syntax tree in source order to find the token of each node.
-struct Places {
+struct TokenPositions {
     /// Kinds of tokens and where they begin, in characters; the next one last.
     tokens: Vec<(TokenKind, i32)>,
-    found: HashMap<i64, i32>,
+    positions: HashMap<i64, i32>,
 }
 
-impl Places {
+impl TokenPositions {
     fn new(expression: &str) -> Self {
         let mut lexer = Lexer::new(expression);
         let mut tokens = Vec::new();
@@ -108,15 +108,15 @@ impl Places {
             }
         }
         tokens.reverse();
-        Self { tokens, found: HashMap::new() }
+        Self { tokens, positions: HashMap::new() }
     }
 
     /// Records the position of the next token of this kind as that of the node `id`.
-    fn stands_at(&mut self, id: u64, is: impl Fn(TokenKind) -> bool) -> i64 {
+    fn record_position(&mut self, id: u64, is: impl Fn(TokenKind) -> bool) -> i64 {
         let id = id.cast_signed();
         while let Some((kind, place)) = self.tokens.pop() {
             if is(kind) {
-                self.found.insert(id, place);
+                self.positions.insert(id, place);
                 break;
             }
         }
@@ -126,7 +126,7 @@ impl Places {
     fn expression(&mut self, tree: &IdedExpr) -> Result<EnvoyExpr, String> {
         let (id, kind) = match &tree.expr {
             Expr::Ident(name) => {
-                let id = self.stands_at(tree.id, |kind| kind == TokenKind::TokIdent);
+                let id = self.record_position(tree.id, |kind| kind == TokenKind::TokIdent);
                 (id, ExprKind::IdentExpr(Ident { name: name.clone() }))
             }
             Expr::Literal(value) => {
@@ -135,7 +135,7 @@ impl Places {
                     LiteralValue::Double(value) => value.inner().is_sign_negative(),
                     _ => false,
                 };
-                let id = self.stands_at(tree.id, |kind| match kind {
+                let id = self.record_position(tree.id, |kind| match kind {
                     TokenKind::TokMinus => negative,
                     kind => is_literal(kind),
                 });
@@ -143,7 +143,7 @@ impl Places {
             }
             Expr::Select(select) => {
                 let operand = self.expression(&select.operand)?;
-                let id = self.stands_at(tree.id, |kind| kind == TokenKind::TokDot);
+                let id = self.record_position(tree.id, |kind| kind == TokenKind::TokDot);
                 self.tokens.pop();
                 let select =
                     Select { operand: Some(operand.into()), field: select.field.clone(), test_only: select.test };
@@ -154,12 +154,12 @@ impl Places {
                 (id, ExprKind::CallExpr(call.into()))
             }
             Expr::List(list) => {
-                let id = self.stands_at(tree.id, |kind| kind == TokenKind::TokLeftBracket);
+                let id = self.record_position(tree.id, |kind| kind == TokenKind::TokLeftBracket);
                 let optional_indices = list.optional_indices.iter().copied().map(number).collect();
                 (id, ExprKind::ListExpr(CreateList { elements: self.all(&list.elements)?, optional_indices }))
             }
             Expr::Map(map) => {
-                let id = self.stands_at(tree.id, |kind| kind == TokenKind::TokLeftBrace);
+                let id = self.record_position(tree.id, |kind| kind == TokenKind::TokLeftBrace);
                 let entries = map.entries.iter().map(|entry| self.entry(entry)).collect::<Result<_, _>>()?;
                 (id, ExprKind::StructExpr(CreateStruct { entries, ..CreateStruct::default() }))
             }
@@ -182,7 +182,7 @@ impl Places {
         let function = func_name.clone();
         if let Some(target) = target {
             let target = self.expression(target)?;
-            let id = self.stands_at(id, |kind| kind == TokenKind::TokLeftParen);
+            let id = self.record_position(id, |kind| kind == TokenKind::TokLeftParen);
             return Ok((id, Call { target: Some(target.into()), function, args: self.all(args)? }));
         }
         let operator = match func_name.as_str() {
@@ -192,14 +192,14 @@ impl Places {
             name => name.trim_matches('_'),
         };
         if operator.starts_with(char::is_alphanumeric) && func_name != operators::IN {
-            let id = self.stands_at(id, |kind| kind == TokenKind::TokLeftParen);
+            let id = self.record_position(id, |kind| kind == TokenKind::TokLeftParen);
             return Ok((id, Call { target: None, function, args: self.all(args)? }));
         }
         // A unary operator precedes its operand; all others follow their first operand.
-        let (before, behind) = args.split_at(usize::from(args.len() > 1));
+        let (before, after) = args.split_at(usize::from(args.len() > 1));
         let mut args = self.all(before)?;
-        let id = self.stands_at(id, |kind| kind.as_str() == operator);
-        args.extend(self.all(behind)?);
+        let id = self.record_position(id, |kind| kind.as_str() == operator);
+        args.extend(self.all(after)?);
         Ok((id, Call { target: None, function, args }))
     }
 
@@ -208,7 +208,7 @@ impl Places {
             return Err("it uses message construction, which Envoy does not support here".to_owned());
         };
         let key = self.expression(&pair.key)?;
-        let id = self.stands_at(entry.id, |kind| kind == TokenKind::TokColon);
+        let id = self.record_position(entry.id, |kind| kind == TokenKind::TokColon);
         let value = Some(self.expression(&pair.value)?);
         Ok(Entry { id, value, optional_entry: pair.optional, key_kind: Some(KeyKind::MapKey(key)) })
     }
@@ -245,7 +245,7 @@ mod tests {
     use super::*;
 
     /// The text at the place of each part, in the order of the parts' numbers.
-    fn places(expression: &str) -> Vec<String> {
+    fn text_at_positions(expression: &str) -> Vec<String> {
         let Ok(ParsedExpr { source_info: Some(info), .. }) = parsed(expression) else { return Vec::new() };
         let mut places: Vec<_> = info.positions.into_iter().collect();
         places.sort_unstable();
@@ -254,17 +254,17 @@ mod tests {
     }
 
     #[test]
-    fn each_part_stands_at_its_token() {
-        let found = places(r#"request.headers["ä-a"] == "1" && (source.port > -2)"#);
+    fn cel_node_positions_point_at_their_tokens() {
+        let found = text_at_positions(r#"request.headers["ä-a"] == "1" && (source.port > -2)"#);
         assert_eq!(found, ["re", ".h", "[\"", "\"ä", "==", "\"1", "so", ".p", "> ", "-2", "&&"]);
         assert_eq!(
-            places("!a.matches(b) || size([1]) in c"),
+            text_at_positions("!a.matches(b) || size([1]) in c"),
             ["!a", "a.", "(b", "b)", "([", "[1", "1]", "in", "c", "||"]
         );
     }
 
     #[test]
-    fn what_is_no_expression_is_said() {
+    fn invalid_cel_and_comprehensions_are_rejected() {
         assert!(parsed("a ==").is_err());
         assert!(parsed("[1].exists(x, x == 1)").is_err());
     }

@@ -75,8 +75,8 @@ pub fn insert_field(message: &mut Vec<u8>, tag: u32, content: &[u8], comes_befor
     let len = field_len(tag, content.len());
     message.reserve_exact(len);
     put_field(message, tag, content);
-    if let Some(behind) = message.get_mut(at..) {
-        behind.rotate_right(len);
+    if let Some(tail) = message.get_mut(at..) {
+        tail.rotate_right(len);
     }
 }
 
@@ -149,7 +149,7 @@ pub(super) fn sort_entries(entries: &mut [u8]) {
 
 /// One field of an encoded message.
 #[derive(Debug)]
-pub(crate) struct Found {
+pub(crate) struct EncodedField {
     pub(crate) number: u32,
     /// Tag, length and content.
     pub(crate) whole: Range<usize>,
@@ -158,7 +158,7 @@ pub(crate) struct Found {
 }
 
 /// The fields of an encoded message, one after the other.
-pub(crate) fn fields(message: &[u8]) -> impl Iterator<Item = Found> {
+pub(crate) fn fields(message: &[u8]) -> impl Iterator<Item = EncodedField> {
     let mut position = 0;
     std::iter::from_fn(move || {
         let found = next_field(message, position).filter(|_| position < message.len())?;
@@ -168,7 +168,7 @@ pub(crate) fn fields(message: &[u8]) -> impl Iterator<Item = Found> {
 }
 
 /// The field that begins at `start`, if it parses.
-fn next_field(bytes: &[u8], start: usize) -> Option<Found> {
+fn next_field(bytes: &[u8], start: usize) -> Option<EncodedField> {
     let (key, after_key) = varint(bytes, start)?;
     let number = u32::try_from(key >> 3).ok()?;
     let (end, content) = match key & 7 {
@@ -182,7 +182,7 @@ fn next_field(bytes: &[u8], start: usize) -> Option<Found> {
         }
         _ => return None,
     };
-    (end <= bytes.len()).then_some(Found { number, whole: start..end, content })
+    (end <= bytes.len()).then_some(EncodedField { number, whole: start..end, content })
 }
 
 /// The varint at `start` and where it ends.
@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hundred_encodings_of_a_message_with_maps_are_equal() {
+    fn encoding_of_a_message_with_maps_is_deterministic() {
         let first = encode(&message());
         for _ in 0..100 {
             assert_eq!(encode(&message()), first);
@@ -258,13 +258,13 @@ mod tests {
     }
 
     #[test]
-    fn sorting_maps_keeps_the_message() {
+    fn message_with_sorted_maps_decodes_to_the_original() {
         let decoded = RouteConfiguration::decode(encode(&message()).as_slice());
         assert_eq!(decoded, Ok(message()));
     }
 
     #[test]
-    fn every_message_with_a_map_is_known_to_the_walk() {
+    fn map_shapes_table_lists_common_messages_with_maps() {
         for name in [
             "envoy.config.cluster.v3.Cluster",
             "envoy.config.core.v3.Metadata",

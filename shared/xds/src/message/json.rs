@@ -37,7 +37,7 @@ impl std::error::Error for JsonError {}
 
 /// The style of field names in JSON output; both styles are accepted as input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Naming {
+pub enum FieldNaming {
     /// As proto3 JSON has them: `routeConfigName`.
     Json,
     /// As Envoy's documentation has them: `route_config_name`.
@@ -49,14 +49,14 @@ pub enum Naming {
 /// # Errors
 /// When the body is no message of this type, or holds an `Any` of a type Envoy doesn't have.
 pub fn to_json(kind: ResourceType, resource: &Resource) -> Result<Value, JsonError> {
-    to_named_json(kind, resource, Naming::Json)
+    to_named_json(kind, resource, FieldNaming::Json)
 }
 
 /// Like `to_json`, with the given style of field names.
 ///
 /// # Errors
 /// As for [`to_json`].
-pub fn to_named_json(kind: ResourceType, resource: &Resource, naming: Naming) -> Result<Value, JsonError> {
+pub fn to_named_json(kind: ResourceType, resource: &Resource, naming: FieldNaming) -> Result<Value, JsonError> {
     let error = |reason: &dyn fmt::Display| JsonError {
         message: format!("{} {} cannot be shown as JSON: {reason}", kind.label(), resource.name),
     };
@@ -69,12 +69,12 @@ pub(crate) fn packed_json(packed: &super::pb::wkt::Any) -> Option<Value> {
     let descriptor = message_descriptor("google.protobuf.Any").ok()?;
     let mut message = DynamicMessage::new(descriptor);
     message.transcode_from(packed).ok()?;
-    message_json(&message, Naming::Proto).ok()
+    message_json(&message, FieldNaming::Proto).ok()
 }
 
 /// A message as JSON. The library alone isn't enough because of `Any`: it rejects an empty one, which to Envoy means
 /// "no override".
-fn message_json(message: &DynamicMessage, naming: Naming) -> Result<Value, String> {
+fn message_json(message: &DynamicMessage, naming: FieldNaming) -> Result<Value, String> {
     let descriptor = message.descriptor();
     let name = descriptor.full_name();
     if name == "google.protobuf.Any" {
@@ -87,20 +87,20 @@ fn message_json(message: &DynamicMessage, naming: Naming) -> Result<Value, Strin
     }
     let mut object = Map::new();
     for (field, value) in message.fields() {
-        let name = if naming == Naming::Json { field.json_name() } else { field.name() };
+        let name = if naming == FieldNaming::Json { field.json_name() } else { field.name() };
         object.insert(name.to_owned(), value_json(value, &field.kind(), naming)?);
     }
     Ok(Value::Object(object))
 }
 
 /// The contents of an `Any` as JSON, with `@type`.
-fn any_json(message: &DynamicMessage, naming: Naming) -> Result<Value, String> {
+fn any_json(message: &DynamicMessage, naming: FieldNaming) -> Result<Value, String> {
     let Some((type_url, inner)) = unpacked(message)? else { return Ok(Value::Object(Map::new())) };
-    let is_known = inner.descriptor().full_name().starts_with("google.protobuf.");
+    let is_well_known = inner.descriptor().full_name().starts_with("google.protobuf.");
     let mut object = Map::new();
     object.insert("@type".to_owned(), Value::String(type_url));
     match message_json(&inner, naming)? {
-        Value::Object(fields) if !is_known => object.extend(fields),
+        Value::Object(fields) if !is_well_known => object.extend(fields),
         value => {
             object.insert("value".to_owned(), value);
         }
@@ -124,16 +124,16 @@ fn unpacked(any: &DynamicMessage) -> Result<Option<(String, DynamicMessage)>, St
 }
 
 /// A placeholder type URL for an empty `Any` while JSON is parsed, since the library rejects an empty one there too.
-const NOTHING: &str = "nothing/envoy.config.route.v3.FilterConfig";
+const EMPTY_ANY_URL: &str = "nothing/envoy.config.route.v3.FilterConfig";
 
-/// Replaces each empty `Any` with [`NOTHING`].
-fn mark_nothing(json: &mut Value, message: &MessageDescriptor) {
+/// Replaces each empty `Any` with [`EMPTY_ANY_URL`].
+fn mark_empty_any(json: &mut Value, message: &MessageDescriptor) {
     let Value::Object(fields) = json else { return };
     if message.full_name() != "google.protobuf.Any" {
         return mark_in_fields(fields, message);
     }
     if fields.is_empty() {
-        fields.insert("@type".to_owned(), Value::from(NOTHING));
+        fields.insert("@type".to_owned(), Value::from(EMPTY_ANY_URL));
         return;
     }
     let name = fields.get("@type").and_then(Value::as_str).and_then(|url| url.rsplit('/').next());
@@ -152,42 +152,42 @@ fn mark_in_fields(fields: &mut Map<String, Value>, message: &MessageDescriptor) 
         match value {
             Value::Object(entries) if field.is_map() => {
                 if let Kind::Message(inner) = inner.map_entry_value_field().kind() {
-                    entries.values_mut().for_each(|value| mark_nothing(value, &inner));
+                    entries.values_mut().for_each(|value| mark_empty_any(value, &inner));
                 }
             }
-            Value::Array(items) => items.iter_mut().for_each(|item| mark_nothing(item, &inner)),
-            value => mark_nothing(value, &inner),
+            Value::Array(items) => items.iter_mut().for_each(|item| mark_empty_any(item, &inner)),
+            value => mark_empty_any(value, &inner),
         }
     }
 }
 
 /// Re-encodes every `Any` inside `message`, so that equal messages have equal bytes.
-fn settle(message: &mut DynamicMessage) -> Result<(), String> {
+fn normalize(message: &mut DynamicMessage) -> Result<(), String> {
     if message.descriptor().full_name() == "google.protobuf.Any" {
         if let Some((type_url, mut inner)) = unpacked(message)? {
-            if type_url == NOTHING {
+            if type_url == EMPTY_ANY_URL {
                 ["type_url", "value"].iter().for_each(|field| message.clear_field_by_name(field));
                 return Ok(());
             }
-            settle(&mut inner)?;
+            normalize(&mut inner)?;
             message.set_field_by_name("value", prost_reflect::Value::Bytes(encode_dynamic(&inner).into()));
         }
         return Ok(());
     }
-    message.fields_mut().try_for_each(|(_, value)| settle_value(value))
+    message.fields_mut().try_for_each(|(_, value)| normalize_value(value))
 }
 
-fn settle_value(value: &mut prost_reflect::Value) -> Result<(), String> {
+fn normalize_value(value: &mut prost_reflect::Value) -> Result<(), String> {
     use prost_reflect::Value as Proto;
     match value {
-        Proto::Message(message) => settle(message),
-        Proto::List(values) => values.iter_mut().try_for_each(settle_value),
-        Proto::Map(entries) => entries.values_mut().try_for_each(settle_value),
+        Proto::Message(message) => normalize(message),
+        Proto::List(values) => values.iter_mut().try_for_each(normalize_value),
+        Proto::Map(entries) => entries.values_mut().try_for_each(normalize_value),
         _ => Ok(()),
     }
 }
 
-fn value_json(value: &prost_reflect::Value, kind: &Kind, naming: Naming) -> Result<Value, String> {
+fn value_json(value: &prost_reflect::Value, kind: &Kind, naming: FieldNaming) -> Result<Value, String> {
     use prost_reflect::Value as Proto;
     Ok(match value {
         Proto::Bool(value) => Value::Bool(*value),
@@ -262,10 +262,10 @@ pub fn from_json(kind: ResourceType, json: &Value) -> Result<Resource, JsonError
     let error = |reason: &dyn fmt::Display| JsonError { message: format!("{} {name}: {reason}", kind.label()) };
     let descriptor = descriptor(kind)?;
     let mut json = json.clone();
-    mark_nothing(&mut json, &descriptor);
+    mark_empty_any(&mut json, &descriptor);
     let mut message = DynamicMessage::deserialize_with_options(descriptor, &json, &DeserializeOptions::new())
         .map_err(|reason| error(&reason))?;
-    settle(&mut message).map_err(|reason| error(&reason))?;
+    normalize(&mut message).map_err(|reason| error(&reason))?;
     Ok(Resource::new(name, encode_dynamic(&message)))
 }
 
@@ -273,10 +273,10 @@ pub fn from_json(kind: ResourceType, json: &Value) -> Result<Resource, JsonError
 ///
 /// # Errors
 /// When the bytes aren't such a message, or hold an `Any` of a type Envoy doesn't have.
-pub(crate) fn settled(message: &str, encoded: &[u8]) -> Result<Vec<u8>, JsonError> {
+pub(crate) fn normalized(message: &str, encoded: &[u8]) -> Result<Vec<u8>, JsonError> {
     let error = |reason: &dyn fmt::Display| JsonError { message: format!("the message is invalid: {reason}") };
     let mut message = DynamicMessage::decode(message_descriptor(message)?, encoded).map_err(|reason| error(&reason))?;
-    settle(&mut message).map_err(|reason| error(&reason))?;
+    normalize(&mut message).map_err(|reason| error(&reason))?;
     Ok(encode_dynamic(&message))
 }
 
@@ -304,7 +304,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_any_is_opened_and_an_empty_one_shown() {
+    fn any_is_expanded_in_json_and_an_empty_any_round_trips() {
         let enabled = pack(&FilterConfig { config: Some(Any::default()), ..FilterConfig::default() });
         let route = Route { typed_per_filter_config: [("f".to_owned(), enabled)].into(), ..Route::default() };
         let config = RouteConfiguration {
@@ -321,7 +321,7 @@ mod tests {
     }
 
     #[test]
-    fn json_comes_back_as_the_same_resource() {
+    fn resource_round_trips_through_json_and_unknown_fields_are_rejected() {
         let config = RouteConfiguration {
             name: "c".to_owned(),
             ignore_port_in_host_matching: true,

@@ -24,7 +24,7 @@ const DIRECT_RESPONSE: u32 = 7;
 
 /// The messages that have metadata; the value is the number of their metadata field.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Holder {
+pub(crate) enum MetadataOwner {
     Route = 4,
     Locality = 9,
     VirtualHost = 24,
@@ -32,12 +32,12 @@ pub(crate) enum Holder {
 }
 
 /// Adds metadata that refers to `source` to an encoded `message`.
-pub(crate) fn with_metadata(mut message: Vec<u8>, holder: Holder, source: Option<&ResourceMetadata>) -> Vec<u8> {
+pub(crate) fn with_metadata(mut message: Vec<u8>, owner: MetadataOwner, source: Option<&ResourceMetadata>) -> Vec<u8> {
     if let Some(source) = source {
         let mut metadata = Vec::with_capacity(256);
         entry(&mut metadata, NAMESPACE, |out| sorted(out, |out| lists(out, source)));
-        insert_field(&mut message, holder as u32, &metadata, |other| {
-            other < holder as u32 || matches!((holder, other), (Holder::Route, DIRECT_RESPONSE))
+        insert_field(&mut message, owner as u32, &metadata, |other| {
+            other < owner as u32 || matches!((owner, other), (MetadataOwner::Route, DIRECT_RESPONSE))
         });
     }
     message
@@ -107,7 +107,7 @@ mod tests {
     use crate::table::{Resource, ResourceType};
 
     #[test]
-    fn it_is_what_the_generated_types_would_write() {
+    fn encoded_metadata_equals_prost_encoding() {
         let (long, policy) =
             ("x".repeat(20_000), json!({"kind": "BackendTrafficPolicy", "name": "b", "namespace": "shop"}));
         let source = json!({
@@ -115,7 +115,8 @@ mod tests {
             "annotations": [{"key": "a", "value": long}, {"key": "b", "value": ""}], "policies": [policy, policy],
         });
         let cluster = Cluster { name: "cart".to_owned(), alt_stat_name: "behind".to_owned(), ..Cluster::default() };
-        let made = with_metadata(encode(&cluster), Holder::Cluster, Some(&serde_json::from_value(source).unwrap()));
+        let made =
+            with_metadata(encode(&cluster), MetadataOwner::Cluster, Some(&serde_json::from_value(source).unwrap()));
         assert_eq!(made, encode(&Cluster::decode(made.as_slice()).unwrap()));
         let object = json!({"kind": "Service", "name": "cart", "namespace": "", "sectionName": "80", "annotations": {"a": long, "b": ""}});
         let read = to_json(ResourceType::Cluster, &Resource::new("cart", made)).unwrap();

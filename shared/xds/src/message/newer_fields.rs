@@ -140,14 +140,14 @@ mod tests {
 
     use super::*;
     use crate::message::encode::encode;
-    use crate::message::json::{from_json, settled, to_json};
+    use crate::message::json::{from_json, normalized, to_json};
     use crate::message::pb::route::{Route, RouteConfiguration, VirtualHost};
     use crate::message::rules;
     use crate::table::{Resource, ResourceType};
 
     /// The resource as JSON, after checking that a patch and a hook response would keep it unchanged.
-    fn kept(kind: ResourceType, body: Vec<u8>) -> Value {
-        assert_eq!(settled(kind.message(), &body).as_ref(), Ok(&body));
+    fn round_tripped_json(kind: ResourceType, body: Vec<u8>) -> Value {
+        assert_eq!(normalized(kind.message(), &body).as_ref(), Ok(&body));
         let resource = Resource::new("a", body);
         let json = to_json(kind, &resource).unwrap();
         assert_eq!(from_json(kind, &json), Ok(resource));
@@ -162,12 +162,15 @@ mod tests {
         };
         let plain = from_json(ResourceType::Cluster, &cluster(json!({"path": "/"}))).unwrap();
         let body = with_use_alpn_protocol(&plain.body);
-        assert_eq!(rules::fault(ResourceType::Cluster.message(), &body), None);
-        assert_eq!(kept(ResourceType::Cluster, body), cluster(json!({"path": "/", "useAlpnProtocol": true})));
+        assert_eq!(rules::violation(ResourceType::Cluster.message(), &body), None);
+        assert_eq!(
+            round_tripped_json(ResourceType::Cluster, body),
+            cluster(json!({"path": "/", "useAlpnProtocol": true}))
+        );
     }
 
     #[test]
-    fn a_login_keeps_its_cookie_chunking() {
+    fn oauth2_token_cookie_chunking_appears_in_json() {
         use crate::message::pb::extensions::filters::http::oauth2::v3::OAuth2Config;
         let config =
             OAuth2PerRoute { config: Some(OAuth2Config { stat_prefix: "a".to_owned(), ..OAuth2Config::default() }) };
@@ -184,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lua_route_keeps_its_shared_vm_id() {
+    fn lua_shared_vm_id_survives_a_json_round_trip() {
         let config = LuaPerRoute::default();
         assert_eq!(pack_with_shared_vm_id(&config, ""), pack(&config));
         let filters = [("lua".to_owned(), pack_with_shared_vm_id(&config, "vm"))];
@@ -194,7 +197,7 @@ mod tests {
             virtual_hosts: vec![VirtualHost { routes: vec![route], ..VirtualHost::default() }],
             ..RouteConfiguration::default()
         };
-        let json = kept(ResourceType::Route, encode(&routes));
+        let json = round_tripped_json(ResourceType::Route, encode(&routes));
         assert_eq!(json.pointer("/virtualHosts/0/routes/0/typedPerFilterConfig/lua/sharedVmId"), Some(&json!("vm")));
     }
 }

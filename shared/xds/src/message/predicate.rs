@@ -14,15 +14,15 @@ use super::pb::wkt::Any;
 
 /// The OR of the predicates; `None` if there are none.
 pub(crate) fn any(predicates: Vec<Predicate>) -> Option<Predicate> {
-    several(predicates, |predicate| MatchType::OrMatcher(PredicateList { predicate }))
+    combine(predicates, |predicate| MatchType::OrMatcher(PredicateList { predicate }))
 }
 
 /// The AND of the predicates; `None` if there are none.
 pub(crate) fn all(predicates: Vec<Predicate>) -> Option<Predicate> {
-    several(predicates, |predicate| MatchType::AndMatcher(PredicateList { predicate }))
+    combine(predicates, |predicate| MatchType::AndMatcher(PredicateList { predicate }))
 }
 
-fn several(mut predicates: Vec<Predicate>, joined: impl Fn(Vec<Predicate>) -> MatchType) -> Option<Predicate> {
+fn combine(mut predicates: Vec<Predicate>, joined: impl Fn(Vec<Predicate>) -> MatchType) -> Option<Predicate> {
     if predicates.len() > 1 { Some(Predicate { match_type: Some(joined(predicates)) }) } else { predicates.pop() }
 }
 
@@ -32,7 +32,7 @@ pub(crate) fn not(predicate: Predicate) -> Predicate {
 }
 
 /// Whether a CEL expression about the request is true. The error says why Envoy wouldn't accept it.
-pub(crate) fn cel_holds(expression: &str) -> Result<Predicate, String> {
+pub(crate) fn cel_predicate(expression: &str) -> Result<Predicate, String> {
     let matcher = single_predicate::Matcher::CustomMatch(extension("cel_matcher", pack(&cel_matcher(expression)?)));
     Ok(single("cel", pack(&HttpAttributesCelMatchInput {}), matcher))
 }

@@ -15,40 +15,40 @@ use rustc_hash::FxHashMap;
 use super::descriptors;
 
 static TEXT: LazyLock<String> = LazyLock::new(descriptors::rules);
-static TABLE: LazyLock<Table> = LazyLock::new(|| Table::read(&TEXT));
+static TABLE: LazyLock<RuleTable> = LazyLock::new(|| RuleTable::parse(&TEXT));
 
 const ANY: &str = "google.protobuf.Any";
 
 /// The rules of all messages.
 #[derive(Debug, Default)]
-struct Table {
+struct RuleTable {
     /// The index of each message in `messages`.
-    places: FxHashMap<&'static str, usize>,
+    indexes: FxHashMap<&'static str, usize>,
     /// Each message's lines, and its fields sorted by number, parsed on first use. Most are never used.
-    messages: Vec<(&'static str, OnceLock<Box<[Field]>>)>,
+    messages: Vec<(&'static str, OnceLock<Box<[FieldRules]>>)>,
 }
 
 /// The rules of one field.
 #[derive(Debug)]
-struct Field {
+struct FieldRules {
     number: u32,
     name: &'static str,
     /// Whether the rules are skipped if the field is absent.
     optional: bool,
     is_list: bool,
     /// Whether it also needs checks of the field as a whole (presence, count, uniqueness), besides those of each value.
-    is_judged_whole: bool,
-    holds: Holds,
+    has_field_level_rules: bool,
+    field_type: FieldType,
     rules: Box<[Rule]>,
 }
 
 /// The type of a field. A wrapper (`UInt32Value`) counts as the type it wraps.
 #[derive(Clone, Copy, Debug)]
-enum Holds {
+enum FieldType {
     /// Text or bytes.
     Text,
     /// An unsigned integer, a bool or an enum.
-    Whole,
+    Unsigned,
     Signed,
     Double,
     Float,
@@ -59,30 +59,30 @@ enum Holds {
     /// A message of any type.
     Any,
     /// A message that has no rules.
-    Free,
+    Unchecked,
 }
 
 #[derive(Debug)]
 enum Rule {
-    Needed,
+    Required,
     /// One of the fields with these numbers must be set.
-    One(Vec<u32>),
-    Fewest(usize),
-    Most(usize),
-    Distinct,
-    OrEmpty,
-    Shortest(usize),
-    Longest(usize),
-    MostBytes(usize),
+    OneOf(Vec<u32>),
+    MinItems(usize),
+    MaxItems(usize),
+    Unique,
+    IgnoreEmpty,
+    MinLen(usize),
+    MaxLen(usize),
+    MaxBytes(usize),
     HeaderName {
         strict: bool,
     },
     HeaderValue {
         strict: bool,
     },
-    Begins(&'static str),
-    Ends(&'static str),
-    Fits(&'static str, OnceLock<Option<Regex>>),
+    Prefix(&'static str),
+    Suffix(&'static str),
+    Pattern(&'static str, OnceLock<Option<Regex>>),
     Above(f64),
     AtLeast(f64),
     Below(f64),
@@ -93,55 +93,55 @@ enum Rule {
 
 /// A value in wire format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Wire<'w> {
+enum WireValue<'w> {
     Number(u64),
     Bytes(&'w [u8]),
 }
 
 /// The first rule violation in an encoded message of this type: the field path and what is wrong with it.
-pub(crate) fn fault(message: &str, encoded: &[u8]) -> Option<String> {
+pub(crate) fn violation(message: &str, encoded: &[u8]) -> Option<String> {
     if message == ANY {
-        return packed(encoded);
+        return any_violation(encoded);
     }
-    in_message(TABLE.fields(*TABLE.places.get(message)?)?, encoded)
+    message_violation(TABLE.fields(*TABLE.indexes.get(message)?)?, encoded)
 }
 
 /// Like `fault`, for a message inside an `Any`.
-fn packed(any: &[u8]) -> Option<String> {
+fn any_violation(any: &[u8]) -> Option<String> {
     let part = |wanted| match values(any).find(|(number, _)| *number == wanted) {
-        Some((_, Wire::Bytes(bytes))) => bytes,
+        Some((_, WireValue::Bytes(bytes))) => bytes,
         _ => &[],
     };
     let url = std::str::from_utf8(part(1)).ok()?;
-    fault(url.rsplit('/').next()?, part(2))
+    violation(url.rsplit('/').next()?, part(2))
 }
 
 /// Like `fault`, for a message with these fields. Nearly all messages are valid, so that case has to be fast.
-fn in_message(fields: &[Field], encoded: &[u8]) -> Option<String> {
-    let mut there = 0_u128;
+fn message_violation(fields: &[FieldRules], encoded: &[u8]) -> Option<String> {
+    let mut present = 0_u128;
     for (number, value) in values(encoded) {
-        let Ok(place) = fields.binary_search_by_key(&number, |field| field.number) else { continue };
-        there |= mark(place);
-        let Some(field) = fields.get(place) else { continue };
-        if let Some(wrong) = field.holds.fault(&field.rules, value) {
-            let dot = if matches!(field.holds, Holds::Message(_) | Holds::Any) { "." } else { " " };
-            return Some(format!("{}{dot}{wrong}", field.place(encoded, value)));
+        let Ok(index) = fields.binary_search_by_key(&number, |field| field.number) else { continue };
+        present |= presence_bit(index);
+        let Some(field) = fields.get(index) else { continue };
+        if let Some(wrong) = field.field_type.value_violation(&field.rules, value) {
+            let dot = if matches!(field.field_type, FieldType::Message(_) | FieldType::Any) { "." } else { " " };
+            return Some(format!("{}{dot}{wrong}", field.path_segment(encoded, value)));
         }
     }
-    fields.iter().enumerate().filter(|(_, field)| field.is_judged_whole).find_map(|(place, field)| {
-        let wrong = field.as_a_whole(encoded, there & mark(place) != 0)?;
+    fields.iter().enumerate().filter(|(_, field)| field.has_field_level_rules).find_map(|(index, field)| {
+        let wrong = field.field_level_violation(encoded, present & presence_bit(index) != 0)?;
         Some(format!("{} {wrong}", field.name))
     })
 }
 
 /// The presence bit of the field at this index.
-fn mark(place: usize) -> u128 {
-    u32::try_from(place).ok().and_then(|place| 1_u128.checked_shl(place)).unwrap_or_default()
+fn presence_bit(index: usize) -> u128 {
+    u32::try_from(index).ok().and_then(|index| 1_u128.checked_shl(index)).unwrap_or_default()
 }
 
-impl Field {
+impl FieldRules {
     /// The field's name, with the index of `value` if it is repeated.
-    fn place(&self, encoded: &[u8], value: Wire<'_>) -> String {
+    fn path_segment(&self, encoded: &[u8], value: WireValue<'_>) -> String {
         if !self.is_list {
             return self.name.to_owned();
         }
@@ -150,55 +150,63 @@ impl Field {
     }
 
     /// Checks the field as a whole: its presence, and the number and uniqueness of its values.
-    fn as_a_whole(&self, encoded: &[u8], is_there: bool) -> Option<String> {
-        let Self { number, name: _, optional, is_list, is_judged_whole: _, holds, rules } = self;
+    fn field_level_violation(&self, encoded: &[u8], is_present: bool) -> Option<String> {
+        let Self { number, name: _, optional, is_list, has_field_level_rules: _, field_type, rules } = self;
         let all = || values(encoded).filter(|(at, _)| at == number).map(|(_, value)| value);
         let wrong = rules.iter().find_map(|rule| match rule {
-            Rule::Needed if !is_there => Some("is missing".to_owned()),
-            Rule::One(fields) if !values(encoded).any(|(at, _)| fields.contains(&at)) => Some("is missing".to_owned()),
-            Rule::Fewest(fewest) if all().count() < *fewest => {
+            Rule::Required if !is_present => Some("is missing".to_owned()),
+            Rule::OneOf(fields) if !values(encoded).any(|(at, _)| fields.contains(&at)) => {
+                Some("is missing".to_owned())
+            }
+            Rule::MinItems(fewest) if all().count() < *fewest => {
                 Some(format!("has too few items: the minimum is {fewest}"))
             }
-            Rule::Most(most) if is_there && encoded.len() > *most && all().count() > *most => {
+            Rule::MaxItems(most) if is_present && encoded.len() > *most && all().count() > *most => {
                 Some(format!("has too many items: the maximum is {most}"))
             }
-            Rule::Distinct if is_there && all().collect::<BTreeSet<_>>().len() < all().count() => {
+            Rule::Unique if is_present && all().collect::<BTreeSet<_>>().len() < all().count() => {
                 Some("has duplicate items".to_owned())
             }
             _ => None,
         });
-        let absent = || if is_there || *is_list || *optional { None } else { holds.fault(rules, holds.nothing()?) };
+        let absent = || {
+            if is_present || *is_list || *optional {
+                None
+            } else {
+                field_type.value_violation(rules, field_type.default_value()?)
+            }
+        };
         wrong.or_else(absent)
     }
 }
 
-impl Holds {
+impl FieldType {
     /// The default value of an absent field without explicit presence.
-    const fn nothing(self) -> Option<Wire<'static>> {
+    const fn default_value(self) -> Option<WireValue<'static>> {
         match self {
-            Self::Text => Some(Wire::Bytes(&[])),
-            Self::Whole | Self::Signed | Self::Double | Self::Float => Some(Wire::Number(0)),
-            Self::Duration | Self::Message(_) | Self::Any | Self::Free => None,
+            Self::Text => Some(WireValue::Bytes(&[])),
+            Self::Unsigned | Self::Signed | Self::Double | Self::Float => Some(WireValue::Number(0)),
+            Self::Duration | Self::Message(_) | Self::Any | Self::Unchecked => None,
         }
     }
 
-    fn fault(self, rules: &[Rule], value: Wire<'_>) -> Option<String> {
+    fn value_violation(self, rules: &[Rule], value: WireValue<'_>) -> Option<String> {
         match (self, value) {
-            (Self::Message(place), Wire::Bytes(encoded)) => in_message(TABLE.fields(place)?, encoded),
-            (Self::Any, Wire::Bytes(encoded)) => packed(encoded),
-            (Self::Free, _) => None,
-            (Self::Text, Wire::Bytes(text)) => of_text(rules, text),
-            (Self::Duration, Wire::Bytes(duration)) => of_number(rules, nanoseconds(duration)),
-            (_, Wire::Bytes(wrapper)) => {
+            (Self::Message(index), WireValue::Bytes(encoded)) => message_violation(TABLE.fields(index)?, encoded),
+            (Self::Any, WireValue::Bytes(encoded)) => any_violation(encoded),
+            (Self::Unchecked, _) => None,
+            (Self::Text, WireValue::Bytes(text)) => text_violation(rules, text),
+            (Self::Duration, WireValue::Bytes(duration)) => number_violation(rules, nanoseconds(duration)),
+            (_, WireValue::Bytes(wrapper)) => {
                 let inner = values(wrapper).find(|(number, _)| *number == 1).map(|(_, value)| value);
-                self.fault(rules, inner.or(self.nothing())?)
+                self.value_violation(rules, inner.or(self.default_value())?)
             }
-            (Self::Signed, Wire::Number(value)) => of_number(rules, float(value.cast_signed())),
-            (Self::Double, Wire::Number(value)) => of_number(rules, f64::from_bits(value)),
-            (Self::Float, Wire::Number(value)) => {
-                of_number(rules, f64::from(f32::from_bits(u32::try_from(value).unwrap_or_default())))
+            (Self::Signed, WireValue::Number(value)) => number_violation(rules, float(value.cast_signed())),
+            (Self::Double, WireValue::Number(value)) => number_violation(rules, f64::from_bits(value)),
+            (Self::Float, WireValue::Number(value)) => {
+                number_violation(rules, f64::from(f32::from_bits(u32::try_from(value).unwrap_or_default())))
             }
-            (_, Wire::Number(value)) => of_number(rules, float(value.try_into().unwrap_or(i64::MAX))),
+            (_, WireValue::Number(value)) => number_violation(rules, float(value.try_into().unwrap_or(i64::MAX))),
         }
     }
 }
@@ -213,14 +221,14 @@ const fn float(value: i64) -> f64 {
 
 fn nanoseconds(duration: &[u8]) -> f64 {
     let part = |wanted| match values(duration).find(|(number, _)| *number == wanted) {
-        Some((_, Wire::Number(value))) => float(value.cast_signed()),
+        Some((_, WireValue::Number(value))) => float(value.cast_signed()),
         _ => 0.0,
     };
     part(1).mul_add(1e9, part(2))
 }
 
-fn of_text(rules: &[Rule], bytes: &[u8]) -> Option<String> {
-    if rules.is_empty() || bytes.is_empty() && rules.iter().any(|rule| matches!(rule, Rule::OrEmpty)) {
+fn text_violation(rules: &[Rule], bytes: &[u8]) -> Option<String> {
+    if rules.is_empty() || bytes.is_empty() && rules.iter().any(|rule| matches!(rule, Rule::IgnoreEmpty)) {
         return None;
     }
     let text = LazyCell::new(|| String::from_utf8_lossy(bytes));
@@ -228,12 +236,12 @@ fn of_text(rules: &[Rule], bytes: &[u8]) -> Option<String> {
     let has = |bad: fn(char) -> bool| text.contains(bad);
     rules.iter().find_map(|rule| {
         let wrong = match rule {
-            Rule::Shortest(_) if bytes.is_empty() => "is empty".to_owned(),
-            Rule::Shortest(shortest) if *shortest > 1 && length() < *shortest => {
+            Rule::MinLen(_) if bytes.is_empty() => "is empty".to_owned(),
+            Rule::MinLen(shortest) if *shortest > 1 && length() < *shortest => {
                 format!("is shorter than {shortest} characters")
             }
-            Rule::Longest(longest) if length() > *longest => format!("is longer than {longest} characters"),
-            Rule::MostBytes(most) if bytes.len() > *most => format!("is longer than {most} bytes"),
+            Rule::MaxLen(longest) if length() > *longest => format!("is longer than {longest} characters"),
+            Rule::MaxBytes(most) if bytes.len() > *most => format!("is longer than {most} bytes"),
             Rule::HeaderName { strict: true } if !is_header_name(&text) => "is not a valid header name".to_owned(),
             Rule::HeaderName { .. } | Rule::HeaderValue { .. } if has(|c| matches!(c, '\0' | '\r' | '\n')) => {
                 "has a line break".to_owned()
@@ -241,9 +249,9 @@ fn of_text(rules: &[Rule], bytes: &[u8]) -> Option<String> {
             Rule::HeaderValue { strict: true } if has(|c| c.is_ascii_control() && c != '\t') => {
                 "has a control character".to_owned()
             }
-            Rule::Begins(prefix) if !text.starts_with(prefix) => format!("doesn't begin with {prefix}"),
-            Rule::Ends(suffix) if !text.ends_with(suffix) => format!("doesn't end with {suffix}"),
-            Rule::Fits(pattern, compiled) => {
+            Rule::Prefix(prefix) if !text.starts_with(prefix) => format!("doesn't begin with {prefix}"),
+            Rule::Suffix(suffix) if !text.ends_with(suffix) => format!("doesn't end with {suffix}"),
+            Rule::Pattern(pattern, compiled) => {
                 let fits =
                     compiled.get_or_init(|| Regex::new(pattern).ok()).as_ref().is_none_or(|it| it.is_match(&text));
                 if fits {
@@ -251,7 +259,7 @@ fn of_text(rules: &[Rule], bytes: &[u8]) -> Option<String> {
                 }
                 format!("doesn't match {pattern}")
             }
-            Rule::In(known) if !known.contains(&&**text) => format!("is not one of {}", known.join(", ")),
+            Rule::In(allowed) if !allowed.contains(&&**text) => format!("is not one of {}", allowed.join(", ")),
             Rule::NotIn(bad) if bad.contains(&&**text) => format!("can't be {:?}", *text),
             _ => return None,
         };
@@ -265,18 +273,18 @@ fn is_header_name(text: &str) -> bool {
     !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"!#$%&'*+,-.^_|~`".contains(&byte))
 }
 
-fn of_number(rules: &[Rule], value: f64) -> Option<String> {
-    if value == 0.0 && rules.iter().any(|rule| matches!(rule, Rule::OrEmpty)) {
+fn number_violation(rules: &[Rule], value: f64) -> Option<String> {
+    if value == 0.0 && rules.iter().any(|rule| matches!(rule, Rule::IgnoreEmpty)) {
         return None;
     }
-    let is = |known: &[&str]| known.iter().any(|it| it.parse() == Ok(value));
+    let is = |allowed: &[&str]| allowed.iter().any(|it| it.parse() == Ok(value));
     rules.iter().find_map(|rule| {
         let wrong = match rule {
             Rule::Above(bound) if value <= *bound => format!("isn't above {bound}"),
             Rule::AtLeast(bound) if value < *bound => format!("is below {bound}"),
             Rule::Below(bound) if value >= *bound => format!("isn't below {bound}"),
             Rule::AtMost(bound) if value > *bound => format!("is above {bound}"),
-            Rule::In(known) if !is(known) => "has a value that Envoy does not define".to_owned(),
+            Rule::In(allowed) if !is(allowed) => "has a value that Envoy does not define".to_owned(),
             Rule::NotIn(bad) if is(bad) => "has a value that is not allowed here".to_owned(),
             _ => return None,
         };
@@ -285,26 +293,26 @@ fn of_number(rules: &[Rule], value: f64) -> Option<String> {
 }
 
 /// The fields of an encoded message, each with its number. Stops at malformed input.
-fn values(mut rest: &[u8]) -> impl Iterator<Item = (u32, Wire<'_>)> {
+fn values(mut rest: &[u8]) -> impl Iterator<Item = (u32, WireValue<'_>)> {
     std::iter::from_fn(move || {
         if rest.is_empty() {
             return None;
         }
         let (number, kind) = decode_key(&mut rest).ok()?;
         let mut take = |length: usize| {
-            let (taken, behind) = rest.split_at_checked(length)?;
-            rest = behind;
+            let (taken, remainder) = rest.split_at_checked(length)?;
+            rest = remainder;
             Some(taken)
         };
         let value = match kind {
-            WireType::Varint => Wire::Number(decode_varint(&mut rest).ok()?),
-            WireType::SixtyFourBit => Wire::Number(u64::from_le_bytes(take(8)?.try_into().ok()?)),
-            WireType::ThirtyTwoBit => Wire::Number(u32::from_le_bytes(take(4)?.try_into().ok()?).into()),
+            WireType::Varint => WireValue::Number(decode_varint(&mut rest).ok()?),
+            WireType::SixtyFourBit => WireValue::Number(u64::from_le_bytes(take(8)?.try_into().ok()?)),
+            WireType::ThirtyTwoBit => WireValue::Number(u32::from_le_bytes(take(4)?.try_into().ok()?).into()),
             WireType::LengthDelimited => {
                 let length = usize::try_from(decode_varint(&mut rest).ok()?).ok()?;
-                let (taken, behind) = rest.split_at_checked(length)?;
-                rest = behind;
-                Wire::Bytes(taken)
+                let (taken, remainder) = rest.split_at_checked(length)?;
+                rest = remainder;
+                WireValue::Bytes(taken)
             }
             WireType::StartGroup | WireType::EndGroup => return None,
         };
@@ -312,13 +320,13 @@ fn values(mut rest: &[u8]) -> impl Iterator<Item = (u32, Wire<'_>)> {
     })
 }
 
-impl Table {
-    fn read(text: &'static str) -> Self {
+impl RuleTable {
+    fn parse(text: &'static str) -> Self {
         let (mut table, mut start) = (Self::default(), 0);
         let ends = text.match_indices('\n').map(|(at, _)| at + 1).chain([text.len()]);
         for end in ends.filter(|end| text.as_bytes().get(*end) != Some(&b' ')) {
             if let Some((name, lines)) = text.get(start..end).and_then(|message| message.split_once('\n')) {
-                table.places.insert(name, table.messages.len());
+                table.indexes.insert(name, table.messages.len());
                 table.messages.push((lines, OnceLock::new()));
             }
             start = end;
@@ -327,11 +335,11 @@ impl Table {
     }
 
     /// The fields of the message at this index.
-    fn fields(&self, place: usize) -> Option<&[Field]> {
-        let (lines, fields) = self.messages.get(place)?;
+    fn fields(&self, index: usize) -> Option<&[FieldRules]> {
+        let (lines, fields) = self.messages.get(index)?;
         Some(fields.get_or_init(|| {
-            let mut read: Box<[Field]> =
-                lines.lines().filter_map(|line| field(line.trim_start(), &self.places)).collect();
+            let mut read: Box<[FieldRules]> =
+                lines.lines().filter_map(|line| parse_field(line.trim_start(), &self.indexes)).collect();
             read.sort_by_key(|field| field.number);
             read
         }))
@@ -339,53 +347,53 @@ impl Table {
 }
 
 /// Parses a field's line; `None` if it isn't understood, which a test catches.
-fn field(line: &'static str, places: &FxHashMap<&'static str, usize>) -> Option<Field> {
+fn parse_field(line: &'static str, indexes: &FxHashMap<&'static str, usize>) -> Option<FieldRules> {
     let mut words = line.splitn(4, ' ');
-    let (number, name, holds) = (words.next()?.parse().ok()?, words.next()?, words.next()?);
-    let (optional, holds) = holds.strip_prefix('?').map_or((false, holds), |rest| (true, rest));
-    let (is_list, holds) = holds.strip_prefix("[]").map_or((false, holds), |rest| (true, rest));
-    let holds = match holds {
-        "text" => Holds::Text,
-        "whole" => Holds::Whole,
-        "signed" => Holds::Signed,
-        "double" => Holds::Double,
-        "float" => Holds::Float,
-        "duration" => Holds::Duration,
+    let (number, name, field_type) = (words.next()?.parse().ok()?, words.next()?, words.next()?);
+    let (optional, field_type) = field_type.strip_prefix('?').map_or((false, field_type), |rest| (true, rest));
+    let (is_list, field_type) = field_type.strip_prefix("[]").map_or((false, field_type), |rest| (true, rest));
+    let field_type = match field_type {
+        "text" => FieldType::Text,
+        "whole" => FieldType::Unsigned,
+        "signed" => FieldType::Signed,
+        "double" => FieldType::Double,
+        "float" => FieldType::Float,
+        "duration" => FieldType::Duration,
         message => match message.strip_prefix('.')? {
-            ANY => Holds::Any,
-            name => places.get(name).map_or(Holds::Free, |place| Holds::Message(*place)),
+            ANY => FieldType::Any,
+            name => indexes.get(name).map_or(FieldType::Unchecked, |index| FieldType::Message(*index)),
         },
     };
     // A pattern may contain spaces, so it comes last.
     let rules = words.next().unwrap_or_default();
     let (rules, pattern) = rules.split_once("pattern=").map_or((rules, None), |(rules, it)| (rules, Some(it)));
-    let pattern = pattern.map(|pattern| Some(Rule::Fits(pattern, OnceLock::new())));
-    let rules = rules.split_ascii_whitespace().map(rule).chain(pattern).collect::<Option<_>>()?;
-    let field = Field { number, name, optional, is_list, is_judged_whole: true, holds, rules };
-    let counts = field.rules.iter().any(|rule| matches!(rule, Rule::Most(_) | Rule::Distinct));
-    Some(Field { is_judged_whole: counts || field.as_a_whole(&[], false).is_some(), ..field })
+    let pattern = pattern.map(|pattern| Some(Rule::Pattern(pattern, OnceLock::new())));
+    let rules = rules.split_ascii_whitespace().map(parse_rule).chain(pattern).collect::<Option<_>>()?;
+    let field = FieldRules { number, name, optional, is_list, has_field_level_rules: true, field_type, rules };
+    let counts = field.rules.iter().any(|rule| matches!(rule, Rule::MaxItems(_) | Rule::Unique));
+    Some(FieldRules { has_field_level_rules: counts || field.field_level_violation(&[], false).is_some(), ..field })
 }
 
-fn rule(word: &'static str) -> Option<Rule> {
+fn parse_rule(word: &'static str) -> Option<Rule> {
     let (name, value) = word.split_once('=').unwrap_or((word, ""));
     let size = || value.parse().ok();
     let bound = || value.parse().ok();
     Some(match name {
-        "needed" => Rule::Needed,
-        "one" => Rule::One(value.split('|').map(|number| number.parse().ok()).collect::<Option<_>>()?),
-        "fewest" => Rule::Fewest(size()?),
-        "most" => Rule::Most(size()?),
-        "distinct" => Rule::Distinct,
-        "or_empty" => Rule::OrEmpty,
-        "min_len" => Rule::Shortest(size()?),
-        "max_len" => Rule::Longest(size()?),
-        "max_bytes" => Rule::MostBytes(size()?),
+        "needed" => Rule::Required,
+        "one" => Rule::OneOf(value.split('|').map(|number| number.parse().ok()).collect::<Option<_>>()?),
+        "fewest" => Rule::MinItems(size()?),
+        "most" => Rule::MaxItems(size()?),
+        "distinct" => Rule::Unique,
+        "or_empty" => Rule::IgnoreEmpty,
+        "min_len" => Rule::MinLen(size()?),
+        "max_len" => Rule::MaxLen(size()?),
+        "max_bytes" => Rule::MaxBytes(size()?),
         "header_name" => Rule::HeaderName { strict: false },
         "header_name_strictly" => Rule::HeaderName { strict: true },
         "header_value" => Rule::HeaderValue { strict: false },
         "header_value_strictly" => Rule::HeaderValue { strict: true },
-        "prefix" => Rule::Begins(value),
-        "suffix" => Rule::Ends(value),
+        "prefix" => Rule::Prefix(value),
+        "suffix" => Rule::Suffix(value),
         "gt" => Rule::Above(bound()?),
         "gte" => Rule::AtLeast(bound()?),
         "lt" => Rule::Below(bound()?),
@@ -407,8 +415,8 @@ mod tests {
     use super::*;
     use crate::message::encode::pack;
 
-    fn judged<M: Message + Name>(message: &M) -> Option<String> {
-        fault(&M::full_name(), &message.encode_to_vec())
+    fn violation_of<M: Message + Name>(message: &M) -> Option<String> {
+        violation(&M::full_name(), &message.encode_to_vec())
     }
 
     fn route(header: &str) -> Route {
@@ -428,37 +436,38 @@ mod tests {
     }
 
     #[test]
-    fn every_line_of_the_table_is_understood() {
+    fn every_line_of_the_validation_rule_table_parses() {
         for line in TEXT.lines().filter_map(|line| line.strip_prefix(' ')) {
-            assert!(field(line, &TABLE.places).is_some(), "{line}");
+            assert!(parse_field(line, &TABLE.indexes).is_some(), "{line}");
         }
         assert!(TABLE.messages.len() > 500, "the table is there");
         assert!(
-            (0..).map_while(|place| TABLE.fields(place)).all(|fields| fields.len() <= 128),
+            (0..).map_while(|index| TABLE.fields(index)).all(|fields| fields.len() <= 128),
             "each field has a mark"
         );
-        let patterns = (0..).map_while(|place| TABLE.fields(place)).flatten().flat_map(|field| &field.rules);
-        let patterns = patterns.filter_map(|rule| if let Rule::Fits(pattern, _) = rule { Some(pattern) } else { None });
+        let patterns = (0..).map_while(|index| TABLE.fields(index)).flatten().flat_map(|field| &field.rules);
+        let patterns =
+            patterns.filter_map(|rule| if let Rule::Pattern(pattern, _) = rule { Some(pattern) } else { None });
         for pattern in patterns {
             assert!(Regex::new(pattern).is_ok(), "{pattern}");
         }
     }
 
     #[test]
-    fn a_fault_is_named_by_its_field_at_any_depth() {
-        assert_eq!(judged(&route("x-a")), None);
+    fn rule_violation_names_its_field_path_at_any_depth() {
+        assert_eq!(violation_of(&route("x-a")), None);
         let wrong = "response_headers_to_add[0].header.key";
-        assert_eq!(judged(&route("")), Some(format!("{wrong} is empty")));
-        assert_eq!(judged(&route("a\nb")), Some(format!("{wrong} has a line break")));
+        assert_eq!(violation_of(&route("")), Some(format!("{wrong} is empty")));
+        assert_eq!(violation_of(&route("a\nb")), Some(format!("{wrong} has a line break")));
         let host = |domains: &[&str], names: &[&str]| VirtualHost {
             name: "a".to_owned(),
             domains: domains.iter().map(|&it| it.to_owned()).collect(),
             routes: names.iter().copied().map(route).collect(),
             ..VirtualHost::default()
         };
-        assert_eq!(judged(&host(&[], &["x"])), Some("domains has too few items: the minimum is 1".to_owned()));
-        assert_eq!(judged(&pack(&host(&["*"], &["x", ""]))), Some(format!("routes[1].{wrong} is empty")));
+        assert_eq!(violation_of(&host(&[], &["x"])), Some("domains has too few items: the minimum is 1".to_owned()));
+        assert_eq!(violation_of(&pack(&host(&["*"], &["x", ""]))), Some(format!("routes[1].{wrong} is empty")));
         let for_all = Route { r#match: None, ..route("x") };
-        assert_eq!(judged(&for_all), Some("match is missing".to_owned()));
+        assert_eq!(violation_of(&for_all), Some("match is missing".to_owned()));
     }
 }

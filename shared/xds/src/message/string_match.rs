@@ -30,11 +30,11 @@ pub(crate) fn exact(value: &str) -> matcher::StringMatcher {
 
 /// Envoy's matcher for a regular expression.
 pub(crate) fn regex(pattern: &RegularExpression) -> matcher::RegexMatcher {
-    own_regex(pattern.as_str())
+    trusted_regex(pattern.as_str())
 }
 
 /// Like `regex`, for a pattern built here, in which any user input is escaped.
-pub(crate) fn own_regex(pattern: &str) -> matcher::RegexMatcher {
+pub(crate) fn trusted_regex(pattern: &str) -> matcher::RegexMatcher {
     matcher::RegexMatcher { regex: pattern.to_owned(), ..matcher::RegexMatcher::default() }
 }
 

@@ -127,7 +127,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_fraction_keeps_its_value_in_envoys_denominators() {
+    fn fraction_is_scaled_to_a_denominator_that_envoy_supports() {
         let of = |numerator, denominator| {
             let result = fraction(&Fraction { numerator, denominator });
             (result.numerator, result.denominator)

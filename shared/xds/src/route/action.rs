@@ -9,7 +9,7 @@ use gateway_ir::route::http::HttpRoute;
 use super::headers::added_headers;
 use crate::message::pb::route::{RouteAction, WeightedCluster, route_action, weighted_cluster};
 use crate::message::values::uint32;
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
 /// The name of a cluster that never exists, so that Envoy answers the requests for it with an error.
 pub const MISSING_CLUSTER: &str = "invalid-backend-cluster";
@@ -22,7 +22,7 @@ pub(super) fn route_action(
     route: &HttpRoute,
     destination: &RouteDestination,
     shared: &SharedClusters,
-) -> Result<RouteAction, Invalid> {
+) -> Result<RouteAction, BuildError> {
     let mut known = destination.backend_cluster_refs.iter().filter(|reference| shared.contains(&reference.name));
     let first_shared = known.next();
     let count = known.count() + usize::from(first_shared.is_some()) + usize::from(!destination.settings.is_empty());
@@ -38,22 +38,22 @@ pub(super) fn route_action(
 
 /// Splits by weight. The share of broken backends goes to a cluster that doesn't exist, so that Envoy answers 500 for
 /// broken references and 503 for backends without endpoints (it can't do both; 503 wins), as the Gateway API wants.
-fn weighted(destination: &RouteDestination, shared: &SharedClusters) -> Result<RouteAction, Invalid> {
+fn weighted(destination: &RouteDestination, shared: &SharedClusters) -> Result<RouteAction, BuildError> {
     use route_action::ClusterNotFoundResponseCode;
     let weights = destination.backend_weights();
     let unavailable = weights.unavailable();
     let mut clusters = Vec::with_capacity(destination.settings.len() + 1);
     if unavailable > 0 {
-        clusters.push(share(MISSING_CLUSTER, unavailable));
+        clusters.push(cluster_weight(MISSING_CLUSTER, unavailable));
     }
     for setting in &destination.settings {
         if !setting.endpoints.is_empty() || setting.is_dynamic_resolver {
-            clusters.push(of_setting(setting)?);
+            clusters.push(backend_cluster_weight(setting)?);
         }
     }
     for reference in &destination.backend_cluster_refs {
         if let Some(weight) = reference.weight.filter(|_| shared.contains(&reference.name)) {
-            clusters.push(share(&reference.name, weight));
+            clusters.push(cluster_weight(&reference.name, weight));
         }
     }
     let not_found = if weights.no_endpoints > 0 {
@@ -71,7 +71,7 @@ fn weighted(destination: &RouteDestination, shared: &SharedClusters) -> Result<R
     })
 }
 
-fn share(name: &str, weight: u32) -> weighted_cluster::ClusterWeight {
+fn cluster_weight(name: &str, weight: u32) -> weighted_cluster::ClusterWeight {
     weighted_cluster::ClusterWeight {
         name: name.to_owned(),
         weight: Some(uint32(weight)),
@@ -79,8 +79,8 @@ fn share(name: &str, weight: u32) -> weighted_cluster::ClusterWeight {
     }
 }
 
-fn of_setting(setting: &DestinationSetting) -> Result<weighted_cluster::ClusterWeight, Invalid> {
-    let mut cluster = share(&setting.name, setting.weight.unwrap_or(1));
+fn backend_cluster_weight(setting: &DestinationSetting) -> Result<weighted_cluster::ClusterWeight, BuildError> {
+    let mut cluster = cluster_weight(&setting.name, setting.weight.unwrap_or(1));
     let Some(filters) = setting.filters.as_deref() else { return Ok(cluster) };
     // The credential is injected by a filter of the cluster.
     let DestinationFilters {

@@ -4,10 +4,10 @@ use gateway_ir::route::header::AddHeader;
 use gateway_ir::values::SubstitutionFormat;
 
 use crate::message::pb::core;
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
 /// Envoy's options for headers to add, one for each value.
-pub(crate) fn added_headers(headers: &[AddHeader]) -> Result<Vec<core::HeaderValueOption>, Invalid> {
+pub(crate) fn added_headers(headers: &[AddHeader]) -> Result<Vec<core::HeaderValueOption>, BuildError> {
     let mut options = Vec::with_capacity(headers.len());
     for header in headers {
         let AddHeader { name, value, append, add_if_absent } = header;
@@ -51,9 +51,9 @@ const fn append_action(append: bool, add_if_absent: bool) -> core::header_value_
 }
 
 /// Envoy refuses a whole configuration over an empty header name or one with line breaks or NUL in it.
-pub(super) fn check_header_name(name: &str) -> Result<(), Invalid> {
+pub(super) fn check_header_name(name: &str) -> Result<(), BuildError> {
     if name.is_empty() || name.contains(['\0', '\n', '\r']) {
-        return Err(Invalid::new(
+        return Err(BuildError::new(
             "headers",
             format!("{name:?} is not a valid header name; it must not be empty or contain line breaks"),
         ));
@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn each_value_is_an_option_and_no_value_is_an_empty_one() {
+    fn added_header_yields_one_option_per_value_and_keeps_empty_values() {
         let options = added_headers(&[header(&["a", ""], true, false), header(&[], false, true)]).unwrap();
         let seen: Vec<(String, i32, bool)> = options
             .into_iter()
@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn a_header_without_name_is_refused() {
+    fn added_header_without_a_name_is_rejected() {
         assert!(added_headers(&[AddHeader::default()]).is_err());
     }
 }

@@ -4,15 +4,15 @@ use gateway_ir::route::http::HttpRoute;
 use gateway_ir::route::string_match::StringMatch;
 
 use super::headers::check_header_name;
-use super::upgrade::connects;
+use super::upgrade::has_connect_upgrade;
 use crate::message::pb::route;
 use crate::message::string_match::{regex, string_matcher};
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
 /// The match of a route.
-pub(crate) fn route_match(source: &HttpRoute) -> Result<route::RouteMatch, Invalid> {
+pub(crate) fn route_match(source: &HttpRoute) -> Result<route::RouteMatch, BuildError> {
     use route::route_match::{ConnectMatcher, PathSpecifier};
-    let path = if connects(source.traffic.as_deref()) {
+    let path = if has_connect_upgrade(source.traffic.as_deref()) {
         PathSpecifier::ConnectMatcher(ConnectMatcher::default())
     } else {
         path_specifier(source.path_match.as_ref())?
@@ -27,7 +27,7 @@ pub(crate) fn route_match(source: &HttpRoute) -> Result<route::RouteMatch, Inval
 }
 
 /// The path specifier; without a path match, every path matches.
-fn path_specifier(source: Option<&StringMatch>) -> Result<route::route_match::PathSpecifier, Invalid> {
+fn path_specifier(source: Option<&StringMatch>) -> Result<route::route_match::PathSpecifier, BuildError> {
     use route::route_match::PathSpecifier;
     let Some(path) = source else { return Ok(PathSpecifier::Prefix("/".to_owned())) };
     if let Some(exact) = &path.exact {
@@ -42,11 +42,11 @@ fn path_specifier(source: Option<&StringMatch>) -> Result<route::route_match::Pa
     } else if let Some(pattern) = &path.safe_regex {
         Ok(PathSpecifier::SafeRegex(regex(pattern)))
     } else {
-        Err(Invalid::new("pathMatch", "the match has no value; set exact, prefix or safeRegex"))
+        Err(BuildError::new("pathMatch", "the match has no value; set exact, prefix or safeRegex"))
     }
 }
 
-pub(crate) fn header_matcher(source: &StringMatch) -> Result<route::HeaderMatcher, Invalid> {
+pub(crate) fn header_matcher(source: &StringMatch) -> Result<route::HeaderMatcher, BuildError> {
     check_header_name(&source.name)?;
     Ok(route::HeaderMatcher {
         name: source.name.clone(),
@@ -83,13 +83,13 @@ mod tests {
     }
 
     #[test]
-    fn a_prefix_matches_whole_segments_without_its_slash() {
+    fn path_prefix_matches_whole_segments_and_drops_its_trailing_slash() {
         assert_eq!(prefix("/a/"), Some(PathSpecifier::PathSeparatedPrefix("/a".to_owned())));
         assert_eq!(prefix("/"), Some(PathSpecifier::Prefix("/".to_owned())));
     }
 
     #[test]
-    fn a_match_without_comparison_is_refused() {
+    fn path_match_without_a_value_is_rejected() {
         assert!(path_specifier(Some(&StringMatch::default())).is_err());
     }
 }

@@ -23,7 +23,7 @@ use crate::message::pb::extensions::filters::http::fault::v3::{FaultAbort, HttpF
 use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::route::route_match::PathSpecifier;
 use crate::message::pb::route::{DirectResponseAction, Route, RouteMatch, VirtualHost, route};
-use crate::message::predicate::{all, any, cel_holds, extension, header_matches, not};
+use crate::message::predicate::{all, any, cel_predicate, extension, header_matches, not};
 use crate::message::values::{self, hundredths};
 
 /// The name of the route for other listeners' names. It can't collide: names of routes made from objects have slashes.
@@ -31,7 +31,7 @@ const NAME: &str = "misdirected";
 const FILTER: &str = "envoy.filters.http.misdirected";
 
 /// The hostnames of the port's other TLS listeners, if the certificates of `listener` overlap with theirs.
-fn others<'a>(listener: &HttpListener, port: &[&'a HttpListener]) -> BTreeSet<&'a String> {
+fn overlapping_hostnames<'a>(listener: &HttpListener, port: &[&'a HttpListener]) -> BTreeSet<&'a String> {
     if !listener.tls_overlaps {
         return BTreeSet::new();
     }
@@ -45,8 +45,8 @@ fn covers(listener: &HttpListener, name: &str) -> bool {
 }
 
 /// The names of other listeners for which `listener` can have no routes.
-pub(crate) fn names_of_others(listener: &HttpListener, port: &[&HttpListener]) -> Vec<String> {
-    others(listener, port).into_iter().filter(|name| !covers(listener, name)).cloned().collect()
+pub(crate) fn misdirected_hostnames(listener: &HttpListener, port: &[&HttpListener]) -> Vec<String> {
+    overlapping_hostnames(listener, port).into_iter().filter(|name| !covers(listener, name)).cloned().collect()
 }
 
 /// The virtual host for `domains`. Only HTTP/1.1 requests get as far as its 404.
@@ -74,11 +74,11 @@ pub fn is_misdirected_host(host: &VirtualHost) -> bool {
 
 /// The filter that answers misdirected HTTP/2 and HTTP/3 requests; `None` if `listener` can't get any.
 pub(crate) fn filter(listener: &HttpListener, port: &[&HttpListener]) -> Option<HttpFilter> {
-    let others = Some(others(listener, port)).filter(|names| !names.is_empty())?;
-    let in_host = cel_holds(&format!("xds.route_name == '{NAME}'")).ok()?;
+    let others = Some(overlapping_hostnames(listener, port)).filter(|names| !names.is_empty())?;
+    let in_host = cel_predicate(&format!("xds.route_name == '{NAME}'")).ok()?;
     let foreign = all([in_host].into_iter().chain(host_is(listener.hostnames.iter()).map(not)).collect());
     let covered = host_is(others.into_iter().filter(|name| covers(listener, name)));
-    let shares_connections = cel_holds("request.protocol in ['HTTP/2', 'HTTP/3']").ok()?;
+    let shares_connections = cel_predicate("request.protocol in ['HTTP/2', 'HTTP/3']").ok()?;
     let misdirected = all(vec![shares_connections, any(foreign.into_iter().chain(covered).collect())?])?;
     let skip = on_match::OnMatch::Action(extension("skip", pack(&SkipFilter {})));
     let matchers = vec![FieldMatcher {
@@ -130,14 +130,18 @@ mod tests {
     }
 
     #[test]
-    fn requests_for_other_listeners_are_sent_away_where_certificates_overlap() {
+    fn overlapping_certificates_add_a_misdirected_host_and_filter() {
         let [any, exact, apart] =
             [listener("*", true), listener("a.example.com", true), listener("b.example.com", false)];
         let plain = HttpListener { tls: None, ..listener("c.example.com", false) };
         let port = [&any, &exact, &apart, &plain];
-        assert_eq!(names_of_others(&any, &port), [] as [&str; 0], "its own wildcard routes serve HTTP/1.1");
-        assert_eq!(names_of_others(&exact, &port), ["*", "b.example.com"], "whoever isn't known here is the other's");
-        assert_eq!(names_of_others(&apart, &port), [] as [&str; 0]);
+        assert_eq!(misdirected_hostnames(&any, &port), [] as [&str; 0], "its own wildcard routes serve HTTP/1.1");
+        assert_eq!(
+            misdirected_hostnames(&exact, &port),
+            ["*", "b.example.com"],
+            "whoever isn't known here is the other's"
+        );
+        assert_eq!(misdirected_hostnames(&apart, &port), [] as [&str; 0]);
         assert!(filter(&any, &port).is_some() && filter(&exact, &port).is_some() && filter(&apart, &port).is_none());
         let host = host(&any, vec!["a.example.com".to_owned()]);
         assert!(is_misdirected_host(&host) && !is_misdirected_host(&VirtualHost::default()));

@@ -33,7 +33,7 @@ use super::message::pb::core::{HeaderValue, HeaderValueOption};
 use super::message::pb::route::route_action::MaxStreamDuration;
 use super::message::pb::route::{DirectResponseAction, Route, RouteAction, route, route_action, weighted_cluster};
 use super::message::values::{boolean, duration};
-use super::problem::Invalid;
+use super::problem::BuildError;
 use super::telemetry::tracing::route_tracing;
 
 /// The Envoy route, without its metadata. `alt_svc` advertises HTTP/3 if the port serves it. A `closed` route responds
@@ -44,10 +44,10 @@ pub(super) fn envoy_route(
     shared: &SharedClusters,
     alt_svc: Option<&HeaderValueOption>,
     closed: bool,
-) -> Result<Route, Invalid> {
+) -> Result<Route, BuildError> {
     let named = Route { name: source.name.to_string(), r#match: Some(route_match(source)?), ..Route::default() };
     if closed {
-        return Ok(Route { action: Some(refusal()), ..named });
+        return Ok(Route { action: Some(respond_500()), ..named });
     }
     let mut made = Route {
         request_headers_to_add: added_headers(&source.add_request_headers)?,
@@ -67,23 +67,23 @@ pub(super) fn envoy_route(
     made.response_headers_to_add.extend(alt_svc.cloned());
     configure_route(&mut made, source, listener);
     if let Some(route::Action::Route(_)) = made.action {
-        made.request_headers_to_add.extend(retry::on_reset(source));
+        made.request_headers_to_add.extend(retry::retry_on_reset_header(source));
     }
-    made.action = upgrade::unavailable(source).or(made.action);
+    made.action = upgrade::no_endpoints_action(source).or(made.action);
     Ok(made)
 }
 
 /// The same route, answering 500.
-pub(super) fn closed(Route { name, r#match, metadata, .. }: Route) -> Route {
-    Route { name, r#match, metadata, action: Some(refusal()), ..Route::default() }
+pub(super) fn fail_closed(Route { name, r#match, metadata, .. }: Route) -> Route {
+    Route { name, r#match, metadata, action: Some(respond_500()), ..Route::default() }
 }
 
-fn refusal() -> route::Action {
+fn respond_500() -> route::Action {
     route::Action::DirectResponse(DirectResponseAction { status: 500, ..DirectResponseAction::default() })
 }
 
 /// What the route does.
-fn action(source: &HttpRoute, listener: &HttpListener, shared: &SharedClusters) -> Result<route::Action, Invalid> {
+fn action(source: &HttpRoute, listener: &HttpListener, shared: &SharedClusters) -> Result<route::Action, BuildError> {
     if let Some(response) = &source.direct_response {
         return Ok(route::Action::DirectResponse(direct_response(response)));
     }
@@ -91,7 +91,7 @@ fn action(source: &HttpRoute, listener: &HttpListener, shared: &SharedClusters) 
         return Ok(route::Action::Redirect(redirect(target, source, listener)));
     }
     let Some(destination) = source.destination.as_deref() else {
-        return Err(Invalid::new("destination", "the route has no destination, redirect or direct response"));
+        return Err(BuildError::new("destination", "the route has no destination, redirect or direct response"));
     };
     let mut action = route_action(source, destination, shared)?;
     if let Some(rewrite) = &source.url_rewrite {
@@ -109,13 +109,13 @@ fn action(source: &HttpRoute, listener: &HttpListener, shared: &SharedClusters) 
     action.retry_policy = retry(source)?;
     let balancer = traffic.and_then(|traffic| traffic.cluster.load_balancer.as_ref());
     action.hash_policy = hash_policies(balancer.and_then(|balancer| balancer.consistent_hash.as_ref()));
-    stick_to_backend(&mut action);
+    hash_weighted_clusters(&mut action);
     Ok(route::Action::Route(action))
 }
 
 /// With consistent hashing, the hash also chooses among weighted backends. Otherwise a client would only keep its
 /// endpoint within a randomly chosen backend.
-fn stick_to_backend(action: &mut RouteAction) {
+fn hash_weighted_clusters(action: &mut RouteAction) {
     if action.hash_policy.is_empty() {
         return;
     }

@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_location_has_the_port_of_the_target_and_not_that_of_the_request() {
+    fn redirect_location_has_the_target_port_not_the_request_port() {
         for (scheme, port, matched, own_port, wanted) in [
             (Some("https"), 443, "a.example", 8080, ("a.example", 0)),
             (Some("https"), 443, "a.example", 80, ("a.example", 0)),

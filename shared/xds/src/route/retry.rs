@@ -10,7 +10,7 @@ use crate::message::pb::extensions::retry::host::previous_hosts::v3::PreviousHos
 use crate::message::pb::extensions::retry::priority::previous_priorities::v3::PreviousPrioritiesConfig;
 use crate::message::pb::route::{RetryPolicy, retry_policy};
 use crate::message::values::{duration, uint32};
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
 const DEFAULT_RETRY_ON: &str = "connect-failure,refused-stream,unavailable,cancelled,retriable-status-codes";
 const DEFAULT_RETRIES: u32 = 2;
@@ -18,7 +18,7 @@ const DEFAULT_RETRIES: u32 = 2;
 const HOST_SELECTION_ATTEMPTS: i64 = 5;
 
 /// The route's own retry policy, or else that of its traffic policy.
-pub(crate) fn retry(source: &HttpRoute) -> Result<Option<RetryPolicy>, Invalid> {
+pub(crate) fn retry(source: &HttpRoute) -> Result<Option<RetryPolicy>, BuildError> {
     source.effective_retry().map(policy).transpose()
 }
 
@@ -29,7 +29,7 @@ const ON_RESET: &str =
 
 /// Makes a rule's own `retry` cover resets and per-try timeouts, as the Gateway API asks. A request that isn't idempotent
 /// is only retried if the backend can't have seen it.
-pub(super) fn on_reset(source: &HttpRoute) -> Option<core::HeaderValueOption> {
+pub(super) fn retry_on_reset_header(source: &HttpRoute) -> Option<core::HeaderValueOption> {
     source.retry.as_ref()?;
     Some(core::HeaderValueOption {
         header: Some(core::HeaderValue {
@@ -41,7 +41,7 @@ pub(super) fn on_reset(source: &HttpRoute) -> Option<core::HeaderValueOption> {
     })
 }
 
-fn policy(source: &Retry) -> Result<RetryPolicy, Invalid> {
+fn policy(source: &Retry) -> Result<RetryPolicy, BuildError> {
     let Retry { num_retries, num_attempts_per_priority, retry_on, per_retry } = source;
     let mut policy = RetryPolicy {
         retry_on: DEFAULT_RETRY_ON.to_owned(),
@@ -86,7 +86,7 @@ fn back_off_of(source: &BackOffPolicy) -> Option<retry_policy::RetryBackOff> {
 }
 
 /// The retry policy for a filter's calls to an external service.
-pub(crate) fn service_retry(source: &Retry) -> Result<core::RetryPolicy, Invalid> {
+pub(crate) fn service_retry(source: &Retry) -> Result<core::RetryPolicy, BuildError> {
     // Status codes and per-try timeouts only apply to routes.
     let Retry { num_retries, num_attempts_per_priority: _, retry_on, per_retry } = source;
     let triggers = retry_on.as_ref().map_or(&[][..], |on| &on.triggers);
@@ -108,9 +108,9 @@ fn service_back_off(source: &BackOffPolicy) -> Option<core::BackoffStrategy> {
 }
 
 /// The `retry_on` string. Envoy spells the conditions like the API does.
-fn conditions(triggers: &[TriggerEnum]) -> Result<String, Invalid> {
+fn conditions(triggers: &[TriggerEnum]) -> Result<String, BuildError> {
     let known = |trigger: &TriggerEnum| match trigger {
-        TriggerEnum::Other(name) => Err(Invalid::new(
+        TriggerEnum::Other(name) => Err(BuildError::new(
             "retry",
             format!("{name:?} is not a retry condition that Envoy supports; remove it from retryOn.triggers"),
         )),
@@ -124,7 +124,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn status_codes_of_the_route_replace_the_default_even_when_there_are_none() {
+    fn empty_retry_status_codes_replace_the_default_503() {
         let on = RetryOn { triggers: vec![TriggerEnum::Reset], http_status_codes: Vec::new() };
         let made = policy(&Retry { retry_on: Some(on), ..Retry::default() }).unwrap();
         assert_eq!((made.retry_on.as_str(), made.retriable_status_codes.len()), ("reset", 0));
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_condition_is_refused() {
+    fn unknown_retry_trigger_is_rejected() {
         assert!(conditions(&[TriggerEnum::Reset, TriggerEnum::Other("full-moon".to_owned())]).is_err());
     }
 }

@@ -9,7 +9,7 @@ use crate::message::pb::wkt;
 use crate::message::values::{duration, seconds};
 
 /// The minimum derived idle timeout, so that only the request timeout takes effect.
-const LEAST_IDLE: Duration = Duration::from_secs(3600);
+const MIN_IDLE_TIMEOUT: Duration = Duration::from_secs(3600);
 
 /// The route's own request timeout, or else that of its traffic policy.
 pub(crate) fn request_timeout(source: &HttpRoute) -> Option<Duration> {
@@ -32,7 +32,7 @@ pub(crate) fn idle_timeout(source: &HttpRoute, listener: &HttpListener) -> Optio
         return None;
     }
     let request = request_timeout(source)?;
-    Some(if request.is_zero() { seconds(0) } else { duration(request.max(LEAST_IDLE)) })
+    Some(if request.is_zero() { seconds(0) } else { duration(request.max(MIN_IDLE_TIMEOUT)) })
 }
 
 fn http_timeout(source: &HttpRoute) -> Option<&HttpTimeout> {
@@ -49,7 +49,7 @@ mod tests {
     }
 
     #[test]
-    fn idleness_follows_the_request_timeout_and_is_never_shorter_than_an_hour() {
+    fn idle_timeout_follows_the_request_timeout_with_a_one_hour_minimum() {
         assert_eq!((idle(5), idle(7200), idle(0)), (Some(3600), Some(7200), Some(0)));
         assert_eq!(idle_timeout(&HttpRoute::default(), &HttpListener::default()), None);
     }

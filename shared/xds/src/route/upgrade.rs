@@ -11,7 +11,7 @@ use crate::message::pb::route::route_action::upgrade_config::ConnectConfig;
 use crate::message::pb::route::route_action::{ClusterSpecifier, UpgradeConfig};
 
 /// Whether the route is for CONNECT requests.
-pub(super) fn connects(traffic: Option<&TrafficFeatures>) -> bool {
+pub(super) fn has_connect_upgrade(traffic: Option<&TrafficFeatures>) -> bool {
     traffic.is_some_and(TrafficFeatures::has_connect_upgrade)
 }
 
@@ -28,7 +28,7 @@ pub(crate) fn upgrades(traffic: Option<&TrafficFeatures>) -> Vec<UpgradeConfig> 
 
 /// The action of a rule without endpoints, in place of a direct 503. Envoy refuses upgrades on a direct response with
 /// 403, at which WebSocket clients stop retrying.
-pub(super) fn unavailable(source: &HttpRoute) -> Option<Action> {
+pub(super) fn no_endpoints_action(source: &HttpRoute) -> Option<Action> {
     source.direct_response.as_ref().filter(|response| response.status_code == Some(503) && response.body.is_empty())?;
     (!source.is_http2).then(|| {
         Action::Route(RouteAction {

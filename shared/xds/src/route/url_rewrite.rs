@@ -9,7 +9,7 @@ use gateway_ir::values::regular_expression::quoted;
 use crate::message::pb::matcher::RegexMatchAndSubstitute;
 use crate::message::pb::route::RouteAction;
 use crate::message::pb::route::route_action::HostRewriteSpecifier;
-use crate::message::string_match::{own_regex, regex, substitution};
+use crate::message::string_match::{regex, substitution, trusted_regex};
 use crate::message::values::boolean;
 
 /// Applies `rewrite` to the action of `source`.
@@ -32,7 +32,7 @@ fn rewrite_path(action: &mut RouteAction, path: &ExtendedHttpPathModifier, path_
     let ExtendedHttpPathModifier { path: HttpPathModifier { full_replace, prefix_match_replace }, regex_match_replace } =
         path;
     if let Some(full) = full_replace {
-        action.regex_rewrite = Some(substitution(own_regex("^/.*$"), &literally(full)));
+        action.regex_rewrite = Some(substitution(trusted_regex("^/.*$"), &escape_replacement(full)));
     } else if let Some(replacement) = prefix_match_replace {
         match replace_prefix(path_match, replacement) {
             PrefixReplacement::Prefix(prefix) => action.prefix_rewrite = prefix,
@@ -74,7 +74,9 @@ pub(super) fn replace_prefix(path_match: Option<&StringMatch>, replacement: &str
         // The rest of the path already begins with a slash, or is empty (envoyproxy/envoy#26055).
         Some(prefix) if replacement.is_empty() => PrefixReplacement::Substitution(without_prefix(prefix)),
         // The prefix `/` matches the path's leading slash, which has to stay unless it is the whole path.
-        Some("/") => PrefixReplacement::Substitution(substitution(own_regex("^/$|^"), &literally(replacement))),
+        Some("/") => {
+            PrefixReplacement::Substitution(substitution(trusted_regex("^/$|^"), &escape_replacement(replacement)))
+        }
         _ if replacement.is_empty() => PrefixReplacement::Prefix("/".to_owned()),
         _ => PrefixReplacement::Prefix(replacement.to_owned()),
     }
@@ -82,11 +84,11 @@ pub(super) fn replace_prefix(path_match: Option<&StringMatch>, replacement: &str
 
 /// A substitution that strips `prefix` and the slashes after it.
 fn without_prefix(prefix: &str) -> RegexMatchAndSubstitute {
-    substitution(own_regex(&format!(r"^{}\/*", quoted(prefix))), "/")
+    substitution(trusted_regex(&format!(r"^{}\/*", quoted(prefix))), "/")
 }
 
 /// Escapes `text` for use as a regex replacement, where a backslash would refer to a capture group.
-pub(super) fn literally(text: &str) -> String {
+pub(super) fn escape_replacement(text: &str) -> String {
     text.replace('\\', r"\\")
 }
 
@@ -95,14 +97,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dropping_a_prefix_escapes_what_it_holds() {
+    fn prefix_removal_escapes_regex_characters() {
         let rewrite = without_prefix("/v1.0(a)");
         assert_eq!(rewrite.pattern.unwrap().regex, r"^/v1\.0\(a\)\/*");
         assert_eq!(rewrite.substitution, "/");
     }
 
     #[test]
-    fn a_replacement_keeps_single_slashes() {
+    fn prefix_replacement_drops_its_trailing_slash() {
         let matched = StringMatch { prefix: Some("/a/".to_owned()), ..StringMatch::default() };
         let mut action = RouteAction::default();
         let modifier = ExtendedHttpPathModifier {

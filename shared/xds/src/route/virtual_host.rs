@@ -5,12 +5,12 @@ use std::borrow::Cow;
 use gateway_ir::listener::http::HttpListener;
 
 use crate::message::encode::{encode, put_field};
-use crate::message::metadata::{Holder, with_metadata};
+use crate::message::metadata::{MetadataOwner, with_metadata};
 use crate::message::pb::matcher::StringMatcher;
 use crate::message::pb::matcher::string_matcher::MatchPattern;
 use crate::message::pb::route::header_matcher::HeaderMatchSpecifier;
 use crate::message::pb::route::{HeaderMatcher, VirtualCluster, VirtualHost};
-use crate::options::Options;
+use crate::options::XdsBuildOptions;
 
 /// Field numbers of `VirtualHost`, in wire order.
 const NAME: u32 = 1;
@@ -18,20 +18,20 @@ const DOMAINS: u32 = 2;
 
 /// What the virtual hosts of one listener have in common.
 #[derive(Debug)]
-pub(crate) struct HostFrame {
+pub(crate) struct VirtualHostTemplate {
     /// The prefix of their names.
     prefix: String,
     /// Encoded metadata, appended to each host.
     metadata: Vec<u8>,
     /// Whether virtual host statistics are enabled.
-    counts: bool,
+    has_stats: bool,
 }
 
-impl HostFrame {
-    pub(crate) fn new(listener: &HttpListener, counts: bool, options: &Options) -> Self {
+impl VirtualHostTemplate {
+    pub(crate) fn new(listener: &HttpListener, has_stats: bool, options: &XdsBuildOptions) -> Self {
         let prefix = if options.name_scheme_v2 { String::new() } else { format!("{}/", listener.core.name) };
-        let metadata = with_metadata(Vec::new(), Holder::VirtualHost, listener.core.metadata.as_deref());
-        Self { prefix, metadata, counts }
+        let metadata = with_metadata(Vec::new(), MetadataOwner::VirtualHost, listener.core.metadata.as_deref());
+        Self { prefix, metadata, has_stats }
     }
 
     /// The fields before the routes. Names have no dots: Envoy splits statistics at them.
@@ -44,7 +44,7 @@ impl HostFrame {
 
     /// The fields after the routes.
     pub(crate) fn tail(&self, domain: &str) -> Cow<'_, [u8]> {
-        if !self.counts {
+        if !self.has_stats {
             return Cow::Borrowed(&self.metadata);
         }
         let authority = HeaderMatcher {

@@ -18,18 +18,18 @@ use gateway_ir::traffic::health_check::ProxyHealthCheckLog;
 use gateway_ir::xds::{GlobalResources, Xds};
 
 use super::Resource;
-use super::registry::Registry;
+use super::registry::ResourceRegistry;
 use super::resources::Contribution;
-use super::slots::Slot;
+use super::slots::RouteSlot;
 use super::virtual_hosts::VirtualHosts;
-use crate::problem::Problem;
+use crate::problem::XdsProblem;
 use crate::route::action::SharedClusters;
 
 /// What is kept from one translation of a fleet to the next. An empty one gives the same result, only slower.
 #[derive(Clone, Debug, Default)]
-pub struct Cache {
-    pub(crate) registry: Registry,
-    pub(crate) fleet: Fleet,
+pub struct XdsBuildCache {
+    pub(crate) registry: ResourceRegistry,
+    pub(crate) fleet_settings: FleetWideSettings,
     /// Names of clusters that routes share.
     pub(crate) shared_names: SharedClusters,
     pub(crate) shared_clusters: BTreeMap<Arc<str>, SharedCluster>,
@@ -37,19 +37,19 @@ pub struct Cache {
     pub(crate) listeners: Vec<ListenerState>,
     pub(crate) route_configs: BTreeMap<Arc<str>, RouteConfig>,
     pub(crate) ports: BTreeMap<(String, u32), PortState>,
-    pub(crate) global: Made,
+    pub(crate) global: BuiltResources,
 }
 
 /// Contributions, with the problems found while building them.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Made {
+pub(crate) struct BuiltResources {
     pub(crate) contributions: Box<[Contribution]>,
-    pub(crate) problems: Vec<Problem>,
+    pub(crate) problems: Vec<XdsProblem>,
 }
 
 /// The previous IR, without HTTP listeners and shared clusters.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Fleet {
+pub(crate) struct FleetWideSettings {
     ready_listener: Option<ReadyListener>,
     access_log: Option<AccessLog>,
     tracing: Option<Tracing>,
@@ -61,9 +61,9 @@ pub(crate) struct Fleet {
     global_resources: Option<GlobalResources>,
 }
 
-impl Fleet {
+impl FleetWideSettings {
     /// Whether the fleet-wide settings that routes depend on are unchanged in `ir`.
-    pub(crate) fn routes_see_the_same(&self, ir: &Xds) -> bool {
+    pub(crate) fn has_same_route_inputs(&self, ir: &Xds) -> bool {
         self.metrics == ir.metrics && self.health_check_log == ir.health_check_log
     }
 
@@ -102,7 +102,7 @@ impl Fleet {
 #[derive(Clone, Debug)]
 pub(crate) struct SharedCluster {
     pub(crate) source: BackendCluster,
-    pub(crate) made: Made,
+    pub(crate) built: BuiltResources,
 }
 
 /// One HTTP listener with its routes.
@@ -117,12 +117,12 @@ pub(crate) struct ListenerState {
     /// The compressors of its filter chain that have plain names.
     pub(crate) compressors: Vec<Compression>,
     /// Secrets of the listener itself.
-    pub(crate) own: Made,
+    pub(crate) secrets: BuiltResources,
     /// Its routes, contiguous in memory, so that the next run finds the changed ones without visiting each slot.
     pub(crate) routes: Arc<[Arc<HttpRoute>]>,
-    pub(crate) slots: Vec<Slot>,
+    pub(crate) slots: Vec<RouteSlot>,
     /// The problems of all slots.
-    pub(crate) problems: Vec<Problem>,
+    pub(crate) problems: Vec<XdsProblem>,
     pub(crate) hosts: VirtualHosts,
     /// Hostnames of other listeners, whose requests may be misdirected here.
     pub(crate) misdirected: Vec<String>,
@@ -142,5 +142,5 @@ pub(crate) struct RouteConfig {
 pub(crate) struct PortState {
     /// The HTTP listeners they were made from, by name.
     pub(crate) members: Vec<String>,
-    pub(crate) made: Made,
+    pub(crate) built: BuiltResources,
 }

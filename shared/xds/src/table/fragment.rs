@@ -12,20 +12,20 @@ use gateway_ir::traffic::compression::Compression;
 use gateway_ir::traffic::health_check::ProxyHealthCheckLog;
 use prost::{Message as _, Name as _};
 
-use super::resources::{Contribution, Resources};
+use super::resources::{Contribution, ResourceCollector};
 use crate::cluster::add_cluster;
 use crate::cluster::destination::needs_own_cluster;
 use crate::cluster::dns::ip_family;
-use crate::cluster::source::{ClusterSource, Traffic};
+use crate::cluster::source::{ClusterSource, ClusterTraffic};
 use crate::http_filters::extensions::{dynamic_module, ext_proc, extension_backend};
 use crate::http_filters::security::{ext_auth, external_auth, jwt, oidc};
-use crate::http_filters::{compression, concerns_chain, faults, refused_filter};
+use crate::http_filters::{compression, filter_rule_violation, needs_http_filters, route_filter_errors};
 use crate::message::encode::encode;
-use crate::message::metadata::{Holder, with_metadata};
+use crate::message::metadata::{MetadataOwner, with_metadata};
 use crate::message::pb::core::HeaderValueOption;
 use crate::message::pb::route::Route;
 use crate::message::rules;
-use crate::problem::{Invalid, Problem};
+use crate::problem::{BuildError, XdsProblem};
 use crate::route::action::SharedClusters;
 use crate::route::envoy_route;
 use crate::tls::secrets;
@@ -47,77 +47,80 @@ pub(crate) struct RouteContext<'a> {
 
 /// The translation of one route.
 #[derive(Clone, Debug)]
-pub(crate) struct Fragment {
+pub(crate) struct XdsFragment {
     /// The encoded Envoy route; `None` if the IR route can't be translated. It shares its memory with its virtual host.
     pub(crate) route: Option<Bytes>,
     /// Its clusters, endpoints and secrets.
     pub(crate) contributions: Box<[Contribution]>,
     /// Whether the connection manager depends on it.
-    pub(crate) concerns_chain: bool,
-    pub(crate) problems: Box<[Problem]>,
+    pub(crate) needs_http_filters: bool,
+    pub(crate) problems: Box<[XdsProblem]>,
 }
 
 /// Makes the fragment of `source`.
-pub(crate) fn fragment(source: &HttpRoute, context: &RouteContext<'_>) -> Fragment {
-    let mut resources = Resources::default();
-    let mut faults = faults(source, context.listener);
+pub(crate) fn fragment(source: &HttpRoute, context: &RouteContext<'_>) -> XdsFragment {
+    let mut resources = ResourceCollector::default();
+    let mut faults = route_filter_errors(source, context.listener);
     faults.extend(add_services(source, &mut resources).err());
-    faults.extend(resources.take_refused());
+    faults.extend(resources.take_errors());
     // All routes of a listener share its filters, so one invalid route must not break them for the others.
-    if faults.is_empty() && concerns_chain(source) {
-        faults.extend(refused_filter(source));
+    if faults.is_empty() && needs_http_filters(source) {
+        faults.extend(filter_rule_violation(source));
     }
-    let mut route = encoded(source, context, !faults.is_empty());
+    let mut route = encode_route(source, context, !faults.is_empty());
     if let Ok(made) = &route
-        && let Some(refused) = refused(made)
+        && let Some(violation) = route_rule_violation(made)
     {
-        faults.push(refused);
-        route = closed(source, context);
+        faults.push(violation);
+        route = encode_closed_route(source, context);
     }
-    let mut unmade = Vec::new();
+    let mut cluster_errors = Vec::new();
     // A route that can't be translated sends no traffic, so it needs no clusters.
     if route.is_ok() {
-        let mut add = |result: Result<(), Invalid>| unmade.extend(result.err());
+        let mut add = |result: Result<(), BuildError>| cluster_errors.extend(result.err());
         if let Some(destination) = source.destination.as_deref() {
             add_destination(source, destination, context, &mut resources, &mut add);
         }
         for mirror in &source.mirrors {
-            let cluster =
-                ClusterSource { metrics: context.metrics, of_route: true, ..ClusterSource::of(&mirror.destination) };
+            let cluster = ClusterSource {
+                metrics: context.metrics,
+                is_route_destination: true,
+                ..ClusterSource::of(&mirror.destination)
+            };
             add(add_cluster(&cluster, &mut resources));
         }
     }
     if let Some(injection) = source.credential_injection.as_deref() {
         resources.secret(secrets::credential(injection));
     }
-    let known = faults.len();
-    faults.extend(resources.take_refused());
+    let errors_before_clusters = faults.len();
+    faults.extend(resources.take_errors());
     // A route must not refer to a cluster that can't be built.
-    faults.extend(unmade);
-    if faults.len() > known && route.is_ok() {
-        route = closed(source, context);
+    faults.extend(cluster_errors);
+    if faults.len() > errors_before_clusters && route.is_ok() {
+        route = encode_closed_route(source, context);
     }
     // A closed route needs no filters.
-    let concerns_chain = faults.is_empty() && concerns_chain(source);
-    let mut problems: Vec<Problem> = faults.into_iter().map(|fault| closed_problem(&source.name, fault)).collect();
-    let route = route.map_err(|invalid| problems.push(invalid.of(&source.name))).ok().map(Bytes::from);
-    Fragment {
+    let needs_filters = faults.is_empty() && needs_http_filters(source);
+    let mut problems: Vec<XdsProblem> = faults.into_iter().map(|fault| closed_problem(&source.name, fault)).collect();
+    let route = route.map_err(|invalid| problems.push(invalid.into_problem(&source.name))).ok().map(Bytes::from);
+    XdsFragment {
         route,
         contributions: resources.into_contributions(),
-        concerns_chain,
+        needs_http_filters: needs_filters,
         problems: problems.into_boxed_slice(),
     }
 }
 
 /// The encoded route; one that is `closed` answers 500.
-fn encoded(source: &HttpRoute, context: &RouteContext<'_>, closed: bool) -> Result<Box<[u8]>, Invalid> {
+fn encode_route(source: &HttpRoute, context: &RouteContext<'_>, closed: bool) -> Result<Box<[u8]>, BuildError> {
     let mut route = envoy_route(source, context.listener, context.shared, context.alt_svc, closed)?;
     if !closed {
         compression::enable(&mut route, source, context.compressors);
         route.metadata = extension_backend::metadata(source);
     }
     route.request_headers_to_remove.extend(context.location_headers.iter().map(|name| (*name).to_owned()));
-    let mut bytes = with_metadata(encode(&route), Holder::Route, source.metadata.as_deref());
+    let mut bytes = with_metadata(encode(&route), MetadataOwner::Route, source.metadata.as_deref());
     // The metadata is now there twice. Decoding merges the two.
     if route.metadata.is_some()
         && let Ok(merged) = Route::decode(bytes.as_slice())
@@ -128,19 +131,19 @@ fn encoded(source: &HttpRoute, context: &RouteContext<'_>, closed: bool) -> Resu
 }
 
 /// The closed route, which has few fields; an error if Envoy would reject even that.
-fn closed(source: &HttpRoute, context: &RouteContext<'_>) -> Result<Box<[u8]>, Invalid> {
-    let route = encoded(source, context, true)?;
-    refused(&route).map_or(Ok(route), Err)
+fn encode_closed_route(source: &HttpRoute, context: &RouteContext<'_>) -> Result<Box<[u8]>, BuildError> {
+    let route = encode_route(source, context, true)?;
+    route_rule_violation(&route).map_or(Ok(route), Err)
 }
 
 /// Why Envoy would reject an encoded route, if it would.
-fn refused(route: &[u8]) -> Option<Invalid> {
-    let wrong = rules::fault(&Route::full_name(), route)?;
-    Some(Invalid::new("value", format!("Envoy does not accept the route, whose {wrong}")))
+fn route_rule_violation(route: &[u8]) -> Option<BuildError> {
+    let wrong = rules::violation(&Route::full_name(), route)?;
+    Some(BuildError::new("value", format!("Envoy does not accept the route, whose {wrong}")))
 }
 
 /// Adds the services and secrets that filters of `source` need.
-fn add_services(source: &HttpRoute, resources: &mut Resources) -> Result<(), Invalid> {
+fn add_services(source: &HttpRoute, resources: &mut ResourceCollector) -> Result<(), BuildError> {
     for service in ext_proc::services(source)
         .chain(dynamic_module::services(source))
         .chain(extension_backend::services(source))
@@ -158,7 +161,7 @@ fn add_services(source: &HttpRoute, resources: &mut Resources) -> Result<(), Inv
     }
     if let Some(login) = security.oidc.as_deref() {
         oidc::service(login).add_to(resources)?;
-        for secret in secrets::of_login(login) {
+        for secret in secrets::oidc_secrets(login) {
             resources.secret(secret);
         }
     }
@@ -170,14 +173,14 @@ fn add_destination(
     source: &HttpRoute,
     destination: &RouteDestination,
     context: &RouteContext<'_>,
-    resources: &mut Resources,
-    add: &mut impl FnMut(Result<(), Invalid>),
+    resources: &mut ResourceCollector,
+    add: &mut impl FnMut(Result<(), BuildError>),
 ) {
     if !needs_own_cluster(destination) {
         return;
     }
     let cluster = ClusterSource {
-        traffic: Traffic::of(source.traffic.as_ref().map(|traffic| &traffic.cluster)),
+        traffic: ClusterTraffic::of(source.traffic.as_ref().map(|traffic| &traffic.cluster)),
         hostname: &source.hostname,
         http1: context.listener.http1.as_ref().filter(|_| !context.listener.http1_for_clients_only),
         metrics: context.metrics,
@@ -185,7 +188,7 @@ fn add_destination(
         use_client_protocol: source.use_client_protocol.unwrap_or_default(),
         ip_family: ip_family(&destination.settings),
         stat_name: destination.stat_name.as_deref(),
-        of_route: true,
+        is_route_destination: true,
         dynamic_resolver_protection: context.dynamic_resolver_protection,
         ..ClusterSource::of(destination)
     };
@@ -209,9 +212,10 @@ fn add_destination(
 }
 
 /// The problem reported for a route that is closed because of `fault`.
-fn closed_problem(object: &Arc<str>, fault: Invalid) -> Problem {
-    let Invalid { feature, message } = fault;
-    Invalid { feature, message: format!("{message}; the route returns 500 until this is fixed") }.of(object)
+fn closed_problem(object: &Arc<str>, fault: BuildError) -> XdsProblem {
+    let BuildError { feature, message } = fault;
+    BuildError { feature, message: format!("{message}; the route returns 500 until this is fixed") }
+        .into_problem(object)
 }
 
 #[cfg(test)]
@@ -223,7 +227,7 @@ mod tests {
     use crate::table::ResourceType;
 
     #[test]
-    fn a_route_whose_cluster_cannot_be_made_is_closed() {
+    fn route_with_an_invalid_cluster_returns_500() {
         let setting = DestinationSetting {
             name: "r/backend/0".into(),
             endpoints: vec![DestinationEndpoint::at("", 80)],
@@ -241,7 +245,7 @@ mod tests {
             location_headers: &[],
             compressors: &[],
         };
-        let Fragment { route, contributions, problems, .. } = fragment(&source, &context);
+        let XdsFragment { route, contributions, problems, .. } = fragment(&source, &context);
         let Some(Action::DirectResponse(response)) = Route::decode(route.unwrap()).unwrap().action else {
             panic!("it is open")
         };

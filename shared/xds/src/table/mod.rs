@@ -1,6 +1,6 @@
 //! What one fleet is served: encoded resources by type and name, each with the hash of its content.
 //!
-//! A [`Table`] is persistent: a copy shares everything that did not change, and two versions of a table are compared
+//! A [`XdsResources`] is persistent: a copy shares everything that did not change, and two versions of a table are compared
 //! in time proportional to their difference.
 
 pub(super) mod cache;
@@ -107,7 +107,7 @@ impl Resource {
 
 /// All resources of one type.
 #[derive(Clone, Debug, Default)]
-pub struct TypeTable {
+pub struct ResourcesOfType {
     resources: OrdMap<Arc<str>, Arc<Resource>>,
     /// Sum of the hashes of all (name, version) pairs: independent of order, kept up to date on each change.
     digest: u128,
@@ -115,14 +115,14 @@ pub struct TypeTable {
 
 /// How a resource differs between two tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Change<'a> {
+pub enum XdsResourceChange<'a> {
     /// New, or with new content.
     Updated(&'a Arc<Resource>),
     /// No longer there.
     Removed(&'a Arc<str>),
 }
 
-impl TypeTable {
+impl ResourcesOfType {
     /// Inserts `resource`, replacing any with the same name.
     pub fn insert(&mut self, resource: Arc<Resource>) {
         if let Some(old) = self.resources.get(&resource.name) {
@@ -175,16 +175,18 @@ impl TypeTable {
     }
 
     /// The changes from `self` to `newer`.
-    pub fn changes<'a>(&'a self, newer: &'a Self) -> impl Iterator<Item = Change<'a>> {
+    pub fn changes<'a>(&'a self, newer: &'a Self) -> impl Iterator<Item = XdsResourceChange<'a>> {
         self.resources.diff(&newer.resources).filter_map(|item| match item {
-            DiffItem::Add(_, resource) => Some(Change::Updated(resource)),
-            DiffItem::Update { old, new } => (old.1.version != new.1.version).then_some(Change::Updated(new.1)),
-            DiffItem::Remove(name, _) => Some(Change::Removed(name)),
+            DiffItem::Add(_, resource) => Some(XdsResourceChange::Updated(resource)),
+            DiffItem::Update { old, new } => {
+                (old.1.version != new.1.version).then_some(XdsResourceChange::Updated(new.1))
+            }
+            DiffItem::Remove(name, _) => Some(XdsResourceChange::Removed(name)),
         })
     }
 }
 
-impl PartialEq for TypeTable {
+impl PartialEq for ResourcesOfType {
     fn eq(&self, other: &Self) -> bool {
         self.digest == other.digest && self.resources == other.resources
     }
@@ -198,20 +200,20 @@ fn fingerprint(resource: &Resource) -> u128 {
     xxh3_128(&bytes)
 }
 
-/// Everything one fleet is served: one [`TypeTable`] for each [`ResourceType`].
+/// Everything one fleet is served: one [`ResourcesOfType`] for each [`ResourceType`].
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Table {
-    clusters: TypeTable,
-    endpoints: TypeTable,
-    secrets: TypeTable,
-    listeners: TypeTable,
-    routes: TypeTable,
-    runtimes: TypeTable,
+pub struct XdsResources {
+    clusters: ResourcesOfType,
+    endpoints: ResourcesOfType,
+    secrets: ResourcesOfType,
+    listeners: ResourcesOfType,
+    routes: ResourcesOfType,
+    runtimes: ResourcesOfType,
 }
 
-impl Table {
+impl XdsResources {
     /// The resources of one type.
-    pub const fn of(&self, kind: ResourceType) -> &TypeTable {
+    pub const fn of(&self, kind: ResourceType) -> &ResourcesOfType {
         match kind {
             ResourceType::Cluster => &self.clusters,
             ResourceType::Endpoints => &self.endpoints,
@@ -223,7 +225,7 @@ impl Table {
     }
 
     /// The resources of one type, to change them.
-    pub const fn of_mut(&mut self, kind: ResourceType) -> &mut TypeTable {
+    pub const fn of_mut(&mut self, kind: ResourceType) -> &mut ResourcesOfType {
         match kind {
             ResourceType::Cluster => &mut self.clusters,
             ResourceType::Endpoints => &mut self.endpoints,
@@ -256,12 +258,12 @@ mod tests {
     }
 
     #[test]
-    fn a_version_depends_on_content_and_not_on_history() {
-        let mut a = TypeTable::default();
+    fn resource_set_version_depends_on_content_not_on_history() {
+        let mut a = ResourcesOfType::default();
         a.insert(resource("x", b"1"));
         a.insert(resource("y", b"2"));
         a.insert(resource("x", b"3"));
-        let mut b = TypeTable::default();
+        let mut b = ResourcesOfType::default();
         b.insert(resource("y", b"2"));
         b.insert(resource("z", b"9"));
         b.insert(resource("x", b"3"));
@@ -271,8 +273,8 @@ mod tests {
     }
 
     #[test]
-    fn changes_name_only_what_differs() {
-        let mut old = TypeTable::default();
+    fn changes_list_only_added_updated_and_removed_resources() {
+        let mut old = ResourcesOfType::default();
         for name in ["a", "b", "c"] {
             old.insert(resource(name, b"1"));
         }
@@ -284,8 +286,8 @@ mod tests {
         let changes: Vec<String> = old
             .changes(&new)
             .map(|change| match change {
-                Change::Updated(resource) => format!("+{}", resource.name),
-                Change::Removed(name) => format!("-{name}"),
+                XdsResourceChange::Updated(resource) => format!("+{}", resource.name),
+                XdsResourceChange::Removed(name) => format!("-{name}"),
             })
             .collect();
         assert_eq!(changes, ["+b", "-c", "+d"]);

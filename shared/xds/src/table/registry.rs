@@ -7,24 +7,24 @@ use std::sync::Arc;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::resources::Contribution;
-use super::{Resource, ResourceType, Table};
+use super::{Resource, ResourceType, XdsResources};
 
 type Key = (ResourceType, Arc<str>);
 
 /// The table and its reference counts. Nearly all resources have one contributor, and those are only stored in the
 /// table.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Registry {
-    table: Table,
+pub(crate) struct ResourceRegistry {
+    table: XdsResources,
     /// Resources with several contributors: each content, and how many contribute it.
     shared: FxHashMap<Key, Vec<(Arc<Resource>, usize)>>,
     /// The shared resources whose contributors disagree on the content.
     conflicts: FxHashSet<Key>,
 }
 
-impl Registry {
+impl ResourceRegistry {
     /// The table as it stands.
-    pub(crate) const fn table(&self) -> &Table {
+    pub(crate) const fn table(&self) -> &XdsResources {
         &self.table
     }
 
@@ -110,13 +110,13 @@ mod tests {
         (ResourceType::Cluster, Arc::new(Resource::new("c", body)))
     }
 
-    fn content(registry: &Registry) -> Option<Vec<u8>> {
+    fn content(registry: &ResourceRegistry) -> Option<Vec<u8>> {
         registry.table().of(ResourceType::Cluster).get("c").map(|resource| resource.body.to_vec())
     }
 
     #[test]
-    fn a_resource_leaves_with_its_last_contributor() {
-        let mut registry = Registry::default();
+    fn resource_is_removed_with_its_last_contributor() {
+        let mut registry = ResourceRegistry::default();
         for _ in 0..3 {
             registry.add(&cluster(b"1"));
         }
@@ -128,8 +128,8 @@ mod tests {
     }
 
     #[test]
-    fn the_first_of_different_contents_wins_and_the_other_follows_it() {
-        let mut registry = Registry::default();
+    fn conflicting_resource_has_the_content_of_its_first_contributor() {
+        let mut registry = ResourceRegistry::default();
         let (first, second) = (cluster(b"1"), cluster(b"2"));
         registry.add(&second);
         registry.add(&first);

@@ -9,7 +9,7 @@ use crate::message::encode::encode;
 use crate::message::pb::cluster::Cluster;
 use crate::message::pb::tls::Secret;
 use crate::message::rules;
-use crate::problem::{Invalid, Problem};
+use crate::problem::{BuildError, XdsProblem};
 
 /// A resource and its type.
 pub(crate) type Contribution = (ResourceType, Arc<Resource>);
@@ -17,12 +17,12 @@ pub(crate) type Contribution = (ResourceType, Arc<Resource>);
 /// Collects contributions. The first of each name wins. Resources that Envoy would reject are left out, except
 /// listeners.
 #[derive(Debug, Default)]
-pub(crate) struct Resources {
-    found: Vec<Contribution>,
-    refused: Vec<(Arc<str>, Invalid)>,
+pub(crate) struct ResourceCollector {
+    contributions: Vec<Contribution>,
+    errors: Vec<(Arc<str>, BuildError)>,
 }
 
-impl Resources {
+impl ResourceCollector {
     pub(crate) fn cluster(&mut self, cluster: &Cluster) {
         self.add(ResourceType::Cluster, &cluster.name, cluster);
     }
@@ -39,7 +39,7 @@ impl Resources {
 
     /// Whether there is one of this name.
     pub(crate) fn has(&self, kind: ResourceType, name: &str) -> bool {
-        self.found.iter().any(|(other, resource)| *other == kind && *resource.name == *name)
+        self.contributions.iter().any(|(other, resource)| *other == kind && *resource.name == *name)
     }
 
     /// Adds `message` unless its name is taken.
@@ -54,34 +54,34 @@ impl Resources {
         }
         // A cluster and its endpoints have one name: they share its memory.
         let name = self
-            .found
+            .contributions
             .iter()
             .find(|(_, resource)| *resource.name == *name)
             .map_or_else(|| Arc::from(name), |(_, resource)| Arc::clone(&resource.name));
-        if let Some(wrong) = rules::fault(kind.message(), &encoded) {
+        if let Some(wrong) = rules::violation(kind.message(), &encoded) {
             let message = format!("Envoy does not accept {} {name}, whose {wrong}", kind.label());
-            self.refused.push((Arc::clone(&name), Invalid::new("value", message)));
+            self.errors.push((Arc::clone(&name), BuildError::new("value", message)));
             // Keep an invalid listener: omitting it would close its port, whereas on a NACK Envoy keeps the previous
             // one.
             if kind != ResourceType::Listener {
                 return;
             }
         }
-        self.found.push((kind, Arc::new(Resource::new(name, encoded))));
+        self.contributions.push((kind, Arc::new(Resource::new(name, encoded))));
     }
 
     /// Takes the validation errors collected since they were last taken.
-    pub(crate) fn take_refused(&mut self) -> impl Iterator<Item = Invalid> + use<> {
-        std::mem::take(&mut self.refused).into_iter().map(|(_, invalid)| invalid)
+    pub(crate) fn take_errors(&mut self) -> impl Iterator<Item = BuildError> + use<> {
+        std::mem::take(&mut self.errors).into_iter().map(|(_, invalid)| invalid)
     }
 
     /// Like `take_refused`, as problems attributed to the resources themselves.
-    pub(crate) fn take_problems(&mut self) -> impl Iterator<Item = Problem> + use<> {
-        std::mem::take(&mut self.refused).into_iter().map(|(name, invalid)| invalid.of(&name))
+    pub(crate) fn take_problems(&mut self) -> impl Iterator<Item = XdsProblem> + use<> {
+        std::mem::take(&mut self.errors).into_iter().map(|(name, invalid)| invalid.into_problem(&name))
     }
 
     /// Everything collected.
     pub(crate) fn into_contributions(self) -> Box<[Contribution]> {
-        self.found.into_boxed_slice()
+        self.contributions.into_boxed_slice()
     }
 }

@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn hosts_are_read_and_left_out_as_they_are_encoded() {
+    fn virtual_hosts_are_read_and_filtered_without_decoding() {
         let both = configuration(&["a", "b"]);
         let words = hosts(&both).flat_map(|host| host.domains().chain(host.route_names()));
         assert_eq!(words.collect::<Vec<_>>(), ["a.org", "*.a.org", "a/0", "b.org", "*.b.org", "b/0"]);

@@ -6,20 +6,20 @@ use std::sync::Arc;
 use gateway_ir::route::http::HttpRoute;
 use rustc_hash::FxHashMap;
 
-use super::fragment::{Fragment, RouteContext, fragment};
+use super::fragment::{RouteContext, XdsFragment, fragment};
 use super::resources::Contribution;
 
 /// One route with its fragment.
 #[derive(Clone, Debug)]
-pub(crate) struct Slot {
+pub(crate) struct RouteSlot {
     /// The route it was made from; the same object means the same fragment.
     pub(crate) source: Arc<HttpRoute>,
-    pub(crate) fragment: Fragment,
+    pub(crate) fragment: XdsFragment,
     /// The index of its virtual host, once it is in one.
     pub(crate) host: Option<usize>,
 }
 
-impl Slot {
+impl RouteSlot {
     fn new(source: &Arc<HttpRoute>, context: &RouteContext<'_>) -> Self {
         Self { source: Arc::clone(source), fragment: fragment(source, context), host: None }
     }
@@ -27,7 +27,7 @@ impl Slot {
 
 /// The effects of an update, besides those on the slots.
 #[derive(Debug, Default)]
-pub(crate) struct Update {
+pub(crate) struct SlotChanges {
     /// The hostnames whose virtual hosts may look different.
     pub(crate) hosts: Vec<Arc<str>>,
     /// Whether the connection manager may look different.
@@ -40,22 +40,22 @@ pub(crate) struct Update {
     pub(crate) added: Vec<Contribution>,
 }
 
-impl Update {
+impl SlotChanges {
     /// Notes that `slot` was added, removed or moved.
-    fn touch(&mut self, slot: &Slot) {
+    fn touch(&mut self, slot: &RouteSlot) {
         self.hosts.push(Arc::clone(&slot.source.hostname));
-        self.chain |= slot.fragment.concerns_chain;
+        self.chain |= slot.fragment.needs_http_filters;
         self.problems |= !slot.fragment.problems.is_empty();
     }
 }
 
 /// Updates `slots` to match `routes`. The slots are either those of `before` or empty.
-pub(crate) fn update(
-    slots: &mut Vec<Slot>,
+pub(crate) fn update_slots(
+    slots: &mut Vec<RouteSlot>,
     before: &[Arc<HttpRoute>],
     routes: &[Arc<HttpRoute>],
     context: &RouteContext<'_>,
-) -> Update {
+) -> SlotChanges {
     let before = if slots.is_empty() { &[] } else { before };
     match replaced(before, routes) {
         Some(indexes) => replace(slots, routes, indexes, context),
@@ -89,11 +89,16 @@ fn replaced(before: &[Arc<HttpRoute>], routes: &[Arc<HttpRoute>]) -> Option<Vec<
     Some(indexes)
 }
 
-fn replace(slots: &mut [Slot], routes: &[Arc<HttpRoute>], indexes: Vec<usize>, context: &RouteContext<'_>) -> Update {
-    let mut update = Update::default();
+fn replace(
+    slots: &mut [RouteSlot],
+    routes: &[Arc<HttpRoute>],
+    indexes: Vec<usize>,
+    context: &RouteContext<'_>,
+) -> SlotChanges {
+    let mut update = SlotChanges::default();
     for index in indexes {
         let (Some(slot), Some(route)) = (slots.get_mut(index), routes.get(index)) else { continue };
-        let mut new = Slot::new(route, context);
+        let mut new = RouteSlot::new(route, context);
         if slot.fragment.route == new.fragment.route
             && (&slot.source.hostname, &slot.source.direct_response) == (&route.hostname, &route.direct_response)
         {
@@ -102,16 +107,16 @@ fn replace(slots: &mut [Slot], routes: &[Arc<HttpRoute>], indexes: Vec<usize>, c
         } else {
             update.hosts.extend([&slot.source.hostname, &route.hostname].map(Arc::clone));
         }
-        update.chain |= slot.fragment.concerns_chain || new.fragment.concerns_chain;
+        update.chain |= slot.fragment.needs_http_filters || new.fragment.needs_http_filters;
         update.problems |= !slot.fragment.problems.is_empty() || !new.fragment.problems.is_empty();
-        exchange(&slot.fragment.contributions, &mut new.fragment.contributions, &mut update);
+        diff_contributions(&slot.fragment.contributions, &mut new.fragment.contributions, &mut update);
         *slot = new;
     }
     update
 }
 
 /// Diffs the contributions of a route's old and new fragments, reusing the unchanged ones.
-fn exchange(old: &[Contribution], new: &mut [Contribution], update: &mut Update) {
+fn diff_contributions(old: &[Contribution], new: &mut [Contribution], update: &mut SlotChanges) {
     let mut gone: Vec<&Contribution> = old.iter().collect();
     for contribution in new {
         let kept = gone.iter().position(|(kind, resource)| *kind == contribution.0 && *resource == contribution.1);
@@ -125,21 +130,21 @@ fn exchange(old: &[Contribution], new: &mut [Contribution], update: &mut Update)
 
 /// Replaces the slots between the unchanged ones at both ends.
 fn rearrange(
-    slots: &mut Vec<Slot>,
+    slots: &mut Vec<RouteSlot>,
     routes: &[Arc<HttpRoute>],
     (start, end): (usize, usize),
     context: &RouteContext<'_>,
-) -> Update {
-    let mut update = Update::default();
-    let between: Vec<Slot> = slots.drain(start..slots.len() - end).collect();
+) -> SlotChanges {
+    let mut update = SlotChanges::default();
+    let between: Vec<RouteSlot> = slots.drain(start..slots.len() - end).collect();
     let places: FxHashMap<_, _> = between.iter().map(|slot| Arc::as_ptr(&slot.source)).zip(0..).collect();
-    let mut old: Vec<Option<Slot>> = between.into_iter().map(Some).collect();
+    let mut old: Vec<Option<RouteSlot>> = between.into_iter().map(Some).collect();
     let mut furthest = 0_usize;
     let routes = routes.get(start..routes.len() - end).unwrap_or_default();
     let new = routes.iter().map(|route| {
         let kept = places.get(&Arc::as_ptr(route)).and_then(|at| Some((*at, old.get_mut(*at)?.take()?)));
         let Some((at, slot)) = kept else {
-            let slot = Slot::new(route, context);
+            let slot = RouteSlot::new(route, context);
             update.touch(&slot);
             update.added.extend(slot.fragment.contributions.iter().cloned());
             return slot;

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use rustc_hash::FxHashMap;
 
-use super::slots::Slot;
+use super::slots::RouteSlot;
 use crate::message::encode::{field_len, put_field, put_field_head};
-use crate::route::virtual_host::HostFrame;
+use crate::route::virtual_host::VirtualHostTemplate;
 
 /// The field number of `RouteConfiguration.virtual_hosts`.
 pub(crate) const VIRTUAL_HOSTS: u32 = 2;
@@ -36,9 +36,9 @@ struct Host {
 
 impl VirtualHosts {
     /// Adds, re-encodes or removes the hosts of the `changed` domains. These include the hostnames of all new `slots`.
-    pub(crate) fn refresh(&mut self, changed: Vec<Arc<str>>, slots: &mut [Slot], frame: &HostFrame) {
+    pub(crate) fn refresh(&mut self, changed: Vec<Arc<str>>, slots: &mut [RouteSlot], template: &VirtualHostTemplate) {
         let mut stale: FxHashMap<usize, (Arc<str>, Vec<usize>)> =
-            changed.into_iter().map(|domain| (self.place(&domain), (domain, Vec::new()))).collect();
+            changed.into_iter().map(|domain| (self.index_of(&domain), (domain, Vec::new()))).collect();
         let mut seen = vec![false; self.hosts.len()];
         self.order.clear();
         for (index, slot) in slots.iter_mut().enumerate() {
@@ -58,13 +58,13 @@ impl VirtualHosts {
                 self.by_domain.remove(&domain);
                 self.free.push(place);
             } else {
-                host.encode(&domain, &members, slots, frame);
+                host.encode(&domain, &members, slots, template);
             }
         }
     }
 
     /// The index of the host of `domain`, which is added if there is none.
-    fn place(&mut self, domain: &Arc<str>) -> usize {
+    fn index_of(&mut self, domain: &Arc<str>) -> usize {
         *self.by_domain.entry(Arc::clone(domain)).or_insert_with(|| {
             self.free.pop().unwrap_or_else(|| {
                 self.hosts.push(Host::default());
@@ -79,13 +79,13 @@ impl VirtualHosts {
     }
 
     /// Appends them to a route configuration.
-    pub(crate) fn put_in(&self, buffer: &mut Vec<u8>) {
+    pub(crate) fn append_to(&self, buffer: &mut Vec<u8>) {
         let hosts = self.order.iter().filter_map(|place| self.hosts.get(*place));
         hosts.for_each(|host| buffer.extend_from_slice(&host.encoded));
     }
 
     /// The `names` that aren't the domain of any host.
-    pub(crate) fn without_own(&self, names: &[String]) -> Vec<String> {
+    pub(crate) fn unserved_domains(&self, names: &[String]) -> Vec<String> {
         names.iter().filter(|name| !self.by_domain.contains_key(name.as_str())).cloned().collect()
     }
 
@@ -97,8 +97,8 @@ impl VirtualHosts {
 
 impl Host {
     /// Encodes the host, and points its slots' routes into the encoded bytes, so that nothing is stored twice.
-    fn encode(&mut self, domain: &str, members: &[usize], slots: &mut [Slot], frame: &HostFrame) {
-        let (head, tail) = (frame.head(domain), frame.tail(domain));
+    fn encode(&mut self, domain: &str, members: &[usize], slots: &mut [RouteSlot], template: &VirtualHostTemplate) {
+        let (head, tail) = (template.head(domain), template.tail(domain));
         let routes = || members.iter().filter_map(|index| slots.get(*index)?.fragment.route.as_deref());
         let length = head.len() + routes().map(|route| field_len(ROUTES, route.len())).sum::<usize>() + tail.len();
         let mut encoded = Vec::with_capacity(field_len(VIRTUAL_HOSTS, length));
@@ -114,7 +114,7 @@ impl Host {
         self.longest_response = 0;
         let mut ends = ends.into_iter();
         for index in members {
-            let Some(Slot { source, fragment, host: _ }) = slots.get_mut(*index) else { continue };
+            let Some(RouteSlot { source, fragment, host: _ }) = slots.get_mut(*index) else { continue };
             let response = source.direct_response.as_ref().map_or(0, |response| response.body.as_slice().len());
             self.longest_response = self.longest_response.max(response);
             if let Some(route) = &mut fragment.route

@@ -10,7 +10,7 @@ use gateway_ir::telemetry::metrics::Metrics;
 use gateway_ir::traffic::TrafficFeatures;
 use gateway_ir::traffic::health_check::ProxyHealthCheckLog;
 
-use crate::cluster::source::{ClusterSource, Traffic};
+use crate::cluster::source::{ClusterSource, ClusterTraffic};
 use crate::message::encode::pack;
 use crate::message::pb::accesslog::access_log_filter::FilterSpecifier;
 use crate::message::pb::accesslog::{
@@ -31,7 +31,7 @@ use crate::message::pb::extensions::access_loggers::open_telemetry::v3::OpenTele
 use crate::message::pb::extensions::formatter::req_without_query::v3::ReqWithoutQuery;
 use crate::message::pb::{otlp, wkt};
 use crate::message::values::{extension, structure, text};
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
 /// The default fields of JSON logs and OpenTelemetry attributes, sorted by name.
 const DEFAULT_FIELDS: [(&str, &str); 24] = [
@@ -63,7 +63,7 @@ const DEFAULT_FIELDS: [(&str, &str); 24] = [
 
 /// The part of Envoy that writes a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Place {
+pub(crate) enum AccessLogSite {
     /// The listener, for connections that matched no route.
     Listener,
     /// The connection manager or TCP proxy.
@@ -72,35 +72,35 @@ pub(crate) enum Place {
     Upstream,
 }
 
-/// The logs that `place` writes.
-pub(crate) fn access_logs(source: Option<&AccessLog>, place: Place) -> Result<Vec<EnvoyLog>, Invalid> {
+/// The logs that `site` writes.
+pub(crate) fn access_logs(source: Option<&AccessLog>, site: AccessLogSite) -> Result<Vec<EnvoyLog>, BuildError> {
     let Some(AccessLog { text, json, als, open_telemetry }) = source else { return Ok(Vec::new()) };
     let mut logs = Vec::new();
     for log in text {
         let TextAccessLog { cel_matches, format, path, log_type } = log;
-        if written_at(*log_type, place) {
+        if written_at(*log_type, site) {
             let Some(format) = format else {
-                return Err(Invalid::new("accessLog", "a text log has no format; set one"));
+                return Err(BuildError::new("accessLog", "a text log has no format; set one"));
             };
-            logs.push(log_of("envoy.access_loggers.file", text_file(path, format)?, cel_matches, *log_type, place));
+            logs.push(log_of("envoy.access_loggers.file", text_file(path, format)?, cel_matches, *log_type, site));
         }
     }
     for log in json {
         let JsonAccessLog { cel_matches, json, path, log_type } = log;
-        if written_at(*log_type, place) {
-            logs.push(log_of("envoy.access_loggers.file", json_file(path, json)?, cel_matches, *log_type, place));
+        if written_at(*log_type, site) {
+            logs.push(log_of("envoy.access_loggers.file", json_file(path, json)?, cel_matches, *log_type, site));
         }
     }
     for log in als {
-        if written_at(log.log_type, place) {
+        if written_at(log.log_type, site) {
             let (name, config) = grpc_service_log(log);
-            logs.push(log_of(name, config, &log.cel_matches, log.log_type, place));
+            logs.push(log_of(name, config, &log.cel_matches, log.log_type, site));
         }
     }
     for log in open_telemetry {
-        if written_at(log.log_type, place) {
+        if written_at(log.log_type, site) {
             let config = open_telemetry_log(log);
-            logs.push(log_of("envoy.access_loggers.open_telemetry", config, &log.cel_matches, log.log_type, place));
+            logs.push(log_of("envoy.access_loggers.open_telemetry", config, &log.cel_matches, log.log_type, site));
         }
     }
     Ok(logs)
@@ -113,7 +113,7 @@ pub(crate) fn log_clusters<'a>(
     health_check_log: Option<&'a ProxyHealthCheckLog>,
 ) -> impl Iterator<Item = ClusterSource<'a>> {
     let traffic = |source: &'a Option<std::sync::Arc<TrafficFeatures>>| {
-        Traffic::of(source.as_ref().map(|traffic| &traffic.cluster))
+        ClusterTraffic::of(source.as_ref().map(|traffic| &traffic.cluster))
     };
     let als = source.als.iter().map(move |log| ClusterSource {
         traffic: traffic(&log.traffic),
@@ -130,12 +130,12 @@ pub(crate) fn log_clusters<'a>(
 }
 
 /// A log without type is written by listeners and routes.
-fn written_at(kind: Option<ProxyAccessLogType>, place: Place) -> bool {
+fn written_at(kind: Option<ProxyAccessLogType>, site: AccessLogSite) -> bool {
     match kind {
-        None => place != Place::Upstream,
-        Some(ProxyAccessLogType::Listener) => place == Place::Listener,
-        Some(ProxyAccessLogType::Route) => place == Place::Route,
-        Some(ProxyAccessLogType::Upstream) => place == Place::Upstream,
+        None => site != AccessLogSite::Upstream,
+        Some(ProxyAccessLogType::Listener) => site == AccessLogSite::Listener,
+        Some(ProxyAccessLogType::Route) => site == AccessLogSite::Route,
+        Some(ProxyAccessLogType::Upstream) => site == AccessLogSite::Upstream,
     }
 }
 
@@ -144,10 +144,10 @@ fn log_of(
     config: wkt::Any,
     cel_matches: &[String],
     kind: Option<ProxyAccessLogType>,
-    place: Place,
+    site: AccessLogSite,
 ) -> EnvoyLog {
     // A log for listeners and routes alike would log every request twice: its listener part logs those without a route.
-    let only_unrouted = place == Place::Listener && kind.is_none();
+    let only_unrouted = site == AccessLogSite::Listener && kind.is_none();
     EnvoyLog {
         name: name.to_owned(),
         config_type: Some(access_log::ConfigType::TypedConfig(config)),
@@ -176,7 +176,7 @@ fn filter(cel_matches: &[String], only_unrouted: bool) -> Option<AccessLogFilter
     filters.pop()
 }
 
-fn text_file(path: &str, format: &str) -> Result<wkt::Any, Invalid> {
+fn text_file(path: &str, format: &str) -> Result<wkt::Any, BuildError> {
     let source = DataSource {
         specifier: Some(data_source::Specifier::InlineString(format.to_owned())),
         ..DataSource::default()
@@ -184,15 +184,15 @@ fn text_file(path: &str, format: &str) -> Result<wkt::Any, Invalid> {
     file(path, Format::TextFormatSource(source), formatters([format]))
 }
 
-fn json_file(path: &str, json: &[MapEntry]) -> Result<wkt::Any, Invalid> {
+fn json_file(path: &str, json: &[MapEntry]) -> Result<wkt::Any, BuildError> {
     let fields = fields_or_default(json);
     let formatters = formatters(fields.iter().map(|(_, value)| *value));
     file(path, Format::JsonFormat(structure(fields.into_iter().map(|(key, value)| (key, text(value))))), formatters)
 }
 
-fn file(path: &str, format: Format, formatters: Vec<TypedExtensionConfig>) -> Result<wkt::Any, Invalid> {
+fn file(path: &str, format: Format, formatters: Vec<TypedExtensionConfig>) -> Result<wkt::Any, BuildError> {
     if path.is_empty() {
-        return Err(Invalid::new("accessLog", "a file log has no path; set one, such as /dev/stdout"));
+        return Err(BuildError::new("accessLog", "a file log has no path; set one, such as /dev/stdout"));
     }
     Ok(pack(&FileAccessLog {
         path: path.to_owned(),
@@ -233,7 +233,7 @@ fn open_telemetry_log(source: &OpenTelemetryAccessLog) -> wkt::Any {
         if source.attributes.is_empty() && body.is_some() { Vec::new() } else { fields_or_default(&source.attributes) };
     let formatters = formatters(attributes.iter().map(|(_, value)| *value).chain(body));
     // The pod's name and namespace come from the proxy's environment, which only the proxy can read.
-    let place = [
+    let pod_attributes = [
         ("k8s.namespace.name", "%ENVIRONMENT(ENVOY_POD_NAMESPACE)%"),
         ("k8s.pod.name", "%ENVIRONMENT(ENVOY_POD_NAME)%"),
     ];
@@ -248,7 +248,7 @@ fn open_telemetry_log(source: &OpenTelemetryAccessLog) -> wkt::Any {
         }),
         resource_attributes: Some(key_values(resource)),
         body: body.map(otlp_text),
-        attributes: Some(key_values(place.into_iter().chain(attributes))),
+        attributes: Some(key_values(pod_attributes.into_iter().chain(attributes))),
         formatters,
         ..OpenTelemetryAccessLogConfig::default()
     })

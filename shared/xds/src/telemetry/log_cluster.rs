@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use super::access_log::envoy_grpc;
 use crate::message::pb::core::{GrpcService, HeaderValue};
-use crate::options::Options;
-use crate::table::{ResourceType, Table};
+use crate::options::XdsBuildOptions;
+use crate::table::{ResourceType, XdsResources};
 
 /// The name of the log's own cluster. It is also the `:authority` of the calls.
 pub const NAME: &str = "gateway_agent_log";
@@ -14,7 +14,7 @@ pub const NAME: &str = "gateway_agent_log";
 const TIMEOUT_MILLISECONDS: u32 = 2_000;
 
 /// Adds the log's cluster to `table`, and returns the name of the cluster that the log is sent through.
-pub(crate) fn add(options: &Options, table: &mut Table) -> &'static str {
+pub(crate) fn add(options: &XdsBuildOptions, table: &mut XdsResources) -> &'static str {
     let Some(cluster) = &options.log_cluster else { return "xds_cluster" };
     table.of_mut(ResourceType::Cluster).insert(Arc::clone(cluster));
     NAME

@@ -11,7 +11,7 @@ use gateway_ir::traffic::health_check::ProxyHealthCheckLog;
 use gateway_ir::traffic::telemetry::BackendTracing;
 
 use super::access_log::envoy_grpc;
-use crate::cluster::source::{ClusterSource, Traffic};
+use crate::cluster::source::{ClusterSource, ClusterTraffic};
 use crate::message::encode::pack;
 use crate::message::pb::core::TypedExtensionConfig;
 use crate::message::pb::extensions::tracers::opentelemetry::resource_detectors::v3::StaticConfigResourceDetectorConfig;
@@ -25,10 +25,10 @@ use crate::message::pb::trace::{DatadogConfig, OpenTelemetryConfig, ZipkinConfig
 use crate::message::pb::tracing::{CustomTag as EnvoyTag, custom_tag};
 use crate::message::pb::wkt;
 use crate::message::values::{boolean, extension, fraction, hundredths, percent};
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
 /// Tracing of a listener. Clients can't force it unless they are allowed to.
-pub(crate) fn listener_tracing(source: &Tracing) -> Result<ListenerTracing, Invalid> {
+pub(crate) fn listener_tracing(source: &Tracing) -> Result<ListenerTracing, BuildError> {
     let (name, config) = provider(source);
     let sampler = source.provider.open_telemetry.as_ref().and_then(|options| options.sampler.as_ref());
     Ok(ListenerTracing {
@@ -49,7 +49,7 @@ pub(crate) fn listener_tracing(source: &Tracing) -> Result<ListenerTracing, Inva
 }
 
 /// Tracing of a route, instead of its listener's.
-pub(crate) fn route_tracing(source: &BackendTracing) -> Result<RouteTracing, Invalid> {
+pub(crate) fn route_tracing(source: &BackendTracing) -> Result<RouteTracing, BuildError> {
     let BackendTracing {
         sampling_fraction,
         client_sampling_fraction,
@@ -75,7 +75,7 @@ pub(crate) fn collector_cluster<'a>(
     health_check_log: Option<&'a ProxyHealthCheckLog>,
 ) -> ClusterSource<'a> {
     ClusterSource {
-        traffic: Traffic::of(source.traffic.as_ref().map(|traffic| &traffic.cluster)),
+        traffic: ClusterTraffic::of(source.traffic.as_ref().map(|traffic| &traffic.cluster)),
         metrics,
         health_check_log,
         ..ClusterSource::of(&source.destination)
@@ -169,7 +169,7 @@ fn by_parent(wrapped: TypedExtensionConfig) -> TypedExtensionConfig {
 }
 
 /// Tags by name; a format string replaces a custom tag of the same name.
-fn tags(custom: &[CustomTagMapEntry], plain: &[MapEntry]) -> Result<Vec<EnvoyTag>, Invalid> {
+fn tags(custom: &[CustomTagMapEntry], plain: &[MapEntry]) -> Result<Vec<EnvoyTag>, BuildError> {
     let mut found = BTreeMap::new();
     for entry in custom {
         found.insert(entry.key.as_str(), custom_tag_of(&entry.key, &entry.value)?);
@@ -177,12 +177,12 @@ fn tags(custom: &[CustomTagMapEntry], plain: &[MapEntry]) -> Result<Vec<EnvoyTag
     for entry in plain {
         found.insert(entry.key.as_str(), custom_tag::Type::Value(entry.value.clone()));
     }
-    found.retain(|name, tag| !name.is_empty() && says_something(tag));
+    found.retain(|name, tag| !name.is_empty() && can_have_value(tag));
     Ok(found.into_iter().map(|(tag, kind)| EnvoyTag { tag: tag.to_owned(), r#type: Some(kind) }).collect())
 }
 
 /// Envoy refuses a tag that can never have a value.
-fn says_something(tag: &custom_tag::Type) -> bool {
+fn can_have_value(tag: &custom_tag::Type) -> bool {
     match tag {
         custom_tag::Type::Literal(literal) => !literal.value.is_empty(),
         custom_tag::Type::Environment(environment) => !environment.name.is_empty(),
@@ -191,10 +191,10 @@ fn says_something(tag: &custom_tag::Type) -> bool {
     }
 }
 
-fn custom_tag_of(name: &str, source: &CustomTag) -> Result<custom_tag::Type, Invalid> {
+fn custom_tag_of(name: &str, source: &CustomTag) -> Result<custom_tag::Type, BuildError> {
     let CustomTag { r#type, literal, environment, request_header } = source;
     let missing = || {
-        Invalid::new(
+        BuildError::new(
             "tracing",
             format!("the tag {name} is of type {} but has no settings for that type", r#type.as_str()),
         )

@@ -79,10 +79,10 @@ fn validation(source: &TlsConfig) -> ValidationContextType {
         match_typed_subject_alt_names: source.match_typed_subject_alt_names.iter().map(name_matcher).collect(),
         ..CertificateValidationContext::default()
     };
-    let Some(authority) = &source.ca_certificate else {
+    let Some(ca) = &source.ca_certificate else {
         return ValidationContextType::ValidationContext(context);
     };
-    let reference = secret_reference(&authority.name, authority.sds.as_ref());
+    let reference = secret_reference(&ca.name, ca.sds.as_ref());
     if context == CertificateValidationContext::default() {
         return ValidationContextType::ValidationContextSdsSecretConfig(reference);
     }

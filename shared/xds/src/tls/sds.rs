@@ -3,7 +3,7 @@
 use gateway_api::names::hash;
 use gateway_ir::tls::{SdsConfig, TlsCaCertificate, TlsCertificate};
 
-use super::super::problem::Invalid;
+use super::super::problem::BuildError;
 use crate::message::address::pipe;
 use crate::message::pb::cluster::{Cluster, cluster};
 use crate::message::pb::core::api_config_source::ApiType;
@@ -15,23 +15,23 @@ use crate::message::pb::tls::SdsSecretConfig;
 use crate::message::values::{ads, seconds};
 
 /// How much of the address is kept readable in the cluster's name.
-const READABLE: usize = 48;
+const READABLE_LENGTH: usize = 48;
 const CONNECT_SECONDS: i64 = 10;
 
 /// A reference to the secret `name`, or to the secret on an external SDS server.
-pub(crate) fn secret_reference(name: &str, foreign: Option<&SdsConfig>) -> SdsSecretConfig {
-    let Some(foreign) = foreign else {
+pub(crate) fn secret_reference(name: &str, external: Option<&SdsConfig>) -> SdsSecretConfig {
+    let Some(external) = external else {
         return SdsSecretConfig { name: name.to_owned(), sds_config: Some(ads()) };
     };
     let service = GrpcService {
         target_specifier: Some(grpc_service::TargetSpecifier::EnvoyGrpc(grpc_service::EnvoyGrpc {
-            cluster_name: cluster_name(&foreign.url()),
+            cluster_name: cluster_name(&external.url()),
             ..grpc_service::EnvoyGrpc::default()
         })),
         ..GrpcService::default()
     };
     SdsSecretConfig {
-        name: foreign.secret_name.clone(),
+        name: external.secret_name.clone(),
         sds_config: Some(ConfigSource {
             config_source_specifier: Some(ConfigSourceSpecifier::ApiConfigSource(ApiConfigSource {
                 api_type: ApiType::Grpc.into(),
@@ -46,18 +46,18 @@ pub(crate) fn secret_reference(name: &str, foreign: Option<&SdsConfig>) -> SdsSe
 /// The URLs of the SDS servers that provide these certificates and this CA.
 pub(crate) fn servers<'a>(
     certificates: &'a [TlsCertificate],
-    authority: Option<&'a TlsCaCertificate>,
+    ca: Option<&'a TlsCaCertificate>,
 ) -> impl Iterator<Item = String> + 'a {
     certificates
         .iter()
         .filter_map(|certificate| certificate.sds.as_ref())
-        .chain(authority.and_then(|authority| authority.sds.as_ref()))
+        .chain(ca.and_then(|ca| ca.sds.as_ref()))
         .map(SdsConfig::url)
         .filter(|url| !url.is_empty())
 }
 
 /// The cluster of the server at `url`, a Unix domain socket.
-pub(crate) fn server_cluster(url: &str) -> Result<Cluster, Invalid> {
+pub(crate) fn server_cluster(url: &str) -> Result<Cluster, BuildError> {
     let name = cluster_name(url);
     let endpoint = LbEndpoint {
         host_identifier: Some(HostIdentifier::Endpoint(Endpoint {
@@ -87,7 +87,7 @@ fn cluster_name(url: &str) -> String {
     let suffix = hash(address.as_bytes(), 16);
     let flat = address.replace('/', "_");
     let mut readable = flat.trim_matches('_').to_owned();
-    while readable.len() > READABLE {
+    while readable.len() > READABLE_LENGTH {
         readable.pop();
     }
     if readable.is_empty() { format!("sds_{suffix}") } else { format!("sds_{readable}_{suffix}") }
@@ -98,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_cluster_name_is_readable_and_ends_in_a_hash_of_the_whole_address() {
+    fn sds_cluster_name_is_the_socket_path_plus_a_hash() {
         let name = cluster_name("unix:///var/run/secrets/workload-spiffe-uds/socket");
         assert!(name.starts_with("sds_var_run_secrets_workload-spiffe-uds_socket_"), "{name}");
         assert_eq!(name.len(), "sds_var_run_secrets_workload-spiffe-uds_socket_".len() + 32);

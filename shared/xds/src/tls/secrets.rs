@@ -12,7 +12,7 @@ use crate::message::pb::tls::{
 use crate::message::values::inline_bytes;
 
 /// The path of the system CA bundle in the proxy image.
-const SYSTEM_AUTHORITIES: &str = "/etc/ssl/certs/ca-certificates.crt";
+const SYSTEM_CA_PATH: &str = "/etc/ssl/certs/ca-certificates.crt";
 
 /// A certificate with its key.
 pub(crate) fn certificate(source: &TlsCertificate) -> Option<Secret> {
@@ -29,7 +29,7 @@ pub(crate) fn certificate(source: &TlsCertificate) -> Option<Secret> {
 }
 
 /// A CA, with its revocation list.
-pub(crate) fn authority(source: &TlsCaCertificate, crl: Option<&TlsCrl>) -> Option<Secret> {
+pub(crate) fn ca_certificate(source: &TlsCaCertificate, crl: Option<&TlsCrl>) -> Option<Secret> {
     let TlsCaCertificate { name, certificate, sds } = source;
     let context = || CertificateValidationContext {
         trusted_ca: Some(inline_bytes(certificate.as_slice())),
@@ -41,7 +41,7 @@ pub(crate) fn authority(source: &TlsCaCertificate, crl: Option<&TlsCrl>) -> Opti
 }
 
 /// A secret with this name for the system CA bundle.
-pub(crate) fn system_authorities(name: &str) -> Secret {
+pub(crate) fn system_ca_bundle(name: &str) -> Secret {
     validation(name, system_trust())
 }
 
@@ -49,7 +49,7 @@ pub(crate) fn system_authorities(name: &str) -> Secret {
 pub(crate) fn system_trust() -> CertificateValidationContext {
     CertificateValidationContext {
         trusted_ca: Some(DataSource {
-            specifier: Some(Specifier::Filename(SYSTEM_AUTHORITIES.to_owned())),
+            specifier: Some(Specifier::Filename(SYSTEM_CA_PATH.to_owned())),
             ..DataSource::default()
         }),
         ..CertificateValidationContext::default()
@@ -77,7 +77,7 @@ pub(crate) fn oidc_hmac_secret_name(source: &Oidc) -> String {
 }
 
 /// Both secrets of an OIDC filter.
-pub(crate) fn of_login(source: &Oidc) -> [Secret; 2] {
+pub(crate) fn oidc_secrets(source: &Oidc) -> [Secret; 2] {
     [
         generic(oidc_client_secret_name(source), source.client_secret.as_slice()),
         generic(oidc_hmac_secret_name(source), source.hmac_secret.as_slice()),

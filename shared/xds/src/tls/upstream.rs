@@ -44,7 +44,7 @@ pub(crate) fn public_socket(server: &str) -> TransportSocket {
     let context = UpstreamTlsContext {
         sni: server.to_owned(),
         common_tls_context: Some(CommonTlsContext {
-            tls_params: Some(newest()),
+            tls_params: Some(allow_tls_1_3()),
             validation_context_type: Some(common_tls_context::ValidationContextType::ValidationContext(trust)),
             ..CommonTlsContext::default()
         }),
@@ -58,7 +58,7 @@ pub(crate) fn public_socket(server: &str) -> TransportSocket {
 
 /// The transport socket for the control plane, whose CA certificate is a file in each proxy.
 pub(crate) fn control_plane_socket(certificate: &TlsCertificate) -> TransportSocket {
-    let authority = CertificateValidationContext {
+    let ca = CertificateValidationContext {
         trusted_ca: Some(DataSource {
             specifier: Some(data_source::Specifier::Filename("/certs/ca.crt".to_owned())),
             ..DataSource::default()
@@ -67,9 +67,9 @@ pub(crate) fn control_plane_socket(certificate: &TlsCertificate) -> TransportSoc
     };
     let context = UpstreamTlsContext {
         common_tls_context: Some(CommonTlsContext {
-            tls_params: Some(newest()),
+            tls_params: Some(allow_tls_1_3()),
             tls_certificate_sds_secret_configs: vec![secret_reference(&certificate.name, None)],
-            validation_context_type: Some(common_tls_context::ValidationContextType::ValidationContext(authority)),
+            validation_context_type: Some(common_tls_context::ValidationContextType::ValidationContext(ca)),
             ..CommonTlsContext::default()
         }),
         ..UpstreamTlsContext::default()
@@ -81,7 +81,7 @@ pub(crate) fn control_plane_socket(certificate: &TlsCertificate) -> TransportSoc
 }
 
 /// Allows TLS 1.3; Envoy's default maximum is 1.2.
-fn newest() -> TlsParameters {
+fn allow_tls_1_3() -> TlsParameters {
     TlsParameters {
         tls_maximum_protocol_version: tls_parameters::TlsProtocol::TlSv13.into(),
         ..TlsParameters::default()
@@ -148,7 +148,7 @@ fn validation(
     names: Vec<SubjectAltNameMatcher>,
 ) -> common_tls_context::ValidationContextType {
     let (name, sds) = match &source.tls.ca_certificate {
-        Some(authority) => (authority.name.as_str(), authority.sds.as_ref()),
+        Some(ca) => (ca.name.as_str(), ca.sds.as_ref()),
         None => ("", None),
     };
     common_tls_context::ValidationContextType::CombinedValidationContext(
@@ -172,7 +172,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_public_server_has_to_show_a_certificate_for_its_own_name() {
+    fn public_server_certificate_must_match_its_hostname_or_ip() {
         for (server, kind) in [("keys.example.com", SanType::Dns), ("192.0.2.1", SanType::IpAddress)] {
             let Some(transport_socket::ConfigType::TypedConfig(config)) = public_socket(server).config_type else {
                 panic!("no TLS")

@@ -20,7 +20,7 @@ const GATEWAY: SocketAddr = loopback(8888);
 /// The backends of the quick start.
 const BACKENDS: [(&str, SocketAddr); 2] = [("blue", loopback(3001)), ("green", loopback(3002))];
 /// How long the first request may take to be served.
-const PATIENCE: Duration = Duration::from_secs(30);
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(30);
 
 const fn loopback(port: u16) -> SocketAddr {
     SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), port)
@@ -34,7 +34,7 @@ async fn main() -> std::process::ExitCode {
             std::future::pending::<()>().await;
         }
     };
-    let mut started = Started::default();
+    let mut started = DemoProcesses::default();
     let outcome = tokio::select! {
         outcome = demo(&mut started) => outcome,
         () = stop => Err(anyhow::anyhow!("interrupted")),
@@ -51,12 +51,12 @@ async fn main() -> std::process::ExitCode {
 
 /// What has to be stopped in the end.
 #[derive(Default)]
-struct Started {
+struct DemoProcesses {
     agent: Option<Child>,
     state: Option<tempfile::TempDir>,
 }
 
-impl Started {
+impl DemoProcesses {
     /// Lets the agent drain its Envoy and end.
     async fn stop(&mut self) -> anyhow::Result<()> {
         if let Some(mut agent) = self.agent.take() {
@@ -75,7 +75,7 @@ impl Started {
     }
 }
 
-async fn demo(started: &mut Started) -> anyhow::Result<()> {
+async fn demo(started: &mut DemoProcesses) -> anyhow::Result<()> {
     let programs = programs()?;
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").canonicalize()?;
     std::env::set_current_dir(&root).context("can't enter the project's folder")?;
@@ -179,8 +179,8 @@ async fn wait_until_served(agent: &mut Child, log: &Path) -> anyhow::Result<Dura
         if let Some(status) = agent.try_wait()? {
             bail!("the agent ended ({status}); it said:\n{}", text());
         }
-        if started.elapsed() > PATIENCE {
-            bail!("nothing was served within {} s; the agent said:\n{}", PATIENCE.as_secs(), text());
+        if started.elapsed() > STARTUP_TIMEOUT {
+            bail!("nothing was served within {} s; the agent said:\n{}", STARTUP_TIMEOUT.as_secs(), text());
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
     }

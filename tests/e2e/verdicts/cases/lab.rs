@@ -6,9 +6,9 @@ use std::time::Duration;
 use anyhow::{Context as _, bail, ensure};
 use gateway_shared::reports::fix::Action;
 use gateway_shared::reports::report::Report;
-use gateway_shared::reports::status::State;
+use gateway_shared::reports::status::ObjectState;
 use gateway_tests::envoy::free_port;
-use gateway_tests::traffic::client::{Client, Outcome, Protocol, summary};
+use gateway_tests::traffic::client::{AttemptResult, Client, Protocol, summary};
 use gateway_tests::traffic::server::{Behavior, Server};
 use kubectl_gateway::exit::Exit;
 use tokio::runtime::Handle;
@@ -31,19 +31,19 @@ const PAUSE: Duration = Duration::from_millis(40);
 
 thread_local! {
     /// The wrong verdicts of the case on this thread. A case continues after one, so that a run shows them all.
-    static WRONG: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
+    static FAILURES: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
 }
 
-fn note(wrong: String) {
-    WRONG.with_borrow_mut(|all| all.push(wrong));
+fn record_failure(wrong: String) {
+    FAILURES.with_borrow_mut(|all| all.push(wrong));
 }
 
 /// Runs `case`, and returns everything that was wrong.
 pub(super) fn run(case: fn() -> anyhow::Result<()>) -> Vec<String> {
     if let Err(error) = case() {
-        note(format!("{error:#}"));
+        record_failure(format!("{error:#}"));
     }
-    WRONG.take()
+    FAILURES.take()
 }
 
 /// What a case starts with.
@@ -66,7 +66,7 @@ pub(super) struct Setup {
 
 impl Setup {
     /// An HTTP listener, an HTTPRoute, and a Backend with one endpoint.
-    pub(super) fn of(endpoint: Behavior) -> Self {
+    pub(super) fn with_endpoint(endpoint: Behavior) -> Self {
         let (listener, kind, endpoints) = ("protocol: HTTP", "HTTPRoute", vec![endpoint]);
         Self { proxy: Vec::new(), listener, kind, rule: &[], endpoints, backend: "", more: Vec::new() }
     }
@@ -86,9 +86,9 @@ impl Setup {
 
 /// The finding that a case expects.
 #[derive(Debug)]
-pub(super) struct Expected<'a> {
+pub(super) struct ExpectedFinding<'a> {
     /// The state of the object that is explained.
-    pub(super) state: State,
+    pub(super) state: ObjectState,
     /// The finding's code.
     pub(super) code: u16,
     /// The object to change, as `KIND/NAME`.
@@ -101,7 +101,7 @@ pub(super) struct Expected<'a> {
     pub(super) fix: &'a [&'a str],
 }
 
-impl Expected<'_> {
+impl ExpectedFinding<'_> {
     fn check(&self, report: &Report) -> anyhow::Result<()> {
         let Self { state: expected, code, object, field, cause, fix } = self;
         ensure!(state(report) == *expected, "{} is {:?}, not {expected:?}", name(&report.object), state(report));
@@ -123,7 +123,7 @@ impl Expected<'_> {
 }
 
 /// A running case.
-pub(super) struct Lab {
+pub(super) struct CaseFixture {
     pub(super) commands: Commands,
     /// The listener's port.
     pub(super) port: u16,
@@ -138,7 +138,7 @@ pub(super) fn block_on<T>(future: impl Future<Output = T>) -> T {
     Handle::current().block_on(future)
 }
 
-impl Lab {
+impl CaseFixture {
     /// Starts everything, and waits until the Route serves.
     pub(super) fn start(setup: Setup) -> anyhow::Result<Self> {
         let Setup { proxy, listener, kind, rule, endpoints, backend, more } = setup;
@@ -172,7 +172,7 @@ impl Lab {
     }
 
     /// Makes `count` attempts, one after the other.
-    pub(super) fn send(client: &Client, count: usize) -> Vec<Outcome> {
+    pub(super) fn send(client: &Client, count: usize) -> Vec<AttemptResult> {
         (0..count).map(|_| block_on(client.attempt())).collect()
     }
 
@@ -200,7 +200,7 @@ impl Lab {
     }
 
     /// The report of `explain` for `object`, as soon as it passes `check`. Notes it if it never does.
-    pub(super) fn explained(
+    pub(super) fn wait_for_report(
         &self,
         object: &str,
         check: impl Fn(&Report) -> anyhow::Result<()>,
@@ -208,31 +208,31 @@ impl Lab {
         let objects = [object.to_owned()];
         let explain = || self.commands.explain(&objects)?.remove(object).context("`explain` has no report");
         eventually(PATIENCE, || explain().and_then(|report| check(&report).map(|()| report))).or_else(|error| {
-            note(format!("{error:#}\n{}", self.commands.explanation(&objects)));
+            record_failure(format!("{error:#}\n{}", self.commands.explanation(&objects)));
             explain()
         })
     }
 
     /// Checks the state of `object`.
-    pub(super) fn is(&self, object: &str, expected: State) -> anyhow::Result<Report> {
-        self.explained(object, |report| {
+    pub(super) fn expect_state(&self, object: &str, expected: ObjectState) -> anyhow::Result<Report> {
+        self.wait_for_report(object, |report| {
             ensure!(state(report) == expected, "{object} should be {expected:?} now, but is {:?}", state(report));
             Ok(())
         })
     }
 
     /// Checks the state and the finding of `object`.
-    pub(super) fn finds(&self, object: &str, expected: &Expected<'_>) -> anyhow::Result<Report> {
-        self.explained(object, |report| expected.check(report))
+    pub(super) fn expect_finding(&self, object: &str, expected: &ExpectedFinding<'_>) -> anyhow::Result<Report> {
+        self.wait_for_report(object, |report| expected.check(report))
     }
 
     /// Checks the state and the finding of `object`, and that all commands agree.
-    pub(super) fn diagnoses(&self, object: &str, expected: &Expected<'_>) -> anyhow::Result<Report> {
-        let report = self.finds(object, expected)?;
-        if state(&report) == State::Warning {
+    pub(super) fn expect_diagnosis(&self, object: &str, expected: &ExpectedFinding<'_>) -> anyhow::Result<Report> {
+        let report = self.expect_finding(object, expected)?;
+        if state(&report) == ObjectState::Warning {
             let (exit, out, err) = self.commands.run("wait --timeout=5s", &[object.to_owned()]);
-            if exit != Exit::Fine || !(out.contains('‼') || err.contains('‼')) {
-                note(format!("`wait` should warn and exit with 0, but exits with {exit:?}:\n{out}{err}"));
+            if exit != Exit::Success || !(out.contains('‼') || err.contains('‼')) {
+                record_failure(format!("`wait` should warn and exit with 0, but exits with {exit:?}:\n{out}{err}"));
             }
         }
         self.commands_agree();
@@ -248,7 +248,7 @@ impl Lab {
             Ok(())
         });
         if let Err(error) = agreed {
-            note(format!("{error:#}\n{}", self.commands.explanation(&self.objects)));
+            record_failure(format!("{error:#}\n{}", self.commands.explanation(&self.objects)));
         }
     }
 
@@ -257,7 +257,7 @@ impl Lab {
         let objects = [name(&report.object)];
         let (exit, out, err) = self.commands.run("explain --fix=apply", &objects);
         ensure!(
-            exit == Exit::Fine,
+            exit == Exit::Success,
             "`--fix=apply` exits with {exit:?}: {out}{err}\n{}",
             self.commands.explanation(&objects)
         );
@@ -287,7 +287,7 @@ impl Lab {
     }
 
     /// Checks that `client` succeeds after the fix, and that every command then shows all objects as serving.
-    pub(super) fn recovers(&self, client: &Client) -> anyhow::Result<()> {
+    pub(super) fn expect_recovery(&self, client: &Client) -> anyhow::Result<()> {
         let served =
             eventually(PATIENCE * 2, || Self::all_succeed(client, 1).and_then(|()| Self::all_succeed(client, 30)));
         served.or_else(|error| bail!("after the fix, {error:#}\n{}", self.manifests()?))?;
@@ -297,7 +297,7 @@ impl Lab {
     /// Checks that every command shows all objects as serving.
     pub(super) fn all_serve(&self) -> anyhow::Result<()> {
         for object in &self.objects {
-            self.is(object, State::Serving)?;
+            self.expect_state(object, ObjectState::Serving)?;
         }
         self.commands_agree();
         Ok(())

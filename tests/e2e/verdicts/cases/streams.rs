@@ -3,101 +3,113 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use gateway_shared::reports::status::State::Broken;
-use gateway_tests::certificates::Authority;
+use gateway_shared::reports::status::ObjectState::Broken;
+use gateway_tests::certificates::TestCa;
 use gateway_tests::traffic::client::Client;
 use gateway_tests::traffic::client::Protocol::{Grpc, Http1, Tcp, Udp, WebSocket};
 use gateway_tests::traffic::server::{Behavior, Reply, Server};
 
-use super::lab::{BACKEND, Expected, GATEWAY, Lab, ROUTE, Setup, block_on};
+use super::lab::{BACKEND, CaseFixture, ExpectedFinding, GATEWAY, ROUTE, Setup, block_on};
 use crate::verdicts::manifests::{HOST, endpoint, policy};
 
 const GRPC_ROUTE: &str = "GRPCRoute/shop";
 
-const fn backend_fails<'a>(code: u16, cause: &'a [&'a str]) -> Expected<'a> {
-    Expected { state: Broken, code, object: BACKEND, field: "", cause, fix: &[] }
+const fn backend_fails<'a>(code: u16, cause: &'a [&'a str]) -> ExpectedFinding<'a> {
+    ExpectedFinding { state: Broken, code, object: BACKEND, field: "", cause, fix: &[] }
 }
 
 pub(super) fn grpc_all_unavailable() -> Result<()> {
     // Servers send the status in the headers, or in the trailers after a message.
     let backend =
         Behavior::script(|it| if it.earlier % 2 == 0 { Reply::GrpcInHeaders(14) } else { Reply::GrpcInTrailers(14) });
-    let mut lab = Lab::start(Setup { kind: "GRPCRoute", ..Setup::of(backend) })?;
-    let client = lab.client(Grpc);
-    Lab::all_fail(&client, "200 grpc-status 14")?;
-    lab.diagnoses(GRPC_ROUTE, &backend_fails(5127, &["UNAVAILABLE"]))?;
-    lab.restart(Behavior::always(Reply::Success));
-    lab.recovers(&client)
+    let mut fixture = CaseFixture::start(Setup { kind: "GRPCRoute", ..Setup::with_endpoint(backend) })?;
+    let client = fixture.client(Grpc);
+    CaseFixture::all_fail(&client, "200 grpc-status 14")?;
+    fixture.expect_diagnosis(GRPC_ROUTE, &backend_fails(5127, &["UNAVAILABLE"]))?;
+    fixture.restart(Behavior::always(Reply::Success));
+    fixture.expect_recovery(&client)
 }
 
 pub(super) fn grpc_stream_cut() -> Result<()> {
-    let (lab, client) = cut_streams_with_fix(10)?;
-    lab.recovers(&client)
+    let (fixture, client) = cut_streams_with_fix(10)?;
+    fixture.expect_recovery(&client)
 }
 
 /// The streams outlast Envoy's default timeout of 15 s.
 pub(super) fn stream_fix_applied() -> Result<()> {
-    let (lab, client) = cut_streams_with_fix(90)?;
-    lab.commands.wait_until_serving(&lab.objects)?;
-    Lab::all_succeed(&client, 10)?;
-    lab.all_serve()
+    let (fixture, client) = cut_streams_with_fix(90)?;
+    fixture.commands.wait_until_serving(&fixture.objects)?;
+    CaseFixture::all_succeed(&client, 10)?;
+    fixture.all_serve()
 }
 
 /// A timeout of 1 s cuts streams of five `messages` a second, and the fix is applied.
-fn cut_streams_with_fix(messages: usize) -> Result<(Lab, Client)> {
+fn cut_streams_with_fix(messages: usize) -> Result<(CaseFixture, Client)> {
     let backend = Behavior::always(Reply::Stream(messages, Duration::from_millis(200)));
     let timeout = policy("BackendTrafficPolicy", "rules", GATEWAY, &["timeout: {http: {requestTimeout: 1s}}"]);
-    let lab = Lab::start(Setup { kind: "GRPCRoute", ..Setup::of(backend) }.with(timeout))?;
-    let client = Client { path: "/shop.v1.Cart/Watch", patience: Duration::from_secs(40), ..lab.client(Grpc) };
-    Lab::all_fail(&client, "")?;
+    let fixture = CaseFixture::start(Setup { kind: "GRPCRoute", ..Setup::with_endpoint(backend) }.with(timeout))?;
+    let client = Client { path: "/shop.v1.Cart/Watch", timeout: Duration::from_secs(40), ..fixture.client(Grpc) };
+    CaseFixture::all_fail(&client, "")?;
     let (object, field) = ("BackendTrafficPolicy/rules", "spec.timeout.http.requestTimeout");
-    let expected = Expected { state: Broken, code: 5109, object, field, cause: &["stream"], fix: &["0s"] };
-    lab.apply_fix(&lab.diagnoses(GRPC_ROUTE, &expected)?)?;
-    let fixed = lab.manifests()?.replace(['"', '\''], "");
+    let expected = ExpectedFinding { state: Broken, code: 5109, object, field, cause: &["stream"], fix: &["0s"] };
+    fixture.apply_fix(&fixture.expect_diagnosis(GRPC_ROUTE, &expected)?)?;
+    let fixed = fixture.manifests()?.replace(['"', '\''], "");
     ensure!(fixed.contains("requestTimeout: 0s"), "the fix doesn't disable the timeout:\n{fixed}");
-    Ok((lab, client))
+    Ok((fixture, client))
 }
 
 pub(super) fn websocket_to_h2c_backend() -> Result<()> {
     let backend = "appProtocols: [gateway.envoyproxy.io/h2c]";
-    let lab = Lab::start(Setup { backend, ..Setup::of(Behavior::always(Reply::Success)) })?;
-    let client = lab.client(WebSocket);
-    Lab::all_fail(&client, "502")?;
-    let expected = Expected { field: "spec.appProtocols", ..backend_fails(5110, &["WebSocket", "HTTP/2"]) };
-    lab.fix(&lab.diagnoses(ROUTE, &expected)?, backend, "")?;
-    lab.recovers(&client)
+    let fixture = CaseFixture::start(Setup { backend, ..Setup::with_endpoint(Behavior::always(Reply::Success)) })?;
+    let client = fixture.client(WebSocket);
+    CaseFixture::all_fail(&client, "502")?;
+    let expected = ExpectedFinding { field: "spec.appProtocols", ..backend_fails(5110, &["WebSocket", "HTTP/2"]) };
+    fixture.fix(&fixture.expect_diagnosis(ROUTE, &expected)?, backend, "")?;
+    fixture.expect_recovery(&client)
 }
 
 pub(super) fn passthrough_to_plain_port() -> Result<()> {
-    let authority = Authority::new();
+    let authority = TestCa::new();
     let tls_port = block_on(Server::start(Behavior::https(authority.certificate(HOST))));
     let listener = "protocol: TLS, tls: {mode: Passthrough}";
-    let lab = Lab::start(Setup { listener, kind: "TLSRoute", ..Setup::of(Behavior::always(Reply::Success)) })?;
-    let client = Client { tls: Some(authority.client_config()), ..lab.client(Http1) };
-    Lab::all_fail(&client, "TLS handshake")?;
-    let report = lab.diagnoses("TLSRoute/shop", &backend_fails(5110, &["TLS"]))?;
-    lab.fix(&report, &endpoint(lab.endpoint(0)), &endpoint(tls_port.port))?;
-    lab.recovers(&client)
+    let fixture = CaseFixture::start(Setup {
+        listener,
+        kind: "TLSRoute",
+        ..Setup::with_endpoint(Behavior::always(Reply::Success))
+    })?;
+    let client = Client { tls: Some(authority.client_config()), ..fixture.client(Http1) };
+    CaseFixture::all_fail(&client, "TLS handshake")?;
+    let report = fixture.expect_diagnosis("TLSRoute/shop", &backend_fails(5110, &["TLS"]))?;
+    fixture.fix(&report, &endpoint(fixture.endpoint(0)), &endpoint(tls_port.port))?;
+    fixture.expect_recovery(&client)
 }
 
 pub(super) fn tcp_backend_dies() -> Result<()> {
-    let mut lab = Lab::start(Setup { listener: "protocol: TCP", kind: "TCPRoute", ..Setup::of(Behavior::Echo) })?;
-    let client = lab.client(Tcp);
-    Lab::some_fail(&client, 60, 0..1)?;
-    lab.all_serve()?;
-    lab.restart(Behavior::Closed);
-    Lab::all_fail(&client, "")?;
-    Lab::all_fail(&client, "")?;
-    lab.diagnoses("TCPRoute/shop", &backend_fails(5105, &["connections"]))?;
-    lab.restart(Behavior::Echo);
-    lab.recovers(&client)
+    let mut fixture = CaseFixture::start(Setup {
+        listener: "protocol: TCP",
+        kind: "TCPRoute",
+        ..Setup::with_endpoint(Behavior::Echo)
+    })?;
+    let client = fixture.client(Tcp);
+    CaseFixture::some_fail(&client, 60, 0..1)?;
+    fixture.all_serve()?;
+    fixture.restart(Behavior::Closed);
+    CaseFixture::all_fail(&client, "")?;
+    CaseFixture::all_fail(&client, "")?;
+    fixture.expect_diagnosis("TCPRoute/shop", &backend_fails(5105, &["connections"]))?;
+    fixture.restart(Behavior::Echo);
+    fixture.expect_recovery(&client)
 }
 
 pub(super) fn udp_port_closed() -> Result<()> {
-    let mut lab = Lab::start(Setup { listener: "protocol: UDP", kind: "UDPRoute", ..Setup::of(Behavior::Closed) })?;
-    let client = lab.client(Udp);
-    Lab::all_fail(&client, "no reply")?;
-    lab.diagnoses("UDPRoute/shop", &backend_fails(5130, &["closed"]))?;
-    lab.restart(Behavior::UdpEcho);
-    lab.recovers(&client)
+    let mut fixture = CaseFixture::start(Setup {
+        listener: "protocol: UDP",
+        kind: "UDPRoute",
+        ..Setup::with_endpoint(Behavior::Closed)
+    })?;
+    let client = fixture.client(Udp);
+    CaseFixture::all_fail(&client, "no reply")?;
+    fixture.expect_diagnosis("UDPRoute/shop", &backend_fails(5130, &["closed"]))?;
+    fixture.restart(Behavior::UdpEcho);
+    fixture.expect_recovery(&client)
 }

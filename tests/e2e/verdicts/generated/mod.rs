@@ -9,13 +9,13 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use gateway_shared::reports::findings::ROUTES_FAIL;
-use gateway_shared::reports::status::State;
+use gateway_shared::reports::status::ObjectState;
 use gateway_tests::manifests::file;
-use gateway_tests::traffic::client::{Outcome, summary};
+use gateway_tests::traffic::client::{AttemptResult, summary};
 use tokio::runtime::Runtime;
 use tokio::task::JoinHandle;
 
-use self::scene::{Scene, Shared};
+use self::scene::{Scenario, SharedObjects};
 use super::commands::{Commands, Disagreement, Reports, findings, state};
 use super::{in_parallel, variable};
 
@@ -40,7 +40,7 @@ struct Failure {
 }
 
 /// What one batch found.
-struct Tried {
+struct BatchResult {
     /// For each seed: how many attempts succeeded, and how many there were.
     successes: Vec<(usize, usize)>,
     failures: Vec<Failure>,
@@ -74,31 +74,33 @@ fn the_verdict_on_generated_traffic_matches_what_clients_get() {
     assert!(groups.is_empty(), "{}\nRun one seed: make verdicts SEEDS=1 FIRST_SEED=N", groups.join("\n\n"));
 }
 
-fn batch(runtime: &Runtime, seeds: &[u64]) -> Tried {
-    let shared = runtime.block_on(Shared::start());
-    let scenes: Vec<Scene> = seeds.iter().map(|seed| runtime.block_on(Scene::start(*seed, &shared))).collect();
-    let manifests = shared.manifests.iter().chain(scenes.iter().flat_map(|scene| &scene.manifests));
+fn batch(runtime: &Runtime, seeds: &[u64]) -> BatchResult {
+    let shared = runtime.block_on(SharedObjects::start());
+    let scenarios: Vec<Scenario> = seeds.iter().map(|seed| runtime.block_on(Scenario::start(*seed, &shared))).collect();
+    let manifests = shared.manifests.iter().chain(scenarios.iter().flat_map(|scenario| &scenario.manifests));
     let commands = Commands::start(&manifests.cloned().collect::<Vec<_>>());
-    try_scenes(runtime, &commands, &scenes).unwrap_or_else(|error| {
+    run_scenarios(runtime, &commands, &scenarios).unwrap_or_else(|error| {
         let title = format!("seeds {seeds:?}");
-        Tried {
+        BatchResult {
             successes: Vec::new(),
             failures: vec![Failure { kind: "a command fails", title, details: format!("{error:#}") }],
         }
     })
 }
 
-fn try_scenes(runtime: &Runtime, commands: &Commands, scenes: &[Scene]) -> anyhow::Result<Tried> {
-    let objects: Vec<String> = scenes.iter().flat_map(|scene| scene.objects.clone()).collect();
+fn run_scenarios(runtime: &Runtime, commands: &Commands, scenarios: &[Scenario]) -> anyhow::Result<BatchResult> {
+    let objects: Vec<String> = scenarios.iter().flat_map(|scenario| scenario.objects.clone()).collect();
     commands.wait_until_serving(&objects)?;
     let before = commands.explain(&objects)?;
-    let outcomes = send(runtime, scenes);
+    let outcomes = send(runtime, scenarios);
     let sent = Instant::now();
     let (after, found) = loop {
         let is_last = sent.elapsed() > PATIENCE;
         let after = commands.explain(&objects)?;
-        let judged =
-            scenes.iter().zip(&outcomes).filter_map(|(scene, outcomes)| judge(scene, outcomes, &before, &after));
+        let judged = scenarios
+            .iter()
+            .zip(&outcomes)
+            .filter_map(|(scenario, outcomes)| compare_with_clients(scenario, outcomes, &before, &after));
         let mut found: Vec<Disagreement> = judged.collect();
         if found.is_empty() || is_last {
             found.extend(commands.disagreements(&after)?);
@@ -109,55 +111,63 @@ fn try_scenes(runtime: &Runtime, commands: &Commands, scenes: &[Scene]) -> anyho
         std::thread::sleep(Duration::from_secs(1));
     };
     let failure = |Disagreement { kind, object, seen }| {
-        let Some((scene, outcomes)) = scenes.iter().zip(&outcomes).find(|(scene, _)| scene.objects.contains(&object))
+        let Some((scenario, outcomes)) =
+            scenarios.iter().zip(&outcomes).find(|(scenario, _)| scenario.objects.contains(&object))
         else {
-            let seeds: Vec<u64> = scenes.iter().map(|scene| scene.seed).collect();
+            let seeds: Vec<u64> = scenarios.iter().map(|scenario| scenario.seed).collect();
             return Failure { kind, title: format!("seeds {seeds:?}"), details: seen };
         };
-        let manifests = file(&scene.manifests.iter().map(String::as_str).collect::<Vec<_>>());
-        let states = scene.objects.each_ref().map(|object| after.get(object).map(state));
-        let details = format!("{manifests}\nGateway and Route: {states:?}\n{}", commands.explanation(&scene.objects));
+        let manifests = file(&scenario.manifests.iter().map(String::as_str).collect::<Vec<_>>());
+        let states = scenario.objects.each_ref().map(|object| after.get(object).map(state));
+        let details =
+            format!("{manifests}\nGateway and Route: {states:?}\n{}", commands.explanation(&scenario.objects));
         Failure {
             kind,
-            title: format!("seed {}: {seen}; clients: {}; {:?}", scene.seed, summary(outcomes), scene.plan),
+            title: format!("seed {}: {seen}; clients: {}; {:?}", scenario.seed, summary(outcomes), scenario.plan),
             details,
         }
     };
     let successes = outcomes.iter().map(|outcomes| (outcomes.iter().flatten().count(), outcomes.len())).collect();
-    Ok(Tried { successes, failures: found.into_iter().map(failure).collect() })
+    Ok(BatchResult { successes, failures: found.into_iter().map(failure).collect() })
 }
 
 /// Runs the clients of all scenes at once, and returns the outcomes of each scene.
-fn send(runtime: &Runtime, scenes: &[Scene]) -> Vec<Vec<Outcome>> {
+fn send(runtime: &Runtime, scenarios: &[Scenario]) -> Vec<Vec<AttemptResult>> {
     let (count, pause) = ATTEMPTS;
-    let start = |scene: &Scene| -> Vec<_> {
-        let clients = scene.clients.iter().cloned();
+    let start = |scenario: &Scenario| -> Vec<_> {
+        let clients = scenario.clients.iter().cloned();
         clients.map(|client| runtime.spawn(async move { client.attempts(count, pause).await })).collect()
     };
-    let running: Vec<_> = scenes.iter().map(start).collect();
-    let finish = |client: JoinHandle<Vec<Outcome>>| runtime.block_on(client).expect("a client doesn't panic");
+    let running: Vec<_> = scenarios.iter().map(start).collect();
+    let finish = |client: JoinHandle<Vec<AttemptResult>>| runtime.block_on(client).expect("a client doesn't panic");
     running.into_iter().map(|clients| clients.into_iter().flat_map(finish).collect()).collect()
 }
 
 /// Compares the verdicts `after` the traffic with what the clients got.
-fn judge(scene: &Scene, outcomes: &[Outcome], before: &Reports, after: &Reports) -> Option<Disagreement> {
-    let states = |reports: &Reports| scene.objects.each_ref().map(|it| reports.get(it).map_or(State::Unknown, state));
-    let (both, plan) = (states(after), &scene.plan);
+fn compare_with_clients(
+    scenario: &Scenario,
+    outcomes: &[AttemptResult],
+    before: &Reports,
+    after: &Reports,
+) -> Option<Disagreement> {
+    let states =
+        |reports: &Reports| scenario.objects.each_ref().map(|it| reports.get(it).map_or(ObjectState::Unknown, state));
+    let (both, plan) = (states(after), &scenario.plan);
     let [gateway, route] = both;
     let (none, all) = (outcomes.iter().all(Result::is_err), outcomes.iter().all(Result::is_ok));
-    let [own_gateway, object] = scene.objects.clone();
+    let [own_gateway, object] = scenario.objects.clone();
     // A warning that only points to Routes doesn't account for attempts that reach none.
     let is_warned = after.get(&own_gateway).into_iter().flat_map(findings).any(|it| it.code != ROUTES_FAIL.code());
-    let gateway_shows_it = plan.conduct.may_miss_route() && !plan.also_right_clients && is_warned;
-    let kind = if both.contains(&State::Unknown) {
+    let gateway_shows_it = plan.client_behavior.may_miss_route() && !plan.also_right_clients && is_warned;
+    let kind = if both.contains(&ObjectState::Unknown) {
         "the verdict is unknown although the proxy reports"
-    } else if none && route == State::Serving && !gateway_shows_it {
+    } else if none && route == ObjectState::Serving && !gateway_shows_it {
         "no client succeeds, but the verdict is ✓"
-    } else if all && both.contains(&State::Broken) {
+    } else if all && both.contains(&ObjectState::Broken) {
         "all clients succeed, but the verdict is ✗"
-    } else if plan.is_sound() && both.contains(&State::Broken) {
+    } else if plan.only_clients_can_fail() && both.contains(&ObjectState::Broken) {
         "only clients cause failures, but the verdict is ✗"
-    } else if plan.is_sound() && all && both != states(before) {
+    } else if plan.only_clients_can_fail() && all && both != states(before) {
         "nothing fails, but the traffic causes a warning"
     } else {
         return None;

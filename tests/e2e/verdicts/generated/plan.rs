@@ -1,6 +1,6 @@
 //! What a seed combines: a listener, a Route, policies, a backend and clients.
 
-use gateway_tests::dice::Dice;
+use gateway_tests::dice::SeededRng;
 use gateway_tests::traffic::client::Protocol;
 
 /// The kind of listener.
@@ -80,7 +80,7 @@ pub(super) enum Backend {
 
 /// What the clients do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Conduct {
+pub(super) enum ClientBehavior {
     Right,
     WrongHost,
     NoCredentials,
@@ -99,7 +99,7 @@ pub(super) enum Conduct {
     Cancels,
 }
 
-impl Conduct {
+impl ClientBehavior {
     /// Whether the attempts may end before the proxy has chosen a Route.
     pub(super) const fn may_miss_route(self) -> bool {
         !matches!(self, Self::Right | Self::NoCredentials | Self::WrongCredentials | Self::LargeBody | Self::Cancels)
@@ -122,17 +122,17 @@ pub(super) struct Plan {
     pub(super) backend: Backend,
     /// How many healthy endpoints follow it.
     pub(super) healthy_endpoints: usize,
-    pub(super) conduct: Conduct,
+    pub(super) client_behavior: ClientBehavior,
     /// Whether clients that do everything right connect too.
     pub(super) also_right_clients: bool,
 }
 
-fn pick<T: Copy>(dice: &mut Dice, choices: &[T]) -> T {
+fn pick<T: Copy>(dice: &mut SeededRng, choices: &[T]) -> T {
     *dice.pick(choices).expect("there is a choice")
 }
 
 /// One of `choices` in one of `odds` cases.
-fn sometimes<T: Copy>(dice: &mut Dice, odds: usize, choices: &[T]) -> Option<T> {
+fn sometimes<T: Copy>(dice: &mut SeededRng, odds: usize, choices: &[T]) -> Option<T> {
     (dice.below(odds) == 0).then(|| pick(dice, choices))
 }
 
@@ -141,7 +141,7 @@ impl Plan {
     pub(super) fn new(seed: u64) -> Self {
         use Listener::{Http, Https, MutualTls, Passthrough, Tcp, Terminate, Udp};
         // Without the factor, neighboring seeds would start with similar numbers.
-        let dice = &mut Dice::new(seed.wrapping_mul(0xd134_2543_de82_ef95));
+        let dice = &mut SeededRng::new(seed.wrapping_mul(0xd134_2543_de82_ef95));
         let listener = pick(dice, &[Http, Http, Http, Http, Https, Https, MutualTls, Passthrough, Terminate, Tcp, Udp]);
         let mut plan = Self {
             listener,
@@ -162,7 +162,7 @@ impl Plan {
             on_gateway: dice.below(3) == 0,
             backend: Backend::Healthy,
             healthy_endpoints: pick(dice, &[0, 0, 0, 0, 1, 2]),
-            conduct: Conduct::Right,
+            client_behavior: ClientBehavior::Right,
             also_right_clients: false,
         };
         if plan.is_http() {
@@ -172,17 +172,17 @@ impl Plan {
         }
         plan.backend = sometimes(dice, 2, &plan.backend_faults()).unwrap_or(Backend::Healthy);
         if listener != Udp {
-            plan.conduct = sometimes(dice, 2, &plan.client_faults()).unwrap_or(Conduct::Right);
+            plan.client_behavior = sometimes(dice, 2, &plan.client_faults()).unwrap_or(ClientBehavior::Right);
         }
-        plan.also_right_clients = plan.conduct != Conduct::Right && dice.below(4) == 0;
-        if plan.conduct == Conduct::Cancels {
+        plan.also_right_clients = plan.client_behavior != ClientBehavior::Right && dice.below(4) == 0;
+        if plan.client_behavior == ClientBehavior::Cancels {
             // With a faster backend, the proxy could finish a response that the client has given up.
             (plan.backend, plan.healthy_endpoints) = (Backend::Slow, 0);
         }
         plan
     }
 
-    fn choose_http_features(&mut self, dice: &mut Dice) {
+    fn choose_http_features(&mut self, dice: &mut SeededRng) {
         use Filter::{DirectResponse, MirrorToClosedPort, Redirect, Rewrite, SetHeader};
         use Security::{AddressList, ApiKey, BasicAuth, Cors, ExtAuth, ExtAuthDown, ExtAuthFailsOpen, Jwt};
         use Traffic::{
@@ -226,15 +226,15 @@ impl Plan {
         faults
     }
 
-    fn client_faults(&self) -> Vec<Conduct> {
-        use Conduct::{
+    fn client_faults(&self) -> Vec<ClientBehavior> {
+        use ClientBehavior::{
             Cancels, Distrusts, ForeignCertificate, Junk, LargeBody, LargeHeaders, NoCertificate, NoCredentials,
             NoProxyHeader, NoSni, Right, WrongCredentials, WrongHost, WrongTls,
         };
         let is_forwarded = !matches!(self.filter, Some(Filter::Redirect | Filter::DirectResponse));
         let may_cancel = self.is_http() && is_forwarded && self.protocol != Protocol::Preflight;
         let has_tls = self.has_tls();
-        let faults: [(bool, &[Conduct]); 9] = [
+        let faults: [(bool, &[ClientBehavior]); 9] = [
             (self.listener == Listener::Tcp, &[Right]),
             (self.is_http() || has_tls, &[WrongHost, WrongTls]),
             (self.is_http(), &[Junk, LargeHeaders]),
@@ -246,7 +246,7 @@ impl Plan {
             (self.proxy_protocol, &[NoProxyHeader, NoProxyHeader, NoProxyHeader]),
             (self.security.is_some(), &[NoCredentials, WrongCredentials, WrongCredentials]),
         ];
-        let mut faults: Vec<Conduct> =
+        let mut faults: Vec<ClientBehavior> =
             faults.iter().filter(|(applies, _)| *applies).flat_map(|it| it.1).copied().collect();
         if self.traffic == Some(Traffic::BodyLimit) {
             faults.extend([LargeBody; 4]);
@@ -265,7 +265,7 @@ impl Plan {
     }
 
     /// Whether only a client can cause a failure.
-    pub(super) fn is_sound(&self) -> bool {
+    pub(super) fn only_clients_can_fail(&self) -> bool {
         use Traffic::{AbortAll, AbortHalf, NoParallelRequests, Timeout};
         matches!(self.backend, Backend::Healthy | Backend::Slow)
             && !matches!(self.traffic, Some(AbortAll | AbortHalf | NoParallelRequests | Timeout))

@@ -3,29 +3,29 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use gateway_tests::certificates::{Authority, config_map, secret};
+use gateway_tests::certificates::{TestCa, config_map, secret};
 use gateway_tests::envoy::free_port;
-use gateway_tests::oidc::ANN;
+use gateway_tests::oidc::ANN_TOKEN;
 use gateway_tests::traffic::client::{BODY, Client, Protocol};
 use gateway_tests::traffic::server::{Behavior, Reply, Server};
 
-use super::plan::{Backend, Conduct, Filter, Listener, Lua, Plan, Security, Traffic};
+use super::plan::{Backend, ClientBehavior, Filter, Listener, Lua, Plan, Security, Traffic};
 use crate::verdicts::manifests::{self, CLIENT_VALIDATION, ERROR_PAGE, HOST, HTTPS, backend_ref, backend_refs};
 
 /// How long a slow backend takes: longer than the timeout policy allows, and than a client that cancels waits.
 const SLOW: Duration = Duration::from_secs(2);
 
 /// What the seeds of one agent share. They have one Envoy, because their class merges Gateways.
-pub(super) struct Shared {
-    authority: Authority,
+pub(super) struct SharedObjects {
+    authority: TestCa,
     _authorizer: Server,
     _closed: Server,
     pub(super) manifests: Vec<String>,
 }
 
-impl Shared {
+impl SharedObjects {
     pub(super) async fn start() -> Self {
-        let authority = Authority::new();
+        let authority = TestCa::new();
         let authorizer = Server::start(Behavior::script(|request| match request.headers.get("authorization") {
             Some(value) if value == "right" => Reply::Success,
             Some(_) => Reply::Status(403),
@@ -55,7 +55,7 @@ impl Shared {
 }
 
 /// One seed. All its objects are called `seed-N`.
-pub(super) struct Scene {
+pub(super) struct Scenario {
     pub(super) seed: u64,
     pub(super) plan: Plan,
     /// Its Gateway and its Route, as `KIND/NAME`.
@@ -65,8 +65,8 @@ pub(super) struct Scene {
     _servers: Vec<Server>,
 }
 
-impl Scene {
-    pub(super) async fn start(seed: u64, shared: &Shared) -> Self {
+impl Scenario {
+    pub(super) async fn start(seed: u64, shared: &SharedObjects) -> Self {
         let (plan, name, port) = (Plan::new(seed), format!("seed-{seed}"), free_port());
         let mut servers = Vec::new();
         for backend in std::iter::once(plan.backend).chain(vec![Backend::Healthy; plan.healthy_endpoints]) {
@@ -82,8 +82,10 @@ impl Scene {
             manifests::backend(&name, &servers.iter().map(|server| server.port).collect::<Vec<_>>(), ""),
         ];
         manifests.extend(policies(&plan, &name, &objects));
-        let conducts = std::iter::once(plan.conduct).chain(plan.also_right_clients.then_some(Conduct::Right));
-        let clients = conducts.map(|conduct| client(&plan, conduct, port, &shared.authority)).collect();
+        let client_behaviors =
+            std::iter::once(plan.client_behavior).chain(plan.also_right_clients.then_some(ClientBehavior::Right));
+        let clients =
+            client_behaviors.map(|client_behavior| client(&plan, client_behavior, port, &shared.authority)).collect();
         Self { seed, plan, objects, manifests, clients, _servers: servers }
     }
 }
@@ -173,7 +175,7 @@ fn lua(lua: Lua) -> String {
     })
 }
 
-fn behavior(plan: &Plan, backend: Backend, authority: &Authority) -> Behavior {
+fn behavior(plan: &Plan, backend: Backend, authority: &TestCa) -> Behavior {
     match (backend, plan.listener) {
         (Backend::Healthy, Listener::Udp) => Behavior::UdpEcho,
         (Backend::Silent, Listener::Udp) => Behavior::UdpSilent,
@@ -197,8 +199,8 @@ fn behavior(plan: &Plan, backend: Backend, authority: &Authority) -> Behavior {
     }
 }
 
-fn client(plan: &Plan, conduct: Conduct, port: u16, authority: &Authority) -> Client {
-    let showing = |issuer: &Authority| Some(authority.client_showing(&issuer.certificate("ann.example.com")));
+fn client(plan: &Plan, client_behavior: ClientBehavior, port: u16, authority: &TestCa) -> Client {
+    let showing = |issuer: &TestCa| Some(authority.client_with_certificate(&issuer.certificate("ann.example.com")));
     let tls = if plan.listener == Listener::MutualTls {
         showing(authority)
     } else {
@@ -208,33 +210,35 @@ fn client(plan: &Plan, conduct: Conduct, port: u16, authority: &Authority) -> Cl
     if plan.lua.is_some() {
         client.path = "/cart";
     }
-    match (plan.security, conduct) {
-        (Some(Security::AddressList), Conduct::NoCredentials | Conduct::WrongCredentials) => {
+    match (plan.security, client_behavior) {
+        (Some(Security::AddressList), ClientBehavior::NoCredentials | ClientBehavior::WrongCredentials) => {
             client.from = Ipv4Addr::new(127, 0, 0, 2);
         }
-        (Some(Security::Cors), _) | (_, Conduct::WrongCredentials) => client.headers.extend(credentials(plan, conduct)),
-        (_, Conduct::NoCredentials) => {}
-        _ => client.headers.extend(credentials(plan, conduct)),
+        (Some(Security::Cors), _) | (_, ClientBehavior::WrongCredentials) => {
+            client.headers.extend(credentials(plan, client_behavior))
+        }
+        (_, ClientBehavior::NoCredentials) => {}
+        _ => client.headers.extend(credentials(plan, client_behavior)),
     }
-    match conduct {
-        Conduct::Right | Conduct::NoCredentials | Conduct::WrongCredentials => client,
-        Conduct::WrongHost => Client { host: "other.example.com", ..client },
-        Conduct::NoSni => Client { sni: false, ..client },
-        Conduct::NoCertificate => Client { tls: Some(authority.client_config()), ..client },
-        Conduct::ForeignCertificate => Client { tls: showing(&Authority::new()), ..client },
-        Conduct::Distrusts => Client { tls: Some(Authority::new().client_config()), ..client },
-        Conduct::WrongTls => Client { tls: (!plan.has_tls()).then(|| authority.client_config()), ..client },
-        Conduct::NoProxyHeader => Client { proxy_header: false, ..client },
-        Conduct::Junk => Client { protocol: Protocol::Junk, ..client },
-        Conduct::LargeHeaders => client.header("x-large", &"a".repeat(100_000)),
-        Conduct::LargeBody => Client { body: 4096, ..client },
-        Conduct::Cancels => Client { patience: Duration::from_millis(700), ..client },
+    match client_behavior {
+        ClientBehavior::Right | ClientBehavior::NoCredentials | ClientBehavior::WrongCredentials => client,
+        ClientBehavior::WrongHost => Client { host: "other.example.com", ..client },
+        ClientBehavior::NoSni => Client { sni: false, ..client },
+        ClientBehavior::NoCertificate => Client { tls: Some(authority.client_config()), ..client },
+        ClientBehavior::ForeignCertificate => Client { tls: showing(&TestCa::new()), ..client },
+        ClientBehavior::Distrusts => Client { tls: Some(TestCa::new().client_config()), ..client },
+        ClientBehavior::WrongTls => Client { tls: (!plan.has_tls()).then(|| authority.client_config()), ..client },
+        ClientBehavior::NoProxyHeader => Client { proxy_header: false, ..client },
+        ClientBehavior::Junk => Client { protocol: Protocol::Junk, ..client },
+        ClientBehavior::LargeHeaders => client.header("x-large", &"a".repeat(100_000)),
+        ClientBehavior::LargeBody => Client { body: 4096, ..client },
+        ClientBehavior::Cancels => Client { timeout: Duration::from_millis(700), ..client },
     }
 }
 
 /// The header that the SecurityPolicy checks.
-fn credentials(plan: &Plan, conduct: Conduct) -> Option<(&'static str, String)> {
-    let token = format!("Bearer {ANN}");
+fn credentials(plan: &Plan, client_behavior: ClientBehavior) -> Option<(&'static str, String)> {
+    let token = format!("Bearer {ANN_TOKEN}");
     let (name, right, wrong) = match plan.security? {
         Security::Jwt => ("authorization", token.as_str(), "Bearer not.a.token"),
         Security::ApiKey => ("x-api-key", "right", "wrong"),
@@ -243,5 +247,5 @@ fn credentials(plan: &Plan, conduct: Conduct) -> Option<(&'static str, String)> 
         Security::ExtAuth | Security::ExtAuthDown | Security::ExtAuthFailsOpen => ("authorization", "right", "wrong"),
         Security::AddressList => return None,
     };
-    Some((name, if conduct == Conduct::WrongCredentials { wrong } else { right }.to_owned()))
+    Some((name, if client_behavior == ClientBehavior::WrongCredentials { wrong } else { right }.to_owned()))
 }

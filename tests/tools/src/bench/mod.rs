@@ -14,10 +14,10 @@ use anyhow::{Context as _, anyhow};
 use gateway_agent::translation::journal::Journal;
 use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::config::Config;
-use gateway_shared::pipeline::{self, Cache, Outcome};
+use gateway_shared::pipeline::{self, Cache, PipelineOutput};
 use gateway_shared::resources::{Resources, decode};
-use gateway_shared::xds::table::{Change, ResourceType};
-use gateway_tests::measuring::{FRAME, median, millis, route, service, slice};
+use gateway_shared::xds::table::{ResourceType, XdsResourceChange};
+use gateway_tests::measuring::{BASE_OBJECTS, endpoint_slice, median, millis, route, service};
 use rustix::time::{ClockId, clock_gettime};
 
 const SIZES: &[usize] = &[1_000, 5_000, 20_000];
@@ -80,7 +80,7 @@ fn measure(size: usize) -> anyhow::Result<()> {
         route_change.push(time);
         drop(std::mem::replace(&mut outcome, next));
 
-        resources.insert(object(&slice(index, round + 1))?);
+        resources.insert(object(&endpoint_slice(index, round + 1))?);
         let (next, time) = timed(&resources, &config, &mut cache)?;
         endpoint_change.push(time);
         what = changes(&outcome, &next);
@@ -94,7 +94,7 @@ fn measure(size: usize) -> anyhow::Result<()> {
         resources.insert(object(&route(index, "noted"))?);
         let next = pipeline::run(&resources, &config, &mut cache);
         let started = cpu()?;
-        noted(&journal, (&outcome.resources, &outcome), (&resources, &next));
+        record_in_journal(&journal, (&outcome.resources, &outcome), (&resources, &next));
         noting.push(cpu()? - started);
         outcome = next;
     }
@@ -110,7 +110,7 @@ fn measure(size: usize) -> anyhow::Result<()> {
 }
 
 /// What the agent has its journal note of one translation.
-fn noted(journal: &Journal, old: (&Resources, &Outcome), new: (&Resources, &Outcome)) {
+fn record_in_journal(journal: &Journal, old: (&Resources, &PipelineOutput), new: (&Resources, &PipelineOutput)) {
     let now = SystemTime::now();
     journal.changed(old.0, new.0, now, now);
     for (key, snapshot) in &new.1.snapshots {
@@ -122,7 +122,7 @@ fn noted(journal: &Journal, old: (&Resources, &Outcome), new: (&Resources, &Outc
 }
 
 /// What a journal takes that remembers all it can of these objects, in MiB; `rss` is what there was before.
-fn journal_mib(resources: &Resources, outcome: &Outcome, rss: f64) -> anyhow::Result<f64> {
+fn journal_mib(resources: &Resources, outcome: &PipelineOutput, rss: f64) -> anyhow::Result<f64> {
     let nothing = Resources::default();
     let now = SystemTime::now();
     let full = || {
@@ -141,14 +141,14 @@ fn journal_mib(resources: &Resources, outcome: &Outcome, rss: f64) -> anyhow::Re
     Ok(grown / f64::from(JOURNALS))
 }
 
-fn timed(resources: &Resources, config: &Config, cache: &mut Cache) -> anyhow::Result<(Outcome, Duration)> {
+fn timed(resources: &Resources, config: &Config, cache: &mut Cache) -> anyhow::Result<(PipelineOutput, Duration)> {
     let started = cpu()?;
     let outcome = pipeline::run(resources, config, cache);
     Ok((outcome, cpu()? - started))
 }
 
 /// The resources that differ between two outcomes, by type.
-fn changes(old: &Outcome, new: &Outcome) -> String {
+fn changes(old: &PipelineOutput, new: &PipelineOutput) -> String {
     let mut parts = Vec::new();
     for (key, snapshot) in &new.snapshots {
         let Some(before) = old.snapshots.get(key) else { continue };
@@ -157,7 +157,7 @@ fn changes(old: &Outcome, new: &Outcome) -> String {
                 .table
                 .of(kind)
                 .changes(snapshot.table.of(kind))
-                .filter(|change| matches!(change, Change::Updated(_) | Change::Removed(_)))
+                .filter(|change| matches!(change, XdsResourceChange::Updated(_) | XdsResourceChange::Removed(_)))
                 .count();
             if count > 0 {
                 parts.push(format!("{count} {}", kind.label()));
@@ -169,13 +169,13 @@ fn changes(old: &Outcome, new: &Outcome) -> String {
 
 fn objects(size: usize) -> anyhow::Result<Vec<AnyObject>> {
     let mut objects = Vec::with_capacity(3 * size + 3);
-    for text in FRAME {
+    for text in BASE_OBJECTS {
         objects.push(object(text)?);
     }
     for index in 0..size {
         objects.push(object(&route(index, "v"))?);
         objects.push(object(&service(index))?);
-        objects.push(object(&slice(index, 0))?);
+        objects.push(object(&endpoint_slice(index, 0))?);
     }
     Ok(objects)
 }

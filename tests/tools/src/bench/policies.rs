@@ -5,18 +5,18 @@
 use std::time::Duration;
 
 use gateway_shared::config::Config;
-use gateway_shared::ir::served::Served;
-use gateway_shared::pipeline::{Cache, Outcome};
+use gateway_shared::ir::served::XdsBuildReport;
+use gateway_shared::pipeline::{Cache, PipelineOutput};
 use gateway_shared::resources::Resources;
 use gateway_shared::translate::status::object::{HeldFleets, Statuses, object_statuses};
 
-use super::{cpu, median, millis, object, route, service, slice, timed};
+use super::{cpu, endpoint_slice, median, millis, object, route, service, timed};
 
 /// How often each change is made; the median is printed.
 const ROUNDS: usize = 5;
 
 /// What is said of translations that are sent to nobody.
-static NOTHING: Served = Served { patched: Vec::new(), refused: Vec::new() };
+static NOTHING_SERVED: XdsBuildReport = XdsBuildReport { patched: Vec::new(), refused: Vec::new() };
 
 /// What there is beside the Gateway.
 struct Row {
@@ -92,11 +92,11 @@ pub(super) fn measure(size: Option<usize>) -> anyhow::Result<()> {
 
 fn measure_row(row: &Row, size: usize) -> anyhow::Result<()> {
     let Row { what, size: _, policies, policy, routes, one_service } = row;
-    let mut objects = super::FRAME.into_iter().map(object).collect::<anyhow::Result<Vec<_>>>()?;
+    let mut objects = super::BASE_OBJECTS.into_iter().map(object).collect::<anyhow::Result<Vec<_>>>()?;
     for index in 0..routes(size) {
         let route = route(index, "v");
         let route = if *one_service { route.replace(&format!(r#""s{index}""#), r#""s0""#) } else { route };
-        objects.extend([object(&route)?, object(&service(index))?, object(&slice(index, 0))?]);
+        objects.extend([object(&route)?, object(&service(index))?, object(&endpoint_slice(index, 0))?]);
     }
     for index in 0..policies(size) {
         objects.push(object(&policy(index, 0))?);
@@ -105,18 +105,18 @@ fn measure_row(row: &Row, size: usize) -> anyhow::Result<()> {
     let (config, mut cache) = (Config::default(), Cache::default());
     let (mut outcome, cold) = timed(&resources, &config, &mut cache)?;
     let started = cpu()?;
-    drop(object_statuses(&resources, &config, &outcome.translation, None, &NOTHING));
+    drop(object_statuses(&resources, &config, &outcome.translation, None, &NOTHING_SERVED));
     let all = cpu()? - started;
 
     let mut times: [Vec<Duration>; 4] = Default::default();
     for round in 1..=ROUNDS {
         let [one, its_status, unrelated, no_status] = &mut times;
         let changes = [(policy(0, round), one, its_status), (on_nothing(round), unrelated, no_status)];
-        for (text, translation, told) in changes {
+        for (text, translation, status_times) in changes {
             resources.insert(object(&text)?);
             let (next, time) = timed(&resources, &config, &mut cache)?;
             translation.push(time);
-            told.push(telling(&config, &outcome, &next)?);
+            status_times.push(status_update_time(&config, &outcome, &next)?);
             outcome = next;
         }
     }
@@ -127,7 +127,7 @@ fn measure_row(row: &Row, size: usize) -> anyhow::Result<()> {
 }
 
 /// How long it takes to find whose status may be another, and to make these.
-fn telling(config: &Config, old: &Outcome, new: &Outcome) -> anyhow::Result<Duration> {
+fn status_update_time(config: &Config, old: &PipelineOutput, new: &PipelineOutput) -> anyhow::Result<Duration> {
     let held = HeldFleets::new();
     let of = |outcome| statuses(config, &held, outcome);
     let started = cpu()?;
@@ -136,22 +136,22 @@ fn telling(config: &Config, old: &Outcome, new: &Outcome) -> anyhow::Result<Dura
     Ok(cpu()? - started)
 }
 
-fn statuses<'o>(config: &'o Config, held: &'o HeldFleets, outcome: &'o Outcome) -> Statuses<'o> {
-    let Outcome { resources, translation, config: _, snapshots: _ } = outcome;
-    Statuses { resources, config, translation, live: None, held, served: &NOTHING }
+fn statuses<'o>(config: &'o Config, held: &'o HeldFleets, outcome: &'o PipelineOutput) -> Statuses<'o> {
+    let PipelineOutput { resources, translation, config: _, snapshots: _ } = outcome;
+    Statuses { resources, config, translation, live: None, held, served: &NOTHING_SERVED }
 }
 
 /// Limits the time of requests for the whole Gateway; the first one counts.
 fn on_gateway(index: usize, value: usize) -> String {
-    in_time(index, "Gateway", "edge", value)
+    timeout_policy(index, "Gateway", "edge", value)
 }
 
 /// The same for the first route.
 fn on_route(index: usize, value: usize) -> String {
-    in_time(index, "HTTPRoute", "r0", value)
+    timeout_policy(index, "HTTPRoute", "r0", value)
 }
 
-fn in_time(index: usize, target: &str, name: &str, value: usize) -> String {
+fn timeout_policy(index: usize, target: &str, name: &str, value: usize) -> String {
     let asks = format!(r#""timeout":{{"http":{{"requestTimeout":"{}s"}}}}"#, value + 1);
     policy("BackendTrafficPolicy", index, target, name, &asks)
 }

@@ -3,19 +3,19 @@
 use std::sync::Arc;
 
 use gateway_shared::api::kubernetes::metadata::Object as _;
-use gateway_shared::pipeline::{self, Outcome};
+use gateway_shared::pipeline::{self, PipelineOutput};
 use gateway_shared::reports::explain;
-use gateway_shared::reports::facts::Facts;
+use gateway_shared::reports::facts::ExplainContext;
 use gateway_shared::reports::facts::sources::Sources;
 use gateway_shared::reports::filter::Filter;
-use gateway_shared::reports::question::{Kind, Question};
+use gateway_shared::reports::question::{ExplainKind, ExplainQuery};
 use gateway_shared::reports::status::status;
 use gateway_shared::trace::request::Request;
 use gateway_shared::trace::trace;
-use gateway_shared::xds::table::{Change, ResourceType};
-use gateway_tests::cases::Case;
+use gateway_shared::xds::table::{ResourceType, XdsResourceChange};
+use gateway_tests::cases::TranslationCase;
 use gateway_tests::cases::mutants::mutant;
-use gateway_tests::dice::Dice;
+use gateway_tests::dice::SeededRng;
 use gateway_tests::invariants;
 
 /// The most changes to one case.
@@ -43,51 +43,51 @@ const GARBAGE: &[&str] = &[
 ];
 
 /// A case with some of its values replaced, maybe objects of another one beside them, and maybe its text damaged.
-pub(super) fn broken(case: &Case, cases: &[Case], dice: &mut Dice) -> String {
+pub(super) fn mutate(case: &TranslationCase, cases: &[TranslationCase], rng: &mut SeededRng) -> String {
     let mut text = case.manifests.clone();
-    if dice.below(3) == 0
-        && let Some(other) = dice.pick(cases)
+    if rng.below(3) == 0
+        && let Some(other) = rng.pick(cases)
     {
         text = format!("{text}\n---\n{}", other.manifests);
     }
-    for _ in 0..dice.below(CHANGES) {
-        if let Some(mutant) = mutant(&text, dice) {
+    for _ in 0..rng.below(CHANGES) {
+        if let Some(mutant) = mutant(&text, rng) {
             text = mutant.manifests;
         }
     }
-    if dice.below(4) == 0 {
-        for _ in 0..=dice.below(3) {
-            damage(&mut text, dice);
+    if rng.below(4) == 0 {
+        for _ in 0..=rng.below(3) {
+            damage(&mut text, rng);
         }
     }
     text
 }
 
 /// Takes a piece out of a text, or puts one in.
-fn damage(text: &mut String, dice: &mut Dice) {
-    let place = |dice: &mut Dice| text.floor_char_boundary(dice.below(text.len()));
-    let (from, to) = (place(dice), place(dice));
-    match dice.below(3) {
-        0 => text.insert_str(from, dice.pick(GARBAGE).copied().unwrap_or_default()),
+fn damage(text: &mut String, rng: &mut SeededRng) {
+    let place = |rng: &mut SeededRng| text.floor_char_boundary(rng.below(text.len()));
+    let (from, to) = (place(rng), place(rng));
+    match rng.below(3) {
+        0 => text.insert_str(from, rng.pick(GARBAGE).copied().unwrap_or_default()),
         1 => text.replace_range(from..to.clamp(from, text.floor_char_boundary(from + 40)), ""),
         _ => text.truncate(from.max(to)),
     }
 }
 
 /// Does with manifests all that anybody does; says what is wrong with the result.
-pub(super) fn read(case: &Case, text: &str) -> Option<String> {
+pub(super) fn check(case: &TranslationCase, text: &str) -> Option<String> {
     let outcome = case.applied(text);
     let _statuses = case.statuses(&outcome);
-    ask(&outcome);
+    run_queries(&outcome);
     let tables = outcome.snapshots.iter().filter(|(_, snapshot)| snapshot.held_back.is_none());
-    let mut broken = tables.flat_map(|(_, snapshot)| invariants::broken(&snapshot.table));
+    let mut broken = tables.flat_map(|(_, snapshot)| invariants::violations(&snapshot.table));
     if let Some(broken) = broken.next() {
         return Some(broken);
     }
     // What was there before leaves no trace.
     let mut cache = pipeline::Cache::default();
-    case.after(&case.manifests, &mut cache);
-    let after = case.after(text, &mut cache);
+    case.applied_with_cache(&case.manifests, &mut cache);
+    let after = case.applied_with_cache(text, &mut cache);
     let mut fresh = outcome.snapshots.iter().filter(|(_, fresh)| fresh.held_back.is_none());
     fresh.find_map(|(key, fresh)| {
         let nothing = Arc::default();
@@ -98,21 +98,21 @@ pub(super) fn read(case: &Case, text: &str) -> Option<String> {
     })
 }
 
-fn name<'t>(change: &Change<'t>) -> &'t str {
+fn name<'t>(change: &XdsResourceChange<'t>) -> &'t str {
     match *change {
-        Change::Updated(resource) => &resource.name,
-        Change::Removed(name) => name,
+        XdsResourceChange::Updated(resource) => &resource.name,
+        XdsResourceChange::Removed(name) => name,
     }
 }
 
 /// Asks about every object, and where a request goes.
-fn ask(outcome: &Outcome) {
+fn run_queries(outcome: &PipelineOutput) {
     let sources = Sources::default();
-    let facts = Facts::new(outcome, &sources, None);
-    let _rows = status(&facts, &Filter::default());
-    for kind in Kind::all() {
+    let context = ExplainContext::new(outcome, &sources, None);
+    let _rows = status(&context, &Filter::default());
+    for kind in ExplainKind::all() {
         for key in outcome.resources.keys(kind.kind()) {
-            let _report = explain(&Question { kind, key, all: true }, &facts);
+            let _report = explain(&ExplainQuery { kind, key, all: true }, &context);
         }
     }
     for route in outcome.resources.http_routes().iter().take(4) {
@@ -121,7 +121,7 @@ fn ask(outcome: &Outcome) {
             let ports = gateway.spec.listeners.iter().take(2).map(|listener| listener.port);
             for port in ports {
                 if let Ok(request) = Request::parse("GET", &format!("http://{host}:{port}/a/b?c=d"), &[], None) {
-                    let _answer = trace(&facts, &request, Some(&gateway.key()));
+                    let _answer = trace(&context, &request, Some(&gateway.key()));
                 }
             }
         }

@@ -11,9 +11,9 @@ use gateway_shared::pipeline;
 use gateway_shared::resources::externals::Externals;
 use gateway_shared::resources::{Resources, decode};
 use gateway_shared::translate::status::object::object_statuses;
-use gateway_shared::xds::table::Table;
-use gateway_tests::certificates::{Authority, Pair};
-use gateway_tests::dice::Dice;
+use gateway_shared::xds::table::XdsResources;
+use gateway_tests::certificates::{CertAndKey, TestCa};
+use gateway_tests::dice::SeededRng;
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
 use gateway_tests::pieces::CONDITIONS;
 use serde_json::{Value, json};
@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 /// So many inputs that passed are kept to be broken further, if they are no longer than this.
 const KEPT: (usize, usize) = (256, 2048);
 /// The longest input, in bytes.
-const LONGEST: usize = 64 << 10;
+const MAX_INPUT_BYTES: usize = 64 << 10;
 /// What means something to one parser or another, with `|` in between.
 const PIECES: &str = "\0|\r|\n| |#|:|é|\u{feff}|\"|\\|\\u0000|\\n|{|}|[|]|,|null|-1|99999999999|=|%|/|/0|/-|~|..|*|[?@|$|@|?|[::1]|:0|-----";
 
@@ -60,25 +60,25 @@ pub(super) struct Input {
 }
 
 /// A parser with all that is around it.
-pub(super) struct Target {
+pub(super) struct FuzzTarget {
     parser: Parser,
-    around: Resources,
+    base_resources: Resources,
     config: Config,
     good: Vec<Input>,
     kept: Vec<Input>,
 }
 
-impl Target {
+impl FuzzTarget {
     /// # Errors
     /// When a good value doesn't pass: broken ones would then show nothing.
     pub(super) fn new(parser: Parser) -> anyhow::Result<Self> {
         let route = http_route("cart", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
-        let around =
+        let base_resources =
             decode::manifests("around", &file(&[GATEWAY, &route, &service("shop", "cart", &[("10.0.0.1", 80)])]));
-        let around = around.objects.into_iter().map(|decoded| decoded.object).collect();
+        let base_resources = base_resources.objects.into_iter().map(|decoded| decoded.object).collect();
         let config = Config { envoy_patch_policy_enabled: true, ..Config::default() };
-        let good = good(parser).into_iter().map(|(field, text)| Input { field, bytes: text.into() }).collect();
-        let target = Self { parser, around, config, good, kept: Vec::new() };
+        let good = valid_inputs(parser).into_iter().map(|(field, text)| Input { field, bytes: text.into() }).collect();
+        let target = Self { parser, base_resources, config, good, kept: Vec::new() };
         for input in &target.good {
             ensure!(target.served(input).is_some(), "{} doesn't pass", String::from_utf8_lossy(&input.bytes));
         }
@@ -86,28 +86,28 @@ impl Target {
     }
 
     /// One that passed, with some changes.
-    pub(super) fn broken(&self, dice: &mut Dice) -> Input {
-        let from = if self.kept.is_empty() || dice.below(2) == 0 { &self.good } else { &self.kept };
-        let mut input = dice.pick(from).cloned().unwrap_or(Input { field: "", bytes: Vec::new() });
-        for _ in 0..=dice.below(3) {
+    pub(super) fn mutated_input(&self, rng: &mut SeededRng) -> Input {
+        let from = if self.kept.is_empty() || rng.below(2) == 0 { &self.good } else { &self.kept };
+        let mut input = rng.pick(from).cloned().unwrap_or(Input { field: "", bytes: Vec::new() });
+        for _ in 0..=rng.below(3) {
             match pem::parse(&input.bytes) {
                 // What is inside has parsers of its own.
-                Ok(block) if dice.below(4) > 0 => {
+                Ok(block) if rng.below(4) > 0 => {
                     let mut inside = block.contents().to_vec();
-                    damage(&mut inside, dice);
+                    damage(&mut inside, rng);
                     input.bytes = pem::encode(&pem::Pem::new(block.tag(), inside)).into();
                 }
-                _ => damage(&mut input.bytes, dice),
+                _ => damage(&mut input.bytes, rng),
             }
         }
         input
     }
 
     /// Keeps one that passed, so that changes add up.
-    pub(super) fn remember(&mut self, input: &Input, dice: &mut Dice) {
+    pub(super) fn remember(&mut self, input: &Input, rng: &mut SeededRng) {
         let (most, longest) = KEPT;
         if self.kept.len() == most {
-            self.kept.swap_remove(dice.below(most));
+            self.kept.swap_remove(rng.below(most));
         }
         if input.bytes.len() <= longest {
             self.kept.push(input.clone());
@@ -115,8 +115,8 @@ impl Target {
     }
 
     /// What proxies are served with `input`, where no status has anything against it.
-    pub(super) fn served(&self, input: &Input) -> Option<Arc<Table>> {
-        let mut resources = self.around.clone();
+    pub(super) fn served(&self, input: &Input) -> Option<Arc<XdsResources>> {
+        let mut resources = self.base_resources.clone();
         if self.parser == Parser::Discovery {
             let oidc = [(ISSUER.into(), Ok(discovery::endpoints(&input.bytes).ok()?.into()))].into();
             resources.set_externals(Arc::new(Externals { oidc, ..Externals::default() }));
@@ -125,7 +125,8 @@ impl Target {
             resources.insert(decode::manifests(input.field, &object.to_string()).objects.pop()?.object);
         }
         let mut outcome = pipeline::run(&resources, &self.config, &mut pipeline::Cache::default());
-        let statuses = object_statuses(&resources, &self.config, &outcome.translation, None, &outcome.served());
+        let statuses =
+            object_statuses(&resources, &self.config, &outcome.translation, None, &outcome.xds_build_report());
         let is_refused = serde_json::to_string(&statuses).ok()?.contains(r#""reason":"Invalid"#);
         outcome.snapshots.pop_first().filter(|_| !is_refused).map(|(_, snapshot)| snapshot.table)
     }
@@ -172,7 +173,7 @@ impl Target {
 }
 
 /// Values that pass, by their field.
-fn good(parser: Parser) -> Vec<(&'static str, String)> {
+fn valid_inputs(parser: Parser) -> Vec<(&'static str, String)> {
     match parser {
         Parser::Htpasswd => vec![(".htpasswd", PASSWORDS.to_owned())],
         Parser::Cel => vec![("cel", EXPRESSION.to_owned())],
@@ -190,28 +191,28 @@ fn good(parser: Parser) -> Vec<(&'static str, String)> {
             keys.map(|key| ("jwks", json!({"keys": [key]}).to_string())).into()
         }
         Parser::Pem => {
-            let authority = Authority::new();
-            let Pair { certificate, key } = authority.certificate("shop.example.com");
-            let (own, revoked) = (authority.certificate_of_its_own(), authority.revoked(&["gone.example.com"]));
+            let authority = TestCa::new();
+            let CertAndKey { certificate, key } = authority.certificate("shop.example.com");
+            let (own, revoked) = (authority.ca_pem(), authority.crl(&["gone.example.com"]));
             vec![("tls.crt", certificate), ("tls.key", key), ("ca.crt", own), ("ca.crl", revoked)]
         }
     }
 }
 
 /// Changes a byte, takes some out, puts some in, or repeats some up to thousands of times.
-fn damage(bytes: &mut Vec<u8>, dice: &mut Dice) {
-    let from = dice.below(bytes.len() + 1);
-    let reach = 2 << dice.below(6);
-    let to = bytes.len().min(from + dice.below(reach));
-    let added: Vec<u8> = match dice.below(6) {
-        0 | 1 => return bytes.get_mut(from).into_iter().for_each(|byte| *byte ^= 1 << dice.below(8)),
+fn damage(bytes: &mut Vec<u8>, rng: &mut SeededRng) {
+    let from = rng.below(bytes.len() + 1);
+    let reach = 2 << rng.below(6);
+    let to = bytes.len().min(from + rng.below(reach));
+    let added: Vec<u8> = match rng.below(6) {
+        0 | 1 => return bytes.get_mut(from).into_iter().for_each(|byte| *byte ^= 1 << rng.below(8)),
         2 => return drop(bytes.drain(from..to)),
-        3 => dice.pick(&PIECES.split('|').collect::<Vec<_>>()).copied().unwrap_or_default().into(),
-        4 => dice.text(CONDITIONS).into(),
-        _ => bytes.get(from..to).unwrap_or_default().repeat(1 << dice.below(13).min(dice.below(13))),
+        3 => rng.pick(&PIECES.split('|').collect::<Vec<_>>()).copied().unwrap_or_default().into(),
+        4 => rng.text(CONDITIONS).into(),
+        _ => bytes.get(from..to).unwrap_or_default().repeat(1 << rng.below(13).min(rng.below(13))),
     };
     bytes.splice(from..from, added);
-    bytes.truncate(LONGEST);
+    bytes.truncate(MAX_INPUT_BYTES);
 }
 
 /// A policy on the Gateway.

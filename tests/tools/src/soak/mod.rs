@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
 use gateway_tests::envoy;
-use gateway_tests::host::Host;
+use gateway_tests::host::StandaloneAgent;
 use tokio::time::{MissedTickBehavior, interval, sleep};
 
 use self::objects::Objects;
@@ -39,7 +39,7 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: &Args) -> anyhow::Result<bool> {
     raise_file_limit()?;
-    let mut host = Host::start(&binary("gateway-agent")?.to_string_lossy(), &envoy::find()?, &[]);
+    let mut host = StandaloneAgent::start(&binary("gateway-agent")?.to_string_lossy(), &envoy::find()?, &[]);
     let mut objects = Objects::create(host.objects(), envoy::free_port(), args.seed).await;
     println!("{} changes, {} kills, seed {}", args.changes, args.kills, args.seed);
     converge(&host, &objects).await?;
@@ -61,7 +61,7 @@ pub(crate) async fn run(args: &Args) -> anyhow::Result<bool> {
 }
 
 /// Makes all changes and kills. Returns the memory of the first and the last agent after warm-up, and at the end.
-async fn churn(args: &Args, host: &mut Host, objects: &mut Objects) -> anyhow::Result<[f64; 3]> {
+async fn churn(args: &Args, host: &mut StandaloneAgent, objects: &mut Objects) -> anyhow::Result<[f64; 3]> {
     let envoy = Process::find(&host.state(), "envoy")?;
     let warm_up = WARM_UP.min(args.changes / 10);
     let between = (args.changes / 2 - warm_up).checked_div(args.kills).unwrap_or_default();
@@ -93,13 +93,13 @@ async fn change(objects: &mut Objects, count: usize) -> anyhow::Result<()> {
 }
 
 /// The agent's settled memory in MiB, once Envoy serves all changes.
-async fn memory(host: &Host, objects: &Objects) -> anyhow::Result<f64> {
+async fn memory(host: &StandaloneAgent, objects: &Objects) -> anyhow::Result<f64> {
     converge(host, objects).await?;
     Process::find(&host.state(), "gateway-agent")?.settled().await
 }
 
 /// Waits until Envoy serves exactly what the files contain.
-async fn converge(host: &Host, objects: &Objects) -> anyhow::Result<()> {
+async fn converge(host: &StandaloneAgent, objects: &Objects) -> anyhow::Result<()> {
     let started = Instant::now();
     while let Err(error) = objects.verify().await {
         ensure!(started.elapsed() < Duration::from_mins(1), "{error:#}\n{}", last_lines(&host.log()));

@@ -5,9 +5,9 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, ensure};
 use gateway_tests::agent::write;
-use gateway_tests::backend::Backend;
+use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::{Connection, get, loopback};
-use gateway_tests::dice::Dice;
+use gateway_tests::dice::SeededRng;
 use gateway_tests::manifests::{GATEWAY, service};
 
 const ROUTES: usize = 200;
@@ -92,13 +92,13 @@ spec:
 
 /// A Service with two running backends, called `s<index>-0` and `s<index>-1`.
 struct Service {
-    backends: [Backend; 2],
+    backends: [EchoBackend; 2],
     /// The backend that is not an endpoint. With 2, both are endpoints.
     omitted: usize,
 }
 
 impl Service {
-    fn endpoints(&self) -> impl Iterator<Item = (usize, &Backend)> {
+    fn endpoints(&self) -> impl Iterator<Item = (usize, &EchoBackend)> {
         self.backends.iter().enumerate().filter(|(at, _)| *at != self.omitted)
     }
 }
@@ -109,7 +109,7 @@ pub(super) struct Objects {
     /// The number of changes so far, by kind.
     pub(super) changes: BTreeMap<&'static str, usize>,
     folder: PathBuf,
-    dice: Dice,
+    rng: SeededRng,
     routes: Vec<Route>,
     services: Vec<Service>,
 }
@@ -119,7 +119,8 @@ impl Objects {
     pub(super) async fn create(folder: PathBuf, port: u16, seed: u64) -> Self {
         let mut services = Vec::new();
         for index in 0..SERVICES {
-            let backends = [Backend::start(&format!("s{index}-0")).await, Backend::start(&format!("s{index}-1")).await];
+            let backends =
+                [EchoBackend::start(&format!("s{index}-0")).await, EchoBackend::start(&format!("s{index}-1")).await];
             services.push(Service { backends, omitted: 2 });
         }
         // These are the proportions that random changes lead to, so the configuration keeps its size.
@@ -129,7 +130,7 @@ impl Objects {
             ..Route::default()
         };
         let routes = (0..ROUTES).map(route).collect();
-        let objects = Self { port, changes: BTreeMap::new(), folder, dice: Dice::new(seed), routes, services };
+        let objects = Self { port, changes: BTreeMap::new(), folder, rng: SeededRng::new(seed), routes, services };
         (0..SERVICES).for_each(|index| objects.write_service(index));
         (0..ROUTES).for_each(|index| objects.write_route(index));
         objects.write_gateway(0);
@@ -139,20 +140,20 @@ impl Objects {
     /// Makes one random change, to one file.
     pub(super) fn change(&mut self) -> anyhow::Result<()> {
         let serial = 1 + self.changes.values().sum::<usize>();
-        let kind = match self.dice.below(10) {
+        let kind = match self.rng.below(10) {
             0 => {
                 self.write_gateway(serial);
                 "Namespace labels changed"
             }
             1 | 2 => {
-                let index = self.dice.below(SERVICES);
+                let index = self.rng.below(SERVICES);
                 let service = self.services.get_mut(index).context("no such Service")?;
-                service.omitted = (service.omitted + 1 + self.dice.below(2)) % 3;
+                service.omitted = (service.omitted + 1 + self.rng.below(2)) % 3;
                 self.write_service(index);
                 "endpoints changed"
             }
             3 => {
-                let index = PERMANENT + self.dice.below(ROUTES - PERMANENT);
+                let index = PERMANENT + self.rng.below(ROUTES - PERMANENT);
                 let route = self.routes.get_mut(index).context("no such route")?;
                 route.is_removed = !route.is_removed;
                 let kind = if route.is_removed { "routes removed" } else { "routes added" };
@@ -166,9 +167,9 @@ impl Objects {
     }
 
     fn edit_route(&mut self, serial: usize) -> anyhow::Result<&'static str> {
-        let index = self.dice.below(PERMANENT);
+        let index = self.rng.below(PERMANENT);
         let route = self.routes.get_mut(index).context("no such route")?;
-        let kind = match (self.dice.below(5), route.timeout) {
+        let kind = match (self.rng.below(5), route.timeout) {
             (0, _) => {
                 route.header = serial;
                 "headers edited"

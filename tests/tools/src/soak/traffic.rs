@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use gateway_tests::client::{Answer, Connection, get, loopback};
-use gateway_tests::dice::Dice;
+use gateway_tests::client::{Connection, TestResponse, get, loopback};
+use gateway_tests::dice::SeededRng;
 use tokio::task::JoinSet;
 
 use super::objects::{PATHS, PERMANENT, services_of};
@@ -31,7 +31,7 @@ pub(super) struct Tally {
 impl Traffic {
     pub(super) fn start(port: u16) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
-        let clients = (0..CLIENTS).map(|seed| client(port, Dice::new(seed), Arc::clone(&stop))).collect();
+        let clients = (0..CLIENTS).map(|seed| client(port, SeededRng::new(seed), Arc::clone(&stop))).collect();
         Self { stop, clients }
     }
 
@@ -47,11 +47,11 @@ impl Traffic {
     }
 }
 
-async fn client(port: u16, mut dice: Dice, stop: Arc<AtomicBool>) -> Tally {
+async fn client(port: u16, mut rng: SeededRng, stop: Arc<AtomicBool>) -> Tally {
     let (mut tally, mut kept, started) = (Tally::default(), None, Instant::now());
     while !stop.load(Ordering::SeqCst) {
-        let route = dice.below(PERMANENT);
-        let url = format!("r{route}.example.com{}", dice.pick(&PATHS).copied().unwrap_or("/"));
+        let route = rng.below(PERMANENT);
+        let url = format!("r{route}.example.com{}", rng.pick(&PATHS).copied().unwrap_or("/"));
         let result = send(&mut kept, port, &url).await;
         let describe = |what: String| format!("after {:.2?}, {url}: {what}", started.elapsed());
         tally.sent += 1;
@@ -71,7 +71,7 @@ async fn client(port: u16, mut dice: Dice, stop: Arc<AtomicBool>) -> Tally {
 }
 
 /// Sends one request and never retries. Only a connection that Envoy has closed or is about to close is replaced.
-async fn send(kept: &mut Option<Connection>, port: u16, url: &str) -> anyhow::Result<Answer> {
+async fn send(kept: &mut Option<Connection>, port: u16, url: &str) -> anyhow::Result<TestResponse> {
     let mut connection = match kept.take().filter(|connection| !connection.is_closed()) {
         Some(connection) => connection,
         None => Connection::open(loopback(port)).await?,

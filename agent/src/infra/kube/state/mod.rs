@@ -12,13 +12,13 @@ use gateway_shared::translate::fleets::fleet::Fleet;
 use gateway_shared::translate::translate::Translation;
 
 use super::covers;
-use super::desired::{Surroundings, Wanted, wanted};
-use super::diff::{self, Action, Applied, Decision, Situation, Why};
-use super::execute::{Done, Report};
-use super::existing::Store;
-use super::kinds::Id;
+use super::desired::{DesiredState, RenderContext, desired_state};
+use super::diff::{self, Action, ApplyReason, DiffInput, FleetActions, LastApplied};
+use super::execute::{CompletedStep, ReconcileResult};
+use super::existing::LiveObjects;
+use super::kinds::InfraObjectId;
 use super::live::{self, Nodes};
-use super::watches::{Change, Source, WatchEvent};
+use super::watches::{WatchChange, WatchEvent, WatchId};
 use crate::program::waiting::Backoff;
 
 #[cfg(test)]
@@ -28,35 +28,35 @@ pub(super) mod tests;
 const RETRY: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(15));
 
 /// How long to wait before rechecking a fleet that isn't ours.
-const LEFT_ALONE: Duration = Duration::from_mins(10);
+const FOREIGN_RECHECK: Duration = Duration::from_mins(10);
 
 /// How often to check that a borrowed object still exists. The watches only see our own.
-const BORROWED: Duration = Duration::from_mins(1);
+const BORROWED_RECHECK: Duration = Duration::from_mins(1);
 
 /// The reconciler's state.
 #[derive(Debug)]
-pub(super) struct State {
-    surroundings: Surroundings,
+pub(super) struct ReconcilerState {
+    surroundings: RenderContext,
     /// Watches that have not finished their initial list.
-    unseen: BTreeSet<Source>,
+    unsynced: BTreeSet<WatchId>,
     /// The errors of watches whose initial list is failing.
-    blind: BTreeMap<Source, String>,
-    store: Store,
+    failing_watches: BTreeMap<WatchId, String>,
+    store: LiveObjects,
     nodes: Nodes,
     translation: Option<Translation>,
     /// Whether deletes are allowed: only after all input was read once.
     complete: bool,
     fleets: BTreeMap<Arc<str>, FleetState>,
-    claims: BTreeMap<Id, Arc<str>>,
+    claims: BTreeMap<InfraObjectId, Arc<str>>,
     /// Fleets that need reconciling.
     dirty: BTreeSet<Arc<str>>,
     /// Fleets whose live status may have changed.
     touched: BTreeSet<Arc<str>>,
     live: LiveFleets,
     /// Whether nodes were listed.
-    nodes_seen: bool,
+    nodes_synced: bool,
     /// Whether the live status was published at least once.
-    told: bool,
+    has_published: bool,
 }
 
 /// The state of one fleet.
@@ -64,21 +64,21 @@ pub(super) struct State {
 struct FleetState {
     /// The inputs it was rendered from; `None` when it is no longer desired.
     made_from: Option<(Arc<Fleet>, Option<Arc<GatewayClass>>)>,
-    wanted: Wanted,
+    wanted: DesiredState,
     /// Whether it was ever desired.
-    known: bool,
+    was_desired: bool,
     /// Whether it turned out not to be ours.
-    left_alone: bool,
-    applied: BTreeMap<Id, Applied>,
+    is_foreign: bool,
+    applied: BTreeMap<InfraObjectId, LastApplied>,
     /// Someone else's object that it uses, and when to look for that again.
-    borrowed: Option<(Id, Instant)>,
+    borrowed: Option<(InfraObjectId, Instant)>,
     /// Whether its actions are being executed.
     busy: bool,
     backoff: Backoff,
     /// The earliest time for a retry.
     not_before: Option<Instant>,
     /// When to requeue it even if nothing changed.
-    again_at: Option<Instant>,
+    requeue_at: Option<Instant>,
     problem: Option<String>,
     failure: Option<String>,
 }
@@ -87,29 +87,29 @@ impl Default for FleetState {
     fn default() -> Self {
         Self {
             made_from: None,
-            wanted: Wanted::Keep(None),
-            known: false,
-            left_alone: false,
+            wanted: DesiredState::Keep(None),
+            was_desired: false,
+            is_foreign: false,
             applied: BTreeMap::new(),
             borrowed: None,
             busy: false,
             backoff: Backoff::new(RETRY.0, RETRY.1),
             not_before: None,
-            again_at: None,
+            requeue_at: None,
             problem: None,
             failure: None,
         }
     }
 }
 
-impl State {
+impl ReconcilerState {
     /// An empty state that waits for the initial lists of `sources`.
-    pub(super) fn new(surroundings: Surroundings, sources: impl IntoIterator<Item = Source>) -> Self {
+    pub(super) fn new(surroundings: RenderContext, sources: impl IntoIterator<Item = WatchId>) -> Self {
         Self {
             surroundings,
-            unseen: sources.into_iter().collect(),
-            blind: BTreeMap::new(),
-            store: Store::default(),
+            unsynced: sources.into_iter().collect(),
+            failing_watches: BTreeMap::new(),
+            store: LiveObjects::default(),
             nodes: Nodes::default(),
             translation: None,
             complete: false,
@@ -118,8 +118,8 @@ impl State {
             dirty: BTreeSet::new(),
             touched: BTreeSet::new(),
             live: LiveFleets::new(),
-            nodes_seen: false,
-            told: false,
+            nodes_synced: false,
+            has_published: false,
         }
     }
 
@@ -129,20 +129,18 @@ impl State {
     }
 
     /// Applies a watch event.
-    pub(super) fn see(&mut self, seen: WatchEvent) {
-        match seen {
+    pub(super) fn on_watch_event(&mut self, event: WatchEvent) {
+        match event {
             WatchEvent::Objects(source, change) => {
-                let concerned = self.see_objects(source, change);
+                let concerned = self.on_object_change(source, change);
                 self.dirty.extend(concerned.iter().cloned());
                 self.touched.extend(concerned);
             }
-            WatchEvent::Authority(Change::All(found)) => {
-                self.set_authority(found.into_iter().next().map(|((), pem)| pem))
-            }
-            WatchEvent::Authority(Change::Set((), pem)) => self.set_authority(Some(pem)),
-            WatchEvent::Authority(Change::Gone(())) => self.set_authority(None),
+            WatchEvent::Ca(WatchChange::Listed(found)) => self.set_ca(found.into_iter().next().map(|((), pem)| pem)),
+            WatchEvent::Ca(WatchChange::Set((), pem)) => self.set_ca(Some(pem)),
+            WatchEvent::Ca(WatchChange::Deleted(())) => self.set_ca(None),
             WatchEvent::Nodes(change) => {
-                self.nodes_seen = true;
+                self.nodes_synced = true;
                 apply_change(&mut self.nodes.nodes, change, |_| true);
                 self.touch_all();
             }
@@ -152,39 +150,44 @@ impl State {
                 apply_change(&mut self.nodes.endpoints, change, watched);
                 self.touch_all();
             }
-            WatchEvent::Authority(Change::Blind(words)) => tracing::warn!("{words}"),
+            WatchEvent::Ca(WatchChange::Failed(words)) => tracing::warn!("{words}"),
         }
     }
 
-    fn see_objects(&mut self, source: Source, change: Change<Id, super::existing::Existing>) -> Vec<Arc<str>> {
+    fn on_object_change(
+        &mut self,
+        source: WatchId,
+        change: WatchChange<InfraObjectId, super::existing::LiveObject>,
+    ) -> Vec<Arc<str>> {
         match change {
-            Change::Set(id, existing) => {
+            WatchChange::Set(id, existing) => {
                 self.wake_claimant(&id);
                 self.store.set(id, existing)
             }
-            Change::Gone(id) => {
+            WatchChange::Deleted(id) => {
                 self.wake_claimant(&id);
                 self.store.remove(&id, None)
             }
-            Change::All(found) => {
-                let there: BTreeSet<&Id> = found.iter().map(|(id, _)| id).collect();
-                let watched = |id: &Id| {
+            WatchChange::Listed(found) => {
+                let there: BTreeSet<&InfraObjectId> = found.iter().map(|(id, _)| id).collect();
+                let watched = |id: &InfraObjectId| {
                     Some(id.kind) == source.kind && source.namespace.as_ref().is_none_or(|it| **it == *id.namespace)
                 };
-                let gone: Vec<Id> = self.store.ids().filter(|id| watched(id) && !there.contains(id)).cloned().collect();
+                let gone: Vec<InfraObjectId> =
+                    self.store.ids().filter(|id| watched(id) && !there.contains(id)).cloned().collect();
                 let mut concerned: Vec<_> = gone.iter().flat_map(|id| self.store.remove(id, None)).collect();
                 concerned.extend(found.into_iter().flat_map(|(id, existing)| self.store.set(id, existing)));
-                self.unseen.remove(&source);
-                self.claim();
-                if self.blind.remove(&source).is_some() {
+                self.unsynced.remove(&source);
+                self.assign_names();
+                if self.failing_watches.remove(&source).is_some() {
                     self.touch_all();
                 }
                 concerned
             }
-            Change::Blind(words) => {
-                if self.unseen.contains(&source) {
+            WatchChange::Failed(words) => {
+                if self.unsynced.contains(&source) {
                     tracing::warn!("{words}");
-                    self.blind.insert(source, words);
+                    self.failing_watches.insert(source, words);
                     self.touch_all();
                 }
                 Vec::new()
@@ -192,26 +195,26 @@ impl State {
         }
     }
 
-    fn set_authority(&mut self, pem: Option<String>) {
+    fn set_ca(&mut self, pem: Option<String>) {
         let pem = pem.map(Arc::from);
         if self.surroundings.settings.ca_certificate != pem {
             self.surroundings.settings.ca_certificate = pem;
-            self.want(true);
+            self.update_desired(true);
         }
     }
 
     /// Applies a new translation. `complete` is whether it was made from all input, with nothing missing.
-    pub(super) fn translated(&mut self, translation: &Translation, complete: bool) {
+    pub(super) fn on_translation(&mut self, translation: &Translation, complete: bool) {
         if complete && !self.complete {
             self.complete = true;
             self.dirty.extend(self.store.fleets().cloned());
         }
         self.translation = Some(translation.clone());
-        self.want(false);
+        self.update_desired(false);
     }
 
     /// Computes the desired state of every fleet whose inputs changed, or of every fleet if `all`.
-    fn want(&mut self, all: bool) {
+    fn update_desired(&mut self, all: bool) {
         let Some(translation) = &self.translation else { return };
         let mut changed = false;
         for (key, fleet) in &translation.fleets {
@@ -227,9 +230,9 @@ impl State {
             if same && !all {
                 continue;
             }
-            let now = wanted(fleet, class, &self.surroundings);
+            let now = desired_state(fleet, class, &self.surroundings);
             let came = state.made_from.is_none();
-            (state.known, state.left_alone) = (true, false);
+            (state.was_desired, state.is_foreign) = (true, false);
             state.made_from = Some((Arc::clone(fleet), class.map(|class| Arc::clone(&class.class))));
             self.touched.insert(Arc::clone(key));
             if came || state.wanted != now {
@@ -246,7 +249,7 @@ impl State {
                 continue;
             }
             if state.made_from.take().is_some() {
-                state.wanted = Wanted::Keep(None);
+                state.wanted = DesiredState::Keep(None);
                 state.not_before = None;
                 changed = true;
                 self.dirty.insert(Arc::clone(key));
@@ -257,15 +260,15 @@ impl State {
             }
         }
         if changed {
-            self.claim();
+            self.assign_names();
         }
     }
 
     /// Assigns each object name to a fleet: the one that owns the live object, else the first that wants it.
-    fn claim(&mut self) {
-        let mut claims: BTreeMap<Id, Arc<str>> = BTreeMap::new();
+    fn assign_names(&mut self) {
+        let mut claims: BTreeMap<InfraObjectId, Arc<str>> = BTreeMap::new();
         for (key, state) in &self.fleets {
-            let Wanted::Objects(objects) = &state.wanted else { continue };
+            let DesiredState::Objects(objects) = &state.wanted else { continue };
             for object in objects.iter() {
                 let has_it = || self.store.get(&object.id).is_some_and(|it| it.fleet.as_ref() == Some(key));
                 if !claims.contains_key(&object.id) || has_it() {
@@ -283,20 +286,20 @@ impl State {
     }
 
     /// Requeues the fleet that claims the name `id`, after that object changed.
-    fn wake_claimant(&mut self, id: &Id) {
+    fn wake_claimant(&mut self, id: &InfraObjectId) {
         self.dirty.extend(self.claims.get(id).cloned());
     }
 
-    /// The next actions, for up to `at_most` fleets. The caller must report each fleet's result to [`State::done`].
+    /// The next actions, for up to `at_most` fleets. The caller must report each fleet's result to [`ReconcilerState::done`].
     pub(super) fn next(&mut self, now: Instant, at_most: usize) -> Vec<(Arc<str>, Vec<Action>)> {
         if self.translation.is_none() {
             return Vec::new();
         }
         let due = |at: Option<Instant>| at.is_some_and(|at| at <= now);
         for (key, state) in &mut self.fleets {
-            if due(state.again_at) {
-                state.again_at = None;
-                state.left_alone = false;
+            if due(state.requeue_at) {
+                state.requeue_at = None;
+                state.is_foreign = false;
                 self.dirty.insert(Arc::clone(key));
             }
         }
@@ -306,11 +309,11 @@ impl State {
                 break;
             }
             let waits = |state: &FleetState| state.busy || state.not_before.is_some_and(|until| until > now);
-            if !self.is_seen(&key) || self.fleets.get(&key).is_some_and(waits) {
+            if !self.is_synced(&key) || self.fleets.get(&key).is_some_and(waits) {
                 continue;
             }
             self.dirty.remove(&key);
-            let Decision { actions, problem, again_at } = self.decide(&key, now);
+            let FleetActions { actions, problem, requeue_at } = self.decide(&key, now);
             let state = self.fleets.entry(Arc::clone(&key)).or_default();
             if state.problem != problem {
                 if let Some(problem) = &problem {
@@ -319,11 +322,11 @@ impl State {
                 state.problem = problem;
                 self.touched.insert(Arc::clone(&key));
             }
-            state.again_at = again_at;
+            state.requeue_at = requeue_at;
             if !actions.is_empty() {
                 state.busy = true;
                 tasks.push((key, actions));
-            } else if state.made_from.is_none() && !state.left_alone && state.problem.is_none() {
+            } else if state.made_from.is_none() && !state.is_foreign && state.problem.is_none() {
                 self.fleets.remove(&key);
             }
         }
@@ -331,54 +334,54 @@ impl State {
     }
 
     /// Whether all watches that cover the fleet have finished their initial list.
-    fn is_seen(&self, key: &str) -> bool {
-        !self.unseen.iter().any(|source| self.concerns(source, key))
+    fn is_synced(&self, key: &str) -> bool {
+        !self.unsynced.iter().any(|source| self.concerns(source, key))
     }
 
     /// Whether a watch covers the fleet's objects, which are in its Gateway's namespace or in the one all fleets share.
-    fn concerns(&self, source: &Source, key: &str) -> bool {
+    fn concerns(&self, source: &WatchId, key: &str) -> bool {
         let own = key.split_once('/').filter(|_| self.surroundings.gateway_namespace_mode);
         !matches!((&source.namespace, own), (Some(seen), Some((own, _))) if seen != own)
     }
 
-    fn decide(&self, key: &Arc<str>, now: Instant) -> Decision {
+    fn decide(&self, key: &Arc<str>, now: Instant) -> FleetActions {
         match self.fleets.get(key) {
             Some(FleetState { made_from: Some(_), wanted, applied, borrowed, .. }) => {
                 let Self { store, claims, complete, .. } = self;
                 let mut decision =
-                    diff::decide(&Situation { fleet: key, wanted, store, applied, claims, complete: *complete, now });
+                    diff::decide(&DiffInput { fleet: key, wanted, store, applied, claims, complete: *complete, now });
                 decision.actions.retain(|action| !self.deletes_shared(action));
                 if let Some((id, until)) = borrowed.as_ref().filter(|(_, until)| *until > now) {
-                    let is_lookup = |apply: &diff::Apply| apply.id == *id && apply.why == Why::MissingOrForeign;
+                    let is_lookup = |apply: &diff::Apply| apply.id == *id && apply.why == ApplyReason::MissingOrForeign;
                     decision.actions.retain(|action| !matches!(action, Action::Apply(apply) if is_lookup(apply)));
-                    decision.again_at = decision.again_at.into_iter().chain([*until]).min();
+                    decision.requeue_at = decision.requeue_at.into_iter().chain([*until]).min();
                 }
                 decision
             }
-            Some(FleetState { left_alone: true, again_at, .. }) => {
-                let again_at = again_at.or_else(|| now.checked_add(LEFT_ALONE));
-                Decision { again_at, ..Decision::default() }
+            Some(FleetState { is_foreign: true, requeue_at, .. }) => {
+                let requeue_at = requeue_at.or_else(|| now.checked_add(FOREIGN_RECHECK));
+                FleetActions { requeue_at, ..FleetActions::default() }
             }
             // In the controller namespace every fleet is ours. In a Gateway's namespace, a fleet we never served may be
             // another controller's, and is garbage-collected with its Gateway.
             state if self.complete => {
-                let known = state.is_some_and(|state| state.known);
+                let known = state.is_some_and(|state| state.was_desired);
                 if !known && self.surroundings.gateway_namespace_mode {
-                    return Decision::default();
+                    return FleetActions::default();
                 }
                 let mut actions = diff::tear_down(key, &self.store);
                 actions.retain(|action| !self.deletes_shared(action));
-                if !actions.is_empty() && self.translation.as_ref().is_some_and(|it| it.keeps(key)) {
+                if !actions.is_empty() && self.translation.as_ref().is_some_and(|it| it.keeps_current_config(key)) {
                     let problem = "its GatewayClass or Gateway is invalid (see its status), so the proxies are left unchanged \
                          until that is fixed";
-                    return Decision { problem: Some(problem.to_owned()), ..Decision::default() };
+                    return FleetActions { problem: Some(problem.to_owned()), ..FleetActions::default() };
                 }
                 if !actions.is_empty() && !self.is_served_otherwise(key) {
                     actions.insert(0, Action::Confirm { known });
                 }
-                Decision { actions, ..Decision::default() }
+                FleetActions { actions, ..FleetActions::default() }
             }
-            _ => Decision::default(),
+            _ => FleetActions::default(),
         }
     }
 
@@ -401,34 +404,36 @@ impl State {
     }
 
     /// Records that a fleet's task failed with an internal error; the fleet is retried later.
-    pub(super) fn broke_off(&mut self, fleet: Arc<str>, why: &str, now: Instant) {
+    pub(super) fn on_task_panic(&mut self, fleet: Arc<str>, why: &str, now: Instant) {
         let failure = format!("internal error in the agent while reconciling the proxies: {why}; retrying");
-        self.done(Report { fleet, done: Vec::new(), failure: Some(failure) }, now);
+        self.done(ReconcileResult { fleet, done: Vec::new(), failure: Some(failure) }, now);
     }
 
     /// Records the result of a fleet's actions.
-    pub(super) fn done(&mut self, report: Report, now: Instant) {
-        let Report { fleet, done, failure } = report;
+    pub(super) fn done(&mut self, report: ReconcileResult, now: Instant) {
+        let ReconcileResult { fleet, done, failure } = report;
         let state = self.fleets.entry(Arc::clone(&fleet)).or_default();
         state.busy = false;
         for step in done {
             match step {
-                Done::Applied { id, hash, why, existing } => {
+                CompletedStep::Applied { id, hash, why, existing } => {
                     let rewritten = match &state.wanted {
-                        Wanted::Objects(objects) => {
+                        DesiredState::Objects(objects) => {
                             let rendered = objects.iter().find(|object| object.id == id && object.hash == hash);
                             rendered.map(|object| covers::mismatches(&object.content, &existing.document()))
                         }
-                        Wanted::Keep(_) => None,
+                        DesiredState::Keep(_) => None,
                     };
                     let repairs = diff::repairs(state.applied.get(&id), &why, now);
                     let (uid, rewritten) = (existing.uid.clone(), rewritten.unwrap_or_default());
-                    state.applied.insert(id.clone(), Applied { uid, hash, rewritten, repairs, at: now });
+                    state.applied.insert(id.clone(), LastApplied { uid, hash, rewritten, repairs, at: now });
                     self.touched.extend(self.store.set(id, *existing));
                 }
-                Done::Borrowed(id) => state.borrowed = now.checked_add(BORROWED).map(|until| (id, until)),
-                Done::LeftAlone => state.left_alone = true,
-                Done::Deleted { id, uid } => {
+                CompletedStep::Borrowed(id) => {
+                    state.borrowed = now.checked_add(BORROWED_RECHECK).map(|until| (id, until))
+                }
+                CompletedStep::NotOurs => state.is_foreign = true,
+                CompletedStep::Deleted { id, uid } => {
                     state.applied.remove(&id);
                     self.dirty.extend(self.claims.get(&id).cloned());
                     self.touched.extend(self.store.remove(&id, Some(&uid)));
@@ -453,7 +458,7 @@ impl State {
     }
 
     /// Requeues every fleet on becoming leader: another replica may have applied something else meanwhile.
-    pub(super) fn lead(&mut self) {
+    pub(super) fn on_leadership(&mut self) {
         for (key, state) in &mut self.fleets {
             state.applied.clear();
             state.backoff.reset();
@@ -465,20 +470,20 @@ impl State {
 
     /// When the next retry or requeue is due.
     pub(super) fn wake_at(&self) -> Option<Instant> {
-        let seen = self.dirty.iter().filter(|key| self.is_seen(key));
+        let seen = self.dirty.iter().filter(|key| self.is_synced(key));
         let waiting = seen.filter_map(|key| self.fleets.get(key)).filter(|state| !state.busy);
-        let again = self.fleets.values().filter_map(|state| state.again_at);
+        let again = self.fleets.values().filter_map(|state| state.requeue_at);
         waiting.filter_map(|state| state.not_before).chain(again).min()
     }
 
     /// The live status of fleets, if it changed since the last call. `None` until every watch has finished its initial
     /// list or failed: a partial view would report running fleets as not running.
-    pub(super) fn news(&mut self) -> Option<LiveFleets> {
-        let shown = self.unseen.iter().all(|source| self.blind.contains_key(source));
-        if !shown || (self.needs_nodes() && !self.nodes_seen) {
+    pub(super) fn changed_status(&mut self) -> Option<LiveFleets> {
+        let shown = self.unsynced.iter().all(|source| self.failing_watches.contains_key(source));
+        if !shown || (self.needs_nodes() && !self.nodes_synced) {
             return None;
         }
-        let first = !std::mem::replace(&mut self.told, true);
+        let first = !std::mem::replace(&mut self.has_published, true);
         let before = self.live.clone();
         for key in std::mem::take(&mut self.touched) {
             let there = self.store.of_fleet(&key).next().is_some();
@@ -489,10 +494,10 @@ impl State {
                 continue;
             }
             let state = self.fleets.get(&key);
-            let names = |id: &Id| self.claims.get(id).is_some_and(|claimed| *claimed == key);
+            let names = |id: &InfraObjectId| self.claims.get(id).is_some_and(|claimed| *claimed == key);
             let mut live = live::fleet(&key, names, &self.store, &self.nodes);
             let own = state.and_then(|state| state.failure.clone().or_else(|| state.problem.clone()));
-            let blind = || self.blind.iter().find(|(source, _)| self.concerns(source, &key));
+            let blind = || self.failing_watches.iter().find(|(source, _)| self.concerns(source, &key));
             live.problem = own.or_else(|| blind().map(|(_, words)| words.clone()));
             self.live.insert(key, live);
         }
@@ -501,7 +506,7 @@ impl State {
 
     /// How many fleets are remembered.
     #[cfg(test)]
-    pub(super) fn remembered(&self) -> usize {
+    pub(super) fn tracked_fleets(&self) -> usize {
         self.fleets.len().max(self.dirty.len())
     }
 
@@ -512,14 +517,18 @@ impl State {
 }
 
 /// Applies a watch event to `known`. A relist replaces only the keys for which `watched` is true.
-fn apply_change<K: Ord + Clone, V>(known: &mut BTreeMap<K, V>, change: Change<K, V>, watched: impl Fn(&K) -> bool) {
+fn apply_change<K: Ord + Clone, V>(
+    known: &mut BTreeMap<K, V>,
+    change: WatchChange<K, V>,
+    watched: impl Fn(&K) -> bool,
+) {
     match change {
-        Change::All(found) => {
+        WatchChange::Listed(found) => {
             known.retain(|key, _| !watched(key));
             known.extend(found);
         }
-        Change::Set(key, value) => drop(known.insert(key, value)),
-        Change::Gone(key) => drop(known.remove(&key)),
-        Change::Blind(words) => tracing::warn!("{words}"),
+        WatchChange::Set(key, value) => drop(known.insert(key, value)),
+        WatchChange::Deleted(key) => drop(known.remove(&key)),
+        WatchChange::Failed(words) => tracing::warn!("{words}"),
     }
 }

@@ -11,28 +11,28 @@ use gateway_shared::api::gateway_api::gateway::Gateway;
 use gateway_shared::api::gateway_api::gateway_class::GatewayClass;
 use gateway_shared::config::Config;
 use gateway_shared::infra::object::InfraKind;
-use gateway_shared::infra::settings::Settings;
+use gateway_shared::infra::settings::InfraSettings;
 use gateway_shared::resources::Resources;
 use gateway_shared::translate::translate::{self, translate};
 use serde_json::json;
 
-use crate::infra::kube::desired::Surroundings;
+use crate::infra::kube::desired::RenderContext;
 use crate::infra::kube::diff::Action;
-use crate::infra::kube::execute::{Done, Report};
-use crate::infra::kube::existing::Existing;
-use crate::infra::kube::kinds::Id;
-use crate::infra::kube::state::State;
-use crate::infra::kube::watches::{Change, Source, WatchEvent};
+use crate::infra::kube::execute::{CompletedStep, ReconcileResult};
+use crate::infra::kube::existing::LiveObject;
+use crate::infra::kube::kinds::InfraObjectId;
+use crate::infra::kube::state::ReconcilerState;
+use crate::infra::kube::watches::{WatchChange, WatchEvent, WatchId};
 
 const NAMESPACE: &str = "envoy-gateway-system";
 
-fn services() -> Source {
-    Source { kind: Some(InfraKind::Service), namespace: Some(NAMESPACE.to_owned()) }
+fn services() -> WatchId {
+    WatchId { kind: Some(InfraKind::Service), namespace: Some(NAMESPACE.to_owned()) }
 }
 
-fn settings() -> Settings {
+fn settings() -> InfraSettings {
     let file: EnvoyGateway = serde_json::from_value(json!({})).unwrap();
-    Settings {
+    InfraSettings {
         file: Arc::new(file),
         controller_namespace: NAMESPACE.to_owned(),
         dns_domain: "cluster.local".to_owned(),
@@ -44,19 +44,19 @@ fn settings() -> Settings {
 
 /// A cluster in which every write goes well.
 struct World {
-    state: State,
+    state: ReconcilerState,
     config: Config,
-    cache: translate::Cache,
+    cache: translate::TranslationCache,
     now: Instant,
 }
 
 impl World {
     fn new() -> Self {
-        let surroundings = Surroundings { settings: settings(), gateway_namespace_mode: false };
+        let surroundings = RenderContext { settings: settings(), gateway_namespace_mode: false };
         Self {
-            state: State::new(surroundings, [services()]),
+            state: ReconcilerState::new(surroundings, [services()]),
             config: Config::default(),
-            cache: translate::Cache::default(),
+            cache: translate::TranslationCache::default(),
             now: Instant::now(),
         }
     }
@@ -64,7 +64,7 @@ impl World {
     fn translated(&mut self, objects: Vec<AnyObject>, complete: bool) {
         let resources: Resources = objects.into_iter().collect();
         let translation = translate(&resources, &self.config, &mut self.cache);
-        self.state.translated(&translation, complete);
+        self.state.on_translation(&translation, complete);
     }
 
     fn next(&mut self) -> Vec<(Arc<str>, Vec<Action>)> {
@@ -73,36 +73,36 @@ impl World {
 
     /// Does all there is to do, and gives words for it.
     fn settle(&mut self) -> Vec<String> {
-        let mut said = Vec::new();
+        let mut steps = Vec::new();
         loop {
             let tasks = self.next();
             if tasks.is_empty() {
-                return said;
+                return steps;
             }
             for (fleet, actions) in tasks {
-                let done = actions.into_iter().filter_map(|action| carry_out(action, &mut said)).collect();
-                self.state.done(Report { fleet, done, failure: None }, self.now);
+                let done = actions.into_iter().filter_map(|action| simulate(action, &mut steps)).collect();
+                self.state.done(ReconcileResult { fleet, done, failure: None }, self.now);
             }
         }
     }
 }
 
-fn carry_out(action: Action, said: &mut Vec<String>) -> Option<Done> {
+fn simulate(action: Action, steps: &mut Vec<String>) -> Option<CompletedStep> {
     match action {
         Action::Confirm { known } => {
-            said.push(format!("confirm, known: {known}"));
+            steps.push(format!("confirm, known: {known}"));
             None
         }
         Action::Delete { id, uid } => {
-            said.push(format!("delete {:?}", id.kind));
-            Some(Done::Deleted { id, uid })
+            steps.push(format!("delete {:?}", id.kind));
+            Some(CompletedStep::Deleted { id, uid })
         }
         Action::Apply(apply) => {
-            said.push(format!("apply {:?}", apply.id.kind));
+            steps.push(format!("apply {:?}", apply.id.kind));
             let mut content = serde_json::Value::clone(&apply.content);
             content["metadata"]["uid"] = json!("uid");
-            let (id, existing) = Existing::read(apply.id.kind, serde_json::from_value(content).unwrap()).unwrap();
-            Some(Done::Applied { id, hash: apply.hash, why: apply.why, existing: Box::new(existing) })
+            let (id, existing) = LiveObject::read(apply.id.kind, serde_json::from_value(content).unwrap()).unwrap();
+            Some(CompletedStep::Applied { id, hash: apply.hash, why: apply.why, existing: Box::new(existing) })
         }
     }
 }
@@ -139,7 +139,7 @@ fn gateway(addresses: serde_json::Value) -> AnyObject {
 }
 
 /// A Gateway with the EnvoyProxy `n/edge` of its own.
-fn gateway_of_its_own(name: &str) -> AnyObject {
+fn gateway_with_parameters(name: &str) -> AnyObject {
     let json = json!({
         "metadata": {"name": name, "namespace": "n", "uid": name},
         "spec": {
@@ -153,44 +153,44 @@ fn gateway_of_its_own(name: &str) -> AnyObject {
     serde_json::from_value::<Gateway>(json).unwrap().into()
 }
 
-const MADE: [&str; 4] = ["apply ServiceAccount", "apply ConfigMap", "apply Deployment", "apply Service"];
+const APPLY_ALL: [&str; 4] = ["apply ServiceAccount", "apply ConfigMap", "apply Deployment", "apply Service"];
 
 #[test]
-fn nothing_is_done_before_every_watch_has_shown_what_there_is() {
+fn reconciler_waits_for_the_initial_list_of_every_watch() {
     let mut world = World::new();
     world.translated(vec![class(), gateway(json!([]))], true);
     assert!(world.settle().is_empty());
-    world.state.see(WatchEvent::Objects(services(), Change::Blind("no right to".to_owned())));
-    let news = world.state.news().unwrap();
+    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Failed("no right to".to_owned())));
+    let news = world.state.changed_status().unwrap();
     assert_eq!(news["n/g"].problem.as_deref(), Some("no right to"));
-    world.state.see(WatchEvent::Objects(services(), Change::All(Vec::new())));
-    assert_eq!(world.settle(), MADE);
-    let news = world.state.news().unwrap();
+    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
+    assert_eq!(world.settle(), APPLY_ALL);
+    let news = world.state.changed_status().unwrap();
     assert_eq!(news["n/g"].problem, None);
     assert!(news["n/g"].service.is_some() && news["n/g"].workload.is_some());
-    assert_eq!(world.state.news(), None);
+    assert_eq!(world.state.changed_status(), None);
 }
 
 fn running() -> World {
     let mut world = World::new();
     world.translated(vec![class(), gateway(json!([]))], true);
-    world.state.see(WatchEvent::Objects(services(), Change::All(Vec::new())));
-    assert_eq!(world.settle(), MADE);
+    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
+    assert_eq!(world.settle(), APPLY_ALL);
     world
 }
 
 #[test]
-fn objects_belong_to_the_class() {
+fn fleet_objects_have_the_gateway_class_as_owner() {
     let mut world = World::new();
     world.translated(vec![class(), gateway(json!([]))], true);
-    world.state.see(WatchEvent::Objects(services(), Change::All(Vec::new())));
+    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
     let tasks = world.next();
     let Some(Action::Apply(apply)) = tasks[0].1.first() else { panic!("nothing to apply") };
     assert_eq!(apply.content["metadata"]["ownerReferences"][0]["uid"], "class");
 }
 
 #[test]
-fn a_gateway_that_fails_keeps_its_fleet() {
+fn invalid_gateway_keeps_its_fleet() {
     let mut world = running();
     world.translated(vec![class(), gateway(json!([{"type": "NamedAddress", "value": "x"}]))], true);
     assert!(world.settle().is_empty());
@@ -199,7 +199,7 @@ fn a_gateway_that_fails_keeps_its_fleet() {
 }
 
 #[test]
-fn a_fleet_nobody_asks_for_goes_once_that_is_certain() {
+fn fleet_of_deleted_gateway_is_confirmed_and_then_deleted() {
     let mut world = running();
     world.translated(vec![class()], true);
     let gone = world.settle();
@@ -207,89 +207,90 @@ fn a_fleet_nobody_asks_for_goes_once_that_is_certain() {
         gone,
         ["confirm, known: true", "delete Service", "delete Deployment", "delete ConfigMap", "delete ServiceAccount"]
     );
-    assert!(world.state.news().unwrap().is_empty());
+    assert!(world.state.changed_status().unwrap().is_empty());
 }
 
 #[test]
-fn what_an_earlier_agent_left_is_looked_into_and_not_before_everything_was_read() {
+fn orphaned_fleet_is_checked_only_once_the_input_is_complete() {
     let service = json!({"metadata": {"name": "s", "namespace": NAMESPACE, "labels": {
         "gateway.envoyproxy.io/owning-gateway-namespace": "n", "gateway.envoyproxy.io/owning-gateway-name": "old",
     }}});
-    let found: (Id, Existing) = Existing::read(InfraKind::Service, serde_json::from_value(service).unwrap()).unwrap();
+    let found: (InfraObjectId, LiveObject) =
+        LiveObject::read(InfraKind::Service, serde_json::from_value(service).unwrap()).unwrap();
     let mut world = World::new();
     world.translated(vec![class()], false);
-    world.state.see(WatchEvent::Objects(services(), Change::All(vec![found])));
+    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(vec![found])));
     assert!(world.settle().is_empty());
     world.translated(vec![class()], true);
     let tasks = world.next();
     assert!(matches!(tasks[0].1.as_slice(), [Action::Confirm { known: false }, Action::Delete { .. }]));
     let fleet = Arc::clone(&tasks[0].0);
-    world.state.done(Report { fleet, done: vec![Done::LeftAlone], failure: None }, world.now);
+    world.state.done(ReconcileResult { fleet, done: vec![CompletedStep::NotOurs], failure: None }, world.now);
     assert!(world.next().is_empty());
     world.now = world.state.wake_at().unwrap();
     assert_eq!(world.next().len(), 1, "later it is looked into again");
 }
 
 #[test]
-fn a_failure_is_told_and_tried_again_later() {
+fn failed_reconcile_is_reported_and_retried_after_backoff() {
     let mut world = World::new();
     world.translated(vec![class(), gateway(json!([]))], true);
-    world.state.see(WatchEvent::Objects(services(), Change::All(Vec::new())));
+    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
     let (fleet, _) = world.next().remove(0);
     assert!(world.next().is_empty(), "one at a time for each fleet");
-    world.state.done(Report { fleet, done: Vec::new(), failure: Some("refused".to_owned()) }, world.now);
-    assert_eq!(world.state.news().unwrap()["n/g"].problem.as_deref(), Some("refused"));
+    world.state.done(ReconcileResult { fleet, done: Vec::new(), failure: Some("refused".to_owned()) }, world.now);
+    assert_eq!(world.state.changed_status().unwrap()["n/g"].problem.as_deref(), Some("refused"));
     assert!(world.next().is_empty());
     assert_eq!(world.state.wake_at(), Some(world.now + Duration::from_millis(500)));
     world.now += Duration::from_millis(500);
-    assert_eq!(world.settle(), MADE);
-    assert_eq!(world.state.news().unwrap()["n/g"].problem, None);
+    assert_eq!(world.settle(), APPLY_ALL);
+    assert_eq!(world.state.changed_status().unwrap()["n/g"].problem, None);
 }
 
 #[test]
-fn who_leads_anew_trusts_nothing_it_applied_before() {
+fn regaining_leadership_reapplies_all_objects() {
     let mut world = running();
-    world.state.lead();
-    assert_eq!(world.settle(), MADE);
+    world.state.on_leadership();
+    assert_eq!(world.settle(), APPLY_ALL);
 }
 
-const GONE: [&str; 4] = ["delete Service", "delete Deployment", "delete ConfigMap", "delete ServiceAccount"];
+const DELETE_ALL: [&str; 4] = ["delete Service", "delete Deployment", "delete ConfigMap", "delete ServiceAccount"];
 
 #[test]
 fn merged_gateways_keep_their_fleet_while_the_parameters_of_the_class_are_missing() {
     let mut world = World::new();
     let merged = || parameters("p", json!({"mergeGateways": true}));
     world.translated(vec![class_with_parameters(), merged(), gateway(json!([]))], true);
-    world.state.see(WatchEvent::Objects(services(), Change::All(Vec::new())));
-    assert_eq!(world.settle(), MADE);
+    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
+    assert_eq!(world.settle(), APPLY_ALL);
 
     world.translated(vec![class_with_parameters(), gateway(json!([]))], true);
     assert!(world.settle().is_empty(), "nobody knows whether they are still merged");
-    let news = world.state.news().unwrap();
+    let news = world.state.changed_status().unwrap();
     assert!(news["eg"].service.is_some());
     assert!(news["eg"].problem.as_ref().unwrap().starts_with("its GatewayClass or Gateway is invalid"));
-    world.state.lead();
+    world.state.on_leadership();
     assert!(world.settle().is_empty(), "nor does another leader");
 
     world.translated(vec![class_with_parameters(), merged(), gateway(json!([]))], true);
-    assert_eq!(world.settle(), MADE, "what is there is applied anew");
-    assert_eq!(world.state.news().unwrap()["eg"].problem, None);
+    assert_eq!(world.settle(), APPLY_ALL, "what is there is applied anew");
+    assert_eq!(world.state.changed_status().unwrap()["eg"].problem, None);
 }
 
 #[test]
-fn a_fleet_that_was_kept_for_a_fault_goes_once_the_class_says_so() {
+fn fleet_kept_for_invalid_class_is_deleted_once_the_class_is_valid() {
     let mut world = World::new();
     let merged = parameters("p", json!({"mergeGateways": true}));
     world.translated(vec![class_with_parameters(), merged, gateway(json!([]))], true);
-    world.state.see(WatchEvent::Objects(services(), Change::All(Vec::new())));
-    assert_eq!(world.settle(), MADE);
+    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
+    assert_eq!(world.settle(), APPLY_ALL);
     world.translated(vec![class_with_parameters(), gateway(json!([]))], true);
     assert!(world.settle().is_empty());
     world.translated(vec![class_with_parameters()], true);
     assert!(world.settle().is_empty());
     world.translated(vec![class()], true);
-    assert_eq!(world.settle(), GONE);
-    assert!(world.state.news().unwrap().is_empty());
+    assert_eq!(world.settle(), DELETE_ALL);
+    assert!(world.state.changed_status().unwrap().is_empty());
 }
 
 #[test]
@@ -297,8 +298,8 @@ fn a_fleet_keeps_its_objects_while_the_parameters_of_its_class_are_missing() {
     let mut world = World::new();
     let internal = json!({"provider": {"type": "Kubernetes", "kubernetes": {"envoyService": {"type": "ClusterIP"}}}});
     world.translated(vec![class_with_parameters(), parameters("p", internal), gateway(json!([]))], true);
-    world.state.see(WatchEvent::Objects(services(), Change::All(Vec::new())));
-    assert_eq!(world.settle(), MADE);
+    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
+    assert_eq!(world.settle(), APPLY_ALL);
     world.translated(vec![class_with_parameters(), gateway(json!([]))], true);
     assert!(world.settle().is_empty(), "not even the Service, which the defaults would make public");
 }
@@ -308,101 +309,114 @@ fn a_name_passes_to_the_fleet_that_waits_for_it() {
     let fixed = json!({"provider": {"type": "Kubernetes", "kubernetes": {"envoyService": {"name": "edge"}}}});
     let edge = || parameters("edge", fixed.clone());
     let mut world = World::new();
-    world.translated(vec![class(), edge(), gateway_of_its_own("a")], true);
-    world.state.see(WatchEvent::Objects(services(), Change::All(Vec::new())));
-    assert_eq!(world.settle(), MADE);
-    world.translated(vec![class(), edge(), gateway_of_its_own("a"), gateway_of_its_own("b")], true);
-    assert_eq!(world.settle(), MADE[..3], "all of b but its Service, which a has");
-    assert!(world.state.news().unwrap()["n/b"].problem.as_ref().unwrap().contains("belongs to the proxies of n/a"));
+    world.translated(vec![class(), edge(), gateway_with_parameters("a")], true);
+    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
+    assert_eq!(world.settle(), APPLY_ALL);
+    world.translated(vec![class(), edge(), gateway_with_parameters("a"), gateway_with_parameters("b")], true);
+    assert_eq!(world.settle(), APPLY_ALL[..3], "all of b but its Service, which a has");
+    assert!(
+        world.state.changed_status().unwrap()["n/b"]
+            .problem
+            .as_ref()
+            .unwrap()
+            .contains("belongs to the proxies of n/a")
+    );
 
-    world.translated(vec![class(), edge(), gateway_of_its_own("b")], true);
-    let said = world.settle();
-    assert_eq!(said[0], "confirm, known: true");
-    assert_eq!(said[1..5], GONE);
-    assert_eq!(said[5..], ["apply Service"]);
-    let news = world.state.news().unwrap();
+    world.translated(vec![class(), edge(), gateway_with_parameters("b")], true);
+    let steps = world.settle();
+    assert_eq!(steps[0], "confirm, known: true");
+    assert_eq!(steps[1..5], DELETE_ALL);
+    assert_eq!(steps[5..], ["apply Service"]);
+    let news = world.state.changed_status().unwrap();
     assert!(news["n/b"].service.is_some() && news["n/b"].problem.is_none());
 }
 
 #[test]
-fn who_waits_for_a_name_looks_again_when_the_object_goes() {
+fn fleet_applies_service_once_name_conflict_ends() {
     let service = json!({"metadata": {"name": "edge", "namespace": NAMESPACE, "labels": {
         "gateway.envoyproxy.io/owning-gateway-namespace": "n", "gateway.envoyproxy.io/owning-gateway-name": "a",
     }}});
-    let (id, found): (Id, Existing) =
-        Existing::read(InfraKind::Service, serde_json::from_value(service).unwrap()).unwrap();
+    let (id, found): (InfraObjectId, LiveObject) =
+        LiveObject::read(InfraKind::Service, serde_json::from_value(service).unwrap()).unwrap();
     let fixed = json!({"provider": {"type": "Kubernetes", "kubernetes": {"envoyService": {"name": "edge"}}}});
     let mut world = World::new();
-    world.translated(vec![class(), parameters("edge", fixed), gateway_of_its_own("b")], false);
-    world.state.see(WatchEvent::Objects(services(), Change::All(vec![(id.clone(), found)])));
-    assert_eq!(world.settle(), MADE[..3]);
-    world.state.see(WatchEvent::Objects(services(), Change::Gone(id)));
-    assert_eq!(world.settle(), MADE[3..]);
+    world.translated(vec![class(), parameters("edge", fixed), gateway_with_parameters("b")], false);
+    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(vec![(id.clone(), found)])));
+    assert_eq!(world.settle(), APPLY_ALL[..3]);
+    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Deleted(id)));
+    assert_eq!(world.settle(), APPLY_ALL[3..]);
 }
 
 #[test]
-fn of_two_fleets_that_want_one_name_the_one_that_has_it_keeps_it_although_it_is_seen_late() {
+fn name_conflict_is_won_by_live_owner_even_if_listed_late() {
     let fixed = json!({"provider": {"type": "Kubernetes", "kubernetes": {"envoyService": {"name": "edge"}}}});
     let service = json!({"metadata": {"name": "edge", "namespace": NAMESPACE, "labels": {
         "gateway.envoyproxy.io/owning-gateway-namespace": "n", "gateway.envoyproxy.io/owning-gateway-name": "b",
     }}});
-    let found: (Id, Existing) = Existing::read(InfraKind::Service, serde_json::from_value(service).unwrap()).unwrap();
+    let found: (InfraObjectId, LiveObject) =
+        LiveObject::read(InfraKind::Service, serde_json::from_value(service).unwrap()).unwrap();
     let mut world = World::new();
-    let objects = vec![class(), parameters("edge", fixed), gateway_of_its_own("a"), gateway_of_its_own("b")];
+    let objects = vec![class(), parameters("edge", fixed), gateway_with_parameters("a"), gateway_with_parameters("b")];
     world.translated(objects, true);
-    world.state.see(WatchEvent::Objects(services(), Change::All(vec![found])));
-    assert_eq!(world.settle(), [&MADE[..3], &MADE].concat());
-    assert!(world.state.news().unwrap()["n/a"].problem.as_ref().unwrap().contains("belongs to the proxies of n/b"));
+    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(vec![found])));
+    assert_eq!(world.settle(), [&APPLY_ALL[..3], &APPLY_ALL].concat());
+    assert!(
+        world.state.changed_status().unwrap()["n/a"]
+            .problem
+            .as_ref()
+            .unwrap()
+            .contains("belongs to the proxies of n/b")
+    );
 }
 
 #[test]
-fn who_only_watches_forgets_fleets_that_are_gone() {
+fn non_leader_drops_state_of_deleted_fleets() {
     let mut world = World::new();
     world.translated(vec![class(), gateway(json!([]))], true);
     let service = json!({"metadata": {"name": "s", "namespace": NAMESPACE, "labels": {
         "gateway.envoyproxy.io/owning-gateway-namespace": "n", "gateway.envoyproxy.io/owning-gateway-name": "g",
     }}});
-    let (id, found): (Id, Existing) =
-        Existing::read(InfraKind::Service, serde_json::from_value(service).unwrap()).unwrap();
-    world.state.see(WatchEvent::Objects(services(), Change::All(vec![(id.clone(), found)])));
-    assert!(world.state.news().unwrap().contains_key("n/g"));
+    let (id, found): (InfraObjectId, LiveObject) =
+        LiveObject::read(InfraKind::Service, serde_json::from_value(service).unwrap()).unwrap();
+    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(vec![(id.clone(), found)])));
+    assert!(world.state.changed_status().unwrap().contains_key("n/g"));
     world.translated(vec![class()], true);
-    world.state.see(WatchEvent::Objects(services(), Change::Gone(id)));
-    assert!(world.state.news().unwrap().is_empty());
-    assert_eq!(world.state.remembered(), 0);
+    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Deleted(id)));
+    assert!(world.state.changed_status().unwrap().is_empty());
+    assert_eq!(world.state.tracked_fleets(), 0);
 
     world.translated(vec![class(), gateway(json!([]))], true);
-    assert!(world.state.news().unwrap().contains_key("n/g"));
+    assert!(world.state.changed_status().unwrap().contains_key("n/g"));
     world.translated(vec![class()], true);
-    assert!(world.state.news().unwrap().is_empty(), "nothing was ever made of it");
-    assert_eq!(world.state.remembered(), 0);
+    assert!(world.state.changed_status().unwrap().is_empty(), "nothing was ever made of it");
+    assert_eq!(world.state.tracked_fleets(), 0);
 }
 
 #[test]
-fn a_namespace_that_cant_be_seen_holds_up_no_fleet_elsewhere() {
+fn failing_namespace_watch_does_not_block_other_namespaces() {
     let mut world = World::new();
     world.config.gateway_namespace_mode = true;
-    let source = |namespace: &str| Source { kind: Some(InfraKind::Service), namespace: Some(namespace.to_owned()) };
-    let settings = Settings { ca_certificate: Some("pem".into()), ..settings() };
-    let surroundings = Surroundings { settings, gateway_namespace_mode: true };
-    world.state = State::new(surroundings, [source("n"), source("gone")]);
+    let source = |namespace: &str| WatchId { kind: Some(InfraKind::Service), namespace: Some(namespace.to_owned()) };
+    let settings = InfraSettings { ca_certificate: Some("pem".into()), ..settings() };
+    let surroundings = RenderContext { settings, gateway_namespace_mode: true };
+    world.state = ReconcilerState::new(surroundings, [source("n"), source("gone")]);
     world.translated(vec![class(), gateway(json!([]))], true);
-    world.state.see(WatchEvent::Objects(source("gone"), Change::Blind("no right to".to_owned())));
+    world.state.on_watch_event(WatchEvent::Objects(source("gone"), WatchChange::Failed("no right to".to_owned())));
     assert!(world.settle().is_empty());
-    world.state.see(WatchEvent::Objects(source("n"), Change::All(Vec::new())));
+    world.state.on_watch_event(WatchEvent::Objects(source("n"), WatchChange::Listed(Vec::new())));
     assert!(world.settle().contains(&"apply Deployment".to_owned()));
-    assert_eq!(world.state.news().unwrap()["n/g"].problem, None);
+    assert_eq!(world.state.changed_status().unwrap()["n/g"].problem, None);
 }
 
 #[test]
-fn work_that_breaks_off_is_done_again() {
+fn fleet_is_retried_after_its_task_panics() {
     let mut world = World::new();
     world.translated(vec![class(), gateway(json!([]))], true);
-    world.state.see(WatchEvent::Objects(services(), Change::All(Vec::new())));
+    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
     let (fleet, _) = world.next().remove(0);
-    world.state.broke_off(fleet, "a panic", world.now);
+    world.state.on_task_panic(fleet, "a panic", world.now);
     world.now = world.state.wake_at().unwrap();
-    assert_eq!(world.settle(), MADE);
+    assert_eq!(world.settle(), APPLY_ALL);
 }
 
 fn with_account(gateways: &[&str]) -> Vec<AnyObject> {
@@ -419,14 +433,14 @@ fn with_account(gateways: &[&str]) -> Vec<AnyObject> {
 #[test]
 fn a_named_service_account_is_shared_and_stays_until_its_last_fleet_goes() {
     let mut world = World::new();
-    world.state.see(WatchEvent::Objects(services(), Change::All(Vec::new())));
-    let count = |said: &[String], words: &str| said.iter().filter(|it| *it == words).count();
+    world.state.on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
+    let count = |steps: &[String], words: &str| steps.iter().filter(|it| *it == words).count();
     world.translated(with_account(&["a", "b"]), true);
-    let said = world.settle();
-    assert_eq!((count(&said, "apply ServiceAccount"), count(&said, "apply Deployment")), (1, 2), "{said:?}");
+    let steps = world.settle();
+    assert_eq!((count(&steps, "apply ServiceAccount"), count(&steps, "apply Deployment")), (1, 2), "{steps:?}");
     world.translated(with_account(&["b"]), true);
-    let said = world.settle();
-    assert_eq!((count(&said, "delete ServiceAccount"), count(&said, "delete Deployment")), (0, 1), "{said:?}");
+    let steps = world.settle();
+    assert_eq!((count(&steps, "delete ServiceAccount"), count(&steps, "delete Deployment")), (0, 1), "{steps:?}");
     world.translated(with_account(&[]), true);
     assert_eq!(count(&world.settle(), "delete ServiceAccount"), 1);
 }

@@ -8,7 +8,7 @@ use crate::reports::facts::evidence::{EndpointCount, EndpointFailure, FailingEnd
 
 /// What one Envoy counted for one endpoint.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Counts {
+pub struct EndpointCounters {
     /// Attempts to connect that failed.
     pub refused: u64,
     /// Connections that are open.
@@ -21,7 +21,7 @@ pub struct Counts {
     pub bad: u64,
 }
 
-impl Counts {
+impl EndpointCounters {
     /// What is wrong with the endpoint, as far as one sample shows.
     pub const fn failure(self) -> Option<EndpointFailure> {
         match self {
@@ -37,7 +37,7 @@ impl Counts {
 
 /// `/clusters`.
 #[derive(Default)]
-pub struct Statuses {
+pub struct ClusterStatuses {
     clusters: Vec<ClusterStatus>,
 }
 
@@ -52,14 +52,14 @@ struct ClusterStatus {
 struct HostStatus {
     address: String,
     region: String,
-    counts: Counts,
+    counts: EndpointCounters,
     /// Whether EDS reports it as healthy.
     is_ready: bool,
     /// The health flags that Envoy's own checks set, as text.
     failed: Vec<String>,
 }
 
-impl Statuses {
+impl ClusterStatuses {
     /// Parses a line: `CLUSTER::FIELD::VALUE` or `CLUSTER::ADDRESS::FIELD::VALUE`.
     pub fn read(&mut self, line: &str) {
         if let Some(cluster) = self.clusters.last_mut()
@@ -72,7 +72,7 @@ impl Statuses {
     }
 
     /// How many endpoints each cluster has.
-    pub fn counted(&self) -> BTreeMap<String, EndpointCount> {
+    pub fn endpoint_counts(&self) -> BTreeMap<String, EndpointCount> {
         let count = |hosts: &[HostStatus]| EndpointCount {
             healthy: hosts.iter().filter(|it| it.is_healthy()).count(),
             total: hosts.len(),
@@ -108,7 +108,7 @@ impl Statuses {
             let mut regions: BTreeMap<String, traffic::Counts> = BTreeMap::new();
             for host in &cluster.hosts {
                 // A request whose connection failed is only counted in `refused`.
-                let Counts { refused, open: _, requests, good: _, bad } = host.counts;
+                let EndpointCounters { refused, open: _, requests, good: _, bad } = host.counts;
                 let (total, failed) = (requests.saturating_add(refused), bad.saturating_add(refused));
                 let counts = traffic::Counts { total, failed, ..traffic::Counts::default() };
                 regions.entry(host.region.clone()).or_default().add(&counts);
@@ -118,20 +118,23 @@ impl Statuses {
         wanted.map(|cluster| (cluster.name.clone(), regions(cluster))).collect()
     }
 
-    /// The endpoints that are failing although EDS reports them as healthy, by cluster. `judge` diagnoses one from its
+    /// The endpoints that are failing although EDS reports them as healthy, by cluster. `diagnose` diagnoses one from its
     /// cluster, address and counters.
-    pub fn ailing(&self, mut judge: impl FnMut(&str, &str, Counts) -> Option<EndpointFailure>) -> Vec<FailingEndpoint> {
-        let mut ailing = Vec::new();
+    pub fn failing_endpoints(
+        &self,
+        mut diagnose: impl FnMut(&str, &str, EndpointCounters) -> Option<EndpointFailure>,
+    ) -> Vec<FailingEndpoint> {
+        let mut failing = Vec::new();
         for ClusterStatus { name, added_via_api: _, hosts } in &self.clusters {
             for host in hosts.iter().filter(|host| host.is_ready) {
-                if let Some(what) = judge(name, &host.address, host.counts) {
+                if let Some(what) = diagnose(name, &host.address, host.counts) {
                     let (cluster, address) = (name.clone(), host.address.clone());
-                    ailing.push(FailingEndpoint { cluster, address, used: host.is_healthy(), what });
+                    failing.push(FailingEndpoint { cluster, address, used: host.is_healthy(), what });
                 }
             }
         }
-        ailing.sort_by(|a, b| a.cluster.cmp(&b.cluster));
-        ailing
+        failing.sort_by(|a, b| a.cluster.cmp(&b.cluster));
+        failing
     }
 
     /// The addresses of the endpoints of the cluster `name`.
@@ -144,8 +147,8 @@ impl Statuses {
 impl ClusterStatus {
     fn read(&mut self, line: &str) {
         self.added_via_api |= line == "added_via_api::true";
-        let Some((address, rest)) = split(line) else { return };
-        let Some((field, value)) = split(rest) else { return };
+        let Some((address, rest)) = split_field(line) else { return };
+        let Some((field, value)) = split_field(rest) else { return };
         // This field starts a new host. The address can't be used for that: two backends may share an endpoint.
         if field == "cx_active" {
             self.hosts.push(HostStatus { address: address.to_owned(), ..HostStatus::default() });
@@ -158,7 +161,7 @@ impl ClusterStatus {
 
 impl HostStatus {
     fn read(&mut self, field: &str, value: &str) {
-        let Counts { refused, open, requests, good, bad } = &mut self.counts;
+        let EndpointCounters { refused, open, requests, good, bad } = &mut self.counts;
         let add = |count: &mut u64| *count = count.saturating_add(value.parse().unwrap_or_default());
         match field {
             "cx_connect_fail" => add(refused),
@@ -188,7 +191,7 @@ impl HostStatus {
 }
 
 /// Splits at the first `::` that isn't part of an IPv6 address.
-fn split(text: &str) -> Option<(&str, &str)> {
+fn split_field(text: &str) -> Option<(&str, &str)> {
     let bytes = text.as_bytes();
     let mut at = if bytes.first() == Some(&b'[') { text.find(']')? } else { 0 };
     while !matches!(bytes.get(at..)?, [b':', b':', ..]) {
@@ -202,7 +205,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_host_is_healthy_when_neither_discovery_nor_checks_say_otherwise() {
+    fn host_is_healthy_unless_eds_or_a_health_check_flags_it() {
         let hosts = [
             ("10.0.0.1:80", "healthy", ""),
             ("10.0.0.1:80", "/degraded_eds_health", ""),
@@ -214,7 +217,7 @@ mod tests {
                 "failed active health check, failed outlier check",
             ),
         ];
-        let mut statuses = Statuses::default();
+        let mut statuses = ClusterStatuses::default();
         for line in [
             "a::observability_name::a",
             "a::added_via_api::false",
@@ -228,9 +231,9 @@ mod tests {
                 statuses.read(&format!("ab::{address}::{field}"));
             }
         }
-        assert_eq!(statuses.counted()["ab"], EndpointCount { healthy: 2, total: 5 });
+        assert_eq!(statuses.endpoint_counts()["ab"], EndpointCount { healthy: 2, total: 5 });
         assert_eq!((statuses.requests("a"), statuses.requests("ab")), (Some(0), Some(10)));
-        let told = hosts.map(|(address, _, wrong)| ("r::1".to_owned(), address.to_owned(), wrong.to_owned()));
-        assert_eq!(statuses.endpoints(), [("ab".to_owned(), told.to_vec())].into());
+        let expected = hosts.map(|(address, _, wrong)| ("r::1".to_owned(), address.to_owned(), wrong.to_owned()));
+        assert_eq!(statuses.endpoints(), [("ab".to_owned(), expected.to_vec())].into());
     }
 }

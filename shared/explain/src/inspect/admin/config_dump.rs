@@ -6,8 +6,8 @@ use gateway_api::kubernetes::metadata::Timestamp;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-use super::clusters::Statuses;
-use crate::reports::facts::evidence::{AdminFacts, Requests};
+use super::clusters::ClusterStatuses;
+use crate::reports::facts::evidence::{AdminFacts, ClusterRequestCount};
 
 /// The names and states of the listeners.
 pub const LISTENERS: &str =
@@ -23,7 +23,8 @@ pub const ROUTE_VERSIONS: &str = "/config_dump?resource=dynamic_route_configs&ma
 pub const ROUTES_BY_NAME: &str =
     "/config_dump?resource=dynamic_route_configs&mask=route_config.name,route_config.virtual_hosts&name_regex=";
 /// When clusters were last updated, which is when their counters started.
-pub const MADE: &str = "/config_dump?resource=dynamic_active_clusters&mask=cluster.name,last_updated&name_regex=";
+pub const CLUSTER_UPDATE_TIMES: &str =
+    "/config_dump?resource=dynamic_active_clusters&mask=cluster.name,last_updated&name_regex=";
 /// The full virtual hosts of all route configurations.
 pub const ALL_ROUTES: &str =
     "/config_dump?resource=dynamic_route_configs&mask=route_config.name,route_config.virtual_hosts";
@@ -31,17 +32,17 @@ pub const ALL_ROUTES: &str =
 /// A part of `/config_dump`.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub struct Dump {
-    configs: Vec<Config>,
+pub struct ConfigDump {
+    configs: Vec<DumpEntry>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Config {
+struct DumpEntry {
     name: Option<String>,
     active_state: Option<IgnoredAny>,
     warming_state: Option<IgnoredAny>,
-    cluster: Named,
+    cluster: NameOnly,
     last_updated: Option<Timestamp>,
     route_config: RouteConfig,
 }
@@ -56,16 +57,16 @@ struct RouteConfig {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct VirtualHost {
-    routes: Vec<Named>,
+    routes: Vec<NameOnly>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Named {
+struct NameOnly {
     name: Option<String>,
 }
 
-impl Dump {
+impl ConfigDump {
     /// How many resources it has.
     pub const fn count(&self) -> usize {
         self.configs.len()
@@ -83,29 +84,29 @@ impl Dump {
     }
 }
 
-/// The request count of each cluster that has an update time in `made`.
-pub fn requests(statuses: &Statuses, made: Dump) -> BTreeMap<String, Requests> {
-    let one = |config: Config| {
+/// The request count of each cluster that has an update time in `update_times`.
+pub fn requests(statuses: &ClusterStatuses, update_times: ConfigDump) -> BTreeMap<String, ClusterRequestCount> {
+    let one = |config: DumpEntry| {
         let name = config.cluster.name?;
         let (since, sent) = (u64::try_from(config.last_updated?.unix_milliseconds()).ok()?, statuses.requests(&name)?);
-        Some((name, Requests { since, sent }))
+        Some((name, ClusterRequestCount { since, sent }))
     };
-    made.configs.into_iter().filter_map(one).collect()
+    update_times.configs.into_iter().filter_map(one).collect()
 }
 
 /// The evidence in the responses to [`LISTENERS`], [`WARMING_CLUSTERS`] and `/clusters`.
-pub fn facts(listeners: Dump, warming: Dump, statuses: &Statuses) -> AdminFacts {
-    let mut facts = AdminFacts::default();
+pub fn admin_facts(listeners: ConfigDump, warming: ConfigDump, statuses: &ClusterStatuses) -> AdminFacts {
+    let mut admin = AdminFacts::default();
     for listener in listeners.configs {
         let Some(name) = listener.name else { continue };
         if listener.warming_state.is_some() {
-            facts.warming_listeners.insert(name.clone());
+            admin.warming_listeners.insert(name.clone());
         }
         if listener.active_state.is_some() {
-            facts.active_listeners.push(name);
+            admin.active_listeners.push(name);
         }
     }
-    facts.warming_clusters = warming.configs.into_iter().filter_map(|config| config.cluster.name).collect();
-    facts.endpoints = statuses.counted();
-    facts
+    admin.warming_clusters = warming.configs.into_iter().filter_map(|config| config.cluster.name).collect();
+    admin.endpoints = statuses.endpoint_counts();
+    admin
 }

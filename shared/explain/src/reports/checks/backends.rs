@@ -5,19 +5,19 @@ use std::collections::BTreeSet;
 use gateway_api::backend::{Backend, BackendType};
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::Object as _;
-use gateway_resources::references::named_at;
+use gateway_resources::references::referenced_by_value;
 use gateway_translate::decision::{ParentDecision, RouteFragment};
 use gateway_translate::routes::filters::backend_priority::{is_ineffective, why_separate};
 use gateway_translate::routes::reason::REF_NOT_PERMITTED;
 use serde_json::Value;
 
-use crate::reports::facts::Facts;
+use crate::reports::facts::ExplainContext;
 use crate::reports::findings::{BACKEND_INVALID, SPLIT_BACKENDS};
 use crate::reports::report::Finding;
-use crate::reports::traffic::rule::Rule;
+use crate::reports::traffic::rule::ServedRule;
 
 /// The finding for a fallback or session persistence in a rule whose backends have separate clusters.
-pub(super) fn split(rule: &Rule<'_>) -> Option<Finding> {
+pub(super) fn split_cluster_finding(rule: &ServedRule<'_>) -> Option<Finding> {
     let destination = rule.ir.destination.as_deref()?;
     let usable = || destination.settings.iter().filter(|setting| !setting.endpoints.is_empty());
     let (field, what) = if is_ineffective(rule.ir) {
@@ -33,26 +33,31 @@ pub(super) fn split(rule: &Rule<'_>) -> Option<Finding> {
 }
 
 /// The findings for the Backends without endpoints that `route` sends traffic to.
-pub(super) fn empty(facts: &Facts<'_>, route: &RouteFragment, parent: &ParentDecision) -> Vec<Finding> {
-    let backends = facts.outcome.resources.backends();
+pub(super) fn empty_backend_findings(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    parent: &ParentDecision,
+) -> Vec<Finding> {
+    let backends = context.outcome.resources.backends();
     // A Backend that the route may not refer to isn't the route's to report.
     let is_refused = parent.faults.iter().any(|fault| fault.diagnostic.reason == REF_NOT_PERMITTED);
-    if is_refused || !facts.outcome.config.backend_enabled || !backends.iter().any(|backend| is_empty(backend)) {
+    if is_refused || !context.outcome.config.backend_enabled || !backends.iter().any(|backend| is_empty(backend)) {
         return Vec::new();
     }
-    let manifest = facts.route_manifest(route.kind, &route.key);
+    let manifest = context.route_manifest(route.kind, &route.key);
     let rules = manifest.pointer("/spec/rules").and_then(Value::as_array).into_iter().flatten();
     let references = rules.filter_map(|rule| rule.get("backendRefs")?.as_array()).flatten();
     let used = references.filter(|reference| reference.get("weight").and_then(Value::as_i64) != Some(0));
-    let keys: BTreeSet<_> = used.flat_map(|it| named_at(it, &route.key.namespace, ObjectKind::Backend)).collect();
-    keys.iter().filter_map(|key| without_endpoints(facts, backends.get(key)?)).collect()
+    let keys: BTreeSet<_> =
+        used.flat_map(|it| referenced_by_value(it, &route.key.namespace, ObjectKind::Backend)).collect();
+    keys.iter().filter_map(|key| without_endpoints(context, backends.get(key)?)).collect()
 }
 
 /// The finding for a Backend of type Endpoints that has none.
-pub(in crate::reports) fn without_endpoints(facts: &Facts<'_>, backend: &Backend) -> Option<Finding> {
+pub(in crate::reports) fn without_endpoints(context: &ExplainContext<'_>, backend: &Backend) -> Option<Finding> {
     is_empty(backend).then(|| {
         let cause = "the Backend has no endpoints, so traffic to it fails";
-        let finding = BACKEND_INVALID.found(facts.subject(Backend::KIND, &backend.key()), cause);
+        let finding = BACKEND_INVALID.found(context.subject(Backend::KIND, &backend.key()), cause);
         finding.at("spec.endpoints").fix("add `endpoints`, or set `type` to KubernetesService or DynamicResolver")
     })
 }

@@ -5,22 +5,22 @@ use gateway_translate::decision::ParentDecision;
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 
 use crate::reports::certificate::in_pem;
-use crate::reports::facts::Facts;
+use crate::reports::facts::ExplainContext;
 use crate::reports::findings::CERTIFICATE_FOR_ANOTHER_NAME;
 use crate::reports::report::Finding;
 use crate::reports::words::list;
 
 /// Whether `listener` terminates TLS, for HTTP or for TCP.
-pub(super) fn decrypts(listener: &ListenerContext) -> bool {
+pub(super) fn terminates_tls(listener: &ListenerContext) -> bool {
     listener.listener.protocol == ProtocolType::Https || listener.terminates_tls()
 }
 
 /// The names of the listener's certificates; `None` if it presents none, or one can't be read.
-fn names(facts: &Facts<'_>, listener: &ListenerContext) -> Option<Vec<String>> {
-    if !listener.ready || !decrypts(listener) {
+fn certificate_names(context: &ExplainContext<'_>, listener: &ListenerContext) -> Option<Vec<String>> {
+    if !listener.ready || !terminates_tls(listener) {
         return None;
     }
-    let each = facts.certificates_of(listener).map(|(_, pem)| in_pem(pem?).into_iter().next().map(|leaf| leaf.names));
+    let each = context.certificates_of(listener).map(|(_, pem)| in_pem(pem?).into_iter().next().map(|leaf| leaf.names));
     Some(each.collect::<Option<Vec<_>>>()?.concat()).filter(|names| !names.is_empty())
 }
 
@@ -37,7 +37,7 @@ fn covers(name: &str, hostname: &str) -> bool {
 
 /// The finding for a listener whose certificates aren't valid for `hostname`.
 fn finding(
-    facts: &Facts<'_>,
+    context: &ExplainContext<'_>,
     gateway: &GatewayContext,
     listener: &ListenerContext,
     names: &[String],
@@ -53,7 +53,7 @@ fn finding(
         list(names, "and")
     );
     let finding =
-        CERTIFICATE_FOR_ANOTHER_NAME.found(facts.subject(listener.parent.kind.kind(), &listener.parent.key), cause);
+        CERTIFICATE_FOR_ANOTHER_NAME.found(context.subject(listener.parent.kind.kind(), &listener.parent.key), cause);
     Some(
         finding
             .at(format!("spec.listeners[{index}].tls.certificateRefs"))
@@ -63,22 +63,26 @@ fn finding(
 
 /// The finding for a listener whose certificates don't fit its own hostname.
 pub(in crate::reports) fn of_listener(
-    facts: &Facts<'_>,
+    context: &ExplainContext<'_>,
     gateway: &GatewayContext,
     listener: &ListenerContext,
 ) -> Option<Finding> {
     let hostname = listener.listener.hostname.as_deref()?;
-    finding(facts, gateway, listener, &names(facts, listener)?, hostname)
+    finding(context, gateway, listener, &certificate_names(context, listener)?, hostname)
 }
 
 /// A finding for each listener whose certificates don't fit a hostname of the Route.
-pub(super) fn of_route(facts: &Facts<'_>, gateway: &GatewayContext, parent: &ParentDecision) -> Vec<Finding> {
+pub(super) fn of_route(
+    context: &ExplainContext<'_>,
+    gateway: &GatewayContext,
+    parent: &ParentDecision,
+) -> Vec<Finding> {
     let each = parent.attachments().filter_map(|(decision, _, routes)| {
         let listener = gateway.listener(&decision.ir_name)?;
-        let names = names(facts, listener)?;
+        let names = certificate_names(context, listener)?;
         let mut hostnames =
             listener.listener.hostname.as_deref().into_iter().chain(routes.iter().map(|route| &*route.hostname));
-        hostnames.find_map(|hostname| finding(facts, gateway, listener, &names, hostname))
+        hostnames.find_map(|hostname| finding(context, gateway, listener, &names, hostname))
     });
     each.collect()
 }
@@ -88,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_wildcard_of_a_certificate_is_one_label() {
+    fn certificate_wildcard_matches_exactly_one_dns_label() {
         for (name, hostname, fits) in [
             ("*.a.test", "www.a.test", true),
             ("*.a.test", "a.test", false),

@@ -6,13 +6,13 @@ use serde_json::Value;
 use crate::reports::facts::value_at;
 use crate::reports::findings::CERTIFICATE_NOT_OPTIONAL;
 use crate::reports::fix::Fix;
-use crate::reports::report::{Finding, Subject};
+use crate::reports::report::{Finding, ReportedObject};
 
 /// The fields of `clientValidation` with which Envoy rejects clients that have no certificate.
-const REQUIRING: [&str; 3] = ["subjectAltNames", "certificateHashes", "spkiHashes"];
+const FIELDS_REQUIRING_CERTIFICATE: [&str; 3] = ["subjectAltNames", "certificateHashes", "spkiHashes"];
 
 /// A finding for each field of `policy` that contradicts mode `VerifyIfGiven`.
-pub(super) fn not_optional(subject: &Subject, policy: &RawObject) -> Vec<Finding> {
+pub(super) fn not_optional(subject: &ReportedObject, policy: &RawObject) -> Vec<Finding> {
     let field = |name: &str| value_at(&policy.spec, &format!("tls.clientValidation.{name}"));
     let optional = match (field("mode").and_then(Value::as_str), field("optional").and_then(Value::as_bool)) {
         (Some("VerifyIfGiven"), _) => "mode: VerifyIfGiven",
@@ -26,7 +26,7 @@ pub(super) fn not_optional(subject: &Subject, policy: &RawObject) -> Vec<Finding
         let removed = Fix::remove(subject, &path).with("to accept clients without a certificate");
         CERTIFICATE_NOT_OPTIONAL.found(subject.clone(), cause).fix(required).fix(removed).at(path)
     };
-    REQUIRING.into_iter().filter(|name| field(name).is_some_and(has_entries)).map(finding).collect()
+    FIELDS_REQUIRING_CERTIFICATE.into_iter().filter(|name| field(name).is_some_and(has_entries)).map(finding).collect()
 }
 
 /// Whether `value` is a list with entries, or has one.

@@ -6,14 +6,14 @@ use gateway_api::raw_object::RawObject;
 use gateway_translate::policies::attachment::decision::reason;
 use gateway_translate::status::policies::decisions;
 
-use crate::reports::facts::Facts;
+use crate::reports::facts::ExplainContext;
 use crate::reports::findings::HTTP3_NOT_USED;
 use crate::reports::fix::Fix;
-use crate::reports::report::{Finding, Subject};
+use crate::reports::report::{Finding, ReportedObject};
 
 /// A finding for each such backend of `policy`.
-pub(super) fn not_used(facts: &Facts<'_>, subject: &Subject, policy: &RawObject) -> Vec<Finding> {
-    let warnings = decisions(&facts.outcome.translation, policy).flat_map(|decision| &decision.warnings);
+pub(super) fn not_used(context: &ExplainContext<'_>, subject: &ReportedObject, policy: &RawObject) -> Vec<Finding> {
+    let warnings = decisions(&context.outcome.translation, policy).flat_map(|decision| &decision.warnings);
     let causes: BTreeSet<&String> =
         warnings.filter(|warning| warning.reason == reason::HTTP3_NOT_USED).map(|warning| &warning.message).collect();
     let finding = |cause: &String| {

@@ -16,19 +16,19 @@ use std::collections::BTreeMap;
 use gateway_api::raw_object::{RawKind, RawObject};
 use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment};
 
-use super::facts::Facts;
-use super::report::{Finding, Subject};
-use super::traffic::rule::Rule;
+use super::facts::ExplainContext;
+use super::report::{Finding, ReportedObject};
+use super::traffic::rule::ServedRule;
 
 /// The findings for `route` under `parent`.
-pub(super) fn of_route(facts: &Facts<'_>, route: &RouteFragment, parent: &ParentDecision) -> Vec<Finding> {
+pub(super) fn of_route(context: &ExplainContext<'_>, route: &RouteFragment, parent: &ParentDecision) -> Vec<Finding> {
     let ParentOutcome::Ours { gateway, ir_key, .. } = &parent.outcome else { return Vec::new() };
-    let Some(gateway) = facts.outcome.translation.gateway(gateway) else { return Vec::new() };
-    let mut findings = certificate::of_route(facts, gateway, parent);
-    findings.extend(backends::empty(facts, route, parent));
-    for rule in Rule::under(facts, route, parent) {
+    let Some(gateway) = context.outcome.translation.gateway(gateway) else { return Vec::new() };
+    let mut findings = certificate::of_route(context, gateway, parent);
+    findings.extend(backends::empty_backend_findings(context, route, parent));
+    for rule in ServedRule::under(context, route, parent) {
         findings.extend(paths::literal_star(&rule));
-        findings.extend(backends::split(&rule));
+        findings.extend(backends::split_cluster_finding(&rule));
         findings.extend(redirect::finding(&rule, gateway));
         findings.extend(security::findings(&rule, ir_key));
     }
@@ -36,27 +36,28 @@ pub(super) fn of_route(facts: &Facts<'_>, route: &RouteFragment, parent: &Parent
 }
 
 /// The findings for the policy `subject`.
-pub(super) fn of_policy(facts: &Facts<'_>, subject: &Subject, policy: &RawObject) -> Vec<Finding> {
+pub(super) fn of_policy(context: &ExplainContext<'_>, subject: &ReportedObject, policy: &RawObject) -> Vec<Finding> {
     if policy.id.kind != RawKind::SecurityPolicy {
-        let mut findings = targets::without_effect(facts, subject, policy);
-        findings.extend(http3::not_used(facts, subject, policy));
+        let mut findings = targets::without_effect(context, subject, policy);
+        findings.extend(http3::not_used(context, subject, policy));
         if policy.id.kind == RawKind::ClientTrafficPolicy {
-            findings.extend(ports::shared(facts, subject, policy));
+            findings.extend(ports::conflicting_socket_settings(context, subject, policy));
             findings.extend(client_certificates::not_optional(subject, policy));
         }
         findings.extend(extensions::of_policy(subject, policy));
         return findings;
     }
-    facts.security_findings.get_or_init(|| of_security_policies(facts)).get(subject).cloned().unwrap_or_default()
+    context.security_findings.get_or_init(|| of_security_policies(context)).get(subject).cloned().unwrap_or_default()
 }
 
 /// Policies can be merged, so they are checked as they apply to each rule.
-fn of_security_policies(facts: &Facts<'_>) -> BTreeMap<Subject, Vec<Finding>> {
+fn of_security_policies(context: &ExplainContext<'_>) -> BTreeMap<ReportedObject, Vec<Finding>> {
     let mut all = BTreeMap::<_, Vec<Finding>>::new();
-    for route in facts.outcome.translation.routes.values() {
+    for route in context.outcome.translation.routes.values() {
         for parent in &route.parents {
             let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else { continue };
-            for finding in Rule::under(facts, route, parent).flat_map(|rule| security::findings(&rule, ir_key)) {
+            for finding in ServedRule::under(context, route, parent).flat_map(|rule| security::findings(&rule, ir_key))
+            {
                 let known = all.entry(finding.object.clone()).or_default();
                 if known.iter().all(|it| (&it.code, &it.path) != (&finding.code, &finding.path)) {
                     known.push(finding);

@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use gateway_ir::route::http::HttpRoute;
 
-use crate::reports::facts::Facts;
+use crate::reports::facts::ExplainContext;
 use crate::reports::findings::LITERAL_STAR;
 use crate::reports::fix::Fix;
 use crate::reports::report::Finding;
-use crate::reports::traffic::rule::Rule;
+use crate::reports::traffic::rule::ServedRule;
 
 /// The route that takes a request without special headers.
-pub(super) enum Taker<'f> {
+pub(super) enum PathLookup<'f> {
     Route(&'f HttpRoute),
     None,
     /// It depends on more than the path.
@@ -20,10 +20,15 @@ pub(super) enum Taker<'f> {
 }
 
 /// The routes with `hostname` at the listener `ir_name`, in order of precedence.
-pub(super) fn routes_of_host<'f>(facts: &Facts<'f>, ir_key: &str, ir_name: &str, hostname: &str) -> Vec<&'f HttpRoute> {
-    let mut listeners = facts.outcome.translation.xds.get(ir_key).into_iter().flat_map(|xds| &xds.http);
+pub(super) fn routes_of_host<'f>(
+    context: &ExplainContext<'f>,
+    ir_key: &str,
+    ir_name: &str,
+    hostname: &str,
+) -> Vec<&'f HttpRoute> {
+    let mut listeners = context.outcome.translation.xds.get(ir_key).into_iter().flat_map(|xds| &xds.http);
     let Some(listener) = listeners.find(|it| *it.core.name == *ir_name) else { return Vec::new() };
-    let mut known = facts.routes_by_host.borrow_mut();
+    let mut known = context.routes_by_host.borrow_mut();
     let hosts = known.entry(ir_name.to_owned()).or_insert_with(|| {
         let mut hosts = BTreeMap::<_, Vec<usize>>::new();
         for (index, route) in listener.routes.iter().enumerate() {
@@ -35,21 +40,27 @@ pub(super) fn routes_of_host<'f>(facts: &Facts<'f>, ir_key: &str, ir_name: &str,
 }
 
 /// The route for `path` among those with `hostname` at the listener `ir_name`.
-pub(super) fn taker<'f>(facts: &Facts<'f>, ir_key: &str, ir_name: &str, hostname: &str, path: &str) -> Taker<'f> {
-    for route in routes_of_host(facts, ir_key, ir_name, hostname) {
+pub(super) fn route_for_path<'f>(
+    context: &ExplainContext<'f>,
+    ir_key: &str,
+    ir_name: &str,
+    hostname: &str,
+    path: &str,
+) -> PathLookup<'f> {
+    for route in routes_of_host(context, ir_key, ir_name, hostname) {
         let fits = match route.path_match.as_ref().map(|it| (it.exact.as_deref(), it.prefix.as_deref())) {
             None => true,
             Some((Some(exact), _)) => exact == path,
             Some((_, Some(prefix))) => path
                 .strip_prefix(prefix.trim_end_matches('/'))
                 .is_some_and(|rest| rest.is_empty() || rest.starts_with('/')),
-            Some(_) => return Taker::Unknown,
+            Some(_) => return PathLookup::Unknown,
         };
         if fits {
-            return if has_conditions(route) { Taker::Unknown } else { Taker::Route(route) };
+            return if has_conditions(route) { PathLookup::Unknown } else { PathLookup::Route(route) };
         }
     }
-    Taker::None
+    PathLookup::None
 }
 
 /// Whether `route` matches on more than the path.
@@ -58,7 +69,7 @@ pub(super) fn has_conditions(route: &HttpRoute) -> bool {
 }
 
 /// The finding for a `*` in a prefix or exact path.
-pub(super) fn literal_star(rule: &Rule<'_>) -> Option<Finding> {
+pub(super) fn literal_star(rule: &ServedRule<'_>) -> Option<Finding> {
     let wanted = rule.ir.path_match.as_ref()?;
     let value = wanted.prefix.as_deref().or(wanted.exact.as_deref()).filter(|value| value.contains('*'))?;
     let matches = rule.field("matches")?;

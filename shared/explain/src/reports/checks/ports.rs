@@ -7,9 +7,9 @@ use gateway_translate::fleets::fleet::ListenerContext;
 use gateway_translate::status::places::PolicyAncestors;
 use serde_json::{Value, json};
 
-use crate::reports::facts::{Facts, value_at};
+use crate::reports::facts::{ExplainContext, value_at};
 use crate::reports::findings::SETTING_OF_PORT;
-use crate::reports::report::{Finding, Subject};
+use crate::reports::report::{Finding, ReportedObject};
 
 /// The fields, in the order of the values of [`sockets`].
 const FIELDS: [&[&str]; 5] = [
@@ -39,8 +39,12 @@ fn sockets(xds: &Xds) -> Vec<(&str, u32, [Value; 5])> {
 }
 
 /// A finding for each socket setting of `policy` that another listener on the same port doesn't share.
-pub(super) fn shared(facts: &Facts<'_>, subject: &Subject, policy: &RawObject) -> Vec<Finding> {
-    let (resources, translation) = (&facts.outcome.resources, &facts.outcome.translation);
+pub(super) fn conflicting_socket_settings(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    policy: &RawObject,
+) -> Vec<Finding> {
+    let (resources, translation) = (&context.outcome.resources, &context.outcome.translation);
     let places = PolicyAncestors { resources, translation }.of(policy);
     let of_field = |(index, fields): (usize, &[&str])| {
         let field = fields.iter().find(|field| value_at(&policy.spec, field).is_some())?;

@@ -4,18 +4,18 @@ use gateway_api::gateway_api::gateway::listener::ProtocolType;
 use gateway_ir::route::redirect::Redirect;
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 
-use super::paths::{Taker, has_conditions, taker};
+use super::paths::{PathLookup, has_conditions, route_for_path};
 use crate::reports::findings::USELESS_REDIRECT;
 use crate::reports::fix::Fix;
 use crate::reports::report::Finding;
-use crate::reports::traffic::rule::Rule;
+use crate::reports::traffic::rule::ServedRule;
 
 fn scheme_of(listener: &ListenerContext) -> &'static str {
     if listener.listener.protocol == ProtocolType::Http { "http" } else { "https" }
 }
 
 /// The finding for the redirect of `rule`, if it stays on the same host and can't work.
-pub(super) fn finding(rule: &Rule<'_>, gateway: &GatewayContext) -> Option<Finding> {
+pub(super) fn finding(rule: &ServedRule<'_>, gateway: &GatewayContext) -> Option<Finding> {
     let Redirect { scheme, hostname, path, port, status_code: _ } = rule.ir.redirect.as_deref()?;
     if hostname.as_deref().is_some_and(|it| *it != *rule.ir.hostname) {
         return None;
@@ -38,7 +38,7 @@ pub(super) fn finding(rule: &Rule<'_>, gateway: &GatewayContext) -> Option<Findi
     if !is_here {
         // Another Gateway may serve the host on that port.
         let mut all = rule
-            .facts
+            .context
             .outcome
             .resources
             .gateways()
@@ -66,8 +66,8 @@ pub(super) fn finding(rule: &Rule<'_>, gateway: &GatewayContext) -> Option<Findi
     let own = rule.ir.path_match.as_ref().map_or(Some("/"), |it| it.exact.as_deref().or(it.prefix.as_deref()))?;
     let replaced = path.as_ref().and_then(|it| it.full_replace.as_deref().or(it.prefix_match_replace.as_deref()));
     let target = replaced.unwrap_or(own).split('?').next()?;
-    match taker(rule.facts, &gateway.ir_key, &here.ir_name, &rule.ir.hostname, target) {
-        Taker::Route(route) if route.name == rule.ir.name => {
+    match route_for_path(rule.context, &gateway.ir_key, &here.ir_name, &rule.ir.hostname, target) {
+        PathLookup::Route(route) if route.name == rule.ir.name => {
             let cause = format!(
                 "the redirect loops: on listener {}, {target} is redirected by the same rule again",
                 here.listener.name
@@ -79,10 +79,10 @@ pub(super) fn finding(rule: &Rule<'_>, gateway: &GatewayContext) -> Option<Findi
                 _ => format!("narrow the rule's match (`type: Exact`), or add a rule that serves {target}"),
             }))
         }
-        Taker::None if path.as_ref().is_some_and(|it| it.full_replace.is_some()) => Some(
+        PathLookup::None if path.as_ref().is_some_and(|it| it.full_replace.is_some()) => Some(
             found(format!("the redirect leads to {target}, which no Route matches"))
                 .fix(format!("correct the path, or add a rule for {target}")),
         ),
-        Taker::Route(_) | Taker::None | Taker::Unknown => None,
+        PathLookup::Route(_) | PathLookup::None | PathLookup::Unknown => None,
     }
 }

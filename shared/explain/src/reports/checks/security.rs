@@ -7,27 +7,27 @@ use gateway_ir::route::http::HttpRoute;
 use gateway_ir::security::SecurityFeatures;
 use serde_json::Value;
 
-use super::paths::{Taker, routes_of_host, taker};
+use super::paths::{PathLookup, route_for_path, routes_of_host};
 use crate::reports::findings::{
     CALLBACK_NOT_ROUTED, ISSUER_WITHOUT_TLS, NO_END_SESSION_ENDPOINT, PREFLIGHT_NOT_ROUTED, UNKNOWN_PROVIDER,
     UNUSABLE_SECRET_VALUE,
 };
 use crate::reports::fix::Fix;
-use crate::reports::report::{Finding, Subject};
-use crate::reports::traffic::rule::Rule;
+use crate::reports::report::{Finding, ReportedObject};
+use crate::reports::traffic::rule::ServedRule;
 
-pub(super) fn findings(rule: &Rule<'_>, ir_key: &str) -> Vec<Finding> {
+pub(super) fn findings(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Finding> {
     let Some(security) = rule.ir.security.as_deref() else { return Vec::new() };
     let mut findings = unknown_providers(rule, security);
-    findings.extend(callback(rule, ir_key, security));
-    findings.extend(plain_issuer(rule, security));
+    findings.extend(unrouted_oidc_callback(rule, ir_key, security));
+    findings.extend(issuer_without_tls(rule, security));
     findings.extend(logout_redirect(rule, security));
-    findings.extend(preflight(rule, ir_key, security));
-    findings.extend(secret_values(rule, security));
+    findings.extend(unrouted_preflight(rule, ir_key, security));
+    findings.extend(unusable_secret_values(rule, security));
     findings
 }
 
-fn unknown_providers(rule: &Rule<'_>, security: &SecurityFeatures) -> Vec<Finding> {
+fn unknown_providers(rule: &ServedRule<'_>, security: &SecurityFeatures) -> Vec<Finding> {
     let known: Vec<&str> = security.jwt.iter().flat_map(|jwt| &jwt.providers).map(|it| it.name.as_str()).collect();
     let rules = security.authorization.iter().flat_map(|it| it.rules.iter().enumerate());
     let named = rules.filter_map(|(index, it)| Some((index, it.principal.jwt.as_ref()?.provider.as_str())));
@@ -48,21 +48,21 @@ fn unknown_providers(rule: &Rule<'_>, security: &SecurityFeatures) -> Vec<Findin
 }
 
 /// The OIDC filter only sees the callback on a route that has it.
-fn callback(rule: &Rule<'_>, ir_key: &str, security: &SecurityFeatures) -> Option<Finding> {
+fn unrouted_oidc_callback(rule: &ServedRule<'_>, ir_key: &str, security: &SecurityFeatures) -> Option<Finding> {
     let oidc = security.oidc.as_deref()?;
     let (host, path) = (&*rule.ir.hostname, oidc.redirect_path.as_str());
     let named = oidc.redirect_url.split_once("://").and_then(|(_, rest)| rest.split(['/', ':']).next())?;
     if !named.starts_with('%') && named != host {
         return None;
     }
-    let what = match taker(rule.facts, ir_key, &rule.listener.ir_name, host, path) {
-        Taker::None => "no route matches",
-        Taker::Route(route)
+    let what = match route_for_path(rule.context, ir_key, &rule.listener.ir_name, host, path) {
+        PathLookup::None => "no route matches",
+        PathLookup::Route(route)
             if route.redirect.is_none() && route.security.as_ref().is_none_or(|it| it.oidc.is_none()) =>
         {
             "a route without this policy matches"
         }
-        Taker::Route(_) | Taker::Unknown => return None,
+        PathLookup::Route(_) | PathLookup::Unknown => return None,
     };
     let setting =
         rule.setting(SecurityPolicy, "spec.oidc.redirectURL").or_else(|| rule.setting(SecurityPolicy, "spec.oidc"))?;
@@ -80,7 +80,7 @@ fn callback(rule: &Rule<'_>, ir_key: &str, security: &SecurityFeatures) -> Optio
     )
 }
 
-fn plain_issuer(rule: &Rule<'_>, security: &SecurityFeatures) -> Option<Finding> {
+fn issuer_without_tls(rule: &ServedRule<'_>, security: &SecurityFeatures) -> Option<Finding> {
     security.oidc.as_ref()?;
     let setting = rule.setting(SecurityPolicy, "spec.oidc.provider.issuer")?;
     let issuer = setting.value.as_str().filter(|it| it.to_ascii_lowercase().starts_with("http://"))?;
@@ -88,7 +88,7 @@ fn plain_issuer(rule: &Rule<'_>, security: &SecurityFeatures) -> Option<Finding>
     Some(ISSUER_WITHOUT_TLS.found(setting.object, cause).at(setting.path).fix(ISSUER_WITHOUT_TLS.fix))
 }
 
-fn logout_redirect(rule: &Rule<'_>, security: &SecurityFeatures) -> Option<Finding> {
+fn logout_redirect(rule: &ServedRule<'_>, security: &SecurityFeatures) -> Option<Finding> {
     let oidc = security.oidc.as_deref().filter(|it| it.provider.end_session_endpoint.is_none())?;
     oidc.post_logout_redirect.as_ref()?.uri.as_ref()?;
     let setting = rule.setting(SecurityPolicy, "spec.oidc.postLogoutRedirect")?;
@@ -97,7 +97,7 @@ fn logout_redirect(rule: &Rule<'_>, security: &SecurityFeatures) -> Option<Findi
 }
 
 /// The CORS filter only sees a preflight request on a route that matches it.
-fn preflight(rule: &Rule<'_>, ir_key: &str, security: &SecurityFeatures) -> Option<Finding> {
+fn unrouted_preflight(rule: &ServedRule<'_>, ir_key: &str, security: &SecurityFeatures) -> Option<Finding> {
     security.cors.as_ref()?;
     let method = rule.ir.header_matches.iter().find(|it| it.name == ":method")?.exact.as_deref()?;
     let own = rule.ir.path_match.as_ref();
@@ -108,7 +108,7 @@ fn preflight(rule: &Rule<'_>, ir_key: &str, security: &SecurityFeatures) -> Opti
             && (route.path_match.as_ref() == own || prefix.is_some_and(|prefix| path.starts_with(prefix)))
             && (route.cors.is_some() || route.security.as_ref().is_some_and(|it| it.cors.is_some()))
     };
-    if routes_of_host(rule.facts, ir_key, &rule.listener.ir_name, &rule.ir.hostname).into_iter().any(takes_it) {
+    if routes_of_host(rule.context, ir_key, &rule.listener.ir_name, &rule.ir.hostname).into_iter().any(takes_it) {
         return None;
     }
     let (setting, matches) = (rule.setting(SecurityPolicy, "spec.cors")?, rule.field("matches")?);
@@ -129,7 +129,7 @@ fn preflight(rule: &Rule<'_>, ir_key: &str, security: &SecurityFeatures) -> Opti
 }
 
 /// Why a value can't be matched by what a client or Envoy sends.
-fn flaw(value: &[u8]) -> Option<&'static str> {
+fn whitespace_problem(value: &[u8]) -> Option<&'static str> {
     match value {
         [.., b'\n' | b'\r'] => Some("ends with a line break"),
         _ if value.iter().any(u8::is_ascii_control) => Some("contains a line break or another control character"),
@@ -138,14 +138,14 @@ fn flaw(value: &[u8]) -> Option<&'static str> {
     }
 }
 
-fn secret_values(rule: &Rule<'_>, security: &SecurityFeatures) -> Vec<Finding> {
+fn unusable_secret_values(rule: &ServedRule<'_>, security: &SecurityFeatures) -> Vec<Finding> {
     let mut findings = Vec::new();
     let keys = security.api_key_auth.iter().flat_map(|it| &it.credentials);
-    if keys.into_iter().any(|it| flaw(it.key.as_slice()).is_some())
+    if keys.into_iter().any(|it| whitespace_problem(it.key.as_slice()).is_some())
         && let Some(all) = rule.setting(SecurityPolicy, "spec.apiKeyAuth.credentialRefs")
     {
         for (index, reference) in all.value.as_array().into_iter().flatten().enumerate() {
-            findings.extend(in_secret(rule, &all.object, format!("{}[{index}]", all.path), reference, None));
+            findings.extend(secret_value_finding(rule, &all.object, format!("{}[{index}]", all.path), reference, None));
         }
     }
     for oidc in security.oidc.iter() {
@@ -153,28 +153,29 @@ fn secret_values(rule: &Rule<'_>, security: &SecurityFeatures) -> Vec<Finding> {
             ("clientSecret", "client-secret", oidc.client_secret.as_slice()),
             ("clientIDRef", "client-id", oidc.client_id.as_bytes()),
         ];
-        for (field, key, _) in values.into_iter().filter(|(.., value)| flaw(value).is_some()) {
+        for (field, key, _) in values.into_iter().filter(|(.., value)| whitespace_problem(value).is_some()) {
             let setting = rule.setting(SecurityPolicy, &format!("spec.oidc.{field}"));
-            findings.extend(setting.and_then(|it| in_secret(rule, &it.object, it.path, &it.value, Some(key))));
+            findings
+                .extend(setting.and_then(|it| secret_value_finding(rule, &it.object, it.path, &it.value, Some(key))));
         }
     }
     findings
 }
 
 /// The finding for the first flawed value of the Secret that `reference` names, or for its value `only`.
-fn in_secret(
-    rule: &Rule<'_>,
-    policy: &Subject,
+fn secret_value_finding(
+    rule: &ServedRule<'_>,
+    policy: &ReportedObject,
     path: String,
     reference: &Value,
     only: Option<&str>,
 ) -> Option<Finding> {
     let text = |field: &str| reference.get(field).and_then(Value::as_str);
     let key = ObjectKey::new(text("namespace").unwrap_or(&policy.namespace), text("name")?);
-    let secret = rule.facts.outcome.resources.secrets().get(&key)?;
+    let secret = rule.context.outcome.resources.secrets().get(&key)?;
     let mut names =
         secret.data.keys().chain(secret.string_data.keys()).filter(|name| only.is_none_or(|only| only == *name));
-    let (name, flaw) = names.find_map(|name| Some((name, flaw(secret.value(name)?)?)))?;
+    let (name, flaw) = names.find_map(|name| Some((name, whitespace_problem(secret.value(name)?)?)))?;
     let cause = format!("the value `{name}` of Secret {key} {flaw}, so authentication with it fails");
     Some(UNUSABLE_SECRET_VALUE.found(policy.clone(), cause).at(path).fix(UNUSABLE_SECRET_VALUE.fix))
 }

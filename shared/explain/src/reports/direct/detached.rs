@@ -7,28 +7,28 @@ use envoy_types::pb::envoy::config::endpoint::v3::ClusterLoadAssignment;
 use envoy_types::pb::envoy::config::endpoint::v3::lb_endpoint::HostIdentifier;
 use gateway_api::kinds::{Capability, ObjectKind};
 use gateway_api::kubernetes::metadata::ObjectKey;
-use gateway_resources::references::named_by;
+use gateway_resources::references::referenced_by_object;
 use gateway_translate::engine::assembly::RouteId;
-use gateway_xds::table::{ResourceType, Table};
+use gateway_xds::table::{ResourceType, XdsResources};
 use prost::Message as _;
 
-use crate::reports::facts::Facts;
-use crate::reports::facts::evidence::Detached;
-use crate::reports::facts::provenance::Pieces;
+use crate::reports::facts::ExplainContext;
+use crate::reports::facts::evidence::DetachedProxy;
+use crate::reports::facts::provenance::GeneratedResources;
 use crate::reports::findings::STALE_PROXY;
-use crate::reports::question::Kind;
-use crate::reports::report::{Finding, Subject};
+use crate::reports::question::ExplainKind;
+use crate::reports::report::{Finding, ReportedObject};
 use crate::reports::words::list;
-use crate::trace::backend::in_text;
+use crate::trace::backend::format_address;
 
-/// The finding for the first cluster among `pieces` whose endpoints at the proxy differ from those in `table`.
+/// The finding for the first cluster among `generated` whose endpoints at the proxy differ from those in `table`.
 pub(super) fn outdated_endpoints(
-    subject: &Subject,
-    table: &Table,
-    pieces: &Pieces,
-    proxy: &Detached,
+    subject: &ReportedObject,
+    table: &XdsResources,
+    generated: &GeneratedResources,
+    proxy: &DetachedProxy,
 ) -> Option<Finding> {
-    pieces.clusters.iter().find_map(|cluster| {
+    generated.clusters.iter().find_map(|cluster| {
         let (has, current) = (proxy.endpoints.get(cluster)?, addresses(table, cluster)?);
         let in_words = |all: &BTreeSet<String>| if all.is_empty() { "none".to_owned() } else { list(all, "and") };
         (*has != current).then(|| {
@@ -40,42 +40,49 @@ pub(super) fn outdated_endpoints(
 }
 
 /// The addresses of a cluster's endpoints; `None` if they don't come from EDS.
-fn addresses(table: &Table, cluster: &str) -> Option<BTreeSet<String>> {
+fn addresses(table: &XdsResources, cluster: &str) -> Option<BTreeSet<String>> {
     let assignment =
         ClusterLoadAssignment::decode(table.of(ResourceType::Endpoints).get(cluster)?.body.as_ref()).ok()?;
     let endpoints = assignment.endpoints.into_iter().flat_map(|locality| locality.lb_endpoints);
     let addresses = endpoints.filter_map(|endpoint| match endpoint.host_identifier? {
-        HostIdentifier::Endpoint(endpoint) => in_text(&endpoint.address?),
+        HostIdentifier::Endpoint(endpoint) => format_address(&endpoint.address?),
         HostIdentifier::EndpointName(_) => None,
     });
     Some(addresses.collect())
 }
 
 /// Why it is unknown whether the proxy has the current content of `subject`, or of something that it uses.
-pub(super) fn unconfirmed(facts: &Facts<'_>, subject: &Subject, table: &Table, proxy: &Detached) -> Option<String> {
-    let (kind, key) = (Kind::parse(&subject.kind)?, ObjectKey::new(&subject.namespace, &subject.name));
+pub(super) fn why_unconfirmed(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    table: &XdsResources,
+    proxy: &DetachedProxy,
+) -> Option<String> {
+    let (kind, key) = (ExplainKind::parse(&subject.kind)?, ObjectKey::new(&subject.namespace, &subject.name));
     let content = match kind {
         // Their endpoints are compared.
-        Kind::Used(kind) if kind.has(Capability::Backend) => None,
-        Kind::Used(_) => Some(subject.to_string()),
-        Kind::GatewayClass | Kind::Gateway | Kind::ListenerSet => {
+        ExplainKind::Used(kind) if kind.has(Capability::Backend) => None,
+        ExplainKind::Used(_) => Some(subject.to_string()),
+        ExplainKind::GatewayClass | ExplainKind::Gateway | ExplainKind::ListenerSet => {
             (!table.of(ResourceType::Secret).is_empty()).then(|| "its certificates".to_owned())
         }
-        Kind::Raw(_) => first_referenced(facts, kind.row(), &key),
-        Kind::Route(kind) => {
-            let route = facts.outcome.translation.routes.get(&RouteId { kind, key })?;
+        ExplainKind::Raw(_) => first_referenced(context, kind.row(), &key),
+        ExplainKind::Route(kind) => {
+            let route = context.outcome.translation.routes.get(&RouteId { kind, key })?;
             let mut policies = route.policies.iter().map(|it| &it.policy);
-            let of_policies = policies.find_map(|policy| first_referenced(facts, policy.kind.row(), &policy.key));
-            of_policies
-                .or_else(|| route.gateways().find_map(|gateway| first_referenced(facts, ObjectKind::Gateway, gateway)))
+            let of_policies = policies.find_map(|policy| first_referenced(context, policy.kind.row(), &policy.key));
+            of_policies.or_else(|| {
+                route.gateways().find_map(|gateway| first_referenced(context, ObjectKind::Gateway, gateway))
+            })
         }
     };
     Some(format!("{}, so Envoy may have an earlier version of {}", proxy.why, content?))
 }
 
 /// The first Secret or ConfigMap that an object refers to.
-fn first_referenced(facts: &Facts<'_>, kind: ObjectKind, key: &ObjectKey) -> Option<String> {
-    let object = facts.outcome.resources.get(kind.names().kind, key)?;
-    let first = |wanted: ObjectKind| Some(facts.subject(wanted.names().kind, named_by(&object, wanted).first()?));
+fn first_referenced(context: &ExplainContext<'_>, kind: ObjectKind, key: &ObjectKey) -> Option<String> {
+    let object = context.outcome.resources.get(kind.names().kind, key)?;
+    let first =
+        |wanted: ObjectKind| Some(context.subject(wanted.names().kind, referenced_by_object(&object, wanted).first()?));
     first(ObjectKind::Secret).or_else(|| first(ObjectKind::ConfigMap)).map(|subject| subject.to_string())
 }

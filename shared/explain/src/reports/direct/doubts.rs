@@ -2,16 +2,16 @@
 
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
-use gateway_resources::references::named_at;
+use gateway_resources::references::referenced_by_value;
 use serde_json::Value;
 
-use super::reading::Unread;
-use crate::reports::facts::{Facts, reference_at, value_at};
-use crate::reports::findings::{self as catalogue, Definition};
-use crate::reports::report::{Finding, Subject};
+use super::reading::UnreadObjects;
+use crate::reports::facts::{ExplainContext, reference_at, value_at};
+use crate::reports::findings::{self as catalogue, FindingType};
+use crate::reports::report::{Finding, ReportedObject};
 
 /// The findings that depend on the listeners of a Gateway, or on its other Routes.
-const OF_THE_GATEWAY: [Definition; 14] = [
+const DEPEND_ON_GATEWAY: [FindingType; 14] = [
     catalogue::NO_SUCH_SECTION,
     catalogue::NO_SUCH_PORT,
     catalogue::NO_COMMON_HOSTNAME,
@@ -29,116 +29,126 @@ const OF_THE_GATEWAY: [Definition; 14] = [
 ];
 
 /// The findings that a Route in any namespace can make untrue.
-const OF_ALL_ROUTES: [Definition; 3] =
+const DEPEND_ON_ALL_ROUTES: [FindingType; 3] =
     [catalogue::USELESS_REDIRECT, catalogue::CALLBACK_NOT_ROUTED, catalogue::PREFLIGHT_NOT_ROUTED];
 
 /// What is unknown about the Gateways that serve an object.
 #[derive(Default)]
-pub(super) struct Above {
+pub(super) struct UnreadAncestors {
     /// Why one of them is unknown.
     pub(super) gateway: Option<String>,
     /// Why the class or an EnvoyProxy of one is unknown.
     pub(super) settings: Option<String>,
 }
 
-impl Above {
-    pub(super) fn of<'k>(facts: &Facts<'_>, gateways: impl Iterator<Item = &'k ObjectKey>) -> Self {
-        let mut above = Self::default();
+impl UnreadAncestors {
+    pub(super) fn of<'k>(facts: &ExplainContext<'_>, gateways: impl Iterator<Item = &'k ObjectKey>) -> Self {
+        let mut ancestors = Self::default();
         let translation = &facts.outcome.translation;
         for key in gateways {
-            above.gateway = above.gateway.or_else(|| facts.unread(ObjectKind::Gateway, key));
-            let Some(context) = translation.gateway(key) else { continue };
-            let class = context.gateway.spec.gateway_class_name.as_str();
+            ancestors.gateway = ancestors.gateway.or_else(|| facts.why_unread(ObjectKind::Gateway, key));
+            let Some(gateway_context) = translation.gateway(key) else { continue };
+            let class = gateway_context.gateway.spec.gateway_class_name.as_str();
             let of_class = translation.classes.get(class).and_then(|it| it.envoy_proxy.as_ref()).map(|it| it.key());
-            let mut proxies = of_class.iter().chain(&context.own_envoy_proxy);
-            above.settings = above
+            let mut proxies = of_class.iter().chain(&gateway_context.own_envoy_proxy);
+            ancestors.settings = ancestors
                 .settings
-                .or_else(|| facts.unread(ObjectKind::GatewayClass, &ObjectKey::cluster(class)))
-                .or_else(|| proxies.find_map(|key| facts.unread(ObjectKind::EnvoyProxy, key)));
+                .or_else(|| facts.why_unread(ObjectKind::GatewayClass, &ObjectKey::cluster(class)))
+                .or_else(|| proxies.find_map(|key| facts.why_unread(ObjectKind::EnvoyProxy, key)));
         }
-        above
+        ancestors
     }
 }
 
 /// Whether `finding` is one of `definitions`.
-pub(super) fn is(finding: &Finding, definitions: &[Definition]) -> bool {
+pub(super) fn has_code(finding: &Finding, definitions: &[FindingType]) -> bool {
     definitions.iter().any(|definition| definition.code() == finding.code)
 }
 
 /// Why `finding`, in the answer about `subject`, may be untrue.
-pub(super) fn about(
-    facts: &Facts<'_>,
-    unread: &Unread,
-    above: &Above,
-    subject: &Subject,
+pub(super) fn why_uncertain(
+    context: &ExplainContext<'_>,
+    unread: &UnreadObjects,
+    ancestors: &UnreadAncestors,
+    subject: &ReportedObject,
     finding: &Finding,
 ) -> Option<String> {
     let Finding { object, path, cause, .. } = finding;
     let key = ObjectKey::new(&object.namespace, &object.name);
-    let manifest = facts.outcome.resources.get(&object.kind, &key).and_then(|it| it.manifest().ok());
+    let manifest = context.outcome.resources.get(&object.kind, &key).and_then(|it| it.manifest().ok());
     let manifest = manifest.unwrap_or_default();
-    let of_object = || facts.unread(ObjectKind::named(&object.kind)?, &key);
+    let of_object = || context.why_unread(ObjectKind::named(&object.kind)?, &key);
     // These objects change what a policy may set.
-    let of_gateway = || match (&above.gateway, &above.settings) {
-        (Some(why), _) if is(finding, &OF_THE_GATEWAY) || cause.contains("ClientTrafficPolicy") => Some(why.clone()),
+    let of_gateway = || match (&ancestors.gateway, &ancestors.settings) {
+        (Some(why), _) if has_code(finding, &DEPEND_ON_GATEWAY) || cause.contains("ClientTrafficPolicy") => {
+            Some(why.clone())
+        }
         (Some(why), _) | (_, Some(why)) if cause.contains("EnvoyProxy") => Some(why.clone()),
         _ => None,
     };
     let of_configuration = || {
         let names_a_setting = ["EnvoyGateway configuration", "extensionManager"].iter().any(|it| cause.contains(it));
-        unread.configuration.clone().filter(|_| names_a_setting || is(finding, &[catalogue::FOREIGN_CLASS]))
+        unread.configuration.clone().filter(|_| names_a_setting || has_code(finding, &[catalogue::FOREIGN_CLASS]))
     };
     let of_labels = || {
-        let selects = is(finding, &[catalogue::NAMESPACE_NOT_ALLOWED]) && manifest.to_string().contains("Selector");
-        facts.unread(ObjectKind::Namespace, &ObjectKey::cluster(&subject.namespace)).filter(|_| selects)
+        let selects =
+            has_code(finding, &[catalogue::NAMESPACE_NOT_ALLOWED]) && manifest.to_string().contains("Selector");
+        context.why_unread(ObjectKind::Namespace, &ObjectKey::cluster(&subject.namespace)).filter(|_| selects)
     };
     let of_other_routes = || {
-        let selects_nothing = is(finding, &[catalogue::ATTACHED_TO_NOTHING]) && path.is_none();
-        unread.of_routing().filter(|_| selects_nothing || is(finding, &OF_ALL_ROUTES))
+        let selects_nothing = has_code(finding, &[catalogue::ATTACHED_TO_NOTHING]) && path.is_none();
+        unread.of_routing().filter(|_| selects_nothing || has_code(finding, &DEPEND_ON_ALL_ROUTES))
     };
     // The reference may be in an object between this one and the unread one.
     let of_named = || {
         let mut named =
             unread.failed().filter(|((kind, key), _)| cause.contains(&format!("{} {key}", kind.names().kind)));
-        named.find_map(|((kind, key), _)| facts.unread(*kind, key)).filter(|_| !is_of_a_grant(finding))
+        named.find_map(|((kind, key), _)| context.why_unread(*kind, key)).filter(|_| !is_missing_grant(finding))
     };
     of_object()
         .or_else(of_gateway)
         .or_else(of_configuration)
         .or_else(of_labels)
         .or_else(of_other_routes)
-        .or_else(|| of_references(facts, unread, finding, &manifest))
+        .or_else(|| unread_reference(context, unread, finding, &manifest))
         .or_else(of_named)
 }
 
 /// Whether the finding holds no matter whether the referenced object exists.
-fn is_of_a_grant(finding: &Finding) -> bool {
-    is(finding, &[catalogue::REFERENCE_NOT_PERMITTED, catalogue::CERTIFICATE_NOT_PERMITTED])
+fn is_missing_grant(finding: &Finding) -> bool {
+    has_code(finding, &[catalogue::REFERENCE_NOT_PERMITTED, catalogue::CERTIFICATE_NOT_PERMITTED])
 }
 
 /// Why a reference at, around or below the finding's field of `manifest` may resolve after all.
-fn of_references(facts: &Facts<'_>, unread: &Unread, finding: &Finding, manifest: &Value) -> Option<String> {
+fn unread_reference(
+    context: &ExplainContext<'_>,
+    unread: &UnreadObjects,
+    finding: &Finding,
+    manifest: &Value,
+) -> Option<String> {
     let (own, path) = (&finding.object.namespace, finding.path.as_deref().unwrap_or("spec"));
     let path = if path.starts_with("spec.kubernetesService") { "spec" } else { path };
     let field = reference_at(manifest, path).map(|(_, reference)| reference).or_else(|| value_at(manifest, path))?;
     let named_kind = field.get("kind").and_then(Value::as_str).filter(|kind| ObjectKind::named(kind).is_none());
     if let Some(kind) = named_kind {
-        let is_of_a_server = facts.outcome.config.extension_kinds().iter().any(|it| it.kind == kind);
+        let is_of_a_server = context.outcome.config.extension_kinds().iter().any(|it| it.kind == kind);
         return if is_of_a_server { unread.list(ObjectKind::Extension, "") } else { unread.configuration.clone() };
     }
-    let needs_endpoints = is(finding, &[catalogue::NO_READY_ENDPOINTS]) || finding.cause.contains("endpoint");
+    let needs_endpoints = has_code(finding, &[catalogue::NO_READY_ENDPOINTS]) || finding.cause.contains("endpoint");
     let doubt = |kind: ObjectKind, key: ObjectKey| {
         let key = if kind.names().namespaced { key } else { ObjectKey::cluster(&key.name) };
         let is_parent = matches!(kind, ObjectKind::Gateway | ObjectKind::ListenerSet);
         let needs_a_grant = kind.names().namespaced && !is_parent && *key.namespace != **own;
         let has_slices = matches!(kind, ObjectKind::Service | ObjectKind::ServiceImport);
-        facts
-            .unread(kind, &key)
-            .filter(|_| !is_of_a_grant(finding))
+        context
+            .why_unread(kind, &key)
+            .filter(|_| !is_missing_grant(finding))
             .or_else(|| unread.list(ObjectKind::ReferenceGrant, &key.namespace).filter(|_| needs_a_grant))
             .or_else(|| {
                 unread.list(ObjectKind::EndpointSlice, &key.namespace).filter(|_| has_slices && needs_endpoints)
             })
     };
-    ObjectKind::ALL.iter().find_map(|kind| named_at(field, own, *kind).into_iter().find_map(|key| doubt(*kind, key)))
+    ObjectKind::ALL
+        .iter()
+        .find_map(|kind| referenced_by_value(field, own, *kind).into_iter().find_map(|key| doubt(*kind, key)))
 }

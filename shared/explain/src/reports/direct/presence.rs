@@ -4,29 +4,29 @@
 use std::collections::BTreeSet;
 
 use envoy_types::pb::envoy::config::listener::v3::Listener;
-use gateway_xds::table::{ResourceType, Table};
+use gateway_xds::table::{ResourceType, XdsResources};
 use prost::Message as _;
 
-use super::detached::{outdated_endpoints, unconfirmed};
-use crate::reports::facts::Facts;
-use crate::reports::facts::evidence::{AdminFacts, Known};
-use crate::reports::facts::provenance::{Pieces, Provenance};
+use super::detached::{outdated_endpoints, why_unconfirmed};
+use crate::reports::facts::ExplainContext;
+use crate::reports::facts::evidence::{AdminFacts, MaybeKnown};
+use crate::reports::facts::provenance::{GeneratedResources, Provenance};
 use crate::reports::facts::requests::RuleId;
 use crate::reports::findings::{NO_PROXY, NOT_AT_PROXY};
-use crate::reports::report::{Layer, LayerName, Subject};
+use crate::reports::report::{Layer, LayerName, ReportedObject};
 use crate::reports::words::{self, list};
-use crate::trace::backend::in_text;
+use crate::trace::backend::format_address;
 
 /// `admin` under the names of `table`. Controllers differ in which listener of a port names Envoy's listener and its
 /// route configuration. `addresses` is the text of Envoy's `/listeners`: a line `NAME::ADDRESS` for each active one.
-pub fn under_our_names(mut admin: AdminFacts, addresses: &str, table: &Table) -> AdminFacts {
+pub fn with_our_resource_names(mut admin: AdminFacts, addresses: &str, table: &XdsResources) -> AdminFacts {
     let ours = table.of(ResourceType::Listener);
     let port = |address: &str| address.rsplit_once(':').map(|(_, port)| port.to_owned());
     let others =
         addresses.lines().filter_map(|line| line.split_once("::")).filter(|(name, _)| ours.get(name).is_none());
     let ports: BTreeSet<String> = others.filter_map(|(_, address)| port(address)).collect();
     for resource in ours.iter() {
-        let address = Listener::decode(resource.body.as_ref()).ok().and_then(|it| in_text(&it.address?));
+        let address = Listener::decode(resource.body.as_ref()).ok().and_then(|it| format_address(&it.address?));
         if address.as_deref().and_then(port).is_some_and(|port| ports.contains(&port)) {
             admin.active_listeners.push(resource.name.to_string());
         }
@@ -37,12 +37,16 @@ pub fn under_our_names(mut admin: AdminFacts, addresses: &str, table: &Table) ->
 }
 
 /// The delivery layer for the resources generated from `subject`.
-pub(in crate::reports) fn layer(facts: &Facts<'_>, subject: &Subject, provenance: &Provenance) -> Layer {
+pub(in crate::reports) fn layer(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    provenance: &Provenance,
+) -> Layer {
     let (mut findings, mut unknown, mut answered) = (Vec::new(), None, 0);
-    for (ir_key, pieces) in provenance {
-        let proxies = match facts.fleet(ir_key).map(|fleet| &fleet.proxies) {
-            Ok(Known::Is(proxies)) => proxies,
-            Ok(Known::Unknown(why)) => return Layer::unknown(LayerName::Delivery, why),
+    for (ir_key, generated) in provenance {
+        let proxies = match context.fleet(ir_key).map(|fleet| &fleet.proxies) {
+            Ok(MaybeKnown::Is(proxies)) => proxies,
+            Ok(MaybeKnown::Unknown(why)) => return Layer::unknown(LayerName::Delivery, why),
             Err(why) => return Layer::unknown(LayerName::Delivery, &why),
         };
         if proxies.is_empty() {
@@ -51,15 +55,15 @@ pub(in crate::reports) fn layer(facts: &Facts<'_>, subject: &Subject, provenance
         }
         for proxy in proxies {
             let admin = match &proxy.admin {
-                Some(Known::Is(admin)) => admin,
-                Some(Known::Unknown(why)) => {
+                Some(MaybeKnown::Is(admin)) => admin,
+                Some(MaybeKnown::Unknown(why)) => {
                     unknown = Some(why.clone());
                     continue;
                 }
                 None => continue,
             };
             answered += 1;
-            let (lacking, named_otherwise) = lacking(admin, pieces);
+            let (lacking, named_otherwise) = missing_at_proxy(admin, generated);
             if !lacking.is_empty() {
                 let cause = format!("Envoy doesn't have {}", list(lacking, "and"));
                 findings
@@ -67,10 +71,10 @@ pub(in crate::reports) fn layer(facts: &Facts<'_>, subject: &Subject, provenance
             }
             let otherwise = |name| format!("the controller generates other clusters for the rule than {name}");
             unknown = named_otherwise.map(otherwise).or(unknown);
-            if let (Some(detached), Ok(table)) = (&proxy.detached, facts.table(ir_key)) {
-                let outdated = outdated_endpoints(subject, table, pieces, detached);
+            if let (Some(detached), Ok(table)) = (&proxy.detached, context.table(ir_key)) {
+                let outdated = outdated_endpoints(subject, table, generated, detached);
                 findings.extend(outdated.map(|finding| finding.fact("proxy", &proxy.node)));
-                unknown = unknown.or_else(|| unconfirmed(facts, subject, table, detached));
+                unknown = unknown.or_else(|| why_unconfirmed(context, subject, table, detached));
             }
         }
     }
@@ -85,9 +89,10 @@ pub(in crate::reports) fn layer(facts: &Facts<'_>, subject: &Subject, provenance
     }
 }
 
-/// What a proxy lacks of `pieces`, and a cluster in whose place it has another one of the same rule.
-fn lacking<'p>(admin: &AdminFacts, pieces: &'p Pieces) -> (Vec<String>, Option<&'p String>) {
-    let Pieces { listeners, routes, clusters, route_configurations: _, virtual_hosts: _, counted: _ } = pieces;
+/// What a proxy lacks of `generated`, and a cluster in whose place it has another one of the same rule.
+fn missing_at_proxy<'p>(admin: &AdminFacts, generated: &'p GeneratedResources) -> (Vec<String>, Option<&'p String>) {
+    let GeneratedResources { listeners, routes, clusters, route_configurations: _, virtual_hosts: _, counted: _ } =
+        generated;
     let has_listener =
         |name: &&String| admin.active_listeners.contains(name) || admin.warming_listeners.contains(*name);
     let listeners = listeners.iter().filter(|name| !has_listener(name)).map(|name| format!("listener {name}"));

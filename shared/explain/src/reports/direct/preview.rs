@@ -5,37 +5,38 @@ use std::collections::{BTreeMap, BTreeSet};
 use gateway_api::any_object::AnyObject;
 use gateway_api::kinds::ObjectKind;
 
-use super::doubts::is;
-use super::reading::Reading;
+use super::doubts::has_code;
+use super::reading::ClusterRead;
 use crate::preview::preview_from;
-use crate::preview::report::{Change, FindingState, Judged, Preview};
-use crate::reports::facts::nameable::Nameable;
+use crate::preview::report::{ChangeKind, FindingState, Preview, PreviewFinding};
+use crate::reports::facts::nameable::VisibleObjects;
 use crate::reports::facts::sources::Sources;
 use crate::reports::findings::NOT_READ;
-use crate::reports::report::Subject;
-use gateway_pipeline::{Cache, Outcome};
+use crate::reports::report::ReportedObject;
+use gateway_pipeline::{Cache, PipelineOutput};
 
 /// The preview of `manifests`, and the reasons why it is incomplete. Without manifests, it has the findings of the
 /// cluster's own objects as new ones.
-pub fn preview(outcome: &Outcome, reading: &Reading, manifests: &[AnyObject]) -> (Preview, Vec<String>) {
+pub fn preview(outcome: &PipelineOutput, reading: &ClusterRead, manifests: &[AnyObject]) -> (Preview, Vec<String>) {
     // Stored statuses say nothing about objects that aren't applied yet, and both sides must be judged alike.
     let statuses = if manifests.is_empty() { reading.statuses.clone() } else { BTreeMap::new() };
-    let compared = Reading { statuses, unread: reading.unread.clone(), stand_ins: reading.stand_ins.clone() };
+    let compared = ClusterRead { statuses, unread: reading.unread.clone(), stand_ins: reading.stand_ins.clone() };
     let sources = Sources { cluster: Some(compared), ..Sources::default() };
-    let Outcome { resources, config, translation: _, snapshots: _ } = outcome;
-    let mut preview = preview_from(Cache::default(), resources, manifests, config, &Nameable::Everything, &sources);
-    preview.findings.retain(|it| it.state != FindingState::Fixed || !is(&it.finding, &[NOT_READ]));
+    let PipelineOutput { resources, config, translation: _, snapshots: _ } = outcome;
+    let mut preview =
+        preview_from(Cache::default(), resources, manifests, config, &VisibleObjects::Everything, &sources);
+    preview.findings.retain(|it| it.state != FindingState::Fixed || !has_code(&it.finding, &[NOT_READ]));
     if manifests.is_empty() {
         preview.findings.iter_mut().for_each(|judged| judged.state = FindingState::New);
     } else {
         preview.assumed.push("the running controller translates the manifests as the plugin does".to_owned());
     }
-    let is_changed = |object: &Subject| {
-        let mut changed = preview.objects.iter().filter(|applied| applied.change != Change::Unchanged);
+    let is_changed = |object: &ReportedObject| {
+        let mut changed = preview.objects.iter().filter(|applied| applied.change != ChangeKind::Unchanged);
         changed.any(|applied| (&applied.object.kind, applied.object.key()) == (&object.kind, object.key()))
     };
-    let is_open = |it: &&Judged| {
-        is(&it.finding, &[NOT_READ]) && (it.state == FindingState::New || is_changed(&it.finding.object))
+    let is_open = |it: &&PreviewFinding| {
+        has_code(&it.finding, &[NOT_READ]) && (it.state == FindingState::New || is_changed(&it.finding.object))
     };
     let mut unknown: BTreeSet<String> =
         preview.findings.iter().filter(is_open).map(|it| it.finding.cause.clone()).collect();

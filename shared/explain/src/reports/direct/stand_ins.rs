@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
-use gateway_resources::references::named_in;
+use gateway_resources::references::referenced_by_manifest;
 use gateway_resources::{Resources, decode};
 use gateway_translate::decision::RouteKind;
 use serde_json::{Value, json};
@@ -33,14 +33,14 @@ pub(super) fn add<'v>(
     };
     for (kind, object) in referrers {
         if matches!(kind, ObjectKind::Gateway | ObjectKind::GatewayClass) {
-            let proxies = named_in(*kind, object, ObjectKind::EnvoyProxy).into_iter();
+            let proxies = referenced_by_manifest(*kind, object, ObjectKind::EnvoyProxy).into_iter();
             let proxies = proxies.map(|key| ((ObjectKind::EnvoyProxy, key), json!({})));
             let name = object.pointer("/spec/gatewayClassName").and_then(Value::as_str);
             let classes = name.map(|name| ((ObjectKind::GatewayClass, ObjectKey::cluster(name)), class()));
             specs.extend(proxies.chain(classes).filter(|((kind, key), _)| is_needed(*kind, key)));
         }
         for (key, parent) in gateways_of(object).filter(|(key, _)| is_needed(ObjectKind::Gateway, key)) {
-            listen(gateways.entry(key).or_default(), RouteKind::of(*kind), parent);
+            add_listener(gateways.entry(key).or_default(), RouteKind::of(*kind), parent);
         }
     }
     for (key, listeners) in gateways {
@@ -73,7 +73,7 @@ fn gateways_of(object: &Value) -> impl Iterator<Item = (ObjectKey, &Value)> {
 }
 
 /// Adds the listener that a Route of `kind` expects at `parent`, unless there is one of its name.
-fn listen(listeners: &mut BTreeMap<String, Value>, kind: Option<RouteKind>, parent: &Value) {
+fn add_listener(listeners: &mut BTreeMap<String, Value>, kind: Option<RouteKind>, parent: &Value) {
     let protocol = match kind {
         None | Some(RouteKind::Http | RouteKind::Grpc) => "HTTP",
         Some(RouteKind::Tls) => "TLS",

@@ -10,21 +10,21 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_resources::decode;
 use serde_json::{Value, json};
 
-use super::presence::under_our_names;
+use super::presence::with_our_resource_names;
 use super::preview::preview;
-use super::reading::{Unlisted, Unread};
-use super::translation::translated;
+use super::reading::{UnlistedKind, UnreadObjects};
+use super::translation::translate_cluster;
 use crate::reports::explain;
-use crate::reports::facts::Facts;
+use crate::reports::facts::ExplainContext;
 use crate::reports::facts::evidence::{
-    AdminFacts, Detached, EndpointCount, FleetEvidence, Known, LiveEvidence, ProxyFacts, SnapshotFacts,
+    AdminFacts, DetachedProxy, EndpointCount, FleetEvidence, LiveEvidence, MaybeKnown, ProxyFacts, SnapshotFacts,
 };
 use crate::reports::filter::Filter;
-use crate::reports::question::{Kind, Question};
+use crate::reports::question::{ExplainKind, ExplainQuery};
 use crate::reports::report::Verdict::{No, Unknown, Yes};
 use crate::reports::report::{Report, Verdict};
 use crate::reports::status::status;
-use crate::trace::direct::qualified;
+use crate::trace::direct::with_uncertainty;
 use crate::trace::request::Request;
 use crate::trace::trace;
 
@@ -33,9 +33,9 @@ const RULE: &str = "httproute/shop/cart/rule/0";
 #[derive(Default)]
 struct Cluster {
     objects: Vec<(ObjectKind, Value)>,
-    unread: Unread,
+    unread: UnreadObjects,
     admin: Option<AdminFacts>,
-    detached: Option<Detached>,
+    detached: Option<DetachedProxy>,
 }
 
 fn object(namespace: &str, name: &str, spec: Value) -> Value {
@@ -75,56 +75,61 @@ impl Cluster {
         Self { objects, ..Self::default() }
     }
 
-    fn the(&mut self, kind: ObjectKind) -> &mut Value {
+    fn manifest_mut(&mut self, kind: ObjectKind) -> &mut Value {
         &mut self.objects.iter_mut().find(|(of, _)| *of == kind).unwrap().1
     }
 
     /// As a user who may not list or get `kind`.
-    fn without(mut self, kind: ObjectKind) -> Self {
+    fn without_access(mut self, kind: ObjectKind) -> Self {
         self.objects.retain(|(of, _)| *of != kind);
         let why = format!("you may not list {}", kind.names().plural);
-        self.unread.lists.insert(kind, Unlisted { why, ..Unlisted::default() });
+        self.unread.lists.insert(kind, UnlistedKind { why, ..UnlistedKind::default() });
         self
     }
 
     /// With a status of the Route's `generation`, in which its references are `resolved`.
-    fn stored(mut self, generation: i64, resolved: &str) -> Self {
+    fn with_status(mut self, generation: i64, resolved: &str) -> Self {
         let conditions = [("Accepted", "True"), ("ResolvedRefs", resolved)].map(|(about, status)| {
             json!({"type": about, "status": status, "reason": "Why", "message": "its words", "observedGeneration": generation})
         });
         let entry = json!({"parentRef": parent(), "controllerName": CONTROLLER_NAME, "conditions": conditions});
-        self.the(ObjectKind::HttpRoute)["status"] = json!({"parents": [entry]});
+        self.manifest_mut(ObjectKind::HttpRoute)["status"] = json!({"parents": [entry]});
         self
     }
 
     /// With a proxy that has these `rules`, the Route's cluster, and a listener of another name on the port.
-    fn proxy(self, rules: &[&str], healthy: usize) -> Self {
+    fn with_proxy(self, rules: &[&str], healthy: usize) -> Self {
         let endpoints = [(RULE.to_owned(), EndpointCount { healthy, total: healthy })].into();
         let rules = rules.iter().map(|rule| (*rule).to_owned()).collect();
         Self { admin: Some(AdminFacts { rules, endpoints, ..AdminFacts::default() }), ..self }
     }
 
-    fn ask<T>(&self, question: impl FnOnce(&Facts<'_>) -> T) -> T {
-        let (outcome, sources) = translated(&self.objects, &[], self.unread.clone(), &Config::default(), None);
+    fn with_context<T>(&self, question: impl FnOnce(&ExplainContext<'_>) -> T) -> T {
+        let (outcome, sources) = translate_cluster(&self.objects, &[], self.unread.clone(), &Config::default(), None);
         let mut fleets = BTreeMap::new();
         for (ir_key, snapshot) in &outcome.snapshots {
-            let admin = self.admin.clone().map(|it| under_our_names(it, "tcp-8080::0.0.0.0:8080\n", &snapshot.table));
-            let admin = Some(admin.map_or_else(|| Known::unknown("no port-forward"), Known::Is));
-            let proxies = Known::Is(vec![ProxyFacts {
+            let admin =
+                self.admin.clone().map(|it| with_our_resource_names(it, "tcp-8080::0.0.0.0:8080\n", &snapshot.table));
+            let admin = Some(admin.map_or_else(|| MaybeKnown::unknown("no port-forward"), MaybeKnown::Is));
+            let proxies = MaybeKnown::Is(vec![ProxyFacts {
                 connected: true,
                 admin,
                 detached: self.detached.clone(),
                 ..ProxyFacts::default()
             }]);
-            let snapshot = Known::Is(SnapshotFacts { table: (*snapshot.table).clone(), held_back: None });
-            fleets.insert(Arc::clone(ir_key), FleetEvidence { snapshot, proxies, infra: Known::unknown("not asked") });
+            let snapshot = MaybeKnown::Is(SnapshotFacts { table: (*snapshot.table).clone(), held_back: None });
+            fleets.insert(
+                Arc::clone(ir_key),
+                FleetEvidence { snapshot, proxies, infra: MaybeKnown::unknown("not asked") },
+            );
         }
-        question(&Facts::new(&outcome, &sources, Some(&LiveEvidence { fleets, ..LiveEvidence::default() })))
+        question(&ExplainContext::new(&outcome, &sources, Some(&LiveEvidence { fleets, ..LiveEvidence::default() })))
     }
 
     fn report(&self, kind: &str, namespace: &str, name: &str) -> Report {
-        let question = Question { kind: Kind::parse(kind).unwrap(), key: ObjectKey::new(namespace, name), all: true };
-        self.ask(|facts| explain(&question, facts))
+        let question =
+            ExplainQuery { kind: ExplainKind::parse(kind).unwrap(), key: ObjectKey::new(namespace, name), all: true };
+        self.with_context(|context| explain(&question, context))
     }
 
     /// Checks the verdicts of the Route's first layers, and the codes of the findings in those.
@@ -133,40 +138,40 @@ impl Cluster {
         let report = self.report("httproute", "shop", "cart");
         let layers = &report.layers[..verdicts.len()];
         let found: Vec<&str> = layers.iter().flat_map(|layer| &layer.findings).map(|it| it.code.as_str()).collect();
-        let said: Vec<Verdict> = layers.iter().map(|layer| layer.verdict).collect();
-        assert_eq!((said.as_slice(), found.as_slice()), (verdicts, codes), "{report:#?}");
+        let actual: Vec<Verdict> = layers.iter().map(|layer| layer.verdict).collect();
+        assert_eq!((actual.as_slice(), found.as_slice()), (verdicts, codes), "{report:#?}");
         report
     }
 }
 
 #[test]
-fn only_a_proxy_and_a_current_status_make_a_route_serve() {
-    let current = || Cluster::new("cart").stored(2, "True");
-    current().proxy(&[RULE], 1).check(&[Yes; 5], &[]);
+fn route_serves_only_with_a_current_status_and_a_proxy_that_has_it() {
+    let current = || Cluster::new("cart").with_status(2, "True");
+    current().with_proxy(&[RULE], 1).check(&[Yes; 5], &[]);
     let report = current().check(&[Yes, Yes, Yes, Unknown, Unknown], &[]);
     assert_eq!(report.layers[3].reason(), "no port-forward");
-    Cluster::new("cart").stored(1, "True").proxy(&[RULE], 1).check(&[Yes, Yes, Yes, Unknown, Unknown], &[]);
-    current().proxy(&[], 1).check(&[Yes, Yes, Yes, No, Unknown], &["EGX-4105"]);
-    assert_eq!(current().proxy(&[RULE], 0).report("httproute", "shop", "cart").layers[4].verdict, No);
+    Cluster::new("cart").with_status(1, "True").with_proxy(&[RULE], 1).check(&[Yes, Yes, Yes, Unknown, Unknown], &[]);
+    current().with_proxy(&[], 1).check(&[Yes, Yes, Yes, No, Unknown], &["EGX-4105"]);
+    assert_eq!(current().with_proxy(&[RULE], 0).report("httproute", "shop", "cart").layers[4].verdict, No);
 }
 
 #[test]
-fn what_was_not_read_is_unknown_unless_the_status_says_it() {
-    let blind = || Cluster::new("cart").without(ObjectKind::Service);
+fn unreadable_object_makes_a_layer_unknown_unless_a_current_status_decides() {
+    let blind = || Cluster::new("cart").without_access(ObjectKind::Service);
     let report = blind().check(&[Yes, Unknown, Unknown, Unknown, Unknown], &["EGX-9104"]);
     assert_eq!(report.layers[1].reason(), "you may not list services in namespace shop");
-    blind().stored(2, "True").check(&[Yes, Yes, Unknown, Unknown, Unknown], &[]);
-    blind().stored(2, "False").check(&[Yes, No], &["EGX-6107"]);
-    blind().stored(1, "False").check(&[Yes, Unknown], &["EGX-9104"]);
-    Cluster::new("cart").without(ObjectKind::EndpointSlice).check(&[Yes, Unknown], &["EGX-9104"]);
-    Cluster::new("cart").without(ObjectKind::GatewayClass).check(&[Unknown, Yes], &["EGX-9104"]);
+    blind().with_status(2, "True").check(&[Yes, Yes, Unknown, Unknown, Unknown], &[]);
+    blind().with_status(2, "False").check(&[Yes, No], &["EGX-6107"]);
+    blind().with_status(1, "False").check(&[Yes, Unknown], &["EGX-9104"]);
+    Cluster::new("cart").without_access(ObjectKind::EndpointSlice).check(&[Yes, Unknown], &["EGX-9104"]);
+    Cluster::new("cart").without_access(ObjectKind::GatewayClass).check(&[Unknown, Yes], &["EGX-9104"]);
     assert_eq!(blind().report("service", "shop", "cart").verdict, Unknown);
 }
 
 #[test]
-fn an_unread_certificate_is_not_missing() {
+fn unreadable_certificate_secret_is_unknown_instead_of_missing() {
     let mut cluster = Cluster::new("cart");
-    let listener = &mut cluster.the(ObjectKind::Gateway)["spec"]["listeners"][0];
+    let listener = &mut cluster.manifest_mut(ObjectKind::Gateway)["spec"]["listeners"][0];
     listener["protocol"] = "HTTPS".into();
     listener["tls"] = json!({"mode": "Terminate", "certificateRefs": [{"kind": "Secret", "name": "tls"}]});
     cluster.check(&[Yes, No], &["EGX-2101"]);
@@ -176,33 +181,34 @@ fn an_unread_certificate_is_not_missing() {
 }
 
 #[test]
-fn a_mistake_in_a_route_is_found_below_an_unread_gateway() {
-    let tenant = |backend| Cluster::new(backend).without(ObjectKind::Gateway).without(ObjectKind::GatewayClass);
+fn missing_backend_is_found_even_if_the_gateway_is_unreadable() {
+    let tenant =
+        |backend| Cluster::new(backend).without_access(ObjectKind::Gateway).without_access(ObjectKind::GatewayClass);
     let report = tenant("crat").check(&[Unknown, No], &["EGX-9104", "EGX-2201"]);
     assert!(!serde_json::to_string(&report).unwrap().contains("unknown-http"), "{report:#?}");
-    tenant("cart").stored(2, "True").check(&[Yes, Yes, Unknown, Unknown, Unknown], &[]);
-    let rows = tenant("cart").ask(|facts| status(facts, &Filter::default()).items);
+    tenant("cart").with_status(2, "True").check(&[Yes, Yes, Unknown, Unknown, Unknown], &[]);
+    let rows = tenant("cart").with_context(|context| status(context, &Filter::default()).items);
     assert_eq!(rows.iter().map(|row| row.object.to_string()).collect::<Vec<_>>(), ["HTTPRoute shop/cart"]);
 }
 
 #[test]
-fn the_stored_status_decides_where_ours_differs() {
-    Cluster::new("crat").stored(2, "False").check(&[Yes, No], &["EGX-2201"]);
-    Cluster::new("crat").stored(1, "True").check(&[Yes, No], &["EGX-2201"]);
-    Cluster::new("crat").stored(2, "True").check(&[Yes, Yes, Unknown, Unknown, Unknown], &["EGX-6106"]);
-    let report = Cluster::new("cart").stored(2, "False").check(&[Yes, No], &["EGX-6106"]);
+fn current_stored_status_takes_precedence_over_local_translation() {
+    Cluster::new("crat").with_status(2, "False").check(&[Yes, No], &["EGX-2201"]);
+    Cluster::new("crat").with_status(1, "True").check(&[Yes, No], &["EGX-2201"]);
+    Cluster::new("crat").with_status(2, "True").check(&[Yes, Yes, Unknown, Unknown, Unknown], &["EGX-6106"]);
+    let report = Cluster::new("cart").with_status(2, "False").check(&[Yes, No], &["EGX-6106"]);
     assert!(report.layers[1].summary.ends_with("its words"), "{report:#?}");
 }
 
 #[test]
-fn a_status_that_outlived_its_gateway_decides_nothing() {
-    let mut cluster = Cluster::new("cart").stored(2, "True");
+fn accepted_status_is_ignored_after_the_gateway_is_deleted() {
+    let mut cluster = Cluster::new("cart").with_status(2, "True");
     cluster.objects.retain(|(kind, _)| *kind != ObjectKind::Gateway);
     cluster.check(&[No], &["EGX-1103"]);
 }
 
 #[test]
-fn a_module_that_only_the_controller_fetches_is_no_failure() {
+fn unfetched_wasm_module_is_no_finding_without_an_agent() {
     let mut cluster = Cluster::new("cart");
     let spec = json!({
         "targetRefs": [{"group": "gateway.networking.k8s.io", "kind": "HTTPRoute", "name": "cart"}],
@@ -213,39 +219,41 @@ fn a_module_that_only_the_controller_fetches_is_no_failure() {
 }
 
 #[test]
-fn a_trace_is_only_as_certain_as_its_route() {
+fn trace_is_unconfirmed_without_a_proxy_and_unknown_with_unread_objects() {
     let request = Request::parse("GET", "http://shop.example.com:8080/", &[], None).unwrap();
     let traced = |cluster: Cluster| {
-        let (trace, doubt) = cluster.ask(|facts| qualified(facts, trace(facts, &request, None).ok().unwrap()));
+        let (trace, doubt) =
+            cluster.with_context(|context| with_uncertainty(context, trace(context, &request, None).ok().unwrap()));
         (trace.answer.status, trace.answer.text == "unknown", doubt.is_some())
     };
-    assert_eq!(traced(Cluster::new("cart").stored(2, "True").proxy(&[RULE], 1)), (None, false, false));
-    assert_eq!(traced(Cluster::new("cart").stored(2, "True")), (None, false, true));
+    assert_eq!(traced(Cluster::new("cart").with_status(2, "True").with_proxy(&[RULE], 1)), (None, false, false));
+    assert_eq!(traced(Cluster::new("cart").with_status(2, "True")), (None, false, true));
     assert_eq!(traced(Cluster::new("crat")), (Some(500), false, false));
     for kind in [ObjectKind::Service, ObjectKind::HttpRoute, ObjectKind::Gateway] {
-        assert_eq!(traced(Cluster::new("cart").without(kind)), (None, true, true), "{kind:?}");
+        assert_eq!(traced(Cluster::new("cart").without_access(kind)), (None, true, true), "{kind:?}");
     }
 }
 
 #[test]
-fn a_preview_breaks_nothing_with_what_was_not_read() {
+fn preview_reports_no_new_error_for_an_unreadable_service() {
     let previewed = |cluster: Cluster| {
         let manifests = [(ObjectKind::HttpRoute, route("crat"))];
-        let (outcome, sources) = translated(&cluster.objects, &manifests, cluster.unread, &Config::default(), None);
+        let (outcome, sources) =
+            translate_cluster(&cluster.objects, &manifests, cluster.unread, &Config::default(), None);
         let objects = manifests.map(|(kind, manifest)| decode::object(kind, &manifest).unwrap());
         let (preview, unknown) = preview(&outcome, &sources.cluster.unwrap(), &objects);
         (preview.is_worse(), unknown.is_empty())
     };
     assert_eq!(previewed(Cluster::new("cart")), (true, true));
-    assert_eq!(previewed(Cluster::new("cart").without(ObjectKind::Service)), (false, false));
+    assert_eq!(previewed(Cluster::new("cart").without_access(ObjectKind::Service)), (false, false));
 }
 
 #[test]
 fn a_proxy_without_a_control_plane_is_outdated_if_its_endpoints_differ() {
     let with = |address: &str| {
         let endpoints = [(RULE.to_owned(), [address.to_owned()].into())].into();
-        let detached = Some(Detached { why: "the agent is stopped".to_owned(), endpoints });
-        Cluster { detached, ..Cluster::new("cart").stored(2, "True").proxy(&[RULE], 1) }
+        let detached = Some(DetachedProxy { why: "the agent is stopped".to_owned(), endpoints });
+        Cluster { detached, ..Cluster::new("cart").with_status(2, "True").with_proxy(&[RULE], 1) }
     };
     with("10.1.0.4:80").check(&[Yes; 5], &[]);
     let report = with("10.1.0.9:80").check(&[Yes, Yes, Yes, No], &["EGX-4107"]);

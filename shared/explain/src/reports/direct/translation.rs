@@ -7,18 +7,18 @@ use gateway_api::config::Config;
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::{ObjectKey, Timestamp};
 use gateway_resources::{Resources, decode};
-use gateway_translate::status::differences::{FlatCondition, told};
+use gateway_translate::status::differences::{FlatCondition, flat_conditions};
 use gateway_translate::status::object::{HeldFleets, Statuses};
-use gateway_translate::status::subjects::{Subject, SubjectKind};
+use gateway_translate::status::subjects::{StatusSubject, StatusSubjectKind};
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use super::reading::{ObjectId, Reading, Refusal, Stored, Unread};
+use super::reading::{ClusterRead, ErrorCondition, ObjectId, StoredStatus, UnreadObjects};
 use super::stand_ins;
 use crate::reports::facts::sources::Sources;
-use crate::reports::facts::stale::Observed;
+use crate::reports::facts::stale::ObservedGenerations;
 use crate::reports::report::LayerName;
-use gateway_pipeline::{self as pipeline, Outcome};
+use gateway_pipeline::{self as pipeline, PipelineOutput};
 
 /// The key of an object as the API server returns it.
 pub fn key_of(object: &Value) -> ObjectKey {
@@ -28,17 +28,17 @@ pub fn key_of(object: &Value) -> ObjectKey {
 
 /// `objects` as the input of a translation at the time `now`, and their stored statuses. Those that can't be decoded
 /// are added to `unread`.
-pub fn decoded(
+pub fn decode_cluster_objects(
     objects: &[(ObjectKind, Value)],
     now: Option<Timestamp>,
-    unread: &mut Unread,
-) -> (Resources, BTreeMap<Subject, Value>) {
+    unread: &mut UnreadObjects,
+) -> (Resources, BTreeMap<StatusSubject, Value>) {
     let (mut resources, mut statuses) = (Resources::default(), BTreeMap::new());
     for (kind, value) in objects {
         match decode::object(*kind, value) {
             Ok(object) => {
-                if let (Some(kind), Some(status)) = (SubjectKind::named(object.kind()), value.get("status")) {
-                    statuses.insert(Subject::new(kind, object.key()), status.clone());
+                if let (Some(kind), Some(status)) = (StatusSubjectKind::named(object.kind()), value.get("status")) {
+                    statuses.insert(StatusSubject::new(kind, object.key()), status.clone());
                 }
                 resources.insert(object);
             }
@@ -54,54 +54,61 @@ pub fn decoded(
 }
 
 /// Translates a cluster's `objects`. `manifests` aren't translated, but will be previewed on top of the result.
-pub fn translated(
+pub fn translate_cluster(
     objects: &[(ObjectKind, Value)],
     manifests: &[(ObjectKind, Value)],
-    mut unread: Unread,
+    mut unread: UnreadObjects,
     config: &Config,
     now: Option<Timestamp>,
-) -> (Outcome, Sources) {
-    let (mut resources, stored) = decoded(objects, now, &mut unread);
+) -> (PipelineOutput, Sources) {
+    let (mut resources, stored) = decode_cluster_objects(objects, now, &mut unread);
     let is_unread = |kind: ObjectKind, key: &ObjectKey| {
         unread.object(kind, key).is_some() && !manifests.iter().any(|(of, it)| *of == kind && key_of(it) == *key)
     };
     let stand_ins = stand_ins::add(&mut resources, objects.iter().chain(manifests), is_unread, &config.controller_name);
     let mut outcome = pipeline::run(&resources, config, &mut pipeline::Cache::default());
     // Only the controller has fetched OIDC discovery documents and Wasm modules. Its statuses report failures.
-    if !resources.externals().lacking(&outcome.translation.wanted).is_empty() {
-        let answered = resources.externals().clone().answered_by(&outcome.translation.wanted);
+    if !resources.externals().missing_urls(&outcome.translation.wanted).is_empty() {
+        let answered = resources.externals().clone().with_placeholders_for(&outcome.translation.wanted);
         resources.set_externals(Arc::new(answered));
         outcome = pipeline::run(&resources, config, &mut pipeline::Cache::default());
     }
-    let reading = Reading { statuses: compared(&outcome, &stored), unread, stand_ins };
+    let reading = ClusterRead { statuses: compare_statuses(&outcome, &stored), unread, stand_ins };
     (outcome, Sources { cluster: Some(reading), ..Sources::default() })
 }
 
 /// The `stored` statuses that describe their object's current generation, each beside ours.
-fn compared(outcome: &Outcome, stored: &BTreeMap<Subject, Value>) -> BTreeMap<ObjectId, Vec<Stored>> {
-    let Outcome { resources, config, translation, snapshots: _ } = outcome;
-    let (held, served) = (HeldFleets::new(), outcome.served());
+fn compare_statuses(
+    outcome: &PipelineOutput,
+    stored: &BTreeMap<StatusSubject, Value>,
+) -> BTreeMap<ObjectId, Vec<StoredStatus>> {
+    let PipelineOutput { resources, config, translation, snapshots: _ } = outcome;
+    let (held, served) = (HeldFleets::new(), outcome.xds_build_report());
     let statuses = Statuses { resources, config, translation, live: None, held: &held, served: &served };
     let controller = &config.controller_name;
-    let one = |(subject, status): (&Subject, &Value)| {
+    let one = |(subject, status): (&StatusSubject, &Value)| {
         let generation = resources.metadata(subject.kind.names().kind, &subject.key)?.generation;
-        Observed::deserialize(status).ok()?.by(controller).filter(|observed| *observed == generation)?;
-        let ours = refusals(subject, &statuses.of(subject).unwrap_or_default(), controller);
-        let beside_ours = |(place, refusal): (String, Option<Refusal>)| {
-            let ours_holds = ours.get(&place).map(Option::is_none);
-            Stored { place, refusal, ours_holds }
+        ObservedGenerations::deserialize(status).ok()?.by(controller).filter(|observed| *observed == generation)?;
+        let ours = error_conditions(subject, &statuses.of(subject).unwrap_or_default(), controller);
+        let beside_ours = |(place, error): (String, Option<ErrorCondition>)| {
+            let ours_is_error_free = ours.get(&place).map(Option::is_none);
+            StoredStatus { place, error, ours_is_error_free }
         };
-        let parts = refusals(subject, status, controller).into_iter().map(beside_ours).collect();
-        Some(((subject.kind.row(), subject.key.clone()), parts))
+        let parts = error_conditions(subject, status, controller).into_iter().map(beside_ours).collect();
+        Some(((subject.kind.object_kind(), subject.key.clone()), parts))
     };
     stored.iter().filter_map(one).collect()
 }
 
 /// The places that a status speaks of, each with its error of the earliest layer. Controllers may report one mistake in
 /// different conditions, so only whether there is an error is compared.
-fn refusals(subject: &Subject, status: &Value, controller: &str) -> BTreeMap<String, Option<Refusal>> {
-    let mut places: BTreeMap<String, Option<Refusal>> = BTreeMap::new();
-    for FlatCondition { place, about, status, reason, message } in told(status, controller) {
+fn error_conditions(
+    subject: &StatusSubject,
+    status: &Value,
+    controller: &str,
+) -> BTreeMap<String, Option<ErrorCondition>> {
+    let mut places: BTreeMap<String, Option<ErrorCondition>> = BTreeMap::new();
+    for FlatCondition { place, about, status, reason, message } in flat_conditions(status, controller) {
         let fails = match about {
             _ if status == "Unknown" => continue,
             "Accepted" | "ResolvedRefs" | "BackendsAvailable" => status == "False",
@@ -112,22 +119,23 @@ fn refusals(subject: &Subject, status: &Value, controller: &str) -> BTreeMap<Str
             _ => continue,
         };
         let layer = match (subject.kind, about, reason) {
-            (SubjectKind::Raw(_) | SubjectKind::Backend, ..) | (.., "UnsupportedValue" | "ListenersNotValid") => {
-                LayerName::Ir
+            (StatusSubjectKind::Raw(_) | StatusSubjectKind::Backend, ..)
+            | (.., "UnsupportedValue" | "ListenersNotValid") => LayerName::Ir,
+            (_, "Accepted" | "Conflicted", _) | (StatusSubjectKind::Route(_), _, "RefNotPermitted") => {
+                LayerName::Attachment
             }
-            (_, "Accepted" | "Conflicted", _) | (SubjectKind::Route(_), _, "RefNotPermitted") => LayerName::Attachment,
             _ => LayerName::Ir,
         };
         let place = match subject.kind {
             // Controllers differ in how they name a policy's ancestors.
-            SubjectKind::Raw(_) => String::new(),
-            SubjectKind::Route(_) if !place.contains('/') => format!("{}/{place}", subject.key.namespace),
+            StatusSubjectKind::Raw(_) => String::new(),
+            StatusSubjectKind::Route(_) if !place.contains('/') => format!("{}/{place}", subject.key.namespace),
             _ => place,
         };
         let known = places.entry(place).or_default();
         if fails && known.as_ref().is_none_or(|known| layer < known.layer) {
             let condition = format!("{about}={status} ({reason})");
-            *known = Some(Refusal { layer, condition, message: message.to_owned() });
+            *known = Some(ErrorCondition { layer, condition, message: message.to_owned() });
         }
     }
     places

@@ -7,25 +7,25 @@ use gateway_api::raw_object::RawKind;
 use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment};
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 
-use super::doubts::{self, Above, is};
-use super::reading::{ObjectId, Reading, Refusal, Stored};
-use crate::reports::facts::{Facts, concern, value_at};
+use super::doubts::{self, UnreadAncestors, has_code};
+use super::reading::{ClusterRead, ErrorCondition, ObjectId, StoredStatus};
+use crate::reports::facts::{ExplainContext, concern, value_at};
 use crate::reports::findings::{self as catalogue, CONTROLLER_REFUSES, NOT_READ, STATUS_DIFFERS};
-use crate::reports::question::Kind;
-use crate::reports::report::{Finding, Layer, LayerName, Severity, Subject, Verdict};
+use crate::reports::question::ExplainKind;
+use crate::reports::report::{Finding, Layer, LayerName, ReportedObject, Severity, Verdict};
 use crate::reports::words;
 
 /// Why nothing is known about the proxies of an object whose errors the controller doesn't share.
-const TRANSLATED_OTHERWISE: &str = "the controller translates it differently than the plugin";
+const TRANSLATED_DIFFERENTLY: &str = "the controller translates it differently than the plugin";
 
 /// The `layers` of `route` at `parents`, as the running controller has them.
 pub(in crate::reports) fn of_route(
-    facts: &Facts<'_>,
+    context: &ExplainContext<'_>,
     route: &RouteFragment,
     parents: &[&ParentDecision],
     layers: Vec<Layer>,
 ) -> Vec<Layer> {
-    let Some(reading) = facts.reading() else { return layers };
+    let Some(reading) = context.cluster_read() else { return layers };
     let places: Vec<String> = parents.iter().map(|it| words::parent(&it.parent, &route.key.namespace)).collect();
     let gateways = parents.iter().filter_map(|parent| match &parent.outcome {
         ParentOutcome::Ours { gateway, .. } | ParentOutcome::FailedGateway { gateway } => Some(gateway),
@@ -34,56 +34,70 @@ pub(in crate::reports) fn of_route(
     let mut policies: Vec<ObjectId> =
         route.policies.iter().map(|it| (it.policy.kind.row(), it.policy.key.clone())).collect();
     policies.dedup();
-    let subject = facts.subject(route.kind.kind(), &route.key);
-    let own = Status::of(reading, &subject, &places);
-    Judge { facts, reading, subject, own, above: Above::of(facts, gateways), policies }.judged(layers, None)
+    let subject = context.subject(route.kind.kind(), &route.key);
+    let own_status = SelectedStatus::of(reading, &subject, &places);
+    LayerReconciler {
+        context,
+        reading,
+        subject,
+        own_status,
+        ancestors: UnreadAncestors::of(context, gateways),
+        policies,
+    }
+    .reconcile(layers, None)
 }
 
 /// The `layers` of one listener, as the running controller has them.
 pub(in crate::reports) fn of_listener(
-    facts: &Facts<'_>,
+    context: &ExplainContext<'_>,
     gateway: &GatewayContext,
     listener: &ListenerContext,
     layers: Vec<Layer>,
 ) -> Vec<Layer> {
-    let Some(reading) = facts.reading() else { return layers };
-    let subject = facts.subject(listener.parent.kind.kind(), &listener.parent.key);
-    let own = Status::of(reading, &subject, &[format!("listener {}", listener.listener.name)]);
-    let above = Above::of(facts, [gateway.gateway.key()].iter());
-    Judge { facts, reading, subject, own, above, policies: Vec::new() }.judged(layers, None)
+    let Some(reading) = context.cluster_read() else { return layers };
+    let subject = context.subject(listener.parent.kind.kind(), &listener.parent.key);
+    let own_status = SelectedStatus::of(reading, &subject, &[format!("listener {}", listener.listener.name)]);
+    let ancestors = UnreadAncestors::of(context, [gateway.gateway.key()].iter());
+    LayerReconciler { context, reading, subject, own_status, ancestors, policies: Vec::new() }.reconcile(layers, None)
 }
 
 /// The `layers` of an object, as the running controller has them. Those of a Route are left to [`of_route`].
-pub(in crate::reports) fn of_object(facts: &Facts<'_>, subject: &Subject, layers: Vec<Layer>) -> Vec<Layer> {
-    let Some(reading) = facts.reading() else { return layers };
-    let Some(kind) = Kind::parse(&subject.kind).filter(|kind| kind.route().is_none()) else { return layers };
+pub(in crate::reports) fn of_object(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    layers: Vec<Layer>,
+) -> Vec<Layer> {
+    let Some(reading) = context.cluster_read() else { return layers };
+    let Some(kind) = ExplainKind::parse(&subject.kind).filter(|kind| kind.route().is_none()) else { return layers };
     if let Some(why) = reading.unread.of_routing().filter(|_| layers.iter().any(Layer::is_unused)) {
         return Layer::all_unknown(&why);
     }
-    let asked = (!reading.stand_ins.is_empty()).then(|| (kind, kind.key(&subject.namespace, &subject.name)));
-    let fleets = concern::of_objects(facts, asked);
-    let fleets = fleets.keys().filter_map(|ir_key| facts.outcome.translation.fleets.get(ir_key));
+    let queried = (!reading.stand_ins.is_empty()).then(|| (kind, kind.key(&subject.namespace, &subject.name)));
+    let fleets = concern::of_objects(context, queried);
+    let fleets = fleets.keys().filter_map(|ir_key| context.outcome.translation.fleets.get(ir_key));
     let gateways: Vec<ObjectKey> = fleets.flat_map(|fleet| &fleet.gateways).map(|it| it.gateway.key()).collect();
-    let (own, above) = (Status::of(reading, subject, &[]), Above::of(facts, gateways.iter()));
-    let incomplete = reading.unread.list(ObjectKind::Gateway, "").filter(|_| kind == Kind::GatewayClass);
-    Judge { facts, reading, subject: subject.clone(), own, above, policies: Vec::new() }.judged(layers, incomplete)
+    let (own_status, ancestors) =
+        (SelectedStatus::of(reading, subject, &[]), UnreadAncestors::of(context, gateways.iter()));
+    let incomplete = reading.unread.list(ObjectKind::Gateway, "").filter(|_| kind == ExplainKind::GatewayClass);
+    LayerReconciler { context, reading, subject: subject.clone(), own_status, ancestors, policies: Vec::new() }
+        .reconcile(layers, incomplete)
 }
 
 /// The parts of an object's stored status that a question is about.
 #[derive(Clone)]
-struct Status<'f> {
-    object: Subject,
-    parts: Vec<&'f Stored>,
+struct SelectedStatus<'f> {
+    object: ReportedObject,
+    parts: Vec<&'f StoredStatus>,
     /// Whether none of them is missing or stale.
     is_current: bool,
 }
 
-impl<'f> Status<'f> {
+impl<'f> SelectedStatus<'f> {
     /// The parts at `places`, or all if none is given. `None` for an object that gets no status, or wasn't read.
-    fn of(reading: &'f Reading, object: &Subject, places: &[String]) -> Option<Self> {
+    fn of(reading: &'f ClusterRead, object: &ReportedObject, places: &[String]) -> Option<Self> {
         let id = (ObjectKind::named(&object.kind)?, ObjectKey::new(&object.namespace, &object.name));
         let all = reading.statuses.get(&id).into_iter().flatten();
-        let parts: Vec<&Stored> = all.filter(|part| places.is_empty() || places.contains(&part.place)).collect();
+        let parts: Vec<&StoredStatus> = all.filter(|part| places.is_empty() || places.contains(&part.place)).collect();
         let is_current = !parts.is_empty() && places.iter().all(|place| parts.iter().any(|it| it.place == *place));
         (id.0.names().status && !reading.stand_ins.contains(&id)).then(|| Self {
             object: object.clone(),
@@ -92,41 +106,41 @@ impl<'f> Status<'f> {
         })
     }
 
-    fn refusals(&self) -> impl Iterator<Item = (&'f Stored, &'f Refusal)> {
-        self.parts.iter().filter_map(|part| Some((*part, part.refusal.as_ref()?)))
+    fn errors(&self) -> impl Iterator<Item = (&'f StoredStatus, &'f ErrorCondition)> {
+        self.parts.iter().filter_map(|part| Some((*part, part.error.as_ref()?)))
     }
 }
 
-struct Judge<'f> {
-    facts: &'f Facts<'f>,
-    reading: &'f Reading,
-    subject: Subject,
-    own: Option<Status<'f>>,
-    above: Above,
+struct LayerReconciler<'f> {
+    context: &'f ExplainContext<'f>,
+    reading: &'f ClusterRead,
+    subject: ReportedObject,
+    own_status: Option<SelectedStatus<'f>>,
+    ancestors: UnreadAncestors,
     /// The policies on the object or on its backends.
     policies: Vec<ObjectId>,
 }
 
-impl<'f> Judge<'f> {
+impl<'f> LayerReconciler<'f> {
     /// `incomplete` says why our translation isn't what the proxies get, if that is known already.
-    fn judged(&self, layers: Vec<Layer>, incomplete: Option<String>) -> Vec<Layer> {
-        let mut incomplete = self.above.gateway.clone().or(incomplete);
+    fn reconcile(&self, layers: Vec<Layer>, incomplete: Option<String>) -> Vec<Layer> {
+        let mut incomplete = self.ancestors.gateway.clone().or(incomplete);
         let mut undelivered: Option<String> = None;
         let one = |layer: Layer| match (layer.name, incomplete.clone()) {
             (LayerName::Attachment, _) => {
-                let open = self.above.gateway.clone().or_else(|| self.above.settings.clone());
-                self.configured(layer, open, &mut incomplete)
+                let open = self.ancestors.gateway.clone().or_else(|| self.ancestors.settings.clone());
+                self.reconcile_with_status(layer, open, &mut incomplete)
             }
-            (LayerName::Ir, open) => self.configured(layer, open, &mut incomplete),
+            (LayerName::Ir, open) => self.reconcile_with_status(layer, open, &mut incomplete),
             (name, Some(why)) => Layer::unknown(name, &why),
             (LayerName::Snapshot, None) if layer.verdict == Verdict::Yes => {
                 Layer { summary: format!("translated locally, {}", layer.summary), ..layer }
             }
-            (LayerName::Snapshot, None) => self.configured(layer, None, &mut incomplete),
+            (LayerName::Snapshot, None) => self.reconcile_with_status(layer, None, &mut incomplete),
             (LayerName::Delivery, None) => {
                 let why = match layer.verdict {
-                    Verdict::Yes => self.unprocessed(),
-                    Verdict::No if begins_with(&layer, catalogue::NOT_AT_PROXY) => self.above.settings.clone(),
+                    Verdict::Yes => self.why_unprocessed(),
+                    Verdict::No if first_finding_is(&layer, catalogue::NOT_AT_PROXY) => self.ancestors.settings.clone(),
                     _ => None,
                 };
                 let layer = why.map_or(layer, |why| Layer::unknown(LayerName::Delivery, &why));
@@ -134,7 +148,7 @@ impl<'f> Judge<'f> {
                 layer
             }
             (LayerName::Warming, None) => match &undelivered {
-                Some(why) if layer.verdict == Verdict::Yes || begins_with(&layer, catalogue::NOT_LOADED) => {
+                Some(why) if layer.verdict == Verdict::Yes || first_finding_is(&layer, catalogue::NOT_LOADED) => {
                     Layer::unknown(LayerName::Warming, why)
                 }
                 _ => layer,
@@ -144,31 +158,31 @@ impl<'f> Judge<'f> {
     }
 
     /// A layer that statuses speak of. `open` is why it can't be judged as a whole, even if it has no finding.
-    fn configured(&self, layer: Layer, open: Option<String>, incomplete: &mut Option<String>) -> Layer {
+    fn reconcile_with_status(&self, layer: Layer, open: Option<String>, incomplete: &mut Option<String>) -> Layer {
         let (mut findings, mut answers) = (Vec::new(), Vec::new());
         let mut is_judged = false;
         for finding in &layer.findings {
-            if let Some(why) = self.doubt(finding, layer.name, open.as_ref()) {
-                if finding.severity == Severity::Error || is(finding, &[catalogue::ATTACHED_TO_NOTHING]) {
+            if let Some(why) = self.why_uncertain(finding, layer.name, open.as_ref()) {
+                if finding.severity == Severity::Error || has_code(finding, &[catalogue::ATTACHED_TO_NOTHING]) {
                     incomplete.get_or_insert_with(|| why.clone());
                 }
-                answers.extend(self.answer(layer.name, &finding.object, finding.path.as_deref(), &why));
+                answers.extend(self.finding_from_status(layer.name, &finding.object, finding.path.as_deref(), &why));
                 is_judged = true;
             } else if self.is_overruled(finding) {
-                incomplete.get_or_insert_with(|| TRANSLATED_OTHERWISE.to_owned());
-                answers.push(overruled(finding));
+                incomplete.get_or_insert_with(|| TRANSLATED_DIFFERENTLY.to_owned());
+                answers.push(overruled_finding(finding));
             } else {
                 findings.push(finding.clone());
             }
         }
         if let Some(why) = open.filter(|_| !findings.iter().any(is_error)) {
-            answers.extend(self.answer(layer.name, &self.subject, None, &why));
+            answers.extend(self.finding_from_status(layer.name, &self.subject, None, &why));
             is_judged = true;
         }
         if !answers.iter().any(is_error) {
-            answers.extend(self.stricter(layer.name));
+            answers.extend(self.controller_only_errors(layer.name));
         }
-        let is_made_up = self.above.gateway.is_some();
+        let is_made_up = self.ancestors.gateway.is_some();
         let evidence = if is_made_up { Vec::new() } else { layer.evidence.clone() };
         if !is_judged && answers.is_empty() {
             return Layer { evidence, ..layer };
@@ -178,8 +192,8 @@ impl<'f> Judge<'f> {
                 findings.push(answer);
             }
         }
-        findings.sort_by_key(|finding| (finding.severity, !is(finding, &[NOT_READ])));
-        let unknown = findings.iter().find(|finding| is(finding, &[NOT_READ]));
+        findings.sort_by_key(|finding| (finding.severity, !has_code(finding, &[NOT_READ])));
+        let unknown = findings.iter().find(|finding| has_code(finding, &[NOT_READ]));
         let judged = match (findings.first().filter(|it| is_error(it)), unknown) {
             (Some(worst), _) => Layer { evidence, ..Layer::no(layer.name, worst.cause.clone(), Vec::new()) },
             (None, Some(unknown)) => Layer::unknown(layer.name, &unknown.cause),
@@ -190,40 +204,47 @@ impl<'f> Judge<'f> {
         Layer { findings, ..judged }
     }
 
-    fn doubt(&self, finding: &Finding, layer: LayerName, open: Option<&String>) -> Option<String> {
+    fn why_uncertain(&self, finding: &Finding, layer: LayerName, open: Option<&String>) -> Option<String> {
         let unread = &self.reading.unread;
         match layer {
             // A patch applies to the resources of all objects.
             LayerName::Snapshot => unread.any(),
-            LayerName::Ir if open.is_some() && is(finding, &[catalogue::NO_ROUTES]) => open.cloned(),
-            _ => doubts::about(self.facts, unread, &self.above, &self.subject, finding),
+            LayerName::Ir if open.is_some() && has_code(finding, &[catalogue::NO_ROUTES]) => open.cloned(),
+            _ => doubts::why_uncertain(self.context, unread, &self.ancestors, &self.subject, finding),
         }
     }
 
     /// The statuses that would report an error at `path` of `object`.
-    fn statuses(&self, object: &Subject, path: Option<&str>) -> Vec<Status<'f>> {
+    fn statuses(&self, object: &ReportedObject, path: Option<&str>) -> Vec<SelectedStatus<'f>> {
         let listener = path.and_then(|path| {
             let (listener, _) = path.split_once(']').filter(|_| path.starts_with("spec.listeners["))?;
             let key = ObjectKey::new(&object.namespace, &object.name);
-            let manifest = self.facts.outcome.resources.get(&object.kind, &key)?.manifest().ok()?;
+            let manifest = self.context.outcome.resources.get(&object.kind, &key)?.manifest().ok()?;
             Some(format!("listener {}", value_at(&manifest, &format!("{listener}].name"))?.as_str()?))
         });
         let is_own = (&object.kind, object.key()) == (&self.subject.kind, self.subject.key());
-        let own = self.own.clone().filter(|_| !is_own || listener.is_none());
-        let other = Status::of(self.reading, object, listener.as_slice()).filter(|_| !is_own || listener.is_some());
+        let own = self.own_status.clone().filter(|_| !is_own || listener.is_none());
+        let other =
+            SelectedStatus::of(self.reading, object, listener.as_slice()).filter(|_| !is_own || listener.is_some());
         other.into_iter().chain(own).collect()
     }
 
     /// What the stored statuses say in the place of a finding that is unknown because of `why`: an error, nothing, or
     /// that they don't say.
-    fn answer(&self, layer: LayerName, object: &Subject, path: Option<&str>, why: &str) -> Option<Finding> {
+    fn finding_from_status(
+        &self,
+        layer: LayerName,
+        object: &ReportedObject,
+        path: Option<&str>,
+        why: &str,
+    ) -> Option<Finding> {
         let statuses = self.statuses(object, path);
         let mut is_answered = !statuses.is_empty();
         for status in &statuses {
             is_answered &= status.is_current;
-            for (part, refusal) in status.refusals() {
+            for (part, refusal) in status.errors() {
                 if refusal.layer == layer || layer == LayerName::Snapshot {
-                    return Some(refused(CONTROLLER_REFUSES, &status.object, part, refusal));
+                    return Some(controller_error_finding(CONTROLLER_REFUSES, &status.object, part, refusal));
                 }
                 is_answered &= refusal.layer > layer;
             }
@@ -234,42 +255,52 @@ impl<'f> Judge<'f> {
     /// Whether the controller accepts what this error of ours is about.
     fn is_overruled(&self, finding: &Finding) -> bool {
         // A status that is free of errors doesn't contradict these.
-        if !is_error(finding) || is(finding, &[catalogue::NO_READY_ENDPOINTS, catalogue::UNKNOWN_PROVIDER]) {
+        if !is_error(finding) || has_code(finding, &[catalogue::NO_READY_ENDPOINTS, catalogue::UNKNOWN_PROVIDER]) {
             return false;
         }
         // We write no status below a Gateway that can't be used. Otherwise a status that only the controller has may be
         // left over from a parent or target that was deleted.
-        let is_of_parent = is(finding, &[catalogue::CLASS_NOT_ACCEPTED, catalogue::GATEWAY_NOT_USABLE]);
+        let is_of_parent = has_code(finding, &[catalogue::CLASS_NOT_ACCEPTED, catalogue::GATEWAY_NOT_USABLE]);
         let statuses = self.statuses(&finding.object, finding.path.as_deref());
-        let agrees = |status: &Status<'_>| {
-            status.refusals().next().is_none() && (status.is_current || RawKind::named(&status.object.kind).is_none())
+        let agrees = |status: &SelectedStatus<'_>| {
+            status.errors().next().is_none() && (status.is_current || RawKind::named(&status.object.kind).is_none())
         };
         let mut parts = statuses.iter().flat_map(|status| &status.parts);
-        statuses.iter().all(agrees) && parts.any(|part| part.ours_holds.map_or(is_of_parent, |holds| !holds))
+        statuses.iter().all(agrees) && parts.any(|part| part.ours_is_error_free.map_or(is_of_parent, |holds| !holds))
     }
 
     /// The errors of `layer` that only the controller reports: for the object, and as warnings for its policies.
-    fn stricter(&self, layer: LayerName) -> Vec<Finding> {
-        let is_comparable = self.above.gateway.is_none() && self.above.settings.is_none();
+    fn controller_only_errors(&self, layer: LayerName) -> Vec<Finding> {
+        let is_comparable = self.ancestors.gateway.is_none() && self.ancestors.settings.is_none();
         let definition = if is_comparable { STATUS_DIFFERS } else { CONTROLLER_REFUSES };
         let of_policies = self.policies.iter().filter_map(|(kind, key)| {
-            Some((Status::of(self.reading, &self.facts.subject(kind.names().kind, key), &[])?, Severity::Warning))
+            Some((
+                SelectedStatus::of(self.reading, &self.context.subject(kind.names().kind, key), &[])?,
+                Severity::Warning,
+            ))
         });
         let mut found = Vec::new();
-        for (status, severity) in self.own.clone().map(|own| (own, Severity::Error)).into_iter().chain(of_policies) {
-            let theirs = status.refusals().filter(|(part, it)| part.ours_holds == Some(true) && it.layer == layer);
-            let finding = |(part, refusal)| Finding { severity, ..refused(definition, &status.object, part, refusal) };
+        for (status, severity) in
+            self.own_status.clone().map(|own| (own, Severity::Error)).into_iter().chain(of_policies)
+        {
+            let theirs =
+                status.errors().filter(|(part, it)| part.ours_is_error_free == Some(true) && it.layer == layer);
+            let finding = |(part, refusal)| Finding {
+                severity,
+                ..controller_error_finding(definition, &status.object, part, refusal)
+            };
             found.extend(theirs.map(finding));
         }
         found
     }
 
     /// Why the proxies may have an earlier generation under the same names.
-    fn unprocessed(&self) -> Option<String> {
-        let is_served = |own: &&Status<'_>| !matches!(Kind::parse(&own.object.kind), Some(Kind::Used(_)));
-        let own = self.own.iter().filter(is_served).find(|own| !own.is_current).map(|own| own.object.clone());
+    fn why_unprocessed(&self) -> Option<String> {
+        let is_served =
+            |own: &&SelectedStatus<'_>| !matches!(ExplainKind::parse(&own.object.kind), Some(ExplainKind::Used(_)));
+        let own = self.own_status.iter().filter(is_served).find(|own| !own.is_current).map(|own| own.object.clone());
         let policy = self.policies.iter().find(|id| !self.reading.statuses.contains_key(id));
-        let object = own.or_else(|| policy.map(|(kind, key)| self.facts.subject(kind.names().kind, key)))?;
+        let object = own.or_else(|| policy.map(|(kind, key)| self.context.subject(kind.names().kind, key)))?;
         Some(format!("the controller has written no status for the current generation of {object}"))
     }
 }
@@ -278,13 +309,18 @@ fn is_error(finding: &Finding) -> bool {
     finding.severity == Severity::Error
 }
 
-fn begins_with(layer: &Layer, definition: catalogue::Definition) -> bool {
-    layer.findings.first().is_some_and(|finding| is(finding, &[definition]))
+fn first_finding_is(layer: &Layer, definition: catalogue::FindingType) -> bool {
+    layer.findings.first().is_some_and(|finding| has_code(finding, &[definition]))
 }
 
 /// The finding for an error in a stored status.
-fn refused(definition: catalogue::Definition, object: &Subject, part: &Stored, refusal: &Refusal) -> Finding {
-    let Refusal { layer: _, condition, message } = refusal;
+fn controller_error_finding(
+    definition: catalogue::FindingType,
+    object: &ReportedObject,
+    part: &StoredStatus,
+    refusal: &ErrorCondition,
+) -> Finding {
+    let ErrorCondition { layer: _, condition, message } = refusal;
     let only = if definition == STATUS_DIFFERS { " that the plugin doesn't find" } else { "" };
     let place = if part.place.is_empty() { String::new() } else { format!(", for {}", part.place) };
     let finding = definition.found(object.clone(), format!("the controller reports an error{only}: {message}"));
@@ -292,7 +328,7 @@ fn refused(definition: catalogue::Definition, object: &Subject, part: &Stored, r
 }
 
 /// The finding in the place of an error that the controller doesn't report.
-fn overruled(error: &Finding) -> Finding {
+fn overruled_finding(error: &Finding) -> Finding {
     let cause = format!("the controller reports no error, but the plugin finds one: {}", error.cause);
     let finding = Finding { path: error.path.clone(), ..STATUS_DIFFERS.found(error.object.clone(), cause) };
     finding.fact("local finding", error.code.clone()).fix(STATUS_DIFFERS.fix)

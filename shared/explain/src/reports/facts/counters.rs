@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 
 use envoy_types::pb::envoy::config::cluster::v3::Cluster;
-use gateway_xds::table::{ResourceType, Table};
+use gateway_xds::table::{ResourceType, XdsResources};
 use prost::Message as _;
 
 /// The name that Envoy's statistics have for the cluster `name`.
-pub(crate) fn stat_name(table: &Table, name: &str) -> String {
+pub(crate) fn stat_name(table: &XdsResources, name: &str) -> String {
     let cluster = table.of(ResourceType::Cluster).get(name).and_then(|it| Cluster::decode(it.body.as_ref()).ok());
     let other = cluster.map(|cluster| cluster.alt_stat_name).filter(|name| !name.is_empty());
     other.as_deref().unwrap_or(name).replace(':', "_")
@@ -18,24 +18,24 @@ pub(crate) fn stat_name(table: &Table, name: &str) -> String {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
     /// The entries of the request log; the errors are those that Envoy dropped.
-    pub log_entries: Period,
+    pub log_entries: CounterPeriod,
     /// How many connections lacked a valid PROXY protocol header since Envoy started.
     pub missing_proxy_headers: u64,
     /// The runs of Lua scripts, by the stat prefix of their connection manager.
-    pub scripts: BTreeMap<String, Period>,
+    pub scripts: BTreeMap<String, CounterPeriod>,
     /// The latest error of a Lua script in Envoy's log.
     pub script_error: Option<ScriptError>,
     /// The datagrams to each cluster, by its stat name.
-    pub datagrams: BTreeMap<String, Period>,
+    pub datagrams: BTreeMap<String, CounterPeriod>,
     /// The datagrams that an authorization rule dropped, at any listener.
-    pub denied_datagrams: Period,
+    pub denied_datagrams: CounterPeriod,
     /// When the endpoints of each cluster last responded without an error. A cluster that never did is left out.
-    pub successes: BTreeMap<String, Growth>,
+    pub successes: BTreeMap<String, LastIncrease>,
 }
 
 /// The counts of the latest period in which there were any.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Period {
+pub struct CounterPeriod {
     /// How many attempts there were.
     pub attempts: u64,
     /// How many failed.
@@ -50,7 +50,7 @@ pub struct Period {
 
 /// When a counter last grew, in milliseconds before the query.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Growth {
+pub struct LastIncrease {
     /// It hasn't grown for at least this long.
     pub at_least: u64,
     /// It has grown within this time, if that is known.

@@ -6,23 +6,23 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use gateway_xds::table::{ResourceType, Table};
+use gateway_xds::table::{ResourceType, XdsResources};
 use serde::{Deserialize, Serialize};
 
 use super::counters::Counters;
-use super::origins::Identity;
-use super::requests::{ObjectChange, Probe, RecentRequests};
+use super::origins::KindAndKey;
+use super::requests::{EndpointProbe, ObjectChange, RecentRequests};
 
 /// Something that may not be known.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Known<T> {
+pub enum MaybeKnown<T> {
     /// It is known.
     Is(T),
     /// It is unknown, for this reason.
     Unknown(String),
 }
 
-impl<T> Known<T> {
+impl<T> MaybeKnown<T> {
     /// Unknown, because of `reason`.
     pub fn unknown(reason: impl Into<String>) -> Self {
         Self::Unknown(reason.into())
@@ -43,18 +43,18 @@ pub struct LiveEvidence {
     /// The latest changes of objects, if any request has failed.
     pub changes: Vec<ObjectChange>,
     /// What the agent found at failing endpoints, by address.
-    pub probes: BTreeMap<String, Probe>,
+    pub probes: BTreeMap<String, EndpointProbe>,
     /// The time of the query, in seconds since 1970.
     pub now: Option<i64>,
     /// The queried objects whose status in the cluster is stale, each with its observed generation, if any.
-    pub stale: BTreeMap<Identity, Option<i64>>,
+    pub stale: BTreeMap<KindAndKey, Option<i64>>,
 }
 
 /// The state of the global rate limit service, as its control plane sees it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RateLimitFacts {
     /// How many of its processes are connected to receive their limits.
-    pub connected: Known<usize>,
+    pub connected: MaybeKnown<usize>,
     /// The error message with which a process rejected the latest limits.
     pub refused: Option<String>,
     /// Whether requests are rejected while the service is unavailable.
@@ -65,18 +65,18 @@ pub struct RateLimitFacts {
 #[derive(Clone, Debug, PartialEq)]
 pub struct FleetEvidence {
     /// The snapshot that is being served.
-    pub snapshot: Known<SnapshotFacts>,
+    pub snapshot: MaybeKnown<SnapshotFacts>,
     /// The proxies that are connected, and those that get traffic without being connected.
-    pub proxies: Known<Vec<ProxyFacts>>,
+    pub proxies: MaybeKnown<Vec<ProxyFacts>>,
     /// The infrastructure that runs the proxies.
-    pub infra: Known<InfraFacts>,
+    pub infra: MaybeKnown<InfraFacts>,
 }
 
 /// The snapshot of one fleet.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SnapshotFacts {
     /// What is served.
-    pub table: Table,
+    pub table: XdsResources,
     /// Why the last translation was not published, if an older snapshot is still being served.
     pub held_back: Option<String>,
 }
@@ -103,10 +103,10 @@ pub struct ProxyFacts {
     pub unsettled: Vec<ResourceType>,
     /// Set if the plugin queried it without an agent, and no control plane is known to update it.
     #[serde(skip)]
-    pub detached: Option<Detached>,
+    pub detached: Option<DetachedProxy>,
     /// Data from its Envoy admin interface; `None` when it wasn't queried because equivalent proxies of its fleet were.
     #[serde(skip)]
-    pub admin: Option<Known<AdminFacts>>,
+    pub admin: Option<MaybeKnown<AdminFacts>>,
 }
 
 impl ProxyFacts {
@@ -119,7 +119,7 @@ impl ProxyFacts {
 
 /// What a proxy was left with by its control plane.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Detached {
+pub struct DetachedProxy {
     /// Why it gets no updates, such as `the agent doesn't respond`.
     pub why: String,
     /// The addresses of its endpoints, with ports, by cluster.
@@ -131,16 +131,16 @@ pub struct Detached {
 pub struct Delivery {
     /// The type.
     pub kind: ResourceType,
-    /// The version of the snapshot that was sent last, as [`gateway_xds::table::TypeTable::version_info`] gives it.
+    /// The version of the snapshot that was sent last, as [`gateway_xds::table::ResourcesOfType::version_info`] gives it.
     pub sent: Option<String>,
     /// The last version it acknowledged.
     pub acked: Option<String>,
     /// How many seconds ago.
     pub acked_seconds: Option<u64>,
     /// The last rejection, until the proxy accepted a replacement of all it rejected.
-    pub rejected: Option<Rejection>,
+    pub rejected: Option<ProxyRejection>,
     /// Updates that are held back until others have been applied.
-    pub held: Vec<Held>,
+    pub held: Vec<PendingUpdate>,
     /// The last responses, oldest first.
     pub passages: Vec<ResponseTiming>,
 }
@@ -159,7 +159,7 @@ pub struct ResponseTiming {
 
 /// A change that is not sent yet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Held {
+pub struct PendingUpdate {
     /// The resource.
     pub name: String,
     /// Why it is held back.
@@ -168,7 +168,7 @@ pub struct Held {
 
 /// A rejection (NACK).
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Rejection {
+pub struct ProxyRejection {
     /// The version that was rejected.
     pub version: String,
     /// Envoy's error message.
@@ -211,7 +211,7 @@ pub struct AdminFacts {
     /// Endpoints that are considered healthy but are failing, sorted by cluster name.
     pub ailing: Vec<FailingEndpoint>,
     /// Request counts for the clusters that were queried by name.
-    pub requests: BTreeMap<String, Requests>,
+    pub requests: BTreeMap<String, ClusterRequestCount>,
     /// The counters that show what the request log can't.
     pub counters: Counters,
 }
@@ -225,7 +225,7 @@ impl AdminFacts {
 
 /// The requests a cluster counted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Requests {
+pub struct ClusterRequestCount {
     /// When the cluster was created and counting began, in milliseconds since 1970.
     pub since: u64,
     /// How many were sent to its endpoints.

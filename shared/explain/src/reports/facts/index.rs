@@ -15,13 +15,13 @@ use envoy_types::pb::google::protobuf::Any;
 use envoy_types::pb::xds::r#type::matcher::v3::matcher::MatcherType;
 use envoy_types::pb::xds::r#type::matcher::v3::matcher::on_match::OnMatch;
 use gateway_xds::table::route_configuration::hosts;
-use gateway_xds::table::{ResourceType, Table};
+use gateway_xds::table::{ResourceType, XdsResources};
 use prost::Message as _;
 use rustc_hash::FxHashMap;
 
 /// An index of the references between a table's resources.
 #[derive(Debug, Default)]
-pub(crate) struct Index {
+pub(crate) struct XdsIndex {
     /// By route configuration: the listener that uses it.
     pub(super) listeners: BTreeMap<String, String>,
     /// By cluster: the listeners that send connections or datagrams straight to it.
@@ -30,14 +30,14 @@ pub(crate) struct Index {
     pub(super) hosts: FxHashMap<String, (String, String)>,
 }
 
-impl Index {
+impl XdsIndex {
     /// Whether `cluster` gets connections or datagrams rather than HTTP requests.
     pub(crate) fn is_proxied(&self, cluster: &str) -> bool {
         self.proxied.contains_key(cluster)
     }
 
     /// The index of `table`.
-    pub(in crate::reports) fn of(table: &Table) -> Self {
+    pub(in crate::reports) fn of(table: &XdsResources) -> Self {
         let mut index = Self::default();
         for resource in table.of(ResourceType::Listener).iter() {
             let Ok(listener) = Listener::decode(resource.body.as_ref()) else { continue };

@@ -4,10 +4,10 @@ use envoy_types::pb::envoy::config::cluster::v3::Cluster;
 use envoy_types::pb::envoy::config::core::v3::Metadata;
 use envoy_types::pb::envoy::config::endpoint::v3::ClusterLoadAssignment;
 use envoy_types::pb::google::protobuf::value::Kind as Value;
-use gateway_xds::table::{ResourceType, Table};
+use gateway_xds::table::{ResourceType, XdsResources};
 use prost::Message as _;
 
-use crate::reports::report::Subject;
+use crate::reports::report::ReportedObject;
 
 /// The endpoints of one object.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,7 +15,7 @@ pub struct Locality {
     /// The region that identifies the locality in Envoy.
     pub region: String,
     /// The object.
-    pub object: Subject,
+    pub object: ReportedObject,
     /// Its port, by number or name, where it has several.
     pub port: Option<String>,
     /// How many endpoints there are.
@@ -23,7 +23,7 @@ pub struct Locality {
 }
 
 /// The localities of a cluster in `table` whose source object is known.
-pub fn localities(table: &Table, cluster: &str) -> Vec<Locality> {
+pub fn localities(table: &XdsResources, cluster: &str) -> Vec<Locality> {
     let sent = table.of(ResourceType::Endpoints).get(cluster);
     let sent = sent.and_then(|resource| ClusterLoadAssignment::decode(resource.body.as_ref()).ok());
     let own = || {
@@ -32,7 +32,7 @@ pub fn localities(table: &Table, cluster: &str) -> Vec<Locality> {
     };
     let groups = sent.or_else(own).into_iter().flat_map(|assignment| assignment.endpoints);
     let known = groups.filter_map(|group| {
-        let (object, port) = group.metadata.as_ref().and_then(named_in)?;
+        let (object, port) = group.metadata.as_ref().and_then(object_in_metadata)?;
         let region = group.locality.map(|locality| locality.region).unwrap_or_default();
         Some(Locality { region, object, port, endpoints: group.lb_endpoints.len() })
     });
@@ -40,7 +40,7 @@ pub fn localities(table: &Table, cluster: &str) -> Vec<Locality> {
 }
 
 /// The object and port named in our `envoy-gateway` filter metadata.
-pub(crate) fn named_in(metadata: &Metadata) -> Option<(Subject, Option<String>)> {
+pub(crate) fn object_in_metadata(metadata: &Metadata) -> Option<(ReportedObject, Option<String>)> {
     let resources = metadata.filter_metadata.get("envoy-gateway")?.fields.get("resources")?.kind.as_ref()?;
     let Value::ListValue(resources) = resources else { return None };
     let Some(Value::StructValue(object)) = resources.values.first()?.kind.as_ref() else { return None };
@@ -48,7 +48,7 @@ pub(crate) fn named_in(metadata: &Metadata) -> Option<(Subject, Option<String>)>
         Value::StringValue(text) => Some(text.clone()),
         _ => None,
     };
-    let object = Subject {
+    let object = ReportedObject {
         kind: text("kind")?,
         namespace: text("namespace")?,
         name: text("name")?,

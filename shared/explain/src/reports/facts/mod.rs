@@ -20,144 +20,144 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use evidence::{AdminFacts, FleetEvidence, InfraFacts, Known, LiveEvidence};
+use evidence::{AdminFacts, FleetEvidence, InfraFacts, LiveEvidence, MaybeKnown};
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::{Object, ObjectKey, ObjectMeta, manifest};
 use gateway_api::raw_object::{RawObject, of_extension_key};
 use gateway_documents::similar::similar;
 use gateway_translate::decision::RouteKind;
 use gateway_translate::fleets::fleet::ListenerContext;
-use gateway_xds::table::Table;
-use index::Index;
-use mentions::{AllMentions, Mentions};
-use nameable::Nameable;
+use gateway_xds::table::XdsResources;
+use index::XdsIndex;
+use mentions::{ExtensionUseIndex, ExtensionUses};
+use nameable::VisibleObjects;
 use origins::Sources;
 use serde::Serialize;
 use serde_json::Value;
 use usage::Usage;
 
-use super::direct::reading::Reading;
+use super::direct::reading::ClusterRead;
 use super::fix::pointer;
-use super::question::Kind;
-use super::report::{Finding, Subject};
-use gateway_pipeline::Outcome;
+use super::question::ExplainKind;
+use super::report::{Finding, ReportedObject};
+use gateway_pipeline::PipelineOutput;
 
 type RoutesByHost = BTreeMap<Arc<str>, Vec<usize>>;
 
 /// The inputs that answers are built from.
-pub struct Facts<'a> {
+pub struct ExplainContext<'a> {
     /// The last translation.
-    pub outcome: &'a Outcome,
+    pub outcome: &'a PipelineOutput,
     /// The source locations of objects.
     pub sources: &'a Sources,
     /// Live state from a running agent; `None` when no agent was queried.
     pub live: Option<&'a LiveEvidence>,
     /// The resource index of each fleet, by IR key. Filled lazily.
-    indexes: RefCell<BTreeMap<Arc<str>, Rc<Index>>>,
+    indexes: RefCell<BTreeMap<Arc<str>, Rc<XdsIndex>>>,
     /// The usage of objects, by kind. Filled lazily.
     usages: RefCell<BTreeMap<ObjectKind, Rc<BTreeMap<ObjectKey, Usage>>>>,
     /// Where extension resources are used. Computed on first use.
-    mentions: OnceCell<AllMentions>,
+    extension_uses: OnceCell<ExtensionUseIndex>,
     /// The findings about traffic. Computed on first use.
-    pub(super) symptoms: OnceCell<traffic::Symptoms>,
+    pub(super) symptoms: OnceCell<traffic::RuleFindings>,
     /// The traffic of listeners. Computed on first use.
     pub(super) listener_traffic: OnceCell<Vec<traffic::ListenerTraffic>>,
     /// The clusters of the services that each policy names, by fleet. Computed on first use.
     pub(super) policy_services: OnceCell<traffic::PolicyClusters>,
     /// The findings of each SecurityPolicy. Computed on first use.
-    pub(super) security_findings: OnceCell<BTreeMap<Subject, Vec<Finding>>>,
+    pub(super) security_findings: OnceCell<BTreeMap<ReportedObject, Vec<Finding>>>,
     /// By listener: the indexes of its routes for each hostname. Filled on first use.
     pub(super) routes_by_host: RefCell<BTreeMap<String, RoutesByHost>>,
     /// By proxy: what blocks its start, and the fix. Filled on first use.
     pub(super) blocked_starts: RefCell<BTreeMap<String, (String, &'static str)>>,
     /// Which objects suggestions may name.
-    nameable: Nameable,
+    visible: VisibleObjects,
 }
 
 /// Why delivery and warming are unknown without an agent.
 pub const NO_AGENT: &str = "only files were read";
 
-impl<'a> Facts<'a> {
+impl<'a> ExplainContext<'a> {
     /// Facts from a translation and its files, and optionally from a running agent.
-    pub const fn new(outcome: &'a Outcome, sources: &'a Sources, live: Option<&'a LiveEvidence>) -> Self {
+    pub const fn new(outcome: &'a PipelineOutput, sources: &'a Sources, live: Option<&'a LiveEvidence>) -> Self {
         Self {
             outcome,
             sources,
             live,
             indexes: RefCell::new(BTreeMap::new()),
             usages: RefCell::new(BTreeMap::new()),
-            mentions: OnceCell::new(),
+            extension_uses: OnceCell::new(),
             symptoms: OnceCell::new(),
             listener_traffic: OnceCell::new(),
             policy_services: OnceCell::new(),
             security_findings: OnceCell::new(),
             routes_by_host: RefCell::new(BTreeMap::new()),
             blocked_starts: RefCell::new(BTreeMap::new()),
-            nameable: Nameable::Everything,
+            visible: VisibleObjects::Everything,
         }
     }
 
-    /// Restricts suggestions to the objects that `nameable` allows.
+    /// Restricts suggestions to the objects that `visible` allows.
     #[must_use]
-    pub fn naming(self, nameable: Nameable) -> Self {
-        Self { nameable, ..self }
+    pub fn with_visibility(self, visible: VisibleObjects) -> Self {
+        Self { visible, ..self }
     }
 
     /// What is known beside the objects, if the plugin read them from an API server.
-    pub const fn reading(&self) -> Option<&'a Reading> {
+    pub const fn cluster_read(&self) -> Option<&'a ClusterRead> {
         self.sources.cluster.as_ref()
     }
 
     /// Whether an object was made up in the place of one that couldn't be read.
     pub(crate) fn is_stand_in(&self, kind: ObjectKind, key: &ObjectKey) -> bool {
-        self.reading().is_some_and(|reading| reading.stand_ins.contains(&(kind, key.clone())))
+        self.cluster_read().is_some_and(|reading| reading.stand_ins.contains(&(kind, key.clone())))
     }
 
     /// Why an object is unknown, if it may exist but couldn't be read.
-    pub fn unread(&self, kind: ObjectKind, key: &ObjectKey) -> Option<String> {
-        let why = self.reading()?.unread.object(kind, key)?;
+    pub fn why_unread(&self, kind: ObjectKind, key: &ObjectKey) -> Option<String> {
+        let why = self.cluster_read()?.unread.object(kind, key)?;
         let is_there = self.outcome.resources.metadata(kind.names().kind, key).is_some();
         (!is_there || self.is_stand_in(kind, key)).then_some(why)
     }
 
     /// Filters `keys`, objects of `resource`, to those that suggestions may name.
-    pub(crate) fn nameable(&self, resource: &str, keys: impl Iterator<Item = ObjectKey>) -> Vec<ObjectKey> {
+    pub(crate) fn visible(&self, resource: &str, keys: impl Iterator<Item = ObjectKey>) -> Vec<ObjectKey> {
         let kind = ObjectKind::ALL.iter().find(|kind| kind.names().plural == resource);
         let is_real = |key: &ObjectKey| kind.is_none_or(|kind| !self.is_stand_in(*kind, key));
-        keys.filter(|key| self.nameable.allows(resource, &key.namespace) && is_real(key)).collect()
+        keys.filter(|key| self.visible.allows(resource, &key.namespace) && is_real(key)).collect()
     }
 
     /// Whether an answer may name an object.
     pub(crate) fn may_name(&self, kind: ObjectKind, key: &ObjectKey) -> bool {
-        self.nameable.allows(kind.names().plural, &key.namespace)
+        self.visible.allows(kind.names().plural, &key.namespace)
     }
 
     /// The object whose name is most similar to the missing `key`, among those of the same kind and namespace that
     /// suggestions may name.
-    pub(super) fn near(&self, kind: &str, key: &ObjectKey) -> Option<ObjectKey> {
+    pub(super) fn similar_object(&self, kind: &str, key: &ObjectKey) -> Option<ObjectKey> {
         let resource = ObjectKind::named(kind)?.names().plural;
-        let keys = self.nameable(resource, self.outcome.resources.keys_in(kind, &key.namespace).into_iter());
+        let keys = self.visible(resource, self.outcome.resources.keys_in(kind, &key.namespace).into_iter());
         let near = similar(&key.name, keys.iter().map(|key| &*key.name)).first().map(|name| (*name).to_owned());
         keys.into_iter().find(|key| Some(&*key.name) == near.as_deref())
     }
 
     /// The message for when there is no object of `kind` that suggestions may name.
-    pub(super) fn none_of(&self, kind: &str) -> String {
-        match self.nameable {
-            Nameable::Everything if self.reading().is_none_or(|it| it.unread.lists.is_empty()) => {
+    pub(super) fn no_object_message(&self, kind: &str) -> String {
+        match self.visible {
+            VisibleObjects::Everything if self.cluster_read().is_none_or(|it| it.unread.lists.is_empty()) => {
                 format!("no {kind} at all")
             }
-            Nameable::Everything | Nameable::Only(_) => format!("no {kind} that you may list"),
+            VisibleObjects::Everything | VisibleObjects::Only(_) => format!("no {kind} that you may list"),
         }
     }
 
     /// The object of `kind` with this key, as reports name it.
-    pub fn subject(&self, kind: &str, key: &ObjectKey) -> Subject {
+    pub fn subject(&self, kind: &str, key: &ObjectKey) -> ReportedObject {
         let generation = self.outcome.resources.metadata(kind, key).map(|metadata| metadata.generation);
         // The key of an extension resource includes its real kind.
         let extension = of_extension_key(key).filter(|_| kind == ObjectKind::Extension.names().kind);
         let (own_kind, name) = extension.map_or((kind, &*key.name), |(_, kind, name)| (kind, name));
-        Subject {
+        ReportedObject {
             kind: own_kind.to_owned(),
             namespace: key.namespace.to_string(),
             name: name.to_owned(),
@@ -167,7 +167,7 @@ impl<'a> Facts<'a> {
     }
 
     /// The object of `kind` with this key, as reports name it.
-    pub fn subject_of(&self, kind: Kind, key: &ObjectKey) -> Subject {
+    pub fn subject_of(&self, kind: ExplainKind, key: &ObjectKey) -> ReportedObject {
         self.subject(kind.kind(), key)
     }
 
@@ -212,14 +212,14 @@ impl<'a> Facts<'a> {
         let first = requests::RuleId { ir_key: Arc::clone(ir_key), rule: Arc::default() };
         let is_settled = |proxy: &evidence::ProxyFacts| proxy.connected_seconds >= requests::WINDOW_SECONDS;
         all.range(first..).next().is_some_and(|(id, _)| id.ir_key == *ir_key)
-            || matches!(self.fleet(ir_key).map(|fleet| &fleet.proxies), Ok(Known::Is(all)) if all.iter().all(is_settled))
+            || matches!(self.fleet(ir_key).map(|fleet| &fleet.proxies), Ok(MaybeKnown::Is(all)) if all.iter().all(is_settled))
     }
 
     /// The admin data of the connected proxies of a fleet that responded.
-    pub(crate) fn admins(&self, ir_key: &str) -> Vec<&'a AdminFacts> {
-        let Ok(Known::Is(proxies)) = self.fleet(ir_key).map(|fleet| &fleet.proxies) else { return Vec::new() };
+    pub(crate) fn admin_facts(&self, ir_key: &str) -> Vec<&'a AdminFacts> {
+        let Ok(MaybeKnown::Is(proxies)) = self.fleet(ir_key).map(|fleet| &fleet.proxies) else { return Vec::new() };
         let admin = |proxy: &'a evidence::ProxyFacts| match &proxy.admin {
-            Some(Known::Is(admin)) if proxy.connected => Some(admin),
+            Some(MaybeKnown::Is(admin)) if proxy.connected => Some(admin),
             _ => None,
         };
         proxies.iter().filter_map(admin).collect()
@@ -228,8 +228,8 @@ impl<'a> Facts<'a> {
     /// The infrastructure state of one fleet, if known.
     pub fn infra(&self, ir_key: &str) -> Option<&'a InfraFacts> {
         match &self.fleet(ir_key).ok()?.infra {
-            Known::Is(infra) => Some(infra),
-            Known::Unknown(_) => None,
+            MaybeKnown::Is(infra) => Some(infra),
+            MaybeKnown::Unknown(_) => None,
         }
     }
 
@@ -237,11 +237,11 @@ impl<'a> Facts<'a> {
     ///
     /// # Errors
     /// Why they are unknown, worded to follow `unknown, because`.
-    pub fn table(&self, ir_key: &str) -> Result<&'a Table, String> {
+    pub fn table(&self, ir_key: &str) -> Result<&'a XdsResources, String> {
         if let Ok(fleet) = self.fleet(ir_key) {
             return match &fleet.snapshot {
-                Known::Is(facts) => Ok(&facts.table),
-                Known::Unknown(reason) => Err(reason.clone()),
+                MaybeKnown::Is(context) => Ok(&context.table),
+                MaybeKnown::Unknown(reason) => Err(reason.clone()),
             };
         }
         let snapshot = self.outcome.snapshots.get(ir_key);
@@ -249,8 +249,8 @@ impl<'a> Facts<'a> {
     }
 
     /// Where an extension resource is used.
-    pub(super) fn mentions(&self, object: &RawObject) -> Mentions {
-        self.mentions.get_or_init(|| AllMentions::of(self.outcome)).about(object)
+    pub(super) fn extension_uses(&self, object: &RawObject) -> ExtensionUses {
+        self.extension_uses.get_or_init(|| ExtensionUseIndex::of(self.outcome)).uses_of(object)
     }
 
     /// The usage of the objects of `kind`, by key; unused objects are omitted.
@@ -266,11 +266,11 @@ impl<'a> Facts<'a> {
     }
 
     /// The resource index of a fleet.
-    pub(super) fn index(&self, ir_key: &Arc<str>) -> Rc<Index> {
+    pub(super) fn index(&self, ir_key: &Arc<str>) -> Rc<XdsIndex> {
         if let Some(known) = self.indexes.borrow().get(ir_key) {
             return Rc::clone(known);
         }
-        let index = Rc::new(self.table(ir_key).map(Index::of).unwrap_or_default());
+        let index = Rc::new(self.table(ir_key).map(XdsIndex::of).unwrap_or_default());
         self.indexes.borrow_mut().insert(Arc::clone(ir_key), Rc::clone(&index));
         index
     }
@@ -304,7 +304,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_reference_is_found_at_or_around_a_field() {
+    fn reference_at_finds_the_object_reference_that_encloses_a_path() {
         let route = serde_json::json!({
             "metadata": {"name": "r"},
             "spec": {"rules": [{

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 /// The objects that suggestions may name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Nameable {
+pub enum VisibleObjects {
     /// All objects: the caller already has access to them.
     #[default]
     Everything,
@@ -12,7 +12,7 @@ pub enum Nameable {
     Only(BTreeSet<(&'static str, Option<String>)>),
 }
 
-impl Nameable {
+impl VisibleObjects {
     /// Whether objects of `resource` in `namespace` may be named.
     pub fn allows(&self, resource: &str, namespace: &str) -> bool {
         match self {
@@ -33,9 +33,9 @@ mod tests {
 
     use super::*;
     use crate::reports::explain;
-    use crate::reports::facts::Facts;
+    use crate::reports::facts::ExplainContext;
     use crate::reports::facts::sources::Sources;
-    use crate::reports::question::{Kind, Question};
+    use crate::reports::question::{ExplainKind, ExplainQuery};
     use gateway_pipeline as pipeline;
 
     const MANIFESTS: &str = "\
@@ -76,26 +76,27 @@ spec: {parentRefs: [{name: vault-edge, namespace: bank}], rules: [{backendRefs: 
 ";
 
     /// What the answer about an HTTPRoute of `mine` says, as JSON.
-    fn told(name: &str, nameable: Nameable) -> String {
+    fn explanation_json(name: &str, visible: VisibleObjects) -> String {
         let mut resources = Resources::default();
         let decoded = decode::manifests("f", MANIFESTS);
         assert!(decoded.errors.is_empty(), "{:?}", decoded.errors);
         decoded.objects.into_iter().for_each(|decoded| resources.insert(decoded.object));
         let outcome = pipeline::run(&resources, &Config::default(), &mut pipeline::Cache::default());
         let sources = Sources::default();
-        let facts = Facts::new(&outcome, &sources, None).naming(nameable);
-        let question = Question { kind: Kind::Route(RouteKind::Http), key: ObjectKey::new("mine", name), all: true };
-        serde_json::to_string(&explain(&question, &facts)).unwrap()
+        let context = ExplainContext::new(&outcome, &sources, None).with_visibility(visible);
+        let question =
+            ExplainQuery { kind: ExplainKind::Route(RouteKind::Http), key: ObjectKey::new("mine", name), all: true };
+        serde_json::to_string(&explain(&question, &context)).unwrap()
     }
 
     #[test]
-    fn objects_one_may_not_list_are_never_advice() {
-        for (asked, secret) in [("vault", "vault-route"), ("spy", "bank/vault-edge"), ("prober", "vault-service")] {
-            let all = told(asked, Nameable::Everything);
-            assert!(all.contains(secret), "{asked}: {all}");
+    fn suggestions_never_name_objects_that_the_caller_may_not_list() {
+        for (route, secret) in [("vault", "vault-route"), ("spy", "bank/vault-edge"), ("prober", "vault-service")] {
+            let all = explanation_json(route, VisibleObjects::Everything);
+            assert!(all.contains(secret), "{route}: {all}");
             let own = ["httproutes", "gateways", "services"].map(|resource| (resource, Some("mine".to_owned())));
-            let some = told(asked, Nameable::Only(BTreeSet::from(own)));
-            assert!(!some.contains(secret), "{asked}: {some}");
+            let some = explanation_json(route, VisibleObjects::Only(BTreeSet::from(own)));
+            assert!(!some.contains(secret), "{route}: {some}");
         }
     }
 }

@@ -3,33 +3,33 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_api::kubernetes::metadata::ObjectKey;
-use gateway_resources::decode::Finding as Remark;
+use gateway_resources::decode::ManifestFinding as Remark;
 
-use crate::reports::direct::reading::Reading;
+use crate::reports::direct::reading::ClusterRead;
 
 /// The kind and key that identify an object.
-pub type Identity = (String, ObjectKey);
+pub type KindAndKey = (String, ObjectKey);
 
 /// Where objects were read from, and the faults and warnings from reading them.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Sources {
     /// By kind and key: `file:line` of the object. Empty where objects come from an API server.
-    pub origins: BTreeMap<Identity, String>,
+    pub origins: BTreeMap<KindAndKey, String>,
     /// Objects kept at their previous version because their file broke or was emptied.
-    pub kept: BTreeSet<Identity>,
+    pub kept: BTreeSet<KindAndKey>,
     /// What could not be read.
     pub faults: Vec<Remark>,
     /// Warnings about input that was read, but perhaps not as its author intended.
     pub warnings: Vec<Remark>,
     /// Set if the plugin read the objects from an API server, with its user's permissions.
-    pub cluster: Option<Reading>,
+    pub cluster: Option<ClusterRead>,
 }
 
 impl Sources {
     /// The faults that may have kept the object from being read: its own, or else those of documents whose object can't
     /// be identified.
     pub(in crate::reports) fn faults_of(&self, kind: &str, key: &ObjectKey) -> Vec<&Remark> {
-        let is_of_it = |fault: &&Remark| fault.is_about(kind, key) || fault.mistypes(key);
+        let is_of_it = |fault: &&Remark| fault.is_about(kind, key) || fault.is_unknown_kind_for(key);
         let of_it: Vec<&Remark> = self.faults.iter().filter(is_of_it).collect();
         let is_nameless = |fault: &&Remark| fault.object.as_ref().is_none_or(|object| object == kind);
         if of_it.is_empty() { self.faults.iter().filter(is_nameless).collect() } else { of_it }

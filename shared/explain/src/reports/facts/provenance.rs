@@ -14,18 +14,18 @@ use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 use gateway_translate::routes::rules::rule_of;
 use gateway_translate::status::places::PolicyAncestors;
 use gateway_translate::status::policies::deciding_fleets;
-use gateway_xds::table::{ResourceType, Table};
+use gateway_xds::table::{ResourceType, XdsResources};
 use gateway_xds::{EMPTY_CLUSTER, LOG_CLUSTER, plain_name, rate_limit_service};
 
-use super::Facts;
-use super::evidence::Known;
-use super::mentions::Reference;
-use crate::reports::question::Kind;
-use crate::reports::report::{Became, Subject};
+use super::ExplainContext;
+use super::evidence::MaybeKnown;
+use super::mentions::RouteReference;
+use crate::reports::question::ExplainKind;
+use crate::reports::report::{GeneratedNames, ReportedObject};
 
 /// The names of the Envoy resources generated from an object in one fleet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Pieces {
+pub struct GeneratedResources {
     /// Envoy listeners.
     pub listeners: BTreeSet<String>,
     /// Route configurations: one for each IR listener, or one for several on one port.
@@ -41,52 +41,52 @@ pub struct Pieces {
 }
 
 /// The Envoy resources generated from an object, by the fleet's IR key.
-pub type Provenance = BTreeMap<Arc<str>, Pieces>;
+pub type Provenance = BTreeMap<Arc<str>, GeneratedResources>;
 
 /// The object and rule that an Envoy resource is named after.
-pub(crate) fn origin(facts: &Facts<'_>, name: &str) -> Option<(Subject, Option<usize>)> {
+pub(crate) fn source_object(context: &ExplainContext<'_>, name: &str) -> Option<(ReportedObject, Option<usize>)> {
     let mut steps = name.split('/');
-    let kind = Kind::parse(steps.next()?)?;
+    let kind = ExplainKind::parse(steps.next()?)?;
     let key = ObjectKey::new(steps.next()?, steps.next()?);
-    Some((facts.subject(kind.kind(), &key), rule_of(name)))
+    Some((context.subject(kind.kind(), &key), rule_of(name)))
 }
 
 /// The Envoy resources generated from a Route for `parents`.
-pub(in crate::reports) fn of_route(facts: &Facts<'_>, parents: &[&ParentDecision]) -> Provenance {
+pub(in crate::reports) fn of_route(context: &ExplainContext<'_>, parents: &[&ParentDecision]) -> Provenance {
     let mut provenance = Provenance::new();
     for parent in parents {
         let ParentOutcome::Ours { ir_key, listeners, .. } = &parent.outcome else { continue };
-        let index = facts.index(ir_key);
+        let index = context.index(ir_key);
         for listener in listeners {
             let ListenerOutcome::Attached { routes, layer4, listener_ready: true, hostnames: _ } = &listener.outcome
             else {
                 continue;
             };
             if let Some(destination) = layer4.as_ref().and_then(Layer4Route::destination) {
-                let pieces = provenance.entry(Arc::clone(ir_key)).or_default();
+                let generated = provenance.entry(Arc::clone(ir_key)).or_default();
                 let clusters = only_cluster(destination);
                 let listeners = clusters.iter().filter_map(|name| index.proxied.get(name)).flatten();
-                pieces.listeners.extend(listeners.cloned());
-                if pieces.listeners.is_empty() {
+                generated.listeners.extend(listeners.cloned());
+                if generated.listeners.is_empty() {
                     // If no listener is in the index, fall back to the IR listener's name.
-                    pieces.listeners.insert(listener.ir_name.to_string());
+                    generated.listeners.insert(listener.ir_name.to_string());
                 }
-                pieces.clusters.extend(clusters);
+                generated.clusters.extend(clusters);
             }
             if routes.is_empty() {
                 continue;
             }
-            let pieces = provenance.entry(Arc::clone(ir_key)).or_default();
+            let generated = provenance.entry(Arc::clone(ir_key)).or_default();
             for route in routes {
                 // If the route isn't in the index, fall back to its listener's name.
                 let host = index.hosts.get(&*route.name);
                 let configuration = host.map_or(&*listener.ir_name, |(configuration, _)| configuration);
-                pieces.listeners.extend(index.listeners.get(configuration).cloned());
-                pieces.route_configurations.insert(configuration.to_owned());
-                pieces.routes.insert(route.name.to_string());
-                pieces.virtual_hosts.extend(host.map(|(_, host)| host.clone()));
-                pieces.clusters.extend(clusters(route).chain(gatekeepers(route)));
-                pieces.counted |= is_counted(route);
+                generated.listeners.extend(index.listeners.get(configuration).cloned());
+                generated.route_configurations.insert(configuration.to_owned());
+                generated.routes.insert(route.name.to_string());
+                generated.virtual_hosts.extend(host.map(|(_, host)| host.clone()));
+                generated.clusters.extend(clusters(route).chain(required_service_clusters(route)));
+                generated.counted |= has_global_rate_limit(route);
             }
         }
     }
@@ -95,23 +95,25 @@ pub(in crate::reports) fn of_route(facts: &Facts<'_>, parents: &[&ParentDecision
 
 /// Everything in the snapshots of `fleets`.
 pub(in crate::reports) fn of_fleets<'k>(
-    facts: &Facts<'_>,
+    context: &ExplainContext<'_>,
     fleets: impl IntoIterator<Item = &'k Arc<str>>,
 ) -> Provenance {
-    let mut provenance = entries_of(facts, fleets);
-    for (ir_key, pieces) in &mut provenance {
-        pieces.clusters = facts.table(ir_key).map(|table| names(table, ResourceType::Cluster)).unwrap_or_default();
+    let mut provenance = listeners_and_routes_of(context, fleets);
+    for (ir_key, generated) in &mut provenance {
+        generated.clusters = context.table(ir_key).map(|table| names(table, ResourceType::Cluster)).unwrap_or_default();
         // This cluster is meant to have no endpoints.
-        pieces.clusters.remove(EMPTY_CLUSTER);
+        generated.clusters.remove(EMPTY_CLUSTER);
         // No client's request depends on this one.
-        pieces.clusters.remove(LOG_CLUSTER);
+        generated.clusters.remove(LOG_CLUSTER);
         // The rate limit service's cluster is checked separately.
-        pieces.counted = pieces.clusters.remove(rate_limit_service::CLUSTER);
+        generated.counted = generated.clusters.remove(rate_limit_service::CLUSTER);
         // Another controller has other clusters of its own. Those of Routes are judged with their Routes.
-        if let (Some(_), Ok(Known::Is(proxies))) = (facts.reading(), facts.fleet(ir_key).map(|fleet| &fleet.proxies)) {
+        if let (Some(_), Ok(MaybeKnown::Is(proxies))) =
+            (context.cluster_read(), context.fleet(ir_key).map(|fleet| &fleet.proxies))
+        {
             for proxy in proxies {
-                if let Some(Known::Is(admin)) = &proxy.admin {
-                    pieces.clusters.retain(|name| admin.has_cluster(name));
+                if let Some(MaybeKnown::Is(admin)) = &proxy.admin {
+                    generated.clusters.retain(|name| admin.has_cluster(name));
                 }
             }
         }
@@ -120,38 +122,38 @@ pub(in crate::reports) fn of_fleets<'k>(
 }
 
 /// The listeners and route configurations in the snapshots of `fleets`, without clusters.
-pub(in crate::reports) fn entries_of<'k>(
-    facts: &Facts<'_>,
+pub(in crate::reports) fn listeners_and_routes_of<'k>(
+    context: &ExplainContext<'_>,
     fleets: impl IntoIterator<Item = &'k Arc<str>>,
 ) -> Provenance {
     let entries = |ir_key: &'k Arc<str>| {
-        let pieces = facts.table(ir_key).map(|table| Pieces {
+        let generated = context.table(ir_key).map(|table| GeneratedResources {
             listeners: names(table, ResourceType::Listener),
             route_configurations: names(table, ResourceType::Route),
-            ..Pieces::default()
+            ..GeneratedResources::default()
         });
-        (Arc::clone(ir_key), pieces.unwrap_or_default())
+        (Arc::clone(ir_key), generated.unwrap_or_default())
     };
     fleets.into_iter().map(entries).collect()
 }
 
-fn names(table: &Table, kind: ResourceType) -> BTreeSet<String> {
+fn names(table: &XdsResources, kind: ResourceType) -> BTreeSet<String> {
     table.of(kind).iter().map(|resource| resource.name.to_string()).collect()
 }
 
 /// The fleets that a policy affects.
-pub(in crate::reports) fn fleets_of(facts: &Facts<'_>, policy: &RawObject) -> BTreeSet<Arc<str>> {
-    neighbours(facts, policy).into_keys().collect()
+pub(in crate::reports) fn fleets_of(context: &ExplainContext<'_>, policy: &RawObject) -> BTreeSet<Arc<str>> {
+    listeners_on_target_ports(context, policy).into_keys().collect()
 }
 
 /// The listeners and route configurations that a policy affects, without clusters.
-pub(in crate::reports) fn of_policy(facts: &Facts<'_>, policy: &RawObject) -> Provenance {
-    let neighbours = neighbours(facts, policy);
-    let mut provenance = entries_of(facts, neighbours.keys());
-    for (ir_key, pieces) in &mut provenance {
-        pieces.counted = has_counted(policy);
+pub(in crate::reports) fn of_policy(context: &ExplainContext<'_>, policy: &RawObject) -> Provenance {
+    let neighbours = listeners_on_target_ports(context, policy);
+    let mut provenance = listeners_and_routes_of(context, neighbours.keys());
+    for (ir_key, generated) in &mut provenance {
+        generated.counted = configures_global_rate_limit(policy);
         if let Some(Some(listeners)) = neighbours.get(ir_key) {
-            pieces.keep_ports_of(listeners);
+            generated.keep_ports_of(listeners);
         }
     }
     provenance
@@ -159,14 +161,14 @@ pub(in crate::reports) fn of_policy(facts: &Facts<'_>, policy: &RawObject) -> Pr
 
 /// The listeners and route configurations on the port of `listener`, without clusters.
 pub(in crate::reports) fn of_listener(
-    facts: &Facts<'_>,
+    context: &ExplainContext<'_>,
     gateway: &GatewayContext,
     listener: &ListenerContext,
 ) -> Provenance {
     let of_port = gateway.listeners.iter().filter(|other| other.listener.port == listener.listener.port);
     let names = of_port.map(|it| Arc::clone(&it.ir_name)).collect();
-    let mut provenance = entries_of(facts, [&gateway.ir_key]);
-    provenance.values_mut().for_each(|pieces| pieces.keep_ports_of(&names));
+    let mut provenance = listeners_and_routes_of(context, [&gateway.ir_key]);
+    provenance.values_mut().for_each(|generated| generated.keep_ports_of(&names));
     provenance
 }
 
@@ -175,12 +177,12 @@ pub(in crate::reports) fn of_rule(route: &RouteFragment, rule: usize) -> Provena
     let mut provenance = Provenance::new();
     for parent in &route.parents {
         let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else { continue };
-        let of_http = routes_of(parent, rule).flat_map(|route| clusters(route).chain(gatekeepers(route)));
+        let of_http = routes_of(parent, rule).flat_map(|route| clusters(route).chain(required_service_clusters(route)));
         // TLS, TCP and UDP Routes have a single rule.
-        let below = parent.below_http().filter_map(|(_, route)| only_cluster(route.destination()?));
-        let pieces = provenance.entry(Arc::clone(ir_key)).or_default();
-        pieces.clusters.extend(of_http.chain(below));
-        pieces.counted |= routes_of(parent, rule).any(|route| is_counted(route));
+        let below = parent.layer4_routes().filter_map(|(_, route)| only_cluster(route.destination()?));
+        let generated = provenance.entry(Arc::clone(ir_key)).or_default();
+        generated.clusters.extend(of_http.chain(below));
+        generated.counted |= routes_of(parent, rule).any(|route| has_global_rate_limit(route));
     }
     provenance
 }
@@ -192,7 +194,10 @@ pub(in crate::reports) fn routes_of(parent: &ParentDecision, rule: usize) -> imp
 
 /// By fleet: the IR names of the listeners that share a port with a policy's targets; `None` if it targets a whole
 /// GatewayClass.
-fn neighbours(facts: &Facts<'_>, policy: &RawObject) -> BTreeMap<Arc<str>, Option<BTreeSet<Arc<str>>>> {
+fn listeners_on_target_ports(
+    facts: &ExplainContext<'_>,
+    policy: &RawObject,
+) -> BTreeMap<Arc<str>, Option<BTreeSet<Arc<str>>>> {
     let (resources, translation) = (&facts.outcome.resources, &facts.outcome.translation);
     let mut found: BTreeMap<Arc<str>, Option<BTreeSet<Arc<str>>>> = BTreeMap::new();
     for place in (PolicyAncestors { resources, translation }).of(policy) {
@@ -204,14 +209,15 @@ fn neighbours(facts: &Facts<'_>, policy: &RawObject) -> BTreeMap<Arc<str>, Optio
         }
         let set = resources.listener_sets().get(&key).filter(|_| place.kind.as_deref() == Some(ListenerSet::KIND));
         let gateway = set.map_or_else(|| Some(key.clone()), |set| set.gateway());
-        let Some(context) = gateway.and_then(|gateway| translation.gateway(&gateway)) else { continue };
+        let Some(gateway_context) = gateway.and_then(|gateway| translation.gateway(&gateway)) else { continue };
         let is_meant = |listener: &&ListenerContext| {
             (set.is_none() || listener.parent.key == key)
                 && place.section_name.as_ref().is_none_or(|section| listener.listener.name == *section)
         };
-        let ports: BTreeSet<i32> = context.listeners.iter().filter(is_meant).map(|it| it.listener.port).collect();
-        let near = context.listeners.iter().filter(|it| ports.contains(&it.listener.port));
-        if let Some(names) = found.entry(Arc::clone(&context.ir_key)).or_insert_with(|| Some(BTreeSet::new())) {
+        let ports: BTreeSet<i32> =
+            gateway_context.listeners.iter().filter(is_meant).map(|it| it.listener.port).collect();
+        let near = gateway_context.listeners.iter().filter(|it| ports.contains(&it.listener.port));
+        if let Some(names) = found.entry(Arc::clone(&gateway_context.ir_key)).or_insert_with(|| Some(BTreeSet::new())) {
             names.extend(near.map(|it| Arc::clone(&it.ir_name)));
         }
     }
@@ -222,7 +228,7 @@ fn neighbours(facts: &Facts<'_>, policy: &RawObject) -> BTreeMap<Arc<str>, Optio
         }
     }
     if policy.id.kind == RawKind::Extension {
-        for Reference { ir_key, listener, route: _ } in facts.mentions(policy).references {
+        for RouteReference { ir_key, listener, route: _ } in facts.extension_uses(policy).references {
             if let Some(names) = found.entry(ir_key).or_insert_with(|| Some(BTreeSet::new())) {
                 names.insert(listener);
             }
@@ -231,7 +237,7 @@ fn neighbours(facts: &Facts<'_>, policy: &RawObject) -> BTreeMap<Arc<str>, Optio
     found
 }
 
-impl Pieces {
+impl GeneratedResources {
     /// Keeps only the listeners and route configurations on the ports of these IR listeners.
     fn keep_ports_of(&mut self, listeners: &BTreeSet<Arc<str>>) {
         // A port's resources are named after one of its listeners.
@@ -258,7 +264,7 @@ impl Pieces {
     }
 
     /// Whether the resource of `kind` called `name` is one of these.
-    pub(in crate::reports) fn holds(&self, kind: ResourceType, name: &str) -> bool {
+    pub(in crate::reports) fn contains(&self, kind: ResourceType, name: &str) -> bool {
         match kind {
             ResourceType::Listener => self.listeners.contains(name),
             ResourceType::Route => self.route_configurations.contains(name),
@@ -289,7 +295,7 @@ pub(in crate::reports) fn clusters(route: &HttpRoute) -> impl Iterator<Item = St
 }
 
 /// The clusters of the ext_authz and ext_proc services that must respond for a request to `route` to succeed.
-pub(super) fn gatekeepers(route: &HttpRoute) -> impl Iterator<Item = String> {
+pub(super) fn required_service_clusters(route: &HttpRoute) -> impl Iterator<Item = String> {
     let auth = route.security.as_ref().and_then(|security| security.ext_auth.as_deref());
     let auth = auth.filter(|auth| auth.fail_open != Some(true)).and_then(|auth| {
         let http = auth.http.as_ref().map(|http| &http.destination);
@@ -303,13 +309,13 @@ pub(super) fn gatekeepers(route: &HttpRoute) -> impl Iterator<Item = String> {
 }
 
 /// Whether the rate limit service counts requests to `route`.
-pub(super) fn is_counted(route: &HttpRoute) -> bool {
+pub(super) fn has_global_rate_limit(route: &HttpRoute) -> bool {
     let limits = route.traffic.as_ref().and_then(|traffic| traffic.rate_limit.as_ref());
     limits.is_some_and(|limits| limits.global.is_some())
 }
 
 /// Whether a policy configures a global rate limit.
-pub fn has_counted(policy: &RawObject) -> bool {
+pub fn configures_global_rate_limit(policy: &RawObject) -> bool {
     policy.id.kind == RawKind::BackendTrafficPolicy && policy.spec.pointer("/rateLimit/global").is_some()
 }
 
@@ -320,11 +326,12 @@ pub(in crate::reports) fn only_cluster(destination: &RouteDestination) -> Option
 }
 
 /// Converts `provenance` to its report form.
-pub(in crate::reports) fn for_report(provenance: &Provenance) -> Vec<Became> {
+pub(in crate::reports) fn for_report(provenance: &Provenance) -> Vec<GeneratedNames> {
     let list = |names: &BTreeSet<String>| names.iter().cloned().collect();
-    let became = provenance.iter().map(|(fleet, pieces)| {
-        let Pieces { listeners, route_configurations, clusters, virtual_hosts, routes: _, counted: _ } = pieces;
-        Became {
+    let became = provenance.iter().map(|(fleet, generated)| {
+        let GeneratedResources { listeners, route_configurations, clusters, virtual_hosts, routes: _, counted: _ } =
+            generated;
+        GeneratedNames {
             fleet: fleet.to_string(),
             listeners: list(listeners),
             route_configurations: route_configurations.iter().map(|name| plain_name(name).to_owned()).collect(),

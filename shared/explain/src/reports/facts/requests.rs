@@ -7,18 +7,18 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_translate::decision::RouteKind;
 use gateway_translate::engine::assembly::RouteId;
 use gateway_translate::routes::rules::rule_of;
-use gateway_xds::request_log::Line;
+use gateway_xds::request_log::RequestLogLine;
 use serde::{Deserialize, Serialize};
 
 use crate::reports::certificate::Certificate;
-use crate::reports::question::Kind;
-use crate::reports::traffic::cause::{Cause, Effect};
+use crate::reports::question::ExplainKind;
+use crate::reports::traffic::cause::{Cause, CauseEffect};
 
 /// For how long a request is recent.
 pub const WINDOW_SECONDS: u64 = 30;
 
 /// The number of requests in a row that can show that a rule has begun to fail, or has recovered.
-pub const RUN: usize = 5;
+pub const MIN_STREAK: usize = 5;
 
 /// The requests of each rule that has had any.
 pub type RecentRequests = BTreeMap<RuleId, RuleRequests>;
@@ -104,12 +104,12 @@ pub struct RuleRequests {
     /// How many recent requests succeeded.
     pub succeeded: u64,
     /// The other recent requests.
-    pub others: Vec<Responses>,
-    /// When the last request succeeded or got an [`Effect::Answer`], even if that isn't recent.
+    pub others: Vec<OutcomeGroup>,
+    /// When the last request succeeded or got an [`CauseEffect::Answer`], even if that isn't recent.
     pub last_success: Option<u64>,
     /// When the last few requests failed, the latest first, even if they aren't recent.
     pub last_failures: Vec<u64>,
-    /// How many requests have succeeded or got an [`Effect::Answer`] since the last failure.
+    /// How many requests have succeeded or got an [`CauseEffect::Answer`] since the last failure.
     pub successes_in_a_row: u64,
     /// How many requests Envoy has rejected without counting them in the statistics of a cluster. It only grows.
     pub rejected: u64,
@@ -120,7 +120,7 @@ pub struct RuleRequests {
     /// The latest requests, all of which succeeded or all of which didn't.
     pub streak: Streak,
     /// The clients of the requests that succeeded.
-    pub clients: Clients,
+    pub clients: ClientSet,
     /// How many successes each logged one stands for; 0 or 1 if the log is complete.
     pub sampling: u64,
     /// How many recent requests got a response from the backend only after a retry.
@@ -128,7 +128,7 @@ pub struct RuleRequests {
     /// The attempts at the endpoints that have failed lately.
     pub endpoints: Vec<EndpointAttempts>,
     /// The most frequent failure of an outage, if no request has succeeded since, and none is recent.
-    pub outage: Option<Responses>,
+    pub outage: Option<OutcomeGroup>,
     /// When a change of the configuration last restarted the count.
     pub restarted: Option<u64>,
 }
@@ -146,9 +146,9 @@ pub struct Streak {
 
 /// A set of client addresses as one bit for each hash value. It tells a few clients from many, and has no address.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Clients(pub u64);
+pub struct ClientSet(pub u64);
 
-impl Clients {
+impl ClientSet {
     /// How many clients there are at least.
     pub const fn count(self) -> u32 {
         self.0.count_ones()
@@ -177,9 +177,9 @@ pub struct EndpointAttempts {
 /// Recent requests that had the same outcome.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Responses {
+pub struct OutcomeGroup {
     /// The outcome.
-    pub outcome: Outcome,
+    pub outcome: RequestOutcome,
     /// Whether they count as failures. A request that a policy denies doesn't.
     pub failed: bool,
     /// How many there were.
@@ -193,13 +193,13 @@ pub struct Responses {
     /// When they began, even if that isn't recent.
     pub first: u64,
     /// Their clients.
-    pub clients: Clients,
+    pub clients: ClientSet,
 }
 
 /// How a request ended, as Envoy logs it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Outcome {
+pub struct RequestOutcome {
     /// The response status; 0 if there was no response.
     pub status: u16,
     /// The response flags.
@@ -218,9 +218,9 @@ pub struct Outcome {
     pub cause: Option<Cause>,
 }
 
-impl Outcome {
+impl RequestOutcome {
     /// The outcome of `line`.
-    pub fn of(line: &Line<'_>, cause: Cause) -> Self {
+    pub fn of(line: &RequestLogLine<'_>, cause: Cause) -> Self {
         let [flags, details, reason, cluster] =
             [line.flags, line.details, line.reason, line.cluster].map(str::to_owned);
         let (status, grpc_status, is_upgrade) = (line.status, line.grpc_status, line.is_upgrade);
@@ -233,11 +233,12 @@ impl Outcome {
     }
 }
 
-impl Responses {
+impl OutcomeGroup {
     /// Why they didn't succeed.
     pub fn cause(&self) -> Cause {
-        let Outcome { status, flags, details, reason, cause, .. } = &self.outcome;
-        let line = Line { status: *status, flags, details, reason, route: &self.route, ..Line::default() };
+        let RequestOutcome { status, flags, details, reason, cause, .. } = &self.outcome;
+        let line =
+            RequestLogLine { status: *status, flags, details, reason, route: &self.route, ..RequestLogLine::default() };
         cause.or_else(|| Cause::of(&line)).unwrap_or(Cause::Unknown)
     }
 }
@@ -246,7 +247,7 @@ impl Responses {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ObjectChange {
     /// The object's kind.
-    pub kind: Kind,
+    pub kind: ExplainKind,
     /// The object.
     pub key: ObjectKey,
     /// When the agent translated it, in milliseconds before the query.
@@ -255,7 +256,7 @@ pub struct ObjectChange {
 
 /// What the agent found when it connected to a failing endpoint.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Probe {
+pub struct EndpointProbe {
     /// The endpoint's certificate, if it speaks TLS.
     pub certificate: Option<Certificate>,
     /// Whether it closes a TLS connection that has no client certificate.
@@ -270,7 +271,7 @@ pub struct Probe {
 
 /// The verdict on a rule's recent requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Health {
+pub enum TrafficHealth {
     /// They succeed, or there are none.
     Fine,
     /// A notable share fails.
@@ -291,13 +292,13 @@ impl RuleRequests {
     }
 
     /// How many recent requests had an outcome with `effect`.
-    pub fn with_effect(&self, effect: Effect) -> u64 {
+    pub fn with_effect(&self, effect: CauseEffect) -> u64 {
         self.others.iter().filter(|it| it.cause().effect() == effect).map(|it| it.count).sum()
     }
 
     /// The outcomes other than success, the most frequent first.
-    pub fn by_count(&self) -> Vec<&Responses> {
-        let mut outcomes: Vec<&Responses> = self.others.iter().collect();
+    pub fn by_count(&self) -> Vec<&OutcomeGroup> {
+        let mut outcomes: Vec<&OutcomeGroup> = self.others.iter().collect();
         outcomes.sort_by_key(|it| (std::cmp::Reverse(it.count), it.last));
         outcomes
     }
@@ -365,7 +366,7 @@ impl RuleRequests {
         self.outage = latest.filter(|it| self.last_success.is_none_or(|success| success > it.last));
     }
 
-    fn add(&mut self, responses: Responses) {
+    fn add(&mut self, responses: OutcomeGroup) {
         let Some(known) = self.others.iter_mut().find(|known| known.outcome == responses.outcome) else {
             self.others.push(responses);
             return;

@@ -3,14 +3,14 @@
 use gateway_api::kubernetes::metadata::ObjectKey;
 use serde::Deserialize;
 
-use super::Facts;
+use super::ExplainContext;
 use crate::reports::findings as catalogue;
-use crate::reports::report::{Finding, Subject};
+use crate::reports::report::{Finding, ReportedObject};
 
 /// The parts of a status, or of an entry in it, that hold `observedGeneration`.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub struct Observed {
+pub struct ObservedGenerations {
     controller_name: Option<String>,
     observed_generation: Option<i64>,
     conditions: Vec<Self>,
@@ -18,7 +18,7 @@ pub struct Observed {
     ancestors: Vec<Self>,
 }
 
-impl Observed {
+impl ObservedGenerations {
     /// The latest generation that `controller` has observed.
     pub fn by(&self, controller: &str) -> Option<i64> {
         let Self { controller_name, observed_generation, conditions, parents, ancestors } = self;
@@ -28,8 +28,8 @@ impl Observed {
 }
 
 /// The finding for an object whose status is stale.
-pub(in crate::reports) fn finding(facts: &Facts<'_>, subject: &Subject) -> Option<Finding> {
-    let stale = facts.live.map(|live| &live.stale).filter(|stale| !stale.is_empty())?;
+pub(in crate::reports) fn finding(context: &ExplainContext<'_>, subject: &ReportedObject) -> Option<Finding> {
+    let stale = context.live.map(|live| &live.stale).filter(|stale| !stale.is_empty())?;
     let cause = match stale.get(&(subject.kind.clone(), ObjectKey::new(&subject.namespace, &subject.name)))? {
         Some(observed) => format!("its status describes generation {observed}, not {}", subject.generation?),
         None => "it has no status".to_owned(),
@@ -48,9 +48,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_other_controllers_have_seen_does_not_count() {
+    fn observed_generation_ignores_entries_of_other_controllers() {
         let entry = |controller, generation| json!({"controllerName": controller, "conditions": [{"observedGeneration": generation}]});
-        let route = Observed::deserialize(json!({"parents": [entry("ours", 3), entry("theirs", 4)]})).unwrap();
+        let route =
+            ObservedGenerations::deserialize(json!({"parents": [entry("ours", 3), entry("theirs", 4)]})).unwrap();
         assert_eq!(["ours", "theirs", "nobody"].map(|controller| route.by(controller)), [Some(3), Some(4), None]);
     }
 }

@@ -9,10 +9,10 @@ use gateway_api::backend::Backend;
 use gateway_api::gateway_api::reference_grant::ReferenceGrant;
 use gateway_api::kinds::{Capability, ObjectKind};
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
-use gateway_api::raw_object::Target;
+use gateway_api::raw_object::PolicyTarget;
 use gateway_resources::Resources;
-use gateway_resources::references::named_by;
-use gateway_xds::table::{ResourceType, Table};
+use gateway_resources::references::referenced_by_object;
+use gateway_xds::table::{ResourceType, XdsResources};
 
 use super::localities::{Locality, localities};
 
@@ -36,18 +36,18 @@ pub(in crate::reports) struct Usage {
 pub(super) fn of_all<'t>(
     kind: ObjectKind,
     resources: &Resources,
-    tables: impl Iterator<Item = (&'t Arc<str>, &'t Table)>,
+    tables: impl Iterator<Item = (&'t Arc<str>, &'t XdsResources)>,
 ) -> BTreeMap<ObjectKey, Usage> {
     let mut all: BTreeMap<ObjectKey, Usage> = BTreeMap::new();
     if kind == ObjectKind::ReferenceGrant {
-        let usage = |grant| Usage { users: admitted(grant, resources), ..Usage::default() };
+        let usage = |grant| Usage { users: permitted_referrers(grant, resources), ..Usage::default() };
         return resources.reference_grants().iter().map(|grant| (grant.key(), usage(grant))).collect();
     }
     // Objects in other API groups have no relevant references.
     for row in ObjectKind::ALL.iter().filter(|row| row.names().group.starts_with("gateway.")) {
         for key in resources.keys(row.names().kind) {
             let Some(object) = resources.get(row.names().kind, &key) else { continue };
-            for named in named_by(&object, kind) {
+            for named in referenced_by_object(&object, kind) {
                 all.entry(named).or_default().users.insert((*row, key.clone()));
             }
         }
@@ -79,7 +79,7 @@ pub(super) fn of_all<'t>(
 }
 
 /// The objects with a reference that `grant` permits. A policy with a label selector may target any object of a kind.
-fn admitted(grant: &ReferenceGrant, resources: &Resources) -> Users {
+fn permitted_referrers(grant: &ReferenceGrant, resources: &Resources) -> Users {
     let namespace = grant.key().namespace;
     let known = |group: &str, kind: &str| ObjectKind::named(kind).filter(|kind| kind.names().group == group);
     let needs_it = |object: &AnyObject| {
@@ -88,10 +88,10 @@ fn admitted(grant: &ReferenceGrant, resources: &Resources) -> Users {
             let is_granted = |key: &ObjectKey| {
                 key.namespace == namespace && to.name.as_deref().is_none_or(|name| *name == *key.name)
             };
-            known(&to.group, &to.kind).is_some_and(|kind| named_by(object, kind).iter().any(is_granted))
+            known(&to.group, &to.kind).is_some_and(|kind| referenced_by_object(object, kind).iter().any(is_granted))
                 || targets
                     .iter()
-                    .any(|target| matches!(target, Target::Selected { kind, .. } if kind.names().1 == to.kind))
+                    .any(|target| matches!(target, PolicyTarget::Selected { kind, .. } if kind.names().1 == to.kind))
         })
     };
     let referrers = grant.spec.from.iter().filter(|from| known(&from.group, &from.kind).is_some()).flat_map(|from| {

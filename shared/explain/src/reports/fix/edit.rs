@@ -12,8 +12,8 @@ use gateway_resources::decode::documents;
 use granit_parser::{Event, Options, Parser};
 use serde_json::Value;
 
-use super::{Patch, flow, steps};
-use crate::reports::subject::Subject;
+use super::{Patch, flow_yaml, steps};
+use crate::reports::subject::ReportedObject;
 
 /// Applies `patch` to its object in `text`; `None` if the text doesn't contain the object. With duplicates the last one
 /// wins, as when they are applied in order.
@@ -22,8 +22,8 @@ use crate::reports::subject::Subject;
 /// When the text can't be edited.
 pub fn patched(text: &str, patch: &Patch) -> Result<Option<String>, String> {
     let found = documents(text).into_iter().rev().find_map(|document| {
-        let value = read(document.text)?;
-        let place = find(&value, (&patch.kind, &patch.namespace, &patch.name))?;
+        let value = parse_document(document.text)?;
+        let place = object_pointer(&value, (&patch.kind, &patch.namespace, &patch.name))?;
         Some((document, value, place))
     });
     let Some((document, mut value, place)) = found else { return Ok(None) };
@@ -32,11 +32,11 @@ pub fn patched(text: &str, patch: &Patch) -> Result<Option<String>, String> {
         let steps = operation.path.as_deref().unwrap_or_default().split('/').skip(1);
         let steps = steps.map(|step| step.replace("~1", "/").replace("~0", "~"));
         let steps: Vec<String> = place.split('/').skip(1).map(str::to_owned).chain(steps).collect();
-        changed = one(&changed, &steps, operation).ok_or("its YAML style can't be edited automatically")?;
+        changed = apply_operation(&changed, &steps, operation).ok_or("its YAML style can't be edited automatically")?;
     }
     let object = value.pointer_mut(&place).ok_or("the object has moved in the file")?;
     merge::patch::apply(object, &patch.operations, "").map_err(|fault| fault.message)?;
-    if read(&changed).as_ref() != Some(&value) {
+    if parse_document(&changed).as_ref() != Some(&value) {
         return Err("its YAML style can't be edited automatically".to_owned());
     }
     let (before, after) = (text.get(..document.start), text.get(document.start + document.text.len()..));
@@ -58,13 +58,13 @@ pub fn with_object(text: &str, manifest: &Value) -> Result<String, String> {
 
 /// The 1-based line in `text` of the field at `path` of `object`, or of its closest existing parent. With duplicate
 /// objects the last one wins.
-pub fn line_of(text: &str, object: &Subject, path: &str) -> Option<usize> {
-    let Subject { kind, namespace, name, generation: _, origin: _ } = object;
+pub fn line_of(text: &str, object: &ReportedObject, path: &str) -> Option<usize> {
+    let ReportedObject { kind, namespace, name, generation: _, origin: _ } = object;
     let (document, place) = documents(text).into_iter().rev().find_map(|document| {
-        let place = find(&read(document.text)?, (kind, namespace, name))?;
+        let place = object_pointer(&parse_document(document.text)?, (kind, namespace, name))?;
         Some((document, place))
     })?;
-    let root = Node::of(document.text)?;
+    let root = YamlNode::of(document.text)?;
     let (mut node, mut at) = (&root, root.place.start);
     for step in place.split('/').skip(1).chain(steps(path)) {
         let next = match &node.content {
@@ -81,13 +81,13 @@ pub fn line_of(text: &str, object: &Subject, path: &str) -> Option<usize> {
 }
 
 /// Parses a JSON or YAML document.
-fn read(text: &str) -> Option<Value> {
+fn parse_document(text: &str) -> Option<Value> {
     Budget::of_files().admit(&[text]).ok()?;
     serde_json::from_str(text).or_else(|_| serde_yaml::from_str(text)).ok()
 }
 
 /// The JSON pointer to the object with this kind, namespace and name in `value`: its root, or a list item.
-fn find(value: &Value, object: (&str, &str, &str)) -> Option<String> {
+fn object_pointer(value: &Value, object: (&str, &str, &str)) -> Option<String> {
     let (kind, namespace, name) = object;
     let text = |pointer: &str| value.pointer(pointer).and_then(Value::as_str);
     if text("/kind") == Some(kind)
@@ -97,14 +97,14 @@ fn find(value: &Value, object: (&str, &str, &str)) -> Option<String> {
         return Some(String::new());
     }
     let items = value.get("items").and_then(Value::as_array)?;
-    let within = |(index, item)| Some(format!("/items/{index}{}", find(item, object)?));
+    let within = |(index, item)| Some(format!("/items/{index}{}", object_pointer(item, object)?));
     items.iter().enumerate().rev().find_map(within)
 }
 
 /// Applies one operation at the path `steps` to the text.
-fn one(text: &str, steps: &[String], operation: &JsonPatchOperation) -> Option<String> {
-    let root = Node::of(text)?;
-    let source = Source { text, is_json: text.trim_start().starts_with(['{', '[']) };
+fn apply_operation(text: &str, steps: &[String], operation: &JsonPatchOperation) -> Option<String> {
+    let root = YamlNode::of(text)?;
+    let source = TextEditor { text, is_json: text.trim_start().starts_with(['{', '[']) };
     match (&operation.op, &operation.value) {
         (JsonPatchOp::Add | JsonPatchOp::Replace, Some(value)) => source.set(&root, steps, value),
         (JsonPatchOp::Remove, None) => source.remove(&root, steps),
@@ -113,7 +113,7 @@ fn one(text: &str, steps: &[String], operation: &JsonPatchOperation) -> Option<S
 }
 
 /// A value in a document, with its byte range.
-struct Node {
+struct YamlNode {
     place: Range<usize>,
     is_flow: bool,
     content: Content,
@@ -121,22 +121,22 @@ struct Node {
 
 enum Content {
     Scalar,
-    Mapping(Vec<Field>),
-    Sequence(Vec<Node>),
+    Mapping(Vec<YamlField>),
+    Sequence(Vec<YamlNode>),
 }
 
-struct Field {
+struct YamlField {
     name: String,
     /// Where its name begins.
     start: usize,
     /// The offset just after the colon.
     colon: usize,
-    value: Node,
+    value: YamlNode,
 }
 
 type Events<'t> = dyn Iterator<Item = (Event<'t>, Range<usize>)> + 't;
 
-impl Node {
+impl YamlNode {
     /// The tree of a document.
     fn of(text: &str) -> Option<Self> {
         let mut options = Options::default();
@@ -178,7 +178,7 @@ impl Node {
                     let (event, place) = events.next()?;
                     let name = match event {
                         Event::MappingEnd => {
-                            let end = fields.last().map_or(start, |field: &Field| field.value.place.end);
+                            let end = fields.last().map_or(start, |field: &YamlField| field.value.place.end);
                             return node(if is_flow { closed(place)? } else { end }, Content::Mapping(fields));
                         }
                         Event::Scalar(name, ..) => name.into_owned(),
@@ -191,7 +191,7 @@ impl Node {
                         // The value is empty, so the parser's span points at the next token.
                         value.place = colon..colon;
                     }
-                    fields.push(Field { name, start: place.start, colon, value });
+                    fields.push(YamlField { name, start: place.start, colon, value });
                 }
             }
             _ => None,
@@ -200,19 +200,19 @@ impl Node {
 }
 
 /// The text being edited.
-struct Source<'t> {
+struct TextEditor<'t> {
     text: &'t str,
     is_json: bool,
 }
 
-impl Source<'_> {
+impl TextEditor<'_> {
     /// The text with the range `place` replaced by `new`.
-    fn with(&self, place: Range<usize>, new: &str) -> Option<String> {
+    fn splice(&self, place: Range<usize>, new: &str) -> Option<String> {
         Some([self.text.get(..place.start)?, new, self.text.get(place.end..)?].concat())
     }
 
     fn value(&self, value: &Value) -> String {
-        if self.is_json { value.to_string() } else { flow(value) }
+        if self.is_json { value.to_string() } else { flow_yaml(value) }
     }
 
     /// `name: value`.
@@ -236,22 +236,22 @@ impl Source<'_> {
     }
 
     /// Sets the value at `steps` below `root`, creating missing parents.
-    fn set(&self, root: &Node, steps: &[String], value: &Value) -> Option<String> {
+    fn set(&self, root: &YamlNode, steps: &[String], value: &Value) -> Option<String> {
         let mut node = root;
-        let mut around: Option<&Field> = None;
+        let mut around: Option<&YamlField> = None;
         for (depth, step) in steps.iter().enumerate() {
             let rest = steps.get(depth + 1..)?;
             match &node.content {
                 Content::Mapping(fields) => match fields.iter().find(|field| field.name == *step) {
                     Some(field) => (node, around) = (&field.value, Some(field)),
-                    None => return self.add_field(node, fields, step, &leading_to(rest, value)),
+                    None => return self.add_field(node, fields, step, &nest_in_path(rest, value)),
                 },
                 Content::Sequence(items) => match step.parse::<usize>().ok().and_then(|index| items.get(index)) {
                     Some(item) => (node, around) = (item, None),
-                    None => return self.add_item(node, items, &leading_to(rest, value)),
+                    None => return self.add_item(node, items, &nest_in_path(rest, value)),
                 },
                 Content::Scalar if node.place.is_empty() => {
-                    return self.replace(node, around, &leading_to(steps.get(depth..)?, value));
+                    return self.replace(node, around, &nest_in_path(steps.get(depth..)?, value));
                 }
                 Content::Scalar => return None,
             }
@@ -260,50 +260,50 @@ impl Source<'_> {
     }
 
     /// Replaces `node`, which is the value of the field `around` or a list item, with `value`.
-    fn replace(&self, node: &Node, around: Option<&Field>, value: &Value) -> Option<String> {
+    fn replace(&self, node: &YamlNode, around: Option<&YamlField>, value: &Value) -> Option<String> {
         let new = self.value(value);
         match around {
             Some(field) if node.place.is_empty() || self.text.get(field.colon..node.place.start)?.contains('\n') => {
-                self.with(field.colon..node.place.end, &format!(" {new}"))
+                self.splice(field.colon..node.place.end, &format!(" {new}"))
             }
-            _ => self.with(node.place.clone(), &new),
+            _ => self.splice(node.place.clone(), &new),
         }
     }
 
-    fn add_field(&self, node: &Node, fields: &[Field], name: &str, value: &Value) -> Option<String> {
+    fn add_field(&self, node: &YamlNode, fields: &[YamlField], name: &str, value: &Value) -> Option<String> {
         let new = self.field(name, value);
         match (fields.first(), fields.last()) {
             (Some(_), Some(last)) if node.is_flow => {
-                self.with(last.value.place.end..last.value.place.end, &format!(", {new}"))
+                self.splice(last.value.place.end..last.value.place.end, &format!(", {new}"))
             }
             (Some(first), Some(last)) => {
                 let end = self.line_end(last.value.place.end);
-                self.with(end..end, &format!("{}{new}", self.new_line(first.start)))
+                self.splice(end..end, &format!("{}{new}", self.new_line(first.start)))
             }
-            _ => self.with(node.place.clone(), &format!("{{{new}}}")),
+            _ => self.splice(node.place.clone(), &format!("{{{new}}}")),
         }
     }
 
-    fn add_item(&self, node: &Node, items: &[Node], value: &Value) -> Option<String> {
+    fn add_item(&self, node: &YamlNode, items: &[YamlNode], value: &Value) -> Option<String> {
         let new = self.value(value);
         match (items.first(), items.last()) {
-            (Some(_), Some(last)) if node.is_flow => self.with(last.place.end..last.place.end, &format!(", {new}")),
+            (Some(_), Some(last)) if node.is_flow => self.splice(last.place.end..last.place.end, &format!(", {new}")),
             (Some(first), Some(last)) => {
                 let end = self.line_end(last.place.end);
-                self.with(end..end, &format!("{}- {new}", self.new_line(self.dash(first)?)))
+                self.splice(end..end, &format!("{}- {new}", self.new_line(self.dash(first)?)))
             }
-            _ => self.with(node.place.clone(), &format!("[{new}]")),
+            _ => self.splice(node.place.clone(), &format!("[{new}]")),
         }
     }
 
     /// The offset of the dash before a list item.
-    fn dash(&self, item: &Node) -> Option<usize> {
+    fn dash(&self, item: &YamlNode) -> Option<usize> {
         let before = self.text.get(..item.place.start)?.trim_end();
         before.ends_with('-').then(|| before.len() - 1)
     }
 
     /// Removes the value at `steps` below `root`.
-    fn remove(&self, root: &Node, steps: &[String]) -> Option<String> {
+    fn remove(&self, root: &YamlNode, steps: &[String]) -> Option<String> {
         let (last, way) = steps.split_last()?;
         let mut node = root;
         for step in way {
@@ -319,7 +319,7 @@ impl Source<'_> {
                 (parts, fields.iter().position(|field| field.name == *last)?, Value::Object(serde_json::Map::new()))
             }
             Content::Sequence(items) => {
-                let start = |item: &Node| if node.is_flow { Some(item.place.start) } else { self.dash(item) };
+                let start = |item: &YamlNode| if node.is_flow { Some(item.place.start) } else { self.dash(item) };
                 let parts = items.iter().map(|item| Some(start(item)?..item.place.end)).collect::<Option<Vec<_>>>()?;
                 (parts, last.parse().ok()?, Value::Array(Vec::new()))
             }
@@ -329,20 +329,20 @@ impl Source<'_> {
         let before = index.checked_sub(1).and_then(|index| parts.get(index));
         match (before, parts.get(index + 1)) {
             (None, None) => self.set(root, way, &nothing),
-            (None, Some(next)) if node.is_flow => self.with(part.start..next.start, ""),
-            (Some(before), _) if node.is_flow => self.with(before.end..part.end, ""),
+            (None, Some(next)) if node.is_flow => self.splice(part.start..next.start, ""),
+            (Some(before), _) if node.is_flow => self.splice(before.end..part.end, ""),
             (_, Some(_)) => {
                 let end = self.line_end(part.end);
                 let rest = self.text.get(end..)?;
-                self.with(part.start..end + rest.len() - rest.trim_start().len(), "")
+                self.splice(part.start..end + rest.len() - rest.trim_start().len(), "")
             }
-            (Some(before), None) => self.with(self.line_end(before.end)..self.line_end(part.end), ""),
+            (Some(before), None) => self.splice(self.line_end(before.end)..self.line_end(part.end), ""),
         }
     }
 }
 
 /// Wraps `value` in the objects and lists along the path `steps`.
-fn leading_to(steps: &[String], value: &Value) -> Value {
+fn nest_in_path(steps: &[String], value: &Value) -> Value {
     steps.iter().rev().fold(value.clone(), |value, step| {
         if step == "-" || step.parse::<usize>().is_ok() {
             Value::Array(vec![value])
@@ -384,7 +384,7 @@ spec:
   rules: []
 ";
 
-    fn done(text: &str, kind: &str, name: &str, operations: Vec<JsonPatchOperation>) -> String {
+    fn apply_patch(text: &str, kind: &str, name: &str, operations: Vec<JsonPatchOperation>) -> String {
         let patch = Patch {
             api_version: String::new(),
             kind: kind.to_owned(),
@@ -396,14 +396,14 @@ spec:
     }
 
     /// That doing `operation` to the object replaces `from` by `to` in the text, and nothing else.
-    fn check(kind: &str, name: &str, operation: JsonPatchOperation, from: &str, to: &str) {
+    fn assert_edit(kind: &str, name: &str, operation: JsonPatchOperation, from: &str, to: &str) {
         assert_eq!(TEXT.matches(from).count(), 1, "{from:?}");
-        assert_eq!(done(TEXT, kind, name, vec![operation]), TEXT.replace(from, to));
+        assert_eq!(apply_patch(TEXT, kind, name, vec![operation]), TEXT.replace(from, to));
     }
 
     #[test]
-    fn only_what_has_to_change_does() {
-        let gateway = |operation, from, to| check("Gateway", "edge", operation, from, to);
+    fn patch_edits_yaml_in_place_and_keeps_comments_and_layout() {
+        let gateway = |operation, from, to| assert_edit("Gateway", "edge", operation, from, to);
         gateway(set("spec.gatewayClassName", "other"), ": eg ", ": other ");
         gateway(set("spec.listeners[0].port", 8080), "port: 80\n", "port: 8080\n");
         gateway(set("spec.listeners[1].port", 8443), "443", "8443");
@@ -419,7 +419,7 @@ spec:
         gateway(remove("spec.listeners[1].name"), "{name: \"tls\", port", "{port");
         gateway(remove("spec.listeners[1].port"), ", port: 443", "");
 
-        let route = |operation, from, to| check("HTTPRoute", "größe", operation, from, to);
+        let route = |operation, from, to| assert_edit("HTTPRoute", "größe", operation, from, to);
         route(set("spec.parentRefs", json!([{"name": "edge"}])), "parentRefs:\n", "parentRefs: [{name: edge}]\n");
         route(append("spec.parentRefs", json!({"name": "edge"})), "parentRefs:\n", "parentRefs: [{name: edge}]\n");
         route(append("spec.rules", json!({})), "rules: []", "rules: [{}]");
@@ -428,10 +428,14 @@ spec:
     }
 
     #[test]
-    fn a_field_is_on_its_own_line_and_a_missing_one_where_it_belongs() {
+    fn line_of_finds_the_field_or_its_closest_existing_parent() {
         let line = |kind: &str, name: &str, path: &str| {
             let (kind, name) = (kind.to_owned(), name.to_owned());
-            line_of(TEXT, &Subject { kind, namespace: String::new(), name, generation: None, origin: None }, path)
+            line_of(
+                TEXT,
+                &ReportedObject { kind, namespace: String::new(), name, generation: None, origin: None },
+                path,
+            )
         };
         let at = |text: &str| TEXT.lines().position(|line| line.contains(text)).map(|index| index + 1);
         assert_eq!(line("Gateway", "edge", "spec.listeners[0].port"), at("port: 80"));
@@ -442,7 +446,7 @@ spec:
     }
 
     #[test]
-    fn a_field_is_added_behind_one_that_ends_with_several_brackets() {
+    fn field_is_added_after_a_nested_flow_mapping() {
         let text = "\
 kind: Gateway
 metadata: {name: edge}
@@ -452,20 +456,20 @@ spec:
 ---
 kind: Other
 ";
-        let changed = done(text, "Gateway", "edge", vec![set("spec.allowedListeners.namespaces.from", "All")]);
+        let changed = apply_patch(text, "Gateway", "edge", vec![set("spec.allowedListeners.namespaces.from", "All")]);
         let added = "All}}}\n  allowedListeners: {namespaces: {from: All}}\n---";
         assert_eq!(changed, text.replace("All}}}\n---", added));
     }
 
     #[test]
-    fn objects_of_lists_and_json_files_are_changed_too() {
+    fn patch_edits_an_item_of_a_json_list() {
         let text = r#"{"kind": "List", "items": [{"kind": "A", "metadata": {"name": "a"}, "spec": {"x": [1]}}]}"#;
-        let changed = done(text, "A", "a", vec![set("spec.y.z", true), remove("spec.x[0]")]);
+        let changed = apply_patch(text, "A", "a", vec![set("spec.y.z", true), remove("spec.x[0]")]);
         assert_eq!(changed, text.replace("[1]", r#"[], "y":{"z":true}"#));
     }
 
     #[test]
-    fn what_cant_be_changed_safely_is_refused() {
+    fn patch_of_an_aliased_yaml_value_is_refused() {
         let text = "kind: A\nmetadata: {name: a}\nspec: &x {y: 1}\nother: *x\n";
         let patch = |name: &str| Patch {
             api_version: String::new(),
@@ -479,7 +483,7 @@ kind: Other
     }
 
     #[test]
-    fn an_object_is_added_at_the_end() {
+    fn new_object_is_appended_to_yaml_and_refused_for_json() {
         assert_eq!(with_object("a: 1", &json!({"b": 2})).unwrap(), "a: 1\n---\nb: 2\n");
         assert!(with_object("{}", &json!({"b": 2})).is_err());
     }

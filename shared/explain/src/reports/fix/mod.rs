@@ -8,7 +8,7 @@ use gateway_ir::patch::{JsonPatchOp, JsonPatchOperation};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::subject::Subject;
+use super::subject::ReportedObject;
 
 /// One way to fix a fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,8 +69,8 @@ impl From<&str> for Fix {
 
 impl Fix {
     /// Change `object` by `operations`.
-    pub fn patch(object: &Subject, operations: Vec<JsonPatchOperation>) -> Self {
-        let Subject { kind, namespace, name, generation: _, origin: _ } = object;
+    pub fn patch(object: &ReportedObject, operations: Vec<JsonPatchOperation>) -> Self {
+        let ReportedObject { kind, namespace, name, generation: _, origin: _ } = object;
         let patch = Patch {
             api_version: ObjectKind::named(kind).map(|kind| kind.names().api_version()).unwrap_or_default(),
             kind: kind.clone(),
@@ -78,16 +78,16 @@ impl Fix {
             name: name.clone(),
             operations,
         };
-        Self { text: patch.words(), action: Some(Action::Patch(patch)) }
+        Self { text: patch.describe(), action: Some(Action::Patch(patch)) }
     }
 
     /// Set the field at `path` of `object`, whether or not it is already set.
-    pub fn set(object: &Subject, path: &str, value: impl Into<Value>) -> Self {
+    pub fn set(object: &ReportedObject, path: &str, value: impl Into<Value>) -> Self {
         Self::patch(object, vec![set(path, value)])
     }
 
     /// Like [`Self::set`], and also creates the mappings around `path` that the object's `manifest` lacks.
-    pub fn set_within(object: &Subject, manifest: &Value, path: &str, value: impl Into<Value>) -> Self {
+    pub fn set_within(object: &ReportedObject, manifest: &Value, path: &str, value: impl Into<Value>) -> Self {
         let (mut path, mut value) = (path, value.into());
         while let Some((parent, field)) = path.rsplit_once('.')
             && manifest.pointer(&pointer(parent)).is_none()
@@ -98,7 +98,7 @@ impl Fix {
     }
 
     /// Remove the field at `path` from `object`.
-    pub fn remove(object: &Subject, path: &str) -> Self {
+    pub fn remove(object: &ReportedObject, path: &str) -> Self {
         Self::patch(object, vec![remove(path)])
     }
 
@@ -109,7 +109,7 @@ impl Fix {
             "" => String::new(),
             namespace => format!(" in namespace {namespace}"),
         };
-        let spec = flow(manifest.get("spec").unwrap_or(&Value::Null));
+        let spec = flow_yaml(manifest.get("spec").unwrap_or(&Value::Null));
         let words = format!("create a {} ({}){place} with `spec: {spec}`", text("/kind"), text("/apiVersion"));
         Self { text: words, action: Some(Action::Create(manifest)) }
     }
@@ -129,7 +129,7 @@ impl Fix {
 
     /// Prefixes the description with a "did you mean" suggestion.
     #[must_use]
-    pub fn meaning(mut self, name: &str) -> Self {
+    pub fn did_you_mean(mut self, name: &str) -> Self {
         let mut words = self.text.chars();
         let first: String = words.next().into_iter().flat_map(char::to_uppercase).collect();
         self.text = format!("did you mean {name}? {first}{}", words.as_str());
@@ -151,9 +151,9 @@ impl Fix {
 
 impl Patch {
     /// `set `spec.parentRefs[0].name: edge` in HTTPRoute shop/checkout`.
-    fn words(&self) -> String {
+    fn describe(&self) -> String {
         let Self { api_version: _, kind, namespace, name, operations } = self;
-        let changes: Vec<String> = operations.iter().map(change).collect();
+        let changes: Vec<String> = operations.iter().map(describe_operation).collect();
         let place = if namespace.is_empty() { name.clone() } else { format!("{namespace}/{name}") };
         format!("{} in {kind} {place}", changes.join(" and "))
     }
@@ -210,7 +210,7 @@ fn escaped(name: &str) -> String {
 }
 
 /// Converts a JSON pointer to a readable field path.
-fn field(pointer: &str) -> String {
+fn field_path(pointer: &str) -> String {
     let mut path = String::new();
     for step in pointer.split('/').skip(1) {
         if step == "-" || step.parse::<usize>().is_ok() {
@@ -224,25 +224,25 @@ fn field(pointer: &str) -> String {
 }
 
 /// Describes one operation.
-fn change(operation: &JsonPatchOperation) -> String {
-    let place = field(operation.path.as_deref().unwrap_or_default());
+fn describe_operation(operation: &JsonPatchOperation) -> String {
+    let place = field_path(operation.path.as_deref().unwrap_or_default());
     match (&operation.value, place.strip_suffix("[-]")) {
         (None, _) => format!("remove `{place}`"),
-        (Some(value), Some(list)) => format!("add `{}` to `{list}`", flow(value)),
-        (Some(value), None) => format!("set `{place}: {}`", flow(value)),
+        (Some(value), Some(list)) => format!("add `{}` to `{list}`", flow_yaml(value)),
+        (Some(value), None) => format!("set `{place}: {}`", flow_yaml(value)),
     }
 }
 
 /// Formats a value as single-line (flow style) YAML.
-pub(super) fn flow(value: &Value) -> String {
+pub(super) fn flow_yaml(value: &Value) -> String {
     match value {
         Value::String(text) if is_plain(text) => text.clone(),
-        Value::Array(items) => format!("[{}]", items.iter().map(flow).collect::<Vec<_>>().join(", ")),
+        Value::Array(items) => format!("[{}]", items.iter().map(flow_yaml).collect::<Vec<_>>().join(", ")),
         Value::Object(fields) => {
             let key =
                 |name: &String| if is_plain(name) { name.clone() } else { Value::from(name.as_str()).to_string() };
             let fields: Vec<String> =
-                fields.iter().map(|(name, value)| format!("{}: {}", key(name), flow(value))).collect();
+                fields.iter().map(|(name, value)| format!("{}: {}", key(name), flow_yaml(value))).collect();
             format!("{{{}}}", fields.join(", "))
         }
         // Everything else is written as JSON, which is valid YAML.
@@ -252,18 +252,18 @@ pub(super) fn flow(value: &Value) -> String {
 
 /// Whether the text can be written as an unquoted YAML string.
 fn is_plain(text: &str) -> bool {
-    const OTHERWISE: [&str; 9] = ["true", "false", "null", "yes", "no", "on", "off", "y", "n"];
+    const KEYWORDS: [&str; 9] = ["true", "false", "null", "yes", "no", "on", "off", "y", "n"];
     text.starts_with(|c: char| c.is_ascii_alphabetic() || c == '/')
         && text.chars().all(|c| c.is_ascii_alphanumeric() || "-_./".contains(c))
-        && !OTHERWISE.contains(&text.to_ascii_lowercase().as_str())
+        && !KEYWORDS.contains(&text.to_ascii_lowercase().as_str())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn gateway() -> Subject {
-        Subject {
+    fn gateway() -> ReportedObject {
+        ReportedObject {
             kind: "Gateway".to_owned(),
             namespace: "infra".to_owned(),
             name: "edge".to_owned(),
@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn words_and_command_are_made_from_the_patch() {
+    fn patch_fix_generates_its_description_and_kubectl_command() {
         let fix = Fix::set(&gateway(), "spec.listeners[1].hostname", "*.it's.example").with("if that is meant");
         assert_eq!(
             fix.text,
@@ -293,18 +293,18 @@ mod tests {
     }
 
     #[test]
-    fn advice_is_only_words_and_a_guess_is_a_question() {
+    fn advice_has_no_script_and_a_suggestion_starts_with_did_you_mean() {
         assert_eq!(Fix::from("wait").script(), None);
         assert_eq!(serde_json::to_value(Fix::from("wait")).unwrap(), json!({"text": "wait"}));
-        let guess = Fix::set(&gateway(), "spec.gatewayClassName", "eg").meaning("eg");
+        let guess = Fix::set(&gateway(), "spec.gatewayClassName", "eg").did_you_mean("eg");
         assert!(guess.text.starts_with("did you mean eg? Set `spec.gatewayClassName: eg`"), "{}", guess.text);
         let again: Fix = serde_json::from_value(serde_json::to_value(&guess).unwrap()).unwrap();
         assert_eq!(again, guess);
     }
 
     #[test]
-    fn a_value_stays_what_it_is_when_yaml_reads_it() {
+    fn flow_yaml_parses_back_to_the_same_value() {
         let value = json!({"a/b": ["on", "x y", "1", 1, true, null, "/docs"], "k: v": {"": "é"}, "empty": {}});
-        assert_eq!(serde_yaml::from_str::<Value>(&flow(&value)).unwrap(), value);
+        assert_eq!(serde_yaml::from_str::<Value>(&flow_yaml(&value)).unwrap(), value);
     }
 }

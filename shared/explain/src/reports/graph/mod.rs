@@ -15,38 +15,38 @@ mod tests;
 use self::judge::StateResolver;
 use self::links::Links;
 pub use self::node::{Edge, Graph, Node, Tier};
-use self::part::Part;
-pub use self::selection::{Readable, Selection};
-use super::facts::Facts;
+use self::part::GraphPart;
+pub use self::selection::{ReadableObjects, Selection};
+use super::facts::ExplainContext;
 use super::report::API_VERSION;
-use super::status::Row;
+use super::status::StatusRow;
 
 /// The graph of `selection`. Each tier shows at most `limit` nodes, the worst ones; the rest are collapsed into a
 /// count.
-pub fn graph(facts: &Facts<'_>, selection: &Selection, limit: usize) -> Graph {
-    let judge = StateResolver::new(facts, selection.readable());
-    let objects = surplus::counted(selection.links().clone(), limit, &judge);
-    let whole = surplus::counted(with_rules(&judge, selection, objects), limit, &judge);
-    drawn(&whole, &judge)
+pub fn graph(context: &ExplainContext<'_>, selection: &Selection, limit: usize) -> Graph {
+    let resolver = StateResolver::new(context, selection.readable());
+    let objects = surplus::collapse(selection.links().clone(), limit, &resolver);
+    let whole = surplus::collapse(with_rules(&resolver, selection, objects), limit, &resolver);
+    to_graph(&whole, &resolver)
 }
 
 /// Adds the rules of the Routes in `links`, their backends, and the policies on those backends.
-fn with_rules(judge: &StateResolver<'_>, selection: &Selection, mut links: Links) -> Links {
-    let routes: Vec<Part> = links.parts().filter(|part| part.tier() == Tier::Route).cloned().collect();
+fn with_rules(resolver: &StateResolver<'_>, selection: &Selection, mut links: Links) -> Links {
+    let routes: Vec<GraphPart> = links.parts().filter(|part| part.tier() == Tier::Route).cloned().collect();
     for route in routes {
-        for (rule, backends) in judge.rules(&route) {
-            links.add(&route, &rule);
+        for (rule, backends) in resolver.rules(&route) {
+            links.link(&route, &rule);
             for backend in backends {
-                links.add(&rule, &backend);
-                selection.policies_on(&backend).for_each(|policy| links.add(&backend, policy));
+                links.link(&rule, &backend);
+                selection.policies_on(&backend).for_each(|policy| links.link(&backend, policy));
             }
         }
     }
     links
 }
 
-fn drawn(links: &Links, judge: &StateResolver<'_>) -> Graph {
-    let mut nodes: Vec<Node> = links.parts().map(|part| node(part, judge)).collect();
+fn to_graph(links: &Links, resolver: &StateResolver<'_>) -> Graph {
+    let mut nodes: Vec<Node> = links.parts().map(|part| node(part, resolver)).collect();
     let edges = links.pairs().map(|(from, to)| Edge { from: from.to_string(), to: to.to_string() }).collect();
     nodes.sort_by(|a, b| {
         (a.tier, a.stands_for, a.state, &a.name, &a.id).cmp(&(b.tier, b.stands_for, b.state, &b.name, &b.id))
@@ -61,10 +61,10 @@ fn drawn(links: &Links, judge: &StateResolver<'_>) -> Graph {
     }
 }
 
-fn node(part: &Part, judge: &StateResolver<'_>) -> Node {
-    let Row { object, parent: _, state, layer, why, code } = judge.row(part);
-    let (name, detail) = judge.called(part);
-    let stands_for = part.stands_for();
+fn node(part: &GraphPart, resolver: &StateResolver<'_>) -> Node {
+    let StatusRow { object, parent: _, state, layer, why, code } = resolver.row(part);
+    let (name, detail) = resolver.display_name(part);
+    let stands_for = part.collapsed_count();
     let object = (stands_for.is_none() && !object.name.is_empty()).then_some(object);
     Node { id: part.to_string(), tier: part.tier(), object, name, detail, stands_for, state, layer, why, code }
 }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::reports::report::{LayerName, Source, Subject};
-use crate::reports::status::State;
+use crate::reports::report::{LayerName, ReportSource, ReportedObject};
+use crate::reports::status::ObjectState;
 
 /// A graph of objects and their parts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,7 +25,7 @@ pub struct Graph {
     pub hidden: Vec<String>,
     /// Set if no agent answered, and the plugin read the cluster itself.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub source: Option<Source>,
+    pub source: Option<ReportSource>,
 }
 
 /// An object, a part of one, or a group of collapsed nodes.
@@ -36,7 +36,7 @@ pub struct Node {
     /// The type of the node.
     pub tier: Tier,
     /// The object that it is or belongs to; absent for a group of collapsed nodes.
-    pub object: Option<Subject>,
+    pub object: Option<ReportedObject>,
     /// Its display name within its tier.
     pub name: String,
     /// A distinguishing detail: a kind, a port, or what a rule matches.
@@ -45,7 +45,7 @@ pub struct Node {
     /// For a group of collapsed nodes, how many it represents.
     pub stands_for: Option<usize>,
     /// Whether it serves traffic.
-    pub state: State,
+    pub state: ObjectState,
     /// The layer that is broken, unknown or has a warning.
     pub layer: Option<LayerName>,
     /// Why, in one line.

@@ -3,15 +3,15 @@
 use std::cmp::Reverse;
 use std::fmt::{self, Write as _};
 
-use super::layout::{HEAD, HEIGHT, Layout, POLICY, Placed, WIDTH};
+use super::layout::{HEADING_HEIGHT, HEIGHT, Layout, POLICY_HEIGHT, PlacedNode, WIDTH};
 use super::node::{Edge, Graph, Node};
-use crate::reports::status::State;
+use crate::reports::status::ObjectState;
 
 /// The picture's CSS; a page that embeds a picture must include it.
 pub const STYLE: &str = include_str!("picture.css");
 
 /// How many characters fit on each of the two lines of a box, in most fonts.
-const FITS: (usize, usize) = (22, 29);
+const MAX_LINE_CHARS: (usize, usize) = (22, 29);
 
 /// Provides the links of a picture's nodes.
 pub trait NodeLinks {
@@ -35,15 +35,15 @@ pub fn file(graph: &Graph) -> String {
 }
 
 /// An SVG for embedding in a page.
-pub fn inline(graph: &Graph, leads: &impl NodeLinks) -> String {
-    svg(graph, "group", "", leads)
+pub fn inline(graph: &Graph, links: &impl NodeLinks) -> String {
+    svg(graph, "group", "", links)
 }
 
-fn svg(graph: &Graph, role: &str, style: &str, leads: &impl NodeLinks) -> String {
+fn svg(graph: &Graph, role: &str, style: &str, links: &impl NodeLinks) -> String {
     let layout = Layout::new(graph);
     let mut text = String::new();
     // Writing into a String never fails.
-    let _ = draw(&mut text, graph, &layout, (role, style), leads);
+    let _ = draw(&mut text, graph, &layout, (role, style), links);
     text
 }
 
@@ -52,7 +52,7 @@ fn draw(
     graph: &Graph,
     layout: &Layout<'_>,
     (role, style): (&str, &str),
-    leads: &impl NodeLinks,
+    links: &impl NodeLinks,
 ) -> fmt::Result {
     // Strokes extend outside the box as far as inside it.
     let (width, height) = (layout.width + 2, layout.height + 2);
@@ -62,10 +62,10 @@ fn draw(
          height=\"{height}\" role=\"{role}\" aria-label=\"Dependency graph\">{style}"
     )?;
     for (tier, x) in &layout.columns {
-        writeln!(out, "<text class=\"faint\" x=\"{x}\" y=\"{}\">{}</text>", HEAD - 10, tier.label())?;
+        writeln!(out, "<text class=\"faint\" x=\"{x}\" y=\"{}\">{}</text>", HEADING_HEIGHT - 10, tier.label())?;
     }
     let ends = |edge: &Edge| Some((layout.placed.get(edge.from.as_str())?, layout.placed.get(edge.to.as_str())?));
-    let mut lines: Vec<(&Placed<'_>, &Placed<'_>)> = graph.edges.iter().filter_map(ends).collect();
+    let mut lines: Vec<(&PlacedNode<'_>, &PlacedNode<'_>)> = graph.edges.iter().filter_map(ends).collect();
     // Edges to broken nodes are drawn on top.
     lines.sort_by_key(|(_, to)| Reverse(to.node.state));
     for (from, to) in lines {
@@ -73,23 +73,23 @@ fn draw(
     }
     // In keyboard tab order.
     for placed in graph.nodes.iter().filter_map(|node| layout.placed.get(node.id.as_str())) {
-        node(out, placed, leads)?;
+        node(out, placed, links)?;
     }
     writeln!(out, "</svg>")
 }
 
 /// Draws an edge. Edges from one node share a vertical lane; those from neighbouring nodes use other lanes.
-fn line(out: &mut String, from: &Placed<'_>, to: &Placed<'_>) -> fmt::Result {
+fn line(out: &mut String, from: &PlacedNode<'_>, to: &PlacedNode<'_>) -> fmt::Result {
     const LANES: usize = 4;
     let (x, y) = (from.x + WIDTH, from.y + HEIGHT / 2);
     let lane = x + 9 + from.y / HEIGHT % LANES * 4;
-    let class = if to.node.state == State::Broken { "edge broken" } else { "edge" };
+    let class = if to.node.state == ObjectState::Broken { "edge broken" } else { "edge" };
     writeln!(out, "<path class=\"{class}\" d=\"M{x} {y}H{lane}V{}H{}\"/>", to.y + HEIGHT / 2, to.x)
 }
 
-fn node(out: &mut String, placed: &Placed<'_>, leads: &impl NodeLinks) -> fmt::Result {
-    let Placed { node, policies, x, y } = placed;
-    let is_fine = matches!(node.state, State::Serving | State::Valid);
+fn node(out: &mut String, placed: &PlacedNode<'_>, links: &impl NodeLinks) -> fmt::Result {
+    let PlacedNode { node, policies, x, y } = placed;
+    let is_fine = matches!(node.state, ObjectState::Serving | ObjectState::Valid);
     let (class, second) = if (is_fine || node.why.is_empty()) && node.stands_for.is_none() {
         ("faint", &node.detail)
     } else {
@@ -97,7 +97,7 @@ fn node(out: &mut String, placed: &Placed<'_>, leads: &impl NodeLinks) -> fmt::R
     };
     // The nested SVG clips its content.
     writeln!(out, "<svg x=\"{x}\" y=\"{y}\" width=\"{}\" height=\"{HEIGHT}\" overflow=\"hidden\">", WIDTH + 1)?;
-    open(out, node, leads)?;
+    open_node(out, node, links)?;
     writeln!(
         out,
         "<rect class=\"box\" x=\".5\" y=\".5\" width=\"{WIDTH}\" height=\"{}\" rx=\"3\"/><rect class=\"bar\" width=\"3\" \
@@ -105,39 +105,39 @@ fn node(out: &mut String, placed: &Placed<'_>, leads: &impl NodeLinks) -> fmt::R
          class=\"{class}\" x=\"10\" y=\"32\">{}</text>",
         HEIGHT - 1,
         node.state.sign(),
-        escaped(&cut(&node.name, FITS.0)),
-        escaped(&cut(second, FITS.1)),
+        escaped(&truncate(&node.name, MAX_LINE_CHARS.0)),
+        escaped(&truncate(second, MAX_LINE_CHARS.1)),
     )?;
-    close(out, node, leads)?;
+    close_node(out, node, links)?;
     for (index, policy) in policies.iter().enumerate() {
-        let y = y + HEIGHT + index * POLICY;
-        writeln!(out, "<svg x=\"{x}\" y=\"{y}\" width=\"{WIDTH}\" height=\"{POLICY}\" overflow=\"hidden\">")?;
-        open(out, policy, leads)?;
+        let y = y + HEIGHT + index * POLICY_HEIGHT;
+        writeln!(out, "<svg x=\"{x}\" y=\"{y}\" width=\"{WIDTH}\" height=\"{POLICY_HEIGHT}\" overflow=\"hidden\">")?;
+        open_node(out, policy, links)?;
         let name =
             if policy.stands_for.is_some() { &policy.name } else { &format!("{} {}", policy.detail, policy.name) };
         writeln!(
             out,
-            "<rect class=\"bar\" x=\"8\" width=\"2\" height=\"{POLICY}\"/><text class=\"sign\" x=\"15\" y=\"14\">{}</text><text \
+            "<rect class=\"bar\" x=\"8\" width=\"2\" height=\"{POLICY_HEIGHT}\"/><text class=\"sign\" x=\"15\" y=\"14\">{}</text><text \
              class=\"faint\" x=\"29\" y=\"14\">{}</text>",
             policy.state.sign(),
-            escaped(&cut(name, FITS.1 - 3)),
+            escaped(&truncate(name, MAX_LINE_CHARS.1 - 3)),
         )?;
-        close(out, policy, leads)?;
+        close_node(out, policy, links)?;
     }
     Ok(())
 }
 
 /// Opens a node's element, with a title for screen readers and tooltips.
-fn open(out: &mut String, node: &Node, leads: &impl NodeLinks) -> fmt::Result {
+fn open_node(out: &mut String, node: &Node, links: &impl NodeLinks) -> fmt::Result {
     let more = if node.stands_for.is_some() { " more" } else { "" };
-    if let Some(to) = leads.to(node) {
+    if let Some(to) = links.to(node) {
         write!(out, "<a href=\"{}\">", escaped(&to))?;
     }
     write!(out, "<g class=\"{}{more}\"><title>{}</title>", node.state.name(), escaped(&node.in_words()))
 }
 
-fn close(out: &mut String, node: &Node, leads: &impl NodeLinks) -> fmt::Result {
-    let link = if leads.to(node).is_some() { "</a>" } else { "" };
+fn close_node(out: &mut String, node: &Node, links: &impl NodeLinks) -> fmt::Result {
+    let link = if links.to(node).is_some() { "</a>" } else { "" };
     writeln!(out, "</g>{link}</svg>")
 }
 
@@ -153,7 +153,7 @@ impl Node {
 }
 
 /// Truncates `text` to `fits` characters, with an ellipsis.
-fn cut(text: &str, fits: usize) -> String {
+fn truncate(text: &str, fits: usize) -> String {
     if text.chars().count() <= fits {
         return text.to_owned();
     }

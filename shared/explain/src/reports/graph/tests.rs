@@ -9,8 +9,8 @@ use super::picture::{file, inline};
 use super::*;
 use crate::reports::facts::sources::Sources;
 use crate::reports::filter::Filter;
-use crate::reports::question::Kind;
-use crate::reports::status::State;
+use crate::reports::question::ExplainKind;
+use crate::reports::status::ObjectState;
 use gateway_pipeline as pipeline;
 
 const GATEWAY: &str = "\
@@ -53,25 +53,25 @@ fn route(name: &str, rules: &str) -> String {
     )
 }
 
-fn to(path: &str, backend: &str) -> String {
+fn rule_to(path: &str, backend: &str) -> String {
     format!(
         "{{matches: [{{path: {{type: PathPrefix, value: '{path}'}}}}], backendRefs: [{{name: {backend}, port: 80}}]}}"
     )
 }
 
-fn drawn(routes: &[String], filter: &Filter, readable: Readable, limit: usize) -> Graph {
+fn graph_of(routes: &[String], filter: &Filter, readable: ReadableObjects, limit: usize) -> Graph {
     let mut resources = Resources::default();
     let decoded = decode::manifests("f", &(GATEWAY.to_owned() + &routes.concat()));
     assert!(decoded.errors.is_empty(), "{:?}", decoded.errors);
     decoded.objects.into_iter().for_each(|decoded| resources.insert(decoded.object));
     let outcome = pipeline::run(&resources, &Config::default(), &mut pipeline::Cache::default());
     let sources = Sources::default();
-    let facts = Facts::new(&outcome, &sources, None);
-    graph(&facts, &Selection::new(&facts, filter, readable), limit)
+    let context = ExplainContext::new(&outcome, &sources, None);
+    graph(&context, &Selection::new(&context, filter, readable), limit)
 }
 
-fn everything(routes: &[String]) -> Graph {
-    drawn(routes, &Filter::default(), Readable::Everything, usize::MAX)
+fn full_graph(routes: &[String]) -> Graph {
+    graph_of(routes, &Filter::default(), ReadableObjects::Everything, usize::MAX)
 }
 
 fn states(graph: &Graph) -> Vec<String> {
@@ -79,8 +79,9 @@ fn states(graph: &Graph) -> Vec<String> {
 }
 
 #[test]
-fn a_rule_and_a_backend_answer_for_themselves() {
-    let graph = everything(&[route("checkout", &format!("{}, {}", to("/cart", "cart"), to("/pay", "payment")))]);
+fn each_rule_and_backend_has_its_own_state() {
+    let graph =
+        full_graph(&[route("checkout", &format!("{}, {}", rule_to("/cart", "cart"), rule_to("/pay", "payment")))]);
     let want = [
         "GatewayClass/eg valid",
         "Gateway/infra/edge valid",
@@ -101,33 +102,33 @@ fn a_rule_and_a_backend_answer_for_themselves() {
 }
 
 #[test]
-fn a_route_that_no_listener_takes_hangs_on_the_gateway_and_ends_there() {
-    let lost = route("lost", &to("/", "cart")).replace("name: edge,", "name: edge, sectionName: https,");
-    let graph = everything(&[lost]);
+fn unattached_route_is_linked_to_its_gateway_and_has_no_rule_nodes() {
+    let lost = route("lost", &rule_to("/", "cart")).replace("name: edge,", "name: edge, sectionName: https,");
+    let graph = full_graph(&[lost]);
     let edge = |from: &str, to: &str| Edge { from: from.to_owned(), to: to.to_owned() };
     assert!(graph.edges.contains(&edge("Gateway/infra/edge", "HTTPRoute/shop/lost")), "{:?}", graph.edges);
     assert!(!graph.nodes.iter().any(|node| node.tier == Tier::Rule), "{:?}", states(&graph));
 }
 
 #[test]
-fn one_object_brings_what_it_stands_on_and_nothing_beside_it() {
+fn graph_of_one_route_has_its_ancestors_and_descendants_but_no_siblings() {
     let filter = Filter {
         namespace: Some("shop".to_owned()),
-        objects: vec![(Kind::Route(RouteKind::Http), Some("home".to_owned()))],
+        objects: vec![(ExplainKind::Route(RouteKind::Http), Some("home".to_owned()))],
         ..Filter::default()
     };
-    let routes = [route("home", &to("/", "cart")), route("checkout", &to("/cart", "cart"))];
-    let graph = drawn(&routes, &filter, Readable::Everything, usize::MAX);
+    let routes = [route("home", &rule_to("/", "cart")), route("checkout", &rule_to("/cart", "cart"))];
+    let graph = graph_of(&routes, &filter, ReadableObjects::Everything, usize::MAX);
     let names: Vec<&str> = graph.nodes.iter().map(|node| node.name.as_str()).collect();
     assert_eq!(names, ["eg", "infra/edge", "http", "shop/home", "rule 0", "shop/cart:80"]);
 }
 
 #[test]
-fn of_many_the_worst_are_shown_and_the_others_counted() {
+fn tier_over_the_limit_shows_the_worst_nodes_and_collapses_the_rest() {
     let mut routes: Vec<String> =
-        (0..60).map(|number| route(&format!("r{number:02}"), &to(&format!("/{number}"), "cart"))).collect();
-    routes.push(route("zzz", &to("/", "gone")));
-    let graph = drawn(&routes, &Filter::default(), Readable::Everything, 10);
+        (0..60).map(|number| route(&format!("r{number:02}"), &rule_to(&format!("/{number}"), "cart"))).collect();
+    routes.push(route("zzz", &rule_to("/", "gone")));
+    let graph = graph_of(&routes, &Filter::default(), ReadableObjects::Everything, 10);
     let of_tier = |tier| graph.nodes.iter().filter(|node| node.tier == tier).collect::<Vec<_>>();
     let routes = of_tier(Tier::Route);
     assert_eq!(routes.len(), 11);
@@ -143,31 +144,31 @@ fn of_many_the_worst_are_shown_and_the_others_counted() {
 }
 
 #[test]
-fn who_may_read_a_route_alone_learns_of_its_gateway_what_the_route_says() {
-    let own = (Kind::Route(RouteKind::Http), ObjectKey::new("shop", "home"));
-    let routes = [route("home", &to("/", "cart")), route("checkout", &to("/cart", "cart"))];
-    let graph = drawn(&routes, &Filter::default(), Readable::Only([own].into()), usize::MAX);
+fn caller_who_may_read_only_a_route_sees_its_gateway_by_name_only() {
+    let own = (ExplainKind::Route(RouteKind::Http), ObjectKey::new("shop", "home"));
+    let routes = [route("home", &rule_to("/", "cart")), route("checkout", &rule_to("/cart", "cart"))];
+    let graph = graph_of(&routes, &Filter::default(), ReadableObjects::Only([own].into()), usize::MAX);
     let gateway = graph.nodes.iter().find(|node| node.tier == Tier::Gateway).unwrap();
-    assert_eq!((gateway.state, gateway.why.as_str()), (State::Unknown, "you may not read Gateway infra/edge"));
+    assert_eq!((gateway.state, gateway.why.as_str()), (ObjectState::Unknown, "you may not read Gateway infra/edge"));
     let all = serde_json::to_string(&graph).unwrap();
     assert!(!all.contains("checkout") && !all.contains("browsers") && !all.contains("GatewayClass"), "{all}");
 }
 
 #[test]
-fn what_people_write_stays_text_in_a_picture() {
-    let graph = everything(&[route("home", &to("/<b>\"&", "cart"))]);
+fn svg_escapes_user_supplied_text() {
+    let graph = full_graph(&[route("home", &rule_to("/<b>\"&", "cart"))]);
     for picture in [file(&graph), inline(&graph, &())] {
         assert!(picture.contains("PathPrefix /&lt;b&gt;&quot;&amp;") && !picture.contains("<b>"), "{picture}");
     }
 }
 
 #[test]
-fn a_route_that_another_controller_serves_too_is_ours() {
+fn route_with_a_second_parent_of_another_controller_is_valid() {
     let other = "---\napiVersion: gateway.networking.k8s.io/v1\nkind: GatewayClass\nmetadata: {name: other}\n\
                  spec: {controllerName: example.com/other}\n\
                  ---\napiVersion: gateway.networking.k8s.io/v1\nkind: Gateway\nmetadata: {name: old, namespace: shop}\n\
                  spec: {gatewayClassName: other, listeners: [{name: http, port: 80, protocol: HTTP}]}\n";
-    let on_both = route("checkout", &to("/", "cart")).replace("parentRefs: [", "parentRefs: [{name: old}, ");
-    let states = states(&everything(&[other.to_owned(), on_both]));
+    let on_both = route("checkout", &rule_to("/", "cart")).replace("parentRefs: [", "parentRefs: [{name: old}, ");
+    let states = states(&full_graph(&[other.to_owned(), on_both]));
     assert!(states.contains(&"HTTPRoute/shop/checkout valid".to_owned()), "{states:?}");
 }

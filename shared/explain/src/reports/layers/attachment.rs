@@ -5,43 +5,47 @@ use gateway_documents::similar::similar;
 use gateway_translate::decision::{ListenerDecision, ListenerOutcome, ParentDecision, ParentOutcome, RouteFragment};
 use gateway_translate::fleets::fleet::ListenerContext;
 
-use super::listener_refusal::{Refusal, free_port, no_listener, refused_elsewhere};
-use super::parent_fault::{failed_gateway, foreign_class, gateways_to_name, no_such_gateway, unattached_set};
+use super::listener_refusal::{AttachmentRefusal, free_port, no_listener, refused_elsewhere};
+use super::parent_fault::{attach_to_gateway_fixes, failed_gateway, foreign_class, no_such_gateway, unattached_set};
 use super::reference_fault::not_permitted;
-use crate::reports::facts::Facts;
+use crate::reports::facts::ExplainContext;
 use crate::reports::findings as catalogue;
 use crate::reports::fix::Fix;
-use crate::reports::report::{Fact, Finding, Layer, LayerName, Severity, Subject};
+use crate::reports::report::{Fact, Finding, Layer, LayerName, ReportedObject, Severity};
 use crate::reports::words::{count, list};
 
 /// The label of the evidence that names a parent which does accept a Route.
 pub(in crate::reports) const ATTACHED: &str = "attached";
 
 /// The attachment layer for `parents` of `route`.
-pub(in crate::reports) fn layer(facts: &Facts<'_>, route: &RouteFragment, parents: &[&ParentDecision]) -> Layer {
-    let subject = facts.subject(route.kind.kind(), &route.key);
+pub(in crate::reports) fn layer(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    parents: &[&ParentDecision],
+) -> Layer {
+    let subject = context.subject(route.kind.kind(), &route.key);
     if route.parents.is_empty() {
         let finding = catalogue::NO_PARENTS
             .found(subject.clone(), "spec.parentRefs is empty, so the Route isn't attached to any Gateway")
             .at("spec.parentRefs")
-            .fixes(gateways_to_name(facts, &subject, None));
+            .fixes(attach_to_gateway_fixes(context, &subject, None));
         return Layer::no(LayerName::Attachment, "the Route has no parentRefs", vec![finding]);
     }
     let mut findings = Vec::new();
     let mut attached = Vec::new();
     let mut summary = None;
     for parent in parents {
-        match refusal(facts, route, parent, &subject) {
+        match attachment_refusal(context, route, parent, &subject) {
             Some(refusal) => {
                 summary.get_or_insert(refusal.summary);
                 findings.extend(refusal.findings);
             }
             None => {
                 attached.push(where_attached(parent));
-                findings.extend(refused_elsewhere(facts, route, parent, &subject));
+                findings.extend(refused_elsewhere(context, route, parent, &subject));
             }
         }
-        findings.extend(not_permitted(facts, route, parent));
+        findings.extend(not_permitted(context, route, parent));
     }
     findings.dedup();
     findings.sort_by_key(|finding| finding.severity);
@@ -82,9 +86,14 @@ fn where_attached(parent: &ParentDecision) -> String {
 }
 
 /// Why `parent` doesn't accept the Route; `None` if at least one listener without a conflict does.
-fn refusal(facts: &Facts<'_>, route: &RouteFragment, parent: &ParentDecision, subject: &Subject) -> Option<Refusal> {
+fn attachment_refusal(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    parent: &ParentDecision,
+    subject: &ReportedObject,
+) -> Option<AttachmentRefusal> {
     let path = format!("spec.parentRefs[{}]", parent.index);
-    let one = |summary: String, finding: Finding| Some(Refusal { summary, findings: vec![finding] });
+    let one = |summary: String, finding: Finding| Some(AttachmentRefusal { summary, findings: vec![finding] });
     match &parent.outcome {
         ParentOutcome::ForeignKind => {
             let kind = parent.parent.kind.as_deref().unwrap_or("Gateway");
@@ -92,45 +101,45 @@ fn refusal(facts: &Facts<'_>, route: &RouteFragment, parent: &ParentDecision, su
             let finding = catalogue::PARENT_KIND_NOT_SERVED
                 .found(subject.clone(), cause)
                 .at(format!("{path}.kind"))
-                .fixes(gateways_to_name(facts, subject, Some(parent.index)));
+                .fixes(attach_to_gateway_fixes(context, subject, Some(parent.index)));
             one(format!("its parent is a {kind}, which isn't supported"), finding)
         }
         ParentOutcome::UnattachedSet { set } => {
-            let (summary, finding) = unattached_set(facts, set).unwrap_or_else(|| {
+            let (summary, finding) = unattached_set(context, set).unwrap_or_else(|| {
                 let words = format!("there is no ListenerSet {set}");
                 let finding =
                     catalogue::NO_SUCH_GATEWAY.found(subject.clone(), words.clone()).at(format!("{path}.name"));
-                let sets = facts.outcome.resources.listener_sets();
+                let sets = context.outcome.resources.listener_sets();
                 let known = sets.in_namespace(&set.namespace).map(|it| it.metadata.name.as_str());
                 let near = similar(&set.name, known)
                     .first()
-                    .map(|name| Fix::set(subject, &format!("{path}.name"), *name).meaning(name));
+                    .map(|name| Fix::set(subject, &format!("{path}.name"), *name).did_you_mean(name));
                 (words, finding.fixes(near).fix(format!("create ListenerSet {set}")))
             });
             one(summary, finding)
         }
         ParentOutcome::NoSuchGateway { gateway } => {
-            let (summary, finding) = no_such_gateway(facts, subject, &path, &parent.parent, gateway);
+            let (summary, finding) = no_such_gateway(context, subject, &path, &parent.parent, gateway);
             one(summary, finding)
         }
         ParentOutcome::ForeignClass { gateway, class } => {
-            let (summary, finding) = foreign_class(facts, gateway, class);
+            let (summary, finding) = foreign_class(context, gateway, class);
             one(summary, finding)
         }
         ParentOutcome::FailedGateway { gateway } => {
-            one(format!("Gateway {gateway} can't be used"), failed_gateway(facts, gateway))
+            one(format!("Gateway {gateway} can't be used"), failed_gateway(context, gateway))
         }
         ParentOutcome::Ours { parent: named, gateway, ir_key: _, listeners } => {
-            let conflicts = listener_conflicts(facts, gateway, listeners);
+            let conflicts = listener_conflicts(context, gateway, listeners);
             let mut fit =
                 listeners.iter().filter(|listener| matches!(listener.outcome, ListenerOutcome::Attached { .. }));
             if fit.clone().next().is_none() {
-                return Some(no_listener(facts, route, parent, (named, gateway), listeners, subject));
+                return Some(no_listener(context, route, parent, (named, gateway), listeners, subject));
             }
             let in_conflict = |name: &str| conflicts.iter().any(|(listener, _)| listener == name);
             if fit.all(|listener| in_conflict(&listener.listener)) {
                 let names = conflicts.iter().map(|(listener, _)| listener.as_str());
-                return Some(Refusal {
+                return Some(AttachmentRefusal {
                     summary: format!(
                         "listener {} of {} is in conflict with another listener",
                         list(names, "and"),
@@ -146,37 +155,37 @@ fn refusal(facts: &Facts<'_>, route: &RouteFragment, parent: &ParentDecision, su
 
 /// The listeners a Route is attached to that are in conflict with others, each with its finding.
 fn listener_conflicts(
-    facts: &Facts<'_>,
+    facts: &ExplainContext<'_>,
     gateway: &ObjectKey,
     listeners: &[ListenerDecision],
 ) -> Vec<(String, Finding)> {
-    let Some(context) = facts.outcome.translation.gateway(gateway) else { return Vec::new() };
+    let Some(gateway_context) = facts.outcome.translation.gateway(gateway) else { return Vec::new() };
     let attached = |ir_name: &str| {
         listeners.iter().any(|other| {
             &*other.ir_name == ir_name
                 && matches!(other.outcome, ListenerOutcome::Attached { listener_ready: false, .. })
         })
     };
-    let conflicted = context.listeners.iter().filter(|listener| attached(&listener.ir_name));
-    conflicted.flat_map(|listener| conflict(facts, gateway, listener)).collect()
+    let conflicted = gateway_context.listeners.iter().filter(|listener| attached(&listener.ir_name));
+    conflicted.flat_map(|listener| conflict_finding(facts, gateway, listener)).collect()
 }
 
 /// The finding on a listener that is in conflict with another one.
-pub(in crate::reports) fn conflict(
-    facts: &Facts<'_>,
+pub(in crate::reports) fn conflict_finding(
+    facts: &ExplainContext<'_>,
     gateway: &ObjectKey,
     listener: &ListenerContext,
 ) -> Option<(String, Finding)> {
     let fault = listener.faults.iter().find(|fault| is_conflict(fault.reason))?;
     let (name, port) = (&listener.listener.name, listener.listener.port);
-    let context = facts.outcome.translation.gateway(gateway)?;
-    let own = context.listeners_of(&listener.parent);
+    let gateway_context = facts.outcome.translation.gateway(gateway)?;
+    let own = gateway_context.listeners_of(&listener.parent);
     let shares = |other: &ListenerContext| {
         other.listener.port == port && other.faults.iter().any(|fault| is_conflict(fault.reason))
     };
     // Suggest moving the last listener, since the others came first.
     let last = own.iter().rposition(shares)?;
-    let (subject, place) = (stands_in(facts, listener), format!("spec.listeners[{last}]"));
+    let (subject, place) = (listener_owner(facts, listener), format!("spec.listeners[{last}]"));
     let of_hostnames = fault.reason == "HostnameConflict";
     let finding = catalogue::LISTENER_CONFLICT
         .found(subject.clone(), format!("listener {name}: {}", fault.message))
@@ -188,8 +197,8 @@ pub(in crate::reports) fn conflict(
 }
 
 /// The Gateway or ListenerSet that declares a listener, as reports name it.
-pub(super) fn stands_in(facts: &Facts<'_>, listener: &ListenerContext) -> Subject {
-    facts.subject(listener.parent.kind.kind(), &listener.parent.key)
+pub(super) fn listener_owner(context: &ExplainContext<'_>, listener: &ListenerContext) -> ReportedObject {
+    context.subject(listener.parent.kind.kind(), &listener.parent.key)
 }
 
 /// Whether a listener condition with this reason means a conflict with another listener.

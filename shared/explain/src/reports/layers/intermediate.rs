@@ -17,40 +17,44 @@ use gateway_translate::decision::{
 use gateway_translate::fleets::fleet::ListenerContext;
 use serde_json::Value;
 
-use super::attachment::{is_conflict, stands_in};
-use super::remedy::grant;
+use super::attachment::{is_conflict, listener_owner};
+use super::remedy::create_grant;
 use super::{reference_fault, shadow, weights};
 use crate::reports::checks;
 use crate::reports::facts::provenance::destinations;
-use crate::reports::facts::{Facts, value_at};
+use crate::reports::facts::{ExplainContext, value_at};
 use crate::reports::findings as catalogue;
 use crate::reports::fix::Fix;
-use crate::reports::report::{Fact, Finding, Layer, LayerName, Severity, Subject};
+use crate::reports::report::{Fact, Finding, Layer, LayerName, ReportedObject, Severity};
 use crate::reports::subjects::policy;
 use crate::reports::words::{count, list};
 
 /// Counts of the IR generated from a Route in one fleet.
 #[derive(Default)]
-struct Tally<'a> {
+struct IrCounts<'a> {
     routes: usize,
     destinations: BTreeSet<&'a str>,
     endpoints: usize,
 }
 
 /// The IR layer for `parents` of `route`.
-pub(in crate::reports) fn layer(facts: &Facts<'_>, route: &RouteFragment, parents: &[&ParentDecision]) -> Layer {
-    let mut fleets: BTreeMap<&Arc<str>, Tally<'_>> = BTreeMap::new();
+pub(in crate::reports) fn layer(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    parents: &[&ParentDecision],
+) -> Layer {
+    let mut fleets: BTreeMap<&Arc<str>, IrCounts<'_>> = BTreeMap::new();
     let mut findings = Vec::new();
     for parent in parents {
         let ParentOutcome::Ours { parent: _, gateway, ir_key, listeners } = &parent.outcome else { continue };
-        findings.extend(policy::closing(facts, parent));
+        findings.extend(policy::fail_closed_findings(context, parent));
         for listener in listeners {
             let ListenerOutcome::Attached { listener_ready, routes, layer4, hostnames: _ } = &listener.outcome else {
                 continue;
             };
             if !listener_ready {
                 // A Route that works on one port is still reported as broken on another that isn't ready.
-                findings.extend(listener_findings(facts, gateway, &listener.ir_name));
+                findings.extend(listener_findings(context, gateway, &listener.ir_name));
                 continue;
             }
             let tally = fleets.entry(ir_key).or_default();
@@ -64,19 +68,19 @@ pub(in crate::reports) fn layer(facts: &Facts<'_>, route: &RouteFragment, parent
                 }
             }
         }
-        findings.extend(without_ready_endpoints(facts, route, parent));
-        findings.extend(without_effect(facts, parent));
-        findings.extend(checks::of_route(facts, route, parent));
-        findings.extend(unencrypted_datagrams(facts, route, parent));
-        findings.extend(reference_fault::others(facts, route, parent));
+        findings.extend(without_ready_endpoints(context, route, parent));
+        findings.extend(without_effect(context, parent));
+        findings.extend(checks::of_route(context, route, parent));
+        findings.extend(unencrypted_datagrams(context, route, parent));
+        findings.extend(reference_fault::others(context, route, parent));
     }
     if parents.iter().any(|parent| matches!(parent.outcome, ParentOutcome::Ours { .. })) {
-        findings.extend(weights::without_a_share(facts, route));
-        findings.extend(shadow::findings(facts, route, parents));
+        findings.extend(weights::rules_without_traffic(context, route));
+        findings.extend(shadow::findings(context, route, parents));
     }
     findings.dedup();
     findings.sort_by_key(|finding| finding.severity);
-    let became: Vec<String> = fleets.iter().map(|(ir_key, tally)| in_words(ir_key, tally)).collect();
+    let became: Vec<String> = fleets.iter().map(|(ir_key, tally)| describe_counts(ir_key, tally)).collect();
     let broken = findings.iter().any(|finding| finding.severity == Severity::Error);
     if !broken && let Some(open) = findings.iter().find(|finding| finding.code == catalogue::NOT_ASKED.code()) {
         let reason = open.cause.clone();
@@ -89,7 +93,7 @@ pub(in crate::reports) fn layer(facts: &Facts<'_>, route: &RouteFragment, parent
     }
     if !broken {
         let finding = catalogue::NO_ROUTES
-            .found(facts.subject(route.kind.kind(), &route.key), "no rule of the Route is programmed on any listener")
+            .found(context.subject(route.kind.kind(), &route.key), "no rule of the Route is programmed on any listener")
             .at("spec.rules")
             .fix(catalogue::NO_ROUTES.fix);
         findings.insert(0, finding);
@@ -111,12 +115,16 @@ fn settings<'d>(
 }
 
 /// A finding for each backend that has endpoints, none of them ready: Envoy gets them as draining.
-fn without_ready_endpoints(facts: &Facts<'_>, route: &RouteFragment, parent: &ParentDecision) -> Vec<Finding> {
-    let subject = || facts.subject(route.kind.kind(), &route.key);
-    let manifest = LazyCell::new(|| facts.route_manifest(route.kind, &route.key));
+fn without_ready_endpoints(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    parent: &ParentDecision,
+) -> Vec<Finding> {
+    let subject = || context.subject(route.kind.kind(), &route.key);
+    let manifest = LazyCell::new(|| context.route_manifest(route.kind, &route.key));
     let mut findings = Vec::new();
     let routes = parent.attachments().flat_map(|(listener, _, routes)| routes.iter().map(move |it| (listener, it)));
-    let below_http = parent.below_http().filter_map(|(listener, route)| Some((listener, route.destination()?)));
+    let below_http = parent.layer4_routes().filter_map(|(listener, route)| Some((listener, route.destination()?)));
     let of_routes = routes.flat_map(|(listener, route)| destinations(route).map(move |it| (listener, it)));
     for (listener, destination) in of_routes.chain(below_http) {
         let idle = |setting: &&DestinationSetting| {
@@ -146,15 +154,15 @@ fn without_ready_endpoints(facts: &Facts<'_>, route: &RouteFragment, parent: &Pa
 }
 
 /// Findings for settings that have no effect on the Backends that a Route sends to.
-fn without_effect(facts: &Facts<'_>, parent: &ParentDecision) -> Vec<Finding> {
+fn without_effect(context: &ExplainContext<'_>, parent: &ParentDecision) -> Vec<Finding> {
     let routes = parent.attachments().flat_map(|(_, _, routes)| routes);
-    let below_http = parent.below_http().filter_map(|(_, route)| route.destination());
+    let below_http = parent.layer4_routes().filter_map(|(_, route)| route.destination());
     let settings = routes.flat_map(|route| destinations(route)).chain(below_http).flat_map(|it| &it.settings);
     let of_backends = settings.filter_map(|it| it.metadata.as_ref()).filter(|it| &*it.kind == Backend::KIND);
     let keys: BTreeSet<ObjectKey> = of_backends.map(|it| ObjectKey::new(&it.namespace, &it.name)).collect();
-    let backends = keys.iter().filter_map(|key| facts.outcome.resources.backends().get(key));
+    let backends = keys.iter().filter_map(|key| context.outcome.resources.backends().get(key));
     let found = |backend: &Arc<Backend>| {
-        let subject = facts.subject(Backend::KIND, &backend.key());
+        let subject = context.subject(Backend::KIND, &backend.key());
         let path = format!("spec.{}", backend::without_effect(&backend.spec)?);
         let finding = catalogue::NO_EFFECT_YET.found(subject, format!("{path} has no effect"));
         Some(finding.at(path).fix("no action is needed unless you rely on this setting"))
@@ -163,15 +171,15 @@ fn without_effect(facts: &Facts<'_>, parent: &ParentDecision) -> Vec<Finding> {
 }
 
 /// Findings for backends of a UDPRoute that have TLS configured, which only applies to TCP connections (GEP-1897).
-fn unencrypted_datagrams(facts: &Facts<'_>, route: &RouteFragment, parent: &ParentDecision) -> Vec<Finding> {
-    let of_udp = parent.below_http().filter(|(_, it)| matches!(it, Layer4Route::Udp(_)));
+fn unencrypted_datagrams(context: &ExplainContext<'_>, route: &RouteFragment, parent: &ParentDecision) -> Vec<Finding> {
+    let of_udp = parent.layer4_routes().filter(|(_, it)| matches!(it, Layer4Route::Udp(_)));
     let backends = of_udp.filter_map(|(listener, it)| Some(settings(listener, it.destination()?))).flatten();
     let found = |backend: &ResourceMetadata| {
         let ResourceMetadata { kind, namespace, name, .. } = backend;
         let cause =
             format!("UDP traffic to {kind} {namespace}/{name} is unencrypted: its TLS settings apply only to TCP");
-        let finding = catalogue::NO_EFFECT_YET.found(facts.subject(route.kind.kind(), &route.key), cause);
-        let path = reference_to(&facts.route_manifest(route.kind, &route.key), backend);
+        let finding = catalogue::NO_EFFECT_YET.found(context.subject(route.kind.kind(), &route.key), cause);
+        let path = reference_to(&context.route_manifest(route.kind, &route.key), backend);
         Finding { path, ..finding }
             .fix("encrypt the traffic in the client and backend, and configure TLS on TCP ports only")
     };
@@ -197,8 +205,8 @@ fn reference_to(manifest: &Value, metadata: &ResourceMetadata) -> Option<String>
 }
 
 /// `infra/edge: 2 routes to 1 destination with 3 endpoints`.
-fn in_words(ir_key: &str, tally: &Tally<'_>) -> String {
-    let Tally { routes, destinations, endpoints } = tally;
+fn describe_counts(ir_key: &str, tally: &IrCounts<'_>) -> String {
+    let IrCounts { routes, destinations, endpoints } = tally;
     if *routes == 0 {
         return format!("{ir_key}: no route");
     }
@@ -230,18 +238,24 @@ fn summary(findings: &[Finding]) -> String {
 }
 
 /// The findings that keep a listener from being served, except conflicts, which layer 1 reports.
-pub(in crate::reports) fn listener_findings(facts: &Facts<'_>, gateway: &ObjectKey, ir_name: &str) -> Vec<Finding> {
-    let context = facts.outcome.translation.gateway(gateway);
-    let Some(listener) = context.and_then(|context| context.listeners.iter().find(|l| &*l.ir_name == ir_name)) else {
+pub(in crate::reports) fn listener_findings(
+    facts: &ExplainContext<'_>,
+    gateway: &ObjectKey,
+    ir_name: &str,
+) -> Vec<Finding> {
+    let gateway_context = facts.outcome.translation.gateway(gateway);
+    let Some(listener) =
+        gateway_context.and_then(|gateway_context| gateway_context.listeners.iter().find(|l| &*l.ir_name == ir_name))
+    else {
         return Vec::new();
     };
     let name = &listener.listener.name;
     let faults: Vec<&Diagnostic> = listener.faults.iter().filter(|fault| !is_conflict(fault.reason)).collect();
     if faults.is_empty() && !listener.ready {
-        return vec![super::attachment::conflict(facts, gateway, listener).map_or_else(
+        return vec![super::attachment::conflict_finding(facts, gateway, listener).map_or_else(
             || {
                 catalogue::LISTENER_NOT_READY
-                    .found(stands_in(facts, listener), format!("listener {name} isn't ready"))
+                    .found(listener_owner(facts, listener), format!("listener {name} isn't ready"))
                     .fix(format!("kubectl gateway explain gateway/{} -n {}", gateway.name, gateway.namespace))
             },
             |(_, finding)| finding,
@@ -251,14 +265,21 @@ pub(in crate::reports) fn listener_findings(facts: &Facts<'_>, gateway: &ObjectK
 }
 
 /// The finding on one fault of a listener.
-fn listener_fault(facts: &Facts<'_>, gateway: &ObjectKey, listener: &ListenerContext, fault: &Diagnostic) -> Finding {
+fn listener_fault(
+    context: &ExplainContext<'_>,
+    gateway: &ObjectKey,
+    listener: &ListenerContext,
+    fault: &Diagnostic,
+) -> Finding {
     let name = &listener.listener.name;
     let path = fault.path.to_string();
-    let found = |definition: catalogue::Definition| {
-        definition.found(stands_in(facts, listener), format!("listener {name}: {}", fault.message)).at(path.clone())
+    let found = |definition: catalogue::FindingType| {
+        definition
+            .found(listener_owner(context, listener), format!("listener {name}: {}", fault.message))
+            .at(path.clone())
     };
-    let on_parent = stands_in(facts, listener);
-    let Some(secret) = certificate(facts, &on_parent, &path) else {
+    let on_parent = listener_owner(context, listener);
+    let Some(secret) = certificate_secret(context, &on_parent, &path) else {
         let fix = match path.strip_suffix(".kind").or_else(|| path.strip_suffix(".group")) {
             Some(kind) if kind.contains(".allowedRoutes.kinds[") => Fix::remove(&on_parent, kind),
             _ => format!("correct `{path}`").into(),
@@ -267,7 +288,7 @@ fn listener_fault(facts: &Facts<'_>, gateway: &ObjectKey, listener: &ListenerCon
     };
     let finding = match fault.origin.as_deref() {
         Some(Origin { kind, key, path }) => {
-            let subject = facts.subject(kind, key);
+            let subject = context.subject(kind, key);
             let cause = format!("listener {name} of {gateway}: {}", fault.message);
             let finding = catalogue::CERTIFICATE_INVALID.found(subject.clone(), cause);
             if path.is_root() {
@@ -281,16 +302,17 @@ fn listener_fault(facts: &Facts<'_>, gateway: &ObjectKey, listener: &ListenerCon
                     .fix(set.with("by recreating the Secret if it is in a cluster (its type is immutable)"))
             }
         }
-        None if fault.reason == "RefNotPermitted" => found(catalogue::CERTIFICATE_NOT_PERMITTED).fix(grant(
+        None if fault.reason == "RefNotPermitted" => found(catalogue::CERTIFICATE_NOT_PERMITTED).fix(create_grant(
             &secret.namespace,
             ("gateway.networking.k8s.io", &on_parent.kind, &on_parent.namespace),
             ("", "Secret", &secret.name),
         )),
         None => {
             let ObjectKey { namespace, name } = &secret;
-            let near = facts.near("Secret", &secret);
+            let near = context.similar_object("Secret", &secret);
             let near = near.map(|near| {
-                Fix::set(&on_parent, &format!("{path}.name"), &*near.name).meaning(&format!("Secret {}", near.name))
+                Fix::set(&on_parent, &format!("{path}.name"), &*near.name)
+                    .did_you_mean(&format!("Secret {}", near.name))
             });
             found(catalogue::NO_SUCH_CERTIFICATE)
                 .fixes(near)
@@ -301,20 +323,20 @@ fn listener_fault(facts: &Facts<'_>, gateway: &ObjectKey, listener: &ListenerCon
 }
 
 /// The Secret that the certificate reference at `path` of a Gateway or ListenerSet names.
-fn certificate(facts: &Facts<'_>, parent: &Subject, path: &str) -> Option<ObjectKey> {
+fn certificate_secret(context: &ExplainContext<'_>, parent: &ReportedObject, path: &str) -> Option<ObjectKey> {
     if !path.contains("tls") {
         return None;
     }
     let key = ObjectKey::new(&parent.namespace, &parent.name);
-    let manifest = facts.outcome.resources.get(&parent.kind, &key)?.manifest().ok()?;
+    let manifest = context.outcome.resources.get(&parent.kind, &key)?.manifest().ok()?;
     let (_, reference) = crate::reports::facts::reference_at(&manifest, path)?;
     let text = |field: &str| reference.get(field).and_then(Value::as_str);
     Some(ObjectKey::new(text("namespace").unwrap_or(&parent.namespace), text("name")?))
 }
 
 /// Summarizes the IR of whole fleets: the number of listeners and routes.
-pub(in crate::reports) fn fleets_in_words(facts: &Facts<'_>, ir_keys: &[Arc<str>]) -> String {
-    let words = ir_keys.iter().map(|key| match facts.outcome.translation.xds.get(key) {
+pub(in crate::reports) fn describe_fleets(context: &ExplainContext<'_>, ir_keys: &[Arc<str>]) -> String {
+    let words = ir_keys.iter().map(|key| match context.outcome.translation.xds.get(key) {
         Some(ir) => {
             let listeners = ir.http.len() + ir.tcp.len() + ir.udp.len();
             let routes: usize = ir.http.iter().map(|listener| listener.routes.len()).sum();

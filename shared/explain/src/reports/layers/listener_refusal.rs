@@ -12,38 +12,38 @@ use gateway_translate::attachment::{hostnames, kinds};
 use gateway_translate::decision::{
     ListenerDecision, ListenerOutcome, ParentDecision, ParentOutcome, RouteFragment, RouteKind,
 };
-use gateway_translate::fleets::fleet::{AllowedNamespaces, ListenerContext, Neighbour};
+use gateway_translate::fleets::fleet::{AllowedNamespaces, ListenerContext, MergedGatewayListener};
 use gateway_translate::parent::Parent;
 use serde_json::{Value, json};
 
 use super::reference_fault;
-use crate::reports::facts::Facts;
+use crate::reports::facts::ExplainContext;
 use crate::reports::findings as catalogue;
 use crate::reports::fix::{self, Fix};
-use crate::reports::report::{Fact, Finding, Severity, Subject};
+use crate::reports::report::{Fact, Finding, ReportedObject, Severity};
 use crate::reports::words::list;
 
 /// Why a parent doesn't accept a Route.
-pub(super) struct Refusal {
+pub(super) struct AttachmentRefusal {
     pub(in crate::reports) summary: String,
     pub(in crate::reports) findings: Vec<Finding>,
 }
 
 /// A Route, and the Gateway or ListenerSet that one of its parentRefs names.
 struct AttachmentContext<'a> {
-    facts: &'a Facts<'a>,
+    context: &'a ExplainContext<'a>,
     route: &'a RouteFragment,
     parent: &'a ParentDecision,
     /// What the parentRef names.
-    named: &'a Parent,
+    target: &'a Parent,
     /// The listeners that this parent declares.
     listeners: &'a [ListenerContext],
     /// All listeners of the Gateway, which share its ports.
-    beside: &'a [ListenerContext],
+    gateway_listeners: &'a [ListenerContext],
     /// Listeners of other Gateways on the same ports.
-    neighbours: &'a [Neighbour],
+    neighbours: &'a [MergedGatewayListener],
     /// The Route, as reports name it.
-    subject: &'a Subject,
+    subject: &'a ReportedObject,
     /// The field path of the parentRef.
     path: String,
 }
@@ -51,14 +51,14 @@ struct AttachmentContext<'a> {
 /// Why no listener accepts the Route. Listeners that failed a later check come first, since they are closest to
 /// accepting it. `place` is the parentRef's target and its Gateway.
 pub(super) fn no_listener(
-    facts: &Facts<'_>,
+    context: &ExplainContext<'_>,
     route: &RouteFragment,
     parent: &ParentDecision,
     place: (&Parent, &ObjectKey),
     decisions: &[ListenerDecision],
-    subject: &Subject,
-) -> Refusal {
-    let meeting = AttachmentContext::new(facts, route, parent, place, subject);
+    subject: &ReportedObject,
+) -> AttachmentRefusal {
+    let attachment = AttachmentContext::new(context, route, parent, place, subject);
     let mut found: Vec<(u8, String, Finding)> = Vec::new();
     for (index, decision) in decisions.iter().enumerate() {
         let (rank, (summary, finding)) = match &decision.outcome {
@@ -70,46 +70,48 @@ pub(super) fn no_listener(
                     .at("spec.rules")
                     .fix("create one Route for each rule, and attach each to its own listener");
                 // The fault is in the Route, so it is the same for every listener.
-                return Refusal { summary, findings: vec![finding] };
+                return AttachmentRefusal { summary, findings: vec![finding] };
             }
             ListenerOutcome::NoUsableRule => {
                 let summary = "none of its rules can be used".to_owned();
-                return Refusal { summary, findings: reference_fault::others(facts, route, parent) };
+                return AttachmentRefusal { summary, findings: reference_fault::others(context, route, parent) };
             }
-            ListenerOutcome::NoHostname { listener: _, left_to: Some(closer) } => (0, meeting.left_to(closer)),
+            ListenerOutcome::NoHostname { listener: _, left_to: Some(closer) } => {
+                (0, attachment.hostname_taken_by(closer))
+            }
             ListenerOutcome::NoHostname { listener, left_to: None } => {
-                (0, meeting.no_hostname(index, decision, listener.as_deref()))
+                (0, attachment.no_hostname(index, decision, listener.as_deref()))
             }
             ListenerOutcome::NamespaceNotAllowed { allowed } => {
-                (1, meeting.namespace_not_allowed(index, decision, allowed))
+                (1, attachment.namespace_not_allowed(index, decision, allowed))
             }
-            ListenerOutcome::KindNotAllowed { allowed } => (2, meeting.kind_not_allowed(index, decision, allowed)),
+            ListenerOutcome::KindNotAllowed { allowed } => (2, attachment.kind_not_allowed(index, decision, allowed)),
         };
         found.push((rank, summary, finding));
     }
     if found.is_empty() {
-        return meeting.no_such_listener(decisions);
+        return attachment.no_such_listener(decisions);
     }
     found.sort_by_key(|(rank, _, _)| *rank);
     let summary = found.first().map(|(_, summary, _)| summary.clone()).unwrap_or_default();
-    Refusal { summary, findings: found.into_iter().map(|(_, _, finding)| finding).collect() }
+    AttachmentRefusal { summary, findings: found.into_iter().map(|(_, _, finding)| finding).collect() }
 }
 
 /// For a Route that some of the parentRef's listeners accept: warnings for the others that reject it only for its
 /// namespace. On their ports its requests match no route.
 pub(super) fn refused_elsewhere(
-    facts: &Facts<'_>,
+    context: &ExplainContext<'_>,
     route: &RouteFragment,
     parent: &ParentDecision,
-    subject: &Subject,
+    subject: &ReportedObject,
 ) -> Vec<Finding> {
     let ParentOutcome::Ours { parent: named, gateway, ir_key: _, listeners } = &parent.outcome else {
         return Vec::new();
     };
-    let meeting = AttachmentContext::new(facts, route, parent, (named, gateway), subject);
+    let attachment = AttachmentContext::new(context, route, parent, (named, gateway), subject);
     let refusing = listeners.iter().enumerate().filter_map(|(index, decision)| match &decision.outcome {
-        ListenerOutcome::NamespaceNotAllowed { allowed } if meeting.has_common_hostnames(index) => {
-            Some(meeting.namespace_not_allowed(index, decision, allowed).1)
+        ListenerOutcome::NamespaceNotAllowed { allowed } if attachment.has_common_hostnames(index) => {
+            Some(attachment.namespace_not_allowed(index, decision, allowed).1)
         }
         _ => None,
     });
@@ -118,43 +120,45 @@ pub(super) fn refused_elsewhere(
 
 impl<'a> AttachmentContext<'a> {
     fn new(
-        facts: &'a Facts<'a>,
+        context: &'a ExplainContext<'a>,
         route: &'a RouteFragment,
         parent: &'a ParentDecision,
-        (named, gateway): (&'a Parent, &ObjectKey),
-        subject: &'a Subject,
+        (target, gateway): (&'a Parent, &ObjectKey),
+        subject: &'a ReportedObject,
     ) -> Self {
-        let context = facts.outcome.translation.gateway(gateway);
-        let listeners = context.map(|context| context.listeners_of(named)).unwrap_or_default();
-        let beside = context.map(|context| context.listeners.as_slice()).unwrap_or_default();
-        let neighbours = context.map(|context| context.neighbours.as_slice()).unwrap_or_default();
+        let gateway_context = context.outcome.translation.gateway(gateway);
+        let listeners = gateway_context.map(|gateway_context| gateway_context.listeners_of(target)).unwrap_or_default();
+        let gateway_listeners =
+            gateway_context.map(|gateway_context| gateway_context.listeners.as_slice()).unwrap_or_default();
+        let neighbours =
+            gateway_context.map(|gateway_context| gateway_context.neighbours.as_slice()).unwrap_or_default();
         let path = format!("spec.parentRefs[{}]", parent.index);
-        Self { facts, route, parent, named, listeners, beside, neighbours, subject, path }
+        Self { context, route, parent, target, listeners, gateway_listeners, neighbours, subject, path }
     }
 
     /// Whether the Route's hostnames intersect those of the listener at `index`.
     fn has_common_hostnames(&self, index: usize) -> bool {
         let own = self.listeners.get(index).map(|listener| &listener.ir_name);
-        let index = self.beside.iter().position(|listener| Some(&listener.ir_name) == own);
+        let index = self.gateway_listeners.iter().position(|listener| Some(&listener.ir_name) == own);
         index.is_some_and(|index| {
-            !hostnames::in_common(self.hostnames(), self.beside, index, self.neighbours).names.is_empty()
+            !hostnames::intersect(self.hostnames(), self.gateway_listeners, index, self.neighbours).names.is_empty()
         })
     }
 
     /// The parentRef's target, as reports name it.
-    fn named_subject(&self) -> Subject {
-        self.facts.subject(self.named.kind.kind(), &self.named.key)
+    fn named_subject(&self) -> ReportedObject {
+        self.context.subject(self.target.kind.kind(), &self.target.key)
     }
 
     /// Whether the listener at `index` would accept the Route if the parentRef named it.
-    fn would_take(&self, index: usize) -> bool {
+    fn would_accept(&self, index: usize) -> bool {
         let Some(listener) = self.listeners.get(index) else { return false };
         let namespace = &self.route.key.namespace;
-        let labels = self.facts.outcome.resources.namespaces().get(&ObjectKey::new("", namespace));
+        let labels = self.context.outcome.resources.namespaces().get(&ObjectKey::new("", namespace));
         let labels = labels.map(|namespace| namespace.labels());
         listener.ready
-            && kinds::takes(listener, self.route.kind)
-            && listener.namespaces.allow(&self.named.key.namespace, namespace, labels.as_deref())
+            && kinds::allows_kind(listener, self.route.kind)
+            && listener.namespaces.allow(&self.target.key.namespace, namespace, labels.as_deref())
             && self.has_common_hostnames(index)
     }
 
@@ -168,8 +172,8 @@ impl<'a> AttachmentContext<'a> {
             // A TLS listener may only be replaced by one with the same TLS mode.
             let is_as_safe = named
                 .zip(other)
-                .is_none_or(|(named, other)| encryption(named).is_none_or(|wanted| Some(wanted) == encryption(other)));
-            is_as_safe && self.would_take(*index)
+                .is_none_or(|(named, other)| tls_mode(named).is_none_or(|wanted| Some(wanted) == tls_mode(other)));
+            is_as_safe && self.would_accept(*index)
         })?;
         Some(self.attach_to(self.listeners.get(index)?))
     }
@@ -186,7 +190,7 @@ impl<'a> AttachmentContext<'a> {
 
     /// The hostnames the Route asks for.
     fn hostnames(&self) -> &[String] {
-        let resources = &self.facts.outcome.resources;
+        let resources = &self.context.outcome.resources;
         let key = &self.route.key;
         let hostnames = match self.route.kind {
             RouteKind::Http => resources.http_routes().get(key).map(|object| object.spec.hostnames.as_slice()),
@@ -199,7 +203,7 @@ impl<'a> AttachmentContext<'a> {
 
     /// The summary and finding for when the more specific listener `closer` takes the hostnames that the Route shares
     /// with this one.
-    fn left_to(&self, closer: &str) -> (String, Finding) {
+    fn hostname_taken_by(&self, closer: &str) -> (String, Finding) {
         let wanted = list(self.hostnames(), "and");
         let finding = catalogue::NO_COMMON_HOSTNAME
             .found(
@@ -213,8 +217,8 @@ impl<'a> AttachmentContext<'a> {
     }
 
     fn no_hostname(&self, index: usize, decision: &ListenerDecision, hostname: Option<&str>) -> (String, Finding) {
-        let Self { named, subject, .. } = self;
-        let gateway = &named.key;
+        let Self { target, subject, .. } = self;
+        let gateway = &target.key;
         let name = &decision.listener;
         let place = format!("spec.listeners[{index}]");
         let wanted = match self.hostnames() {
@@ -232,12 +236,13 @@ impl<'a> AttachmentContext<'a> {
                 format!("the Route is for {wanted}, but listener {name} of {gateway} is for {asked}"),
             )
             .at("spec.hostnames")
-            .fact("allowed", format!("{asked} ({place}.hostname of {named})"))
+            .fact("allowed", format!("{asked} ({place}.hostname of {target})"))
             .fact("asked", wanted)
             .fixes(self.other_listener());
         let finding = match hostname {
             Some(hostname) => {
-                let names: Vec<Value> = self.hostnames().iter().map(|name| inside(name, hostname).into()).collect();
+                let names: Vec<Value> =
+                    self.hostnames().iter().map(|name| closest_hostname_within(name, hostname).into()).collect();
                 finding.fix(Fix::set(subject, "spec.hostnames", names)).fix(
                     Fix::remove(&self.named_subject(), &format!("{place}.hostname")).with("to accept every hostname"),
                 )
@@ -248,8 +253,8 @@ impl<'a> AttachmentContext<'a> {
     }
 
     fn namespace_not_allowed(&self, index: usize, decision: &ListenerDecision, allowed: &str) -> (String, Finding) {
-        let Self { facts, route, .. } = self;
-        let gateway = &self.named.key;
+        let Self { context, route, .. } = self;
+        let gateway = &self.target.key;
         let (name, namespace) = (&decision.listener, &route.key.namespace);
         let path = format!("spec.listeners[{index}].allowedRoutes.namespaces");
         let allows = match allowed {
@@ -270,11 +275,11 @@ impl<'a> AttachmentContext<'a> {
                 if selector.match_labels.contains_key(Namespace::NAME_LABEL)
                     || selector.match_expressions.iter().any(|expression| expression.key == Namespace::NAME_LABEL) =>
             {
-                finding.fix(format!("move the Route to an allowed namespace, or change `{path}` in {}", self.named))
+                finding.fix(format!("move the Route to an allowed namespace, or change `{path}` in {}", self.target))
             }
             Some(AllowedNamespaces::Selector(selector)) => {
                 let labels = selector.match_labels.iter().map(|(name, value)| fix::label(name, value)).collect();
-                let labels = Fix::patch(&facts.subject("Namespace", &ObjectKey::cluster(namespace)), labels);
+                let labels = Fix::patch(&context.subject("Namespace", &ObjectKey::cluster(namespace)), labels);
                 if selector.match_expressions.is_empty() {
                     finding.fix(labels)
                 } else {
@@ -285,15 +290,15 @@ impl<'a> AttachmentContext<'a> {
                 let every = Fix::set(&self.named_subject(), &path, json!({"from": "All"}));
                 let every = every.with("to allow every namespace");
                 let keeps = if allowed == "Same" { vec![&*gateway.namespace, namespace] } else { vec![&**namespace] };
-                finding.fixes(self.only(&path, &keeps)).fix(every)
+                finding.fixes(self.allow_only(&path, &keeps)).fix(every)
             }
         };
         (summary, finding)
     }
 
     /// A fix that allows Routes from `namespaces` only; `None` if one of them is unknown.
-    fn only(&self, path: &str, namespaces: &[&str]) -> Option<Fix> {
-        let known = self.facts.outcome.resources.namespaces();
+    fn allow_only(&self, path: &str, namespaces: &[&str]) -> Option<Fix> {
+        let known = self.context.outcome.resources.namespaces();
         let is_named = |name: &&str| known.get(&ObjectKey::cluster(name)).is_some();
         let expression = json!([{"key": Namespace::NAME_LABEL, "operator": "In", "values": namespaces}]);
         let only = json!({"from": "Selector", "selector": {"matchExpressions": expression}});
@@ -306,20 +311,20 @@ impl<'a> AttachmentContext<'a> {
         let place = format!("spec.listeners[{index}]");
         let listener = self.listeners.get(index).map(|listener| &listener.listener);
         if let Some(ProtocolType::Other(word)) = listener.map(|listener| &listener.protocol) {
-            let summary = format!("listener {name} of {} has the unknown protocol {word}", self.named.key);
+            let summary = format!("listener {name} of {} has the unknown protocol {word}", self.target.key);
             let path = format!("{place}.protocol");
             let finding = catalogue::LISTENER_INVALID
                 .found(on_gateway.clone(), summary.clone())
                 .at(path.clone())
                 .fact("allowed", PROTOCOLS.join(", "));
             let finding = match similar(word, PROTOCOLS).first() {
-                Some(protocol) => finding.fix(Fix::set(&on_gateway, &path, *protocol).meaning(protocol)),
+                Some(protocol) => finding.fix(Fix::set(&on_gateway, &path, *protocol).did_you_mean(protocol)),
                 None => finding.fix(Fix::set(&on_gateway, &path, protocol_for(self.route.kind))),
             };
             return (summary, finding);
         }
         let allows = if allowed.is_empty() { "no kind".to_owned() } else { list(allowed, "and") };
-        let summary = format!("listener {name} of {} doesn't allow the kind {kind}", self.named.key);
+        let summary = format!("listener {name} of {} doesn't allow the kind {kind}", self.target.key);
         let (allows, asked) = (Fact::new("allowed", allows), Fact::new("asked", kind));
         if let Some(other) = self.other_listener() {
             // Another listener accepts this kind, so the Route names the wrong one.
@@ -333,7 +338,8 @@ impl<'a> AttachmentContext<'a> {
         let finding = Finding { evidence: vec![allows, asked], ..finding };
         let lists =
             |listener: &Listener| listener.allowed_routes.as_ref().is_some_and(|routes| !routes.kinds.is_empty());
-        let serves = |listener: &Listener| kinds::served(listener).is_some_and(|served| served.contains(&kind));
+        let serves =
+            |listener: &Listener| kinds::supported_route_kinds(listener).is_some_and(|served| served.contains(&kind));
         let finding = if listener.is_some_and(|listener| lists(listener) && serves(listener)) {
             let path = format!("{place}.allowedRoutes.kinds");
             let change = fix::append(&path, json!({"kind": kind}));
@@ -351,13 +357,13 @@ impl<'a> AttachmentContext<'a> {
         let port = match self.route.kind {
             kind if kind.is_http() => 80,
             kind => {
-                let manifest = self.facts.route_manifest(kind, &self.route.key);
+                let manifest = self.context.route_manifest(kind, &self.route.key);
                 let port = manifest.pointer("/spec/rules/0/backendRefs/0/port").and_then(Value::as_i64);
                 port.and_then(|port| i32::try_from(port).ok())?
             }
         };
-        let free = self.beside.iter().all(|listener| listener.listener.port != port);
-        let port = if free { port } else { free_port(self.facts, port)? };
+        let free = self.gateway_listeners.iter().all(|listener| listener.listener.port != port);
+        let port = if free { port } else { free_port(self.context, port)? };
         let name = (0..).map(|number| match number {
             0 => protocol.to_lowercase(),
             number => format!("{}-{number}", protocol.to_lowercase()),
@@ -369,30 +375,30 @@ impl<'a> AttachmentContext<'a> {
         if protocol == "TLS" {
             fields.insert("tls".to_owned(), json!({"mode": "Passthrough"}));
         }
-        if self.route.key.namespace != self.named.key.namespace {
+        if self.route.key.namespace != self.target.key.namespace {
             fields.insert("allowedRoutes".to_owned(), json!({"namespaces": {"from": "All"}}));
         }
         Some(Fix::patch(&self.named_subject(), vec![fix::append("spec.listeners", listener)]))
     }
 
     /// No listener has the name and port that the parentRef gives.
-    fn no_such_listener(&self, decisions: &[ListenerDecision]) -> Refusal {
-        let Self { named, parent, subject, path, .. } = self;
-        let gateway = &named.key;
+    fn no_such_listener(&self, decisions: &[ListenerDecision]) -> AttachmentRefusal {
+        let Self { target, parent, subject, path, .. } = self;
+        let gateway = &target.key;
         let all = list(decisions.iter().map(|listener| format!("{} ({})", listener.listener, listener.port)), "and");
         let seen = if decisions.is_empty() { "no listener at all".to_owned() } else { format!("listener {all}") };
         let of_section: Vec<&ListenerDecision> =
             decisions.iter().filter(|listener| listener.outcome != ListenerOutcome::OtherSection).collect();
         let (summary, finding) = match (&parent.parent.section_name, parent.parent.port, of_section.as_slice()) {
             (Some(section), _, []) => {
-                let summary = format!("{named} has no listener {section}");
+                let summary = format!("{target} has no listener {section}");
                 let path = format!("{path}.sectionName");
                 let finding = catalogue::NO_SUCH_SECTION
                     .found((*subject).clone(), format!("{summary}, which the parentRef names"))
                     .at(path.clone());
                 let near = similar(section, decisions.iter().map(|listener| listener.listener.as_str()));
                 let finding = match near.first() {
-                    Some(name) => finding.fix(Fix::set(subject, &path, *name).meaning(name)),
+                    Some(name) => finding.fix(Fix::set(subject, &path, *name).did_you_mean(name)),
                     None => finding.fixes(self.other_listener()),
                 };
                 (summary, finding.fix(Fix::remove(subject, &path).with("to attach to every listener")))
@@ -411,7 +417,7 @@ impl<'a> AttachmentContext<'a> {
                 (summary, finding)
             }
             (_, None, _) => {
-                let summary = format!("{named} has no listener");
+                let summary = format!("{target} has no listener");
                 let finding = catalogue::NO_SUCH_SECTION
                     .found((*subject).clone(), format!("{summary} the Route could attach to"))
                     .at(path.clone())
@@ -419,7 +425,7 @@ impl<'a> AttachmentContext<'a> {
                 (summary, finding)
             }
         };
-        Refusal { summary, findings: vec![finding.fact("seen", seen)] }
+        AttachmentRefusal { summary, findings: vec![finding.fact("seen", seen)] }
     }
 }
 
@@ -437,7 +443,7 @@ const fn protocol_for(kind: RouteKind) -> &'static str {
 }
 
 /// The hostname inside `wide` that is closest to `name`.
-fn inside(name: &str, wide: &str) -> String {
+fn closest_hostname_within(name: &str, wide: &str) -> String {
     match (wide.strip_prefix("*."), name.split('.').next()) {
         // A wildcard doesn't match the bare domain, so suggest the wildcard itself.
         (Some(domain), _) if domain == name => wide.to_owned(),
@@ -448,8 +454,8 @@ fn inside(name: &str, wide: &str) -> String {
 
 /// A port near `port` that isn't used by the proxy itself or by any Gateway's listener, since those would collide on
 /// one host. Prefers the familiar 8080 for 80 and 8443 for 443.
-pub(super) fn free_port(facts: &Facts<'_>, port: i32) -> Option<i32> {
-    let resources = &facts.outcome.resources;
+pub(super) fn free_port(context: &ExplainContext<'_>, port: i32) -> Option<i32> {
+    let resources = &context.outcome.resources;
     let of_gateways = resources.gateways().iter().flat_map(|gateway| &gateway.spec.listeners).map(|it| it.port);
     let of_sets = resources.listener_sets().iter().flat_map(|set| &set.spec.listeners).map(|it| it.port);
     let taken: BTreeSet<i32> = of_gateways.chain(of_sets).collect();
@@ -458,7 +464,7 @@ pub(super) fn free_port(facts: &Facts<'_>, port: i32) -> Option<i32> {
 }
 
 /// The listener's TLS mode; `None` if it doesn't use TLS.
-fn encryption(listener: &ListenerContext) -> Option<TlsModeType> {
+fn tls_mode(listener: &ListenerContext) -> Option<TlsModeType> {
     let Listener { protocol, tls, .. } = &listener.listener;
     let is_encrypted = matches!(protocol, ProtocolType::Https | ProtocolType::Tls);
     is_encrypted.then(|| tls.as_ref().and_then(|tls| tls.mode.clone()).unwrap_or(TlsModeType::Terminate))

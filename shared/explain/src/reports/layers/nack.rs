@@ -6,16 +6,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use gateway_translate::decision::{ParentOutcome, RouteFragment};
 use serde_json::Value;
 
-use crate::reports::facts::Facts;
+use crate::reports::facts::ExplainContext;
 use crate::reports::facts::provenance::fleets_of;
-use crate::reports::facts::sources::{Identity, needed};
-use crate::reports::report::Subject;
+use crate::reports::facts::sources::{KindAndKey, dependencies};
+use crate::reports::report::ReportedObject;
 
 /// The object that caused a rejection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Culprit {
     /// The object.
-    pub object: Subject,
+    pub object: ReportedObject,
     /// Its field, if that is known too.
     pub path: Option<String>,
     /// Whether this is the only possible cause: the error names the object, or contains a value that only this object
@@ -24,7 +24,7 @@ pub struct Culprit {
 }
 
 /// Shorter values match too many messages to prove anything.
-const TELLING: usize = 2;
+const MIN_EVIDENCE_LENGTH: usize = 2;
 
 /// The address that Envoy failed to bind because it is already in use, if `error` says so.
 pub fn taken_address(error: &str) -> Option<&str> {
@@ -34,18 +34,18 @@ pub fn taken_address(error: &str) -> Option<&str> {
 }
 
 /// The object in the fleet that caused Envoy's `error`.
-pub fn culprit(facts: &Facts<'_>, ir_key: &str, error: &str) -> Option<Culprit> {
-    let behind = behind(facts, ir_key);
+pub fn culprit(context: &ExplainContext<'_>, ir_key: &str, error: &str) -> Option<Culprit> {
+    let candidates = objects_in_fleet(context, ir_key);
     let mut named = Vec::new();
-    let mut holding: Vec<(usize, &Identity, String)> = Vec::new();
-    for object in &behind {
+    let mut holding: Vec<(usize, &KindAndKey, String)> = Vec::new();
+    for object in &candidates {
         let (kind, key) = object;
         let in_names = format!("{}/{}/{}/", kind.to_lowercase(), key.namespace, key.name);
         if error.contains(&in_names) {
             named.push((object, rule_in(error, &in_names)));
         }
         let quoted =
-            settings(facts, object).into_iter().filter_map(|(path, value)| longest_quoted(&value, path, error));
+            settings(context, object).into_iter().filter_map(|(path, value)| longest_quoted(&value, path, error));
         holding.extend(quoted.max_by_key(|(length, _)| *length).map(|(length, path)| (length, object, path)));
     }
     if let [(object, rule)] = named.as_slice() {
@@ -55,31 +55,35 @@ pub fn culprit(facts: &Facts<'_>, ir_key: &str, error: &str) -> Option<Culprit> 
             .filter(|(_, holder, path_)| holder == object && path.as_ref().is_none_or(|rule| path_.starts_with(rule)))
             .max_by_key(|(length, _, _)| *length)
             .map(|(_, _, path)| path.clone());
-        return Some(Culprit { object: facts.subject(&object.0, &object.1), path: finer.or(path), proven: true });
+        return Some(Culprit { object: context.subject(&object.0, &object.1), path: finer.or(path), proven: true });
     }
     let Some(longest) = holding.iter().map(|(length, _, _)| *length).max() else {
-        let by_a_word = by_a_word(facts, &behind, error);
+        let by_a_word = culprit_by_word(context, &candidates, error);
         // Hand-written patches are the most likely source of configuration that Envoy can't parse.
-        let patch = if by_a_word.as_ref().is_some_and(|it| it.proven) { None } else { patch(facts, &behind, error) };
+        let patch = if by_a_word.as_ref().is_some_and(|it| it.proven) {
+            None
+        } else {
+            culprit_patch(context, &candidates, error)
+        };
         return patch.or(by_a_word);
     };
     let mut best = holding.iter().filter(|(length, _, _)| *length == longest);
     let (_, (kind, key), path) = best.next()?;
-    Some(Culprit { object: facts.subject(kind, key), path: Some(path.clone()), proven: best.next().is_none() })
+    Some(Culprit { object: context.subject(kind, key), path: Some(path.clone()), proven: best.next().is_none() })
 }
 
 /// The Routes and policies whose values can end up in the fleet's configuration.
-pub fn behind(facts: &Facts<'_>, ir_key: &str) -> BTreeSet<Identity> {
-    let routes = facts.outcome.translation.routes.values().filter(|route| is_in(route, ir_key));
+pub fn objects_in_fleet(context: &ExplainContext<'_>, ir_key: &str) -> BTreeSet<KindAndKey> {
+    let routes = context.outcome.translation.routes.values().filter(|route| is_in(route, ir_key));
     let routes = routes.map(|route| (route.kind.kind().to_owned(), route.key.clone()));
-    let policies = facts.outcome.resources.raw_objects().iter();
-    let policies = policies.filter(|policy| fleets_of(facts, policy).iter().any(|key| **key == *ir_key));
+    let policies = context.outcome.resources.raw_objects().iter();
+    let policies = policies.filter(|policy| fleets_of(context, policy).iter().any(|key| **key == *ir_key));
     routes.chain(policies.map(|policy| (policy.id.kind.names().kind.to_owned(), policy.id.key.clone()))).collect()
 }
 
 /// An object's values with their paths: its whole `spec`, or the values that its JSON patches insert.
-fn settings(facts: &Facts<'_>, (kind, key): &Identity) -> Vec<(String, Value)> {
-    let manifest = facts.outcome.resources.get(kind, key).and_then(|object| object.manifest().ok());
+fn settings(context: &ExplainContext<'_>, (kind, key): &KindAndKey) -> Vec<(String, Value)> {
+    let manifest = context.outcome.resources.get(kind, key).and_then(|object| object.manifest().ok());
     let Some(spec) = manifest.and_then(|mut manifest| manifest.get_mut("spec").map(Value::take)) else {
         return Vec::new();
     };
@@ -95,62 +99,64 @@ fn settings(facts: &Facts<'_>, (kind, key): &Identity) -> Vec<(String, Value)> {
 }
 
 /// The JSON patch that targets a resource named in Envoy's `error`.
-fn patch(facts: &Facts<'_>, behind: &BTreeSet<Identity>, error: &str) -> Option<Culprit> {
-    behind.iter().find_map(|(kind, key)| {
-        let policy = facts.outcome.resources.raw_objects().get(kind, key)?;
+fn culprit_patch(context: &ExplainContext<'_>, candidates: &BTreeSet<KindAndKey>, error: &str) -> Option<Culprit> {
+    candidates.iter().find_map(|(kind, key)| {
+        let policy = context.outcome.resources.raw_objects().get(kind, key)?;
         let patches = policy.spec.get("jsonPatches")?.as_array()?;
         let is_of_it =
-            |patch: &Value| patch.get("name").and_then(Value::as_str).is_some_and(|name| quotes(error, name));
+            |patch: &Value| patch.get("name").and_then(Value::as_str).is_some_and(|name| contains_word(error, name));
         let path = format!("spec.jsonPatches[{}]", patches.iter().position(is_of_it)?);
-        Some(Culprit { object: facts.subject(kind, key), path: Some(path), proven: false })
+        Some(Culprit { object: context.subject(kind, key), path: Some(path), proven: false })
     })
 }
 
 /// Finds the culprit by a word that it shares with Envoy's `error`, using the word that the fewest of the fleet's
 /// objects contain.
-fn by_a_word(facts: &Facts<'_>, behind: &BTreeSet<Identity>, error: &str) -> Option<Culprit> {
-    let said: BTreeSet<&str> = words(error).collect();
-    let mut objects = behind.clone();
-    objects.extend(needed(facts, behind.iter().cloned().collect()));
-    let mut holders: BTreeMap<String, Vec<(&Identity, String)>> = BTreeMap::new();
+fn culprit_by_word(context: &ExplainContext<'_>, candidates: &BTreeSet<KindAndKey>, error: &str) -> Option<Culprit> {
+    let error_words: BTreeSet<&str> = words(error).collect();
+    let mut objects = candidates.clone();
+    objects.extend(dependencies(context, candidates.iter().cloned().collect()));
+    let mut holders: BTreeMap<String, Vec<(&KindAndKey, String)>> = BTreeMap::new();
     for object in &objects {
         let mut found = BTreeMap::new();
-        settings(facts, object).into_iter().for_each(|(path, value)| words_in(&value, path, &said, &mut found));
+        settings(context, object)
+            .into_iter()
+            .for_each(|(path, value)| words_in(&value, path, &error_words, &mut found));
         found.into_iter().for_each(|(word, path)| holders.entry(word).or_default().push((object, path)));
     }
     let (word, holders) =
-        holders.iter().min_by_key(|(word, holders)| (!is_coined(word), holders.len(), Reverse(word.len())))?;
+        holders.iter().min_by_key(|(word, holders)| (!looks_user_defined(word), holders.len(), Reverse(word.len())))?;
     let ((kind, key), path) = holders.first()?;
-    let proven = holders.len() == 1 && is_coined(word);
-    Some(Culprit { object: facts.subject(kind, key), path: Some(path.clone()), proven })
+    let proven = holders.len() == 1 && looks_user_defined(word);
+    Some(Culprit { object: context.subject(kind, key), path: Some(path.clone()), proven })
 }
 
 /// The words of a text that are long enough to be significant.
 fn words(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|c: char| !c.is_alphanumeric() && c != '_' && c != '-').filter(|word| word.len() > TELLING)
+    text.split(|c: char| !c.is_alphanumeric() && c != '_' && c != '-').filter(|word| word.len() > MIN_EVIDENCE_LENGTH)
 }
 
 /// Whether a word looks user-defined rather than like Envoy's own wording: it has a digit, underscore or capital after
 /// its first character.
-fn is_coined(word: &str) -> bool {
+fn looks_user_defined(word: &str) -> bool {
     word.chars().skip(1).any(|c| c.is_uppercase() || c.is_ascii_digit() || c == '_')
 }
 
-/// Collects the words of `said` that occur in `value`, each with the first field that contains it.
-fn words_in(value: &Value, path: String, said: &BTreeSet<&str>, found: &mut BTreeMap<String, String>) {
+/// Collects the words of `error_words` that occur in `value`, each with the first field that contains it.
+fn words_in(value: &Value, path: String, error_words: &BTreeSet<&str>, found: &mut BTreeMap<String, String>) {
     match value {
         Value::String(text) => {
-            for word in words(text).filter(|word| said.contains(word)) {
+            for word in words(text).filter(|word| error_words.contains(word)) {
                 found.entry(word.to_owned()).or_insert_with(|| path.clone());
             }
         }
         Value::Array(items) => {
             let items = items.iter().enumerate();
-            items.for_each(|(index, item)| words_in(item, format!("{path}[{index}]"), said, found));
+            items.for_each(|(index, item)| words_in(item, format!("{path}[{index}]"), error_words, found));
         }
         Value::Object(fields) => {
-            let fields = fields.iter().filter(|(name, _)| is_telling(name));
-            fields.for_each(|(name, item)| words_in(item, format!("{path}.{name}"), said, found));
+            let fields = fields.iter().filter(|(name, _)| holds_user_text(name));
+            fields.for_each(|(name, item)| words_in(item, format!("{path}.{name}"), error_words, found));
         }
         Value::Null | Value::Bool(_) | Value::Number(_) => {}
     }
@@ -160,7 +166,8 @@ fn words_in(value: &Value, path: String, said: &BTreeSet<&str>, found: &mut BTre
 fn is_in(route: &RouteFragment, ir_key: &str) -> bool {
     route.parents.iter().any(|parent| {
         matches!(&parent.outcome, ParentOutcome::Ours { ir_key: key, .. } if &**key == ir_key)
-            && (parent.attachments().any(|(_, _, routes)| !routes.is_empty()) || parent.below_http().next().is_some())
+            && (parent.attachments().any(|(_, _, routes)| !routes.is_empty())
+                || parent.layer4_routes().next().is_some())
     })
 }
 
@@ -174,7 +181,9 @@ fn rule_in(error: &str, in_names: &str) -> Option<usize> {
 /// The length and path of the longest string in `value` that occurs in `error`.
 fn longest_quoted(value: &Value, path: String, error: &str) -> Option<(usize, String)> {
     match value {
-        Value::String(text) => (text.len() >= TELLING && quotes(error, text)).then_some((text.len(), path)),
+        Value::String(text) => {
+            (text.len() >= MIN_EVIDENCE_LENGTH && contains_word(error, text)).then_some((text.len(), path))
+        }
         Value::Array(items) => items
             .iter()
             .enumerate()
@@ -182,7 +191,7 @@ fn longest_quoted(value: &Value, path: String, error: &str) -> Option<(usize, St
             .max_by_key(|(length, _)| *length),
         Value::Object(fields) => fields
             .iter()
-            .filter(|(name, _)| is_telling(name))
+            .filter(|(name, _)| holds_user_text(name))
             .filter_map(|(name, item)| longest_quoted(item, format!("{path}.{name}"), error))
             .max_by_key(|(length, _)| *length),
         Value::Null | Value::Bool(_) | Value::Number(_) => None,
@@ -190,7 +199,7 @@ fn longest_quoted(value: &Value, path: String, error: &str) -> Option<(usize, St
 }
 
 /// Whether a field holds user-defined text that can appear in Envoy's errors.
-fn is_telling(field: &str) -> bool {
+fn holds_user_text(field: &str) -> bool {
     const OTHERS: [&str; 10] = [
         "parentRefs",
         "targetRef",
@@ -207,7 +216,7 @@ fn is_telling(field: &str) -> bool {
 }
 
 /// Whether `text` occurs in `error` on word boundaries.
-fn quotes(error: &str, text: &str) -> bool {
+fn contains_word(error: &str, text: &str) -> bool {
     error.match_indices(text).any(|(at, _)| {
         let before = error.get(..at).and_then(|before| before.chars().next_back());
         let after = error.get(at + text.len()..).and_then(|after| after.chars().next());
@@ -229,7 +238,7 @@ mod tests {
     use gateway_pipeline as pipeline;
 
     #[test]
-    fn policies_can_be_to_blame_too() {
+    fn nack_is_traced_to_a_security_policy_or_a_patch_policy() {
         const MANIFESTS: &str = r#"
 apiVersion: gateway.networking.k8s.io/v1
 kind: GatewayClass
@@ -267,9 +276,9 @@ spec:
         let resources = decode::manifests("f", MANIFESTS).objects.into_iter().map(|found| found.object).collect();
         let outcome = pipeline::run(&resources, &Config::default(), &mut pipeline::Cache::default());
         let sources = Sources::default();
-        let facts = Facts::new(&outcome, &sources, None);
+        let context = ExplainContext::new(&outcome, &sources, None);
         let blamed = |error: &str| {
-            culprit(&facts, "shop/edge", error)
+            culprit(&context, "shop/edge", error)
                 .map(|it| (it.object.to_string(), it.path.unwrap_or_default(), it.proven))
         };
         let policy = "SecurityPolicy shop/guard".to_owned();
@@ -281,7 +290,7 @@ spec:
     }
 
     #[test]
-    fn the_longest_text_that_envoy_quotes_is_the_field() {
+    fn field_with_the_longest_value_in_the_nack_is_blamed() {
         let spec = serde_json::json!({
             "parentRefs": [{"name": "a("}],
             "rules": [
@@ -295,32 +304,33 @@ spec:
     }
 
     #[test]
-    fn a_word_of_somebodys_own_is_found_where_it_stands() {
+    fn words_of_a_nack_are_located_in_the_spec_and_user_defined_ones_marked() {
         let error = "Not supported field in StreamInfo: NOSUCH";
         let spec =
             serde_json::json!({"type": "NOSUCH", "accessLog": [{"format": "a field"}, {"format": "%NOSUCH(x)%"}]});
         let mut found = BTreeMap::new();
         words_in(&spec, "spec".to_owned(), &words(error).collect(), &mut found);
-        let found: Vec<_> = found.iter().map(|(word, path)| (word.as_str(), path.as_str(), is_coined(word))).collect();
+        let found: Vec<_> =
+            found.iter().map(|(word, path)| (word.as_str(), path.as_str(), looks_user_defined(word))).collect();
         assert_eq!(found, [("NOSUCH", "spec.accessLog[1].format", true), ("field", "spec.accessLog[0].format", false)]);
     }
 
     #[test]
-    fn a_port_that_is_taken_is_named() {
+    fn taken_address_is_parsed_only_from_address_in_use_errors() {
         let error = "Error adding/updating listener(s) l: cannot bind '0.0.0.0:10080': Address already in use\n";
         assert_eq!(taken_address(error), Some("0.0.0.0:10080"));
         assert_eq!(taken_address("cannot bind '0.0.0.0:80': Permission denied"), None);
     }
 
     #[test]
-    fn part_of_a_longer_word_is_no_quote() {
-        assert!(quotes("invalid domain shop.example.com", "shop.example.com"));
-        assert!(!quotes("invalid domain workshop", "shop"));
-        assert!(!quotes("cluster cart-v2 is unknown", "cart"));
+    fn value_matches_a_nack_only_on_word_boundaries() {
+        assert!(contains_word("invalid domain shop.example.com", "shop.example.com"));
+        assert!(!contains_word("invalid domain workshop", "shop"));
+        assert!(!contains_word("cluster cart-v2 is unknown", "cart"));
     }
 
     #[test]
-    fn the_rule_is_read_from_a_generated_name() {
+    fn rule_index_is_parsed_from_a_route_name_in_a_nack() {
         assert_eq!(rule_in("bad route httproute/shop/r/rule/12/match/0/*", "httproute/shop/r/"), Some(12));
         assert_eq!(rule_in("nothing", "httproute/shop/r/"), None);
     }

@@ -10,21 +10,25 @@ use gateway_translate::fleets::classes::ClassDecision;
 use gateway_translate::parent::Parent;
 use serde_json::{Value, json};
 
-use crate::reports::facts::Facts;
-use crate::reports::findings::{self as catalogue, Definition};
+use crate::reports::facts::ExplainContext;
+use crate::reports::findings::{self as catalogue, FindingType};
 use crate::reports::fix::Fix;
-use crate::reports::question::Kind;
-use crate::reports::report::{Finding, Subject};
+use crate::reports::question::ExplainKind;
+use crate::reports::report::{Finding, ReportedObject};
 use crate::reports::words::list;
 
 /// The maximum number of candidate objects to suggest.
-const OFFERED: usize = 3;
+const MAX_SUGGESTIONS: usize = 3;
 
 /// Fixes that attach a Route to a candidate Gateway, through the parentRef at `index` or a new one.
-pub(super) fn gateways_to_name(facts: &Facts<'_>, route: &Subject, index: Option<usize>) -> Vec<Fix> {
-    let translation = &facts.outcome.translation;
-    let all = facts.outcome.resources.gateways().iter().map(|gateway| gateway.key());
-    let ours = facts.nameable(Kind::Gateway.plural(), all.filter(|key| translation.gateway(key).is_some()));
+pub(super) fn attach_to_gateway_fixes(
+    context: &ExplainContext<'_>,
+    route: &ReportedObject,
+    index: Option<usize>,
+) -> Vec<Fix> {
+    let translation = &context.outcome.translation;
+    let all = context.outcome.resources.gateways().iter().map(|gateway| gateway.key());
+    let ours = context.visible(ExplainKind::Gateway.plural(), all.filter(|key| translation.gateway(key).is_some()));
     let named = |key: &ObjectKey| {
         let reference = json!({"name": &*key.name, "namespace": &*key.namespace});
         let fix = match index {
@@ -36,66 +40,66 @@ pub(super) fn gateways_to_name(facts: &Facts<'_>, route: &Subject, index: Option
     if ours.is_empty() {
         return vec!["create a Gateway, and add it to `spec.parentRefs`".into()];
     }
-    ours.iter().take(OFFERED).map(named).collect()
+    ours.iter().take(MAX_SUGGESTIONS).map(named).collect()
 }
 
 /// The finding, with suggestions, that the Gateway named by `reference` at `path` of `subject` doesn't exist.
 pub(super) fn no_such_gateway(
-    facts: &Facts<'_>,
-    subject: &Subject,
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
     path: &str,
     reference: &ParentReference,
     gateway: &ObjectKey,
 ) -> (String, Finding) {
     let summary = format!("there is no Gateway {gateway}");
     let finding = catalogue::NO_SUCH_GATEWAY.found(subject.clone(), summary.clone()).at(path);
-    (summary, gateway_hints(facts, subject, path, reference, gateway, finding))
+    (summary, gateway_hints(context, subject, path, reference, gateway, finding))
 }
 
 /// Adds suggestions to the finding for a missing Gateway.
 fn gateway_hints(
-    facts: &Facts<'_>,
-    route: &Subject,
+    context: &ExplainContext<'_>,
+    route: &ReportedObject,
     path: &str,
     reference: &ParentReference,
     gateway: &ObjectKey,
     finding: Finding,
 ) -> Finding {
-    if route.kind != ListenerSet::KIND && facts.outcome.resources.listener_sets().get(gateway).is_some() {
+    if route.kind != ListenerSet::KIND && context.outcome.resources.listener_sets().get(gateway).is_some() {
         let kind = format!("{path}.kind");
         let finding = finding.at(kind.clone()).fact("seen", format!("ListenerSet {gateway}"));
-        return finding.fix(Fix::set(route, &kind, ListenerSet::KIND).meaning(ListenerSet::KIND));
+        return finding.fix(Fix::set(route, &kind, ListenerSet::KIND).did_you_mean(ListenerSet::KIND));
     }
-    let all = facts.outcome.resources.gateways().iter().map(|gateway| gateway.key());
-    let gateways = facts.nameable(Kind::Gateway.plural(), all);
+    let all = context.outcome.resources.gateways().iter().map(|gateway| gateway.key());
+    let gateways = context.visible(ExplainKind::Gateway.plural(), all);
     let elsewhere = gateways.iter().find(|other| other.name == gateway.name);
     if let Some(other) = elsewhere {
-        let said = if reference.namespace.is_some() { "names another namespace" } else { "names no namespace" };
+        let mismatch = if reference.namespace.is_some() { "names another namespace" } else { "names no namespace" };
         let namespace = Fix::set(route, &format!("{path}.namespace"), &*other.namespace);
         return finding
             .at(format!("{path}.namespace"))
-            .fact("seen", format!("Gateway {other}; the parentRef {said}"))
+            .fact("seen", format!("Gateway {other}; the parentRef {mismatch}"))
             .fix(namespace.with(&format!("if you meant Gateway {other}")));
     }
     let finding = finding.at(format!("{path}.name"));
     let near = similar(&gateway.name, gateways.iter().filter(|o| o.namespace == gateway.namespace).map(|o| &*o.name));
     if let Some(name) = near.first() {
-        return finding.fix(Fix::set(route, &format!("{path}.name"), *name).meaning(name));
+        return finding.fix(Fix::set(route, &format!("{path}.name"), *name).did_you_mean(name));
     }
     let finding = match gateways.len() {
-        0 => finding.fact("seen", facts.none_of("Gateway")),
+        0 => finding.fact("seen", context.no_object_message("Gateway")),
         _ => finding.fact("seen", format!("Gateway {}", list(gateways.iter().map(ToString::to_string), "and"))),
     };
     let other = |key: &ObjectKey| {
         let reference = json!({"name": &*key.name, "namespace": &*key.namespace});
         Fix::set(route, path, reference).with(&format!("if you meant Gateway {key}"))
     };
-    let others: Vec<Fix> = gateways.iter().take(OFFERED).map(other).collect();
+    let others: Vec<Fix> = gateways.iter().take(MAX_SUGGESTIONS).map(other).collect();
     finding.fixes(others).fix(format!("create Gateway {gateway}"))
 }
 
 /// Why the ListenerSet `key` isn't attached to a Gateway; `None` if it is.
-pub(in crate::reports) fn unattached_set(facts: &Facts<'_>, key: &ObjectKey) -> Option<(String, Finding)> {
+pub(in crate::reports) fn unattached_set(facts: &ExplainContext<'_>, key: &ObjectKey) -> Option<(String, Finding)> {
     let set = facts.outcome.resources.listener_sets().get(key)?;
     let subject = facts.subject(ListenerSet::KIND, key);
     let Some(gateway) = set.gateway() else {
@@ -103,16 +107,16 @@ pub(in crate::reports) fn unattached_set(facts: &Facts<'_>, key: &ObjectKey) -> 
         let finding = catalogue::PARENT_KIND_NOT_SERVED.found(subject, words.clone()).at("spec.parentRef.kind");
         return Some((words, finding.fix("refer to a Gateway in `spec.parentRef`")));
     };
-    let Some(context) = facts.outcome.translation.gateway(&gateway) else {
+    let Some(gateway_context) = facts.outcome.translation.gateway(&gateway) else {
         return Some(match facts.outcome.resources.gateways().get(&gateway) {
             Some(other) => foreign_class(facts, &gateway, &other.spec.gateway_class_name),
             None => no_such_gateway(facts, &subject, "spec.parentRef", &set.spec.parent_ref, &gateway),
         });
     };
-    if context.failed.is_some() {
+    if gateway_context.failed.is_some() {
         return Some((format!("Gateway {gateway} can't be used"), failed_gateway(facts, &gateway)));
     }
-    if context.has(&Parent::listener_set(key.clone())) {
+    if gateway_context.has(&Parent::listener_set(key.clone())) {
         return None;
     }
     let words = format!("Gateway {gateway} doesn't allow ListenerSets from namespace {}", key.namespace);
@@ -129,36 +133,40 @@ pub(in crate::reports) fn unattached_set(facts: &Facts<'_>, key: &ObjectKey) -> 
 }
 
 /// Why a Gateway's class isn't served: it belongs to another controller, doesn't exist, or is ours but not accepted.
-pub(in crate::reports) fn foreign_class(facts: &Facts<'_>, gateway: &ObjectKey, class: &str) -> (String, Finding) {
-    let resources = &facts.outcome.resources;
-    let on_gateway = facts.subject("Gateway", gateway);
+pub(in crate::reports) fn foreign_class(
+    context: &ExplainContext<'_>,
+    gateway: &ObjectKey,
+    class: &str,
+) -> (String, Finding) {
+    let resources = &context.outcome.resources;
+    let on_gateway = context.subject("Gateway", gateway);
     let path = "spec.gatewayClassName";
-    let is_real = |name: &&str| !facts.is_stand_in(Kind::GatewayClass.row(), &ObjectKey::cluster(name));
-    let classes: Vec<&str> = facts.outcome.translation.classes.keys().map(|name| &**name).filter(is_real).collect();
+    let is_real = |name: &&str| !context.is_stand_in(ExplainKind::GatewayClass.row(), &ObjectKey::cluster(name));
+    let classes: Vec<&str> = context.outcome.translation.classes.keys().map(|name| &**name).filter(is_real).collect();
     let near = similar(class, classes.iter().copied());
     let Some(object) = resources.gateway_classes().get(&ObjectKey::new("", class)) else {
         let finding = catalogue::NO_SUCH_CLASS
             .found(on_gateway.clone(), format!("Gateway {gateway} refers to GatewayClass {class}, which doesn't exist"))
             .at(path);
         let finding = match near.first() {
-            Some(name) => finding.fix(Fix::set(&on_gateway, path, *name).meaning(name)),
-            None => finding.fixes(classes.iter().take(OFFERED).map(|name| Fix::set(&on_gateway, path, *name))),
+            Some(name) => finding.fix(Fix::set(&on_gateway, path, *name).did_you_mean(name)),
+            None => finding.fixes(classes.iter().take(MAX_SUGGESTIONS).map(|name| Fix::set(&on_gateway, path, *name))),
         };
         let finding = finding.fix(Fix::create(json!({
             "apiVersion": "gateway.networking.k8s.io/v1",
             "kind": "GatewayClass",
             "metadata": {"name": class},
-            "spec": {"controllerName": facts.outcome.config.controller_name},
+            "spec": {"controllerName": context.outcome.config.controller_name},
         })));
         return (format!("Gateway {gateway} has a class that doesn't exist: {class}"), finding);
     };
-    if facts.outcome.translation.classes.contains_key(class) {
-        return (format!("GatewayClass {class} of Gateway {gateway} isn't accepted"), refused_class(facts, class));
+    if context.outcome.translation.classes.contains_key(class) {
+        return (format!("GatewayClass {class} of Gateway {gateway} isn't accepted"), refused_class(context, class));
     }
     let controller = &object.spec.controller_name;
-    let ours = &facts.outcome.config.controller_name;
+    let ours = &context.outcome.config.controller_name;
     if is_misspelling(controller, ours) {
-        let subject = facts.subject("GatewayClass", &ObjectKey::new("", class));
+        let subject = context.subject("GatewayClass", &ObjectKey::new("", class));
         let finding = catalogue::FOREIGN_CLASS
             .found(subject.clone(), format!("its controllerName {controller} looks like a misspelling of {ours}"))
             .at("spec.controllerName")
@@ -170,7 +178,7 @@ pub(in crate::reports) fn foreign_class(facts: &Facts<'_>, gateway: &ObjectKey, 
     }
     if classes.is_empty() {
         // No class is ours: either this one was meant to be, or the configuration has the wrong controller name.
-        let subject = facts.subject("GatewayClass", &ObjectKey::cluster(class));
+        let subject = context.subject("GatewayClass", &ObjectKey::cluster(class));
         let finding = catalogue::FOREIGN_CLASS
             .found(
                 subject.clone(),
@@ -196,7 +204,7 @@ pub(in crate::reports) fn foreign_class(facts: &Facts<'_>, gateway: &ObjectKey, 
         .fixes(
             classes
                 .iter()
-                .take(OFFERED)
+                .take(MAX_SUGGESTIONS)
                 .map(|name| Fix::set(&on_gateway, path, *name).with("to serve it with this controller")),
         )
         .fix(format!("otherwise check {controller}: the agent writes no status for objects of other controllers"));
@@ -204,9 +212,9 @@ pub(in crate::reports) fn foreign_class(facts: &Facts<'_>, gateway: &ObjectKey, 
 }
 
 /// The controller of GatewayClass `class`, if the class exists and is clearly not meant for us.
-pub(in crate::reports) fn other_controller<'f>(facts: &Facts<'f>, class: &str) -> Option<&'f str> {
-    let controller = &facts.outcome.resources.gateway_classes().get(&ObjectKey::cluster(class))?.spec.controller_name;
-    let ours = &facts.outcome.config.controller_name;
+pub(in crate::reports) fn other_controller<'f>(context: &ExplainContext<'f>, class: &str) -> Option<&'f str> {
+    let controller = &context.outcome.resources.gateway_classes().get(&ObjectKey::cluster(class))?.spec.controller_name;
+    let ours = &context.outcome.config.controller_name;
     (**controller != **ours && !is_misspelling(controller, ours)).then_some(controller)
 }
 
@@ -216,14 +224,14 @@ fn is_misspelling(controller: &str, ours: &str) -> bool {
 }
 
 /// The finding on an EnvoyProxy that can't be used, if `faults` of it are known.
-fn broken_proxy(
-    facts: &Facts<'_>,
-    what: Definition,
+fn invalid_envoy_proxy(
+    context: &ExplainContext<'_>,
+    what: FindingType,
     proxy: Option<ObjectKey>,
     faults: &[Diagnostic],
 ) -> Option<Finding> {
     let (proxy, fault) = (proxy?, faults.first()?);
-    let (subject, path) = (facts.subject("EnvoyProxy", &proxy), fault.path.to_string());
+    let (subject, path) = (context.subject("EnvoyProxy", &proxy), fault.path.to_string());
     let finding = what
         .found(subject.clone(), format!("EnvoyProxy {proxy} can't be used: {fault}"))
         .at(path.clone())
@@ -233,30 +241,32 @@ fn broken_proxy(
 }
 
 /// The finding on a class of ours that isn't accepted.
-pub(in crate::reports) fn refused_class(facts: &Facts<'_>, class: &str) -> Finding {
-    let decision = facts.outcome.translation.classes.get(class);
+pub(in crate::reports) fn refused_class(context: &ExplainContext<'_>, class: &str) -> Finding {
+    let decision = context.outcome.translation.classes.get(class);
     let proxy = decision.and_then(|decision| decision.envoy_proxy.as_ref()).map(|proxy| proxy.key());
     let faults = decision.map(|decision| decision.envoy_proxy_faults.as_slice()).unwrap_or_default();
-    if let Some(finding) = broken_proxy(facts, catalogue::CLASS_NOT_ACCEPTED, proxy, faults) {
+    if let Some(finding) = invalid_envoy_proxy(context, catalogue::CLASS_NOT_ACCEPTED, proxy, faults) {
         return finding;
     }
     let cause =
         decision.and_then(ClassDecision::refusal).map_or_else(|| "it isn't accepted".to_owned(), |fault| fault.message);
-    let subject = facts.subject("GatewayClass", &ObjectKey::new("", class));
+    let subject = context.subject("GatewayClass", &ObjectKey::new("", class));
     let finding = catalogue::CLASS_NOT_ACCEPTED.found(subject.clone(), cause).at("spec.parametersRef");
-    let asked = decision.and_then(|decision| decision.class.spec.parameters_ref.as_ref());
-    let proxies = facts.outcome.resources.envoy_proxies();
-    let wanted = asked.map(|asked| ObjectKey::new(asked.namespace.as_deref().unwrap_or_default(), &asked.name));
+    let parameters_ref = decision.and_then(|decision| decision.class.spec.parameters_ref.as_ref());
+    let proxies = context.outcome.resources.envoy_proxies();
+    let wanted = parameters_ref.map(|parameters_ref| {
+        ObjectKey::new(parameters_ref.namespace.as_deref().unwrap_or_default(), &parameters_ref.name)
+    });
     // The EnvoyProxy may exist but be referenced with the wrong group or kind.
     if let Some(wanted) = wanted {
-        let there = facts.nameable("envoyproxies", proxies.iter().map(|proxy| proxy.key()));
+        let there = context.visible("envoyproxies", proxies.iter().map(|proxy| proxy.key()));
         let near = similar(&wanted.name, there.iter().map(|key| &*key.name));
         if let Some(key) = near.first().and_then(|name| there.iter().find(|key| &*key.name == *name)) {
             let reference = json!({
                 "group": "gateway.envoyproxy.io", "kind": "EnvoyProxy", "name": &*key.name, "namespace": &*key.namespace,
             });
             let fix = Fix::set(&subject, "spec.parametersRef", reference);
-            return finding.fix(fix.meaning(&format!("EnvoyProxy {key}")));
+            return finding.fix(fix.did_you_mean(&format!("EnvoyProxy {key}")));
         }
     }
     finding
@@ -265,15 +275,19 @@ pub(in crate::reports) fn refused_class(facts: &Facts<'_>, class: &str) -> Findi
 }
 
 /// The finding on a Gateway of ours that can't be used.
-pub(in crate::reports) fn failed_gateway(facts: &Facts<'_>, gateway: &ObjectKey) -> Finding {
-    let context = facts.outcome.translation.gateway(gateway);
-    let fault = context.and_then(|context| context.failed.as_ref().or(context.rejected.as_ref()));
-    let faults = context.map(|context| context.own_envoy_proxy_faults.as_slice()).unwrap_or_default();
-    let proxy = context.and_then(|context| context.own_envoy_proxy.clone());
-    if let Some(finding) = broken_proxy(facts, catalogue::GATEWAY_NOT_USABLE, proxy, faults) {
+pub(in crate::reports) fn failed_gateway(facts: &ExplainContext<'_>, gateway: &ObjectKey) -> Finding {
+    let gateway_context = facts.outcome.translation.gateway(gateway);
+    let fault = gateway_context
+        .and_then(|gateway_context| gateway_context.failed.as_ref().or(gateway_context.rejected.as_ref()));
+    let faults =
+        gateway_context.map(|gateway_context| gateway_context.own_envoy_proxy_faults.as_slice()).unwrap_or_default();
+    let proxy = gateway_context.and_then(|gateway_context| gateway_context.own_envoy_proxy.clone());
+    if let Some(finding) = invalid_envoy_proxy(facts, catalogue::GATEWAY_NOT_USABLE, proxy, faults) {
         return finding;
     }
-    let class = context.map(|context| context.gateway.spec.gateway_class_name.as_str()).unwrap_or_default();
+    let class = gateway_context
+        .map(|gateway_context| gateway_context.gateway.spec.gateway_class_name.as_str())
+        .unwrap_or_default();
     let refused = facts.outcome.translation.classes.get(class).is_some_and(|class| class.fault.is_some());
     if refused && fault.is_some_and(|fault| fault.path.to_string() == "spec.gatewayClassName") {
         return refused_class(facts, class);
@@ -286,7 +300,8 @@ pub(in crate::reports) fn failed_gateway(facts: &Facts<'_>, gateway: &ObjectKey)
         return finding.fix("correct the Gateway, or the EnvoyProxy it refers to");
     };
     let finding = finding.at(path.clone()).fix(format!("correct `{path}` of Gateway {gateway}"));
-    let manifest = context.map_or(Value::Null, |context| crate::reports::facts::manifest_of(context.gateway.as_ref()));
+    let manifest = gateway_context
+        .map_or(Value::Null, |gateway_context| crate::reports::facts::manifest_of(gateway_context.gateway.as_ref()));
     match crate::reports::facts::value_at(&manifest, &path) {
         Some(_) => finding.fix(Fix::remove(&subject, &path).with("if it isn't needed")),
         None => finding,

@@ -9,9 +9,9 @@ use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_translate::decision::{FaultCondition, ParentDecision, RouteFault, RouteFragment};
 use serde_json::{Value, json};
 
-use super::remedy::{self, grant};
-use crate::reports::facts::{Facts, manifest_of, reference_at, value_at};
-use crate::reports::findings::{self as catalogue, Definition};
+use super::remedy::{self, create_grant};
+use crate::reports::facts::{ExplainContext, manifest_of, reference_at, value_at};
+use crate::reports::findings::{self as catalogue, FindingType};
 use crate::reports::fix::{self, Fix};
 use crate::reports::report::Finding;
 
@@ -19,7 +19,7 @@ use crate::reports::report::Finding;
 const REF_NOT_PERMITTED: &str = "RefNotPermitted";
 
 /// What a fault refers to.
-struct Reference {
+struct FaultyReference {
     group: String,
     kind: String,
     key: ObjectKey,
@@ -29,52 +29,63 @@ struct Reference {
 }
 
 /// References that a ReferenceGrant would have to permit (layer 1).
-pub(super) fn not_permitted(facts: &Facts<'_>, route: &RouteFragment, parent: &ParentDecision) -> Vec<Finding> {
+pub(super) fn not_permitted(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    parent: &ParentDecision,
+) -> Vec<Finding> {
     let faults = parent.faults.iter().filter(|fault| fault.diagnostic.reason == REF_NOT_PERMITTED);
-    findings(facts, route, faults, |fault, reference| {
-        let (finding, reference) = (found(facts, route, fault, catalogue::REFERENCE_NOT_PERMITTED), reference?);
-        let Reference { group, kind, key, port: _, path: _ } = reference;
-        Some(finding.fact("refers to", format!("{kind} {key}, from namespace {}", route.key.namespace)).fix(grant(
-            &key.namespace,
-            ("gateway.networking.k8s.io", route.kind.kind(), &route.key.namespace),
-            (&group, &kind, &key.name),
-        )))
+    findings(context, route, faults, |fault, reference| {
+        let (finding, reference) =
+            (fault_finding(context, route, fault, catalogue::REFERENCE_NOT_PERMITTED), reference?);
+        let FaultyReference { group, kind, key, port: _, path: _ } = reference;
+        Some(finding.fact("refers to", format!("{kind} {key}, from namespace {}", route.key.namespace)).fix(
+            create_grant(
+                &key.namespace,
+                ("gateway.networking.k8s.io", route.kind.kind(), &route.key.namespace),
+                (&group, &kind, &key.name),
+            ),
+        ))
     })
 }
 
 /// Every other fault of the Route's rules under `parent` (layer 2).
-pub(in crate::reports) fn others(facts: &Facts<'_>, route: &RouteFragment, parent: &ParentDecision) -> Vec<Finding> {
+pub(in crate::reports) fn others(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    parent: &ParentDecision,
+) -> Vec<Finding> {
     let faults = parent.faults.iter().filter(|fault| fault.diagnostic.reason != REF_NOT_PERMITTED);
-    findings(facts, route, faults, |fault, reference| {
-        let definition = definition(fault);
-        let finding = found(facts, route, fault, definition);
+    findings(context, route, faults, |fault, reference| {
+        let definition = finding_type(fault);
+        let finding = fault_finding(context, route, fault, definition);
         let finding = match &reference {
-            Some(Reference { kind, key, port: Some(port), .. }) => {
+            Some(FaultyReference { kind, key, port: Some(port), .. }) => {
                 finding.fact("refers to", format!("{kind} {key}, port {port}"))
             }
-            Some(Reference { kind, key, port: None, .. }) => finding.fact("refers to", format!("{kind} {key}")),
+            Some(FaultyReference { kind, key, port: None, .. }) => finding.fact("refers to", format!("{kind} {key}")),
             None => finding,
         };
         let advice = match (&fault.diagnostic.origin, &reference) {
-            (Some(origin), _) => in_origin(facts, origin),
-            (None, Some(reference)) => in_reference(facts, route, fault, definition, reference),
+            (Some(origin), _) => origin_fixes(context, origin),
+            (None, Some(reference)) => reference_fixes(context, route, fault, definition, reference),
             (None, None) => Vec::new(),
         };
-        let subject = facts.subject(route.kind.kind(), &route.key);
-        let advice = if advice.is_empty() { remedy::fixes(facts, &subject, &fault.diagnostic) } else { advice };
+        let subject = context.subject(route.kind.kind(), &route.key);
+        let advice = if advice.is_empty() { remedy::fixes(context, &subject, &fault.diagnostic) } else { advice };
         Some(finding.fixes(advice))
     })
 }
 
 /// One finding for each of `faults`, without duplicates.
 fn findings<'f>(
-    facts: &Facts<'_>,
+    context: &ExplainContext<'_>,
     route: &RouteFragment,
     faults: impl Iterator<Item = &'f RouteFault>,
-    make: impl Fn(&RouteFault, Option<Reference>) -> Option<Finding>,
+    make: impl Fn(&RouteFault, Option<FaultyReference>) -> Option<Finding>,
 ) -> Vec<Finding> {
     // Lazy, because most routes have no fault and serializing a route costs more than everything else here.
-    let manifest = std::cell::LazyCell::new(|| facts.route_manifest(route.kind, &route.key));
+    let manifest = std::cell::LazyCell::new(|| context.route_manifest(route.kind, &route.key));
     let mut found = Vec::new();
     for fault in faults {
         let reference = reference(&manifest, &fault.diagnostic.path.to_string(), &route.key.namespace);
@@ -86,18 +97,23 @@ fn findings<'f>(
 }
 
 /// The finding for `fault`, without fixes.
-fn found(facts: &Facts<'_>, route: &RouteFragment, fault: &RouteFault, definition: Definition) -> Finding {
+fn fault_finding(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    fault: &RouteFault,
+    definition: FindingType,
+) -> Finding {
     let Diagnostic { path, reason: _, message, origin, remedy: _ } = &fault.diagnostic;
     let (subject, path) = match origin.as_deref() {
-        Some(Origin { kind, key, path }) => (facts.subject(kind, key), path),
-        None => (facts.subject(route.kind.kind(), &route.key), path),
+        Some(Origin { kind, key, path }) => (context.subject(kind, key), path),
+        None => (context.subject(route.kind.kind(), &route.key), path),
     };
     let finding = definition.found(subject, message.clone());
     if path.is_root() { finding } else { finding.at(path.to_string()) }
 }
 
 /// The catalogue entry for a fault.
-fn definition(fault: &RouteFault) -> Definition {
+fn finding_type(fault: &RouteFault) -> FindingType {
     let path = fault.diagnostic.path.to_string();
     let on_filter = path.contains(".filters[") && !path.contains(".backendRef");
     // Envoy Gateway treats an HTTPRouteFilter's references as part of the filter, but users see them as references.
@@ -114,13 +130,13 @@ fn definition(fault: &RouteFault) -> Definition {
 }
 
 /// Fixes for the referenced object.
-fn in_origin(facts: &Facts<'_>, origin: &Origin) -> Vec<Fix> {
+fn origin_fixes(context: &ExplainContext<'_>, origin: &Origin) -> Vec<Fix> {
     let Origin { kind, key, path } = origin;
     let path = path.to_string();
     let Some(endpoint) = path.strip_suffix(".fqdn.hostname").filter(|_| *kind == Backend::KIND) else {
         return Vec::new();
     };
-    let backend = facts.outcome.resources.backends().get(key).map(|backend| manifest_of(&**backend));
+    let backend = context.outcome.resources.backends().get(key).map(|backend| manifest_of(&**backend));
     let named = backend.as_ref().and_then(|backend| value_at(backend, &format!("{endpoint}.fqdn")));
     let text = named.and_then(|named| named.get("hostname")?.as_str()).unwrap_or_default();
     if text.parse::<IpAddr>().is_err() {
@@ -128,35 +144,35 @@ fn in_origin(facts: &Facts<'_>, origin: &Origin) -> Vec<Fix> {
     }
     let port = named.and_then(|named| named.get("port"));
     let address = fix::set(&format!("{endpoint}.ip"), json!({"address": text, "port": port}));
-    vec![Fix::patch(&facts.subject(kind, key), vec![fix::remove(&format!("{endpoint}.fqdn")), address])]
+    vec![Fix::patch(&context.subject(kind, key), vec![fix::remove(&format!("{endpoint}.fqdn")), address])]
 }
 
 /// Fixes that change the reference or create its target.
-fn in_reference(
-    facts: &Facts<'_>,
+fn reference_fixes(
+    context: &ExplainContext<'_>,
     route: &RouteFragment,
     fault: &RouteFault,
-    definition: Definition,
-    reference: &Reference,
+    definition: FindingType,
+    reference: &FaultyReference,
 ) -> Vec<Fix> {
-    let Reference { group: _, kind, key, port: _, path } = reference;
-    let subject = facts.subject(route.kind.kind(), &route.key);
+    let FaultyReference { group: _, kind, key, port: _, path } = reference;
+    let subject = context.subject(route.kind.kind(), &route.key);
     match fault.diagnostic.reason {
         "PortNotFound" => {
-            let mut fixes = ports(facts, route, reference);
+            let mut fixes = port_fixes(context, route, reference);
             fixes.push(format!("add the port to {kind} {key}").into());
             fixes
         }
         "InvalidKind" => {
             // A reference to a Service omits both group and kind.
-            let service = facts.outcome.resources.services().get(key).is_some();
-            let manifest = facts.route_manifest(route.kind, &route.key);
+            let service = context.outcome.resources.services().get(key).is_some();
+            let manifest = context.route_manifest(route.kind, &route.key);
             let fields = ["group", "kind"].map(|field| format!("{path}.{field}"));
             // An empty group may be a default that isn't in the file.
             let is_written = |field: &&String| value_at(&manifest, field).is_some_and(|value| value != "");
             let written = fields.iter().filter(is_written);
             let changes = written.map(|field| fix::remove(field)).collect();
-            service.then(|| Fix::patch(&subject, changes).meaning(&format!("Service {key}"))).into_iter().collect()
+            service.then(|| Fix::patch(&subject, changes).did_you_mean(&format!("Service {key}"))).into_iter().collect()
         }
         // This is the only thing that can make the kind itself unsupported.
         "UnsupportedValue" if kind == Backend::KIND && fault.diagnostic.path.to_string().ends_with(".kind") => vec![
@@ -173,9 +189,9 @@ fn in_reference(
             .into(),
         ],
         _ if [catalogue::NO_SUCH_BACKEND, catalogue::FILTER_NOT_RESOLVED].contains(&definition) => {
-            let near = facts.near(kind, key);
+            let near = context.similar_object(kind, key);
             let near = near.map(|near| {
-                Fix::set(&subject, &format!("{path}.name"), &*near.name).meaning(&format!("{kind} {}", near.name))
+                Fix::set(&subject, &format!("{path}.name"), &*near.name).did_you_mean(&format!("{kind} {}", near.name))
             });
             near.into_iter().chain([format!("create {kind} {key}, or refer to one that exists").into()]).collect()
         }
@@ -189,13 +205,13 @@ fn names_an_object(path: &FieldPath) -> bool {
 }
 
 /// Fixes that switch to a Service port with the Route's protocol, or change the port to that protocol.
-fn ports(facts: &Facts<'_>, route: &RouteFragment, reference: &Reference) -> Vec<Fix> {
-    let Reference { group: _, kind, key, port, path } = reference;
-    let Some(service) = facts.outcome.resources.services().get(key).filter(|_| kind == "Service") else {
+fn port_fixes(context: &ExplainContext<'_>, route: &RouteFragment, reference: &FaultyReference) -> Vec<Fix> {
+    let FaultyReference { group: _, kind, key, port, path } = reference;
+    let Some(service) = context.outcome.resources.services().get(key).filter(|_| kind == "Service") else {
         return Vec::new();
     };
-    let transport = route.kind.speaks().transport();
-    let (subject, service_subject) = (facts.subject(route.kind.kind(), &route.key), facts.subject(kind, key));
+    let transport = route.kind.upstream_protocol().transport();
+    let (subject, service_subject) = (context.subject(route.kind.kind(), &route.key), context.subject(kind, key));
     let mut fixes = Vec::new();
     for (index, other) in service.spec.ports.iter().flatten().enumerate() {
         let number = other.port;
@@ -210,10 +226,10 @@ fn ports(facts: &Facts<'_>, route: &RouteFragment, reference: &Reference) -> Vec
 }
 
 /// The reference at `path` in a Route's manifest, if there is one.
-fn reference(manifest: &Value, path: &str, namespace: &str) -> Option<Reference> {
+fn reference(manifest: &Value, path: &str, namespace: &str) -> Option<FaultyReference> {
     let (path, found) = reference_at(manifest, path)?;
     let text = |field: &str| found.get(field).and_then(Value::as_str);
-    Some(Reference {
+    Some(FaultyReference {
         group: text("group").unwrap_or_default().to_owned(),
         kind: text("kind").unwrap_or("Service").to_owned(),
         key: ObjectKey::new(text("namespace").unwrap_or(namespace), text("name").unwrap_or_default()),

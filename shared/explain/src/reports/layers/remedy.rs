@@ -6,37 +6,41 @@ use gateway_api::http_route_filter::HttpRouteFilterResource;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use serde_json::{Value, json};
 
-use crate::reports::facts::{Facts, reference_at, value_at};
+use crate::reports::facts::{ExplainContext, reference_at, value_at};
 use crate::reports::findings::NOT_ASKED;
 use crate::reports::fix::{self, Fix};
-use crate::reports::report::Subject;
+use crate::reports::report::ReportedObject;
 
 /// The fixes for `fault` of `subject`; never empty.
-pub(in crate::reports) fn fixes(facts: &Facts<'_>, subject: &Subject, fault: &Diagnostic) -> Vec<Fix> {
+pub(in crate::reports) fn fixes(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    fault: &Diagnostic,
+) -> Vec<Fix> {
     let Diagnostic { path, reason, message: _, origin, remedy } = fault;
-    let elsewhere = origin.as_deref().map(|Origin { kind, key, path }| (facts.subject(kind, key), path));
+    let elsewhere = origin.as_deref().map(|Origin { kind, key, path }| (context.subject(kind, key), path));
     let (subject, path) = elsewhere.unwrap_or_else(|| (subject.clone(), path));
     let key = ObjectKey::new(&subject.namespace, &subject.name);
-    let object = facts.outcome.resources.get(&subject.kind, &key);
+    let object = context.outcome.resources.get(&subject.kind, &key);
     let manifest = object.and_then(|object| object.manifest().ok()).unwrap_or(Value::Null);
-    let place = Place { facts, subject, manifest, path: path.to_string() };
+    let place = FaultSite { context, subject, manifest, path: path.to_string() };
     let fixes = match remedy.as_deref() {
         // With merged policies, the field may be in another policy.
         Some(Remedy::Instead(value)) if value_at(&place.manifest, &place.path).is_some() => {
             vec![Fix::set(&place.subject, &place.path, value.clone())]
         }
-        Some(Remedy::Grant) => place.permitted().into_iter().collect(),
+        Some(Remedy::Grant) => place.grant_fix().into_iter().collect(),
         Some(Remedy::SwitchOn(field)) => {
             vec![format!("set `{field}: true` in the EnvoyGateway configuration").into()]
         }
         Some(Remedy::Ask) => vec![NOT_ASKED.fix.into()],
-        Some(Remedy::Instead(_)) | None => place.as_it_shows(reason),
+        Some(Remedy::Instead(_)) | None => place.inferred_fixes(reason),
     };
-    if fixes.is_empty() { vec![place.corrected().into()] } else { fixes }
+    if fixes.is_empty() { vec![place.generic_advice().into()] } else { fixes }
 }
 
 /// A fix that creates the missing ReferenceGrant in `namespace`.
-pub(super) fn grant(namespace: &str, from: (&str, &str, &str), to: (&str, &str, &str)) -> Fix {
+pub(super) fn create_grant(namespace: &str, from: (&str, &str, &str), to: (&str, &str, &str)) -> Fix {
     let (from_group, from_kind, from_namespace) = from;
     let (to_group, to_kind, to_name) = to;
     // The name is built from what is granted, so that it can't collide with another grant.
@@ -53,30 +57,30 @@ pub(super) fn grant(namespace: &str, from: (&str, &str, &str), to: (&str, &str, 
 }
 
 /// Where a fault is.
-struct Place<'a> {
-    facts: &'a Facts<'a>,
-    subject: Subject,
+struct FaultSite<'a> {
+    context: &'a ExplainContext<'a>,
+    subject: ReportedObject,
     manifest: Value,
     path: String,
 }
 
 /// What a field refers to.
-struct Reference<'m> {
+struct FieldReference<'m> {
     path: &'m str,
     group: &'m str,
     kind: &'m str,
     key: ObjectKey,
 }
 
-impl Place<'_> {
-    fn corrected(&self) -> String {
+impl FaultSite<'_> {
+    fn generic_advice(&self) -> String {
         match self.path.as_str() {
             "" => format!("correct {}", self.subject),
             path => format!("correct `{path}` of {}", self.subject),
         }
     }
 
-    fn reference(&self) -> Option<Reference<'_>> {
+    fn reference(&self) -> Option<FieldReference<'_>> {
         let (path, reference) = reference_at(&self.manifest, &self.path)?;
         let text = |field: &str| reference.get(field).and_then(Value::as_str).filter(|text| !text.is_empty());
         let usual = match path {
@@ -85,21 +89,27 @@ impl Place<'_> {
             _ => "Secret",
         };
         let key = ObjectKey::new(text("namespace").unwrap_or(&self.subject.namespace), text("name")?);
-        Some(Reference { path, group: text("group").unwrap_or_default(), kind: text("kind").unwrap_or(usual), key })
+        Some(FieldReference {
+            path,
+            group: text("group").unwrap_or_default(),
+            kind: text("kind").unwrap_or(usual),
+            key,
+        })
     }
 
     /// The ReferenceGrant that permits the reference.
-    fn permitted(&self) -> Option<Fix> {
-        let Reference { path: _, group, kind, key } = self.reference()?;
+    fn grant_fix(&self) -> Option<Fix> {
+        let FieldReference { path: _, group, kind, key } = self.reference()?;
         let from = self.manifest.get("apiVersion").and_then(Value::as_str).unwrap_or_default();
         let from = from.split_once('/').map_or("", |(group, _)| group);
         let from = (from, self.subject.kind.as_str(), self.subject.namespace.as_str());
-        Some(grant(&key.namespace, from, (group, kind, &key.name)))
+        Some(create_grant(&key.namespace, from, (group, kind, &key.name)))
     }
 
-    fn as_it_shows(&self, reason: &str) -> Vec<Fix> {
-        let only = self.without_mirrors(reason).or_else(|| self.rewritten_host()).or_else(|| self.filter_of_ours());
-        only.map_or_else(|| self.found(), |fix| vec![fix])
+    fn inferred_fixes(&self, reason: &str) -> Vec<Fix> {
+        let only =
+            self.without_mirrors(reason).or_else(|| self.rewritten_host()).or_else(|| self.similar_http_route_filter());
+        only.map_or_else(|| self.missing_object_fixes(), |fix| vec![fix])
     }
 
     /// A fix that removes mirror filters, since a request that is answered directly can't be mirrored.
@@ -128,23 +138,23 @@ impl Place<'_> {
     }
 
     /// A fix for an extensionRef with another implementation's kind, if a similarly named HTTPRouteFilter exists.
-    fn filter_of_ours(&self) -> Option<Fix> {
+    fn similar_http_route_filter(&self) -> Option<Fix> {
         self.path.strip_suffix(".extensionRef.kind")?;
-        let Reference { path, group: _, kind: _, key } = self.reference()?;
+        let FieldReference { path, group: _, kind: _, key } = self.reference()?;
         let (group, kind) = (HttpRouteFilterResource::GROUP, HttpRouteFilterResource::KIND);
-        let near = self.facts.near(kind, &key)?;
+        let near = self.context.similar_object(kind, &key)?;
         let reference = json!({"group": group, "kind": kind, "name": &*near.name});
-        Some(Fix::set(&self.subject, path, reference).meaning(&format!("{kind} {}", near.name)))
+        Some(Fix::set(&self.subject, path, reference).did_you_mean(&format!("{kind} {}", near.name)))
     }
 
     /// Fixes for a reference to a missing object.
-    fn found(&self) -> Vec<Fix> {
-        let Some(Reference { path, group: _, kind, key }) = self.reference() else { return Vec::new() };
-        if self.facts.outcome.resources.get(kind, &key).is_some() {
+    fn missing_object_fixes(&self) -> Vec<Fix> {
+        let Some(FieldReference { path, group: _, kind, key }) = self.reference() else { return Vec::new() };
+        if self.context.outcome.resources.get(kind, &key).is_some() {
             return Vec::new();
         }
-        let near = self.facts.near(kind, &key).map(|near| {
-            Fix::set(&self.subject, &format!("{path}.name"), &*near.name).meaning(&format!("{kind} {}", near.name))
+        let near = self.context.similar_object(kind, &key).map(|near| {
+            Fix::set(&self.subject, &format!("{path}.name"), &*near.name).did_you_mean(&format!("{kind} {}", near.name))
         });
         near.into_iter().chain([format!("create {kind} {key}, or refer to one that exists").into()]).collect()
     }

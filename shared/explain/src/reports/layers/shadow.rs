@@ -13,7 +13,7 @@ use gateway_translate::engine::assembly::RouteId;
 use gateway_translate::engine::overlaps::overlap_key;
 use gateway_translate::routes::rules::rule_of;
 
-use crate::reports::facts::Facts;
+use crate::reports::facts::ExplainContext;
 use crate::reports::findings as catalogue;
 use crate::reports::fix::Fix;
 use crate::reports::report::{Finding, Severity};
@@ -30,41 +30,41 @@ enum Winner {
 
 /// How many matches a Route has, and which of them are shadowed.
 #[derive(Default)]
-struct Shares {
-    asked: usize,
+struct ShadowedMatches {
+    total: usize,
     /// The shadowed rules or server names, by winner.
-    lost: BTreeMap<Winner, BTreeSet<String>>,
-    lost_ones: usize,
+    by_winner: BTreeMap<Winner, BTreeSet<String>>,
+    shadowed: usize,
 }
 
-impl Shares {
-    fn lose(&mut self, winner: Winner, what: String) {
-        self.lost.entry(winner).or_default().insert(what);
-        self.lost_ones += 1;
+impl ShadowedMatches {
+    fn record(&mut self, winner: Winner, what: String) {
+        self.by_winner.entry(winner).or_default().insert(what);
+        self.shadowed += 1;
     }
 }
 
 /// A finding for each winner; an error if the Route is completely shadowed.
 pub(in crate::reports) fn findings(
-    facts: &Facts<'_>,
+    context: &ExplainContext<'_>,
     route: &RouteFragment,
     parents: &[&ParentDecision],
 ) -> Vec<Finding> {
-    let mut shares = Shares::default();
+    let mut matches = ShadowedMatches::default();
     for parent in parents {
         for (decision, _, routes) in parent.attachments() {
-            of_http(facts, route, &decision.ir_name, routes, &mut shares);
+            of_http(context, route, &decision.ir_name, routes, &mut matches);
         }
         let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else { continue };
-        for (decision, piece) in parent.below_http() {
-            below_http(facts, ir_key, &decision.ir_name, piece, &mut shares);
+        for (decision, piece) in parent.layer4_routes() {
+            below_http(context, ir_key, &decision.ir_name, piece, &mut matches);
         }
     }
-    if shares.lost.is_empty() {
+    if matches.by_winner.is_empty() {
         return Vec::new();
     }
-    let subject = facts.subject(route.kind.kind(), &route.key);
-    let severity = if shares.lost_ones == shares.asked { Severity::Error } else { Severity::Warning };
+    let subject = context.subject(route.kind.kind(), &route.key);
+    let severity = if matches.shadowed == matches.total { Severity::Error } else { Severity::Warning };
     let finding = |(winner, what): (&Winner, &BTreeSet<String>)| {
         let (first, matched) = (what.first().cloned().unwrap_or_default(), list(what, "and"));
         let finding = match winner {
@@ -86,22 +86,28 @@ pub(in crate::reports) fn findings(
         };
         Finding { severity, ..finding }
     };
-    shares.lost.iter().map(finding).collect()
+    matches.by_winner.iter().map(finding).collect()
 }
 
 /// Records the shadowed HTTP routes on one listener.
-fn of_http(facts: &Facts<'_>, route: &RouteFragment, listener: &str, pieces: &[Arc<HttpRoute>], shares: &mut Shares) {
-    let translation = &facts.outcome.translation;
+fn of_http(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    listener: &str,
+    generated: &[Arc<HttpRoute>],
+    matches: &mut ShadowedMatches,
+) {
+    let translation = &context.outcome.translation;
     let own = RouteId { kind: route.kind, key: route.key.clone() };
     let Some(summary) = translation.listeners.get(listener) else { return };
     let mut seen = BTreeMap::new();
-    for piece in pieces {
+    for piece in generated {
         // The same order as in assembly.
         let rank = |id: &RouteId| {
             let route = translation.routes.get(id)?;
             Some((closeness(&route.ranked_hostnames, &piece.hostname), route.kind, route.created, route.key.clone()))
         };
-        shares.asked += 1;
+        matches.total += 1;
         let Some(rule) = rule_of(&piece.name) else { continue };
         let before = *seen.entry(overlap_key(piece)).or_insert(rule);
         let others = summary.conflicts(&own, piece).filter(|other| rank(other) < rank(&own));
@@ -110,23 +116,31 @@ fn of_http(facts: &Facts<'_>, route: &RouteFragment, listener: &str, pieces: &[A
             None if before < rule => Winner::Rule(before),
             None => continue,
         };
-        shares.lose(winner, format!("spec.rules[{rule}]"));
+        matches.record(winner, format!("spec.rules[{rule}]"));
     }
 }
 
 /// Records what is shadowed of a TLS, TCP or UDP route on one listener.
-fn below_http(facts: &Facts<'_>, ir_key: &str, listener: &str, piece: &Layer4Route, shares: &mut Shares) {
-    let Some(ir) = facts.outcome.translation.xds.get(ir_key) else { return };
+fn below_http(
+    context: &ExplainContext<'_>,
+    ir_key: &str,
+    listener: &str,
+    piece: &Layer4Route,
+    matches: &mut ShadowedMatches,
+) {
+    let Some(ir) = context.outcome.translation.xds.get(ir_key) else { return };
     let owner = |destination: Option<&Arc<RouteDestination>>| {
         let metadata = destination?.metadata.as_ref()?;
         Some(Winner::Route(format!("{} {}/{}", metadata.kind, metadata.namespace, metadata.name)))
     };
     match piece {
         Layer4Route::Udp(own) => {
-            shares.asked += 1;
+            matches.total += 1;
             let served = ir.udp.iter().find(|it| it.core.name == listener).and_then(|it| it.route.as_ref());
             if let Some(other) = served.filter(|served| served.name != own.name) {
-                owner(other.destination.as_ref()).into_iter().for_each(|it| shares.lose(it, "the listener".to_owned()));
+                owner(other.destination.as_ref())
+                    .into_iter()
+                    .for_each(|it| matches.record(it, "the listener".to_owned()));
             }
         }
         Layer4Route::Tcp(own) => {
@@ -138,13 +152,13 @@ fn below_http(facts: &Facts<'_>, ir_key: &str, listener: &str, piece: &Layer4Rou
             };
             // Without SNI names, one route takes the whole listener.
             for name in names(own).map_or_else(|| vec![None], |names| names.into_iter().map(Some).collect()) {
-                shares.asked += 1;
+                matches.total += 1;
                 let has = |route: &&TcpRoute| {
                     name.as_ref().is_none_or(|name| names(route).unwrap_or_default().contains(name))
                 };
                 if let Some(other) = served.iter().find(has).filter(|served| served.name != own.name) {
                     let what = name.clone().unwrap_or_else(|| "the listener".to_owned());
-                    owner(other.destination.as_ref()).into_iter().for_each(|it| shares.lose(it, what.clone()));
+                    owner(other.destination.as_ref()).into_iter().for_each(|it| matches.record(it, what.clone()));
                 }
             }
         }

@@ -9,79 +9,83 @@ use prost::Message as _;
 
 use super::delivery::proxies;
 use super::{endpoints, rate_limits, requests};
-use crate::reports::facts::Facts;
-use crate::reports::facts::evidence::{AdminFacts, InfraFacts, Known, ProxyFacts};
-use crate::reports::facts::provenance::{Pieces, Provenance};
+use crate::reports::facts::ExplainContext;
+use crate::reports::facts::evidence::{AdminFacts, InfraFacts, MaybeKnown, ProxyFacts};
+use crate::reports::facts::provenance::{GeneratedResources, Provenance};
 use crate::reports::facts::requests::RuleId;
 use crate::reports::findings as catalogue;
-use crate::reports::report::{Finding, Layer, LayerName, Severity, Subject};
+use crate::reports::report::{Finding, Layer, LayerName, ReportedObject, Severity};
 use crate::reports::traffic::waiting;
 use crate::reports::words::list;
 
 /// The warming layer for the resources generated from `subject`.
-pub(in crate::reports) fn layer(facts: &Facts<'_>, subject: &Subject, provenance: &Provenance) -> Layer {
+pub(in crate::reports) fn layer(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    provenance: &Provenance,
+) -> Layer {
     let mut findings = Vec::new();
     let mut silent = Vec::new();
     let (mut answered, mut alike) = (0, 0);
     let mut healthy = 0;
     let mut addresses: Vec<String> = Vec::new();
-    for (ir_key, pieces) in provenance {
-        let proxies = match proxies(facts, ir_key) {
+    for (ir_key, generated) in provenance {
+        let proxies = match proxies(context, ir_key) {
             Ok(proxies) => proxies,
             Err(reason) => return Layer::unknown(LayerName::Warming, &reason),
         };
-        let has_log = facts.has_request_log(ir_key);
-        let has_connection_log = facts.outcome.envoy_version(ir_key) >= EnvoyVersion::OLDEST;
-        let index = facts.index(ir_key);
+        let has_log = context.has_request_log(ir_key);
+        let has_connection_log = context.outcome.envoy_version(ir_key) >= EnvoyVersion::OLDEST;
+        let index = context.index(ir_key);
         let is_route = subject.kind.ends_with("Route");
-        let judge = |cluster: &str| {
+        let health_source = |cluster: &str| {
             let is_of_http = is_route || RuleId::route(cluster).is_some() || cluster.contains("policy/");
             match (is_of_http && !index.is_proxied(cluster), has_log) {
-                (true, true) => Judge::Requests,
-                (false, true) if index.is_proxied(cluster) && has_connection_log => Judge::Connections,
+                (true, true) => HealthSource::Requests,
+                (false, true) if index.is_proxied(cluster) && has_connection_log => HealthSource::Connections,
                 // It has no endpoints until requests name their hosts.
-                _ if is_dynamic_resolver(facts, ir_key, cluster) => Judge::Requests,
-                _ => Judge::Counters,
+                _ if is_dynamic_resolver(context, ir_key, cluster) => HealthSource::Requests,
+                _ => HealthSource::Counters,
             }
         };
         for ProxyFacts { node, connected, admin, .. } in proxies {
             match admin {
                 _ if !connected => {}
                 None => alike += 1,
-                Some(Known::Is(admin)) => {
+                Some(MaybeKnown::Is(admin)) => {
                     answered += 1;
-                    healthy += pieces
+                    healthy += generated
                         .clusters
                         .iter()
                         .filter_map(|name| Some((name, admin.endpoints.get(name)?)))
                         .map(|(name, count)| {
-                            let dead =
-                                endpoints::dead(admin, name).filter(|it| it.used && judge(name) == Judge::Counters);
+                            let dead = endpoints::refusing_endpoints(admin, name)
+                                .filter(|it| it.used && health_source(name) == HealthSource::Counters);
                             count.healthy.saturating_sub(dead.count())
                         })
                         .sum::<usize>();
-                    let found = of_proxy(node, admin, pieces, subject, judge);
-                    findings.extend(waiting::with_causes(facts, (ir_key, pieces), (node, admin), found));
+                    let found = of_proxy(node, admin, generated, subject, health_source);
+                    findings.extend(waiting::with_causes(context, (ir_key, generated), (node, admin), found));
                 }
-                Some(Known::Unknown(reason)) => silent.push(format!("{node}: {reason}")),
+                Some(MaybeKnown::Unknown(reason)) => silent.push(format!("{node}: {reason}")),
             }
         }
-        if let Some(infra) = facts.infra(ir_key) {
+        if let Some(infra) = context.infra(ir_key) {
             findings.extend(of_infra(ir_key, infra, subject));
             addresses.extend(infra.addresses.iter().cloned());
         }
     }
-    match rate_limits::findings(facts, provenance, subject, is_of_one_route(subject)) {
+    match rate_limits::findings(context, provenance, subject, is_of_one_route(subject)) {
         Ok(found) => findings.extend(found),
         Err(reason) => silent.push(reason),
     }
-    let of_requests = requests::findings(facts, subject, provenance, !is_of_one_route(subject));
+    let of_requests = requests::findings(context, subject, provenance, !is_of_one_route(subject));
     // These name the cause, so they replace what counters show with the same code.
     findings.retain(|finding| of_requests.iter().all(|other| other.code != finding.code));
     findings.splice(0..0, of_requests);
     findings.sort_by_key(|finding| finding.severity);
-    let stages = requests::distributions(facts, subject, provenance);
-    silent.extend(requests::gaps(facts, provenance));
+    let stages = requests::distributions(context, subject, provenance);
+    silent.extend(requests::log_gaps(context, provenance));
     let worst = findings.first().filter(|finding| finding.severity == Severity::Error);
     if let Some(worst) = worst {
         return Layer { stages, ..Layer::no(LayerName::Warming, worst.cause.clone(), findings) };
@@ -97,28 +101,28 @@ pub(in crate::reports) fn layer(facts: &Facts<'_>, subject: &Subject, provenance
             (_, 0) => format!("{answered} proxies serve"),
             (_, more) => format!("{answered} of {} proxies were queried and serve", answered + more),
         };
-        let behind = match (healthy, provenance.values().all(|pieces| pieces.clusters.is_empty())) {
+        let endpoints_note = match (healthy, provenance.values().all(|generated| generated.clusters.is_empty())) {
             (_, true) => String::new(),
             (1, _) => ", 1 healthy endpoint".to_owned(),
             (number, _) => format!(", {number} healthy endpoints"),
         };
         let is_idle = stages.iter().all(|it| !it.listener.is_empty());
-        let idle = requests::idle(facts, subject, provenance).filter(|_| is_idle);
+        let idle = requests::idle_note(context, subject, provenance).filter(|_| is_idle);
         let traffic = idle.map(|it| format!("; {it}")).unwrap_or_default();
-        Layer::yes(LayerName::Warming, format!("{proxies}{at}{behind}{traffic}"))
+        Layer::yes(LayerName::Warming, format!("{proxies}{at}{endpoints_note}{traffic}"))
     };
     Layer { findings, stages, ..layer }
 }
 
-fn is_dynamic_resolver(facts: &Facts<'_>, ir_key: &str, cluster: &str) -> bool {
-    let resource = facts.table(ir_key).ok().and_then(|table| table.of(ResourceType::Cluster).get(cluster));
+fn is_dynamic_resolver(context: &ExplainContext<'_>, ir_key: &str, cluster: &str) -> bool {
+    let resource = context.table(ir_key).ok().and_then(|table| table.of(ResourceType::Cluster).get(cluster));
     let kind = resource.and_then(|it| Cluster::decode(it.body.as_ref()).ok()?.cluster_discovery_type);
     matches!(kind, Some(ClusterDiscoveryType::ClusterType(custom)) if custom.name.ends_with("dynamic_forward_proxy"))
 }
 
 /// What decides whether a cluster's endpoints work.
 #[derive(Clone, Copy, PartialEq)]
-enum Judge {
+enum HealthSource {
     /// The request log.
     Requests,
     /// The log of TCP connections or the counters of datagrams. Envoy's health checks decide while there are none.
@@ -127,13 +131,13 @@ enum Judge {
     Counters,
 }
 
-/// Findings for the resources in `pieces` that aren't ready at one proxy.
+/// Findings for the resources in `generated` that aren't ready at one proxy.
 fn of_proxy(
     node: &str,
     admin: &AdminFacts,
-    pieces: &Pieces,
-    subject: &Subject,
-    judge: impl Fn(&str) -> Judge,
+    generated: &GeneratedResources,
+    subject: &ReportedObject,
+    health_source: impl Fn(&str) -> HealthSource,
 ) -> Vec<Finding> {
     let AdminFacts {
         asked_at: _,
@@ -149,32 +153,33 @@ fn of_proxy(
         counters: _,
     } = admin;
     let mut findings = Vec::new();
-    let mut found = |definition: catalogue::Definition, cause: String| {
+    let mut found = |definition: catalogue::FindingType, cause: String| {
         findings.push(definition.found(subject.clone(), cause).fact("proxy", node).fix(definition.fix));
     };
-    for name in &pieces.listeners {
+    for name in &generated.listeners {
         if warming_listeners.contains(name) && !active_listeners.contains(name) {
             found(catalogue::LISTENER_WARMING, format!("listener {name} is still warming"));
         } else if !active_listeners.contains(name) {
             found(catalogue::NOT_LOADED, format!("listener {name} isn't loaded"));
         }
     }
-    for name in pieces.route_configurations.iter().filter(|name| !routes.contains(name)) {
+    for name in generated.route_configurations.iter().filter(|name| !routes.contains(name)) {
         // The older routes keep serving, and the delivery layer reports what delays the new ones.
         let has_older = routes.iter().any(|older| plain_name(older) == plain_name(name));
-        if !has_older || !pieces.routes.is_subset(older_routes) {
+        if !has_older || !generated.routes.is_subset(older_routes) {
             found(catalogue::NOT_LOADED, format!("route configuration {} isn't loaded", plain_name(name)));
         }
     }
-    for name in &pieces.clusters {
+    for name in &generated.clusters {
         let active = endpoints.get(name);
         if warming_clusters.contains(name) && active.is_none() {
             found(catalogue::CLUSTER_WARMING, format!("cluster {name} is still warming"));
         } else if active.is_none() {
             found(catalogue::NOT_LOADED, format!("cluster {name} isn't loaded"));
         } else if let Some(count) = active.filter(|count| count.healthy == 0)
-            && (judge(name) == Judge::Connections
-                || (judge(name) == Judge::Counters && endpoints::dead(admin, name).next().is_none()))
+            && (health_source(name) == HealthSource::Connections
+                || (health_source(name) == HealthSource::Counters
+                    && endpoints::refusing_endpoints(admin, name).next().is_none()))
         {
             let cause = match count.total {
                 0 => format!("cluster {name} has no endpoint"),
@@ -183,7 +188,7 @@ fn of_proxy(
             found(catalogue::NO_HEALTHY_ENDPOINT, cause);
         }
     }
-    for name in pieces.clusters.iter().filter(|name| judge(name) == Judge::Counters) {
+    for name in generated.clusters.iter().filter(|name| health_source(name) == HealthSource::Counters) {
         findings.extend(endpoints::findings(admin, name, subject).into_iter().map(|it| it.fact("proxy", node)));
     }
     if !is_of_one_route(subject) {
@@ -196,12 +201,12 @@ fn of_proxy(
 }
 
 /// Whether the object is a Route or a policy rather than a Gateway, GatewayClass or ListenerSet.
-fn is_of_one_route(subject: &Subject) -> bool {
+fn is_of_one_route(subject: &ReportedObject) -> bool {
     !["Gateway", "GatewayClass", "ListenerSet"].contains(&subject.kind.as_str())
 }
 
 /// Findings for the proxies' infrastructure.
-fn of_infra(ir_key: &str, infra: &InfraFacts, subject: &Subject) -> Vec<Finding> {
+fn of_infra(ir_key: &str, infra: &InfraFacts, subject: &ReportedObject) -> Vec<Finding> {
     let InfraFacts { wanted, ready, behind_service, addresses, trouble, remedy: _ } = infra;
     let mut findings = Vec::new();
     if ready < wanted {
@@ -235,16 +240,16 @@ mod tests {
         EndpointCount, EndpointFailure, FailingEndpoint, FleetEvidence, LiveEvidence,
     };
     use crate::reports::facts::sources::Sources;
-    use crate::reports::report::{Verdict, checkout as subject};
-    use gateway_pipeline::Outcome;
+    use crate::reports::report::{Verdict, checkout_route as subject};
+    use gateway_pipeline::PipelineOutput;
 
-    fn pieces() -> Pieces {
+    fn pieces() -> GeneratedResources {
         let names = |name: &str| [name.to_owned()].into_iter().collect();
-        Pieces {
+        GeneratedResources {
             listeners: names("tcp-80"),
             route_configurations: names("infra/edge/http"),
             clusters: names("cart"),
-            ..Pieces::default()
+            ..GeneratedResources::default()
         }
     }
 
@@ -257,26 +262,26 @@ mod tests {
         }
     }
 
-    fn ask(admin: Known<AdminFacts>) -> Layer {
+    fn traffic_layer(admin: MaybeKnown<AdminFacts>) -> Layer {
         let proxy =
             ProxyFacts { node: "envoy-a".to_owned(), connected: true, admin: Some(admin), ..ProxyFacts::default() };
         let addresses = vec!["10.0.0.1".to_owned()];
         let infra = InfraFacts { wanted: 1, ready: 1, addresses, ..InfraFacts::default() };
         let fleet = FleetEvidence {
-            snapshot: Known::unknown("nobody asked"),
-            proxies: Known::Is(vec![proxy]),
-            infra: Known::Is(infra),
+            snapshot: MaybeKnown::unknown("nobody asked"),
+            proxies: MaybeKnown::Is(vec![proxy]),
+            infra: MaybeKnown::Is(infra),
         };
         let fleets = BTreeMap::from([(Arc::from("infra/edge"), fleet)]);
         let live = LiveEvidence { fleets, ..LiveEvidence::default() };
-        let (outcome, sources) = (Outcome::default(), Sources::default());
-        let facts = Facts::new(&outcome, &sources, Some(&live));
-        layer(&facts, &subject(), &Provenance::from([(Arc::from("infra/edge"), pieces())]))
+        let (outcome, sources) = (PipelineOutput::default(), Sources::default());
+        let context = ExplainContext::new(&outcome, &sources, Some(&live));
+        layer(&context, &subject(), &Provenance::from([(Arc::from("infra/edge"), pieces())]))
     }
 
     #[test]
-    fn everything_is_loaded_and_healthy() {
-        let layer = ask(Known::Is(loaded()));
+    fn traffic_layer_passes_if_resources_are_loaded_and_endpoints_healthy() {
+        let layer = traffic_layer(MaybeKnown::Is(loaded()));
         assert_eq!(
             (layer.verdict, layer.summary.as_str()),
             (Verdict::Yes, "1 proxy serves, at 10.0.0.1, 2 healthy endpoints")
@@ -284,8 +289,8 @@ mod tests {
     }
 
     #[test]
-    fn what_warms_or_has_nothing_healthy_does_not_serve() {
-        let code = |admin| ask(Known::Is(admin)).findings.first().map(|finding| finding.code.clone());
+    fn warming_unhealthy_and_unloaded_resources_each_get_their_finding() {
+        let code = |admin| traffic_layer(MaybeKnown::Is(admin)).findings.first().map(|finding| finding.code.clone());
         let warming =
             AdminFacts { active_listeners: Vec::new(), warming_listeners: ["tcp-80".to_owned()].into(), ..loaded() };
         assert_eq!(code(warming).as_deref(), Some("EGX-5101"));
@@ -297,23 +302,23 @@ mod tests {
     }
 
     #[test]
-    fn an_endpoint_that_takes_no_connection_is_not_healthy() {
+    fn endpoint_that_refuses_connections_is_an_error_and_other_failures_warn() {
         let ailing = |what| FailingEndpoint {
             cluster: "cart".to_owned(),
             address: "10.1.0.4:8080".to_owned(),
             used: true,
             what,
         };
-        let say = |what| ask(Known::Is(AdminFacts { ailing: vec![ailing(what)], ..loaded() }));
+        let say = |what| traffic_layer(MaybeKnown::Is(AdminFacts { ailing: vec![ailing(what)], ..loaded() }));
         let dead = say(EndpointFailure::Refuses { attempts: 12, seconds: Some(40) });
         assert_eq!(
             (dead.verdict, dead.summary.as_str()),
             (Verdict::No, "1 of 3 endpoints of cluster cart doesn't accept connections")
         );
         let finding = dead.findings.first().unwrap();
-        let said: Vec<&str> = finding.evidence.iter().map(|fact| fact.text.as_str()).collect();
+        let evidence: Vec<&str> = finding.evidence.iter().map(|fact| fact.text.as_str()).collect();
         assert_eq!(
-            (finding.code.as_str(), said),
+            (finding.code.as_str(), evidence),
             ("EGX-5105", vec!["10.1.0.4:8080, for at least 40 s: 12 attempts failed, none succeeded", "envoy-a"])
         );
         for warning in [EndpointFailure::MayRefuse { attempts: 2 }, EndpointFailure::Fails { requests: 7 }] {
@@ -323,7 +328,7 @@ mod tests {
     }
 
     #[test]
-    fn proxies_that_are_not_ready_serve_nobody_behind_a_service() {
+    fn no_ready_proxy_is_an_error_only_behind_a_service() {
         let found = |behind_service, ready| {
             let addresses = vec!["a".to_owned()];
             let infra = InfraFacts { wanted: 2, ready, behind_service, addresses, ..InfraFacts::default() };
@@ -336,8 +341,8 @@ mod tests {
     }
 
     #[test]
-    fn a_proxy_that_gives_no_answer_is_unknown() {
-        let layer = ask(Known::unknown("its admin interface gave no answer within 2 s"));
+    fn traffic_layer_is_unknown_if_the_admin_interface_times_out() {
+        let layer = traffic_layer(MaybeKnown::unknown("its admin interface gave no answer within 2 s"));
         assert_eq!(layer.verdict, Verdict::Unknown);
         assert_eq!(layer.summary, "unknown, because envoy-a: its admin interface gave no answer within 2 s");
     }

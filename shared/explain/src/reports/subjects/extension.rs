@@ -1,39 +1,39 @@
 //! Explains an extension resource: which routes refer to it, and how extension servers responded.
 
-use gateway_api::extension_server::{Answer, Question};
+use gateway_api::extension_server::{HookRequest, HookResponse};
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::RawObject;
 
-use crate::reports::facts::mentions::Asked;
-use crate::reports::facts::{Facts, NO_AGENT, provenance};
+use crate::reports::facts::mentions::HookCall;
+use crate::reports::facts::{ExplainContext, NO_AGENT, provenance};
 use crate::reports::findings as catalogue;
 use crate::reports::layers::snapshot::not_built;
-use crate::reports::report::{Finding, Layer, LayerName, Severity, Subject};
+use crate::reports::report::{Finding, Layer, LayerName, ReportedObject, Severity};
 use crate::reports::words::{count, list};
 
 /// The placeholder for a Route when the caller may see the object but not the Routes that refer to it.
 const UNNAMED: &str = "a Route that you may not list";
 
-fn may_be_named(facts: &Facts<'_>, route: &Subject) -> bool {
+fn may_be_named(context: &ExplainContext<'_>, route: &ReportedObject) -> bool {
     let key = ObjectKey::new(&route.namespace, &route.name);
-    ObjectKind::named(&route.kind).is_some_and(|kind| facts.may_name(kind, &key))
+    ObjectKind::named(&route.kind).is_some_and(|kind| context.may_name(kind, &key))
 }
 
 /// The subject of an extension server request, such as `route httproute/shop/checkout/rule/0`; `None` if the caller may
 /// not see it.
-fn about<'q>(facts: &Facts<'_>, question: &'q Question) -> Option<&'q str> {
-    let route = question.about.split_once(' ').and_then(|(_, name)| provenance::origin(facts, name));
-    route.is_none_or(|(route, _)| may_be_named(facts, &route)).then_some(&*question.about)
+fn visible_subject<'q>(context: &ExplainContext<'_>, question: &'q HookRequest) -> Option<&'q str> {
+    let route = question.about.split_once(' ').and_then(|(_, name)| provenance::source_object(context, name));
+    route.is_none_or(|(route, _)| may_be_named(context, &route)).then_some(&*question.about)
 }
 
 /// The rules that refer to it: `rule 0 of HTTPRoute shop/checkout`.
-pub(super) fn places(facts: &Facts<'_>, object: &RawObject) -> Vec<String> {
+pub(super) fn referring_rules(context: &ExplainContext<'_>, object: &RawObject) -> Vec<String> {
     let mut places: Vec<String> = Vec::new();
-    for reference in facts.mentions(object).references {
-        let Some((route, rule)) = provenance::origin(facts, &reference.route) else { continue };
+    for reference in context.extension_uses(object).references {
+        let Some((route, rule)) = provenance::source_object(context, &reference.route) else { continue };
         let place = match rule {
-            _ if !may_be_named(facts, &route) => UNNAMED.to_owned(),
+            _ if !may_be_named(context, &route) => UNNAMED.to_owned(),
             Some(rule) => format!("rule {rule} of {route}"),
             None => route.to_string(),
         };
@@ -45,22 +45,24 @@ pub(super) fn places(facts: &Facts<'_>, object: &RawObject) -> Vec<String> {
 }
 
 /// The finding for an object that is meant to be referenced, but that no route refers to.
-pub(super) fn unused(subject: &Subject) -> Finding {
+pub(super) fn unused(subject: &ReportedObject) -> Finding {
     catalogue::ATTACHED_TO_NOTHING
         .found(subject.clone(), "no served route refers to it, so it isn't sent to proxies or extension servers")
         .fix("refer to it from a Route in the same namespace: in a filter's `extensionRef`, or in `backendRefs`")
 }
 
 /// The IR layer, from the servers' responses to all requests that included the object.
-pub(super) fn heard(facts: &Facts<'_>, object: &RawObject, subject: &Subject) -> Layer {
-    let asked = facts.mentions(object).asked;
-    let answers = facts.outcome.resources.answers();
-    let (mut taken, mut findings, mut waits): (Vec<&Question>, Vec<Finding>, _) = (Vec::new(), Vec::new(), None);
-    for Asked { ir_key, id, question } in &asked {
+pub(super) fn ir_layer(context: &ExplainContext<'_>, object: &RawObject, subject: &ReportedObject) -> Layer {
+    let hook_calls = context.extension_uses(object).hook_calls;
+    let answers = context.outcome.resources.hook_responses();
+    let (mut taken, mut findings, mut waits): (Vec<&HookRequest>, Vec<Finding>, _) = (Vec::new(), Vec::new(), None);
+    for HookCall { ir_key, id, request } in &hook_calls {
         match answers.get(id).map(|answer| &**answer) {
-            Some(Answer::Given(_)) => taken.push(question),
-            Some(Answer::Failed { error }) => findings.push(failed(facts, subject, ir_key, question, error)),
-            None => waits = waits.or_else(|| Some(open(facts, question))),
+            Some(HookResponse::Given(_)) => taken.push(request),
+            Some(HookResponse::Failed { error }) => {
+                findings.push(hook_failure_finding(context, subject, ir_key, request, error))
+            }
+            None => waits = waits.or_else(|| Some(pending_message(context, request))),
         }
     }
     findings.sort_by_key(|finding| finding.severity);
@@ -70,59 +72,73 @@ pub(super) fn heard(facts: &Facts<'_>, object: &RawObject, subject: &Subject) ->
     }
     // Some requests are only sent once others have been answered.
     let of_fleets =
-        || provenance::fleets_of(facts, object).into_iter().filter_map(|it| facts.outcome.snapshots.get(&it));
-    let waits = waits
-        .or_else(|| of_fleets().find_map(|it| it.open.first()).filter(|_| asked.is_empty()).map(|it| open(facts, it)));
+        || provenance::fleets_of(context, object).into_iter().filter_map(|it| context.outcome.snapshots.get(&it));
+    let waits = waits.or_else(|| {
+        of_fleets()
+            .find_map(|it| it.open.first())
+            .filter(|_| hook_calls.is_empty())
+            .map(|it| pending_message(context, it))
+    });
     if let Some(waits) = waits {
-        let reason = if facts.live.is_some() { waits } else { NO_AGENT.to_owned() };
+        let reason = if context.live.is_some() { waits } else { NO_AGENT.to_owned() };
         return Layer { findings, ..Layer::unknown(LayerName::Ir, &reason) };
     }
-    if asked.is_empty() {
-        findings.push(unseen(subject));
+    if hook_calls.is_empty() {
+        findings.push(never_sent_finding(subject));
         return Layer { findings, ..Layer::yes(LayerName::Ir, "not sent to any extension server") };
     }
     let summary = match taken.as_slice() {
         [] => "served without it".to_owned(),
-        [one] => format!("extension server {} received it with {}", one.server, about(facts, one).unwrap_or(UNNAMED)),
+        [one] => format!(
+            "extension server {} received it with {}",
+            one.server,
+            visible_subject(context, one).unwrap_or(UNNAMED)
+        ),
         [first, ..] => {
-            let mut servers: Vec<&str> = taken.iter().map(|question| &*question.server).collect();
+            let mut servers: Vec<&str> = taken.iter().map(|request| &*request.server).collect();
             servers.sort_unstable();
             servers.dedup();
-            let pieces = count(taken.len(), "resource");
+            let generated = count(taken.len(), "resource");
             format!(
-                "extension server {} received it with {pieces}, such as {}",
+                "extension server {} received it with {generated}, such as {}",
                 list(servers.iter().map(|it| (*it).to_owned()), "and"),
-                about(facts, first).unwrap_or(UNNAMED)
+                visible_subject(context, first).unwrap_or(UNNAMED)
             )
         }
     };
     Layer { findings, ..Layer::yes(LayerName::Ir, summary) }
 }
 
-fn open(facts: &Facts<'_>, question: &Question) -> String {
-    let about = about(facts, question).unwrap_or(UNNAMED);
+fn pending_message(context: &ExplainContext<'_>, question: &HookRequest) -> String {
+    let about = visible_subject(context, question).unwrap_or(UNNAMED);
     format!("extension server {} hasn't responded yet for {about}", question.server)
 }
 
 /// The finding for a failed extension server request, with its effect.
-fn failed(facts: &Facts<'_>, subject: &Subject, ir_key: &str, question: &Question, error: &str) -> Finding {
+fn hook_failure_finding(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    ir_key: &str,
+    question: &HookRequest,
+    error: &str,
+) -> Finding {
     let server = &question.server;
-    let said = format!("extension server {server} failed at {}: {error}", question.about);
-    let snapshot = facts.outcome.snapshots.get(ir_key);
-    let problem = snapshot.and_then(|it| it.problems.iter().find(|problem| problem.message.starts_with(&said)));
+    let failure = format!("extension server {server} failed at {}: {error}", question.about);
+    let snapshot = context.outcome.snapshots.get(ir_key);
+    let problem = snapshot.and_then(|it| it.problems.iter().find(|problem| problem.message.starts_with(&failure)));
     let finding = problem.map(|problem| not_built(subject, problem)).unwrap_or_else(|| {
-        let cause = format!("{said}; the proxies of {ir_key} keep their current configuration");
+        let cause = format!("{failure}; the proxies of {ir_key} keep their current configuration");
         let fix = format!("check why {server} fails; the agent retries automatically");
         catalogue::SNAPSHOT_HELD_BACK.found(subject.clone(), cause).fix(fix)
     });
-    match about(facts, question) {
+    match visible_subject(context, question) {
         Some(_) => finding,
         None => Finding { cause: format!("extension server {server} failed at {UNNAMED}: {error}"), ..finding },
     }
 }
 
 /// The finding for an object that has no effect because no hook sends it to a server.
-fn unseen(subject: &Subject) -> Finding {
+fn never_sent_finding(subject: &ReportedObject) -> Finding {
     catalogue::NO_EFFECT_YET.found(subject.clone(), "it isn't sent to any extension server, so it has no effect").fix(
         "add a hook to `hooks.xdsTranslator.post` of its extension server: Route for objects on routes, \
              VirtualHost, HTTPListener or Translation for policies on Gateways",
@@ -139,11 +155,11 @@ mod tests {
     use serde_json::json;
 
     use crate::reports::explain;
-    use crate::reports::extension_kind::meant;
-    use crate::reports::facts::Facts;
-    use crate::reports::facts::nameable::Nameable;
+    use crate::reports::extension_kind::parse_type_and_name;
+    use crate::reports::facts::ExplainContext;
+    use crate::reports::facts::nameable::VisibleObjects;
     use crate::reports::facts::sources::Sources;
-    use crate::reports::question::Question;
+    use crate::reports::question::ExplainQuery;
     use gateway_pipeline::{self as pipeline, Cache};
 
     const MANIFESTS: &str = "\
@@ -171,7 +187,7 @@ spec:
 ";
 
     #[test]
-    fn a_route_that_refers_to_an_object_is_named_to_those_who_may_list_it() {
+    fn referring_route_is_named_only_if_the_caller_may_list_it() {
         let mut resources: Resources =
             decode::manifests("f", MANIFESTS).objects.into_iter().map(|decoded| decoded.object).collect();
         let function = json!({"apiVersion": "example.com/v1", "kind": "Function", "metadata": {"name": "sum", "namespace": "shop"}});
@@ -183,19 +199,20 @@ spec:
         let config = Config::new(&file);
         let outcome = pipeline::run(&resources, &config, &mut Cache::default());
         let (sources, live) = (Sources::default(), Default::default());
-        let told = |nameable| {
-            let (kind, name) = meant("functions", Some("sum"));
+        let layers_json = |visible| {
+            let (kind, name) = parse_type_and_name("functions", Some("sum"));
             let key = ObjectKey::new("shop", &name.unwrap());
-            let question = Question { kind, key, all: true }.among(&config.extension_kinds()).unwrap();
-            let facts = Facts::new(&outcome, &sources, Some(&live)).naming(nameable);
-            serde_json::to_string(&explain(&question, &facts).layers[..2]).unwrap()
+            let question =
+                ExplainQuery { kind, key, all: true }.resolve_extension_kind(&config.extension_kinds()).unwrap();
+            let context = ExplainContext::new(&outcome, &sources, Some(&live)).with_visibility(visible);
+            serde_json::to_string(&explain(&question, &context).layers[..2]).unwrap()
         };
-        let all = told(Nameable::Everything);
+        let all = layers_json(VisibleObjects::Everything);
         assert!(
             all.contains("rule 0 of HTTPRoute bank/vault") && all.contains("hasn't responded yet for cluster"),
             "{all}"
         );
-        let some = told(Nameable::Only([("httproutes", Some("shop".to_owned()))].into()));
+        let some = layers_json(VisibleObjects::Only([("httproutes", Some("shop".to_owned()))].into()));
         assert!(some.contains("a Route that you may not list") && !some.contains("vault"), "{some}");
     }
 }

@@ -11,26 +11,27 @@ use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 use gateway_translate::parent::{Parent, ParentKind};
 
 use crate::reports::checks::{certificate, extensions};
-use crate::reports::facts::{Facts, manifest_of, provenance, value_at};
+use crate::reports::facts::{ExplainContext, manifest_of, provenance, value_at};
 use crate::reports::findings as catalogue;
-use crate::reports::layers::attachment::conflict;
-use crate::reports::layers::intermediate::{fleets_in_words, listener_findings};
+use crate::reports::layers::attachment::conflict_finding;
+use crate::reports::layers::intermediate::{describe_fleets, listener_findings};
 use crate::reports::layers::parent_fault::{failed_gateway, foreign_class};
 use crate::reports::layers::{delivery, snapshot, warming};
 use crate::reports::report::{Finding, Layer, LayerName, Severity};
 use crate::reports::words::{count, list};
 
 /// The five layers of `gateway`.
-pub(in crate::reports) fn layers(facts: &Facts<'_>, gateway: &Gateway) -> Vec<Layer> {
+pub(in crate::reports) fn layers(facts: &ExplainContext<'_>, gateway: &Gateway) -> Vec<Layer> {
     let key = gateway.key();
     let subject = facts.subject("Gateway", &key);
-    let context = facts.outcome.translation.gateway(&key);
-    let keys: Vec<Arc<str>> = context.map(|context| Arc::clone(&context.ir_key)).into_iter().collect();
+    let gateway_context = facts.outcome.translation.gateway(&key);
+    let keys: Vec<Arc<str>> =
+        gateway_context.map(|gateway_context| Arc::clone(&gateway_context.ir_key)).into_iter().collect();
     let provenance = provenance::of_fleets(facts, &keys);
     vec![
-        attachment(facts, gateway, context.map(|context| &**context)),
-        match context {
-            Some(context) => intermediate(facts, context, &context.parent(), &keys),
+        attachment(facts, gateway, gateway_context.map(|gateway_context| &**gateway_context)),
+        match gateway_context {
+            Some(gateway_context) => ir_layer(facts, gateway_context, &gateway_context.parent(), &keys),
             None => Layer::unknown(LayerName::Ir, "this controller doesn't manage it"),
         },
         snapshot::layer(facts, &subject, &provenance),
@@ -40,24 +41,24 @@ pub(in crate::reports) fn layers(facts: &Facts<'_>, gateway: &Gateway) -> Vec<La
 }
 
 /// Layer 1: is it ours, usable, and are its listeners without conflict?
-fn attachment(facts: &Facts<'_>, gateway: &Gateway, context: Option<&GatewayContext>) -> Layer {
+fn attachment(facts: &ExplainContext<'_>, gateway: &Gateway, gateway_context: Option<&GatewayContext>) -> Layer {
     let key = gateway.key();
-    let Some(context) = context else {
+    let Some(gateway_context) = gateway_context else {
         let (summary, finding) = foreign_class(facts, &key, &gateway.spec.gateway_class_name);
         return Layer::no(LayerName::Attachment, summary, vec![finding]);
     };
-    if context.failed.is_some() {
+    if gateway_context.failed.is_some() {
         let finding = failed_gateway(facts, &key);
         return Layer::no(LayerName::Attachment, format!("Gateway {key} can't be used"), vec![finding]);
     }
-    let own = context.listeners_of(&context.parent());
-    if let Some(layer) = conflicted(facts, &key, own) {
+    let own = gateway_context.listeners_of(&gateway_context.parent());
+    if let Some(layer) = conflict_layer(facts, &key, own) {
         return layer;
     }
     let listeners = count(own.len(), "listener");
     let mut layer =
         Layer::yes(LayerName::Attachment, format!("class {}, {listeners}", gateway.spec.gateway_class_name));
-    if context.rejected.is_some() {
+    if gateway_context.rejected.is_some() {
         // It is served nevertheless, without the part that is at fault.
         layer.findings.push(Finding { severity: Severity::Warning, ..failed_gateway(facts, &key) });
     }
@@ -65,9 +66,13 @@ fn attachment(facts: &Facts<'_>, gateway: &Gateway, context: Option<&GatewayCont
 }
 
 /// Layer 1 where some of `listeners` are in conflict with others.
-pub(super) fn conflicted(facts: &Facts<'_>, gateway: &ObjectKey, listeners: &[ListenerContext]) -> Option<Layer> {
+pub(super) fn conflict_layer(
+    context: &ExplainContext<'_>,
+    gateway: &ObjectKey,
+    listeners: &[ListenerContext],
+) -> Option<Layer> {
     let conflicts: Vec<(String, Finding)> =
-        listeners.iter().filter_map(|listener| conflict(facts, gateway, listener)).collect();
+        listeners.iter().filter_map(|listener| conflict_finding(context, gateway, listener)).collect();
     let names = list(conflicts.iter().map(|(name, _)| name), "and");
     let findings: Vec<Finding> = conflicts.into_iter().map(|(_, finding)| finding).collect();
     let words = format!("listener {names} is in conflict with another listener");
@@ -75,12 +80,12 @@ pub(super) fn conflicted(facts: &Facts<'_>, gateway: &ObjectKey, listeners: &[Li
 }
 
 /// Findings for settings of its EnvoyProxy that this version doesn't implement yet.
-fn without_effect(facts: &Facts<'_>, context: &GatewayContext) -> Vec<Finding> {
-    let object = match &context.own_envoy_proxy {
+fn without_effect(facts: &ExplainContext<'_>, gateway_context: &GatewayContext) -> Vec<Finding> {
+    let object = match &gateway_context.own_envoy_proxy {
         Some(key) => facts.subject("EnvoyProxy", key),
-        None => facts.subject("Gateway", &context.gateway.key()),
+        None => facts.subject("Gateway", &gateway_context.gateway.key()),
     };
-    let fields = context.envoy_proxy.iter().flat_map(|proxy| envoy_proxy::without_effect(&proxy.spec));
+    let fields = gateway_context.envoy_proxy.iter().flat_map(|proxy| envoy_proxy::without_effect(&proxy.spec));
     let found = |field| {
         let path = format!("spec.{field}");
         let cause = format!("{path} of its EnvoyProxy has no effect");
@@ -88,15 +93,17 @@ fn without_effect(facts: &Facts<'_>, context: &GatewayContext) -> Vec<Finding> {
             .found(object.clone(), cause)
             .fix("no action is needed unless you rely on this setting");
         // When several EnvoyProxies are merged, the finding is on the Gateway, which has no such path.
-        if context.own_envoy_proxy.is_some() { finding.at(path) } else { finding }
+        if gateway_context.own_envoy_proxy.is_some() { finding.at(path) } else { finding }
     };
     fields.map(found).collect()
 }
 
 /// Findings for EnvoyProxy settings that keep the proxies from being created as configured.
-fn not_as_asked(facts: &Facts<'_>, context: &GatewayContext) -> Vec<Finding> {
+fn infra_faults(facts: &ExplainContext<'_>, gateway_context: &GatewayContext) -> Vec<Finding> {
     let outcome = facts.outcome;
-    let (Some(fleet), Some(proxy)) = (outcome.translation.fleets.get(&context.ir_key), &context.envoy_proxy) else {
+    let (Some(fleet), Some(proxy)) =
+        (outcome.translation.fleets.get(&gateway_context.ir_key), &gateway_context.envoy_proxy)
+    else {
         return Vec::new();
     };
     let meanwhile = if outcome.config.running_on_host {
@@ -112,21 +119,22 @@ fn not_as_asked(facts: &Facts<'_>, context: &GatewayContext) -> Vec<Finding> {
         let cause = format!("{path}: {}; {meanwhile}", fault.message);
         if value_at(&written, path).is_none() {
             let finding =
-                catalogue::PROXIES_NOT_AS_ASKED.found(facts.subject("Gateway", &context.gateway.key()), cause);
+                catalogue::PROXIES_NOT_AS_ASKED.found(facts.subject("Gateway", &gateway_context.gateway.key()), cause);
             return finding.fix(format!("correct `{path}` of the EnvoyProxy of the Gateway or its class"));
         }
         let subject = facts.subject("EnvoyProxy", &proxy.key());
         let finding = catalogue::PROXIES_NOT_AS_ASKED.found(subject.clone(), cause).at(path);
         finding.fix(format!("correct `{path}` of {subject}"))
     };
-    infra::faults::faults(&fleet.infra, &outcome.config).into_iter().map(found).collect()
+    infra::faults::render_errors(&fleet.infra, &outcome.config).into_iter().map(found).collect()
 }
 
 /// The finding for a bootstrap that leaves the cookies of the fleet's OIDC routes on AES-CBC.
-fn weak_oidc_cookies(facts: &Facts<'_>, context: &GatewayContext) -> Option<Finding> {
-    let proxy = context.envoy_proxy.as_ref()?;
-    let fleet = facts.outcome.translation.fleets.get(&context.ir_key)?;
-    let mut routes = facts.outcome.translation.xds.get(&context.ir_key)?.http.iter().flat_map(|it| it.routes.iter());
+fn weak_oidc_cookies(facts: &ExplainContext<'_>, gateway_context: &GatewayContext) -> Option<Finding> {
+    let proxy = gateway_context.envoy_proxy.as_ref()?;
+    let fleet = facts.outcome.translation.fleets.get(&gateway_context.ir_key)?;
+    let mut routes =
+        facts.outcome.translation.xds.get(&gateway_context.ir_key)?.http.iter().flat_map(|it| it.routes.iter());
     routes.find(|route| route.security.as_ref().is_some_and(|security| security.oidc.is_some()))?;
     let missing = infra::faults::unsafe_oidc_keys(&fleet.infra, &facts.outcome.config);
     if missing.is_empty() {
@@ -141,27 +149,33 @@ fn weak_oidc_cookies(facts: &Facts<'_>, context: &GatewayContext) -> Option<Find
     let finding = if written.is_some_and(|it| it.spec.bootstrap.is_some()) {
         catalogue::WEAK_OIDC_COOKIES.found(facts.subject("EnvoyProxy", &proxy.key()), cause).at("spec.bootstrap")
     } else {
-        catalogue::WEAK_OIDC_COOKIES.found(facts.subject("Gateway", &context.gateway.key()), cause)
+        catalogue::WEAK_OIDC_COOKIES.found(facts.subject("Gateway", &gateway_context.gateway.key()), cause)
     };
     Some(finding.fix(format!("add {keys} to a `static_layer` of `layered_runtime` in the bootstrap")))
 }
 
 /// The errors and warnings of a listener of `gateway`, except conflicts.
-pub(super) fn unfitness(facts: &Facts<'_>, gateway: &ObjectKey, listener: &ListenerContext) -> Vec<Finding> {
+pub(super) fn listener_problems(
+    context: &ExplainContext<'_>,
+    gateway: &ObjectKey,
+    listener: &ListenerContext,
+) -> Vec<Finding> {
     let unknown_fields = listener.closing_routes.iter().filter(|closing| closing.by.policy().is_none());
     unknown_fields
-        .map(|closing| super::policy::closed_by(facts, closing))
-        .chain(faults(facts, gateway, listener))
-        .chain(facts.outcome.translation.gateway(gateway).and_then(|it| certificate::of_listener(facts, it, listener)))
+        .map(|closing| super::policy::fail_closed_finding(context, closing))
+        .chain(faults(context, gateway, listener))
+        .chain(
+            context.outcome.translation.gateway(gateway).and_then(|it| certificate::of_listener(context, it, listener)),
+        )
         .collect()
 }
 
-fn faults(facts: &Facts<'_>, gateway: &ObjectKey, listener: &ListenerContext) -> Vec<Finding> {
+fn faults(context: &ExplainContext<'_>, gateway: &ObjectKey, listener: &ListenerContext) -> Vec<Finding> {
     let is_fit = listener.ready && listener.faults.is_empty();
-    if is_fit || conflict(facts, gateway, listener).is_some() {
+    if is_fit || conflict_finding(context, gateway, listener).is_some() {
         return Vec::new();
     }
-    let mut findings = listener_findings(facts, gateway, &listener.ir_name);
+    let mut findings = listener_findings(context, gateway, &listener.ir_name);
     if listener.ready {
         findings.iter_mut().for_each(|finding| finding.severity = Severity::Warning);
     }
@@ -169,26 +183,32 @@ fn faults(facts: &Facts<'_>, gateway: &ObjectKey, listener: &ListenerContext) ->
 }
 
 /// Layer 2: are the listeners of `parent` valid, and how many Routes do they have?
-pub(super) fn intermediate(facts: &Facts<'_>, context: &GatewayContext, parent: &Parent, keys: &[Arc<str>]) -> Layer {
-    let key = context.gateway.key();
-    let listeners = context.listeners_of(parent);
-    let mut findings: Vec<Finding> = listeners.iter().flat_map(|listener| unfitness(facts, &key, listener)).collect();
+pub(super) fn ir_layer(
+    facts: &ExplainContext<'_>,
+    gateway_context: &GatewayContext,
+    parent: &Parent,
+    keys: &[Arc<str>],
+) -> Layer {
+    let key = gateway_context.gateway.key();
+    let listeners = gateway_context.listeners_of(parent);
+    let mut findings: Vec<Finding> =
+        listeners.iter().flat_map(|listener| listener_problems(facts, &key, listener)).collect();
     if parent.kind == ParentKind::Gateway {
-        findings.extend(without_effect(facts, context));
-        findings.extend(not_as_asked(facts, context));
-        findings.extend(extensions::of_envoy_proxy(facts, context));
-        findings.extend(weak_oidc_cookies(facts, context));
+        findings.extend(without_effect(facts, gateway_context));
+        findings.extend(infra_faults(facts, gateway_context));
+        findings.extend(extensions::of_envoy_proxy(facts, gateway_context));
+        findings.extend(weak_oidc_cookies(facts, gateway_context));
     }
     // A field of the Gateway as a whole is reported by each of its listeners.
     findings.dedup();
     findings.sort_by_key(|finding| finding.severity);
-    let words = fleets_in_words(facts, keys);
+    let words = describe_fleets(facts, keys);
     match findings.iter().find(|finding| finding.severity == Severity::Error) {
         Some(finding) => Layer::no(LayerName::Ir, finding.cause.clone(), findings),
-        None if context.listeners.is_empty() && context.failed.is_some() => {
+        None if gateway_context.listeners.is_empty() && gateway_context.failed.is_some() => {
             Layer::unknown(LayerName::Ir, "the Gateway can't be used, so it wasn't translated")
         }
-        None if context.listeners.is_empty() => {
+        None if gateway_context.listeners.is_empty() => {
             let finding = catalogue::LISTENER_NOT_READY
                 .found(facts.subject(parent.kind.kind(), &parent.key), "it has no listener, so it serves no traffic")
                 .at("spec.listeners")

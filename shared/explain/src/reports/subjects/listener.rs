@@ -3,37 +3,37 @@
 use gateway_api::kubernetes::metadata::Object as _;
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 
-use super::gateway::unfitness;
+use super::gateway::listener_problems;
 use crate::reports::direct::verdicts;
-use crate::reports::facts::{Facts, provenance};
-use crate::reports::layers::attachment::conflict;
+use crate::reports::facts::{ExplainContext, provenance};
+use crate::reports::layers::attachment::conflict_finding;
 use crate::reports::layers::{delivery, snapshot, warming};
 use crate::reports::report::{Layer, LayerName, Severity};
 
 /// The five layers of `listener`, which is one of `gateway`.
 pub(in crate::reports) fn layers(
-    facts: &Facts<'_>,
+    context: &ExplainContext<'_>,
     gateway: &GatewayContext,
     listener: &ListenerContext,
 ) -> Vec<Layer> {
     let key = gateway.gateway.key();
-    let subject = facts.subject(listener.parent.kind.kind(), &listener.parent.key);
-    let attachment = match conflict(facts, &key, listener) {
+    let subject = context.subject(listener.parent.kind.kind(), &listener.parent.key);
+    let attachment = match conflict_finding(context, &key, listener) {
         Some((_, finding)) => Layer::no(LayerName::Attachment, finding.cause.clone(), vec![finding]),
         None => Layer::yes(LayerName::Attachment, listener.parent.to_string()),
     };
-    let findings = unfitness(facts, &key, listener);
+    let findings = listener_problems(context, &key, listener);
     let fitness = match findings.iter().find(|finding| finding.severity == Severity::Error) {
         Some(worst) => Layer::no(LayerName::Ir, worst.cause.clone(), findings),
         None => Layer { findings, ..Layer::yes(LayerName::Ir, "ready to serve") },
     };
-    let provenance = provenance::of_listener(facts, gateway, listener);
+    let provenance = provenance::of_listener(context, gateway, listener);
     let layers = vec![
         attachment,
         fitness,
-        snapshot::layer(facts, &subject, &provenance),
-        delivery::layer(facts, &subject, &provenance),
-        warming::layer(facts, &subject, &provenance),
+        snapshot::layer(context, &subject, &provenance),
+        delivery::layer(context, &subject, &provenance),
+        warming::layer(context, &subject, &provenance),
     ];
-    verdicts::of_listener(facts, gateway, listener, layers)
+    verdicts::of_listener(context, gateway, listener, layers)
 }

@@ -7,19 +7,19 @@ use gateway_api::gateway_api::gateway::listener_set::ListenerSet;
 use gateway_api::kubernetes::metadata::Object as _;
 use gateway_translate::parent::Parent;
 
-use super::gateway::{conflicted, intermediate};
-use crate::reports::facts::{Facts, provenance};
+use super::gateway::{conflict_layer, ir_layer};
+use crate::reports::facts::{ExplainContext, provenance};
 use crate::reports::layers::parent_fault::unattached_set;
 use crate::reports::layers::{delivery, snapshot, warming};
 use crate::reports::report::{Layer, LayerName};
 use crate::reports::words::count;
 
 /// The five layers of `set`.
-pub(in crate::reports) fn layers(facts: &Facts<'_>, set: &ListenerSet) -> Vec<Layer> {
+pub(in crate::reports) fn layers(facts: &ExplainContext<'_>, set: &ListenerSet) -> Vec<Layer> {
     let key = set.key();
-    let context = set.gateway().and_then(|gateway| facts.outcome.translation.gateway(&gateway));
+    let gateway_context = set.gateway().and_then(|gateway| facts.outcome.translation.gateway(&gateway));
     let fault = unattached_set(facts, &key);
-    let (Some(context), None) = (context, &fault) else {
+    let (Some(gateway_context), None) = (gateway_context, &fault) else {
         let (summary, finding) = fault.unzip();
         let finding = finding.into_iter().collect();
         let mut layers = vec![Layer::no(LayerName::Attachment, summary.unwrap_or_default(), finding)];
@@ -28,15 +28,15 @@ pub(in crate::reports) fn layers(facts: &Facts<'_>, set: &ListenerSet) -> Vec<La
         return layers;
     };
     let (subject, parent) = (facts.subject(ListenerSet::KIND, &key), Parent::listener_set(key));
-    let (gateway, listeners) = (context.gateway.key(), context.listeners_of(&parent));
-    let attachment = conflicted(facts, &gateway, listeners).unwrap_or_else(|| {
+    let (gateway, listeners) = (gateway_context.gateway.key(), gateway_context.listeners_of(&parent));
+    let attachment = conflict_layer(facts, &gateway, listeners).unwrap_or_else(|| {
         Layer::yes(LayerName::Attachment, format!("{gateway}, {}", count(listeners.len(), "listener")))
     });
-    let keys = [Arc::clone(&context.ir_key)];
+    let keys = [Arc::clone(&gateway_context.ir_key)];
     let provenance = provenance::of_fleets(facts, &keys);
     vec![
         attachment,
-        intermediate(facts, context, &parent, &keys),
+        ir_layer(facts, gateway_context, &parent, &keys),
         snapshot::layer(facts, &subject, &provenance),
         delivery::layer(facts, &subject, &provenance),
         warming::layer(facts, &subject, &provenance),

@@ -5,19 +5,23 @@ use gateway_api::raw_object::of_extension_key;
 use gateway_documents::similar::similar;
 
 use crate::reports::extension_kind::EXTENSION;
-use crate::reports::facts::Facts;
-use crate::reports::facts::sources::broken as broken_file;
+use crate::reports::facts::ExplainContext;
+use crate::reports::facts::sources::broken_file_finding as broken_file;
 use crate::reports::findings as catalogue;
 use crate::reports::fix::Fix;
-use crate::reports::question::Kind;
-use crate::reports::report::{Finding, Layer, LayerName, Subject};
+use crate::reports::question::ExplainKind;
+use crate::reports::report::{Finding, Layer, LayerName, ReportedObject};
 use crate::reports::words::list;
 
 /// The layers of an object that doesn't exist.
-pub(in crate::reports) fn layers(facts: &Facts<'_>, kind: Kind, subject: &Subject) -> Vec<Layer> {
-    let broken = facts.sources.faults_of(&subject.kind, &ObjectKey::new(&subject.namespace, &subject.name));
+pub(in crate::reports) fn layers(
+    context: &ExplainContext<'_>,
+    kind: ExplainKind,
+    subject: &ReportedObject,
+) -> Vec<Layer> {
+    let broken = context.sources.faults_of(&subject.kind, &ObjectKey::new(&subject.namespace, &subject.name));
     let (summary, findings) = if broken.is_empty() {
-        (format!("there is no {subject}"), vec![not_found(facts, kind, subject)])
+        (format!("there is no {subject}"), vec![not_found(context, kind, subject)])
     } else {
         let findings = broken.iter().map(|fault| broken_file(fault, subject)).collect();
         (format!("{subject} is in an invalid file"), findings)
@@ -29,29 +33,32 @@ pub(in crate::reports) fn layers(facts: &Facts<'_>, kind: Kind, subject: &Subjec
 }
 
 /// The finding for an object that doesn't exist, with suggestions.
-fn not_found(facts: &Facts<'_>, kind: Kind, subject: &Subject) -> Finding {
+fn not_found(context: &ExplainContext<'_>, kind: ExplainKind, subject: &ReportedObject) -> Finding {
     let finding = catalogue::NO_SUCH_OBJECT.found(subject.clone(), format!("{subject} was not found"));
-    let keys = facts.nameable(kind.plural(), facts.outcome.resources.keys(kind.kind()).into_iter());
+    let keys = context.visible(kind.plural(), context.outcome.resources.keys(kind.kind()).into_iter());
     let keys: Vec<ObjectKey> = keys.into_iter().filter_map(|key| as_named(kind, subject, key)).collect();
     let wanted = ObjectKey::new(&subject.namespace, &subject.name);
     let elsewhere: Vec<&ObjectKey> = keys.iter().filter(|key| key.name == wanted.name).collect();
     if let Some(key) = elsewhere.first() {
-        let asked = elsewhere.iter().map(|key| asking(&subject.kind, key));
-        return finding.fact("seen", format!("{} {key}", subject.kind)).fixes(asked);
+        let suggestions = elsewhere.iter().map(|key| explain_instead(&subject.kind, key));
+        return finding.fact("seen", format!("{} {key}", subject.kind)).fixes(suggestions);
     }
     let near = similar(&wanted.name, keys.iter().filter(|key| key.namespace == wanted.namespace).map(|key| &*key.name));
     let near = if near.is_empty() { similar(&wanted.name, keys.iter().map(|key| &*key.name)) } else { near };
     if let Some(key) = near.first().and_then(|name| keys.iter().find(|key| &*key.name == *name)) {
-        return finding.fix(asking(&subject.kind, key));
+        return finding.fix(explain_instead(&subject.kind, key));
     }
-    let seen =
-        if keys.is_empty() { facts.none_of(&subject.kind) } else { list(keys.iter().map(ToString::to_string), "and") };
+    let seen = if keys.is_empty() {
+        context.no_object_message(&subject.kind)
+    } else {
+        list(keys.iter().map(ToString::to_string), "and")
+    };
     finding.fact("seen", seen).fix(catalogue::NO_SUCH_OBJECT.fix)
 }
 
 /// The key that users know an object by; `None` if its kind isn't that of `subject`. Extension resources are all one
 /// kind internally, so their real kind has to be checked.
-fn as_named(kind: Kind, subject: &Subject, key: ObjectKey) -> Option<ObjectKey> {
+fn as_named(kind: ExplainKind, subject: &ReportedObject, key: ObjectKey) -> Option<ObjectKey> {
     if kind != EXTENSION {
         return Some(key);
     }
@@ -60,7 +67,7 @@ fn as_named(kind: Kind, subject: &Subject, key: ObjectKey) -> Option<ObjectKey> 
 }
 
 /// A "did you mean" fix that runs `explain` on another object.
-fn asking(kind: &str, key: &ObjectKey) -> Fix {
+fn explain_instead(kind: &str, key: &ObjectKey) -> Fix {
     let place = if key.namespace.is_empty() { String::new() } else { format!(" -n {}", key.namespace) };
     let command = format!("kubectl gateway explain {}/{}{place}", kind.to_lowercase(), key.name);
     let text = format!("did you mean {kind} {key}? `{command}`");

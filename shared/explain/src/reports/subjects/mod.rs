@@ -17,45 +17,52 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_translate::engine::assembly::RouteId;
 
 use super::direct::verdicts;
-use super::facts::{Facts, sources, stale};
+use super::facts::{ExplainContext, sources, stale};
 use super::findings::NO_EFFECT_YET;
-use super::question::Kind;
-use super::report::{Finding, Layer, Subject};
+use super::question::ExplainKind;
+use super::report::{Finding, Layer, ReportedObject};
 
 /// The layers of an object that serves traffic or configures how others do; `None` if it doesn't exist.
-pub(super) fn layers(facts: &Facts<'_>, kind: Kind, key: &ObjectKey) -> Option<Vec<Layer>> {
-    let resources = &facts.outcome.resources;
+pub(super) fn layers(context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKey) -> Option<Vec<Layer>> {
+    let resources = &context.outcome.resources;
     match kind {
-        Kind::GatewayClass => resources.gateway_classes().get(key).map(|class| gateway_class::layers(facts, class)),
-        Kind::Gateway => resources.gateways().get(key).map(|gateway| gateway::layers(facts, gateway)),
-        Kind::ListenerSet => resources.listener_sets().get(key).map(|set| listener_set::layers(facts, set)),
-        Kind::Raw(kind) => {
-            resources.raw_objects().get(kind.names().kind, key).map(|object| policy::layers(facts, object).1)
+        ExplainKind::GatewayClass => {
+            resources.gateway_classes().get(key).map(|class| gateway_class::layers(context, class))
         }
-        Kind::Route(kind) => {
-            let fragment = facts.outcome.translation.routes.get(&RouteId { kind, key: key.clone() })?;
-            Some(route::at_all_parents(facts, fragment))
+        ExplainKind::Gateway => resources.gateways().get(key).map(|gateway| gateway::layers(context, gateway)),
+        ExplainKind::ListenerSet => resources.listener_sets().get(key).map(|set| listener_set::layers(context, set)),
+        ExplainKind::Raw(kind) => {
+            resources.raw_objects().get(kind.names().kind, key).map(|object| policy::layers(context, object).1)
+        }
+        ExplainKind::Route(kind) => {
+            let fragment = context.outcome.translation.routes.get(&RouteId { kind, key: key.clone() })?;
+            Some(route::at_all_parents(context, fragment))
         }
         // These need their users to be resolved first.
-        Kind::Used(_) => None,
+        ExplainKind::Used(_) => None,
     }
 }
 
 /// Adds to `layers` the findings from the object's source: file faults, or the status in the cluster.
-pub(super) fn at_the_source(facts: &Facts<'_>, subject: &Subject, layers: Vec<Layer>) -> Vec<Layer> {
-    let layers = verdicts::of_object(facts, subject, layers);
-    let mut layers = sources::needing(facts, subject, sources::remarked(facts, subject, layers));
+pub(super) fn with_source_findings(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    layers: Vec<Layer>,
+) -> Vec<Layer> {
+    let layers = verdicts::of_object(context, subject, layers);
+    let mut layers =
+        sources::with_dependency_file_findings(context, subject, sources::with_file_findings(context, subject, layers));
     if let Some(attachment) = layers.first_mut() {
-        attachment.findings.extend(stale::finding(facts, subject));
-        let ignored = ignored_fields(facts, subject, &attachment.findings);
+        attachment.findings.extend(stale::finding(context, subject));
+        let ignored = ignored_fields(context, subject, &attachment.findings);
         attachment.findings.extend(ignored);
     }
-    layers.iter_mut().for_each(|layer| layer.findings = once_each(std::mem::take(&mut layer.findings)));
+    layers.iter_mut().for_each(|layer| layer.findings = merge_duplicates(std::mem::take(&mut layer.findings)));
     layers
 }
 
 /// `findings` with those merged that differ only in their evidence, such as the proxy that shows them.
-fn once_each(findings: Vec<Finding>) -> Vec<Finding> {
+fn merge_duplicates(findings: Vec<Finding>) -> Vec<Finding> {
     let mut merged: Vec<Finding> = Vec::new();
     let mut places = std::collections::BTreeMap::new();
     for finding in findings {
@@ -73,8 +80,8 @@ fn once_each(findings: Vec<Finding>) -> Vec<Finding> {
 }
 
 /// A warning for each harmless field that this version doesn't know, unless it is among the `reported` findings.
-fn ignored_fields(facts: &Facts<'_>, subject: &Subject, reported: &[Finding]) -> Vec<Finding> {
-    let object = facts.outcome.resources.get(&subject.kind, &ObjectKey::new(&subject.namespace, &subject.name));
+fn ignored_fields(context: &ExplainContext<'_>, subject: &ReportedObject, reported: &[Finding]) -> Vec<Finding> {
+    let object = context.outcome.resources.get(&subject.kind, &ObjectKey::new(&subject.namespace, &subject.name));
     let paths = object.iter().flat_map(|object| object.metadata().unknown_fields.harmless());
     let finding = |path: &str| {
         let cause = format!("{path} has no effect: this version doesn't support the field");

@@ -3,21 +3,21 @@
 use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment};
 
 use crate::reports::direct::verdicts;
-use crate::reports::facts::{Facts, provenance};
+use crate::reports::facts::{ExplainContext, provenance};
 use crate::reports::layers::parent_fault::other_controller;
 use crate::reports::layers::{attachment, delivery, intermediate, snapshot, warming};
 use crate::reports::report::{Layer, LayerName, Verdict};
 
 /// The five layers of `route` as a whole. Parents that are [`served_elsewhere`] are mentioned and not judged.
-pub(super) fn at_all_parents(facts: &Facts<'_>, route: &RouteFragment) -> Vec<Layer> {
+pub(super) fn at_all_parents(context: &ExplainContext<'_>, route: &RouteFragment) -> Vec<Layer> {
     let (mut judged, mut elsewhere) = (Vec::new(), String::new());
     for parent in &route.parents {
-        match served_elsewhere(facts, route, parent) {
+        match served_elsewhere(context, route, parent) {
             Some(words) => elsewhere.extend(["; ", words.as_str()]),
             None => judged.push(parent),
         }
     }
-    let mut layers = layers(facts, route, &judged);
+    let mut layers = layers(context, route, &judged);
     if let Some(attachment) = layers.first_mut() {
         attachment.summary.push_str(&elsewhere);
     }
@@ -27,14 +27,14 @@ pub(super) fn at_all_parents(facts: &Facts<'_>, route: &RouteFragment) -> Vec<La
 /// Says who serves `parent`, if that is another controller or a mesh and `route` also names one of our Gateways. A Route
 /// may have several implementations, as during a migration.
 pub(in crate::reports) fn served_elsewhere(
-    facts: &Facts<'_>,
+    context: &ExplainContext<'_>,
     route: &RouteFragment,
     parent: &ParentDecision,
 ) -> Option<String> {
     route.gateways().next()?;
     match &parent.outcome {
         ParentOutcome::ForeignClass { gateway, class } => {
-            other_controller(facts, class).map(|controller| format!("Gateway {gateway} is managed by {controller}"))
+            other_controller(context, class).map(|controller| format!("Gateway {gateway} is managed by {controller}"))
         }
         // GEP-1294
         ParentOutcome::ForeignKind if parent.parent.kind.as_deref() == Some("Service") => {
@@ -45,22 +45,26 @@ pub(in crate::reports) fn served_elsewhere(
 }
 
 /// The five layers of `route`, considering only `parents`.
-pub(in crate::reports) fn layers(facts: &Facts<'_>, route: &RouteFragment, parents: &[&ParentDecision]) -> Vec<Layer> {
-    let subject = facts.subject(route.kind.kind(), &route.key);
-    let attached = attachment::layer(facts, route, parents);
-    let provenance = provenance::of_route(facts, parents);
+pub(in crate::reports) fn layers(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    parents: &[&ParentDecision],
+) -> Vec<Layer> {
+    let subject = context.subject(route.kind.kind(), &route.key);
+    let attached = attachment::layer(context, route, parents);
+    let provenance = provenance::of_route(context, parents);
     let became =
         if attached.verdict == Verdict::No && parents.iter().all(|parent| parent.attachments().next().is_none()) {
             Layer::unknown(LayerName::Ir, "no listener accepts it, so it wasn't translated")
         } else {
-            intermediate::layer(facts, route, parents)
+            intermediate::layer(context, route, parents)
         };
     let layers = vec![
         attached,
         became,
-        snapshot::layer(facts, &subject, &provenance),
-        delivery::layer(facts, &subject, &provenance),
-        warming::layer(facts, &subject, &provenance),
+        snapshot::layer(context, &subject, &provenance),
+        delivery::layer(context, &subject, &provenance),
+        warming::layer(context, &subject, &provenance),
     ];
-    verdicts::of_route(facts, route, parents, layers)
+    verdicts::of_route(context, route, parents, layers)
 }

@@ -9,20 +9,20 @@ use gateway_ir::metadata::ResourceMetadata;
 use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment};
 use serde_json::Value;
 
-use crate::reports::facts::evidence::Known;
+use crate::reports::facts::evidence::MaybeKnown;
 use crate::reports::facts::provenance::{self, Provenance};
-use crate::reports::facts::{Facts, NO_AGENT};
+use crate::reports::facts::{ExplainContext, NO_AGENT};
 use crate::reports::layers::warming;
-use crate::reports::report::{Finding, Layer, LayerName, Severity, Subject, Verdict};
+use crate::reports::report::{Finding, Layer, LayerName, ReportedObject, Severity, Verdict};
 
 /// The layers of the rule at index `place`, given its Route's layers `whole`.
 pub(in crate::reports) fn layers(
-    facts: &Facts<'_>,
+    context: &ExplainContext<'_>,
     route: &RouteFragment,
     whole: &[Layer],
     place: usize,
 ) -> Vec<Layer> {
-    let subject = facts.subject(route.kind.kind(), &route.key);
+    let subject = context.subject(route.kind.kind(), &route.key);
     let own = FindingScope::new(route, place, &format!("spec.rules[{place}]"));
     let others: Vec<FindingScope<'_>> = rules(route)
         .filter(|other| *other != place)
@@ -32,13 +32,13 @@ pub(in crate::reports) fn layers(
     let of = |layer: &Layer| match layer.name {
         LayerName::Attachment | LayerName::Ir => narrowed(layer, is_ours),
         LayerName::Snapshot | LayerName::Delivery => layer.clone(),
-        LayerName::Warming => behind(facts, &subject, &provenance::of_rule(route, place)),
+        LayerName::Warming => clusters_layer(context, &subject, &provenance::of_rule(route, place)),
     };
     whole.iter().map(of).collect()
 }
 
 /// A backend reference of a rule.
-pub(in crate::reports) struct Reference {
+pub(in crate::reports) struct RuleBackendRef {
     /// The rule's index.
     rule: usize,
     /// Its field path in the Route.
@@ -51,7 +51,7 @@ pub(in crate::reports) struct Reference {
     pub(in crate::reports) port: Option<i64>,
 }
 
-impl Reference {
+impl RuleBackendRef {
     /// The backends, mirrors and authorization services of a rule as it is written in a Route of `namespace`.
     pub(in crate::reports) fn all(rule: &Value, place: usize, namespace: &str) -> Vec<Self> {
         let list = |field: &str| rule.get(field).and_then(Value::as_array).into_iter().flatten().enumerate();
@@ -86,27 +86,33 @@ impl Reference {
 
 /// The layers of one backend of a rule.
 pub(in crate::reports) fn of_backend(
-    facts: &Facts<'_>,
+    context: &ExplainContext<'_>,
     route: &RouteFragment,
     whole: &[Layer],
-    backend: &Reference,
+    backend: &RuleBackendRef,
 ) -> Vec<Layer> {
-    let subject = facts.subject(route.kind.kind(), &route.key);
+    let subject = context.subject(route.kind.kind(), &route.key);
     let own = FindingScope::new(route, backend.rule, &backend.path);
     let references = whole.iter().filter(|layer| matches!(layer.name, LayerName::Attachment | LayerName::Ir));
-    let mut layers: Vec<Layer> = references.map(|layer| narrowed(layer, |it| own.names(it, &subject))).collect();
+    let mut layers: Vec<Layer> =
+        references.map(|layer| narrowed(layer, |it| own.matches_path_or_cause(it, &subject))).collect();
     let (clusters, is_alone) = clusters_of(route, backend);
-    layers.push(warming_of(facts, &subject, &clusters, is_alone));
+    layers.push(warming_of(context, &subject, &clusters, is_alone));
     layers
 }
 
 /// The warming layer for a backend's `clusters`; `is_alone` means that they contain no other backend.
-pub(super) fn warming_of(facts: &Facts<'_>, subject: &Subject, clusters: &Provenance, is_alone: bool) -> Layer {
-    let is_sent_to = clusters.values().any(|pieces| !pieces.clusters.is_empty());
-    let warming = behind(facts, subject, clusters);
+pub(super) fn warming_of(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    clusters: &Provenance,
+    is_alone: bool,
+) -> Layer {
+    let is_sent_to = clusters.values().any(|generated| !generated.clusters.is_empty());
+    let warming = clusters_layer(context, subject, clusters);
     match warming.verdict {
         Verdict::Yes if !is_sent_to => Layer::unknown(LayerName::Warming, "no proxy sends traffic to it"),
-        Verdict::Yes if !is_alone && !all_healthy(facts, clusters) => {
+        Verdict::Yes if !is_alone && !all_healthy(context, clusters) => {
             let why = "it shares a cluster with other backends, and some endpoints are unhealthy";
             Layer::unknown(LayerName::Warming, why)
         }
@@ -115,12 +121,12 @@ pub(super) fn warming_of(facts: &Facts<'_>, subject: &Subject, clusters: &Proven
 }
 
 /// Whether the proxies have a rule's clusters, and whether those are healthy.
-fn behind(facts: &Facts<'_>, subject: &Subject, clusters: &Provenance) -> Layer {
-    let none = clusters.values().all(|pieces| pieces.clusters.is_empty());
-    match facts.live {
+fn clusters_layer(context: &ExplainContext<'_>, subject: &ReportedObject, clusters: &Provenance) -> Layer {
+    let none = clusters.values().all(|generated| generated.clusters.is_empty());
+    match context.live {
         Some(_) if none => Layer::yes(LayerName::Warming, "Envoy responds directly"),
         None => Layer::unknown(LayerName::Warming, NO_AGENT),
-        Some(_) => warming::layer(facts, subject, clusters),
+        Some(_) => warming::layer(context, subject, clusters),
     }
 }
 
@@ -129,27 +135,27 @@ struct FindingScope<'r> {
     path: String,
     causes: BTreeSet<&'r str>,
     /// The reasons why policies close it, worded as in findings.
-    closings: BTreeSet<String>,
+    fail_closed_causes: BTreeSet<String>,
 }
 
 impl<'r> FindingScope<'r> {
     fn new(route: &'r RouteFragment, place: usize, path: &str) -> Self {
         let faults = route.parents.iter().flat_map(|parent| &parent.faults).map(|fault| &fault.diagnostic);
-        let closed = route.parents.iter().flat_map(ParentDecision::met).flat_map(|listener| &listener.closed);
+        let closed = route.parents.iter().flat_map(ParentDecision::listeners).flat_map(|listener| &listener.closed);
         Self {
             causes: faults.filter(|it| it.path.to_string().starts_with(path)).map(|it| it.message.as_str()).collect(),
-            closings: closed.filter(|it| it.rule == place).map(|it| it.because.to_string()).collect(),
+            fail_closed_causes: closed.filter(|it| it.rule == place).map(|it| it.because.to_string()).collect(),
             path: path.to_owned(),
         }
     }
 
     /// Whether a finding on the Route `subject` belongs to this rule or reference.
-    fn covers(&self, finding: &Finding, subject: &Subject) -> bool {
-        self.names(finding, subject) || self.closings.contains(&finding.cause)
+    fn covers(&self, finding: &Finding, subject: &ReportedObject) -> bool {
+        self.matches_path_or_cause(finding, subject) || self.fail_closed_causes.contains(&finding.cause)
     }
 
     /// Like `covers`, but ignores policies that close the whole rule.
-    fn names(&self, finding: &Finding, subject: &Subject) -> bool {
+    fn matches_path_or_cause(&self, finding: &Finding, subject: &ReportedObject) -> bool {
         let is_at = finding.path.as_ref().is_some_and(|path| path.starts_with(&self.path));
         (is_at && finding.object == *subject) || self.causes.contains(finding.cause.as_str())
     }
@@ -173,16 +179,16 @@ fn narrowed(layer: &Layer, is_ours: impl Fn(&Finding) -> bool) -> Layer {
 }
 
 /// The clusters that contain a rule's backend, and whether it is the only backend in each.
-fn clusters_of(route: &RouteFragment, backend: &Reference) -> (Provenance, bool) {
+fn clusters_of(route: &RouteFragment, backend: &RuleBackendRef) -> (Provenance, bool) {
     let mut found = Provenance::new();
     let mut is_alone = true;
     for parent in &route.parents {
         let ParentOutcome::Ours { ir_key, listeners, .. } = &parent.outcome else { continue };
-        let pieces = found.entry(Arc::clone(ir_key)).or_default();
+        let generated = found.entry(Arc::clone(ir_key)).or_default();
         let shared = listeners.iter().flat_map(|listener| &listener.clusters);
         let shared = shared.filter(|it| backend.is(it.setting.as_ref().and_then(|setting| setting.metadata.as_ref())));
-        pieces.clusters.extend(shared.map(|cluster| cluster.name.to_string()));
-        let below_http = parent.below_http().filter_map(|(_, route)| Some((route.destination()?, Vec::new())));
+        generated.clusters.extend(shared.map(|cluster| cluster.name.to_string()));
+        let below_http = parent.layer4_routes().filter_map(|(_, route)| Some((route.destination()?, Vec::new())));
         let of_http = provenance::routes_of(parent, backend.rule).flat_map(|route| {
             let clusters: Vec<String> = provenance::clusters(route).collect();
             provenance::destinations(route).map(move |destination| (destination, clusters.clone()))
@@ -190,9 +196,9 @@ fn clusters_of(route: &RouteFragment, backend: &Reference) -> (Provenance, bool)
         for (destination, clusters) in of_http.chain(below_http) {
             for setting in destination.settings.iter().filter(|setting| backend.is(setting.metadata.as_ref())) {
                 if clusters.iter().any(|name| **name == *setting.name) {
-                    pieces.clusters.insert(setting.name.to_string());
+                    generated.clusters.insert(setting.name.to_string());
                 } else {
-                    pieces.clusters.extend(provenance::only_cluster(destination));
+                    generated.clusters.extend(provenance::only_cluster(destination));
                     is_alone &= destination.settings.len() == 1;
                 }
             }
@@ -202,14 +208,14 @@ fn clusters_of(route: &RouteFragment, backend: &Reference) -> (Provenance, bool)
 }
 
 /// Whether every endpoint of these clusters is healthy at every proxy that responded.
-fn all_healthy(facts: &Facts<'_>, clusters: &Provenance) -> bool {
-    clusters.iter().all(|(ir_key, pieces)| {
-        let Ok(Known::Is(proxies)) = facts.fleet(ir_key).map(|fleet| &fleet.proxies) else { return false };
-        let told = proxies.iter().filter_map(|proxy| match &proxy.admin {
-            Some(Known::Is(admin)) => Some(admin),
+fn all_healthy(context: &ExplainContext<'_>, clusters: &Provenance) -> bool {
+    clusters.iter().all(|(ir_key, generated)| {
+        let Ok(MaybeKnown::Is(proxies)) = context.fleet(ir_key).map(|fleet| &fleet.proxies) else { return false };
+        let admins = proxies.iter().filter_map(|proxy| match &proxy.admin {
+            Some(MaybeKnown::Is(admin)) => Some(admin),
             _ => None,
         });
-        let counts = told.flat_map(|admin| pieces.clusters.iter().filter_map(|name| admin.endpoints.get(name)));
+        let counts = admins.flat_map(|admin| generated.clusters.iter().filter_map(|name| admin.endpoints.get(name)));
         counts.into_iter().all(|count| count.healthy == count.total)
     })
 }

@@ -6,28 +6,28 @@ use gateway_api::raw_object::{RawKind, RawObject};
 use gateway_documents::similar::similar;
 use serde_json::Value;
 
-use crate::reports::facts::Facts;
+use crate::reports::facts::ExplainContext;
 use crate::reports::findings as catalogue;
 use crate::reports::fix::Fix;
-use crate::reports::report::{Finding, Subject};
+use crate::reports::report::{Finding, ReportedObject};
 
 /// A target as written in the policy.
-struct Named<'p> {
+struct NamedTarget<'p> {
     path: String,
     kind: ObjectKind,
     key: ObjectKey,
     section: Option<&'p str>,
 }
 
-impl Named<'_> {
+impl NamedTarget<'_> {
     /// `HTTPRoute shop/checkout`.
-    fn words(&self) -> String {
+    fn describe(&self) -> String {
         format!("{} {}", self.kind.names().kind, self.key)
     }
 }
 
 /// The targets that a policy names, of kinds that are known.
-fn named(policy: &RawObject) -> Vec<Named<'_>> {
+fn named_targets(policy: &RawObject) -> Vec<NamedTarget<'_>> {
     // An extension resource is stored whole, so its spec is one level down.
     let spec = if policy.id.kind == RawKind::Extension { policy.spec.get("spec") } else { Some(&policy.spec) };
     let Some(spec) = spec else { return Vec::new() };
@@ -39,27 +39,32 @@ fn named(policy: &RawObject) -> Vec<Named<'_>> {
         let text = |field: &str| target.get(field).and_then(Value::as_str);
         let (Some(kind), Some(name)) = (text("kind").and_then(ObjectKind::named), text("name")) else { continue };
         let namespace = if kind.names().namespaced { &*policy.id.key.namespace } else { "" };
-        found.push(Named { path, kind, key: ObjectKey::new(namespace, name), section: text("sectionName") });
+        found.push(NamedTarget { path, kind, key: ObjectKey::new(namespace, name), section: text("sectionName") });
     }
     found
 }
 
 /// The finding on a policy that is attached to nothing of ours.
-pub(super) fn attached_to_nothing(facts: &Facts<'_>, subject: &Subject, policy: &RawObject) -> Finding {
+pub(super) fn attached_to_nothing(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    policy: &RawObject,
+) -> Finding {
     let definition = catalogue::ATTACHED_TO_NOTHING;
-    let resources = &facts.outcome.resources;
-    let missing = named(policy).into_iter().find(|it| resources.metadata(it.kind.names().kind, &it.key).is_none());
+    let resources = &context.outcome.resources;
+    let missing =
+        named_targets(policy).into_iter().find(|it| resources.metadata(it.kind.names().kind, &it.key).is_none());
     let Some(missing) = missing else {
         let cause = "none of its targets is served by this controller, so the policy has no effect";
         return definition.found(subject.clone(), cause).fix(definition.fix);
     };
-    let (words, Named { path, kind, key, section: _ }) = (missing.words(), &missing);
+    let (words, NamedTarget { path, kind, key, section: _ }) = (missing.describe(), &missing);
     let names = kind.names();
-    let near = facts.near(names.kind, key).map(|near| {
-        Fix::set(subject, &format!("{path}.name"), &*near.name).meaning(&format!("{} {}", names.kind, near.name))
+    let near = context.similar_object(names.kind, key).map(|near| {
+        Fix::set(subject, &format!("{path}.name"), &*near.name).did_you_mean(&format!("{} {}", names.kind, near.name))
     });
     let namesakes = resources.keys(names.kind).into_iter().filter(|other| other.name == key.name);
-    let elsewhere = facts.nameable(names.plural, namesakes).into_iter().next().map(|other| {
+    let elsewhere = context.visible(names.plural, namesakes).into_iter().next().map(|other| {
         let text = format!("{} {other} exists, but a policy must be in the same namespace as its target", names.kind);
         Fix::from(text)
     });
@@ -72,14 +77,18 @@ pub(super) fn attached_to_nothing(facts: &Facts<'_>, subject: &Subject, policy: 
 }
 
 /// A fix for a `sectionName` that doesn't exist: the most similar listener, rule or port name.
-pub(super) fn section_meant(facts: &Facts<'_>, subject: &Subject, policy: &RawObject) -> Option<Fix> {
-    named(policy).iter().find_map(|Named { path, kind, key, section }| {
-        let manifest = facts.outcome.resources.get(kind.names().kind, key)?.manifest().ok()?;
+pub(super) fn similar_section_fix(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    policy: &RawObject,
+) -> Option<Fix> {
+    named_targets(policy).iter().find_map(|NamedTarget { path, kind, key, section }| {
+        let manifest = context.outcome.resources.get(kind.names().kind, key)?.manifest().ok()?;
         let parts = ["/spec/listeners", "/spec/rules", "/spec/ports"].iter().filter_map(|list| manifest.pointer(list));
         let names = parts.filter_map(Value::as_array).flatten().filter_map(|part| part.get("name")?.as_str());
         let names: Vec<&str> = names.collect();
         let wrong = section.filter(|section| !names.contains(section))?;
         let near = similar(wrong, names).first().copied()?;
-        Some(Fix::set(subject, &format!("{path}.sectionName"), near).meaning(near))
+        Some(Fix::set(subject, &format!("{path}.sectionName"), near).did_you_mean(near))
     })
 }

@@ -2,34 +2,34 @@
 
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
-use gateway_api::raw_object::{RawKind, Target};
+use gateway_api::raw_object::{PolicyTarget, RawKind};
 use serde_json::{Value, json};
 use x509_parser::pem::Pem;
 
-use super::rule::{Backend, Rule};
+use super::rule::{RuleBackend, ServedRule};
 use crate::reports::certificate::Certificate;
-use crate::reports::facts::Facts;
-use crate::reports::facts::requests::{Outcome, Probe, Responses};
+use crate::reports::facts::ExplainContext;
+use crate::reports::facts::requests::{EndpointProbe, OutcomeGroup, RequestOutcome};
 use crate::reports::findings::BACKEND_TLS_FAILS;
 use crate::reports::fix::Fix;
-use crate::reports::question::Kind;
-use crate::reports::report::{Finding, Subject};
+use crate::reports::question::ExplainKind;
+use crate::reports::report::{Finding, ReportedObject};
 use crate::reports::words::list;
 
 /// A name that `certificate` is valid for.
-fn hostname(certificate: &Certificate, backend: &Subject) -> String {
+fn hostname(certificate: &Certificate, backend: &ReportedObject) -> String {
     certificate.names.first().map_or_else(|| backend.name.clone(), |name| name.replacen('*', &backend.name, 1))
 }
 
 /// A reference to the ConfigMap in `namespace` that has the CA of `certificate`.
-fn ca_reference(facts: &Facts<'_>, namespace: &str, certificate: &Certificate) -> Option<Value> {
+fn ca_reference(context: &ExplainContext<'_>, namespace: &str, certificate: &Certificate) -> Option<Value> {
     let is_issuer = |pem: &str| {
         let mut blocks = Pem::iter_from_buffer(pem.as_bytes()).map_while(Result::ok);
         blocks.any(|block| block.parse_x509().is_ok_and(|ca| ca.subject().to_string() == certificate.issuer))
     };
-    let maps = facts.outcome.resources.config_maps().in_namespace(namespace);
+    let maps = context.outcome.resources.config_maps().in_namespace(namespace);
     let maps: Vec<_> = maps
-        .filter(|map| facts.may_name(ObjectKind::ConfigMap, &map.key()))
+        .filter(|map| context.may_name(ObjectKind::ConfigMap, &map.key()))
         .filter_map(|map| Some((&map.metadata.name, map.data.get("ca.crt")?)))
         .collect();
     // In a cluster, the agent keeps only the keys of a ConfigMap that nothing refers to.
@@ -39,10 +39,14 @@ fn ca_reference(facts: &Facts<'_>, namespace: &str, certificate: &Certificate) -
 }
 
 /// The fix that creates a BackendTLSPolicy for a backend that presents `certificate`.
-pub(super) fn policy_for(facts: &Facts<'_>, backend: &Backend<'_>, certificate: &Certificate) -> Fix {
-    let Subject { kind, namespace, name, .. } = &backend.object;
+pub(super) fn create_policy_fix(
+    context: &ExplainContext<'_>,
+    backend: &RuleBackend<'_>,
+    certificate: &Certificate,
+) -> Fix {
+    let ReportedObject { kind, namespace, name, .. } = &backend.object;
     let hostname = hostname(certificate, &backend.object);
-    let ca = ca_reference(facts, namespace, certificate);
+    let ca = ca_reference(context, namespace, certificate);
     let validation = match &ca {
         Some(ca) => json!({"hostname": hostname, "caCertificateRefs": ca}),
         None => json!({"hostname": hostname, "wellKnownCACertificates": "System"}),
@@ -69,27 +73,31 @@ pub(super) fn policy_for(facts: &Facts<'_>, backend: &Backend<'_>, certificate: 
 }
 
 /// The BackendTLSPolicy of `backend`.
-fn policy(rule: &Rule<'_>, backend: &Subject) -> Option<Subject> {
+fn policy(rule: &ServedRule<'_>, backend: &ReportedObject) -> Option<ReportedObject> {
     let policies = rule.policies(RawKind::BackendTlsPolicy);
-    let is_it = |target: &Target| matches!(target, Target::Named { name, .. } if **name == *backend.name);
-    let mut policies = policies.iter().filter_map(|id| rule.facts.outcome.resources.raw_objects().with_id(id));
+    let is_it = |target: &PolicyTarget| matches!(target, PolicyTarget::Named { name, .. } if **name == *backend.name);
+    let mut policies = policies.iter().filter_map(|id| rule.context.outcome.resources.raw_objects().with_id(id));
     let policy = policies.find(|it| *it.id.key.namespace == *backend.namespace && it.targets.iter().any(is_it))?;
     let key: &ObjectKey = &policy.id.key;
-    Some(rule.facts.subject_of(Kind::Raw(policy.id.kind), key))
+    Some(rule.context.subject_of(ExplainKind::Raw(policy.id.kind), key))
 }
 
 /// The finding for a backend that closes connections because Envoy has no client certificate for it.
-pub(super) fn lacks_certificate(rule: &Rule<'_>, backend: &Backend<'_>, probe: &Probe) -> Option<Finding> {
+pub(super) fn lacks_certificate(
+    rule: &ServedRule<'_>,
+    backend: &RuleBackend<'_>,
+    probe: &EndpointProbe,
+) -> Option<Finding> {
     backend.setting.tls.as_deref().filter(|tls| probe.wants_certificate && tls.tls.client_certificates.is_empty())?;
-    let outcome = Outcome { reason: "certificate required".to_owned(), ..Outcome::default() };
-    Some(fails(rule, Some(backend), &Responses { outcome, ..Responses::default() }, None))
+    let outcome = RequestOutcome { reason: "certificate required".to_owned(), ..RequestOutcome::default() };
+    Some(handshake_failure(rule, Some(backend), &OutcomeGroup { outcome, ..OutcomeGroup::default() }, None))
 }
 
 /// The finding for a handshake that fails. `certificate` is the one that the backend presents, if the agent saw it.
-pub(super) fn fails(
-    rule: &Rule<'_>,
-    backend: Option<&Backend<'_>>,
-    responses: &Responses,
+pub(super) fn handshake_failure(
+    rule: &ServedRule<'_>,
+    backend: Option<&RuleBackend<'_>>,
+    responses: &OutcomeGroup,
     certificate: Option<&Certificate>,
 ) -> Finding {
     let name = backend.map_or_else(|| "a backend".to_owned(), |it| it.object.to_string());
@@ -123,7 +131,7 @@ pub(super) fn fails(
         let is_system = tls.is_some_and(|tls| tls.use_system_trust_store);
         let path = format!("{block}.{}", if is_system { "wellKnownCACertificates" } else { "caCertificateRefs" });
         let issuer = certificate.map(|it| format!("; its issuer is {}", it.issuer)).unwrap_or_default();
-        let ca = certificate.and_then(|it| ca_reference(rule.facts, &owner.namespace, it));
+        let ca = certificate.and_then(|it| ca_reference(rule.context, &owner.namespace, it));
         let patch = ca.map(|ca| {
             let remove = is_system.then(|| crate::reports::fix::remove(&path));
             let set = crate::reports::fix::set(&format!("{block}.caCertificateRefs"), ca);

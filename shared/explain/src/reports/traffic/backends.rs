@@ -8,17 +8,22 @@ use gateway_translate::decision::RouteKind;
 use serde_json::{Value, json};
 
 use super::cause::Cause;
-use super::rule::{Backend, Rule, addresses};
+use super::rule::{RuleBackend, ServedRule, addresses};
 use super::{backend_tls, stages};
-use crate::reports::facts::requests::{Probe, Responses};
-use crate::reports::facts::{Facts, value_at};
-use crate::reports::findings::{self as catalogue, Definition};
+use crate::reports::facts::requests::{EndpointProbe, OutcomeGroup};
+use crate::reports::facts::{ExplainContext, value_at};
+use crate::reports::findings::{self as catalogue, FindingType};
 use crate::reports::fix::Fix;
-use crate::reports::report::{Finding, Subject};
+use crate::reports::report::{Finding, ReportedObject};
 use crate::reports::words::list;
 
 /// The backend's object, or the Route if the requests failed at several backends.
-fn found(definition: Definition, rule: &Rule<'_>, backend: Option<&Backend<'_>>, does: &str) -> Finding {
+fn backend_finding(
+    definition: FindingType,
+    rule: &ServedRule<'_>,
+    backend: Option<&RuleBackend<'_>>,
+    does: &str,
+) -> Finding {
     match backend {
         Some(backend) => definition.found(backend.object.clone(), format!("{} {does}", backend.object)),
         None => definition.found(rule.subject(), format!("a backend {does}")).at(rule.path("backendRefs")),
@@ -26,14 +31,17 @@ fn found(definition: Definition, rule: &Rule<'_>, backend: Option<&Backend<'_>>,
 }
 
 /// What the agent found at one of the endpoints.
-pub(super) fn probe<'f>(facts: &Facts<'f>, endpoints: impl IntoIterator<Item = impl AsRef<str>>) -> Option<&'f Probe> {
-    endpoints.into_iter().find_map(|address| facts.live?.probes.get(address.as_ref()))
+pub(super) fn probe<'f>(
+    context: &ExplainContext<'f>,
+    endpoints: impl IntoIterator<Item = impl AsRef<str>>,
+) -> Option<&'f EndpointProbe> {
+    endpoints.into_iter().find_map(|address| context.live?.probes.get(address.as_ref()))
 }
 
 /// The pods of the Service `backend` that have one of these addresses.
-pub(super) fn pods(facts: &Facts<'_>, backend: &Subject, endpoints: &[String]) -> Vec<String> {
+pub(super) fn pods(context: &ExplainContext<'_>, backend: &ReportedObject, endpoints: &[String]) -> Vec<String> {
     let key = ObjectKey::new(&backend.namespace, &backend.name);
-    let slices = facts.outcome.resources.slices_of(ServiceOwner::Service, &key);
+    let slices = context.outcome.resources.slices_of(ServiceOwner::Service, &key);
     let hosts: Vec<&str> =
         endpoints.iter().filter_map(|it| Some(it.rsplit_once(':')?.0.trim_matches(['[', ']']))).collect();
     let meant = slices.into_iter().flat_map(|slice| &slice.endpoints);
@@ -43,28 +51,40 @@ pub(super) fn pods(facts: &Facts<'_>, backend: &Subject, endpoints: &[String]) -
 }
 
 /// Adds the pods behind `responses`, and how to read their log.
-fn with_log(finding: Finding, facts: &Facts<'_>, responses: &Responses) -> Finding {
-    let pods = pods(facts, &finding.object, &responses.endpoints);
+fn with_log(finding: Finding, context: &ExplainContext<'_>, responses: &OutcomeGroup) -> Finding {
+    let pods = pods(context, &finding.object, &responses.endpoints);
     let Some(pod) = pods.first() else { return finding.fix("read the application's log") };
     let fix = format!("read the application's log: kubectl logs {pod} -n {}", finding.object.namespace);
     finding.fact("pods", list(&pods, "and")).fix(fix)
 }
 
-pub(super) fn application(rule: &Rule<'_>, backend: Option<&Backend<'_>>, responses: &Responses) -> Finding {
+pub(super) fn application_error(
+    rule: &ServedRule<'_>,
+    backend: Option<&RuleBackend<'_>>,
+    responses: &OutcomeGroup,
+) -> Finding {
     let does = format!("itself responds with {}; the gateway works", stages::status(&responses.outcome));
     let definition =
         if responses.cause() == Cause::GrpcError { catalogue::GRPC_ERROR } else { catalogue::BACKEND_ERROR };
-    with_log(found(definition, rule, backend, &does), rule.facts, responses)
+    with_log(backend_finding(definition, rule, backend, &does), rule.context, responses)
 }
 
 /// The finding for a backend whose errors `responseOverride` turns into another status.
-pub(super) fn hidden_errors(rule: &Rule<'_>, backend: Option<&Backend<'_>>, responses: &Responses) -> Finding {
+pub(super) fn hidden_errors(
+    rule: &ServedRule<'_>,
+    backend: Option<&RuleBackend<'_>>,
+    responses: &OutcomeGroup,
+) -> Finding {
     let does = "itself responds with 5xx, which `responseOverride` hides";
-    with_log(found(catalogue::BACKEND_ERROR, rule, backend, does), rule.facts, responses)
+    with_log(backend_finding(catalogue::BACKEND_ERROR, rule, backend, does), rule.context, responses)
 }
 
-pub(super) fn connect(rule: &Rule<'_>, backend: Option<&Backend<'_>>, responses: &Responses) -> Finding {
-    let finding = unreachable(rule.facts, (rule.subject(), &rule.path("backendRefs")), backend, responses);
+pub(super) fn connect_failure(
+    rule: &ServedRule<'_>,
+    backend: Option<&RuleBackend<'_>>,
+    responses: &OutcomeGroup,
+) -> Finding {
+    let finding = unreachable(rule.context, (rule.subject(), &rule.path("backendRefs")), backend, responses);
     if !responses.outcome.details.contains("connection_timeout") {
         return finding;
     }
@@ -76,10 +96,10 @@ pub(super) fn connect(rule: &Rule<'_>, backend: Option<&Backend<'_>>, responses:
 
 /// The finding for a backend that Envoy gets no connection to. Without a single backend, it is at the `route`'s field.
 pub(super) fn unreachable(
-    facts: &Facts<'_>,
-    (route, references): (Subject, &str),
-    backend: Option<&Backend<'_>>,
-    responses: &Responses,
+    context: &ExplainContext<'_>,
+    (route, references): (ReportedObject, &str),
+    backend: Option<&RuleBackend<'_>>,
+    responses: &OutcomeGroup,
 ) -> Finding {
     let at = list(&responses.endpoints, "and");
     let is_silent = responses.outcome.details.contains("connection_timeout");
@@ -108,25 +128,34 @@ pub(super) fn unreachable(
     match backend.address_path() {
         _ if is_silent => finding.fix(allow),
         Some(path) => {
-            with_log(finding.fix(format!("{start}, or correct `{path}` of {object}")).at(path), facts, responses)
+            with_log(finding.fix(format!("{start}, or correct `{path}` of {object}")).at(path), context, responses)
         }
         None => finding.fix(start),
     }
 }
 
 /// The finding for a backend that expects TLS and gets plain HTTP.
-pub(super) fn expects_tls(rule: &Rule<'_>, backend: &Backend<'_>, responses: &Responses) -> Option<Finding> {
+pub(super) fn expects_tls(
+    rule: &ServedRule<'_>,
+    backend: &RuleBackend<'_>,
+    responses: &OutcomeGroup,
+) -> Option<Finding> {
     let certificate =
-        probe(rule.facts, &responses.endpoints)?.certificate.as_ref().filter(|_| backend.setting.tls.is_none())?;
-    let finding = found(catalogue::WRONG_PROTOCOL, rule, Some(backend), "speaks TLS, and Envoy sends it plain HTTP");
+        probe(rule.context, &responses.endpoints)?.certificate.as_ref().filter(|_| backend.setting.tls.is_none())?;
+    let finding =
+        backend_finding(catalogue::WRONG_PROTOCOL, rule, Some(backend), "speaks TLS, and Envoy sends it plain HTTP");
     let finding = finding
         .fact("certificate", format!("for {}, issued by {}", list(&certificate.names, "and"), certificate.issuer));
-    Some(finding.fix(backend_tls::policy_for(rule.facts, backend, certificate)))
+    Some(finding.fix(backend_tls::create_policy_fix(rule.context, backend, certificate)))
 }
 
 /// The finding for a backend that speaks HTTP without the PROXY header that Envoy sends it.
-pub(super) fn rejects_proxy_header(rule: &Rule<'_>, backend: &Backend<'_>, responses: &Responses) -> Option<Finding> {
-    probe(rule.facts, &responses.endpoints).filter(|it| it.http1)?;
+pub(super) fn rejects_proxy_header(
+    rule: &ServedRule<'_>,
+    backend: &RuleBackend<'_>,
+    responses: &OutcomeGroup,
+) -> Option<Finding> {
+    probe(rule.context, &responses.endpoints).filter(|it| it.http1)?;
     let setting = rule.setting(RawKind::BackendTrafficPolicy, "spec.proxyProtocol")?;
     let cause = format!("Envoy sends a PROXY protocol header, and {} doesn't expect one", backend.object);
     let finding =
@@ -135,8 +164,8 @@ pub(super) fn rejects_proxy_header(rule: &Rule<'_>, backend: &Backend<'_>, respo
 }
 
 /// The finding for a backend whose endpoint is the listener that the rule is attached to.
-pub(super) fn loops(rule: &Rule<'_>) -> Option<Finding> {
-    let fleets = rule.facts.live?.fleets.keys().filter_map(|ir_key| rule.facts.infra(ir_key));
+pub(super) fn routing_loop(rule: &ServedRule<'_>) -> Option<Finding> {
+    let fleets = rule.context.live?.fleets.keys().filter_map(|ir_key| rule.context.infra(ir_key));
     let own: Vec<&String> = fleets.flat_map(|infra| &infra.addresses).collect();
     let is_own = |setting: &DestinationSetting| {
         setting
@@ -147,8 +176,8 @@ pub(super) fn loops(rule: &Rule<'_>) -> Option<Finding> {
     // A rewritten request may be meant for another Route.
     let (_, setting) =
         rule.settings().into_iter().find(|(_, it)| is_own(it)).filter(|_| rule.ir.url_rewrite.is_none())?;
-    let backend = Backend::of(rule.facts, setting)?;
-    let finding = found(
+    let backend = RuleBackend::of(rule.context, setting)?;
+    let finding = backend_finding(
         catalogue::ENVOY_ERROR,
         rule,
         Some(&backend),
@@ -158,7 +187,7 @@ pub(super) fn loops(rule: &Rule<'_>) -> Option<Finding> {
 }
 
 /// The field that makes Envoy use HTTP/2 for a backend, and its value for that.
-fn h2c(backend: &Backend<'_>) -> Option<(String, Value)> {
+fn h2c(backend: &RuleBackend<'_>) -> Option<(String, Value)> {
     match backend.object.kind.as_str() {
         "Backend" => Some(("spec.appProtocols".to_owned(), json!(["gateway.envoyproxy.io/h2c"]))),
         _ => Some((format!("{}.appProtocol", backend.port_path()?), json!("kubernetes.io/h2c"))),
@@ -166,7 +195,7 @@ fn h2c(backend: &Backend<'_>) -> Option<(String, Value)> {
 }
 
 /// The fix for a backend that closes a reused connection just as Envoy sends a request on it.
-fn retry_on_reset(rule: &Rule<'_>) -> Option<Fix> {
+fn retry_on_reset(rule: &ServedRule<'_>) -> Option<Fix> {
     let is_retried = rule.ir.retry.is_some() || rule.setting(RawKind::BackendTrafficPolicy, "spec.retry").is_some();
     let retry = json!({"numRetries": 2, "retryOn": {"triggers": ["reset"]}});
     (!is_retried).then(|| rule.set_in_policy("spec.retry", retry).with("if its requests are safe to repeat"))
@@ -174,15 +203,15 @@ fn retry_on_reset(rule: &Rule<'_>) -> Option<Fix> {
 
 /// The finding for a backend that resets requests. `is_partial` means that others succeed.
 pub(super) fn reset(
-    rule: &Rule<'_>,
-    backend: Option<&Backend<'_>>,
-    responses: &Responses,
+    rule: &ServedRule<'_>,
+    backend: Option<&RuleBackend<'_>>,
+    responses: &OutcomeGroup,
     is_partial: bool,
 ) -> Finding {
     let sends_http2 =
         backend.is_some_and(|it| matches!(it.setting.protocol, Some(AppProtocol::Http2 | AppProtocol::Grpc)));
     let is_garbled = responses.outcome.flags.contains("UPE");
-    let speaks_http = probe(rule.facts, &responses.endpoints).is_some_and(|it| it.http1);
+    let speaks_http = probe(rule.context, &responses.endpoints).is_some_and(|it| it.http1);
     let does = match (is_garbled, speaks_http) {
         _ if responses.outcome.is_cut() => "closes the connection before its response is complete",
         _ if responses.outcome.details.contains("remote_re") => "resets the stream without a response",
@@ -194,7 +223,7 @@ pub(super) fn reset(
         (true, false) => "doesn't respond with valid HTTP",
         (false, _) => "closes the connection without a response",
     };
-    let resets = with_log(found(catalogue::BACKEND_RESETS, rule, backend, does), rule.facts, responses);
+    let resets = with_log(backend_finding(catalogue::BACKEND_RESETS, rule, backend, does), rule.context, responses);
     if is_partial && !is_garbled && !responses.outcome.is_cut() && !responses.outcome.is_upgrade {
         return resets.fixes(retry_on_reset(rule)).fix(
             "if it closes idle or long-used connections, set `timeout.http.connectionIdleTimeout` or \
@@ -205,12 +234,12 @@ pub(super) fn reset(
     if let Some(finding) = expects_tls(rule, backend, responses) {
         return finding;
     }
-    let wrong = |does: &str| found(catalogue::WRONG_PROTOCOL, rule, Some(backend), does);
+    let wrong = |does: &str| backend_finding(catalogue::WRONG_PROTOCOL, rule, Some(backend), does);
     if responses.outcome.is_upgrade && sends_http2 && value_at(&backend.manifest, &path).is_some() {
         let does = format!("doesn't accept WebSockets over HTTP/2, which Envoy uses because of `{path}`");
         return wrong(&does).at(&path).fix(Fix::remove(&backend.object, &path));
     }
-    let seen = probe(rule.facts, &responses.endpoints).map(|it| (it.http1, it.h2c));
+    let seen = probe(rule.context, &responses.endpoints).map(|it| (it.http1, it.h2c));
     match (seen, sends_http2) {
         _ if backend.setting.tls.is_some() => resets,
         (Some((false, true)), false) => wrong("speaks only HTTP/2 (h2c or gRPC), and Envoy sends it HTTP/1.1")
@@ -233,19 +262,20 @@ pub(super) fn reset(
 }
 
 /// The finding for a backend without a healthy endpoint. `endpoints` is how many Envoy has, if that is known.
-pub(super) fn unhealthy(rule: &Rule<'_>, settings: &[&DestinationSetting], endpoints: Option<usize>) -> Finding {
+pub(super) fn unhealthy(rule: &ServedRule<'_>, settings: &[&DestinationSetting], endpoints: Option<usize>) -> Finding {
     let definition = catalogue::NO_HEALTHY_ENDPOINT;
     let health_check = |field: &str| rule.setting(RawKind::BackendTrafficPolicy, &format!("spec.healthCheck.{field}"));
     let (active, passive) = (health_check("active"), health_check("passive"));
     let is_checked = active.is_some() || passive.is_some();
-    let backends: Vec<Backend<'_>> = settings.iter().filter_map(|it| Backend::of(rule.facts, it)).collect();
+    let backends: Vec<RuleBackend<'_>> = settings.iter().filter_map(|it| RuleBackend::of(rule.context, it)).collect();
     if let Some(finding) = backends.iter().find_map(unresolved).filter(|_| endpoints.map_or(!is_checked, |it| it == 0))
     {
         return finding;
     }
     let names = list(backends.iter().map(|it| it.object.to_string()), "and");
     if let Some(active) = active {
-        let result = probe(rule.facts, settings.iter().flat_map(|it| addresses(it))).and_then(|it| it.health.as_ref());
+        let result =
+            probe(rule.context, settings.iter().flat_map(|it| addresses(it))).and_then(|it| it.health.as_ref());
         let result = result.map(|result| format!(": it gets {result}")).unwrap_or_default();
         let (check, path) = match health_check("active.http.path") {
             Some(path) => (format!("the health check of {}", path.text()), path.path),
@@ -274,7 +304,7 @@ pub(super) fn unhealthy(rule: &Rule<'_>, settings: &[&DestinationSetting], endpo
 }
 
 /// The first DNS name of a Backend, with its path.
-fn dns_name<'b>(backend: &'b Backend<'_>) -> Option<(String, &'b str)> {
+fn dns_name<'b>(backend: &'b RuleBackend<'_>) -> Option<(String, &'b str)> {
     let endpoints = value_at(&backend.manifest, "spec.endpoints")?.as_array()?;
     let (index, name) =
         endpoints.iter().enumerate().find_map(|(index, it)| Some((index, it.pointer("/fqdn/hostname")?.as_str()?)))?;
@@ -282,7 +312,7 @@ fn dns_name<'b>(backend: &'b Backend<'_>) -> Option<(String, &'b str)> {
 }
 
 /// The finding for a Backend whose DNS name doesn't resolve, if it has one.
-pub(super) fn unresolved(backend: &Backend<'_>) -> Option<Finding> {
+pub(super) fn unresolved(backend: &RuleBackend<'_>) -> Option<Finding> {
     let (object, (path, name)) = (&backend.object, dns_name(backend)?);
     let finding = catalogue::NO_HEALTHY_ENDPOINT
         .found(object.clone(), format!("the DNS name {name} of {object} doesn't resolve"));

@@ -1,7 +1,7 @@
 //! The table from Envoy's response flags and response code details to a cause. Only a known success has no cause, so an
 //! outcome that is in no row is still counted.
 
-use gateway_xds::request_log::{ConnectionLine, Line};
+use gateway_xds::request_log::{ConnectionLine, RequestLogLine};
 use serde::{Deserialize, Serialize};
 
 use crate::grpc_status;
@@ -124,7 +124,7 @@ pub enum Cause {
 
 /// How an outcome counts in a verdict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Effect {
+pub enum CauseEffect {
     /// The gateway or the backend failed.
     Failure,
     /// Envoy or the client ended it. Any client can cause that, so it is at most a warning.
@@ -204,7 +204,7 @@ const BY_TLS_ERROR: &[(&str, Cause)] = &[
 const NOT_UPGRADED: &str = "websocket_handshake_unsuccessful";
 
 /// How long a client has to wait before its disconnection is blamed on the backend.
-const PATIENT_MILLISECONDS: u64 = 900;
+const CLIENT_WAIT_MILLISECONDS: u64 = 900;
 
 /// An idle timeout that ends a connection later than this has most likely ended one that its client abandoned.
 const ABANDONED_MILLISECONDS: u64 = 60_000;
@@ -212,17 +212,17 @@ const ABANDONED_MILLISECONDS: u64 = 60_000;
 /// A TLS server's part of a full handshake is usually longer, and a plain server's error page shorter.
 const SHORT_REPLY_BYTES: u64 = 1024;
 
-fn containing(table: &[(&str, Cause)], text: &str) -> Option<Cause> {
+fn cause_by_substring(table: &[(&str, Cause)], text: &str) -> Option<Cause> {
     table.iter().find(|(part, _)| text.contains(part)).map(|(_, cause)| *cause)
 }
 
-fn flagged(has_flag: impl Fn(&str) -> bool) -> Option<Cause> {
+fn cause_by_flag(has_flag: impl Fn(&str) -> bool) -> Option<Cause> {
     BY_FLAG.iter().find(|(flag, _)| has_flag(flag)).map(|(_, cause)| *cause)
 }
 
 impl Cause {
     /// The cause of a request's outcome; `None` if it succeeded.
-    pub fn of(line: &Line<'_>) -> Option<Self> {
+    pub fn of(line: &RequestLogLine<'_>) -> Option<Self> {
         let cause = if matches!(line.details, "via_upstream" | NOT_UPGRADED) {
             Self::of_backend(line)
         } else {
@@ -232,12 +232,12 @@ impl Cause {
             _ if !line.is_preflight => cause,
             None if line.allows_origin && line.status < 300 => Some(Self::Preflight),
             None | Some(Self::Anonymous | Self::Denied) => Some(Self::PreflightRefused),
-            Some(cause) if cause.effect() == Effect::Answer => Some(Self::PreflightRefused),
+            Some(cause) if cause.effect() == CauseEffect::Answer => Some(Self::PreflightRefused),
             Some(_) => cause,
         }
     }
 
-    fn of_backend(line: &Line<'_>) -> Option<Self> {
+    fn of_backend(line: &RequestLogLine<'_>) -> Option<Self> {
         match (line.status, line.grpc_status) {
             (500.., _) => Some(Self::Application),
             (400, _) => Some(Self::BadRequest),
@@ -250,7 +250,7 @@ impl Cause {
         }
     }
 
-    fn of_envoy(line: &Line<'_>) -> Option<Self> {
+    fn of_envoy(line: &RequestLogLine<'_>) -> Option<Self> {
         // Envoy rejects a gRPC call with status 200.
         let status = match line.grpc_status {
             None | Some(0) => line.status,
@@ -278,7 +278,7 @@ impl Cause {
         let is_cancelled = !is_reset_by_envoy
             && (line.has_flag("DC") || line.has_flag("DR") || line.details.starts_with("downstream_"));
         let is_forwarded = !line.endpoint.is_empty();
-        let found = containing(BY_DETAILS, line.details).or_else(|| flagged(|flag| line.has_flag(flag)));
+        let found = cause_by_substring(BY_DETAILS, line.details).or_else(|| cause_by_flag(|flag| line.has_flag(flag)));
         Some(match (found, status) {
             // Either side ends a WebSocket by closing the connection.
             (Some(Self::Reset), 101) if line.has_flag("UC") && line.sent != Some(0) => return None,
@@ -289,7 +289,7 @@ impl Cause {
             // Envoy responds with 408 while the request is incomplete.
             (Some(Self::IdleTimeout | Self::StreamDuration), 408) if !is_forwarded => Self::SlowClient,
             (Some(cause), _) => cause,
-            (None, 0) if is_forwarded && line.milliseconds >= PATIENT_MILLISECONDS => Self::ClientGaveUp,
+            (None, 0) if is_forwarded && line.milliseconds >= CLIENT_WAIT_MILLISECONDS => Self::ClientGaveUp,
             (None, 0) if is_cancelled => Self::Cancelled,
             (None, 0) => Self::Malformed,
             (None, 500..) if is_forwarded && line.details.is_empty() => Self::Application,
@@ -315,8 +315,9 @@ impl Cause {
         let is_tls_error = line.downstream_reason.contains("SSL_routines")
             || (line.terminates_tls && line.close_reason.contains("transport_socket"));
         // A TCP route connects to its backend before the handshake, and a client may wait for a greeting.
-        let is_routed = !line.cluster.is_empty() && (!line.terminates_tls || line.milliseconds >= PATIENT_MILLISECONDS);
-        match containing(BY_TLS_ERROR, line.downstream_reason) {
+        let is_routed =
+            !line.cluster.is_empty() && (!line.terminates_tls || line.milliseconds >= CLIENT_WAIT_MILLISECONDS);
+        match cause_by_substring(BY_TLS_ERROR, line.downstream_reason) {
             Some(cause) => Some(cause),
             None if line.chain.is_empty() && line.has_server_name => Some(Self::UnknownServerName),
             None if line.chain.is_empty() && line.has_flag("NR") => Some(Self::NoServerName),
@@ -330,14 +331,14 @@ impl Cause {
 
     /// Why a connection to a TCP or TLS route didn't succeed; `None` if it did.
     pub fn at_route(line: &ConnectionLine<'_>) -> Option<Self> {
-        if let Some(cause) = containing(BY_DETAILS, line.details) {
+        if let Some(cause) = cause_by_substring(BY_DETAILS, line.details) {
             return Some(cause);
         }
         let is_passthrough = line.has_server_name && !line.terminates_tls;
-        match (line.sent, flagged(|flag| line.has_flag(flag))) {
+        match (line.sent, cause_by_flag(|flag| line.has_flag(flag))) {
             (0, Some(_)) if line.upstream_reason.contains("TLS_error") => Some(Self::Tls),
             (0, Some(cause)) => Some(cause),
-            (0, None) if line.received > 0 || line.milliseconds >= PATIENT_MILLISECONDS => Some(Self::NoReply),
+            (0, None) if line.received > 0 || line.milliseconds >= CLIENT_WAIT_MILLISECONDS => Some(Self::NoReply),
             (0, None) => Some(Self::Silent),
             (..SHORT_REPLY_BYTES, _) if is_passthrough => Some(Self::ShortReply),
             _ if line.close_reason.contains("idle_timeout") && line.milliseconds < ABANDONED_MILLISECONDS => {
@@ -348,7 +349,7 @@ impl Cause {
     }
 
     /// How it counts in a verdict.
-    pub const fn effect(self) -> Effect {
+    pub const fn effect(self) -> CauseEffect {
         match self {
             Self::Application
             | Self::GrpcError
@@ -368,15 +369,15 @@ impl Cause {
             | Self::Oidc
             | Self::RateLimitService
             | Self::Fault
-            | Self::Envoy => Effect::Failure,
+            | Self::Envoy => CauseEffect::Failure,
             Self::BadRequest
             | Self::ClientError
             | Self::Redirect
             | Self::Replaced
             | Self::ShortReply
             | Self::NotUpgraded
-            | Self::IdleConnection => Effect::Answer,
-            Self::Preflight | Self::Silent => Effect::Neutral,
+            | Self::IdleConnection => CauseEffect::Answer,
+            Self::Preflight | Self::Silent => CauseEffect::Neutral,
             Self::ClientGaveUp
             | Self::RequestBody
             | Self::RequestHeaders
@@ -403,18 +404,18 @@ impl Cause {
             | Self::ConnectionLimit
             | Self::NoReply
             | Self::UpgradeRefused
-            | Self::Unknown => Effect::Refusal,
+            | Self::Unknown => CauseEffect::Refusal,
         }
     }
 
     /// Whether the gateway or the backend failed. Otherwise a client can cause it.
     pub const fn is_failure(self) -> bool {
-        matches!(self.effect(), Effect::Failure)
+        matches!(self.effect(), CauseEffect::Failure)
     }
 
     /// Whether the cause lies with the backend that the request was sent to.
     pub const fn is_of_backend(self) -> bool {
-        matches!(self.effect(), Effect::Answer)
+        matches!(self.effect(), CauseEffect::Answer)
             || matches!(
                 self,
                 Self::Application | Self::GrpcError | Self::Connect | Self::Tls | Self::Reset | Self::NoHealthyUpstream
@@ -427,7 +428,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_request_that_is_in_no_row_has_a_cause_unless_it_succeeded() {
+    fn every_log_line_has_a_cause_unless_the_request_succeeded() {
         for (text, cause) in [
             ("200 - 1 r c e via_upstream -", None),
             ("304 - 1 r c e via_upstream -", None),
@@ -441,7 +442,7 @@ mod tests {
             ("200 XYZ 1 r c e a_future_filter -", Some(Cause::Envoy)),
             ("418 - 1 r c - a_future_filter -", Some(Cause::Rejected)),
         ] {
-            assert_eq!(Cause::of(&Line::parse(text).unwrap()), cause, "{text}");
+            assert_eq!(Cause::of(&RequestLogLine::parse(text).unwrap()), cause, "{text}");
         }
     }
 

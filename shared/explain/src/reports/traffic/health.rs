@@ -1,39 +1,39 @@
 //! The verdict on recent requests. It comes from counts alone, and every command judges traffic by it.
 
-use super::cause::Effect;
-use crate::reports::facts::requests::{Health, RUN, RuleRequests};
+use super::cause::CauseEffect;
+use crate::reports::facts::requests::{MIN_STREAK, RuleRequests, TrafficHealth};
 
 /// The share of requests, in percent, that is nearly all of them.
-pub(super) const NEARLY_ALL: u64 = 80;
+pub(super) const NEARLY_ALL_PERCENT: u64 = 80;
 
 /// The share of requests, in percent, from which failures are reported.
-pub(crate) const NOTABLE: u64 = 2;
+pub(crate) const NOTABLE_PERCENT: u64 = 2;
 
 /// The number of failures in a row that are an outage, however many requests succeeded before. A shorter run
 /// has to outnumber those, since it may be one client that repeats one bad request.
-const OUTAGE_RUN: u64 = 20;
+const OUTAGE_STREAK: u64 = 20;
 
 /// Whether `part` is at least `percent` of `whole`.
-pub(crate) const fn is_share(part: u64, whole: u64, percent: u64) -> bool {
+pub(crate) const fn is_at_least_percent(part: u64, whole: u64, percent: u64) -> bool {
     part.saturating_mul(100) >= whole.saturating_mul(percent)
 }
 
 /// Whether a `run` of equal results is very unlikely after the results before it: `alike` includes the run.
-fn is_turn(run: u64, alike: u64, others: u64) -> bool {
+fn is_significant_streak(run: u64, alike: u64, others: u64) -> bool {
     let before = alike.saturating_sub(run) as f64;
     let chance = (before + 1.0) / (before + others as f64 + 2.0);
-    run >= RUN as u64 && chance.powf(run as f64) < 0.001
+    run >= MIN_STREAK as u64 && chance.powf(run as f64) < 0.001
 }
 
 impl RuleRequests {
     /// How many recent requests show that the backend works.
     pub(super) fn answered(&self) -> u64 {
-        self.succeeded + self.with_effect(Effect::Answer)
+        self.succeeded + self.with_effect(CauseEffect::Answer)
     }
 
     /// How many recent requests didn't succeed, for any reason.
     pub(super) fn unserved(&self) -> u64 {
-        self.total() - self.succeeded - self.with_effect(Effect::Neutral)
+        self.total() - self.succeeded - self.with_effect(CauseEffect::Neutral)
     }
 
     /// `count` in requests, if the log has to have that many successes to show them.
@@ -44,46 +44,49 @@ impl RuleRequests {
     /// The verdict on failures of the gateway or the backend. A run of equal results outweighs the requests before it if
     /// those make it very unlikely, so the verdict follows an outage or a recovery, and stays steady while a share of the
     /// requests fails.
-    pub fn health(&self) -> Health {
+    pub fn health(&self) -> TrafficHealth {
         let (failed, answered, run) = (self.failed(), self.answered(), self.failures_in_a_row());
-        let has_begun = run >= self.scaled(RUN as u64) && is_turn(run, failed, answered);
+        let has_begun = run >= self.scaled(MIN_STREAK as u64) && is_significant_streak(run, failed, answered);
         // A sample may have missed the successes among a few failures.
-        let is_sure = self.sampling <= 1 || failed >= self.scaled(2 * RUN as u64);
-        let is_nearly_all = is_share(failed, failed + answered, NEARLY_ALL) && self.successes_in_a_row == 0;
+        let is_sure = self.sampling <= 1 || failed >= self.scaled(2 * MIN_STREAK as u64);
+        let is_nearly_all =
+            is_at_least_percent(failed, failed + answered, NEARLY_ALL_PERCENT) && self.successes_in_a_row == 0;
         // Nor does it show the rate of a rare failure.
-        let is_rare = self.sampling > 1 && failed < RUN as u64;
-        if failed == 0 || is_rare || is_turn(self.successes_in_a_row, answered, failed) {
-            Health::Fine
-        } else if (is_nearly_all && is_sure) || (has_begun && run >= self.scaled(OUTAGE_RUN).min(answered) && is_sure) {
-            Health::Failing
-        } else if has_begun || is_share(failed, failed + answered, NOTABLE) {
-            Health::Degraded
+        let is_rare = self.sampling > 1 && failed < MIN_STREAK as u64;
+        if failed == 0 || is_rare || is_significant_streak(self.successes_in_a_row, answered, failed) {
+            TrafficHealth::Fine
+        } else if (is_nearly_all && is_sure)
+            || (has_begun && run >= self.scaled(OUTAGE_STREAK).min(answered) && is_sure)
+        {
+            TrafficHealth::Failing
+        } else if has_begun || is_at_least_percent(failed, failed + answered, NOTABLE_PERCENT) {
+            TrafficHealth::Degraded
         } else {
-            Health::Fine
+            TrafficHealth::Fine
         }
     }
 
     /// Whether a run of successes has ended the earlier outcomes.
     pub(super) fn has_recovered(&self) -> bool {
-        self.streak.succeeded && is_turn(self.streak.length, self.succeeded, self.unserved())
+        self.streak.succeeded && is_significant_streak(self.streak.length, self.succeeded, self.unserved())
     }
 
     /// Whether nearly none of many requests succeeds, whatever the cause.
     pub fn serves_none(&self) -> bool {
         let (unserved, streak) = (self.unserved(), self.streak);
         let has_stopped = !streak.succeeded
-            && streak.length >= self.scaled(OUTAGE_RUN)
-            && is_turn(streak.length, unserved, self.succeeded);
-        unserved >= self.scaled(RUN as u64)
+            && streak.length >= self.scaled(OUTAGE_STREAK)
+            && is_significant_streak(streak.length, unserved, self.succeeded);
+        unserved >= self.scaled(MIN_STREAK as u64)
             && !self.has_recovered()
-            && (has_stopped || is_share(unserved, unserved + self.succeeded, NEARLY_ALL))
+            && (has_stopped || is_at_least_percent(unserved, unserved + self.succeeded, NEARLY_ALL_PERCENT))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::reports::facts::requests::{Outcome, Responses, Streak};
+    use crate::reports::facts::requests::{OutcomeGroup, RequestOutcome, Streak};
     use crate::reports::traffic::cause::Cause;
 
     /// The requests of `history`, oldest first: `x` failed, `4` got 404 from the backend, and `.` succeeded.
@@ -92,17 +95,17 @@ mod tests {
             history.chars().rev().zip(1..).filter(move |(it, _)| wanted.contains(*it)).map(|(_, ago)| ago)
         };
         let run = |wanted: &str| history.chars().rev().take_while(|it| wanted.contains(*it)).count() as u64;
-        let responses = |mark, cause: Cause| Responses {
-            outcome: Outcome { cause: Some(cause), ..Outcome::default() },
+        let responses = |mark, cause: Cause| OutcomeGroup {
+            outcome: RequestOutcome { cause: Some(cause), ..RequestOutcome::default() },
             failed: cause.is_failure(),
             count: ago(mark).count() as u64,
-            ..Responses::default()
+            ..OutcomeGroup::default()
         };
         RuleRequests {
             succeeded: ago(".").count() as u64,
             others: vec![responses("x", Cause::Application), responses("4", Cause::ClientError)],
             last_success: ago(".4").next(),
-            last_failures: ago("x").take(2 * RUN).collect(),
+            last_failures: ago("x").take(2 * MIN_STREAK).collect(),
             successes_in_a_row: run(".4"),
             failures_since_success: run("x"),
             streak: Streak { succeeded: history.ends_with('.'), length: run(".").max(run("x4")), last: 1 },
@@ -111,21 +114,21 @@ mod tests {
     }
 
     #[test]
-    fn the_verdict_follows_outages_and_recoveries_and_is_steady_for_a_share() {
+    fn health_follows_outages_and_recoveries_and_is_degraded_for_partial_failure() {
         let good = ".".repeat(400);
         for (history, health) in [
-            ("", Health::Fine),
-            ("x", Health::Failing),
-            (".xxxxxx", Health::Failing),
-            ("......xxxxxx", Health::Failing),
-            (&format!("{good}xxxxxx"), Health::Degraded),
-            (&format!("{good}{}", "x".repeat(20)), Health::Failing),
-            (&format!("{good}x."), Health::Fine),
-            ("xxxxxx.", Health::Degraded),
-            ("xxxxxx.....", Health::Fine),
-            ("x...x...x..x......", Health::Degraded),
-            ("x.x.xx.x..x.xxxxx", Health::Degraded),
-            ("444444444x", Health::Degraded),
+            ("", TrafficHealth::Fine),
+            ("x", TrafficHealth::Failing),
+            (".xxxxxx", TrafficHealth::Failing),
+            ("......xxxxxx", TrafficHealth::Failing),
+            (&format!("{good}xxxxxx"), TrafficHealth::Degraded),
+            (&format!("{good}{}", "x".repeat(20)), TrafficHealth::Failing),
+            (&format!("{good}x."), TrafficHealth::Fine),
+            ("xxxxxx.", TrafficHealth::Degraded),
+            ("xxxxxx.....", TrafficHealth::Fine),
+            ("x...x...x..x......", TrafficHealth::Degraded),
+            ("x.x.xx.x..x.xxxxx", TrafficHealth::Degraded),
+            ("444444444x", TrafficHealth::Degraded),
         ] {
             assert_eq!(requests(history).health(), health, "{history}");
         }
@@ -149,15 +152,15 @@ mod tests {
     #[test]
     fn a_few_failures_are_no_outage_while_successes_are_sampled() {
         let sampled = |history: &str| RuleRequests { sampling: 10, ..requests(history) }.health();
-        assert_eq!(sampled("x"), Health::Fine);
-        assert_eq!([sampled("xxxxxx"), sampled(&"x".repeat(100))], [Health::Degraded, Health::Failing]);
+        assert_eq!(sampled("x"), TrafficHealth::Fine);
+        assert_eq!([sampled("xxxxxx"), sampled(&"x".repeat(100))], [TrafficHealth::Degraded, TrafficHealth::Failing]);
     }
 
     #[test]
     fn a_success_at_another_agent_ends_a_run_of_failures_and_an_outage() {
-        let outage = Some(Responses { last: 10, ..Responses::default() });
+        let outage = Some(OutcomeGroup { last: 10, ..OutcomeGroup::default() });
         let mut merged = RuleRequests { last_failures: vec![10, 11, 12, 13, 14, 15], outage, ..requests("xxxxxx") };
         merged.merge(requests("."));
-        assert_eq!((merged.total(), merged.health(), merged.outage), (7, Health::Degraded, None));
+        assert_eq!((merged.total(), merged.health(), merged.outage), (7, TrafficHealth::Degraded, None));
     }
 }

@@ -5,34 +5,35 @@ use std::borrow::Cow;
 use gateway_api::kubernetes::metadata::ObjectKey;
 
 use super::stages;
-use crate::reports::facts::Facts;
+use crate::reports::facts::ExplainContext;
 use crate::reports::facts::evidence::AdminFacts;
-use crate::reports::facts::requests::{Responses, RuleRequests};
+use crate::reports::facts::requests::{OutcomeGroup, RuleRequests};
 use crate::reports::findings::NOT_RECOVERED;
-use crate::reports::report::{Finding, Subject};
+use crate::reports::report::{Finding, ReportedObject};
 use crate::reports::words::age;
 
 /// Adds the last change of one of `objects`, by kind, before `responses` began.
 pub(super) fn with_last_change(
     finding: Finding,
-    facts: &Facts<'_>,
-    responses: &Responses,
+    context: &ExplainContext<'_>,
+    responses: &OutcomeGroup,
     objects: impl Fn() -> Vec<(String, ObjectKey)>,
 ) -> Finding {
-    let earlier = facts.live.into_iter().flat_map(|live| &live.changes).filter(|change| change.age >= responses.first);
+    let earlier =
+        context.live.into_iter().flat_map(|live| &live.changes).filter(|change| change.age >= responses.first);
     let mut earlier = earlier.peekable();
     let objects = if earlier.peek().is_some() { objects() } else { Vec::new() };
     let own = earlier.filter(|it| objects.iter().any(|(kind, key)| kind == it.kind.kind() && *key == it.key));
     let Some(change) = own.min_by_key(|change| change.age) else { return finding };
-    let object = match facts.may_name(change.kind.row(), &change.key) {
-        true => facts.subject_of(change.kind, &change.key).to_string(),
+    let object = match context.may_name(change.kind.row(), &change.key) {
+        true => context.subject_of(change.kind, &change.key).to_string(),
         false => format!("a {}", change.kind.kind()),
     };
     finding.fact("changed", format!("{object}, {} before this began", age((change.age - responses.first) / 1000)))
 }
 
 /// The finding for a Route whose last requests or connections failed, and that has had none since.
-pub(super) fn not_recovered(route: Subject, unit: &str, outage: &Responses) -> Finding {
+pub(super) fn not_recovered(route: ReportedObject, unit: &str, outage: &OutcomeGroup) -> Finding {
     let cause = format!(
         "no {unit} has succeeded since an outage: the last one {} {} ago",
         stages::stop(outage).outcome,

@@ -8,9 +8,9 @@ use gateway_api::raw_object::RawKind::{
 use gateway_translate::decision::RouteKind;
 
 use super::cause::Cause;
-use super::refusals::filter;
-use super::rule::{Rule, Setting};
-use crate::reports::facts::requests::Outcome;
+use super::refusals::filter_setting;
+use super::rule::{ServedRule, Setting};
+use crate::reports::facts::requests::RequestOutcome;
 use crate::reports::findings as catalogue;
 use crate::reports::fix::{self, Fix};
 use crate::reports::report::Finding;
@@ -24,12 +24,13 @@ const CIRCUIT_BREAKER: u64 = 1024;
 const EXT_AUTH_BODY: u64 = 32_768;
 
 /// The first advice for requests over a limit. Any client can send one, so raising the limit never comes first.
-pub(super) const INTENDED: &str = "this may be intended: the limit protects the gateway, and any client can exceed it";
+pub(super) const MAY_BE_INTENDED: &str =
+    "this may be intended: the limit protects the gateway, and any client can exceed it";
 /// The condition for raising such a limit.
-pub(super) const ONLY_IF: &str = "only if your own clients need that";
+pub(super) const ONLY_IF_NEEDED: &str = "only if your own clients need that";
 
 /// The first of these fields that a policy of the rule sets.
-fn first(rule: &Rule<'_>, fields: &[(RawKind, &str)]) -> Option<Setting> {
+fn first_setting(rule: &ServedRule<'_>, fields: &[(RawKind, &str)]) -> Option<Setting> {
     fields.iter().find_map(|(kind, path)| rule.setting(*kind, path))
 }
 
@@ -38,11 +39,11 @@ fn duration(setting: &Setting) -> Option<Duration> {
 }
 
 /// A longer timeout than `seconds`, as manifests write it.
-fn longer(seconds: i64) -> String {
+fn longer_timeout(seconds: i64) -> String {
     format!("{}s", seconds.saturating_mul(2).clamp(REQUEST_TIMEOUT, 99_999))
 }
 
-pub(super) fn timeout(rule: &Rule<'_>, cause: Cause, outcome: &Outcome) -> Finding {
+pub(super) fn timeout(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutcome) -> Finding {
     const REQUEST: &str = "spec.timeout.http.requestTimeout";
     const IDLE: &str = "spec.timeout.http.streamIdleTimeout";
     let own = |field: &str| rule.field(&format!("timeouts.{field}"));
@@ -52,13 +53,13 @@ pub(super) fn timeout(rule: &Rule<'_>, cause: Cause, outcome: &Outcome) -> Findi
             ("per-try timeout", of_rule.or_else(|| rule.setting(BackendTrafficPolicy, "spec.retry.perRetry.timeout")))
         }
         Cause::IdleTimeout => {
-            ("stream idle timeout", first(rule, &[(BackendTrafficPolicy, IDLE), (ClientTrafficPolicy, IDLE)]))
+            ("stream idle timeout", first_setting(rule, &[(BackendTrafficPolicy, IDLE), (ClientTrafficPolicy, IDLE)]))
         }
         Cause::StreamDuration => {
             let of_clients = (ClientTrafficPolicy, "spec.connection.connectionLimit.maxStreamDuration");
             (
                 "maximum stream duration",
-                first(rule, &[(BackendTrafficPolicy, "spec.timeout.http.maxStreamDuration"), of_clients]),
+                first_setting(rule, &[(BackendTrafficPolicy, "spec.timeout.http.maxStreamDuration"), of_clients]),
             )
         }
         _ => {
@@ -83,7 +84,7 @@ pub(super) fn timeout(rule: &Rule<'_>, cause: Cause, outcome: &Outcome) -> Findi
         };
         catalogue::TIMEOUT.found(object, cause)
     };
-    let raised = |seconds: i64| if is_stream { "0s".to_owned() } else { longer(seconds) };
+    let raised = |seconds: i64| if is_stream { "0s".to_owned() } else { longer_timeout(seconds) };
     if let Some(setting) = setting {
         let fix = Fix::set(&setting.object, &setting.path, raised(duration(&setting).map_or(0, Duration::as_secs)));
         return found(setting.object.clone(), &setting.text()).at(setting.path).fix(fix).fix(slow);
@@ -93,19 +94,19 @@ pub(super) fn timeout(rule: &Rule<'_>, cause: Cause, outcome: &Outcome) -> Findi
     }
     let (path, value) = (rule.path("timeouts.request"), raised(REQUEST_TIMEOUT * 2));
     let finding = found(rule.subject(), &format!("{REQUEST_TIMEOUT}s (the default)"));
-    let manifest = rule.facts.route_manifest(rule.route.kind, &rule.route.key);
+    let manifest = rule.context.route_manifest(rule.route.kind, &rule.route.key);
     match rule.route.kind {
         RouteKind::Http => finding.fix(Fix::set_within(&rule.subject(), &manifest, &path, value)).at(path).fix(slow),
         _ => finding.fix(rule.set_in_policy(REQUEST, value.into())).fix(slow),
     }
 }
 
-pub(super) fn client_gave_up(rule: &Rule<'_>) -> Finding {
+pub(super) fn client_gave_up(rule: &ServedRule<'_>) -> Finding {
     let finding = catalogue::TIMEOUT.found(rule.subject(), "clients disconnect while they wait for the backend");
     finding.fix("find out why the backend is slow, or raise the clients' own timeout")
 }
 
-pub(super) fn overflow(rule: &Rule<'_>) -> Finding {
+pub(super) fn overflow(rule: &ServedRule<'_>) -> Finding {
     let fields = ["maxParallelRequests", "maxPendingRequests", "maxConnections", "perEndpoint.maxConnections"];
     let mut limits: Vec<Setting> = fields
         .iter()
@@ -121,12 +122,12 @@ pub(super) fn overflow(rule: &Rule<'_>) -> Finding {
         return found(rule.subject(), format!("more than {CIRCUIT_BREAKER} requests (the default) are open at once"))
             .fix(fix);
     };
-    let said =
+    let values =
         limits.iter().map(|it| format!("{} is {}", it.path.trim_start_matches("spec.circuitBreaker."), it.text()));
     let raise =
         |it: &Setting| fix::set(&it.path, it.value.as_u64().unwrap_or_default().saturating_mul(2).max(CIRCUIT_BREAKER));
     let patch = Fix::patch(&lowest.object, limits.iter().filter(|it| it.object == lowest.object).map(raise).collect());
-    found(lowest.object.clone(), list(said, "and"))
+    found(lowest.object.clone(), list(values, "and"))
         .at(&lowest.path)
         .fix(patch)
         .fix("scale the backend, so that requests end sooner")
@@ -137,14 +138,14 @@ fn bytes(limit: &Setting) -> Option<u64> {
 }
 
 /// The limit for a body that is sent to the external authorization service.
-fn ext_auth_body(rule: &Rule<'_>) -> Option<Setting> {
+fn ext_auth_body(rule: &ServedRule<'_>) -> Option<Setting> {
     const BODY: &str = "spec.extAuth.bodyToExtAuth";
     let path = format!("{BODY}.maxRequestBytes");
     let set = rule.setting(SecurityPolicy, &path);
     set.or_else(|| Some(Setting { path, value: EXT_AUTH_BODY.into(), ..rule.setting(SecurityPolicy, BODY)? }))
 }
 
-pub(super) fn too_large(rule: &Rule<'_>, cause: Cause, outcome: &Outcome) -> Finding {
+pub(super) fn too_large(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutcome) -> Finding {
     const BUFFER: &str = "spec.connection.bufferLimit";
     let definition = catalogue::TOO_LARGE;
     if outcome.details.contains("header") {
@@ -154,12 +155,12 @@ pub(super) fn too_large(rule: &Rule<'_>, cause: Cause, outcome: &Outcome) -> Fin
         );
         return finding.fix("make the backend send smaller headers, such as fewer cookies");
     }
-    let intended = (cause != Cause::Response).then_some(INTENDED);
+    let intended = (cause != Cause::Response).then_some(MAY_BE_INTENDED);
     // The lowest limit is reached first.
     let of_requests = [
         rule.setting(BackendTrafficPolicy, "spec.requestBuffer.limit"),
         ext_auth_body(rule),
-        filter(rule, "externalAuth.forwardBody.maxSize"),
+        filter_setting(rule, "externalAuth.forwardBody.maxSize"),
     ];
     let lowest = of_requests.into_iter().flatten().min_by_key(bytes);
     let (what, own) = if cause == Cause::Response { ("response", None) } else { ("request", lowest) };
@@ -172,7 +173,7 @@ pub(super) fn too_large(rule: &Rule<'_>, cause: Cause, outcome: &Outcome) -> Fin
         let of_route = (cause != Cause::Response).then(|| rule.set_in_policy("spec.requestBuffer", limit_only));
         return finding
             .fixes(intended.map(Fix::from))
-            .fixes(of_route.map(|fix| fix.with(ONLY_IF)))
+            .fixes(of_route.map(|fix| fix.with(ONLY_IF_NEEDED)))
             .fix(format!("raise `{BUFFER}` in a ClientTrafficPolicy for the Gateway"));
     };
     // The log doesn't have the size, and a limit protects memory: suggest one step up.
@@ -184,11 +185,11 @@ pub(super) fn too_large(rule: &Rule<'_>, cause: Cause, outcome: &Outcome) -> Fin
     let raise = Fix::set(&limit.object, &limit.path, raised).with("or more");
     finding
         .fixes(intended.map(Fix::from))
-        .fix(if intended.is_some() { raise.with(ONLY_IF) } else { raise })
+        .fix(if intended.is_some() { raise.with(ONLY_IF_NEEDED) } else { raise })
         .at(limit.path)
 }
 
-pub(super) fn envoy_error(rule: &Rule<'_>, outcome: &Outcome) -> Finding {
+pub(super) fn envoy_error(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> Finding {
     let sources = [
         ("fault_filter", "fault injection aborts requests", BackendTrafficPolicy, "spec.faultInjection"),
         (

@@ -4,21 +4,21 @@
 use gateway_api::raw_object::RawKind::{BackendTrafficPolicy, ClientTrafficPolicy, SecurityPolicy};
 
 use super::cause::Cause;
-use super::rule::{Backend, Rule, Setting};
+use super::rule::{RuleBackend, ServedRule, Setting};
 use super::stages;
-use crate::reports::facts::requests::{Outcome, Responses};
+use crate::reports::facts::requests::{OutcomeGroup, RequestOutcome};
 use crate::reports::findings::{ALL_DENIED, NO_SUCCESS, PREFLIGHT_REFUSED};
 use crate::reports::fix::Fix;
 use crate::reports::report::Finding;
 use crate::reports::words::list;
 
 const RECEIVED_TIMEOUT: &str = "spec.timeout.http.requestReceivedTimeout";
-const DETECTION: &str = "spec.clientIPDetection";
-const DETECT: &str = "if a load balancer is in front of the Gateway, set `spec.clientIPDetection.xForwardedFor.numTrustedHops` \
+const CLIENT_IP_DETECTION: &str = "spec.clientIPDetection";
+const CLIENT_IP_DETECTION_FIX: &str = "if a load balancer is in front of the Gateway, set `spec.clientIPDetection.xForwardedFor.numTrustedHops` \
                       in a ClientTrafficPolicy";
 
 /// The first filter of the rule that sets `field`, such as `urlRewrite`.
-pub(super) fn filter(rule: &Rule<'_>, field: &str) -> Option<Setting> {
+pub(super) fn filter_setting(rule: &ServedRule<'_>, field: &str) -> Option<Setting> {
     let filters = rule.field("filters")?.value.as_array()?.len();
     let mut all = (0..filters).filter_map(|index| rule.field(&format!("filters[{index}].{field}")));
     all.find(|setting| setting.value != 0)
@@ -44,12 +44,12 @@ const DENIALS: &[(&str, &str, &str)] = &[
 ];
 
 /// Why requests are denied, and the setting that denies them.
-fn denial(rule: &Rule<'_>, cause: Cause, outcome: &Outcome) -> Option<(&'static str, Setting)> {
+fn denial(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutcome) -> Option<(&'static str, Setting)> {
     if cause == Cause::RateLimited {
         return Some(("the rate limit is exceeded", rule.setting(BackendTrafficPolicy, "spec.rateLimit")?));
     }
     if outcome.details.contains("ext_authz")
-        && let Some(filter) = filter(rule, "externalAuth")
+        && let Some(filter) = filter_setting(rule, "externalAuth")
     {
         let why = match rule.setting(SecurityPolicy, "spec.extAuth") {
             Some(_) => "its external authorization service, or that of its SecurityPolicy, denies them",
@@ -64,7 +64,7 @@ fn denial(rule: &Rule<'_>, cause: Cause, outcome: &Outcome) -> Option<(&'static 
 }
 
 /// The finding for requests that a policy denies; `None` if no policy of the rule is known to.
-pub(super) fn denied(rule: &Rule<'_>, cause: Cause, outcome: &Outcome) -> Option<Finding> {
+pub(super) fn denied(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutcome) -> Option<Finding> {
     let (why, setting) = denial(rule, cause, outcome)?;
     let Setting { object, path, value } = &setting;
     let mut finding = ALL_DENIED.found(object.clone(), format!("{object} denies requests: {why}")).at(path);
@@ -77,10 +77,10 @@ pub(super) fn denied(rule: &Rule<'_>, cause: Cause, outcome: &Outcome) -> Option
     }
     let text = value.to_string();
     if (text.contains("\"clientCIDRs\"") || text.contains("\"sourceCIDR\""))
-        && rule.setting(ClientTrafficPolicy, DETECTION).is_none()
+        && rule.setting(ClientTrafficPolicy, CLIENT_IP_DETECTION).is_none()
     {
         let used = "that of the connection; X-Forwarded-For is ignored without `clientIPDetection`";
-        finding = finding.fact("address", used).fix(DETECT);
+        finding = finding.fact("address", used).fix(CLIENT_IP_DETECTION_FIX);
     }
     Some(finding.fix(format!(
         "if that isn't intended, correct `{path}`; `kubectl gateway trace` with a client's headers shows what differs"
@@ -88,9 +88,10 @@ pub(super) fn denied(rule: &Rule<'_>, cause: Cause, outcome: &Outcome) -> Option
 }
 
 /// The finding for preflight requests whose response doesn't allow their origin.
-pub(super) fn preflight(rule: &Rule<'_>, backend: Option<&Backend<'_>>, outcome: &Outcome) -> Finding {
+pub(super) fn preflight(rule: &ServedRule<'_>, backend: Option<&RuleBackend<'_>>, outcome: &RequestOutcome) -> Finding {
     let found = |object, why: String| PREFLIGHT_REFUSED.found(object, format!("browsers can't use the Route: {why}"));
-    let origins = filter(rule, "cors.allowOrigins").or_else(|| rule.setting(SecurityPolicy, "spec.cors.allowOrigins"));
+    let origins =
+        filter_setting(rule, "cors.allowOrigins").or_else(|| rule.setting(SecurityPolicy, "spec.cors.allowOrigins"));
     if let Some(origins) = origins.filter(|_| outcome.details == "cors_response") {
         let why = format!("the origin of their CORS preflight requests isn't among {}", origins.text());
         let fix =
@@ -108,7 +109,7 @@ pub(super) fn preflight(rule: &Rule<'_>, backend: Option<&Backend<'_>>, outcome:
 }
 
 /// The finding for requests whose upgrade Envoy refuses.
-fn upgrade_refused(rule: &Rule<'_>) -> Finding {
+fn upgrade_refused(rule: &ServedRule<'_>) -> Finding {
     if let Some(Setting { object, path, value: _ }) = rule.setting(BackendTrafficPolicy, "spec.requestBuffer") {
         let remove = Fix::remove(&object, &path).with("or give the WebSocket path its own rule without it");
         return NO_SUCCESS.found(object, "`requestBuffer` disables upgrades such as WebSockets").at(path).fix(remove);
@@ -122,22 +123,28 @@ fn upgrade_refused(rule: &Rule<'_>) -> Finding {
 }
 
 /// The finding for requests of any other outcome: where they stopped, and what they got.
-pub(super) fn no_success(rule: &Rule<'_>, backend: Option<&Backend<'_>>, responses: &Responses) -> Finding {
+pub(super) fn no_success(
+    rule: &ServedRule<'_>,
+    backend: Option<&RuleBackend<'_>>,
+    responses: &OutcomeGroup,
+) -> Finding {
     let name = backend.map_or_else(|| "the backend".to_owned(), |it| it.object.to_string());
     let status = stages::status(&responses.outcome);
     let found = |cause: String| NO_SUCCESS.found(rule.subject(), cause);
     let finding = match responses.cause() {
         Cause::Redirect => {
             let finding = found(format!("{name} responds with redirects, so clients may loop"));
-            let is_plain = rule.facts.outcome.translation.xds.values().flat_map(|xds| &xds.http);
+            let is_plain = rule.context.outcome.translation.xds.values().flat_map(|xds| &xds.http);
             let is_plain = { is_plain }.any(|it| *it.core.name == *rule.listener.ir_name && it.tls.is_none());
-            if is_plain && rule.setting(ClientTrafficPolicy, DETECTION).is_none() {
-                finding.fact("scheme", "Envoy sets x-forwarded-proto to http, whatever the client sent").fix(DETECT)
+            if is_plain && rule.setting(ClientTrafficPolicy, CLIENT_IP_DETECTION).is_none() {
+                finding
+                    .fact("scheme", "Envoy sets x-forwarded-proto to http, whatever the client sent")
+                    .fix(CLIENT_IP_DETECTION_FIX)
             } else {
                 finding
             }
         }
-        Cause::ClientError | Cause::BadRequest => match filter(rule, "urlRewrite") {
+        Cause::ClientError | Cause::BadRequest => match filter_setting(rule, "urlRewrite") {
             Some(Setting { object, path, value }) => {
                 let parts = [("path", "path"), ("hostname", "host")].into_iter();
                 let what = list(parts.filter(|(field, _)| value.get(field).is_some()).map(|(_, word)| word), "and");

@@ -10,17 +10,17 @@ use gateway_ir::route::http::HttpRoute;
 use gateway_translate::decision::{ListenerDecision, ParentDecision, ParentOutcome, RouteFragment};
 use serde_json::{Value, json};
 
-use crate::reports::facts::requests::{Responses, RuleId};
-use crate::reports::facts::{Facts, value_at};
+use crate::reports::facts::requests::{OutcomeGroup, RuleId};
+use crate::reports::facts::{ExplainContext, value_at};
 use crate::reports::fix::Fix;
-use crate::reports::question::Kind;
-use crate::reports::report::Subject;
+use crate::reports::question::ExplainKind;
+use crate::reports::report::ReportedObject;
 use crate::reports::subjects::effective_policies;
 
 /// A rule at one listener.
 #[derive(Clone, Copy)]
-pub(crate) struct Rule<'f> {
-    pub(crate) facts: &'f Facts<'f>,
+pub(crate) struct ServedRule<'f> {
+    pub(crate) context: &'f ExplainContext<'f>,
     pub(crate) route: &'f RouteFragment,
     pub(crate) index: usize,
     pub(crate) listener: &'f ListenerDecision,
@@ -30,7 +30,7 @@ pub(crate) struct Rule<'f> {
 /// A field that an object sets.
 #[derive(Clone, Debug)]
 pub(crate) struct Setting {
-    pub(crate) object: Subject,
+    pub(crate) object: ReportedObject,
     pub(crate) path: String,
     pub(crate) value: Value,
 }
@@ -38,25 +38,25 @@ pub(crate) struct Setting {
 impl Setting {
     /// The value as a manifest has it.
     pub(super) fn text(&self) -> String {
-        crate::reports::fix::flow(&self.value).replace('"', "")
+        crate::reports::fix::flow_yaml(&self.value).replace('"', "")
     }
 }
 
 /// A backend of a rule.
 #[derive(Clone, Debug)]
-pub(super) struct Backend<'f> {
+pub(super) struct RuleBackend<'f> {
     pub(super) setting: &'f DestinationSetting,
     /// The Service, ServiceImport or Backend.
-    pub(super) object: Subject,
+    pub(super) object: ReportedObject,
     pub(super) manifest: Value,
 }
 
-impl<'f> Backend<'f> {
-    pub(super) fn of(facts: &Facts<'_>, setting: &'f DestinationSetting) -> Option<Self> {
+impl<'f> RuleBackend<'f> {
+    pub(super) fn of(context: &ExplainContext<'_>, setting: &'f DestinationSetting) -> Option<Self> {
         let ResourceMetadata { kind, name, namespace, .. } = setting.metadata.as_deref()?;
         let key = ObjectKey::new(namespace, name);
-        let manifest = facts.outcome.resources.get(kind, &key)?.manifest().ok()?;
-        Some(Self { setting, object: facts.subject(kind, &key), manifest })
+        let manifest = context.outcome.resources.get(kind, &key)?.manifest().ok()?;
+        Some(Self { setting, object: context.subject(kind, &key), manifest })
     }
 
     /// The object's key.
@@ -89,40 +89,49 @@ pub(super) fn addresses(setting: &DestinationSetting) -> impl Iterator<Item = St
     })
 }
 
-impl<'f> Rule<'f> {
+impl<'f> ServedRule<'f> {
     /// The rules of `route` in the fleet `ir_key`, once for each of their Envoy routes.
-    pub(crate) fn all(facts: &'f Facts<'f>, route: &'f RouteFragment, ir_key: &str) -> impl Iterator<Item = Self> {
+    pub(crate) fn all(
+        context: &'f ExplainContext<'f>,
+        route: &'f RouteFragment,
+        ir_key: &str,
+    ) -> impl Iterator<Item = Self> {
         let parents = route.parents.iter().filter(
             move |parent| matches!(&parent.outcome, ParentOutcome::Ours { ir_key: key, .. } if **key == *ir_key),
         );
-        parents.flat_map(move |parent| Self::under(facts, route, parent))
+        parents.flat_map(move |parent| Self::under(context, route, parent))
     }
 
     /// The rules of `route` under one of its parents, once for each of their Envoy routes.
     pub(crate) fn under(
-        facts: &'f Facts<'f>,
+        context: &'f ExplainContext<'f>,
         route: &'f RouteFragment,
         parent: &'f ParentDecision,
     ) -> impl Iterator<Item = Self> {
         parent.attachments().flat_map(move |(listener, _, routes)| {
             routes
                 .iter()
-                .filter_map(move |ir| Some(Self { facts, route, index: RuleId::parse(&ir.name)?.1, listener, ir }))
+                .filter_map(move |ir| Some(Self { context, route, index: RuleId::parse(&ir.name)?.1, listener, ir }))
         })
     }
 
     /// The rule that an Envoy route or cluster is named after, preferably at the Gateway's `listener`.
-    pub(crate) fn named(facts: &'f Facts<'f>, ir_key: &str, name: &str, listener: Option<&str>) -> Option<Self> {
+    pub(crate) fn named(
+        context: &'f ExplainContext<'f>,
+        ir_key: &str,
+        name: &str,
+        listener: Option<&str>,
+    ) -> Option<Self> {
         let (id, index) = RuleId::parse(name)?;
-        let rules = Self::all(facts, facts.outcome.translation.routes.get(&id)?, ir_key);
+        let rules = Self::all(context, context.outcome.translation.routes.get(&id)?, ir_key);
         rules.filter(|rule| rule.index == index).min_by_key(|rule| {
             (listener.is_some_and(|listener| rule.listener.listener != listener), *rule.ir.name != *name)
         })
     }
 
     /// The Route.
-    pub(crate) fn subject(&self) -> Subject {
-        self.facts.subject(self.route.kind.kind(), &self.route.key)
+    pub(crate) fn subject(&self) -> ReportedObject {
+        self.context.subject(self.route.kind.kind(), &self.route.key)
     }
 
     /// The path of a field of the rule.
@@ -132,14 +141,14 @@ impl<'f> Rule<'f> {
 
     /// A field of the rule itself.
     pub(crate) fn field(&self, field: &str) -> Option<Setting> {
-        let (manifest, path) = (self.facts.route_manifest(self.route.kind, &self.route.key), self.path(field));
+        let (manifest, path) = (self.context.route_manifest(self.route.kind, &self.route.key), self.path(field));
         Some(Setting { object: self.subject(), value: value_at(&manifest, &path)?.clone(), path })
     }
 
     /// The policies of a kind that apply, the most specific first.
     pub(crate) fn policies(&self, kind: RawKind) -> Vec<RawId> {
         if matches!(kind, RawKind::ClientTrafficPolicy | RawKind::BackendTlsPolicy) {
-            return effective_policies::ids_of_route(self.facts, self.route, kind);
+            return effective_policies::ids_of_route(self.context, self.route, kind);
         }
         let applied = self.listener.policies.get(self.index).into_iter().flatten().filter(|it| it.policy.kind == kind);
         applied.flat_map(|it| [Some(&it.policy), it.merged_with.as_ref()]).flatten().cloned().collect()
@@ -170,9 +179,13 @@ impl<'f> Rule<'f> {
     /// The field at `path` of the most specific policy of `kind` that sets it.
     pub(crate) fn setting(&self, kind: RawKind, path: &str) -> Option<Setting> {
         self.policies_of_backends(kind).iter().chain(&self.policies(kind)).find_map(|id| {
-            let policy = self.facts.outcome.resources.raw_objects().with_id(id)?;
+            let policy = self.context.outcome.resources.raw_objects().with_id(id)?;
             let value = value_at(&policy.spec, path.strip_prefix("spec.")?)?.clone();
-            Some(Setting { object: self.facts.subject_of(Kind::Raw(kind), &id.key), path: path.to_owned(), value })
+            Some(Setting {
+                object: self.context.subject_of(ExplainKind::Raw(kind), &id.key),
+                path: path.to_owned(),
+                value,
+            })
         })
     }
 
@@ -180,12 +193,12 @@ impl<'f> Rule<'f> {
     pub(super) fn set_in_policy(&self, path: &str, value: Value) -> Fix {
         let kind = RawKind::BackendTrafficPolicy;
         let policies = self.policies(kind);
-        if let Some(policy) = policies.first().and_then(|id| self.facts.outcome.resources.raw_objects().with_id(id)) {
-            let object = self.facts.subject_of(Kind::Raw(kind), &policy.id.key);
+        if let Some(policy) = policies.first().and_then(|id| self.context.outcome.resources.raw_objects().with_id(id)) {
+            let object = self.context.subject_of(ExplainKind::Raw(kind), &policy.id.key);
             return Fix::set_within(&object, &policy.manifest(), path, value);
         }
         let mut policy = path.rsplit('.').fold(value, |value, field| json!({field: value}));
-        let (names, key) = (self.route.kind.row().names(), &self.route.key);
+        let (names, key) = (self.route.kind.object_kind().names(), &self.route.key);
         if let Some(Value::Object(spec)) = policy.get_mut("spec") {
             spec.insert(
                 "targetRefs".to_owned(),
@@ -210,7 +223,7 @@ impl<'f> Rule<'f> {
     }
 
     /// The backend that `responses` came from, if it is a single one.
-    pub(super) fn backend(&self, responses: &Responses) -> Option<Backend<'f>> {
+    pub(super) fn backend(&self, responses: &OutcomeGroup) -> Option<RuleBackend<'f>> {
         let all = self.settings();
         let own = all.iter().find(|(cluster, _)| ***cluster == *responses.outcome.cluster);
         let only = |is_it: &dyn Fn(&DestinationSetting, &String) -> bool| {
@@ -223,6 +236,6 @@ impl<'f> Rule<'f> {
             || only(&|setting, address| setting.endpoints.iter().any(|it| address.ends_with(&format!(":{}", it.port))));
         let (_, setting) =
             own.or_else(|| all.first().filter(|_| all.len() == 1)).or_else(by_address).or_else(by_port)?;
-        Backend::of(self.facts, setting)
+        RuleBackend::of(self.context, setting)
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use gateway_api::raw_object::RawKind::EnvoyExtensionPolicy;
 use gateway_ir::route::http::HttpRoute;
 
-use super::rule::Rule;
+use super::rule::ServedRule;
 use crate::reports::facts::counters::ScriptError;
 use crate::reports::facts::evidence::AdminFacts;
 use crate::reports::facts::requests::{RuleRequests, WINDOW_SECONDS};
@@ -13,7 +13,7 @@ use crate::reports::findings::SCRIPT_FAILS;
 use crate::reports::report::Finding;
 
 /// How the messages of Lua's own errors begin. They name variables and types, and no value of a request.
-const OWN_MESSAGES: [&str; 3] = ["attempt to ", "bad argument ", "stack overflow"];
+const LUA_ERROR_PREFIXES: [&str; 3] = ["attempt to ", "bad argument ", "stack overflow"];
 
 /// How long Envoy may take to apply a change.
 const APPLIED_MILLISECONDS: u64 = 4_000;
@@ -26,7 +26,7 @@ fn scripts(route: &HttpRoute) -> impl Iterator<Item = &str> {
 
 /// Whether errors with these `ages` are not recent, or are those of the script before it `changed`. Envoy runs that one
 /// for a moment longer, so a few of the `requests` since the change may have met it.
-fn is_over(ages: &[u64], changed: Option<u64>, requests: u64) -> bool {
+fn errors_are_outdated(ages: &[u64], changed: Option<u64>, requests: u64) -> bool {
     let Some(&latest) = ages.first() else { return false };
     let since = |changed| ages.iter().filter(|age| **age <= changed).count() as u64;
     latest > WINDOW_SECONDS * 1000
@@ -35,13 +35,13 @@ fn is_over(ages: &[u64], changed: Option<u64>, requests: u64) -> bool {
 
 /// The finding for `rule`, which has these recent `requests`, if a script on its port fails.
 pub(super) fn finding(
-    rule: &Rule<'_>,
+    rule: &ServedRule<'_>,
     ir_key: &str,
     requests: &RuleRequests,
     admins: &[&AdminFacts],
 ) -> Option<Finding> {
     scripts(rule.ir).next()?;
-    let listeners = &rule.facts.outcome.translation.xds.get(ir_key)?.http;
+    let listeners = &rule.context.outcome.translation.xds.get(ir_key)?.http;
     let core = &listeners.iter().find(|it| *it.core.name == *rule.listener.ir_name)?.core;
     let is_of_port =
         |prefix: &str| [core.port, core.external_port].iter().any(|it| prefix.ends_with(&format!("-{it}")));
@@ -51,7 +51,7 @@ pub(super) fn finding(
     // The counters have no times, and the log has.
     let latest = admins.iter().find_map(|admin| admin.counters.script_error.as_ref());
     let changed = requests.restarted.map(|age| age + QUERY_MILLISECONDS);
-    if latest.is_some_and(|error| is_over(&error.ages, changed, requests.total())) {
+    if latest.is_some_and(|error| errors_are_outdated(&error.ages, changed, requests.total())) {
         return None;
     }
 
@@ -72,7 +72,7 @@ pub(super) fn finding(
         && all.all(|script| own.contains(script))
     {
         let is_safe =
-            OWN_MESSAGES.iter().any(|it| message.starts_with(it)) || own.iter().any(|it| it.contains(message));
+            LUA_ERROR_PREFIXES.iter().any(|it| message.starts_with(it)) || own.iter().any(|it| it.contains(message));
         let message = if is_safe { message } else { "the script's own error" };
         finding = finding.fact("error", format!("line {line}: {message}"));
     }

@@ -12,17 +12,17 @@ use gateway_xds::service_cluster;
 
 use super::backends;
 use super::cause::Cause;
-use super::rule::{Backend, Rule, addresses};
-use crate::reports::facts::Facts;
+use super::rule::{RuleBackend, ServedRule, addresses};
+use crate::reports::facts::ExplainContext;
 use crate::reports::facts::traffic::PolicyClusters;
 use crate::reports::findings as catalogue;
 use crate::reports::fix::Fix;
-use crate::reports::report::{Finding, Subject};
+use crate::reports::report::{Finding, ReportedObject};
 use crate::reports::words::list;
 
 /// A service that a filter or a mirror calls.
 #[derive(Clone, Debug)]
-pub(crate) struct Service<'f> {
+pub(crate) struct RuleDependency<'f> {
     /// The cause that requests fail with when it is unavailable; `None` if they pass without it.
     pub(super) cause: Option<Cause>,
     pub(crate) cluster: String,
@@ -36,10 +36,10 @@ pub(crate) struct Service<'f> {
 }
 
 /// The services of an Envoy route.
-pub(crate) fn of(route: &HttpRoute) -> Vec<Service<'_>> {
+pub(crate) fn of(route: &HttpRoute) -> Vec<RuleDependency<'_>> {
     let mut all = Vec::new();
     let mut add = |cause, role, policy, path: String, destination, url| {
-        all.extend(service_cluster(destination, url).map(|cluster| Service {
+        all.extend(service_cluster(destination, url).map(|cluster| RuleDependency {
             cause,
             cluster,
             role,
@@ -89,9 +89,9 @@ pub(crate) fn of(route: &HttpRoute) -> Vec<Service<'_>> {
     all
 }
 
-impl Service<'_> {
+impl RuleDependency<'_> {
     /// The object that names the service, and the path of that field.
-    pub(crate) fn owner(&self, rule: &Rule<'_>) -> (Subject, String) {
+    pub(crate) fn owner(&self, rule: &ServedRule<'_>) -> (ReportedObject, String) {
         match self.policy.and_then(|kind| rule.setting(kind, &self.path)) {
             Some(setting) => (setting.object, setting.path),
             None => (rule.subject(), rule.path("filters")),
@@ -99,12 +99,12 @@ impl Service<'_> {
     }
 
     /// The Service or Backend that implements it.
-    pub(super) fn backend(&self, rule: &Rule<'_>) -> Option<Backend<'_>> {
-        Backend::of(rule.facts, self.destination?.settings.first()?)
+    pub(super) fn backend(&self, rule: &ServedRule<'_>) -> Option<RuleBackend<'_>> {
+        RuleBackend::of(rule.context, self.destination?.settings.first()?)
     }
 
     /// The finding for when it is unavailable. `is_unresolved` means that Envoy has no endpoint for it.
-    pub(super) fn unavailable(&self, rule: &Rule<'_>, is_unresolved: bool) -> Finding {
+    pub(super) fn unavailable(&self, rule: &ServedRule<'_>, is_unresolved: bool) -> Finding {
         let (role, (object, path), backend) = (self.role, self.owner(rule), self.backend(rule));
         // A URL may have credentials before its host, and in its query.
         let url = self.url.split(['?', '#']).next().filter(|url| !url.is_empty() && !url.contains('@'));
@@ -144,7 +144,7 @@ impl Service<'_> {
 }
 
 /// The finding for an external processor that responds too late.
-pub(super) fn slow_processor(rule: &Rule<'_>) -> Option<Finding> {
+pub(super) fn slow_processor(rule: &ServedRule<'_>) -> Option<Finding> {
     let service = of(rule.ir).into_iter().find(|it| it.cause == Some(Cause::ExtProc))?;
     let (object, path) = service.owner(rule);
     let path = format!("{path}.messageTimeout");
@@ -158,13 +158,13 @@ pub(super) fn slow_processor(rule: &Rule<'_>) -> Option<Finding> {
 }
 
 /// The clusters of the services that each policy names, with their fleets.
-pub(crate) fn of_policies<'f>(facts: &'f Facts<'_>) -> &'f PolicyClusters {
-    facts.policy_services.get_or_init(|| {
+pub(crate) fn of_policies<'f>(context: &'f ExplainContext<'_>) -> &'f PolicyClusters {
+    context.policy_services.get_or_init(|| {
         let (mut all, mut seen) = (BTreeMap::<_, BTreeSet<_>>::new(), BTreeSet::new());
-        for route in facts.outcome.translation.routes.values() {
+        for route in context.outcome.translation.routes.values() {
             for parent in &route.parents {
                 let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else { continue };
-                let with_filters = Rule::all(facts, route, ir_key)
+                let with_filters = ServedRule::all(context, route, ir_key)
                     .filter(|it| it.ir.security.is_some() || it.ir.envoy_extensions.is_some());
                 for rule in with_filters.filter(|rule| {
                     seen.insert((

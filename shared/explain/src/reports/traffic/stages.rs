@@ -1,13 +1,13 @@
 //! The stage at which each cause stops traffic, and the words for what clients got.
 
-use super::cause::{Cause, Effect};
+use super::cause::{Cause, CauseEffect};
 use crate::reports::distribution::{Distribution, Stage, Stop};
-use crate::reports::facts::requests::{Outcome, Responses, RuleRequests};
+use crate::reports::facts::requests::{OutcomeGroup, RequestOutcome, RuleRequests};
 use crate::reports::report::Finding;
 use crate::reports::words::{age, list};
 
 /// `503`, or `gRPC status UNAVAILABLE`.
-pub(super) fn status(outcome: &Outcome) -> String {
+pub(super) fn status(outcome: &RequestOutcome) -> String {
     match outcome.grpc_status.filter(|status| *status > 0 && outcome.status == 200) {
         Some(number) => match crate::grpc_status::name(number.into()) {
             Some(name) => format!("gRPC status {name}"),
@@ -18,7 +18,7 @@ pub(super) fn status(outcome: &Outcome) -> String {
 }
 
 /// What clients got, to follow `got`.
-pub(super) fn got(responses: &Responses) -> String {
+pub(super) fn describe_response(responses: &OutcomeGroup) -> String {
     let outcome = &responses.outcome;
     match outcome.status {
         0 => "no response".to_owned(),
@@ -31,7 +31,7 @@ pub(super) fn got(responses: &Responses) -> String {
 }
 
 /// The stage of a cause, and a few words for it.
-const fn row(cause: Cause) -> (Stage, &'static str) {
+const fn stage_and_label(cause: Cause) -> (Stage, &'static str) {
     match cause {
         Cause::Silent => (Stage::Connection, "sent nothing"),
         Cause::ConnectionLimit => (Stage::Connection, "hit the connection limit"),
@@ -86,18 +86,18 @@ const fn row(cause: Cause) -> (Stage, &'static str) {
 }
 
 /// Where `responses` stopped, and what they got.
-pub(super) fn stop(responses: &Responses) -> Stop {
+pub(super) fn stop(responses: &OutcomeGroup) -> Stop {
     let cause = responses.cause();
-    let (stage, words) = row(cause);
+    let (stage, words) = stage_and_label(cause);
     let outcome = match (stage, cause) {
-        (_, Cause::Silent) if responses.outcome.status > 0 => format!("got {}", got(responses)),
+        (_, Cause::Silent) if responses.outcome.status > 0 => format!("got {}", describe_response(responses)),
         (Stage::Connection | Stage::ProxyHeader, _)
         | (_, Cause::NoRequest | Cause::ShortReply | Cause::IdleConnection) => words.to_owned(),
         (Stage::Handshake, _) => format!("failed the TLS handshake ({words})"),
         (_, Cause::Denied | Cause::RateLimited) if responses.clients.count() == 1 => {
-            format!("got {} ({words}, all from one client address)", got(responses))
+            format!("got {} ({words}, all from one client address)", describe_response(responses))
         }
-        _ => format!("got {} ({words})", got(responses)),
+        _ => format!("got {} ({words})", describe_response(responses)),
     };
     let is_cut = responses.failed && responses.outcome.is_cut() && stage == Stage::Upstream;
     Stop { stage: if is_cut { Stage::Response } else { stage }, count: responses.count, outcome }
@@ -125,10 +125,10 @@ pub(crate) fn distribution(listener: &str, unit: &str, requests: &RuleRequests) 
 }
 
 /// How many of `requests` are `responses`: `all 40 recent requests`.
-pub(super) fn share(unit: &str, requests: &RuleRequests, responses: &Responses) -> String {
+pub(super) fn describe_share(unit: &str, requests: &RuleRequests, responses: &OutcomeGroup) -> String {
     let (number, total) = (responses.count, requests.total());
     let run = if responses.failed { requests.failures_in_a_row() } else { requests.streak.length };
-    let is_run = !requests.streak.succeeded && responses.cause().effect() != Effect::Neutral && run >= number;
+    let is_run = !requests.streak.succeeded && responses.cause().effect() != CauseEffect::Neutral && run >= number;
     let about = if requests.sampling > 1 { "about " } else { "" };
     match (number, (number * 100 + total / 2) / total.max(1)) {
         (1, _) if total == 1 => format!("the only recent {unit}"),
@@ -140,16 +140,16 @@ pub(super) fn share(unit: &str, requests: &RuleRequests, responses: &Responses) 
 }
 
 /// Adds when `responses` were seen, and Envoy's own words for them.
-pub(super) fn with_evidence(finding: Finding, responses: &Responses) -> Finding {
-    let Responses { outcome, first, last, endpoints, .. } = responses;
+pub(super) fn with_evidence(finding: Finding, responses: &OutcomeGroup) -> Finding {
+    let OutcomeGroup { outcome, first, last, endpoints, .. } = responses;
     let seen = match (age(first.max(last) / 1000), age(last / 1000)) {
         (first, last) if first == last => format!("{last} ago"),
         (first, last) => format!("from {first} ago until {last} ago"),
     };
     let words = [&outcome.flags, &outcome.details, &outcome.reason].map(String::as_str).into_iter();
     let words = words.filter(|it| !it.is_empty()).collect::<Vec<_>>().join(" ");
-    let facts = [("seen", seen), ("Envoy", words), ("sent to", list(endpoints, "and"))];
-    facts
+    let evidence = [("seen", seen), ("Envoy", words), ("sent to", list(endpoints, "and"))];
+    evidence
         .into_iter()
         .filter(|(_, text)| !text.is_empty())
         .fold(finding, |finding, (label, text)| finding.fact(label, text))

@@ -10,51 +10,51 @@ use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::common_tls_c
 use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::{DownstreamTlsContext, UpstreamTlsContext};
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
-use gateway_xds::table::{ResourceType, Table};
+use gateway_xds::table::{ResourceType, XdsResources};
 use gateway_xds::{dns_names, plain_name};
 use prost::Message as _;
 
-use crate::reports::facts::Facts;
-use crate::reports::facts::evidence::{AdminFacts, Known};
+use crate::reports::facts::ExplainContext;
+use crate::reports::facts::evidence::{AdminFacts, MaybeKnown};
 use crate::reports::facts::index::route_configurations;
-use crate::reports::facts::localities::named_in;
-use crate::reports::facts::provenance::Pieces;
-use crate::reports::findings::{self as catalogue, Definition};
-use crate::reports::report::{Finding, Severity, Subject};
+use crate::reports::facts::localities::object_in_metadata;
+use crate::reports::facts::provenance::GeneratedResources;
+use crate::reports::findings::{self as catalogue, FindingType};
+use crate::reports::report::{Finding, ReportedObject, Severity};
 use crate::reports::words::list;
 
 /// What Envoy waits for, and the fix.
-type Wait = (String, &'static str);
+type WaitReason = (String, &'static str);
 
 const DNS_FIX: &str =
     "make the DNS server in the proxy's /etc/resolv.conf reachable, and check that it resolves the name";
 const SECRET_FIX: &str = "create the secret, or start the SDS server that provides it";
 const HEALTH_FIX: &str = "make the endpoints respond to the health check, or lower `healthCheck.active.timeout`";
-const RETRY: &str = "retry in a moment; `kubectl gateway proxies` shows what the proxy has received";
+const RETRY_FIX: &str = "retry in a moment; `kubectl gateway proxies` shows what the proxy has received";
 
 /// The `findings` of the proxy `node`, where those about warming resources say what Envoy waits for.
 pub(in crate::reports) fn with_causes(
-    facts: &Facts<'_>,
-    (ir_key, pieces): (&str, &Pieces),
+    context: &ExplainContext<'_>,
+    (ir_key, generated): (&str, &GeneratedResources),
     (node, admin): (&str, &AdminFacts),
     mut findings: Vec<Finding>,
 ) -> Vec<Finding> {
-    let (Ok(table), Some(subject)) = (facts.table(ir_key), findings.first().map(|it| it.object.clone())) else {
+    let (Ok(table), Some(subject)) = (context.table(ir_key), findings.first().map(|it| it.object.clone())) else {
         return findings;
     };
-    let found = |definition: Definition, lead: &str, (what, fix): Wait| {
+    let found = |definition: FindingType, lead: &str, (what, fix): WaitReason| {
         definition.found(subject.clone(), format!("{lead} waits for {what}")).fact("proxy", node).fix(fix)
     };
-    let own = || of_clusters(facts, table, pieces.clusters.intersection(&admin.warming_clusters));
+    let own = || of_clusters(context, table, generated.clusters.intersection(&admin.warming_clusters));
     if is_starting(admin) {
-        let wait = of_start(facts, table, node, admin);
+        let wait = of_start(context, table, node, admin);
         let wait = own().filter(|(_, fix)| *fix == wait.1).unwrap_or(wait);
         let finding = found(catalogue::LISTENER_WARMING, "Envoy doesn't listen yet, because it", wait);
         // A proxy without listeners isn't ready, so the others get all requests.
-        let severity = if another_listens(facts, ir_key) { Severity::Warning } else { finding.severity };
+        let severity = if another_listens(context, ir_key) { Severity::Warning } else { finding.severity };
         return vec![Finding { severity, ..finding }];
     }
-    let mut replace = |definition: Definition, better: &dyn Fn() -> Option<Finding>| {
+    let mut replace = |definition: FindingType, better: &dyn Fn() -> Option<Finding>| {
         if let Some(severity) = findings.iter().find(|it| it.code == definition.code()).map(|it| it.severity)
             && let Some(better) = better()
         {
@@ -66,27 +66,27 @@ pub(in crate::reports) fn with_causes(
         Some(found(catalogue::CLUSTER_WARMING, "a cluster is still warming: Envoy", own()?))
     });
     replace(catalogue::NO_HEALTHY_ENDPOINT, &|| {
-        let down = pieces.clusters.iter().filter_map(|name| Some((name, admin.endpoints.get(name)?)));
+        let down = generated.clusters.iter().filter_map(|name| Some((name, admin.endpoints.get(name)?)));
         let unresolved = down
             .filter(|(_, count)| count.healthy == 0)
             .map(|(name, count)| cluster(table, name).filter(|it| count.total == 0 && dns_names(it).next().is_some()));
-        let names = hostnames(facts, unresolved.collect::<Option<Vec<Cluster>>>()?.iter());
+        let names = hostnames(context, unresolved.collect::<Option<Vec<Cluster>>>()?.iter());
         let wait = (format!("DNS to resolve {names}"), DNS_FIX);
         Some(found(catalogue::NO_HEALTHY_ENDPOINT, "Envoy has no endpoint: it", wait))
     });
     replace(catalogue::LISTENER_WARMING, &|| {
-        let mut new = pieces.listeners.intersection(&admin.warming_listeners);
+        let mut new = generated.listeners.intersection(&admin.warming_listeners);
         let name = new.find(|name| !admin.active_listeners.contains(name))?;
         let lead = format!("listener {name} is still warming: it");
-        Some(found(catalogue::LISTENER_WARMING, &lead, of_listener(facts, table, admin, name)?))
+        Some(found(catalogue::LISTENER_WARMING, &lead, of_listener(context, table, admin, name)?))
     });
     findings
 }
 
 /// A resource of `kind` that is warming at a proxy, and what it waits for.
-pub(in crate::reports) fn first<'a>(
-    facts: &Facts<'_>,
-    table: &Table,
+pub(in crate::reports) fn first_warming<'a>(
+    context: &ExplainContext<'_>,
+    table: &XdsResources,
     admin: &'a AdminFacts,
     kind: ResourceType,
 ) -> Option<(&'a str, String)> {
@@ -94,11 +94,11 @@ pub(in crate::reports) fn first<'a>(
         ResourceType::Cluster => {
             let mut names = admin.warming_clusters.iter();
             let name = names.find(|name| !has_eds(table, name)).or(admin.warming_clusters.first())?;
-            (name, of_clusters(facts, table, std::iter::once(name)))
+            (name, of_clusters(context, table, std::iter::once(name)))
         }
         ResourceType::Listener => {
             let name = admin.warming_listeners.first()?;
-            (name, of_listener(facts, table, admin, name))
+            (name, of_listener(context, table, admin, name))
         }
         _ => return None,
     };
@@ -110,23 +110,28 @@ fn is_starting(admin: &AdminFacts) -> bool {
     admin.active_listeners.is_empty() && admin.warming_listeners.is_empty() && !admin.warming_clusters.is_empty()
 }
 
-fn another_listens(facts: &Facts<'_>, ir_key: &str) -> bool {
-    let Ok(Known::Is(proxies)) = facts.fleet(ir_key).map(|fleet| &fleet.proxies) else { return false };
-    proxies.iter().any(|it| matches!(&it.admin, Some(Known::Is(admin)) if !admin.active_listeners.is_empty()))
+fn another_listens(context: &ExplainContext<'_>, ir_key: &str) -> bool {
+    let Ok(MaybeKnown::Is(proxies)) = context.fleet(ir_key).map(|fleet| &fleet.proxies) else { return false };
+    proxies.iter().any(|it| matches!(&it.admin, Some(MaybeKnown::Is(admin)) if !admin.active_listeners.is_empty()))
 }
 
 /// What blocks the start of the proxy `node`. It is the same for every Route, and takes a pass over all clusters.
-fn of_start(facts: &Facts<'_>, table: &Table, node: &str, admin: &AdminFacts) -> Wait {
-    let find = || of_clusters(facts, table, admin.warming_clusters.iter()).unwrap_or(("its clusters".into(), RETRY));
-    facts.blocked_starts.borrow_mut().entry(node.to_owned()).or_insert_with(find).clone()
+fn of_start(context: &ExplainContext<'_>, table: &XdsResources, node: &str, admin: &AdminFacts) -> WaitReason {
+    let find =
+        || of_clusters(context, table, admin.warming_clusters.iter()).unwrap_or(("its clusters".into(), RETRY_FIX));
+    context.blocked_starts.borrow_mut().entry(node.to_owned()).or_insert_with(find).clone()
 }
 
-fn has_eds(table: &Table, cluster: &str) -> bool {
+fn has_eds(table: &XdsResources, cluster: &str) -> bool {
     table.of(ResourceType::Endpoints).get(cluster).is_some()
 }
 
 /// What warming clusters wait for. DNS comes first: a starting Envoy initializes the other clusters after it.
-fn of_clusters<'n>(facts: &Facts<'_>, table: &Table, names: impl Iterator<Item = &'n String>) -> Option<Wait> {
+fn of_clusters<'n>(
+    context: &ExplainContext<'_>,
+    table: &XdsResources,
+    names: impl Iterator<Item = &'n String>,
+) -> Option<WaitReason> {
     let clusters: Vec<Cluster> = names.filter_map(|name| cluster(table, name)).collect();
     let sockets = clusters.iter().flat_map(|cluster| {
         let each = cluster.transport_socket_matches.iter().filter_map(|it| it.transport_socket.as_ref());
@@ -137,7 +142,7 @@ fn of_clusters<'n>(facts: &Facts<'_>, table: &Table, names: impl Iterator<Item =
     }
     let with_dns: Vec<&Cluster> = clusters.iter().filter(|it| dns_names(it).next().is_some()).collect();
     if !with_dns.is_empty() {
-        let names = hostnames(facts, with_dns.iter().copied());
+        let names = hostnames(context, with_dns.iter().copied());
         // Envoy doesn't show which of the two is outstanding.
         let checked = with_dns.iter().any(|it| !it.health_checks.is_empty());
         let or_check = if checked { ", or for the first health check" } else { "" };
@@ -146,31 +151,36 @@ fn of_clusters<'n>(facts: &Facts<'_>, table: &Table, names: impl Iterator<Item =
     let names = |all: &mut dyn Iterator<Item = &Cluster>| list(all.map(|it| it.name.as_str()), "and");
     match names(&mut clusters.iter().filter(|it| !it.health_checks.is_empty())) {
         _ if clusters.is_empty() => None,
-        checked if checked.is_empty() => Some((format!("the endpoints of {}", names(&mut clusters.iter())), RETRY)),
+        checked if checked.is_empty() => Some((format!("the endpoints of {}", names(&mut clusters.iter())), RETRY_FIX)),
         checked => Some((format!("the first health check of {checked}"), HEALTH_FIX)),
     }
 }
 
-fn cluster(table: &Table, name: &str) -> Option<Cluster> {
+fn cluster(table: &XdsResources, name: &str) -> Option<Cluster> {
     Cluster::decode(table.of(ResourceType::Cluster).get(name)?.body.as_ref()).ok()
 }
 
 /// The DNS names of `clusters`, each with its backend.
-fn hostnames<'c>(facts: &Facts<'_>, clusters: impl Iterator<Item = &'c Cluster>) -> String {
-    let names = clusters.flat_map(dns_names).map(|(name, metadata)| match metadata.and_then(named_in) {
-        Some((object, _)) if may_name(facts, &object) => format!("{name} ({object})"),
+fn hostnames<'c>(context: &ExplainContext<'_>, clusters: impl Iterator<Item = &'c Cluster>) -> String {
+    let names = clusters.flat_map(dns_names).map(|(name, metadata)| match metadata.and_then(object_in_metadata) {
+        Some((object, _)) if may_name(context, &object) => format!("{name} ({object})"),
         Some(_) => "the name of a backend in another namespace".to_owned(),
         None => name.to_owned(),
     });
     list(names.collect::<BTreeSet<_>>(), "and")
 }
 
-fn may_name(facts: &Facts<'_>, object: &Subject) -> bool {
+fn may_name(context: &ExplainContext<'_>, object: &ReportedObject) -> bool {
     let key = ObjectKey::new(&object.namespace, &object.name);
-    ObjectKind::named(&object.kind).is_some_and(|kind| facts.may_name(kind, &key))
+    ObjectKind::named(&object.kind).is_some_and(|kind| context.may_name(kind, &key))
 }
 
-fn of_listener(facts: &Facts<'_>, table: &Table, admin: &AdminFacts, name: &str) -> Option<Wait> {
+fn of_listener(
+    context: &ExplainContext<'_>,
+    table: &XdsResources,
+    admin: &AdminFacts,
+    name: &str,
+) -> Option<WaitReason> {
     let listener = Listener::decode(table.of(ResourceType::Listener).get(name)?.body.as_ref()).ok()?;
     let chains = || listener.filter_chains.iter().chain(&listener.default_filter_chain);
     if let Some(wait) = of_secrets(table, chains().filter_map(|chain| chain.transport_socket.as_ref())) {
@@ -183,15 +193,15 @@ fn of_listener(facts: &Facts<'_>, table: &Table, admin: &AdminFacts, name: &str)
     };
     let routes = format!("route configuration {}", plain_name(&routes));
     // The agent sends routes after the clusters that they use are warm.
-    Some(match of_clusters(facts, table, admin.warming_clusters.iter()) {
+    Some(match of_clusters(context, table, admin.warming_clusters.iter()) {
         Some((what, fix)) => (format!("{routes}, which waits for {what}"), fix),
-        None => (routes, RETRY),
+        None => (routes, RETRY_FIX),
     })
 }
 
 /// The wait for the secrets of `sockets` that the agent doesn't serve.
-fn of_secrets<'s>(table: &Table, sockets: impl Iterator<Item = &'s TransportSocket>) -> Option<Wait> {
-    let context = |socket: &TransportSocket| {
+fn of_secrets<'s>(table: &XdsResources, sockets: impl Iterator<Item = &'s TransportSocket>) -> Option<WaitReason> {
+    let tls_context = |socket: &TransportSocket| {
         let transport_socket::ConfigType::TypedConfig(config) = socket.config_type.as_ref()?;
         match config.type_url.rsplit_once('.')?.1 {
             "DownstreamTlsContext" => DownstreamTlsContext::decode(config.value.as_slice()).ok()?.common_tls_context,
@@ -199,7 +209,7 @@ fn of_secrets<'s>(table: &Table, sockets: impl Iterator<Item = &'s TransportSock
             _ => None,
         }
     };
-    let secrets = sockets.filter_map(context).flat_map(|tls| {
+    let secrets = sockets.filter_map(tls_context).flat_map(|tls| {
         let authority = match tls.validation_context_type {
             Some(ValidationContextType::ValidationContextSdsSecretConfig(secret)) => Some(secret),
             Some(ValidationContextType::CombinedValidationContext(both)) => both.validation_context_sds_secret_config,
@@ -227,22 +237,22 @@ mod tests {
 
     use super::*;
     use crate::reports::facts::sources::Sources;
-    use gateway_pipeline::Outcome;
+    use gateway_pipeline::PipelineOutput;
 
-    fn wait_of(kind: ResourceType, resource: &Value) -> String {
-        let mut table = Table::default();
+    fn wait_reason_of(kind: ResourceType, resource: &Value) -> String {
+        let mut table = XdsResources::default();
         table.of_mut(kind).insert(Arc::new(from_json(kind, resource).unwrap()));
         let names = || ["x".to_owned()].into();
         let admin = AdminFacts { warming_clusters: names(), warming_listeners: names(), ..AdminFacts::default() };
-        let (outcome, sources) = (Outcome::default(), Sources::default());
-        first(&Facts::new(&outcome, &sources, None), &table, &admin, kind).unwrap().1
+        let (outcome, sources) = (PipelineOutput::default(), Sources::default());
+        first_warming(&ExplainContext::new(&outcome, &sources, None), &table, &admin, kind).unwrap().1
     }
 
     #[test]
     fn a_warming_cluster_names_its_health_check_or_its_endpoints() {
         let checked = json!({"name": "x", "health_checks": [{"tcp_health_check": {}}]});
-        assert_eq!(wait_of(ResourceType::Cluster, &checked), "the first health check of x");
-        assert_eq!(wait_of(ResourceType::Cluster, &json!({"name": "x", "type": "EDS"})), "the endpoints of x");
+        assert_eq!(wait_reason_of(ResourceType::Cluster, &checked), "the first health check of x");
+        assert_eq!(wait_reason_of(ResourceType::Cluster, &json!({"name": "x", "type": "EDS"})), "the endpoints of x");
     }
 
     #[test]
@@ -253,7 +263,7 @@ mod tests {
                 "common_tls_context": {"tls_certificate_sds_secret_configs": [{"name": "a", "sds_config": source}]},
             });
             let chain = json!({"transport_socket": {"name": "tls", "typed_config": tls}});
-            wait_of(ResourceType::Listener, &json!({"name": "x", "filter_chains": [chain]}))
+            wait_reason_of(ResourceType::Listener, &json!({"name": "x", "filter_chains": [chain]}))
         };
         assert_eq!(wait(json!({"ads": {}})), "secret a, which doesn't exist");
         assert_eq!(wait(json!({"api_config_source": {"api_type": "GRPC"}})), "secret a from its SDS server");

@@ -10,19 +10,19 @@ use gateway_api::security_policy::authorization::{AuthorizationAction, JwtClaim,
 use gateway_ir::security::authorization::{Authorization, AuthorizationRule, Principal};
 use serde_json::Value;
 
-use super::effect::Effect;
+use super::effect::FilterEffect;
 use super::token::strings;
 use crate::reports::words::list;
-use crate::trace::client::holds;
-use crate::trace::report::Treatment;
+use crate::trace::client::cidr_contains;
+use crate::trace::report::FilterStep;
 use crate::trace::request::Request;
-use crate::trace::text::fits_expression;
+use crate::trace::text::regex_matches;
 
 /// How many differences from rules that allow are listed.
-const DIFFERENCES: usize = 5;
+const MAX_DIFFERENCES: usize = 5;
 
 /// What the rules see of a request.
-pub(super) struct Subject<'a> {
+pub(super) struct AuthorizationInput<'a> {
     pub(super) request: &'a Request,
     pub(super) client: Option<IpAddr>,
     /// The claims of its token, by provider.
@@ -32,7 +32,11 @@ pub(super) struct Subject<'a> {
 }
 
 /// What `authorization` does with a request. `rejects` says what happens to clients that it doesn't allow.
-pub(super) fn effect(authorization: Option<&Authorization>, subject: &Subject<'_>, rejects: &str) -> Effect {
+pub(super) fn effect(
+    authorization: Option<&Authorization>,
+    input: &AuthorizationInput<'_>,
+    rejects: &str,
+) -> FilterEffect {
     let by = |rule: Option<usize>| {
         rule.map_or_else(
             || "`authorization.defaultAction`".to_owned(),
@@ -41,42 +45,44 @@ pub(super) fn effect(authorization: Option<&Authorization>, subject: &Subject<'_
     };
     let rules = authorization.map(|it| it.rules.as_slice()).unwrap_or_default();
     let has_addresses = rules.iter().any(|it| !it.principal.client_cidrs.is_empty());
-    match authorization.and_then(|it| decision(it, subject)) {
-        Some((AuthorizationAction::Allow, rule)) => Effect::sure(format!("allows the request by {}", by(rule))),
+    match authorization.and_then(|it| decision(it, input)) {
+        Some((AuthorizationAction::Allow, rule)) => {
+            FilterEffect::certain(format!("allows the request by {}", by(rule)))
+        }
         Some((AuthorizationAction::Deny, rule)) => {
             let earlier = rules.iter().take(rule.unwrap_or(usize::MAX)).enumerate();
             let allowing = earlier.filter(|(_, rule)| rule.action == AuthorizationAction::Allow);
             let details = allowing.flat_map(|(index, rule)| {
-                differences(rule, subject).into_iter().map(move |it| format!("{} needs {it}", by(Some(index))))
+                differences(rule, input).into_iter().map(move |it| format!("{} needs {it}", by(Some(index))))
             });
-            Effect {
-                details: details.take(DIFFERENCES).collect(),
-                hint: forwarded_client(rules, subject),
-                ..Effect::answer(403, format!("denies the request by {}", by(rule)))
+            FilterEffect {
+                details: details.take(MAX_DIFFERENCES).collect(),
+                hint: forwarded_client(rules, input),
+                ..FilterEffect::local_reply(403, format!("denies the request by {}", by(rule)))
             }
         }
-        None if has_addresses && subject.client.is_none() => {
-            Effect::unsure(format!("allows only some client addresses, and {rejects} others (set one with --client)"))
-        }
-        None => Effect::unsure(format!("allows only some clients, and {rejects} others")),
+        None if has_addresses && input.client.is_none() => FilterEffect::unsure(format!(
+            "allows only some client addresses, and {rejects} others (set one with --client)"
+        )),
+        None => FilterEffect::unsure(format!("allows only some clients, and {rejects} others")),
     }
 }
 
 /// What the rules of a TCP, TLS or UDP route do with the client of `request`, and whether they deny it.
-pub(in crate::trace) fn of_connection(authorization: &Authorization, request: &Request) -> (Treatment, bool) {
-    let subject = Subject { request, client: request.from, claims: &HashMap::new(), is_changed: false };
-    let Effect { does, unsure, answer, details, .. } = effect(Some(authorization), &subject, "rejects");
+pub(in crate::trace) fn of_connection(authorization: &Authorization, request: &Request) -> (FilterStep, bool) {
+    let input = AuthorizationInput { request, client: request.from, claims: &HashMap::new(), is_changed: false };
+    let FilterEffect { does, unsure, local_reply, details, .. } = effect(Some(authorization), &input, "rejects");
     (
-        Treatment { filter: "envoy.filters.network.rbac".to_owned(), does, unsure, policy: None, details },
-        answer.is_some(),
+        FilterStep { filter: "envoy.filters.network.rbac".to_owned(), does, unsure, policy: None, details },
+        local_reply.is_some(),
     )
 }
 
 /// The fix if rules check the client's address, and that isn't taken from the request's `X-Forwarded-For`.
-fn forwarded_client(rules: &[AuthorizationRule], subject: &Subject<'_>) -> Option<String> {
-    let header = subject.request.header("x-forwarded-for")?;
+fn forwarded_client(rules: &[AuthorizationRule], input: &AuthorizationInput<'_>) -> Option<String> {
+    let header = input.request.header("x-forwarded-for")?;
     let forwarded = header.split(',').filter_map(|address| address.trim().parse::<IpAddr>().ok());
-    let mut others = forwarded.filter(|address| Some(*address) != subject.client);
+    let mut others = forwarded.filter(|address| Some(*address) != input.client);
     let allowing = || rules.iter().filter(|rule| rule.action == AuthorizationAction::Allow);
     others.any(|address| allowing().any(|rule| has_address(&rule.principal, address))).then(|| {
         "if a load balancer sets X-Forwarded-For, set `clientIPDetection.xForwardedFor.numTrustedHops` in a \
@@ -86,8 +92,8 @@ fn forwarded_client(rules: &[AuthorizationRule], subject: &Subject<'_>) -> Optio
 }
 
 /// What `rule` needs and the request lacks. The values of headers may be secrets, and are left out.
-fn differences(rule: &AuthorizationRule, subject: &Subject<'_>) -> Vec<String> {
-    let (Subject { request, client, claims, .. }, principal) = (subject, &rule.principal);
+fn differences(rule: &AuthorizationRule, input: &AuthorizationInput<'_>) -> Vec<String> {
+    let (AuthorizationInput { request, client, claims, .. }, principal) = (input, &rule.principal);
     let has = |found: &[&str]| if found.is_empty() { "none".to_owned() } else { list(found, "and") };
     let mut found = Vec::new();
     if let Some(operation) = &rule.operation {
@@ -115,7 +121,7 @@ fn differences(rule: &AuthorizationRule, subject: &Subject<'_>) -> Vec<String> {
     let headers = principal.headers.iter();
     let differing = headers.filter(|it| !request.header(&it.name).is_some_and(|value| it.values.contains(&value)));
     found.extend(
-        differing.filter(|_| !subject.is_changed).map(|it| format!("the header {} with one of its values", it.name)),
+        differing.filter(|_| !input.is_changed).map(|it| format!("the header {} with one of its values", it.name)),
     );
     found
 }
@@ -127,18 +133,18 @@ fn has_address(principal: &Principal, address: IpAddr) -> bool {
             prefix_len: Some(UInt32Value { value: it.mask_len }),
         })
     });
-    ranges.any(|range| holds(&range, address))
+    ranges.any(|range| cidr_contains(&range, address))
 }
 
 /// The action for a request, and the index of the rule that decides; `None` if the action can't be known.
 pub(super) fn decision(
     authorization: &Authorization,
-    subject: &Subject<'_>,
+    input: &AuthorizationInput<'_>,
 ) -> Option<(AuthorizationAction, Option<usize>)> {
     let mut possible = Vec::new();
     let mut decides = (authorization.default_action, None);
     for (index, rule) in authorization.rules.iter().enumerate() {
-        match matches(rule, subject) {
+        match matches(rule, input) {
             Some(false) => {}
             None => possible.push(rule.action),
             Some(true) => {
@@ -150,10 +156,10 @@ pub(super) fn decision(
     possible.iter().all(|action| *action == decides.0).then_some(decides)
 }
 
-fn matches(rule: &AuthorizationRule, subject: &Subject<'_>) -> Option<bool> {
+fn matches(rule: &AuthorizationRule, input: &AuthorizationInput<'_>) -> Option<bool> {
     let AuthorizationRule { name: _, action: _, operation, principal, cel } = rule;
     let Principal { client_cidrs, jwt, headers, client_ip_geo_locations } = principal;
-    let request = subject.request;
+    let request = input.request;
     let mut all = Vec::new();
     if let Some(operation) = operation {
         let methods = &operation.methods;
@@ -163,11 +169,11 @@ fn matches(rule: &AuthorizationRule, subject: &Subject<'_>) -> Option<bool> {
         all.extend(operation.path.as_ref().map(|path| path_matches(path, request)));
     }
     if !client_cidrs.is_empty() {
-        all.push(subject.client.map(|client| has_address(principal, client)));
+        all.push(input.client.map(|client| has_address(principal, client)));
     }
-    all.extend(jwt.as_ref().map(|jwt| subject.claims.get(&jwt.provider).map(|claims| token_matches(jwt, claims))));
+    all.extend(jwt.as_ref().map(|jwt| input.claims.get(&jwt.provider).map(|claims| token_matches(jwt, claims))));
     all.extend(headers.iter().map(|header| {
-        let is_known = !subject.is_changed && !request.hidden.contains(&header.name.to_ascii_lowercase());
+        let is_known = !input.is_changed && !request.hidden.contains(&header.name.to_ascii_lowercase());
         is_known.then(|| request.header(&header.name).is_some_and(|value| header.values.contains(&value)))
     }));
     all.extend((cel.is_some() || !client_ip_geo_locations.is_empty()).then_some(None));
@@ -181,7 +187,7 @@ fn path_matches(PathMatch { r#type, value, invert }: &PathMatch, request: &Reque
             .strip_prefix(value.trim_end_matches('/'))
             .is_some_and(|rest| rest.is_empty() || rest.starts_with(['/', ';'])),
         Some(PathMatchType::Exact) => path.split(';').next() == Some(value),
-        Some(PathMatchType::RegularExpression) => fits_expression(value, &request.path)?,
+        Some(PathMatchType::RegularExpression) => regex_matches(value, &request.path)?,
         Some(PathMatchType::Other(_)) => return None,
     };
     Some(fits != invert.unwrap_or_default())

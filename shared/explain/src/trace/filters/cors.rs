@@ -5,7 +5,7 @@ use envoy_types::pb::envoy::extensions::filters::http::cors::v3::CorsPolicy;
 use crate::reports::findings::PREFLIGHT_REFUSED;
 use crate::reports::words::list;
 use crate::trace::request::Request;
-use crate::trace::text::fits;
+use crate::trace::text::string_matches;
 
 /// The methods and headers that browsers allow without being told (Fetch, "CORS-safelisted").
 const SAFE_METHODS: [&str; 3] = ["GET", "HEAD", "POST"];
@@ -24,24 +24,25 @@ pub(in crate::trace) fn rejected_preflight(status: u32) -> String {
 }
 
 /// The result for a request with an `Origin`.
-pub(super) struct Verdict {
-    pub(super) does: String,
+pub(super) struct CorsResult {
+    pub(super) description: String,
     /// Whether Envoy responds itself.
-    pub(super) answers: bool,
+    pub(super) responds_directly: bool,
     /// Why the browser doesn't send the request that a preflight announces, and the fix.
     pub(super) refusal: Option<(String, String)>,
 }
 
-pub(super) fn verdict(policy: &CorsPolicy, request: &Request) -> Option<Verdict> {
+pub(super) fn evaluate(policy: &CorsPolicy, request: &Request) -> Option<CorsResult> {
     let origin = request.header("origin")?;
-    let is_allowed = policy.allow_origin_string_match.iter().any(|matcher| fits(matcher, &origin) == Some(true));
+    let is_allowed =
+        policy.allow_origin_string_match.iter().any(|matcher| string_matches(matcher, &origin) == Some(true));
     let allows = if is_allowed { "allows" } else { "doesn't allow" };
     let method = request.header("access-control-request-method").filter(|_| request.method == "OPTIONS");
     let passes_on = !is_allowed && policy.forward_not_matching_preflights.is_none_or(|it| it.value);
     let Some(method) = method.filter(|_| !passes_on) else {
-        return Some(Verdict {
-            does: format!("{allows} the origin {origin} to read the response"),
-            answers: false,
+        return Some(CorsResult {
+            description: format!("{allows} the origin {origin} to read the response"),
+            responds_directly: false,
             refusal: None,
         });
     };
@@ -69,5 +70,9 @@ pub(super) fn verdict(policy: &CorsPolicy, request: &Request) -> Option<Verdict>
         (format!("the browser will refuse the request: CORS doesn't allow {refused}"), format!("add {fix}"))
     });
     let result = if refusal.is_some() { format!("doesn't allow {refused}") } else { format!("allows {origin}") };
-    Some(Verdict { does: format!("responds to the preflight request directly: it {result}"), answers: true, refusal })
+    Some(CorsResult {
+        description: format!("responds to the preflight request directly: it {result}"),
+        responds_directly: true,
+        refusal,
+    })
 }

@@ -10,7 +10,7 @@ use envoy_types::pb::envoy::extensions::filters::http::jwt_authn::v3::{JwtProvid
 use crate::trace::request::Request;
 
 /// Whether the request has Basic credentials.
-pub(super) fn names_user(request: &Request) -> bool {
+pub(super) fn has_basic_credentials(request: &Request) -> bool {
     request.values("authorization").first().is_some_and(|value| value.starts_with("Basic "))
 }
 
@@ -22,7 +22,7 @@ pub(super) fn has_key(places: &[KeySource], request: &Request) -> bool {
 }
 
 /// Whether the request meets a JWT requirement; `None` if it has a token, whose signature only the proxy can verify.
-pub(super) fn passes_by_token(
+pub(super) fn meets_jwt_requirement(
     required: &JwtRequirement,
     providers: &HashMap<String, JwtProvider>,
     request: &Request,
@@ -35,7 +35,7 @@ pub(super) fn passes_by_token(
         Some(RequiresType::ProviderName(name)) => of_provider(name),
         Some(RequiresType::ProviderAndAudiences(both)) => of_provider(&both.provider_name),
         Some(RequiresType::RequiresAny(any)) => {
-            let each = || any.requirements.iter().map(|it| passes_by_token(it, providers, request));
+            let each = || any.requirements.iter().map(|it| meets_jwt_requirement(it, providers, request));
             if each().any(|it| it == Some(true)) {
                 Some(true)
             } else {
@@ -43,7 +43,7 @@ pub(super) fn passes_by_token(
             }
         }
         Some(RequiresType::RequiresAll(all)) => {
-            let each = || all.requirements.iter().map(|it| passes_by_token(it, providers, request));
+            let each = || all.requirements.iter().map(|it| meets_jwt_requirement(it, providers, request));
             if each().any(|it| it == Some(false)) {
                 Some(false)
             } else {
@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_looked_for_where_the_filter_does() {
+    fn api_key_is_found_only_in_the_configured_header_query_or_cookie() {
         let place = |header: &str, query: &str, cookie: &str| KeySource {
             header: header.into(),
             query: query.into(),
@@ -101,14 +101,15 @@ mod tests {
     }
 
     #[test]
-    fn without_a_token_the_answer_is_plain() {
+    fn jwt_requirement_is_decided_without_a_token_and_unknown_with_one() {
         let providers = [("a".to_owned(), JwtProvider::default())].into();
         let provider = JwtRequirement { requires_type: Some(RequiresType::ProviderName("a".into())) };
         let missing = JwtRequirement { requires_type: Some(RequiresType::AllowMissing(Default::default())) };
         let any = JwtRequirementOrList { requirements: vec![provider.clone(), missing] };
         let either = JwtRequirement { requires_type: Some(RequiresType::RequiresAny(any)) };
         let (with, without) = (request("a/", &["authorization: Bearer x"]), request("a/", &[]));
-        let judged = |required: &JwtRequirement, request: &Request| passes_by_token(required, &providers, request);
+        let judged =
+            |required: &JwtRequirement, request: &Request| meets_jwt_requirement(required, &providers, request);
         assert_eq!((judged(&provider, &with), judged(&provider, &without)), (None, Some(false)));
         assert_eq!(judged(&either, &without), Some(true));
     }

@@ -44,18 +44,18 @@ use serde_json::Value;
 
 pub(super) use self::authorization::of_connection;
 pub(super) use self::cors::{PREFLIGHT_FIX, rejected_preflight};
-use self::credentials::{has_key, names_user};
-use self::effect::Effect;
-use super::matching::header_miss;
-use super::report::Treatment;
+use self::credentials::{has_basic_credentials, has_key};
+use self::effect::FilterEffect;
+use super::matching::header_mismatch;
+use super::report::FilterStep;
 use super::request::Request;
-use crate::reports::traffic::rule::Rule;
+use crate::reports::traffic::rule::ServedRule;
 
 /// The result of running the filter chain.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct ChainResult {
     /// The effects of the filters that have any.
-    pub(super) told: Vec<Treatment>,
+    pub(super) effects: Vec<FilterStep>,
     /// The status and reason of a filter's local reply, if one stops the request.
     pub(super) answer: Option<(u32, String)>,
     /// The cause and the fix, if that reply isn't what the client can have meant.
@@ -66,12 +66,12 @@ pub(super) struct ChainResult {
 
 /// A request at the start of the filter chain.
 #[derive(Clone, Copy)]
-pub(super) struct Passing<'a> {
+pub(super) struct ChainInput<'a> {
     pub(super) request: &'a Request,
     /// The route that it matched.
     pub(super) route: Option<&'a Route>,
     /// The rule of that route.
-    pub(super) rule: Option<&'a Rule<'a>>,
+    pub(super) rule: Option<&'a ServedRule<'a>>,
     /// The client address that policies use, if it is known.
     pub(super) client: Option<IpAddr>,
     /// The time, in seconds since 1970.
@@ -83,69 +83,74 @@ struct FilterContext<'a> {
     filter: &'a HttpFilter,
     /// The route's per-filter config.
     of_route: Option<&'a Any>,
-    passing: Passing<'a>,
+    input: ChainInput<'a>,
     /// The effects of the filters before it.
-    before: &'a [Treatment],
+    before: &'a [FilterStep],
     /// The claims that those accepted, by provider.
     claims: &'a HashMap<String, Value>,
 }
 
 impl FilterContext<'_> {
     /// The filter's own config.
-    fn own<M: Message + Default>(&self) -> Option<M> {
+    fn filter_config<M: Message + Default>(&self) -> Option<M> {
         let Some(ConfigType::TypedConfig(config)) = &self.filter.config_type else { return None };
         M::decode(&*config.value).ok()
     }
 
     /// The route's per-filter config.
-    fn routes<M: Message + Default>(&self) -> Option<M> {
+    fn route_config<M: Message + Default>(&self) -> Option<M> {
         M::decode(&*self.of_route?.value).ok()
     }
 }
 
 /// How a kind of filter is evaluated.
-enum Kind {
+enum Evaluator {
     /// Evaluated from its config for every route.
-    Always(fn(&FilterContext<'_>) -> Vec<Effect>),
+    Always(fn(&FilterContext<'_>) -> Vec<FilterEffect>),
     /// Evaluated from its config, if the route has per-filter config for it.
-    PerRoute(fn(&FilterContext<'_>) -> Vec<Effect>),
+    PerRoute(fn(&FilterContext<'_>) -> Vec<FilterEffect>),
     /// Not reported.
-    Silent,
+    Unreported,
 }
 
 /// The kinds whose effect is read from their config. For the others, their own description is all there is to say.
-const KINDS: &[(&str, Kind)] = &[
-    ("health_check", Kind::Always(health_check)),
-    ("fault", Kind::PerRoute(fault)),
-    ("cors", Kind::PerRoute(cors)),
-    ("header_mutation", Kind::Always(header_mutation)),
-    ("api_key_auth", Kind::PerRoute(api_key)),
-    ("basic_auth", Kind::PerRoute(password)),
-    ("jwt_authn", Kind::PerRoute(token)),
-    ("rbac", Kind::PerRoute(rules)),
-    ("pre_auth_rbac", Kind::PerRoute(rules_before_login)),
-    ("misdirected", Kind::Always(misdirected)),
+const EVALUATORS: &[(&str, Evaluator)] = &[
+    ("health_check", Evaluator::Always(health_check)),
+    ("fault", Evaluator::PerRoute(fault)),
+    ("cors", Evaluator::PerRoute(cors)),
+    ("header_mutation", Evaluator::Always(header_mutation)),
+    ("api_key_auth", Evaluator::PerRoute(api_key)),
+    ("basic_auth", Evaluator::PerRoute(basic_auth)),
+    ("jwt_authn", Evaluator::PerRoute(token)),
+    ("rbac", Evaluator::PerRoute(rbac)),
+    ("pre_auth_rbac", Evaluator::PerRoute(pre_auth_rbac)),
+    ("misdirected", Evaluator::Always(misdirected)),
     (
         "stateful_session",
-        Kind::PerRoute(|_| vec![Effect::sure("keeps a client on the same endpoint (session persistence)")]),
+        Evaluator::PerRoute(|_| {
+            vec![FilterEffect::certain("keeps a client on the same endpoint (session persistence)")]
+        }),
     ),
-    ("buffer", Kind::PerRoute(buffer)),
-    ("geoip", Kind::Silent),
-    ("local_ratelimit", Kind::PerRoute(local_limit)),
-    ("bandwidth_limit", Kind::PerRoute(bandwidth)),
-    ("grpc_web", Kind::Silent),
-    ("grpc_stats", Kind::Silent),
-    ("credential_injector", Kind::PerRoute(|_| vec![Effect::sure("adds a credential for the backend")])),
-    ("compressor", Kind::PerRoute(|_| vec![Effect::sure("compresses the response if the client accepts it")])),
-    ("dynamic_forward_proxy", Kind::Silent),
-    ("alternate_protocols_cache", Kind::Silent),
-    ("router", Kind::Always(router)),
+    ("buffer", Evaluator::PerRoute(buffer)),
+    ("geoip", Evaluator::Unreported),
+    ("local_ratelimit", Evaluator::PerRoute(local_limit)),
+    ("bandwidth_limit", Evaluator::PerRoute(bandwidth)),
+    ("grpc_web", Evaluator::Unreported),
+    ("grpc_stats", Evaluator::Unreported),
+    ("credential_injector", Evaluator::PerRoute(|_| vec![FilterEffect::certain("adds a credential for the backend")])),
+    (
+        "compressor",
+        Evaluator::PerRoute(|_| vec![FilterEffect::certain("compresses the response if the client accepts it")]),
+    ),
+    ("dynamic_forward_proxy", Evaluator::Unreported),
+    ("alternate_protocols_cache", Evaluator::Unreported),
+    ("router", Evaluator::Always(router)),
 ];
 
 /// Runs the filters of `manager` on a request, stopping at the first local reply.
-pub(super) fn passage(manager: &HttpConnectionManager, passing: Passing<'_>) -> ChainResult {
-    let Passing { request, route, rule, client: _, now } = passing;
-    let (mut passage, mut claims) = (ChainResult::default(), HashMap::new());
+pub(super) fn run_chain(manager: &HttpConnectionManager, input: ChainInput<'_>) -> ChainResult {
+    let ChainInput { request, route, rule, client: _, now } = input;
+    let (mut result, mut claims) = (ChainResult::default(), HashMap::new());
     for filter in &manager.http_filters {
         let of_route = route.and_then(|route| route.typed_per_filter_config.get(&filter.name));
         let is_off = of_route.is_some_and(|config| {
@@ -155,118 +160,122 @@ pub(super) fn passage(manager: &HttpConnectionManager, passing: Passing<'_>) -> 
         if is_off || (filter.disabled && of_route.is_none()) {
             continue;
         }
-        let context = FilterContext { filter, of_route, passing, before: &passage.told, claims: &claims };
+        let context = FilterContext { filter, of_route, input, before: &result.effects, claims: &claims };
         let effects = effects(&context);
         if owner::kind_of(&filter.name) == "jwt_authn"
             && let Some((required, providers)) = requirement(&context)
         {
-            claims = token::accepted(&required, &providers, request, now);
+            claims = token::accepted_claims(&required, &providers, request, now);
         }
-        for Effect { does, unsure, answer, refusal, details, hint } in effects {
+        for FilterEffect { does, unsure, local_reply, refusal, details, hint } in effects {
             let policy = rule.and_then(|rule| owner::policy(rule, &filter.name));
-            let status = answer.map(|status| (status, format!("a filter {does}")));
-            passage.told.push(Treatment { filter: filter.name.clone(), does, unsure, policy, details });
+            let status = local_reply.map(|status| (status, format!("a filter {does}")));
+            result.effects.push(FilterStep { filter: filter.name.clone(), does, unsure, policy, details });
             if status.is_some() {
-                let denied = answer.filter(|status| matches!(status, 401 | 403) && request.is_preflight());
+                let denied = local_reply.filter(|status| matches!(status, 401 | 403) && request.is_preflight());
                 let refusal = refusal.or(denied.map(|it| (rejected_preflight(it), PREFLIGHT_FIX.to_owned())));
-                return ChainResult { answer: status, refusal, hint, ..passage };
+                return ChainResult { answer: status, refusal, hint, ..result };
             }
         }
     }
-    passage
+    result
 }
 
-fn effects(context: &FilterContext<'_>) -> Vec<Effect> {
+fn effects(context: &FilterContext<'_>) -> Vec<FilterEffect> {
     let kind = owner::kind_of(&context.filter.name);
-    match KINDS.iter().find(|(known, _)| *known == kind).map(|(_, kind)| kind) {
-        Some(Kind::Always(read)) => read(context),
-        Some(Kind::PerRoute(read)) if context.of_route.is_some() => read(context),
-        Some(Kind::PerRoute(_) | Kind::Silent) => Vec::new(),
+    match EVALUATORS.iter().find(|(known, _)| *known == kind).map(|(_, kind)| kind) {
+        Some(Evaluator::Always(read)) => read(context),
+        Some(Evaluator::PerRoute(read)) if context.of_route.is_some() => read(context),
+        Some(Evaluator::PerRoute(_) | Evaluator::Unreported) => Vec::new(),
         None => match http_filter_effects().find(|(known, _)| *known == kind) {
-            Some((_, does)) => context.of_route.map(|_| Effect::unsure(does)).into_iter().collect(),
+            Some((_, does)) => context.of_route.map(|_| FilterEffect::unsure(does)).into_iter().collect(),
             // A custom filter, added by a patch.
-            None => vec![Effect::unsure("is unknown to this agent")],
+            None => vec![FilterEffect::unsure("is unknown to this agent")],
         },
     }
 }
 
-fn health_check(context: &FilterContext<'_>) -> Vec<Effect> {
-    let Some(HealthCheck { pass_through_mode, headers, .. }) = context.own() else { return Vec::new() };
+fn health_check(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    let Some(HealthCheck { pass_through_mode, headers, .. }) = context.filter_config() else { return Vec::new() };
     let is_meant =
-        !headers.is_empty() && headers.iter().all(|header| header_miss(header, context.passing.request).is_none());
+        !headers.is_empty() && headers.iter().all(|header| header_mismatch(header, context.input.request).is_none());
     let answers = is_meant && !pass_through_mode.is_some_and(|it| it.value);
-    answers.then(|| Effect::answer(200, "responds directly to health checks on this path")).into_iter().collect()
+    answers
+        .then(|| FilterEffect::local_reply(200, "responds directly to health checks on this path"))
+        .into_iter()
+        .collect()
 }
 
-fn fault(context: &FilterContext<'_>) -> Vec<Effect> {
-    let Some(HttpFault { delay, abort, .. }) = context.routes() else { return Vec::new() };
+fn fault(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    let Some(HttpFault { delay, abort, .. }) = context.route_config() else { return Vec::new() };
     let mut effects = Vec::new();
     if let Some(delay) = delay
         && let Some(FaultDelaySecifier::FixedDelay(time)) = delay.fault_delay_secifier
     {
-        let share = share(delay.percentage.as_ref());
-        let does = format!("{} by {} (`faultInjection`)", share.of("delays"), seconds(&time));
-        effects.push(if share.is_whole() { Effect::sure(does) } else { Effect::unsure(does) });
+        let share = percentage_of(delay.percentage.as_ref());
+        let does = format!("{} by {} (`faultInjection`)", share.describe("delays"), seconds(&time));
+        effects.push(if share.is_whole() { FilterEffect::certain(does) } else { FilterEffect::unsure(does) });
     }
     if let Some(abort) = abort {
-        let share = share(abort.percentage.as_ref());
+        let share = percentage_of(abort.percentage.as_ref());
         let (status, with) = match abort.error_type {
             Some(ErrorType::HttpStatus(status)) => (Some(status), status.to_string()),
             Some(ErrorType::GrpcStatus(status)) => (None, format!("the gRPC status {status}")),
             Some(ErrorType::HeaderAbort(_)) | None => (None, "an error".to_owned()),
         };
-        let does = format!("{} with {with} (`faultInjection`)", share.of("aborts"));
+        let does = format!("{} with {with} (`faultInjection`)", share.describe("aborts"));
         match status {
-            Some(status) if share.is_whole() => effects.push(Effect::answer(status, does)),
-            _ => effects.push(Effect::unsure(does)),
+            Some(status) if share.is_whole() => effects.push(FilterEffect::local_reply(status, does)),
+            _ => effects.push(FilterEffect::unsure(does)),
         }
     }
     effects
 }
 
 /// A share of all requests, in percent.
-struct Share(f64);
+struct Percentage(f64);
 
-impl Share {
+impl Percentage {
     fn is_whole(&self) -> bool {
         self.0 >= 100.0
     }
 
     /// `holds it`, or `holds 5 % of such requests`.
-    fn of(&self, verb: &str) -> String {
+    fn describe(&self, verb: &str) -> String {
         if self.is_whole() { format!("{verb} the request") } else { format!("{verb} {} % of such requests", self.0) }
     }
 }
 
-fn share(percent: Option<&FractionalPercent>) -> Share {
-    let Some(percent) = percent else { return Share(0.0) };
+fn percentage_of(percent: Option<&FractionalPercent>) -> Percentage {
+    let Some(percent) = percent else { return Percentage(0.0) };
     let whole = match percent.denominator() {
         DenominatorType::Hundred => 1.0,
         DenominatorType::TenThousand => 100.0,
         DenominatorType::Million => 10_000.0,
     };
-    Share(f64::from(percent.numerator) / whole)
+    Percentage(f64::from(percent.numerator) / whole)
 }
 
-fn cors(context: &FilterContext<'_>) -> Vec<Effect> {
-    let verdict = context.routes::<CorsPolicy>().and_then(|policy| cors::verdict(&policy, context.passing.request));
-    let is_forwarded = context.passing.route.is_some_and(|route| matches!(route.action, Some(Action::Route(_))));
+fn cors(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    let verdict =
+        context.route_config::<CorsPolicy>().and_then(|policy| cors::evaluate(&policy, context.input.request));
+    let is_forwarded = context.input.route.is_some_and(|route| matches!(route.action, Some(Action::Route(_))));
     if verdict.is_some() && !is_forwarded {
-        return vec![Effect::sure("adds no CORS headers, because the route redirects or responds directly")];
+        return vec![FilterEffect::certain("adds no CORS headers, because the route redirects or responds directly")];
     }
-    let effect = |cors::Verdict { does, answers, refusal }| Effect {
-        answer: answers.then_some(200),
+    let effect = |cors::CorsResult { description, responds_directly, refusal }| FilterEffect {
+        local_reply: responds_directly.then_some(200),
         refusal,
-        ..Effect::sure(does)
+        ..FilterEffect::certain(description)
     };
     verdict.map(effect).into_iter().collect()
 }
 
-fn rules(context: &FilterContext<'_>) -> Vec<Effect> {
-    let Passing { request, route: _, rule, client, now: _ } = context.passing;
+fn rbac(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    let ChainInput { request, route: _, rule, client, now: _ } = context.input;
     let keeps_headers =
-        |it: &Treatment| matches!(owner::kind_of(&it.filter), "cors" | "fault" | "buffer" | "misdirected");
-    let subject = authorization::Subject {
+        |it: &FilterStep| matches!(owner::kind_of(&it.filter), "cors" | "fault" | "buffer" | "misdirected");
+    let subject = authorization::AuthorizationInput {
         request,
         client,
         claims: context.claims,
@@ -276,30 +285,30 @@ fn rules(context: &FilterContext<'_>) -> Vec<Effect> {
     vec![authorization::effect(rules, &subject, "returns 403 to")]
 }
 
-fn rules_before_login(context: &FilterContext<'_>) -> Vec<Effect> {
-    let Passing { request, route: _, rule, client, now: _ } = context.passing;
-    let subject = authorization::Subject { request, client, claims: context.claims, is_changed: false };
+fn pre_auth_rbac(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    let ChainInput { request, route: _, rule, client, now: _ } = context.input;
+    let subject = authorization::AuthorizationInput { request, client, claims: context.claims, is_changed: false };
     let rules = rule.and_then(|rule| rule.ir.security.as_ref()?.authorization_before_login());
     match rules.and_then(|rules| authorization::decision(&rules, &subject)) {
         Some((AuthorizationAction::Deny, _)) => {
-            vec![Effect::answer(403, "denies the client's address by `authorization`, before any login")]
+            vec![FilterEffect::local_reply(403, "denies the client's address by `authorization`, before any login")]
         }
         Some((AuthorizationAction::Allow, _)) | None => Vec::new(),
     }
 }
 
 /// A trace is of an HTTP/1.1 request.
-fn misdirected(context: &FilterContext<'_>) -> Vec<Effect> {
-    let request = context.passing.request;
+fn misdirected(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    let request = context.input.request;
     let differs = !request.sni().eq_ignore_ascii_case(request.host());
     let does = "returns 421 over HTTP/2 and HTTP/3 if the host and the server name (SNI) belong to different listeners";
-    differs.then(|| Effect::sure(does)).into_iter().collect()
+    differs.then(|| FilterEffect::certain(does)).into_iter().collect()
 }
 
-fn header_mutation(context: &FilterContext<'_>) -> Vec<Effect> {
-    let mutations = context.own::<HeaderMutation>().and_then(|it| it.mutations).unwrap_or_default();
-    let told = |(action, where_to): (Mutation, &str)| {
-        Effect::sure(match action {
+fn header_mutation(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    let mutations = context.filter_config::<HeaderMutation>().and_then(|it| it.mutations).unwrap_or_default();
+    let describe = |(action, where_to): (Mutation, &str)| {
+        FilterEffect::certain(match action {
             Mutation::Append(option) => {
                 let (action, header) = (option.append_action(), option.header.unwrap_or_default());
                 let (name, value) = (header.key, header.value);
@@ -318,54 +327,55 @@ fn header_mutation(context: &FilterContext<'_>) -> Vec<Effect> {
     };
     let requests = mutations.request_mutations.into_iter().map(|it| (it, "request"));
     let responses = mutations.response_mutations.into_iter().map(|it| (it, "response"));
-    requests.chain(responses).filter_map(|(it, where_to)| Some((it.action?, where_to))).map(told).collect()
+    requests.chain(responses).filter_map(|(it, where_to)| Some((it.action?, where_to))).map(describe).collect()
 }
 
-fn api_key(context: &FilterContext<'_>) -> Vec<Effect> {
-    let Some(ApiKeyAuthPerRoute { key_sources, .. }) = context.routes() else { return Vec::new() };
-    vec![if has_key(&key_sources, context.passing.request) {
-        Effect::unsure("requires an API key, and returns 401 if it is invalid")
+fn api_key(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    let Some(ApiKeyAuthPerRoute { key_sources, .. }) = context.route_config() else { return Vec::new() };
+    vec![if has_key(&key_sources, context.input.request) {
+        FilterEffect::unsure("requires an API key, and returns 401 if it is invalid")
     } else {
-        Effect::answer(401, "requires an API key, and the request has none")
+        FilterEffect::local_reply(401, "requires an API key, and the request has none")
     }]
 }
 
-fn password(context: &FilterContext<'_>) -> Vec<Effect> {
-    vec![if names_user(context.passing.request) {
-        Effect::unsure("requires a username and password, and returns 401 if they are invalid")
+fn basic_auth(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    vec![if has_basic_credentials(context.input.request) {
+        FilterEffect::unsure("requires a username and password, and returns 401 if they are invalid")
     } else {
-        Effect::answer(401, "requires a username and password, and the request has none")
+        FilterEffect::local_reply(401, "requires a username and password, and the request has none")
     }]
 }
 
 /// What the JWT filter requires for the route, and its providers.
 fn requirement(context: &FilterContext<'_>) -> Option<(JwtRequirement, HashMap<String, JwtProvider>)> {
-    let JwtAuthentication { providers, mut requirement_map, .. } = context.own()?;
-    let RequirementSpecifier::RequirementName(name) = context.routes::<PerRouteConfig>()?.requirement_specifier? else {
+    let JwtAuthentication { providers, mut requirement_map, .. } = context.filter_config()?;
+    let RequirementSpecifier::RequirementName(name) = context.route_config::<PerRouteConfig>()?.requirement_specifier?
+    else {
         return None;
     };
     Some((requirement_map.remove(&name)?, providers))
 }
 
-fn token(context: &FilterContext<'_>) -> Vec<Effect> {
-    let Passing { request, now, .. } = context.passing;
+fn token(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    let ChainInput { request, now, .. } = context.input;
     let effect = match requirement(context) {
         Some((required, providers)) => token::effect(&required, &providers, request, now),
-        None => Some(Effect::unsure(token::REQUIRED)),
+        None => Some(FilterEffect::unsure(token::REQUIRED)),
     };
     effect.into_iter().collect()
 }
 
-fn buffer(context: &FilterContext<'_>) -> Vec<Effect> {
-    let Some(BufferPerRoute { r#override: Some(Override::Buffer(buffer)) }) = context.routes() else {
+fn buffer(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    let Some(BufferPerRoute { r#override: Some(Override::Buffer(buffer)) }) = context.route_config() else {
         return Vec::new();
     };
     let most = buffer.max_request_bytes.map_or(0, |it| it.value);
-    vec![Effect::sure(format!("buffers the whole body, and returns 413 if it exceeds {most} bytes"))]
+    vec![FilterEffect::certain(format!("buffers the whole body, and returns 413 if it exceeds {most} bytes"))]
 }
 
-fn local_limit(context: &FilterContext<'_>) -> Vec<Effect> {
-    let Some(LocalRateLimit { token_bucket: Some(bucket), descriptors, .. }) = context.routes() else {
+fn local_limit(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    let Some(LocalRateLimit { token_bucket: Some(bucket), descriptors, .. }) = context.route_config() else {
         return Vec::new();
     };
     let rate = |bucket: &TokenBucket| {
@@ -381,42 +391,44 @@ fn local_limit(context: &FilterContext<'_>) -> Vec<Effect> {
     if limits.is_empty() {
         return Vec::new();
     }
-    vec![Effect::unsure(format!("allows {limits}, and returns 429 above that"))]
+    vec![FilterEffect::unsure(format!("allows {limits}, and returns 429 above that"))]
 }
 
-fn bandwidth(context: &FilterContext<'_>) -> Vec<Effect> {
-    let Some(BandwidthLimit { limit_kbps: Some(limit), .. }) = context.routes() else { return Vec::new() };
+fn bandwidth(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    let Some(BandwidthLimit { limit_kbps: Some(limit), .. }) = context.route_config() else { return Vec::new() };
     let what = context.filter.name.rsplit('/').next().unwrap_or_default();
-    vec![Effect::sure(format!("limits the {what} to {} KiB/s", limit.value))]
+    vec![FilterEffect::certain(format!("limits the {what} to {} KiB/s", limit.value))]
 }
 
 /// The router's mirroring, timeout and retries for a forwarded request.
-fn router(context: &FilterContext<'_>) -> Vec<Effect> {
+fn router(context: &FilterContext<'_>) -> Vec<FilterEffect> {
     let Some(Action::Route(RouteAction { timeout, retry_policy, request_mirror_policies, .. })) =
-        context.passing.route.and_then(|route| route.action.as_ref())
+        context.input.route.and_then(|route| route.action.as_ref())
     else {
         return Vec::new();
     };
-    let mirrors =
-        request_mirror_policies.iter().map(|mirror| Effect::sure(format!("mirrors the request to {}", mirror.cluster)));
+    let mirrors = request_mirror_policies
+        .iter()
+        .map(|mirror| FilterEffect::certain(format!("mirrors the request to {}", mirror.cluster)));
     let limit = timeout.as_ref().filter(|timeout| timeout.seconds > 0 || timeout.nanos > 0);
-    let limit =
-        limit.map(|timeout| Effect::sure(format!("returns 504 if the backend takes more than {}", seconds(timeout))));
+    let limit = limit.map(|timeout| {
+        FilterEffect::certain(format!("returns 504 if the backend takes more than {}", seconds(timeout)))
+    });
     let again = retry_policy.as_ref().map(|RetryPolicy { num_retries, retry_on, retriable_status_codes, .. }| {
         let statuses: Vec<String> = retriable_status_codes.iter().map(u32::to_string).collect();
         let reasons: Vec<&str> = retry_on.split(',').filter(|reason| *reason != "retriable-status-codes").collect();
         let on = [reasons.join(", "), statuses.join(", ")].into_iter().filter(|it| !it.is_empty());
         let on = on.collect::<Vec<_>>().join(", ");
-        Effect::sure(match num_retries.map_or(1, |it| it.value) {
+        FilterEffect::certain(match num_retries.map_or(1, |it| it.value) {
             0 => "doesn't retry".to_owned(),
             times => format!("retries up to {times} times on {on}"),
         })
     });
     // If the route buffers all requests, the buffer filter reports the limit.
     let streaming =
-        context.passing.route.filter(|_| context.before.iter().all(|it| owner::kind_of(&it.filter) != "buffer"));
+        context.input.route.filter(|_| context.before.iter().all(|it| owner::kind_of(&it.filter) != "buffer"));
     let body = streaming.and_then(|route| route.request_body_buffer_limit).map(|most| {
-        Effect::sure(format!("streams the body, of which filters and retries may buffer {} bytes", most.value))
+        FilterEffect::certain(format!("streams the body, of which filters and retries may buffer {} bytes", most.value))
     });
     body.into_iter().chain(mirrors).chain(limit).chain(again).collect()
 }
@@ -433,23 +445,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_filter_of_ours_is_known() {
+    fn every_generated_filter_has_either_an_evaluator_or_a_description() {
         assert!(http_filter_effects().count() > 20);
         for (name, does) in http_filter_effects() {
-            assert_eq!(KINDS.iter().any(|(known, _)| *known == name), does.is_empty(), "{name}");
+            assert_eq!(EVALUATORS.iter().any(|(known, _)| *known == name), does.is_empty(), "{name}");
         }
     }
 
     #[test]
-    fn times_are_written_as_people_do() {
+    fn seconds_are_formatted_without_trailing_zeros() {
         assert_eq!(seconds(&Duration { seconds: 2, nanos: 500_000_000 }), "2.5 s");
         assert_eq!(seconds(&Duration { seconds: 15, nanos: 0 }), "15 s");
     }
 
     #[test]
-    fn a_share_is_exact() {
+    fn fractional_percent_is_described_without_rounding() {
         let of = |numerator, denominator: DenominatorType| {
-            share(Some(&FractionalPercent { numerator, denominator: denominator.into() })).of("answers")
+            percentage_of(Some(&FractionalPercent { numerator, denominator: denominator.into() })).describe("answers")
         };
         assert_eq!(of(5000, DenominatorType::Million), "answers 0.5 % of such requests");
         assert_eq!(of(100, DenominatorType::Hundred), "answers the request");

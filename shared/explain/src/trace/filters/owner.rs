@@ -4,8 +4,8 @@ use gateway_api::raw_object::RawKind::{
     self, BackendTrafficPolicy, ClientTrafficPolicy, EnvoyExtensionPolicy, SecurityPolicy,
 };
 
-use crate::reports::report::Subject;
-use crate::reports::traffic::rule::Rule;
+use crate::reports::report::ReportedObject;
+use crate::reports::traffic::rule::ServedRule;
 
 /// Each kind of filter with a policy field that adds it.
 const FIELDS: &[(&str, RawKind, &str)] = &[
@@ -42,7 +42,7 @@ pub(crate) fn kind_of(name: &str) -> &str {
 }
 
 /// The policy that adds the filter `name` to `rule`.
-pub(super) fn policy(rule: &Rule<'_>, name: &str) -> Option<Subject> {
+pub(super) fn policy(rule: &ServedRule<'_>, name: &str) -> Option<ReportedObject> {
     // The Route's own CORS filter wins over a policy.
     let kind = Some(kind_of(name)).filter(|kind| *kind != "cors" || rule.ir.cors.is_none())?;
     let mut fields = FIELDS.iter().filter(|(known, ..)| *known == kind);

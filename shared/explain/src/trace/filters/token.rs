@@ -9,19 +9,19 @@ use envoy_types::pb::envoy::extensions::filters::http::jwt_authn::v3::{JwtProvid
 use gateway_api::kubernetes::metadata::Timestamp;
 use serde_json::Value;
 
-use super::credentials::passes_by_token;
-use super::effect::Effect;
+use super::credentials::meets_jwt_requirement;
+use super::effect::FilterEffect;
 use crate::reports::words::list;
 use crate::trace::request::Request;
 
 /// The clock skew that Envoy allows, in seconds.
-const SKEW: i64 = 60;
+const CLOCK_SKEW_SECONDS: i64 = 60;
 
 /// What the filter does with a token that only Envoy can verify.
 pub(super) const REQUIRED: &str = "requires a JWT, and returns 401 if it is invalid";
 
 /// Why a provider rejects a token.
-struct Rejection {
+struct TokenRejection {
     status: u32,
     cause: String,
     fix: &'static str,
@@ -35,35 +35,36 @@ pub(super) fn effect(
     providers: &HashMap<String, JwtProvider>,
     request: &Request,
     now: Option<i64>,
-) -> Option<Effect> {
+) -> Option<FilterEffect> {
     let mut places = Vec::new();
     for place in alternatives(required, providers).into_iter().flatten().flat_map(locations) {
         places.extend((!places.contains(&place)).then_some(place));
     }
     let places = list(&places, "or");
     let mut details = if places.is_empty() { Vec::new() } else { vec![format!("reads the token from {places}")] };
-    let effect = match passes_by_token(required, providers, request) {
+    let effect = match meets_jwt_requirement(required, providers, request) {
         Some(true) => return None,
-        Some(false) => match misplaced(request) {
+        Some(false) => match misplaced_token(request) {
             Some(place) => {
                 details.iter_mut().for_each(|reads| reads.push_str(&format!(", and ignores {place}")));
                 let hint =
                     "send the token where the policy reads it, or change or remove `extractFrom` of its JWT provider";
-                Effect {
+                FilterEffect {
                     hint: Some(hint.to_owned()),
-                    ..Effect::answer(401, format!("requires a JWT, and doesn't read {place}"))
+                    ..FilterEffect::local_reply(401, format!("requires a JWT, and doesn't read {place}"))
                 }
             }
-            None => Effect::answer(401, "requires a JWT, and the request has none"),
+            None => FilterEffect::local_reply(401, "requires a JWT, and the request has none"),
         },
         None => match rejected(required, providers, request, now) {
-            Some(Rejection { status, cause, fix, is_foreign: _ }) => {
-                Effect { refusal: Some((cause, fix.to_owned())), ..Effect::answer(status, "rejects the token") }
-            }
-            None => Effect::unsure(REQUIRED),
+            Some(TokenRejection { status, cause, fix, is_foreign: _ }) => FilterEffect {
+                refusal: Some((cause, fix.to_owned())),
+                ..FilterEffect::local_reply(status, "rejects the token")
+            },
+            None => FilterEffect::unsure(REQUIRED),
         },
     };
-    Some(Effect { details, ..effect })
+    Some(FilterEffect { details, ..effect })
 }
 
 /// Where `provider` looks for a token.
@@ -86,7 +87,7 @@ fn locations(provider: &JwtProvider) -> Vec<String> {
 }
 
 /// Where `request` has what looks like a token.
-fn misplaced(request: &Request) -> Option<String> {
+fn misplaced_token(request: &Request) -> Option<String> {
     // A JWT begins with `{"` in Base64.
     let is_token = |value: &str| value.contains("eyJ") || value.starts_with("Bearer ");
     let named = |pairs: &str| {
@@ -125,30 +126,31 @@ pub(super) fn strings(claim: Option<&Value>) -> Vec<&str> {
 }
 
 /// An audience as Envoy compares it.
-fn bare(audience: &str) -> &str {
+fn normalize_audience(audience: &str) -> &str {
     let rest = ["http://", "https://"].iter().find_map(|scheme| audience.strip_prefix(scheme)).unwrap_or(audience);
     rest.strip_suffix('/').unwrap_or(rest)
 }
 
-fn rejection(provider: &JwtProvider, claims: &Value, now: Option<i64>) -> Option<Rejection> {
-    let rejected = |status, cause, fix| Rejection { status, cause, fix, is_foreign: false };
+fn rejection(provider: &JwtProvider, claims: &Value, now: Option<i64>) -> Option<TokenRejection> {
+    let rejected = |status, cause, fix| TokenRejection { status, cause, fix, is_foreign: false };
     let issuer = claims.get("iss").and_then(Value::as_str);
     if let Some(issuer) = issuer.filter(|it| !provider.issuer.is_empty() && *it != provider.issuer) {
         let cause = format!("the token's issuer is {issuer}, and the provider's `issuer` is {}", provider.issuer);
-        return Some(Rejection {
+        return Some(TokenRejection {
             is_foreign: true,
             ..rejected(401, cause, "correct `issuer`, or send a token from that issuer")
         });
     }
     let time = |claim: &str| Timestamp::from_unix_seconds(claims.get(claim)?.as_i64().filter(|it| *it > 0)?);
-    if let Some(expiry) = time("exp").filter(|it| now.is_some_and(|now| now - SKEW > it.unix_seconds())) {
+    if let Some(expiry) = time("exp").filter(|it| now.is_some_and(|now| now - CLOCK_SKEW_SECONDS > it.unix_seconds())) {
         return Some(rejected(401, format!("the token expired at {expiry}"), "get a new token"));
     }
-    if let Some(start) = time("nbf").filter(|it| now.is_some_and(|now| now + SKEW < it.unix_seconds())) {
+    if let Some(start) = time("nbf").filter(|it| now.is_some_and(|now| now + CLOCK_SKEW_SECONDS < it.unix_seconds())) {
         return Some(rejected(401, format!("the token isn't valid before {start}"), "check the issuer's clock"));
     }
     let audiences = strings(claims.get("aud"));
-    let is_allowed = |audience: &&str| provider.audiences.iter().any(|it| bare(it) == bare(audience));
+    let is_allowed =
+        |audience: &&str| provider.audiences.iter().any(|it| normalize_audience(it) == normalize_audience(audience));
     (!provider.audiences.is_empty() && !audiences.iter().any(is_allowed)).then(|| {
         let has = if audiences.is_empty() {
             "has no audience".to_owned()
@@ -180,14 +182,14 @@ fn rejected(
     providers: &HashMap<String, JwtProvider>,
     request: &Request,
     now: Option<i64>,
-) -> Option<Rejection> {
+) -> Option<TokenRejection> {
     let with_token = alternatives(required, providers)?.into_iter().filter_map(|it| Some((it, claims(it, request)?)));
     let all = with_token.map(|(provider, claims)| rejection(provider, &claims, now)).collect::<Option<Vec<_>>>()?;
     all.into_iter().min_by_key(|it| it.is_foreign)
 }
 
 /// The claims that each provider passes on to authorization, by the provider's name, provided that the signature is valid.
-pub(super) fn accepted(
+pub(super) fn accepted_claims(
     required: &JwtRequirement,
     providers: &HashMap<String, JwtProvider>,
     request: &Request,
@@ -207,16 +209,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn issuer_expiry_and_audience_are_compared() {
+    fn jwt_with_a_wrong_issuer_expiry_or_audience_is_rejected() {
         let provider =
             JwtProvider { issuer: "a".into(), audiences: vec!["https://shop/".into()], ..JwtProvider::default() };
-        let said = |claims: Value| rejection(&provider, &claims, Some(10_000)).map(|it| (it.status, it.cause));
-        assert_eq!(said(json!({"iss": "a", "aud": ["x", "shop"], "exp": 9_950})), None);
+        let check = |claims: Value| rejection(&provider, &claims, Some(10_000)).map(|it| (it.status, it.cause));
+        assert_eq!(check(json!({"iss": "a", "aud": ["x", "shop"], "exp": 9_950})), None);
         assert_eq!(
-            said(json!({"iss": "b"})),
+            check(json!({"iss": "b"})),
             Some((401, "the token's issuer is b, and the provider's `issuer` is a".into()))
         );
-        assert_eq!(said(json!({"exp": 60})), Some((401, "the token expired at 1970-01-01T00:01:00Z".into())));
-        assert_eq!(said(json!({"aud": "bank"})).unwrap().0, 403);
+        assert_eq!(check(json!({"exp": 60})), Some((401, "the token expired at 1970-01-01T00:01:00Z".into())));
+        assert_eq!(check(json!({"aud": "bank"})).unwrap().0, 403);
     }
 }

@@ -12,7 +12,7 @@ use regex::Regex;
 use serde_json::Value;
 
 /// The command operators that can identify one request.
-const MARKS: [&str; 3] = ["REQ(USER-AGENT)", "REQ(X-REQUEST-ID)", "DOWNSTREAM_REMOTE_ADDRESS"];
+const IDENTIFYING_OPERATORS: [&str; 3] = ["REQ(USER-AGENT)", "REQ(X-REQUEST-ID)", "DOWNSTREAM_REMOTE_ADDRESS"];
 
 /// An access log in which a single request can be identified.
 #[derive(Clone, Debug)]
@@ -32,9 +32,9 @@ enum Format {
 
 /// One line: each command of the format, and what Envoy wrote for it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Entry(Vec<(String, String)>);
+pub struct AccessLogEntry(Vec<(String, String)>);
 
-impl Entry {
+impl AccessLogEntry {
     /// The value of `command`; `None` if it is empty or not in the format.
     pub(super) fn get(&self, command: &str) -> Option<&str> {
         let value = self.0.iter().find(|(name, _)| name == command).map(|(_, value)| value.as_str());
@@ -56,7 +56,7 @@ impl AccessLog {
                 continue;
             }
             let Some(log) = FileAccessLog::decode(config.value.as_slice()).ok().and_then(read) else { continue };
-            if log.commands().any(|command| MARKS.contains(&command)) {
+            if log.commands().any(|command| IDENTIFYING_OPERATORS.contains(&command)) {
                 return Ok(log);
             }
             "the access log format has no field that identifies the request: add %REQ(USER-AGENT)%"
@@ -74,16 +74,16 @@ impl AccessLog {
     }
 
     /// Finds the line whose user agent, request ID or client address is one of `marks`.
-    pub fn find(&self, lines: &str, marks: &[String]) -> Option<Entry> {
+    pub fn find(&self, lines: &str, marks: &[String]) -> Option<AccessLogEntry> {
         let candidates = lines.lines().filter(|line| marks.iter().any(|mark| line.contains(mark.as_str())));
-        let is_meant = |entry: &Entry| {
-            let found = MARKS.iter().filter_map(|command| entry.get(command));
+        let is_meant = |entry: &AccessLogEntry| {
+            let found = IDENTIFYING_OPERATORS.iter().filter_map(|command| entry.get(command));
             found.into_iter().any(|value| marks.iter().any(|mark| mark == value))
         };
         candidates.filter_map(|line| self.entry(line)).find(is_meant)
     }
 
-    fn entry(&self, line: &str) -> Option<Entry> {
+    fn entry(&self, line: &str) -> Option<AccessLogEntry> {
         let values: Vec<(String, String)> = match &self.format {
             Format::Json(members) => {
                 let object: Value = serde_json::from_str(line).ok()?;
@@ -100,7 +100,7 @@ impl AccessLog {
                 commands.iter().cloned().zip(values).collect()
             }
         };
-        Some(Entry(values))
+        Some(AccessLogEntry(values))
     }
 }
 
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_is_found_by_its_mark_and_read() {
+    fn request_is_found_by_user_agent_in_json_and_text_access_logs() {
         let member =
             |(name, value): (&str, &str)| (name.to_owned(), Wanted { kind: Some(Kind::StringValue(value.to_owned())) });
         let fields = [("flags", "%RESPONSE_FLAGS%"), ("agent", "%REQ(User-Agent)%"), ("took", "%DURATION%")];

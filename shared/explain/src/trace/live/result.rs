@@ -1,6 +1,6 @@
 //! What a proxy did with a live probe, and the failures that its HTTP status doesn't show.
 
-use super::access_log::Entry;
+use super::access_log::AccessLogEntry;
 use crate::reports::findings::{CHAIN_INCOMPLETE, CONNECTIONS_FAIL, GRPC_ERROR, NO_REPLY, WRONG_PROTOCOL};
 use crate::reports::report::Verdict;
 use crate::trace::filters::{PREFLIGHT_FIX, rejected_preflight};
@@ -17,7 +17,7 @@ pub struct ProbeResult {
     /// The certificate chain, if a TLS handshake completed.
     pub chain: Option<ServedChain>,
     /// Its access log entry, or why that is unavailable; `None` if the proxy got no HTTP request.
-    pub log: Option<Result<Entry, String>>,
+    pub log: Option<Result<AccessLogEntry, String>>,
 }
 
 /// The result of one plain HTTP request at one proxy.
@@ -28,7 +28,7 @@ pub struct ProxyResult {
     /// Its response, or why there is none.
     pub answer: Result<Response, String>,
     /// Its access log entry, or why that is unavailable.
-    pub log: Result<Entry, String>,
+    pub log: Result<AccessLogEntry, String>,
 }
 
 impl From<ProxyResult> for ProbeResult {
@@ -100,7 +100,7 @@ fn of_connection(trace: &Trace, reply: &Reply) -> Option<(String, &'static str)>
         return Some((cause, "use a certificate from a CA that `clientValidation` names, or add its CA there"));
     }
     // Only TCP, TLS and UDP routes have no virtual host. An authorization rule may have closed the connection.
-    trace.winner().filter(|_| trace.host.is_none() && trace.is_well() && trace.filters.is_empty())?;
+    trace.winner().filter(|_| trace.host.is_none() && trace.succeeds() && trace.filters.is_empty())?;
     let what = match reply {
         Reply::NotTls => "the backend doesn't speak TLS, and the listener passes TLS through",
         Reply::Closed(_) if trace.request.protocol == Protocol::Udp => "the backend's UDP port is closed",

@@ -7,36 +7,36 @@ use http::uri::{Authority, PathAndQuery};
 use http::{HeaderName, HeaderValue};
 
 use super::access_log::AccessLog;
-use crate::reports::facts::Facts;
+use crate::reports::facts::ExplainContext;
 use crate::reports::facts::counters::stat_name;
-use crate::trace::connection::{self, Closed, Handler};
-use crate::trace::entry::{self, Found};
+use crate::trace::connection::{self, ConnectionFailure, Handler};
+use crate::trace::entry::{self, ListenerLookup};
 use crate::trace::report::RequirementKind;
 use crate::trace::request::{Protocol, Request};
 
 /// Headers that relate to a body; a live request has none.
-const OF_A_BODY: [&str; 4] = ["content-length", "transfer-encoding", "trailer", "expect"];
+const BODY_HEADERS: [&str; 4] = ["content-length", "transfer-encoding", "trailer", "expect"];
 /// The values of `Connection` that remove no header by which a request is routed.
 const CONNECTION_OPTIONS: [&str; 3] = ["close", "keep-alive", "upgrade"];
 /// Headers that HTTP/2 doesn't have.
-const OF_HTTP1: [&str; 4] = ["connection", "keep-alive", "proxy-connection", "upgrade"];
+const HTTP1_ONLY_HEADERS: [&str; 4] = ["connection", "keep-alive", "proxy-connection", "upgrade"];
 
 /// Where to send a request, and where the proxy logs it.
 #[derive(Clone, Debug)]
-pub struct Target {
+pub struct LiveTarget {
     /// The fleet.
     pub ir_key: Arc<str>,
     /// The port in the proxy's container.
     pub port: u16,
     /// What to send.
-    pub probe: Probe,
+    pub probe: LiveProbe,
     /// The access log, or why none can identify a request.
     pub log: Result<AccessLog, String>,
 }
 
 /// What a live trace sends. The protocol behind a TCP or TLS route is unknown, so its backend gets no application data.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Probe {
+pub enum LiveProbe {
     /// The HTTP request, gRPC call or WebSocket handshake.
     Request,
     /// A TLS handshake, which the backend completes.
@@ -51,46 +51,57 @@ pub enum Probe {
 ///
 /// # Errors
 /// A message on why it can't be sent.
-pub fn target(facts: &Facts<'_>, request: &Request, gateway: Option<&ObjectKey>) -> Result<Target, String> {
-    sendable(request)?;
-    let entry = match entry::entry(facts, request, gateway) {
-        Ok(Found::At(entry)) => entry,
-        Ok(Found::NobodyListens(_)) => return Err(format!("no Gateway listens on port {}", request.port)),
+pub fn target(
+    context: &ExplainContext<'_>,
+    request: &Request,
+    gateway: Option<&ObjectKey>,
+) -> Result<LiveTarget, String> {
+    check_sendable(request)?;
+    let entry = match entry::find_entry_point(context, request, gateway) {
+        Ok(ListenerLookup::Found(entry)) => entry,
+        Ok(ListenerLookup::NoListener(_)) => return Err(format!("no Gateway listens on port {}", request.port)),
         Err(_) => return Err("several Gateways match the request".to_owned()),
     };
     let port = u16::try_from(entry.port).map_err(|_| format!("{} is not a valid port", entry.port))?;
-    let table = facts.table(&entry.ir_key)?;
+    let table = context.table(&entry.ir_key)?;
     let unlogged = || Err("the connection closes before a request is sent".to_owned());
-    let (probe, log) = match connection::door(table, entry.port, request) {
-        Ok(door) if door.requires.iter().any(|it| it.kind == RequirementKind::ProxyHeader && !it.met) => {
+    let (probe, log) = match connection::match_listener(table, entry.port, request) {
+        Ok(matched) if matched.requires.iter().any(|it| it.kind == RequirementKind::ProxyHeader && !it.met) => {
             return Err("the listener requires a PROXY protocol header; pass --haproxy-protocol".to_owned());
         }
-        Ok(door) => match door.handler {
-            Handler::Http(_) if door.requires.iter().any(|it| !it.met) => (Probe::Request, unlogged()),
-            Handler::Http(manager) => (Probe::Request, AccessLog::of(&manager)),
-            Handler::Forward { terminates_tls: false, .. } if request.secure => (Probe::Handshake, unlogged()),
+        Ok(matched) => match matched.handler {
+            Handler::Http(_) if matched.requires.iter().any(|it| !it.met) => (LiveProbe::Request, unlogged()),
+            Handler::Http(manager) => (LiveProbe::Request, AccessLog::of(&manager)),
+            Handler::Forward { terminates_tls: false, .. } if request.secure => (LiveProbe::Handshake, unlogged()),
             Handler::Forward { clusters, .. } => {
                 let prefix = format!("cluster.{}", stat_name(table, clusters.first().map_or("", String::as_str)));
                 let is_udp = request.protocol == Protocol::Udp;
-                (if is_udp { Probe::Datagram(prefix) } else { Probe::Connection(prefix) }, unlogged())
+                (if is_udp { LiveProbe::Datagram(prefix) } else { LiveProbe::Connection(prefix) }, unlogged())
             }
         },
-        Err(Closed::NobodyListens) => return Err(format!("no proxy listens on port {}", request.port)),
-        Err(Closed::NoChain) if !request.protocol.is_http() => (Probe::Handshake, unlogged()),
-        Err(Closed::NoChain | Closed::OtherTls { is_http: true }) if request.protocol.is_http() => {
-            (Probe::Request, unlogged())
+        Err(ConnectionFailure::NoListener) => return Err(format!("no proxy listens on port {}", request.port)),
+        Err(ConnectionFailure::NoFilterChain) if !request.protocol.is_http() => (LiveProbe::Handshake, unlogged()),
+        Err(ConnectionFailure::NoFilterChain | ConnectionFailure::TlsMismatch { is_http: true })
+            if request.protocol.is_http() =>
+        {
+            (LiveProbe::Request, unlogged())
         }
         // The bytes could reach a Route other than the predicted one.
-        Err(Closed::NoChain | Closed::OtherTls { .. } | Closed::OnlyHttp | Closed::UnexpectedProxyHeader) => {
+        Err(
+            ConnectionFailure::NoFilterChain
+            | ConnectionFailure::TlsMismatch { .. }
+            | ConnectionFailure::OnlyHttp
+            | ConnectionFailure::UnexpectedProxyHeader,
+        ) => {
             return Err(format!("the listener on port {} expects another protocol", request.port));
         }
     };
-    Ok(Target { ir_key: entry.ir_key, port, probe, log })
+    Ok(LiveTarget { ir_key: entry.ir_key, port, probe, log })
 }
 
 /// Checks that a request can be sent unchanged and that a proxy will parse it as we do, since authorization to send it
 /// is based on its predicted destination.
-fn sendable(request: &Request) -> Result<(), String> {
+fn check_sendable(request: &Request) -> Result<(), String> {
     if request.from.is_some() && !request.proxy_header {
         return Err("a live request can't use another source address; omit --client".to_owned());
     }
@@ -118,10 +129,10 @@ fn sendable(request: &Request) -> Result<(), String> {
         return Err("a gRPC call needs the method POST".to_owned());
     }
     for (name, value) in &request.headers {
-        if OF_A_BODY.contains(&name.as_str()) {
+        if BODY_HEADERS.contains(&name.as_str()) {
             return Err(format!("the header {name} isn't allowed, because no body is sent"));
         }
-        if request.is_grpc() && (OF_HTTP1.contains(&name.as_str()) || (name == "te" && value != "trailers")) {
+        if request.is_grpc() && (HTTP1_ONLY_HEADERS.contains(&name.as_str()) || (name == "te" && value != "trailers")) {
             return Err(format!("a gRPC call can't have the header {name}: {value}"));
         }
         HeaderName::from_lowercase(name.as_bytes())
@@ -147,10 +158,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_cant_be_sent_is_refused() {
+    fn live_request_with_an_invalid_method_header_or_client_is_refused() {
         let ask = |method: &str, headers: &[&str]| {
             let headers: Vec<String> = headers.iter().map(|&header| header.to_owned()).collect();
-            sendable(&Request::parse(method, "h", &headers, None).unwrap())
+            check_sendable(&Request::parse(method, "h", &headers, None).unwrap())
         };
         assert_eq!(ask("DELETE", &["X-A: 1"]), Ok(()));
         for (method, headers) in [
@@ -169,17 +180,17 @@ mod tests {
         let elsewhere = Request { path: "http://other/".to_owned(), ..plain.clone() };
         let unreadable = Request { method: "GE T".to_owned(), ..plain.clone() };
         for odd in [unreadable, more("host"), more("X-Forwarded-For"), more(":path"), elsewhere] {
-            assert!(sendable(&odd).is_err(), "{odd:?}");
+            assert!(check_sendable(&odd).is_err(), "{odd:?}");
         }
         let from = Request::parse("GET", "h", &[], None).unwrap().from(Some([10, 0, 0, 1].into()));
-        assert!(sendable(&from).unwrap_err().contains("--client"));
+        assert!(check_sendable(&from).unwrap_err().contains("--client"));
     }
 
     #[test]
-    fn what_a_proxy_would_route_differently_from_the_trace_is_refused() {
+    fn live_request_that_envoy_would_route_differently_is_refused() {
         let upgrade = ["Connection: keep-alive, Upgrade".to_owned()];
         let good = Request::parse("GET", "https://shop.example.com./a?b", &upgrade, None).unwrap();
-        assert_eq!(sendable(&good), Ok(()));
+        assert_eq!(check_sendable(&good), Ok(()));
         let with = |name: &str, value: &str| Request { headers: vec![(name.into(), value.into())], ..good.clone() };
         for odd in [
             Request { path: "/bank#/../shop".to_owned(), ..good.clone() },
@@ -189,7 +200,7 @@ mod tests {
             with("x-tenant", " bank"),
             with("connection", "close, x-tenant"),
         ] {
-            assert!(sendable(&odd).is_err(), "{odd:?}");
+            assert!(check_sendable(&odd).is_err(), "{odd:?}");
         }
     }
 }

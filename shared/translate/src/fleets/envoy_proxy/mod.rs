@@ -108,8 +108,8 @@ fn merge(
     let unusable = |error: &dyn std::fmt::Display| {
         invalid(FieldPath::field("mergeType"), format!("the merged EnvoyProxy can't be used: {error}")).within("spec")
     };
-    let written = |proxy: &EnvoyProxy| serde_json::to_value(proxy).map_err(|error| unusable(&error));
-    let (mut merged, over) = (written(base)?, written(over)?);
+    let to_json = |proxy: &EnvoyProxy| serde_json::to_value(proxy).map_err(|error| unusable(&error));
+    let (mut merged, over) = (to_json(base)?, to_json(over)?);
     merge::merge(&mut merged, &over, how, &strategic::ENVOY_PROXY).map_err(|fault| unusable(&fault))?;
     read(&merged).map(|proxy| Some(Arc::new(proxy))).map_err(|misfit| unusable(&misfit))
 }
@@ -119,7 +119,7 @@ pub fn validate(spec: &EnvoyProxySpec, config: &Config) -> Vec<Diagnostic> {
     let mut faults = Vec::new();
     if let Some(provider) = &spec.provider {
         faults.extend(provider_faults(provider).into_iter().map(|fault| fault.within("provider")));
-        let rules = isolation::Rules {
+        let rules = isolation::IsolationRules {
             shares_namespace: !config.gateway_namespace_mode,
             allows_patches: config.envoy_proxy_patch,
         };
@@ -148,7 +148,7 @@ pub fn warnings(spec: &EnvoyProxySpec, config: &Config) -> Vec<Diagnostic> {
     if !has_warnings(config) {
         return Vec::new();
     }
-    ignorable_faults(spec).into_iter().map(ignored).chain(deprecated(spec)).collect()
+    ignorable_faults(spec).into_iter().map(as_ignored_warning).chain(deprecated(spec)).collect()
 }
 
 /// The faults in settings that proxies can run without.
@@ -158,7 +158,7 @@ pub(super) fn ignorable_faults(spec: &EnvoyProxySpec) -> Vec<Diagnostic> {
 }
 
 /// The warning that the setting with this fault is ignored.
-pub(super) fn ignored(fault: Diagnostic) -> Diagnostic {
+pub(super) fn as_ignored_warning(fault: Diagnostic) -> Diagnostic {
     Diagnostic { reason: INVALID_FIELD, message: format!("{}; the setting is ignored", fault.message), ..fault }
 }
 
@@ -205,7 +205,7 @@ fn bootstrap_fault(ProxyBootstrap { r#type, value, json_patches: _ }: &ProxyBoot
 
 /// The first `filterOrder` entry that creates a cycle or has neither `before` nor `after`.
 fn filter_order_fault(order: &[FilterPosition]) -> Option<Diagnostic> {
-    let mut behind: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    let mut successors: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for (index, FilterPosition { name, before, after }) in order.iter().enumerate() {
         let (first, second) = match (before, after) {
             (Some(before), _) => (name.as_str(), before.as_str()),
@@ -215,17 +215,17 @@ fn filter_order_fault(order: &[FilterPosition]) -> Option<Diagnostic> {
                 return Some(fault.within_item("filterOrder", index));
             }
         };
-        if first == second || reaches(&behind, second, first) {
+        if first == second || reaches(&successors, second, first) {
             let message = format!("{first} can't come before {second}: earlier entries put {second} before {first}");
             return Some(invalid(FieldPath::root(), message).within_item("filterOrder", index));
         }
-        behind.entry(first).or_default().insert(second);
+        successors.entry(first).or_default().insert(second);
     }
     None
 }
 
 /// Whether `to` must come after `from`.
-fn reaches(behind: &BTreeMap<&str, BTreeSet<&str>>, from: &str, to: &str) -> bool {
+fn reaches(successors: &BTreeMap<&str, BTreeSet<&str>>, from: &str, to: &str) -> bool {
     let mut seen = BTreeSet::new();
     let mut open = vec![from];
     while let Some(filter) = open.pop() {
@@ -233,7 +233,7 @@ fn reaches(behind: &BTreeMap<&str, BTreeSet<&str>>, from: &str, to: &str) -> boo
             return true;
         }
         if seen.insert(filter) {
-            open.extend(behind.get(filter).into_iter().flatten().copied());
+            open.extend(successors.get(filter).into_iter().flatten().copied());
         }
     }
     false

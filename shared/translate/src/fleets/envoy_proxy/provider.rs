@@ -64,7 +64,7 @@ fn service_faults(service: &KubernetesServiceSpec) -> Vec<Diagnostic> {
     }
     for (index, range) in service.load_balancer_source_ranges.iter().enumerate() {
         if AddressRange::read(range).is_none() {
-            let fault = invalid(FieldPath::root(), format!("{range:?} {}", address_range::FORM));
+            let fault = invalid(FieldPath::root(), format!("{range:?} {}", address_range::INVALID_CIDR_MESSAGE));
             faults.push(fault.within_item("loadBalancerSourceRanges", index));
         }
     }

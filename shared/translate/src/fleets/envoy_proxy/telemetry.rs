@@ -53,7 +53,7 @@ fn metrics_faults(metrics: &ProxyMetrics) -> Vec<Diagnostic> {
         }
     }
     let compression = metrics.prometheus.iter().flat_map(|prometheus| &prometheus.compression);
-    for ([block, name], value, range) in compression.flat_map(|compression| compression.numbers()) {
+    for ([block, name], value, range) in compression.flat_map(|compression| compression.numeric_settings()) {
         if let Some(value) = value.filter(|value| !range.contains(value)) {
             let message = format!("{value} isn't between {} and {}", range.start(), range.end());
             faults.push(

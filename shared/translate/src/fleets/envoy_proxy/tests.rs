@@ -8,7 +8,7 @@ fn proxy(name: &str, spec: &str) -> Arc<EnvoyProxy> {
     )
 }
 
-fn faults(spec: &str) -> Vec<String> {
+fn fault_paths(spec: &str) -> Vec<String> {
     validate(&serde_json::from_str(spec).unwrap(), &Config::default())
         .iter()
         .map(|fault| fault.path.to_string())
@@ -16,7 +16,7 @@ fn faults(spec: &str) -> Vec<String> {
 }
 
 #[test]
-fn the_more_specific_replaces_unless_it_says_otherwise() {
+fn gateway_envoy_proxy_replaces_that_of_class_without_merge_type() {
     let class = proxy("class", r#"{"concurrency":4,"ipFamily":"IPv6"}"#);
     let gateway = proxy("gateway", r#"{"concurrency":2}"#);
     let effective = effective(None, Some(&class), Some(&gateway)).unwrap().unwrap();
@@ -24,7 +24,7 @@ fn the_more_specific_replaces_unless_it_says_otherwise() {
 }
 
 #[test]
-fn a_merge_keeps_what_the_more_specific_leaves_open() {
+fn json_merge_inherits_unset_fields_from_class_and_default() {
     let default: EnvoyProxySpec = serde_json::from_str(r#"{"preserveRouteOrder":true,"concurrency":9}"#).unwrap();
     let class = proxy("class", r#"{"concurrency":4,"ipFamily":"IPv6"}"#);
     let gateway = proxy("gateway", r#"{"concurrency":2,"mergeType":"JSONMerge"}"#);
@@ -36,7 +36,7 @@ fn a_merge_keeps_what_the_more_specific_leaves_open() {
 }
 
 #[test]
-fn a_strategic_merge_joins_environments_by_name() {
+fn strategic_merge_joins_env_variables_by_name() {
     let spec = |env: &str, rest: &str| {
         format!(
             r#"{{"provider":{{"type":"Kubernetes","kubernetes":{{"envoyDeployment":{{"container":{{"env":{env}}}}}}}}}{rest}}}"#
@@ -53,7 +53,7 @@ fn a_strategic_merge_joins_environments_by_name() {
 }
 
 #[test]
-fn a_merge_leaves_the_patch_for_a_deployment_as_it_is() {
+fn strategic_merge_preserves_directives_in_deployment_patch() {
     let gateway = proxy(
         "gateway",
         r#"{"mergeType":"StrategicMerge","provider":{"type":"Kubernetes","kubernetes":{"envoyDeployment":{"patch":
@@ -65,18 +65,18 @@ fn a_merge_leaves_the_patch_for_a_deployment_as_it_is() {
 }
 
 #[test]
-fn a_host_provider_needs_its_settings() {
-    assert_eq!(faults(r#"{"provider":{"type":"Host"}}"#), ["spec.provider.host"]);
-    assert!(faults(r#"{"provider":{"type":"Host","host":{}}}"#).is_empty());
+fn host_provider_without_host_field_is_rejected() {
+    assert_eq!(fault_paths(r#"{"provider":{"type":"Host"}}"#), ["spec.provider.host"]);
+    assert!(fault_paths(r#"{"provider":{"type":"Host","host":{}}}"#).is_empty());
 }
 
 #[test]
-fn settings_of_a_load_balancer_need_one() {
+fn invalid_load_balancer_fields_on_cluster_ip_service_are_rejected() {
     let service = r#"{"type":"ClusterIP","loadBalancerIP":"::1","loadBalancerSourceRanges":["10.0.0.0/33"]}"#;
     let spec = format!(r#"{{"provider":{{"type":"Kubernetes","kubernetes":{{"envoyService":{service}}}}}}}"#);
     let base = "spec.provider.kubernetes.envoyService";
     assert_eq!(
-        faults(&spec),
+        fault_paths(&spec),
         [
             format!("{base}.loadBalancerSourceRanges"),
             format!("{base}.loadBalancerIP"),
@@ -87,12 +87,12 @@ fn settings_of_a_load_balancer_need_one() {
 }
 
 #[test]
-fn sinks_of_logs_and_metrics_need_their_settings() {
+fn incomplete_access_log_and_metrics_settings_are_rejected() {
     let spec = r#"{"telemetry":{
         "accessLog":{"settings":[{"format":{"type":"Text"},"sinks":[{"type":"File"},{"type":"ALS"},{"type":"OpenTelemetry"}]}]},
         "metrics":{"sinks":[{"type":"OpenTelemetry"}],"clusterStatName":"%ROUTE_NAME%/%NOPE%"}}}"#;
     assert_eq!(
-        faults(spec),
+        fault_paths(spec),
         [
             "spec.telemetry.accessLog.settings[0].format.text",
             "spec.telemetry.accessLog.settings[0].sinks[0].file",
@@ -104,7 +104,7 @@ fn sinks_of_logs_and_metrics_need_their_settings() {
 }
 
 #[test]
-fn no_filter_stands_before_itself() {
+fn filter_order_with_a_cycle_is_rejected() {
     let order = |last: &str| {
         format!(
             r#"{{"filterOrder":[{{"name":"envoy.filters.http.wasm","before":"envoy.filters.http.cors"}},
@@ -112,13 +112,13 @@ fn no_filter_stands_before_itself() {
         )
     };
     let cycle = r#"{"name":"envoy.filters.http.fault","before":"envoy.filters.http.wasm"}"#;
-    assert_eq!(faults(&order(cycle)), ["spec.filterOrder[2]"]);
+    assert_eq!(fault_paths(&order(cycle)), ["spec.filterOrder[2]"]);
     let fine = r#"{"name":"envoy.filters.http.fault","after":"envoy.filters.http.wasm"}"#;
-    assert!(faults(&order(fine)).is_empty());
+    assert!(fault_paths(&order(fine)).is_empty());
 }
 
 #[test]
-fn what_has_no_effect_is_known() {
+fn backend_tls_fingerprints_are_listed_as_without_effect() {
     let spec: EnvoyProxySpec = serde_json::from_value(serde_json::json!({
         "concurrency": 2,
         "backendTLS": {"fingerprints": ["JA3"]},

@@ -13,9 +13,9 @@ use gateway_ir::route::http::HttpRoute;
 use gateway_ir::security::SecurityFeatures;
 
 use crate::policies::attachment::decision::reason;
-use crate::policies::attachment::spec::Spec;
-use crate::policies::backend_traffic::effect::{BackendTraffic, spares_clusters};
-use crate::policies::enforcement::{Closing, Covered};
+use crate::policies::attachment::spec::ParsedSpec;
+use crate::policies::backend_traffic::effect::{BackendTraffic, is_route_only_fault};
+use crate::policies::enforcement::{FailClosedCause, FailClosedScope};
 use crate::policies::security::geo_ip::{self, Databases};
 
 /// The policy kinds that apply to route rules. For each kind, the policy on the most specific target wins: rule, then
@@ -24,7 +24,7 @@ pub const KINDS: [RawKind; 3] = [RawKind::SecurityPolicy, RawKind::BackendTraffi
 
 /// The translated settings of a policy, by kind.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Effect {
+pub enum PolicySettings {
     /// BackendTrafficPolicy.
     Traffic(Box<BackendTraffic>),
     /// SecurityPolicy.
@@ -35,44 +35,45 @@ pub enum Effect {
 
 /// A policy as it is applied to rules, merged with its parent policy if it sets `mergeType`.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Applied {
+pub struct AppliedPolicy {
     /// The policy.
     pub policy: RawId,
     /// The parent policy it is merged with.
     pub merged_with: Option<RawId>,
     /// Its settings, as far as they could be translated.
-    pub effect: Option<Effect>,
+    pub effect: Option<PolicySettings>,
     /// Its faults. Paths are relative to the policy.
     pub faults: Vec<Diagnostic>,
     /// Set if its targets fail closed.
-    pub closing: Option<Closing>,
+    pub closing: Option<FailClosedCause>,
     /// Whether it has cluster settings, or overrides those of its parent policy by not merging with it.
     pub shapes_clusters: bool,
 }
 
-impl Applied {
+impl AppliedPolicy {
     /// The fault it has only at one listener, given that listener's GeoIP databases.
     pub(super) fn fault_at(&self, databases: &Databases) -> Option<Diagnostic> {
         match &self.effect {
-            Some(Effect::Security(features)) => geo_ip::fault(features.authorization.as_deref()?, databases),
-            Some(Effect::Traffic(_) | Effect::Extension(_)) | None => None,
+            Some(PolicySettings::Security(features)) => geo_ip::fault(features.authorization.as_deref()?, databases),
+            Some(PolicySettings::Traffic(_) | PolicySettings::Extension(_)) | None => None,
         }
     }
 
     /// Closes a UDP route that inherits the policy, if it has authorization rules.
-    pub(super) fn closing_of_datagrams(&self) -> Option<Closing> {
-        let Some(Effect::Security(features)) = &self.effect else { return None };
+    pub(super) fn udp_fail_closed_cause(&self) -> Option<FailClosedCause> {
+        let Some(PolicySettings::Security(features)) = &self.effect else { return None };
         features.authorization.as_ref()?;
         let path = FieldPath::field("authorization").within("spec");
         let message = "UDPRoutes don't inherit authorization rules; attach a SecurityPolicy with authorization to the \
                        UDPRoute, or set behavior: v1.10 in the agent's configuration";
         let fault = Diagnostic::new(path, reason::NOT_INHERITED, message);
-        Some(Closing::because_of(&self.policy, Covered::Routes, &fault))
+        Some(FailClosedCause::because_of(&self.policy, FailClosedScope::Routes, &fault))
     }
 
     /// Why the HTTP rules it applies to are closed at a listener.
-    pub(super) fn closing_at(&self, databases: &Databases) -> Option<Closing> {
-        let here = || Some(Closing::because_of(&self.policy, Covered::HttpRoutes, &self.fault_at(databases)?));
+    pub(super) fn fail_closed_cause_at(&self, databases: &Databases) -> Option<FailClosedCause> {
+        let here =
+            || Some(FailClosedCause::because_of(&self.policy, FailClosedScope::HttpRoutes, &self.fault_at(databases)?));
         self.closing.clone().or_else(here)
     }
 
@@ -86,40 +87,40 @@ impl Applied {
     }
 
     /// Applies it to a route of an HTTP listener.
-    pub(crate) fn put_on(&self, route: &mut HttpRoute) {
+    pub(crate) fn apply_to_route(&self, route: &mut HttpRoute) {
         let Some(effect) = &self.effect else { return };
         match effect {
             // A closed route still gets its stat name.
-            Effect::Traffic(traffic) if !self.faults.is_empty() => return traffic.name_statistics(route),
-            Effect::Traffic(traffic) => traffic.put_on(route),
-            Effect::Security(features) => route.security = Some(Arc::clone(features)),
-            Effect::Extension(features) => route.envoy_extensions = Some(Arc::clone(features)),
+            PolicySettings::Traffic(traffic) if !self.faults.is_empty() => return traffic.set_stat_name(route),
+            PolicySettings::Traffic(traffic) => traffic.apply_to_route(route),
+            PolicySettings::Security(features) => route.security = Some(Arc::clone(features)),
+            PolicySettings::Extension(features) => route.envoy_extensions = Some(Arc::clone(features)),
         }
         // Envoy Gateway records only traffic policies in the metadata.
         if self.policy.kind == RawKind::BackendTrafficPolicy {
-            note(&self.policy, &mut route.metadata);
+            record_in_metadata(&self.policy, &mut route.metadata);
         }
     }
 
     /// Whether it enables HTTP/3 towards backends.
     pub(super) fn has_http3(&self) -> bool {
-        matches!(&self.effect, Some(Effect::Traffic(traffic)) if traffic.has_http3())
+        matches!(&self.effect, Some(PolicySettings::Traffic(traffic)) if traffic.has_http3())
     }
 
     /// Applies it to a cluster that several routes share.
-    pub(crate) fn put_on_cluster(&self, cluster: &mut BackendCluster) {
-        if let Some(Effect::Traffic(traffic)) = &self.effect
-            && self.faults.iter().all(spares_clusters)
+    pub(crate) fn apply_to_cluster(&self, cluster: &mut BackendCluster) {
+        if let Some(PolicySettings::Traffic(traffic)) = &self.effect
+            && self.faults.iter().all(is_route_only_fault)
         {
-            traffic.put_on_cluster(cluster);
+            traffic.apply_to_cluster(cluster);
         }
     }
 
     /// Applies its non-HTTP settings to a TCP or UDP route.
-    pub(crate) fn put_below_http(&self, route: &mut Layer4Route) {
+    pub(crate) fn apply_to_layer4_route(&self, route: &mut Layer4Route) {
         let traffic = match &self.effect {
-            Some(Effect::Traffic(traffic)) => traffic,
-            Some(Effect::Security(features)) => {
+            Some(PolicySettings::Traffic(traffic)) => traffic,
+            Some(PolicySettings::Security(features)) => {
                 let rules = match route {
                     Layer4Route::Tcp(route) => &mut Arc::make_mut(route).authorization,
                     Layer4Route::Udp(route) => &mut Arc::make_mut(route).authorization,
@@ -129,21 +130,21 @@ impl Applied {
                 }
                 return;
             }
-            Some(Effect::Extension(_)) | None => return,
+            Some(PolicySettings::Extension(_)) | None => return,
         };
         match route {
             Layer4Route::Tcp(route) => {
                 let route = Arc::make_mut(route);
-                traffic.put_on_tcp(route);
+                traffic.apply_to_tcp_route(route);
                 let of_destination = route.destination.as_ref().and_then(|destination| destination.metadata.as_ref());
-                let is_one =
+                let shares_metadata =
                     route.metadata.as_ref().zip(of_destination).is_some_and(|(one, other)| Arc::ptr_eq(one, other));
-                note(&self.policy, &mut route.metadata);
-                if let Some(destination) = route.destination.as_mut().filter(|_| is_one) {
+                record_in_metadata(&self.policy, &mut route.metadata);
+                if let Some(destination) = route.destination.as_mut().filter(|_| shares_metadata) {
                     Arc::make_mut(destination).metadata.clone_from(&route.metadata);
                 }
             }
-            Layer4Route::Udp(route) => traffic.put_on_udp(Arc::make_mut(route)),
+            Layer4Route::Udp(route) => traffic.apply_to_udp_route(Arc::make_mut(route)),
         }
     }
 }
@@ -154,11 +155,11 @@ pub struct InheritedPolicy {
     /// The policy, which route policies may be merged with.
     pub policy: Arc<RawObject>,
     /// Its translation, unmerged.
-    pub applied: Arc<Applied>,
+    pub applied: Arc<AppliedPolicy>,
 }
 
 /// Whether a BackendTrafficPolicy configures backend connections rather than only requests.
-pub(super) fn shapes_clusters(policy: &RawObject) -> bool {
+pub(super) fn has_cluster_settings(policy: &RawObject) -> bool {
     let BackendTrafficPolicySpec {
         admission_control,
         circuit_breaker,
@@ -188,7 +189,7 @@ pub(super) fn shapes_clusters(policy: &RawObject) -> bool {
         request_buffer: _,
         telemetry: _,
         routing_type: _,
-    } = Spec::of(policy).value;
+    } = ParsedSpec::of(policy).value;
     admission_control.is_some()
         || circuit_breaker.is_some()
         || connection.is_some()
@@ -205,7 +206,7 @@ pub(super) fn shapes_clusters(policy: &RawObject) -> bool {
 }
 
 /// Records an applied policy in a resource's metadata.
-pub(super) fn note(policy: &RawId, metadata: &mut Option<Arc<ResourceMetadata>>) {
+pub(super) fn record_in_metadata(policy: &RawId, metadata: &mut Option<Arc<ResourceMetadata>>) {
     let Some(metadata) = metadata else { return };
     let RawId { kind, key } = policy;
     Arc::make_mut(metadata).policies.push(PolicyMetadata {

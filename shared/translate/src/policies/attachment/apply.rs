@@ -8,76 +8,82 @@ use gateway_api::raw_object::{RawKind, RawObject};
 use gateway_ir::merge::{self, strategic};
 use serde_json::Value;
 
-use crate::engine::view::View;
-use crate::policies::attachment::applied::{Applied, Effect, is_merged, shapes_clusters};
-use crate::policies::attachment::source::{Place, Source};
+use crate::engine::view::TrackedResources;
+use crate::policies::attachment::applied::{AppliedPolicy, PolicySettings, has_cluster_settings, is_merged};
+use crate::policies::attachment::source::{PolicyContext, PolicySource};
 use crate::policies::attachment::spec::INVALID;
 use crate::policies::backend_traffic;
-use crate::policies::enforcement::{Closing, Covered, closings};
+use crate::policies::enforcement::{FailClosedCause, FailClosedScope, unknown_field_causes};
 use crate::policies::extension::{self, Extensions};
 use crate::policies::security::{self, SecurityEffect};
 
-/// Translates a policy, merged with `above` if given.
-pub(super) fn apply(view: &View<'_>, place: Place<'_>, policy: &RawObject, above: Option<&RawObject>) -> Applied {
-    let merged = match above.map(|above| merge(&above.spec, &policy.spec)).transpose() {
+/// Translates a policy, merged with `parent_policy` if given.
+pub(super) fn apply(
+    view: &TrackedResources<'_>,
+    context: PolicyContext<'_>,
+    policy: &RawObject,
+    parent_policy: Option<&RawObject>,
+) -> AppliedPolicy {
+    let merged = match parent_policy.map(|parent_policy| merge(&parent_policy.spec, &policy.spec)).transpose() {
         Ok(merged) => merged,
-        Err(wrong) => return unmerged(policy, above, &wrong),
+        Err(error) => return merge_failure(policy, parent_policy, &error),
     };
-    let source = Source { policy, above, spec: merged.as_ref().unwrap_or(&policy.spec), place };
+    let source = PolicySource { policy, parent_policy, spec: merged.as_ref().unwrap_or(&policy.spec), context };
     // Non-HTTP routes are closed only by connection-level SecurityPolicy faults, or by a security or extension policy
     // attached to the route itself.
-    let mut guards_connections = place.below_http && policy.id.kind == RawKind::EnvoyExtensionPolicy;
+    let mut guards_connections = context.is_layer4 && policy.id.kind == RawKind::EnvoyExtensionPolicy;
     let (effect, faults, closes) = match policy.id.kind {
         RawKind::BackendTrafficPolicy => {
-            let (effect, faults) = backend_traffic::effect(view, &source);
-            (Some(Effect::Traffic(Box::new(effect))), faults, true)
+            let (effect, faults) = backend_traffic::translate(view, &source);
+            (Some(PolicySettings::Traffic(Box::new(effect))), faults, true)
         }
         RawKind::SecurityPolicy => {
-            let SecurityEffect { features, faults, closes, concerns_connections } = security::effect(view, &source);
+            let SecurityEffect { features, faults, closes, concerns_connections } = security::translate(view, &source);
             guards_connections = concerns_connections;
-            (Some(Effect::Security(Arc::new(features))), faults, closes)
+            (Some(PolicySettings::Security(Arc::new(features))), faults, closes)
         }
         RawKind::EnvoyExtensionPolicy => {
-            let Extensions { features, faults, closes } = extension::effect(view, &source);
-            ((!closes).then(|| Effect::Extension(Arc::new(features))), faults, closes)
+            let Extensions { features, faults, closes } = extension::translate(view, &source);
+            ((!closes).then(|| PolicySettings::Extension(Arc::new(features))), faults, closes)
         }
         _ => (None, Vec::new(), true),
     };
-    let unbuilt = closings(policy).into_iter().chain(above.into_iter().flat_map(closings)).next();
-    let covered = if guards_connections { Covered::Routes } else { Covered::HttpRoutes };
-    let broken = faults.first().filter(|_| closes).map(|first| Closing::because_of(&policy.id, covered, first));
-    Applied {
+    let unknown_field =
+        unknown_field_causes(policy).into_iter().chain(parent_policy.into_iter().flat_map(unknown_field_causes)).next();
+    let covered = if guards_connections { FailClosedScope::Routes } else { FailClosedScope::HttpRoutes };
+    let broken = faults.first().filter(|_| closes).map(|first| FailClosedCause::because_of(&policy.id, covered, first));
+    AppliedPolicy {
         policy: policy.id.clone(),
-        merged_with: above.map(|above| above.id.clone()),
+        merged_with: parent_policy.map(|parent_policy| parent_policy.id.clone()),
         effect,
         faults,
-        closing: broken.or(unbuilt),
-        shapes_clusters: !is_merged(policy) || shapes_clusters(policy),
+        closing: broken.or(unknown_field),
+        shapes_clusters: !is_merged(policy) || has_cluster_settings(policy),
     }
 }
 
 /// The result for a policy that can't be merged with its parent policy. Neither may be ignored, so its targets are
 /// closed.
-fn unmerged(policy: &RawObject, above: Option<&RawObject>, wrong: &str) -> Applied {
+fn merge_failure(policy: &RawObject, parent_policy: Option<&RawObject>, error: &str) -> AppliedPolicy {
     let is_guard = policy.id.kind == RawKind::SecurityPolicy;
-    let covered = if is_guard { Covered::Routes } else { Covered::HttpRoutes };
-    let above = above.map(|above| above.id.clone());
-    let with = above.as_ref().map_or_else(String::new, |above| format!(" with {above}"));
+    let covered = if is_guard { FailClosedScope::Routes } else { FailClosedScope::HttpRoutes };
+    let parent_policy = parent_policy.map(|parent_policy| parent_policy.id.clone());
+    let with = parent_policy.as_ref().map_or_else(String::new, |parent_policy| format!(" with {parent_policy}"));
     let path = FieldPath::field("mergeType").within("spec");
-    let fault = Diagnostic::new(path, INVALID, format!("can't be merged{with}: {wrong}"));
-    Applied {
+    let fault = Diagnostic::new(path, INVALID, format!("can't be merged{with}: {error}"));
+    AppliedPolicy {
         policy: policy.id.clone(),
-        merged_with: above,
+        merged_with: parent_policy,
         effect: None,
-        closing: Some(Closing::because_of(&policy.id, covered, &fault)),
+        closing: Some(FailClosedCause::because_of(&policy.id, covered, &fault)),
         faults: vec![fault],
         shapes_clusters: true,
     }
 }
 
 /// Merges a policy's spec over its parent policy's spec, according to its `mergeType`.
-pub fn merge(above: &Value, own: &Value) -> Result<Value, String> {
-    let mut merged = above.clone();
+pub fn merge(parent_policy: &Value, own: &Value) -> Result<Value, String> {
+    let mut merged = parent_policy.clone();
     let is_strategic = own.get("mergeType").and_then(Value::as_str) == Some(MergeType::StrategicMerge.as_str());
     let how = if is_strategic { MergeType::StrategicMerge } else { MergeType::JsonMerge };
     merge::merge(&mut merged, own, how, &strategic::POLICY)?;

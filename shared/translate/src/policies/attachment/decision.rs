@@ -52,7 +52,7 @@ pub(crate) fn sort(decisions: &mut [PolicyDecision]) {
 }
 
 /// The decisions about one policy. `decisions` must be sorted by policy.
-pub fn about<'d>(decisions: &'d [PolicyDecision], policy: &RawId) -> &'d [PolicyDecision] {
+pub fn decisions_for<'d>(decisions: &'d [PolicyDecision], policy: &RawId) -> &'d [PolicyDecision] {
     let (_, from) = decisions.split_at(decisions.partition_point(|it| it.policy < *policy));
     let (about, _) = from.split_at(from.partition_point(|it| it.policy == *policy));
     about

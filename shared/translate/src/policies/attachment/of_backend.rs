@@ -6,22 +6,22 @@ use std::sync::Arc;
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::gateway_api::references::ParentReference;
 use gateway_api::kubernetes::metadata::ObjectKey;
-use gateway_api::raw_object::{RawKind, RawObject, Target, TargetKind};
+use gateway_api::raw_object::{PolicyTarget, RawKind, RawObject, TargetKind};
 use gateway_ir::destination::{BackendCluster, DestinationSetting};
 use gateway_ir::metadata::ResourceMetadata;
 use serde_json::Value;
 
 use crate::decision::{Layer4Route, ListenerDecision, ListenerOutcome, ParentDecision, ParentOutcome};
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 use crate::fleets::fleet::GatewayContext;
-use crate::policies::attachment::applied::{Applied, is_merged, note};
+use crate::policies::attachment::applied::{AppliedPolicy, is_merged, record_in_metadata};
 use crate::policies::attachment::apply::apply;
-use crate::policies::attachment::attached::{Attached, attached_by_name, refusal, winner};
+use crate::policies::attachment::attached::{AttachedPolicy, attached_by_name, attachment_fault, winner};
 use crate::policies::attachment::decision::{PolicyDecision, reason};
 use crate::policies::attachment::deprecated;
-use crate::policies::attachment::source::Place;
+use crate::policies::attachment::source::PolicyContext;
 use crate::policies::attachment::spec::fault;
-use crate::policies::backend_traffic::effect::{ROUTE_FIELDS, spares_clusters};
+use crate::policies::backend_traffic::effect::{ROUTE_FIELDS, is_route_only_fault};
 
 const KIND: RawKind = RawKind::BackendTrafficPolicy;
 
@@ -30,18 +30,18 @@ const NESTED_ROUTE_FIELDS: &[&str] =
     &["loadBalancer.consistentHash", "timeout.http.requestTimeout", "timeout.http.streamIdleTimeout"];
 
 /// Applies the policy on the backend of `cluster`, merged with the Gateway's, if there is a valid one.
-pub(crate) fn put_on(view: &View<'_>, gateway: &GatewayContext, cluster: &mut BackendCluster) {
+pub(crate) fn apply_to_cluster(view: &TrackedResources<'_>, gateway: &GatewayContext, cluster: &mut BackendCluster) {
     let attached = cluster.metadata.as_deref().map(|backend| attached(view, backend)).unwrap_or_default();
     let Some(policy) = winner(&attached, KIND, None) else { return };
     let applied = merged(view, gateway, policy);
     if applied.faults.is_empty() {
-        applied.put_on_cluster(cluster);
-        note(&policy.id, &mut cluster.metadata);
+        applied.apply_to_cluster(cluster);
+        record_in_metadata(&policy.id, &mut cluster.metadata);
     }
 }
 
 /// The BackendTrafficPolicies on a backend, oldest first.
-fn attached<'a>(view: &View<'a>, backend: &ResourceMetadata) -> Vec<Attached<'a>> {
+fn attached<'a>(view: &TrackedResources<'a>, backend: &ResourceMetadata) -> Vec<AttachedPolicy<'a>> {
     let mut kinds = [TargetKind::Service, TargetKind::ServiceImport, TargetKind::Backend].into_iter();
     let Some(kind) = kinds.find(|kind| kind.names().1 == backend.kind) else { return Vec::new() };
     let mut attached = attached_by_name(view, kind, &ObjectKey::new(&backend.namespace, &backend.name));
@@ -55,10 +55,10 @@ fn attached<'a>(view: &View<'a>, backend: &ResourceMetadata) -> Vec<Attached<'a>
 }
 
 /// A policy on a backend, merged with the one on the whole Gateway. Faults of that one's route settings are left out.
-fn merged(view: &View<'_>, gateway: &GatewayContext, policy: &RawObject) -> Applied {
+fn merged(view: &TrackedResources<'_>, gateway: &GatewayContext, policy: &RawObject) -> AppliedPolicy {
     let above = gateway.traffic.as_ref().map(|above| &*above.policy);
-    let mut applied = apply(view, Place::of(Some(gateway), false), policy, above);
-    applied.faults.retain(|fault| !spares_clusters(fault));
+    let mut applied = apply(view, PolicyContext::of(Some(gateway), false), policy, above);
+    applied.faults.retain(|fault| !is_route_only_fault(fault));
     for field in ROUTE_FIELDS.iter().chain(NESTED_ROUTE_FIELDS) {
         if field.split('.').try_fold(&policy.spec, Value::get).is_some() {
             let message = "applies to routes, not to backends: move it to a policy on a route or Gateway";
@@ -73,7 +73,7 @@ fn merged(view: &View<'_>, gateway: &GatewayContext, policy: &RawObject) -> Appl
 }
 
 /// The decisions about the backends of a route under `parents`.
-pub(crate) fn decisions(view: &View<'_>, parents: &[ParentDecision], is_http: bool) -> Vec<PolicyDecision> {
+pub(crate) fn decisions(view: &TrackedResources<'_>, parents: &[ParentDecision], is_http: bool) -> Vec<PolicyDecision> {
     let mut decisions = Vec::new();
     for parent in parents {
         let ParentOutcome::Ours { gateway, listeners, .. } = &parent.outcome else { continue };
@@ -86,11 +86,11 @@ pub(crate) fn decisions(view: &View<'_>, parents: &[ParentDecision], is_http: bo
                 let Some(backend) = setting.metadata.as_deref() else { continue };
                 if !seen.contains(&(backend, is_shared)) {
                     seen.push((backend, is_shared));
-                    decisions.extend(of_backend(view, gateway, setting, is_shared, is_http));
+                    decisions.extend(backend_decisions(view, gateway, setting, is_shared, is_http));
                 }
             }
             if is_http {
-                decisions.extend(of_http3(gateway, parent, listener));
+                decisions.extend(http3_decisions(gateway, parent, listener));
             }
         }
     }
@@ -118,8 +118,8 @@ fn own_settings(listener: &ListenerDecision) -> impl Iterator<Item = &Destinatio
 }
 
 /// The decision for each policy on the backend of `setting`.
-fn of_backend(
-    view: &View<'_>,
+fn backend_decisions(
+    view: &TrackedResources<'_>,
     gateway: &GatewayContext,
     setting: &DestinationSetting,
     is_shared: bool,
@@ -127,14 +127,14 @@ fn of_backend(
 ) -> Vec<PolicyDecision> {
     let Some(backend) = setting.metadata.as_deref() else { return Vec::new() };
     let attached = attached(view, backend);
-    let decide = |(index, Attached { policy, section }): (usize, &Attached<'_>)| {
+    let decide = |(index, AttachedPolicy { policy, section }): (usize, &AttachedPolicy<'_>)| {
         let mut decision = PolicyDecision::accepted(policy.id.clone(), gateway.parent().ancestor(None));
-        let target = in_words(backend);
+        let target = display_name(backend);
         let of_section = section.map(|_| {
             let message = format!("a policy applies to all ports of {target}: remove sectionName");
             fault(FieldPath::field("targetRefs"), message)
         });
-        if let Some(refusal) = of_section.or_else(|| refusal(&attached, index, |_| true, &target)) {
+        if let Some(refusal) = of_section.or_else(|| attachment_fault(&attached, index, |_| true, &target)) {
             decision.faults.push(refusal);
             return decision;
         }
@@ -159,7 +159,11 @@ fn of_backend(
 }
 
 /// The warnings for the policies with `http3` that apply to a route's rules at `listener`.
-fn of_http3(gateway: &GatewayContext, parent: &ParentDecision, listener: &ListenerDecision) -> Vec<PolicyDecision> {
+fn http3_decisions(
+    gateway: &GatewayContext,
+    parent: &ParentDecision,
+    listener: &ListenerDecision,
+) -> Vec<PolicyDecision> {
     let ListenerOutcome::Attached { routes, .. } = &listener.outcome else { return Vec::new() };
     let mut decisions = Vec::new();
     for (rule, policies) in listener.policies.iter().enumerate() {
@@ -184,7 +188,7 @@ fn of_http3(gateway: &GatewayContext, parent: &ParentDecision, listener: &Listen
 
 /// The ancestor at which the status of `applied` is reported, for a route under `parent` at `listener`.
 fn ancestor_of(
-    applied: &Applied,
+    applied: &AppliedPolicy,
     gateway: &GatewayContext,
     parent: &ParentDecision,
     listener: &ListenerDecision,
@@ -194,7 +198,7 @@ fn ancestor_of(
         return Some(context.parent.ancestor(parent.parent.section_name.as_deref()));
     };
     let is_on_listener = above.policy.targets.iter().any(|target| {
-        matches!(target, Target::Named { name, section: Some(section), .. }
+        matches!(target, PolicyTarget::Named { name, section: Some(section), .. }
             if *name == context.parent.key.name && **section == *listener.listener)
     });
     Some(if is_on_listener {
@@ -208,7 +212,7 @@ fn ancestor_of(
 
 /// The warning for a backend that doesn't get HTTP/3, or gets it without its ALPN setting.
 fn http3_warning(setting: &DestinationSetting) -> Option<Diagnostic> {
-    let backend = in_words(setting.metadata.as_deref()?);
+    let backend = display_name(setting.metadata.as_deref()?);
     let message = match setting.http3_obstacle() {
         Some(why) => format!("HTTP/3 is off for the cluster of {backend}, because {why}"),
         None if setting.tls.as_ref()?.tls.alpn_protocols.is_some() => {
@@ -220,6 +224,6 @@ fn http3_warning(setting: &DestinationSetting) -> Option<Diagnostic> {
 }
 
 /// `Service shop/cart`.
-fn in_words(backend: &ResourceMetadata) -> String {
+fn display_name(backend: &ResourceMetadata) -> String {
     format!("{} {}/{}", backend.kind, backend.namespace, backend.name)
 }

@@ -5,17 +5,17 @@ use std::sync::Arc;
 use gateway_api::config::Config;
 use gateway_api::raw_object::RawKind;
 
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 use crate::fleets::fleet::ListenerContext;
 use crate::listeners::candidate::GatewayInput;
 use crate::listeners::parents::ListenerParent;
 use crate::parent::ParentKind;
-use crate::policies::attachment::applied::{InheritedPolicy, KINDS, shapes_clusters};
+use crate::policies::attachment::applied::{InheritedPolicy, KINDS, has_cluster_settings};
 use crate::policies::attachment::apply::apply;
-use crate::policies::attachment::attached::{Attached, refusal, winner};
+use crate::policies::attachment::attached::{AttachedPolicy, attachment_fault, winner};
 use crate::policies::attachment::decision::PolicyDecision;
 use crate::policies::attachment::deprecated;
-use crate::policies::attachment::source::Place;
+use crate::policies::attachment::source::PolicyContext;
 use crate::policies::security;
 
 /// The route-level policies attached to one Gateway or ListenerSet.
@@ -23,34 +23,34 @@ use crate::policies::security;
 pub(crate) struct ListenerPolicies<'p, 'a> {
     pub(crate) parent: &'p ListenerParent<'a>,
     /// The winning policies, each with its section.
-    above: Vec<(Option<&'a str>, InheritedPolicy)>,
+    inherited: Vec<(Option<&'a str>, InheritedPolicy)>,
 }
 
 impl<'p, 'a> ListenerPolicies<'p, 'a> {
     /// Translates them for the Gateway that they, or their ListenerSet, are attached to.
-    pub(crate) fn new(view: &View<'_>, parent: &'p ListenerParent<'a>, input: &GatewayInput<'_>) -> Self {
+    pub(crate) fn new(view: &TrackedResources<'_>, parent: &'p ListenerParent<'a>, input: &GatewayInput<'_>) -> Self {
         let attached = &parent.attached;
-        let counts = |it: &&Attached<'_>| {
+        let is_winner = |it: &&AttachedPolicy<'_>| {
             let kind = it.policy.id.kind;
             KINDS.contains(&kind) && winner(attached, kind, it.section).is_some_and(|first| first.id == it.policy.id)
         };
-        let above = attached.iter().filter(counts).map(|it| {
+        let above = attached.iter().filter(is_winner).map(|it| {
             // A policy for one TLS, TCP or UDP listener has no HTTP route that could enforce its authentication.
-            let below_http = it.section.is_some_and(|section| parent.is_below_http(section))
+            let is_layer4 = it.section.is_some_and(|section| parent.is_layer4_listener(section))
                 && security::protects_requests(it.policy);
-            let place = Place { gateway: Some(input.gateway), envoy_proxy: input.envoy_proxy, below_http };
+            let place = PolicyContext { gateway: Some(input.gateway), envoy_proxy: input.envoy_proxy, is_layer4 };
             let applied = Arc::new(apply(view, place, it.policy, None));
             (it.section, InheritedPolicy { policy: Arc::clone(it.policy), applied })
         });
-        Self { parent, above: above.collect() }
+        Self { parent, inherited: above.collect() }
     }
 
     /// The policies that the routes of `listener` inherit. For each kind: the policy on the listener, else the one on
     /// its whole parent, else (for a ListenerSet) the one on the whole Gateway.
-    pub(crate) fn above(&self, listener: &str, gateway: Option<&Self>) -> Vec<InheritedPolicy> {
+    pub(crate) fn inherited(&self, listener: &str, gateway: Option<&Self>) -> Vec<InheritedPolicy> {
         let one = |kind: RawKind| {
             let at = |place: &Self, section: Option<&str>| {
-                place.above.iter().find(|(there, above)| *there == section && above.policy.id.kind == kind).cloned()
+                place.inherited.iter().find(|(there, above)| *there == section && above.policy.id.kind == kind).cloned()
             };
             let found = at(self, Some(listener)).or_else(|| at(self, None)).or_else(|| at(gateway?, None));
             found.map(|(_, above)| above)
@@ -60,19 +60,19 @@ impl<'p, 'a> ListenerPolicies<'p, 'a> {
 
     /// The BackendTrafficPolicy on the Gateway as a whole.
     pub(crate) fn traffic(&self) -> Option<InheritedPolicy> {
-        let mut whole = self.above.iter().filter(|(place, _)| place.is_none()).map(|(_, above)| above);
+        let mut whole = self.inherited.iter().filter(|(place, _)| place.is_none()).map(|(_, above)| above);
         whole.find(|above| above.policy.id.kind == RawKind::BackendTrafficPolicy).cloned()
     }
 
     /// Whether a policy on `listener`, or on its ListenerSet, has cluster settings, so that its clusters differ from
     /// the Gateway-wide ones.
-    pub(crate) fn shape_clusters_of(&self, listener: &str, config: &Config) -> bool {
+    pub(crate) fn has_cluster_settings_for(&self, listener: &str, config: &Config) -> bool {
         let of_set = self.parent.name.kind == ParentKind::ListenerSet;
         let on = |kind: RawKind| {
             let own = winner(&self.parent.attached, kind, Some(listener));
             own.or_else(|| winner(&self.parent.attached, kind, None).filter(|_| of_set))
         };
-        on(RawKind::BackendTrafficPolicy).is_some_and(|policy| shapes_clusters(policy))
+        on(RawKind::BackendTrafficPolicy).is_some_and(|policy| has_cluster_settings(policy))
             || !config.http1_for_clients_only
                 && on(RawKind::ClientTrafficPolicy).is_some_and(|policy| policy.spec.get("http1").is_some())
     }
@@ -82,13 +82,14 @@ impl<'p, 'a> ListenerPolicies<'p, 'a> {
     pub(crate) fn decisions(&self, listeners: &[ListenerContext]) -> impl Iterator<Item = PolicyDecision> {
         let ListenerParent { name: parent, attached, .. } = self.parent;
         let of_routes = attached.iter().enumerate().filter(|(_, it)| KINDS.contains(&it.policy.id.kind));
-        of_routes.map(move |(index, Attached { policy, section })| {
+        of_routes.map(move |(index, AttachedPolicy { policy, section })| {
             let mut decision = PolicyDecision::accepted(policy.id.clone(), parent.ancestor(*section));
-            match refusal(attached, index, |section| self.parent.has_listener(section), &parent.to_string()) {
+            match attachment_fault(attached, index, |section| self.parent.has_listener(section), &parent.to_string()) {
                 Some(refusal) => decision.faults.push(refusal),
                 None => {
                     decision.warnings = deprecated::warnings(policy);
-                    let own = self.above.iter().find(|(place, above)| place == section && above.policy.id == policy.id);
+                    let own =
+                        self.inherited.iter().find(|(place, above)| place == section && above.policy.id == policy.id);
                     if let Some((_, InheritedPolicy { applied, .. })) = own {
                         let covers = |it: &&ListenerContext| {
                             let own = it.parent == *parent;

@@ -11,42 +11,42 @@ use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::{RawKind, RawObject, TargetKind};
 
 use crate::decision::{ClosedRule, ParentDecision, ParentOutcome, RouteKind};
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 use crate::fleets::fleet::{GatewayContext, ListenerContext};
 use crate::parent::{Parent, ParentKind};
-use crate::policies::attachment::applied::{Applied, KINDS, is_merged};
+use crate::policies::attachment::applied::{AppliedPolicy, KINDS, is_merged};
 use crate::policies::attachment::apply::apply;
-use crate::policies::attachment::attached::{Attached, Holder, attached, refusal, winner};
+use crate::policies::attachment::attached::{AttachedPolicy, TargetObject, attached, attachment_fault, winner};
 use crate::policies::attachment::decision::{PolicyDecision, reason};
 use crate::policies::attachment::deprecated;
-use crate::policies::attachment::source::Place;
-use crate::policies::enforcement::{Closing, Covered, closings};
+use crate::policies::attachment::source::PolicyContext;
+use crate::policies::enforcement::{FailClosedCause, FailClosedScope, unknown_field_causes};
 use crate::policies::routing::{Routing, routing_type};
 
 /// The policies on one route.
 #[derive(Debug)]
 pub struct RoutePolicies<'v, 'a> {
-    view: &'v View<'a>,
+    view: &'v TrackedResources<'a>,
     kind: RouteKind,
     key: &'v ObjectKey,
-    attached: Vec<Attached<'a>>,
+    attached: Vec<AttachedPolicy<'a>>,
     /// Cache of translated policies: most rules and listeners share the same ones.
-    applied: RefCell<Vec<(Option<ObjectKey>, Arc<Applied>)>>,
+    applied: RefCell<Vec<(Option<ObjectKey>, Arc<AppliedPolicy>)>>,
 }
 
 /// The effect of a route's policies on its rules at one listener.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct AtListener {
+pub struct PoliciesAtListener {
     /// The policies that apply to each rule; empty if no rule has any.
-    pub rules: Vec<Vec<Arc<Applied>>>,
+    pub rules: Vec<Vec<Arc<AppliedPolicy>>>,
     /// The rules that are closed, in order.
     pub closed: Vec<ClosedRule>,
 }
 
 impl<'v, 'a> RoutePolicies<'v, 'a> {
     /// Looks up the policies attached to the route.
-    pub fn find(view: &'v View<'a>, kind: RouteKind, key: &'v ObjectKey, labels: &Labels) -> Self {
-        let attached = attached(view, Holder { kind: target_kind(kind), key, labels });
+    pub fn find(view: &'v TrackedResources<'a>, kind: RouteKind, key: &'v ObjectKey, labels: &Labels) -> Self {
+        let attached = attached(view, TargetObject { kind: target_kind(kind), key, labels });
         Self { view, kind, key, attached, applied: RefCell::default() }
     }
 
@@ -56,27 +56,29 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
         names: &[Option<&str>],
         gateway: Option<&GatewayContext>,
         listener: &ListenerContext,
-    ) -> AtListener {
+    ) -> PoliciesAtListener {
         if self.attached.is_empty() && listener.closing_routes.is_empty() && listener.above.is_empty() {
-            return AtListener::default();
+            return PoliciesAtListener::default();
         }
-        let rules: Vec<Vec<Arc<Applied>>> = names.iter().map(|name| self.counting(*name, gateway, listener)).collect();
+        let rules: Vec<Vec<Arc<AppliedPolicy>>> =
+            names.iter().map(|name| self.effective_policies(*name, gateway, listener)).collect();
         let closed = names.iter().zip(&rules).enumerate().filter_map(|(rule, (name, applied))| {
-            let because =
-                self.closing(*name, applied, listener).or_else(|| self.closing_of_udp(applied, gateway, listener))?;
+            let because = self
+                .fail_closed_cause(*name, applied, listener)
+                .or_else(|| self.udp_fail_closed_cause(applied, gateway, listener))?;
             Some(ClosedRule { rule, because })
         });
-        AtListener { closed: closed.collect(), rules }
+        PoliciesAtListener { closed: closed.collect(), rules }
     }
 
     /// The policies that apply to the rule `name`: the most specific of each kind. For non-HTTP routes, the listener's
     /// policies fill in unset fields.
-    fn counting(
+    fn effective_policies(
         &self,
         name: Option<&str>,
         gateway: Option<&GatewayContext>,
         listener: &ListenerContext,
-    ) -> Vec<Arc<Applied>> {
+    ) -> Vec<Arc<AppliedPolicy>> {
         let one = |kind: RawKind| {
             let above = listener.above.iter().find(|above| above.policy.id.kind == kind);
             let own = name.and_then(|name| winner(&self.attached, kind, Some(name)));
@@ -87,23 +89,23 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
                 None => above.map(|above| Arc::clone(&above.applied)),
             }
         };
-        let mut counting: Vec<Arc<Applied>> = KINDS.into_iter().filter_map(one).collect();
+        let mut effective: Vec<Arc<AppliedPolicy>> = KINDS.into_iter().filter_map(one).collect();
         if self.kind.is_http() {
             let whole = gateway.and_then(|gateway| gateway.traffic.as_ref());
             let above = || listener.above.iter().chain(whole).map(|above| &above.applied);
-            let instead = |closed: &Arc<Applied>| {
+            let instead = |closed: &Arc<AppliedPolicy>| {
                 let mut others =
                     above().filter(|it| it.policy.kind == closed.policy.kind && it.policy != closed.policy);
                 others.find(|it| !it.falls_back_to_parent()).map(Arc::clone)
             };
-            let instead: Vec<_> = counting.iter().filter(|it| it.falls_back_to_parent()).filter_map(instead).collect();
-            counting.extend(instead);
+            let instead: Vec<_> = effective.iter().filter(|it| it.falls_back_to_parent()).filter_map(instead).collect();
+            effective.extend(instead);
         } else {
-            let rest = listener.above.iter().filter(|above| !counting.iter().any(|it| it.policy == above.policy.id));
-            let rest: Vec<Arc<Applied>> = rest.map(|above| Arc::clone(&above.applied)).collect();
-            counting.extend(rest);
+            let rest = listener.above.iter().filter(|above| !effective.iter().any(|it| it.policy == above.policy.id));
+            let rest: Vec<Arc<AppliedPolicy>> = rest.map(|above| Arc::clone(&above.applied)).collect();
+            effective.extend(rest);
         }
-        counting
+        effective
     }
 
     /// The `routingType` that policies set under `parent`, at `section` if the route names one.
@@ -138,66 +140,78 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
             return None;
         }
         let set = self.view.listener_sets_of(&gateway.gateway.key()).into_iter().find(|set| set.key() == parent.key)?;
-        let holder = Holder { kind: TargetKind::ListenerSet, key: &parent.key, labels: &set.metadata.labels };
+        let holder = TargetObject { kind: TargetKind::ListenerSet, key: &parent.key, labels: &set.metadata.labels };
         routing_type(winner(&attached(self.view, holder), RawKind::BackendTrafficPolicy, None)?)
     }
 
     /// Translates a policy merged with its parent policy, cached per Gateway.
-    fn apply(&self, gateway: Option<&GatewayContext>, policy: &RawObject, above: Option<&RawObject>) -> Arc<Applied> {
+    fn apply(
+        &self,
+        gateway: Option<&GatewayContext>,
+        policy: &RawObject,
+        above: Option<&RawObject>,
+    ) -> Arc<AppliedPolicy> {
         let place = gateway.map(|context| context.gateway.key());
         let mut applied = self.applied.borrow_mut();
-        let known = applied.iter().find(|(of, it)| {
+        let cached = applied.iter().find(|(of, it)| {
             *of == place && it.policy == policy.id && it.merged_with.as_ref() == above.map(|it| &it.id)
         });
-        if let Some((_, known)) = known {
-            return Arc::clone(known);
+        if let Some((_, cached)) = cached {
+            return Arc::clone(cached);
         }
-        let new = Arc::new(apply(self.view, Place::of(gateway, !self.kind.is_http()), policy, above));
+        let new = Arc::new(apply(self.view, PolicyContext::of(gateway, !self.kind.is_http()), policy, above));
         applied.push((place, Arc::clone(&new)));
         new
     }
 
     /// Why the rule `name` is closed, if it is.
-    fn closing(&self, name: Option<&str>, applied: &[Arc<Applied>], listener: &ListenerContext) -> Option<Closing> {
+    fn fail_closed_cause(
+        &self,
+        name: Option<&str>,
+        applied: &[Arc<AppliedPolicy>],
+        listener: &ListenerContext,
+    ) -> Option<FailClosedCause> {
         if !self.kind.is_http() {
-            return self.closing_below_http(name, applied, listener);
+            return self.layer4_fail_closed_cause(name, applied, listener);
         }
         // A closing of the whole listener takes precedence.
         let of_listener = listener.closing_routes.first();
-        of_listener.cloned().or_else(|| applied.iter().find_map(|applied| applied.closing_at(&listener.geo_ip)))
+        of_listener
+            .cloned()
+            .or_else(|| applied.iter().find_map(|applied| applied.fail_closed_cause_at(&listener.geo_ip)))
     }
 
     /// For non-HTTP routes, any policy can close the rule. A listener's policies do so only if their closing isn't
     /// limited to HTTP.
-    fn closing_below_http(
+    fn layer4_fail_closed_cause(
         &self,
         name: Option<&str>,
-        applied: &[Arc<Applied>],
+        applied: &[Arc<AppliedPolicy>],
         listener: &ListenerContext,
-    ) -> Option<Closing> {
+    ) -> Option<FailClosedCause> {
         let covers = |section: Option<&str>| section.is_none() || section == name;
-        let own = self.attached.iter().filter(|it| covers(it.section)).flat_map(|it| closings(it.policy));
+        let own = self.attached.iter().filter(|it| covers(it.section)).flat_map(|it| unknown_field_causes(it.policy));
         let above = applied.iter().filter_map(|applied| applied.closing.clone());
         let above = above.chain(listener.closing_routes.iter().cloned());
-        own.chain(above.filter(|closing| closing.covered == Covered::Routes)).next()
+        own.chain(above.filter(|closing| closing.covered == FailClosedScope::Routes)).next()
     }
 
     /// Closes a UDP route whose authorization rules are inherited, unless the conventions apply those to UDP.
-    fn closing_of_udp(
+    fn udp_fail_closed_cause(
         &self,
-        applied: &[Arc<Applied>],
+        applied: &[Arc<AppliedPolicy>],
         gateway: Option<&GatewayContext>,
         listener: &ListenerContext,
-    ) -> Option<Closing> {
+    ) -> Option<FailClosedCause> {
         let mut of_udp = applied.iter().filter(|_| self.kind == RouteKind::Udp);
         // The first policy with rules is the one that is enforced.
-        let (first, closing) = of_udp.find_map(|it| Some((it, it.closing_of_datagrams()?)))?;
+        let (first, closing) = of_udp.find_map(|it| Some((it, it.udp_fail_closed_cause()?)))?;
         let is_inherited = listener.above.iter().any(|above| Arc::ptr_eq(&above.applied, first));
         (is_inherited && !self.conventions(gateway).gateway_policies_cover_udp).then_some(closing)
     }
 
     fn conventions(&self, gateway: Option<&GatewayContext>) -> Conventions {
-        let place = Place::of(gateway, !self.kind.is_http());
+        let place = PolicyContext::of(gateway, !self.kind.is_http());
         self.view.conventions(place.gateway, place.envoy_proxy)
     }
 
@@ -211,12 +225,13 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
     ) -> Vec<PolicyDecision> {
         let mut decisions = Vec::new();
         let of_routes = self.attached.iter().enumerate().filter(|(_, it)| KINDS.contains(&it.policy.id.kind));
-        for (index, Attached { policy, section }) in of_routes {
-            let is_there = |section: &str| names.contains(&Some(section));
+        for (index, AttachedPolicy { policy, section }) in of_routes {
+            let has_section = |section: &str| names.contains(&Some(section));
             let target = format!("{} {}", self.kind.kind(), self.key);
-            let refusal = refusal(&self.attached, index, is_there, &target);
-            let counts_for_all = refusal.is_none() && section.is_none();
-            let overridden = counts_for_all.then(|| self.overriding(policy.id.kind, &is_there)).flatten();
+            let refusal = attachment_fault(&self.attached, index, has_section, &target);
+            let applies_to_all_rules = refusal.is_none() && section.is_none();
+            let overridden =
+                applies_to_all_rules.then(|| self.overridden_message(policy.id.kind, &has_section)).flatten();
             for parent in parents {
                 let ParentOutcome::Ours { parent: named, gateway, listeners: met, .. } = &parent.outcome else {
                     continue;
@@ -288,9 +303,9 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
     }
 
     /// A message naming the rules that have their own policy of `kind`.
-    fn overriding(&self, kind: RawKind, is_there: &impl Fn(&str) -> bool) -> Option<String> {
+    fn overridden_message(&self, kind: RawKind, has_section: &impl Fn(&str) -> bool) -> Option<String> {
         let own = self.attached.iter().filter(|it| it.policy.id.kind == kind).filter_map(|it| it.section);
-        let own: Vec<&str> = own.filter(|section| is_there(section)).collect();
+        let own: Vec<&str> = own.filter(|section| has_section(section)).collect();
         (!own.is_empty()).then(|| format!("rules {} have their own policies", own.join(", ")))
     }
 }

@@ -7,48 +7,48 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::fleets::fleet::GatewayContext;
-use crate::policies::attachment::spec::Spec;
+use crate::policies::attachment::spec::ParsedSpec;
 
 /// The Gateway that a policy is translated for, which determines how backends are resolved.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Place<'p> {
+pub(crate) struct PolicyContext<'p> {
     /// The Gateway; `None` if only faults are needed.
     pub(crate) gateway: Option<&'p Gateway>,
     /// Its effective EnvoyProxy.
     pub(crate) envoy_proxy: Option<&'p EnvoyProxy>,
     /// Whether it is for a TLS, TCP or UDP route.
-    pub(crate) below_http: bool,
+    pub(crate) is_layer4: bool,
 }
 
-impl<'p> Place<'p> {
+impl<'p> PolicyContext<'p> {
     /// The place for a Gateway's route-facing context.
-    pub(crate) fn of(context: Option<&'p GatewayContext>, below_http: bool) -> Self {
+    pub(crate) fn of(context: Option<&'p GatewayContext>, is_layer4: bool) -> Self {
         Self {
             gateway: context.map(|context| &*context.gateway),
             envoy_proxy: context.and_then(|context| context.envoy_proxy.as_deref()),
-            below_http,
+            is_layer4,
         }
     }
 }
 
 /// A policy to be applied.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Source<'s> {
+pub(crate) struct PolicySource<'s> {
     /// The policy.
     pub(crate) policy: &'s RawObject,
     /// The closest parent policy, if the two are merged.
-    pub(crate) above: Option<&'s RawObject>,
+    pub(crate) parent_policy: Option<&'s RawObject>,
     /// The merged spec.
     pub(crate) spec: &'s Value,
     /// The Gateway it is translated for.
-    pub(crate) place: Place<'s>,
+    pub(crate) context: PolicyContext<'s>,
 }
 
-impl<'s> Source<'s> {
+impl<'s> PolicySource<'s> {
     /// Parses the merged spec.
-    pub(crate) fn read<T: DeserializeOwned + Default>(&self) -> Spec<T> {
-        let above = self.above.map_or(&[][..], |above| &above.refusals);
-        Spec::read(self.spec).refused(above).refused(&self.policy.refusals)
+    pub(crate) fn read<T: DeserializeOwned + Default>(&self) -> ParsedSpec<T> {
+        let above = self.parent_policy.map_or(&[][..], |above| &above.refusals);
+        ParsedSpec::read(self.spec).with_validation_errors(above).with_validation_errors(&self.policy.refusals)
     }
 
     /// The policy that set `field` of the spec (e.g. `oidc/provider`). References in that field resolve from that
@@ -60,6 +60,6 @@ impl<'s> Source<'s> {
     /// Like `owner`, for a field that has several alternative forms.
     pub(crate) fn owner_of_any(&self, fields: &[&str]) -> &'s RawObject {
         let has = |field: &&str| self.policy.spec.pointer(&format!("/{field}")).is_some();
-        if fields.iter().any(has) { self.policy } else { self.above.unwrap_or(self.policy) }
+        if fields.iter().any(has) { self.policy } else { self.parent_policy.unwrap_or(self.policy) }
     }
 }

@@ -2,10 +2,10 @@
 //! fields.
 
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
-use gateway_api::kubernetes::metadata::Refusal;
+use gateway_api::kubernetes::metadata::AdmissionError;
 use gateway_api::raw_object::RawObject;
 use gateway_documents::field_path::Step;
-use gateway_documents::reading::read_noting;
+use gateway_documents::reading::read_with_unknown_fields;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -13,37 +13,37 @@ use serde_json::Value;
 pub const INVALID: &str = "Invalid";
 
 /// How many unparsable fields are reported before the whole policy is given up on.
-const MOST_FAULTS: usize = 32;
+const MAX_FAULTS: usize = 32;
 
 /// The `spec` of a policy, or the merged spec of several.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Spec<T> {
+pub struct ParsedSpec<T> {
     /// The fields that could be parsed.
     pub value: T,
     /// Unparsable and unknown fields, which can't be enforced.
     pub faults: Vec<Diagnostic>,
 }
 
-impl<T: DeserializeOwned + Default> Spec<T> {
+impl<T: DeserializeOwned + Default> ParsedSpec<T> {
     /// Parses a policy's spec. Validation errors that an API server would reject it for are faults too.
     pub fn of(policy: &RawObject) -> Self {
-        Self::read(&policy.spec).refused(&policy.refusals)
+        Self::read(&policy.spec).with_validation_errors(&policy.refusals)
     }
 
     /// Adds these validation errors. Their messages are better, so they replace our faults about the same field.
     #[must_use]
-    pub(super) fn refused(mut self, refusals: &[Refusal]) -> Self {
+    pub(super) fn with_validation_errors(mut self, refusals: &[AdmissionError]) -> Self {
         self.faults.retain(|fault| refusals.iter().all(|refusal| refusal.path != fault.path.to_string()));
-        self.faults.splice(0..0, refusals.iter().map(refused));
+        self.faults.splice(0..0, refusals.iter().map(validation_fault));
         self
     }
 
     /// Parses a raw spec.
-    pub fn read(written: &Value) -> Self {
-        let mut written = written.clone();
+    pub fn read(raw: &Value) -> Self {
+        let mut raw = raw.clone();
         let mut faults = Vec::new();
-        while faults.len() < MOST_FAULTS {
-            let (result, unknown) = read_noting::<T>(&written);
+        while faults.len() < MAX_FAULTS {
+            let (result, unknown) = read_with_unknown_fields::<T>(&raw);
             match result {
                 Ok(value) => {
                     faults.extend(unknown.into_iter().map(|path| fault(path, "is an unknown field".to_owned())));
@@ -51,7 +51,7 @@ impl<T: DeserializeOwned + Default> Spec<T> {
                 }
                 Err(misfit) => {
                     faults.push(fault(misfit.path(), format!("can't be read: {}", misfit.message())));
-                    if !forget(&mut written, &misfit.path()) {
+                    if !remove_field(&mut raw, &misfit.path()) {
                         break;
                     }
                 }
@@ -62,8 +62,8 @@ impl<T: DeserializeOwned + Default> Spec<T> {
 }
 
 /// Converts an API server validation error into a fault of the policy.
-pub(in crate::policies) fn refused(refusal: &Refusal) -> Diagnostic {
-    let Refusal { path, message } = refusal;
+pub(in crate::policies) fn validation_fault(refusal: &AdmissionError) -> Diagnostic {
+    let AdmissionError { path, message } = refusal;
     Diagnostic::new(FieldPath::field(path.as_str()), INVALID, message.as_str())
 }
 
@@ -73,7 +73,7 @@ pub(in crate::policies) fn fault(path: FieldPath, message: String) -> Diagnostic
 }
 
 /// Removes the field or item at `path`; returns whether it existed.
-fn forget(value: &mut Value, path: &FieldPath) -> bool {
+fn remove_field(value: &mut Value, path: &FieldPath) -> bool {
     let Some((last, parent)) = path.split_last() else { return false };
     match (parent.get_mut(value), last) {
         (Some(Value::Object(fields)), Step::Field(name)) => fields.shift_remove(name).is_some(),
@@ -93,8 +93,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_field_that_cant_be_read_takes_no_other_with_it() {
-        let Spec { value, faults } = Spec::<ClientTrafficPolicySpec>::read(&json!({
+    fn unparsable_policy_field_is_reported_and_other_fields_are_kept() {
+        let ParsedSpec { value, faults } = ParsedSpec::<ClientTrafficPolicySpec>::read(&json!({
             "timeout": {"http": {"idleTimeout": "5sec", "requestReceivedTimeout": "5s"}},
             "path": {"disableMergeSlashes": true},
             "tls": {"alpn": []},

@@ -6,9 +6,9 @@ use gateway_api::backend_traffic_policy::bandwidth_limit::{
 };
 use gateway_ir::traffic::bandwidth_limit::{BandwidthLimit, BandwidthLimitConfig, BandwidthLimitResponseTrailers};
 
-use crate::policies::cluster_settings::Faults;
+use crate::policies::cluster_settings::FaultCollector;
 
-pub(super) fn bandwidth_limit(spec: &BandwidthLimitSpec, faults: &mut Faults<'_>) -> BandwidthLimit {
+pub(super) fn bandwidth_limit(spec: &BandwidthLimitSpec, faults: &mut FaultCollector<'_>) -> BandwidthLimit {
     let BandwidthLimitSpec { request, response } = spec;
     BandwidthLimit {
         request: request.as_ref().map(|BandwidthLimitRequestConfig { limit }| BandwidthLimitConfig {
@@ -26,7 +26,7 @@ pub(super) fn bandwidth_limit(spec: &BandwidthLimitSpec, faults: &mut Faults<'_>
     }
 }
 
-fn kibps(direction: &str, limit: &BandwidthLimitValue, faults: &mut Faults<'_>) -> u64 {
+fn kibps(direction: &str, limit: &BandwidthLimitValue, faults: &mut FaultCollector<'_>) -> u64 {
     let BandwidthLimitValue { value, unit } = limit;
     let seconds = match unit {
         BandwidthLimitUnit::Second => 1,
@@ -36,7 +36,7 @@ fn kibps(direction: &str, limit: &BandwidthLimitValue, faults: &mut Faults<'_>) 
     let kibps = value.whole().and_then(|bytes| u64::try_from(bytes).ok()).map(|bytes| bytes / (seconds * 1024));
     kibps.filter(|kibps| *kibps > 0).unwrap_or_else(|| {
         let message = format!("{value} per {} must be at least 1Ki per second", unit.as_str().to_lowercase());
-        faults.refuse(&["bandwidthLimit", direction, "limit", "value"], message);
+        faults.reject(&["bandwidthLimit", direction, "limit", "value"], message);
         0
     })
 }

@@ -31,7 +31,7 @@ pub(in crate::policies) const ROUTE_FIELDS: &[&str] = &[
 ];
 
 /// Whether a fault leaves the policy's cluster settings usable.
-pub(in crate::policies) fn spares_clusters(fault: &Diagnostic) -> bool {
+pub(in crate::policies) fn is_route_only_fault(fault: &Diagnostic) -> bool {
     fault.path.to_string().split(['.', '[']).nth(1).is_some_and(|field| ROUTE_FIELDS.contains(&field))
 }
 
@@ -51,7 +51,7 @@ impl BackendTraffic {
     }
 
     /// Applies the settings to a route.
-    pub(in crate::policies) fn put_on(&self, route: &mut HttpRoute) {
+    pub(in crate::policies) fn apply_to_route(&self, route: &mut HttpRoute) {
         let utilization = self.features.cluster.load_balancer.as_ref().and_then(|it| it.backend_utilization.as_ref());
         if utilization.is_some_and(|utilization| utilization.keep_response_headers != Some(true)) {
             for header in LOAD_HEADERS {
@@ -60,13 +60,13 @@ impl BackendTraffic {
                 }
             }
         }
-        self.name_statistics(route);
+        self.set_stat_name(route);
         route.use_client_protocol = self.use_client_protocol;
         route.traffic = Some(Arc::clone(&self.features));
     }
 
     /// Sets a route's stat name from the policy, unless it already has one.
-    pub(in crate::policies) fn name_statistics(&self, route: &mut HttpRoute) {
+    pub(in crate::policies) fn set_stat_name(&self, route: &mut HttpRoute) {
         if route.stat_name.is_none() {
             let name = telemetry::stat_name(self.features.telemetry.as_deref(), route.metadata.as_deref());
             route.stat_name = name.map(Into::into);
@@ -74,7 +74,7 @@ impl BackendTraffic {
     }
 
     /// Applies the settings to a cluster that several routes share. Per-request settings stay on the routes.
-    pub(in crate::policies) fn put_on_cluster(&self, cluster: &mut BackendCluster) {
+    pub(in crate::policies) fn apply_to_cluster(&self, cluster: &mut BackendCluster) {
         let mut traffic = self.features.cluster.clone();
         if let Some(http) = traffic.timeout.as_mut().and_then(|timeout| timeout.http.as_mut()) {
             *http = HttpTimeout { cluster: http.cluster.clone(), ..HttpTimeout::default() };
@@ -94,28 +94,28 @@ impl BackendTraffic {
     }
 
     /// Applies the non-HTTP settings to a TCP route, except those that a more specific policy has set.
-    pub(in crate::policies) fn put_on_tcp(&self, route: &mut TcpRoute) {
+    pub(in crate::policies) fn apply_to_tcp_route(&self, route: &mut TcpRoute) {
         let cluster = &self.features.cluster;
-        set(&mut route.load_balancer, cluster.load_balancer.as_ref());
-        set(&mut route.proxy_protocol, cluster.proxy_protocol.as_ref());
-        set(&mut route.health_check, cluster.health_check.as_ref());
-        set(&mut route.circuit_breaker, cluster.circuit_breaker.as_ref());
-        set(&mut route.tcp_keepalive, cluster.tcp_keepalive.as_ref());
-        set(&mut route.timeout, cluster.timeout.as_ref());
-        set(&mut route.backend_connection, cluster.backend_connection.as_ref());
-        set(&mut route.dns, cluster.dns.as_ref());
+        set_if_unset(&mut route.load_balancer, cluster.load_balancer.as_ref());
+        set_if_unset(&mut route.proxy_protocol, cluster.proxy_protocol.as_ref());
+        set_if_unset(&mut route.health_check, cluster.health_check.as_ref());
+        set_if_unset(&mut route.circuit_breaker, cluster.circuit_breaker.as_ref());
+        set_if_unset(&mut route.tcp_keepalive, cluster.tcp_keepalive.as_ref());
+        set_if_unset(&mut route.timeout, cluster.timeout.as_ref());
+        set_if_unset(&mut route.backend_connection, cluster.backend_connection.as_ref());
+        set_if_unset(&mut route.dns, cluster.dns.as_ref());
         let name = telemetry::stat_name(self.features.telemetry.as_deref(), route.metadata.as_deref());
-        set(&mut route.stat_name, name.as_ref());
+        set_if_unset(&mut route.stat_name, name.as_ref());
     }
 
     /// Like `put_on_tcp`, for a UDP route.
-    pub(in crate::policies) fn put_on_udp(&self, route: &mut UdpRoute) {
-        set(&mut route.load_balancer, self.features.cluster.load_balancer.as_ref());
-        set(&mut route.dns, self.features.cluster.dns.as_ref());
+    pub(in crate::policies) fn apply_to_udp_route(&self, route: &mut UdpRoute) {
+        set_if_unset(&mut route.load_balancer, self.features.cluster.load_balancer.as_ref());
+        set_if_unset(&mut route.dns, self.features.cluster.dns.as_ref());
     }
 }
 
-fn set<T: Clone>(place: &mut Option<T>, value: Option<&T>) {
+fn set_if_unset<T: Clone>(place: &mut Option<T>, value: Option<&T>) {
     if place.is_none() {
         *place = value.cloned();
     }

@@ -6,32 +6,35 @@ use gateway_api::backend_traffic_policy::fault_injection::{
 use gateway_api::duration::Duration;
 use gateway_ir::traffic::fault_injection::{FaultInjection, FaultInjectionAbort, FaultInjectionDelay};
 
-use crate::policies::cluster_settings::Faults;
+use crate::policies::cluster_settings::FaultCollector;
 
-pub(super) fn fault_injection(spec: &Spec, faults: &mut Faults<'_>) -> FaultInjection {
+pub(super) fn fault_injection(spec: &Spec, faults: &mut FaultCollector<'_>) -> FaultInjection {
     let Spec { delay, abort } = spec;
     FaultInjection {
         delay: delay.as_ref().map(|DelaySpec { fixed_delay, percentage }| {
-            faults.positive(&["faultInjection", "delay", "fixedDelay"], Some(fixed_delay.unwrap_or(Duration::ZERO)));
-            share("delay", *percentage, faults);
+            faults.check_positive(
+                &["faultInjection", "delay", "fixedDelay"],
+                Some(fixed_delay.unwrap_or(Duration::ZERO)),
+            );
+            check_percentage("delay", *percentage, faults);
             FaultInjectionDelay { fixed_delay: *fixed_delay, percentage: *percentage }
         }),
         abort: abort.as_ref().map(|AbortSpec { http_status, grpc_status, percentage }| {
             if http_status.is_some_and(|status| !(200..600).contains(&status)) {
-                faults.refuse(&["faultInjection", "abort", "httpStatus"], "must be from 200 to 599");
+                faults.reject(&["faultInjection", "abort", "httpStatus"], "must be from 200 to 599");
             }
-            share("abort", *percentage, faults);
+            check_percentage("abort", *percentage, faults);
             FaultInjectionAbort {
                 http_status: *http_status,
-                grpc_status: faults.number(&["faultInjection", "abort", "grpcStatus"], grpc_status.map(i64::from)),
+                grpc_status: faults.check_u32(&["faultInjection", "abort", "grpcStatus"], grpc_status.map(i64::from)),
                 percentage: *percentage,
             }
         }),
     }
 }
 
-fn share(of: &str, percentage: Option<f32>, faults: &mut Faults<'_>) {
+fn check_percentage(of: &str, percentage: Option<f32>, faults: &mut FaultCollector<'_>) {
     if percentage.is_some_and(|percentage| !(0.0..=100.0).contains(&percentage)) {
-        faults.refuse(&["faultInjection", of, "percentage"], "must be from 0 to 100");
+        faults.reject(&["faultInjection", of, "percentage"], "must be from 0 to 100");
     }
 }

@@ -28,15 +28,15 @@ use gateway_ir::traffic::rate_limit::RateLimit;
 use serde_json::Value;
 
 use self::effect::BackendTraffic;
-use super::cluster_settings::{self, Faults};
+use super::cluster_settings::{self, FaultCollector};
 use crate::backends::client_certificate;
-use crate::engine::view::View;
-use crate::policies::attachment::source::Source;
-use crate::policies::attachment::spec::Spec;
+use crate::engine::view::TrackedResources;
+use crate::policies::attachment::source::PolicySource;
+use crate::policies::attachment::spec::ParsedSpec;
 
 /// Translates a policy, returning its settings and its faults.
-pub(super) fn effect(view: &View<'_>, source: &Source<'_>) -> (BackendTraffic, Vec<Diagnostic>) {
-    let Spec { value: spec, mut faults } = source.read::<BackendTrafficPolicySpec>();
+pub(super) fn translate(view: &TrackedResources<'_>, source: &PolicySource<'_>) -> (BackendTraffic, Vec<Diagnostic>) {
+    let ParsedSpec { value: spec, mut faults } = source.read::<BackendTrafficPolicySpec>();
     let BackendTrafficPolicySpec {
         target_ref: _,
         target_refs: _,
@@ -85,9 +85,12 @@ pub(super) fn effect(view: &View<'_>, source: &Source<'_>) -> (BackendTraffic, V
     let mut found = Vec::new();
     let TrafficFeatures { mut cluster, retry, .. } = cluster_settings::features(&settings, &mut found);
     cluster.admission_control = admission_control.as_ref().map(admission_control::admission_control);
-    cluster.http3 = http3.map(|spec| http3::http3(&spec, &cluster, use_client_protocol, &mut Faults(&mut found)));
+    cluster.http3 =
+        http3.map(|spec| http3::http3(&spec, &cluster, use_client_protocol, &mut FaultCollector(&mut found)));
     if let Some(check) = &mut cluster.health_check {
-        cluster_settings::choose_protocol(check, || view.conventions(source.place.gateway, source.place.envoy_proxy));
+        cluster_settings::choose_protocol(check, || {
+            view.conventions(source.context.gateway, source.context.envoy_proxy)
+        });
     }
     let policy = &source.policy.id.key;
     if let Some(dns) = &mut cluster.dns {
@@ -97,7 +100,7 @@ pub(super) fn effect(view: &View<'_>, source: &Source<'_>) -> (BackendTraffic, V
     let owner = &source.owner("responseOverride").id.key;
     let overridden = response_override::response_override(view, &response_override, policy, owner)
         .map_err(|fault| found.push(fault));
-    let mut refused = Faults(&mut found);
+    let mut refused = FaultCollector(&mut found);
     let features = TrafficFeatures {
         cluster,
         rate_limit: rate_limit.ok().flatten().map(Box::new),
@@ -118,7 +121,7 @@ pub(super) fn effect(view: &View<'_>, source: &Source<'_>) -> (BackendTraffic, V
             .map(Box::new),
     };
     if features.buffers_requests() && !features.http_upgrade.is_empty() {
-        refused.refuse(
+        refused.reject(
             &["requestBuffer"],
             "can't be used with httpUpgrade unless its mode is LimitOnly: upgraded requests can't be buffered",
         );
@@ -128,7 +131,7 @@ pub(super) fn effect(view: &View<'_>, source: &Source<'_>) -> (BackendTraffic, V
 }
 
 /// The missing prerequisite for global rate limiting, if any.
-fn missing_service(view: &View<'_>) -> Option<String> {
+fn missing_rate_limit_prerequisite(view: &TrackedResources<'_>) -> Option<String> {
     let Config { rate_limit_service, running_on_host, input_lacks_control_plane, controller_namespace, .. } =
         view.config();
     if rate_limit_service.is_none() {
@@ -136,7 +139,7 @@ fn missing_service(view: &View<'_>) -> Option<String> {
     }
     let is_unseen =
         *input_lacks_control_plane && view.secret(&ObjectKey::new(controller_namespace, PROXY_SECRET)).is_none();
-    let has_certificate = *running_on_host || is_unseen || client_certificate::of_proxies(view).is_some();
+    let has_certificate = *running_on_host || is_unseen || client_certificate::for_control_plane(view).is_some();
     (!has_certificate).then(|| {
         format!(
             "needs a valid certificate in Secret {controller_namespace}/{PROXY_SECRET}, which proxies present to the rate limit service: create it \
@@ -148,17 +151,18 @@ fn missing_service(view: &View<'_>) -> Option<String> {
 /// The rate limits of a policy and of the parent it is merged with, each named after its own policy. The merged spec
 /// must be valid, and is used instead if either policy is invalid by itself.
 fn rate_limit(
-    view: &View<'_>,
-    source: &Source<'_>,
+    view: &TrackedResources<'_>,
+    source: &PolicySource<'_>,
     merge_type: Option<MergeType>,
 ) -> Result<Option<RateLimit>, Diagnostic> {
     let read = |spec: &Value, owner: &RawObject| {
         // Parse errors are already reported for the whole spec.
-        let spec = spec.get("rateLimit").map(|spec| Spec::<RateLimitSpec>::read(spec).value);
-        spec.map(|spec| rate_limit::rate_limit(&spec, &owner.id.key, || missing_service(view))).transpose()
+        let spec = spec.get("rateLimit").map(|spec| ParsedSpec::<RateLimitSpec>::read(spec).value);
+        spec.map(|spec| rate_limit::rate_limit(&spec, &owner.id.key, || missing_rate_limit_prerequisite(view)))
+            .transpose()
     };
     let both = read(source.spec, source.policy)?;
-    let Some(above) = source.above else { return Ok(both) };
+    let Some(above) = source.parent_policy else { return Ok(both) };
     let of = |policy: &RawObject| read(&policy.spec, policy).ok().flatten();
     Ok(match (of(above), of(source.policy)) {
         (Some(above), Some(own)) => {

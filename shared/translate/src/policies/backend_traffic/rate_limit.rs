@@ -22,7 +22,7 @@ use crate::policies::attachment::spec::INVALID;
 use crate::policies::string_match::path_match;
 
 /// The most that a request may cost.
-const HIGHEST_COST: u64 = 1_000_000_000;
+const MAX_COST: u64 = 1_000_000_000;
 
 /// The rate limits of the policy `owner`, which its rules are named after. `missing` returns the missing prerequisite
 /// of the rate limit service, if any.
@@ -52,15 +52,15 @@ pub(super) fn rate_limit(
     })
 }
 
-/// Merges a policy's rate limits with its parent policy's. If `items`, the rules of both apply; otherwise the policy's
+/// Merges a policy's rate limits with its parent policy's. If `merge_rules`, the rules of both apply; otherwise the policy's
 /// own rules, if it has any, replace the parent's. The local rule without selectors is apart from these: the parent's is
 /// inherited, where Envoy Gateway drops it.
 ///
 /// # Errors
 /// When the units of the merged local rules don't fit together.
-pub(super) fn merged(above: RateLimit, own: RateLimit, items: bool) -> Result<RateLimit, Diagnostic> {
+pub(super) fn merged(above: RateLimit, own: RateLimit, merge_rules: bool) -> Result<RateLimit, Diagnostic> {
     let rules = |above: Vec<RateLimitRule>, mut own: Vec<RateLimitRule>| {
-        if items || own.is_empty() {
+        if merge_rules || own.is_empty() {
             own.extend(above);
         }
         own
@@ -71,7 +71,7 @@ pub(super) fn merged(above: RateLimit, own: RateLimit, items: bool) -> Result<Ra
     };
     let local = match (above.local, own.local) {
         (Some(above), Some(own)) => {
-            let inherits = own.default == unlimited() && (items || own.rules.is_empty());
+            let inherits = own.default == unlimited() && (merge_rules || own.rules.is_empty());
             let local = LocalRateLimit {
                 default: own.default,
                 default_x_rate_limit_option: own.default_x_rate_limit_option.or(above.default_x_rate_limit_option),
@@ -100,25 +100,25 @@ fn global(spec: &GlobalSpec, owner: &ObjectKey) -> Result<GlobalRateLimit, Diagn
 fn local(spec: &LocalSpec, owner: &ObjectKey) -> Result<LocalRateLimit, Diagnostic> {
     let LocalSpec { rules } = spec;
     let mut default = None;
-    let mut made = LocalRateLimit::default();
+    let mut translated = LocalRateLimit::default();
     for (index, spec) in rules.iter().enumerate() {
         if spec.limit.requests == 0 {
             let path = FieldPath::field("requests").within("limit").within_item("rules", index);
             return Err(fault(path, "must be at least 1"));
         }
         if !spec.client_selectors.is_empty() {
-            made.rules.push(rule(spec, owner, index)?);
+            translated.rules.push(rule(spec, owner, index)?);
         } else if default.is_some() {
             let path = FieldPath::field("clientSelectors").within_item("rules", index);
             return Err(fault(path, "is required: only one rule may omit clientSelectors"));
         } else {
             default = Some(limit(&spec.limit));
-            made.default_x_rate_limit_option = spec.x_rate_limit_headers;
+            translated.default_x_rate_limit_option = spec.x_rate_limit_headers;
         }
     }
-    made.default = default.unwrap_or_else(unlimited);
-    check_units(&made)?;
-    Ok(made)
+    translated.default = default.unwrap_or_else(unlimited);
+    check_units(&translated)?;
+    Ok(translated)
 }
 
 /// The default of a local rate limit that has no rule without selectors.
@@ -153,7 +153,7 @@ fn limit(spec: &ValueSpec) -> RateLimitValue {
 
 fn rule(spec: &RuleSpec, owner: &ObjectKey, index: usize) -> Result<RateLimitRule, Diagnostic> {
     let RuleSpec { client_selectors, limit, cost, shared, shadow_mode, x_rate_limit_headers } = spec;
-    let mut made = RateLimitRule {
+    let mut translated = RateLimitRule {
         limit: self::limit(limit),
         shared: *shared,
         shadow_mode: *shadow_mode,
@@ -164,8 +164,10 @@ fn rule(spec: &RuleSpec, owner: &ObjectKey, index: usize) -> Result<RateLimitRul
     let here = |fault: Diagnostic| fault.within_item("rules", index);
     for (place, selector) in client_selectors.iter().enumerate() {
         let here = |fault: Diagnostic| here(fault.within_item("clientSelectors", place));
-        select(selector, &mut made).map_err(here)?;
-        if let Some(field) = client_selectors.iter().take(place).find_map(|earlier| exclusive(earlier, selector)) {
+        add_selector(selector, &mut translated).map_err(here)?;
+        if let Some(field) =
+            client_selectors.iter().take(place).find_map(|earlier| mutually_exclusive_field(earlier, selector))
+        {
             let message = "no request can match this and an earlier selector, and all selectors of a rule must match; \
                            write one rule for each";
             return Err(here(fault(FieldPath::field(field), message)));
@@ -175,16 +177,16 @@ fn rule(spec: &RuleSpec, owner: &ObjectKey, index: usize) -> Result<RateLimitRul
         let cost = |field: &str, spec: &Option<RateLimitCostSpecifier>| {
             spec.as_ref().map(self::cost).transpose().map_err(|fault| here(fault.within(field).within("cost")))
         };
-        made.request_cost = cost("request", request)?;
-        made.response_cost = cost("response", response)?;
+        translated.request_cost = cost("request", request)?;
+        translated.response_cost = cost("response", response)?;
     }
-    Ok(made)
+    Ok(translated)
 }
 
 fn cost(spec: &RateLimitCostSpecifier) -> Result<RateLimitCost, Diagnostic> {
     let RateLimitCostSpecifier { from: _, number, metadata } = spec;
-    if number.is_some_and(|number| number > HIGHEST_COST) {
-        return Err(fault(FieldPath::field("number"), format!("can't be more than {HIGHEST_COST}")));
+    if number.is_some_and(|number| number > MAX_COST) {
+        return Err(fault(FieldPath::field("number"), format!("can't be more than {MAX_COST}")));
     }
     let format = metadata.as_ref().map(|RateLimitCostMetadata { namespace, key }| {
         let format = format!("%DYNAMIC_METADATA({namespace}:{key})%");
@@ -196,8 +198,9 @@ fn cost(spec: &RateLimitCostSpecifier) -> Result<RateLimitCost, Diagnostic> {
 }
 
 /// The field in which two selectors exclude each other, so that their rule would limit nothing.
-fn exclusive(one: &RateLimitSelectCondition, other: &RateLimitSelectCondition) -> Option<&'static str> {
-    let range = |it: &RateLimitSelectCondition| addresses(it.source_cidr.as_ref()?).filter(|range| !range.invert);
+fn mutually_exclusive_field(one: &RateLimitSelectCondition, other: &RateLimitSelectCondition) -> Option<&'static str> {
+    let range =
+        |it: &RateLimitSelectCondition| source_cidr_match(it.source_cidr.as_ref()?).filter(|range| !range.invert);
     if range(one).zip(range(other)).is_some_and(|(one, other)| !one.contains(&other) && !other.contains(&one)) {
         return Some("sourceCIDR");
     }
@@ -208,35 +211,36 @@ fn exclusive(one: &RateLimitSelectCondition, other: &RateLimitSelectCondition) -
 }
 
 /// Adds the conditions of one selector; a request must match all selectors.
-fn select(spec: &RateLimitSelectCondition, made: &mut RateLimitRule) -> Result<(), Diagnostic> {
+fn add_selector(spec: &RateLimitSelectCondition, translated: &mut RateLimitRule) -> Result<(), Diagnostic> {
     let RateLimitSelectCondition { headers, methods, path, source_cidr, query_params } = spec;
     if headers.is_empty() && methods.is_empty() && path.is_none() && source_cidr.is_none() && query_params.is_empty() {
         return Err(fault(FieldPath::root(), "is empty: set headers, methods, path, sourceCIDR or queryParams"));
     }
     for (index, spec) in headers.iter().enumerate() {
-        made.header_matches
+        translated
+            .header_matches
             .push(header(spec).map_err(|message| fault(FieldPath::root().within_item("headers", index), message))?);
     }
-    made.method_matches.extend(methods.iter().map(|RateLimitMethodMatch { value, invert }| StringMatch {
+    translated.method_matches.extend(methods.iter().map(|RateLimitMethodMatch { value, invert }| StringMatch {
         exact: Some(value.as_str().to_owned()),
         invert: *invert,
         ..StringMatch::default()
     }));
     if let Some(path) = path {
         let path = path_match(path).map_err(|message| fault(FieldPath::field("path"), message))?;
-        made.more_path_matches.extend(made.path_match.replace(path));
+        translated.more_path_matches.extend(translated.path_match.replace(path));
     }
     if let Some(source) = source_cidr {
-        let range = addresses(source).ok_or_else(|| {
+        let range = source_cidr_match(source).ok_or_else(|| {
             let message = format!("{:?} is not a valid CIDR, such as 10.0.0.0/8", source.value);
             fault(FieldPath::field("value").within("sourceCIDR"), message)
         })?;
-        made.more_cidr_matches.extend(made.cidr_match.replace(range));
+        translated.more_cidr_matches.extend(translated.cidr_match.replace(range));
     }
     for (index, spec) in query_params.iter().enumerate() {
         let string_match = query_parameter(spec)
             .map_err(|message| fault(FieldPath::root().within_item("queryParams", index), message))?;
-        made.query_param_matches.push(QueryParamMatch { string_match });
+        translated.query_param_matches.push(QueryParamMatch { string_match });
     }
     Ok(())
 }
@@ -248,7 +252,7 @@ fn header(spec: &RateLimitHeaderMatch) -> Result<StringMatch, String> {
         Some(RateLimitHeaderMatchType::RegularExpression) => Comparison::Expression,
         Some(RateLimitHeaderMatchType::Distinct) => Comparison::Distinct,
     };
-    compared(name, value.as_deref(), *invert, kind)
+    value_match(name, value.as_deref(), *invert, kind)
 }
 
 fn query_parameter(spec: &RateLimitQueryParamMatch) -> Result<StringMatch, String> {
@@ -261,7 +265,7 @@ fn query_parameter(spec: &RateLimitQueryParamMatch) -> Result<StringMatch, Strin
     if value.as_ref().is_some_and(String::is_empty) {
         return Err("the value is empty".to_owned());
     }
-    compared(name, value.as_deref(), *invert, kind)
+    value_match(name, value.as_deref(), *invert, kind)
 }
 
 enum Comparison {
@@ -271,7 +275,7 @@ enum Comparison {
     Distinct,
 }
 
-fn compared(
+fn value_match(
     name: &str,
     value: Option<&str>,
     invert: Option<bool>,
@@ -280,22 +284,22 @@ fn compared(
     if name.is_empty() {
         return Err("the name is missing".to_owned());
     }
-    let made = StringMatch { name: name.to_owned(), invert, ..StringMatch::default() };
+    let translated = StringMatch { name: name.to_owned(), invert, ..StringMatch::default() };
     match (comparison, value) {
         (Comparison::Distinct, Some(_)) => Err("type Distinct counts each value separately: remove value".to_owned()),
         (Comparison::Distinct, None) if invert == Some(true) => {
             Err("type Distinct counts each value separately: remove invert".to_owned())
         }
-        (Comparison::Distinct, None) => Ok(StringMatch { distinct: true, invert: None, ..made }),
+        (Comparison::Distinct, None) => Ok(StringMatch { distinct: true, invert: None, ..translated }),
         (_, None) => Err("the value is missing".to_owned()),
-        (Comparison::Exact, Some(value)) => Ok(StringMatch { exact: Some(value.to_owned()), ..made }),
+        (Comparison::Exact, Some(value)) => Ok(StringMatch { exact: Some(value.to_owned()), ..translated }),
         (Comparison::Expression, Some(value)) => {
-            Ok(StringMatch { safe_regex: Some(RegularExpression::new(value)?), ..made })
+            Ok(StringMatch { safe_regex: Some(RegularExpression::new(value)?), ..translated })
         }
     }
 }
 
-fn addresses(spec: &RateLimitSourceMatch) -> Option<CidrMatch> {
+fn source_cidr_match(spec: &RateLimitSourceMatch) -> Option<CidrMatch> {
     let RateLimitSourceMatch { r#type, value, invert } = spec;
     Some(CidrMatch {
         distinct: *r#type == Some(RateLimitSourceMatchType::Distinct),
@@ -310,33 +314,36 @@ mod tests {
 
     use super::*;
 
-    fn of(spec: serde_json::Value) -> Result<RateLimit, String> {
+    fn translate_json(spec: serde_json::Value) -> Result<RateLimit, String> {
         let spec: RateLimitSpec = serde_json::from_value(spec).unwrap();
         rate_limit(&spec, &ObjectKey::new("shop", "limits"), || Some("no service".to_owned()))
             .map_err(|fault| fault.path.to_string())
     }
 
     #[test]
-    fn the_rule_without_selectors_is_for_all_others() {
-        let made = of(json!({"local": {"rules": [
+    fn local_rate_limit_rule_without_selectors_becomes_the_default() {
+        let translated = translate_json(json!({"local": {"rules": [
             {"limit": {"requests": 5, "unit": "Minute"}},
             {"clientSelectors": [{"headers": [{"name": "user", "type": "Distinct"}]}],
              "limit": {"requests": 1, "unit": "Hour"}},
         ]}}));
-        let local = made.unwrap().local.unwrap();
+        let local = translated.unwrap().local.unwrap();
         assert_eq!((local.default.requests, local.rules.len()), (5, 1));
         assert_eq!(local.rules.first().map(|rule| rule.name.as_str()), Some("shop/limits/rule/1"));
     }
 
     #[test]
-    fn what_cant_be_counted_is_refused_with_its_field() {
+    fn invalid_rate_limit_is_rejected_with_its_field_path() {
         let rule = |limit: serde_json::Value| json!({"local": {"rules": [{"limit": limit}]}});
-        assert_eq!(of(rule(json!({"requests": 0, "unit": "Second"}))), Err("local.rules[0].limit.requests".to_owned()));
-        assert_eq!(of(json!({"global": {"rules": []}})), Err("global".to_owned()));
+        assert_eq!(
+            translate_json(rule(json!({"requests": 0, "unit": "Second"}))),
+            Err("local.rules[0].limit.requests".to_owned())
+        );
+        assert_eq!(translate_json(json!({"global": {"rules": []}})), Err("global".to_owned()));
         let shorter = json!({"local": {"rules": [
             {"limit": {"requests": 5, "unit": "Minute"}},
             {"clientSelectors": [{"sourceCIDR": {"value": "10.1.2.3/8"}}], "limit": {"requests": 1, "unit": "Second"}},
         ]}});
-        assert_eq!(of(shorter), Err("local.rules".to_owned()));
+        assert_eq!(translate_json(shorter), Err("local.rules".to_owned()));
     }
 }

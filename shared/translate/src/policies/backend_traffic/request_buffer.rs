@@ -4,20 +4,24 @@ use gateway_api::backend_traffic_policy::{RequestBuffer as Spec, RequestBufferMo
 use gateway_ir::traffic::request_buffer::RequestBuffer;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 
-use crate::engine::view::View;
-use crate::policies::cluster_settings::Faults;
+use crate::engine::view::TrackedResources;
+use crate::policies::cluster_settings::FaultCollector;
 
 /// The buffer; none where its limit can't be used.
-pub(super) fn request_buffer(view: &View<'_>, spec: &Spec, faults: &mut Faults<'_>) -> Option<RequestBuffer> {
+pub(super) fn request_buffer(
+    view: &TrackedResources<'_>,
+    spec: &Spec,
+    faults: &mut FaultCollector<'_>,
+) -> Option<RequestBuffer> {
     const PATH: [&str; 2] = ["requestBuffer", "limit"];
     let Spec { limit, mode } = spec;
     let Some(limit) = limit else {
-        faults.refuse(&PATH, "is required: set the maximum request size");
+        faults.reject(&PATH, "is required: set the maximum request size");
         return None;
     };
     let bytes = limit.whole().and_then(|bytes| u32::try_from(bytes).ok()).filter(|bytes| *bytes > 0);
     if bytes.is_none() {
-        faults.refuse(&PATH, format!("{limit} must be a number of bytes, at least 1 and below 4Gi, such as 1Mi"));
+        faults.reject(&PATH, format!("{limit} must be a number of bytes, at least 1 and below 4Gi, such as 1Mi"));
         return None;
     }
     let mode = mode.unwrap_or(RequestBufferMode::BufferAndLimit);

@@ -13,11 +13,11 @@ use gateway_ir::traffic::response_override::{
     CustomResponseMatch, ResponseOverride, ResponseOverrideRule, StatusCodeMatch, StatusCodeRange,
 };
 
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 use crate::policies::attachment::spec::INVALID;
 use crate::policies::string_match::string_match;
 use crate::response_body::response_body;
-use crate::routes::filters::header_modifier::added;
+use crate::routes::filters::header_modifier::header_to_add;
 use crate::routes::header_value::header_value;
 
 /// The status codes that Envoy can respond with.
@@ -29,7 +29,7 @@ const STATUSES: std::ops::RangeInclusive<i64> = 200..=599;
 /// # Errors
 /// The first invalid setting. Its path is relative to the policy's `spec`.
 pub(super) fn response_override(
-    view: &View<'_>,
+    view: &TrackedResources<'_>,
     specs: &[Spec],
     policy: &ObjectKey,
     owner: &ObjectKey,
@@ -43,7 +43,7 @@ pub(super) fn response_override(
         let here = |fault: Diagnostic| fault.within_item("responseOverride", index);
         Ok(ResponseOverrideRule {
             name: format!("{name}/responseoverride/rule/{index}"),
-            r#match: matched(r#match).map_err(|fault| here(fault.within("match")))?,
+            r#match: response_match(r#match).map_err(|fault| here(fault.within("match")))?,
             response: match (redirect, response) {
                 (None, Some(response)) => Some(
                     self::response(view, response, &owner.namespace).map_err(|fault| here(fault.within("response")))?,
@@ -58,7 +58,7 @@ pub(super) fn response_override(
     Ok(Some(ResponseOverride { name, rules }))
 }
 
-fn matched(spec: &MatchSpec) -> Result<CustomResponseMatch, Diagnostic> {
+fn response_match(spec: &MatchSpec) -> Result<CustomResponseMatch, Diagnostic> {
     let MatchSpec { status_codes, response_headers, request_headers } = spec;
     if status_codes.is_empty() && response_headers.is_empty() && request_headers.is_empty() {
         let message = "must set statusCodes, responseHeaders or requestHeaders";
@@ -67,7 +67,7 @@ fn matched(spec: &MatchSpec) -> Result<CustomResponseMatch, Diagnostic> {
     let status = |(index, spec): (usize, &StatusSpec)| {
         let StatusSpec { r#type, value, range } = spec;
         let number = |value: i64| u16::try_from(value).ok();
-        let made = match (r#type, value, range) {
+        let translated = match (r#type, value, range) {
             (Some(StatusCodeValueType::Range), _, Some(RangeSpec { start, end })) => {
                 number(*start).zip(number(*end)).map(|(start, end)| StatusCodeMatch {
                     range: Some(StatusCodeRange { start, end }),
@@ -79,7 +79,7 @@ fn matched(spec: &MatchSpec) -> Result<CustomResponseMatch, Diagnostic> {
             }
             _ => None,
         };
-        made.ok_or_else(|| {
+        translated.ok_or_else(|| {
             let path = FieldPath::root().within_item("statusCodes", index);
             Diagnostic::new(path, INVALID, "must set a status code or a range")
         })
@@ -97,7 +97,7 @@ fn matched(spec: &MatchSpec) -> Result<CustomResponseMatch, Diagnostic> {
     })
 }
 
-fn response(view: &View<'_>, spec: &ResponseSpec, namespace: &str) -> Result<CustomResponse, Diagnostic> {
+fn response(view: &TrackedResources<'_>, spec: &ResponseSpec, namespace: &str) -> Result<CustomResponse, Diagnostic> {
     let ResponseSpec { content_type, body, status_code, header } = spec;
     let invalid = |field: &str, message: String| Diagnostic::new(FieldPath::field(field), INVALID, message);
     let body = body
@@ -121,7 +121,7 @@ fn response(view: &View<'_>, spec: &ResponseSpec, namespace: &str) -> Result<Cus
         for (list, wanted, append) in [("add", add, true), ("set", set, false)] {
             for (index, wanted) in wanted.iter().enumerate() {
                 headers.push(
-                    added(wanted, append).map_err(|(field, message)| {
+                    header_to_add(wanted, append).map_err(|(field, message)| {
                         invalid(field, message).within_item(list, index).within("header")
                     })?,
                 );

@@ -6,12 +6,12 @@ use gateway_ir::metadata::{CustomTagMapEntry, MapEntry, ResourceMetadata};
 use gateway_ir::traffic::telemetry::{BackendMetrics, BackendTelemetry, BackendTracing};
 use gateway_ir::values::substitution_format::check_log_format;
 
-use crate::policies::cluster_settings::Faults;
+use crate::policies::cluster_settings::FaultCollector;
 
 /// The placeholders allowed in a route's stat name.
 const COMMANDS: [&str; 4] = ["%ROUTE_NAME%", "%ROUTE_NAMESPACE%", "%ROUTE_KIND%", "%ROUTE_RULE_NAME%"];
 
-pub(super) fn telemetry(spec: &Spec, faults: &mut Faults<'_>) -> BackendTelemetry {
+pub(super) fn telemetry(spec: &Spec, faults: &mut FaultCollector<'_>) -> BackendTelemetry {
     let Spec { tracing, metrics } = spec;
     BackendTelemetry {
         tracing: tracing.as_ref().map(|spec| self::tracing(spec, faults)),
@@ -20,7 +20,7 @@ pub(super) fn telemetry(spec: &Spec, faults: &mut Faults<'_>) -> BackendTelemetr
                 let rest = COMMANDS.iter().fold(name.clone(), |name, command| name.replace(command, ""));
                 if rest.contains('%') {
                     let message = format!("has a % that does not start a supported operator: {}", COMMANDS.join(", "));
-                    faults.refuse(&["telemetry", "metrics", "routeStatName"], message);
+                    faults.reject(&["telemetry", "metrics", "routeStatName"], message);
                 }
             }
             BackendMetrics { route_stat_name: route_stat_name.clone() }
@@ -28,7 +28,7 @@ pub(super) fn telemetry(spec: &Spec, faults: &mut Faults<'_>) -> BackendTelemetr
     }
 }
 
-fn tracing(spec: &TracingSpec, faults: &mut Faults<'_>) -> BackendTracing {
+fn tracing(spec: &TracingSpec, faults: &mut FaultCollector<'_>) -> BackendTracing {
     let TracingSpec {
         sampling_fraction,
         client_sampling_fraction,
@@ -39,7 +39,7 @@ fn tracing(spec: &TracingSpec, faults: &mut Faults<'_>) -> BackendTracing {
     } = spec;
     let mut check = |path: [&str; 2], text: &str| {
         if let Err(message) = check_log_format(text) {
-            faults.refuse(&["telemetry", "tracing", path[0], path[1]], format!("{text:?} {message}"));
+            faults.reject(&["telemetry", "tracing", path[0], path[1]], format!("{text:?} {message}"));
         }
     };
     for (key, value) in tags {

@@ -3,12 +3,12 @@
 use gateway_api::backend_traffic_policy::{ConnectConfig as ConnectSpec, ProtocolUpgradeConfig as Spec};
 use gateway_ir::traffic::upgrade::{ConnectConfig, HttpUpgradeConfig};
 
-use crate::policies::cluster_settings::Faults;
+use crate::policies::cluster_settings::FaultCollector;
 
-pub(super) fn upgrades(specs: &[Spec], faults: &mut Faults<'_>) -> Vec<HttpUpgradeConfig> {
+pub(super) fn upgrades(specs: &[Spec], faults: &mut FaultCollector<'_>) -> Vec<HttpUpgradeConfig> {
     for (index, spec) in specs.iter().enumerate() {
         if specs.iter().take(index).any(|before| before.r#type.eq_ignore_ascii_case(&spec.r#type)) {
-            faults.refuse(&["httpUpgrade"], format!("lists {} twice", spec.r#type));
+            faults.reject(&["httpUpgrade"], format!("lists {} twice", spec.r#type));
         }
     }
     specs

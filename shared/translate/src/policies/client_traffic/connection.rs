@@ -11,26 +11,28 @@ use gateway_ir::listener::client_connection::{
 };
 use gateway_ir::listener::client_settings::ProxyProtocolSettings;
 
-use crate::listeners::frame::Frame;
+use crate::listeners::frame::IrListener;
 use crate::policies::attachment::spec::INVALID;
-use crate::policies::cluster_settings::{Faults, bytes, keepalive};
+use crate::policies::cluster_settings::{FaultCollector, bytes, keepalive};
 
 /// What HTTP and TCP listeners have in common.
 #[derive(Debug, Default)]
-pub(super) struct Common {
+pub(super) struct ConnectionSettings {
     pub(super) keepalive: Option<TcpKeepalive>,
     pub(super) connection: Option<ClientConnection>,
     pub(super) proxy_protocol: Option<ProxyProtocolSettings>,
     pub(super) timeout: Option<ClientTimeout>,
 }
 
-impl Common {
+impl ConnectionSettings {
     /// Applies the settings to a listener.
-    pub(super) fn put_on(self, made: &mut Frame) {
-        let (keepalive, connection, proxy_protocol, timeout) = match made {
-            Frame::Http(it) => (&mut it.tcp_keepalive, &mut it.connection, &mut it.proxy_protocol, &mut it.timeout),
-            Frame::Tcp(it) => (&mut it.tcp_keepalive, &mut it.connection, &mut it.proxy_protocol, &mut it.timeout),
-            Frame::Udp(_) => return,
+    pub(super) fn apply_to(self, listener: &mut IrListener) {
+        let (keepalive, connection, proxy_protocol, timeout) = match listener {
+            IrListener::Http(it) => {
+                (&mut it.tcp_keepalive, &mut it.connection, &mut it.proxy_protocol, &mut it.timeout)
+            }
+            IrListener::Tcp(it) => (&mut it.tcp_keepalive, &mut it.connection, &mut it.proxy_protocol, &mut it.timeout),
+            IrListener::Udp(_) => return,
         };
         (*keepalive, *connection) = (self.keepalive, self.connection);
         (*proxy_protocol, *timeout) = (self.proxy_protocol, self.timeout);
@@ -38,12 +40,12 @@ impl Common {
 }
 
 /// Translates the settings common to HTTP and TCP listeners.
-pub(super) fn common(spec: &ClientTrafficPolicySpec, faults: &mut Vec<Diagnostic>) -> Common {
+pub(super) fn connection_settings(spec: &ClientTrafficPolicySpec, faults: &mut Vec<Diagnostic>) -> ConnectionSettings {
     let proxy_protocol = match &spec.proxy_protocol {
         Some(settings) => Some(ProxyProtocolSettings { optional: settings.optional == Some(true) }),
         None => (spec.enable_proxy_protocol == Some(true)).then(ProxyProtocolSettings::default),
     };
-    Common {
+    ConnectionSettings {
         keepalive: spec.tcp_keepalive.as_ref().map(keepalive),
         connection: spec.connection.as_ref().map(|it| connection(it, faults)),
         proxy_protocol,
@@ -54,7 +56,7 @@ pub(super) fn common(spec: &ClientTrafficPolicySpec, faults: &mut Vec<Diagnostic
 /// `socketBufferLimit` has no effect in Envoy Gateway either.
 fn connection(spec: &ConnectionSpec, faults: &mut Vec<Diagnostic>) -> ClientConnection {
     let ConnectionSpec { connection_limit, buffer_limit, socket_buffer_limit: _, max_accept_per_socket_event } = spec;
-    let limit = connection_limit.as_ref().map(|spec| limit(spec, &mut Faults(faults)));
+    let limit = connection_limit.as_ref().map(|spec| limit(spec, &mut FaultCollector(faults)));
     let refuse = |message| {
         let path = FieldPath::field("bufferLimit").within("connection").within("spec");
         faults.push(Diagnostic::new(path, INVALID, message));
@@ -66,7 +68,7 @@ fn connection(spec: &ConnectionSpec, faults: &mut Vec<Diagnostic>) -> ClientConn
     }
 }
 
-fn limit(spec: &LimitSpec, faults: &mut Faults<'_>) -> ConnectionLimit {
+fn limit(spec: &LimitSpec, faults: &mut FaultCollector<'_>) -> ConnectionLimit {
     const JITTER: [&str; 4] = ["spec", "connection", "connectionLimit", "maxConnectionDurationJitter"];
     let LimitSpec {
         value,
@@ -76,9 +78,9 @@ fn limit(spec: &LimitSpec, faults: &mut Faults<'_>) -> ConnectionLimit {
         max_requests_per_connection,
         max_stream_duration,
     } = spec;
-    faults.within(&JITTER, *max_connection_duration_jitter, 0..=100);
+    faults.check_range(&JITTER, *max_connection_duration_jitter, 0..=100);
     if max_connection_duration_jitter.is_some() && max_connection_duration.is_none() {
-        faults.refuse(&JITTER, "needs maxConnectionDuration: set that too, or remove the jitter");
+        faults.reject(&JITTER, "needs maxConnectionDuration: set that too, or remove the jitter");
     }
     ConnectionLimit {
         value: value.and_then(|value| u64::try_from(value).ok()),

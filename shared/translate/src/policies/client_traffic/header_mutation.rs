@@ -12,7 +12,7 @@ use gateway_ir::route::string_match::StringMatch;
 use crate::policies::attachment::spec::INVALID;
 use crate::policies::string_match::string_match;
 use crate::routes::filters::header_modifier::name_fault;
-use crate::routes::header_value::{header_value, meant};
+use crate::routes::header_value::{header_value, suggestion};
 
 /// Translates one entry of `mutations`.
 ///
@@ -21,8 +21,10 @@ use crate::routes::header_value::{header_value, meant};
 pub(super) fn mutation(spec: &Spec) -> Result<HeaderMutation, Diagnostic> {
     let Spec { write, remove, remove_on_match } = spec;
     match (write, remove, remove_on_match) {
-        (Some(spec), None, None) => written(spec).map(HeaderMutation::Write).map_err(|fault| fault.within("write")),
-        (None, Some(name), None) => changeable("remove", name).map(HeaderMutation::Remove),
+        (Some(spec), None, None) => {
+            header_write(spec).map(HeaderMutation::Write).map_err(|fault| fault.within("write"))
+        }
+        (None, Some(name), None) => mutable_header_name("remove", name).map(HeaderMutation::Remove),
         (None, None, Some(spec)) => {
             ignoring_case(spec).map(HeaderMutation::RemoveOnMatch).map_err(|fault| fault.within("removeOnMatch"))
         }
@@ -31,18 +33,19 @@ pub(super) fn mutation(spec: &Spec) -> Result<HeaderMutation, Diagnostic> {
 }
 
 /// The header name in `field`, if a mutation may change that header.
-fn changeable(field: &str, name: &str) -> Result<String, Diagnostic> {
+fn mutable_header_name(field: &str, name: &str) -> Result<String, Diagnostic> {
     match name_fault(name) {
         Some(message) => Err(Diagnostic::new(FieldPath::field(field), INVALID, message)),
         None => Ok(name.to_owned()),
     }
 }
 
-fn written(spec: &WriteSpec) -> Result<HeaderWrite, Diagnostic> {
+fn header_write(spec: &WriteSpec) -> Result<HeaderWrite, Diagnostic> {
     let WriteSpec { header: HttpHeader { name, value }, action, keep_empty_value } = spec;
-    let invalid = |message| Diagnostic::new(FieldPath::field("value"), INVALID, message).meaning(meant(value));
+    let invalid =
+        |message| Diagnostic::new(FieldPath::field("value"), INVALID, message).with_suggestion(suggestion(value));
     Ok(HeaderWrite {
-        name: changeable("name", name).map_err(|fault| fault.within("header"))?,
+        name: mutable_header_name("name", name).map_err(|fault| fault.within("header"))?,
         value: header_value(name, value).map_err(|message| invalid(message).within("header"))?,
         action: match action.unwrap_or(Action::Add) {
             Action::Add | Action::Append => WriteAction::Add,

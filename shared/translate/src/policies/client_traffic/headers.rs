@@ -18,18 +18,18 @@ use gateway_ir::route::string_match::StringMatch;
 use super::header_mutation::mutation;
 use crate::policies::attachment::spec::INVALID;
 use crate::policies::string_match::string_matches;
-use crate::routes::filters::header_modifier::added;
+use crate::routes::filters::header_modifier::header_to_add;
 use crate::routes::header_value;
 
 /// The largest `max_request_headers_kb` that Envoy accepts.
-const MOST_HEADER_KIB: u32 = 8192;
+const MAX_HEADER_KIB: u32 = 8192;
 
 /// Applies the header settings to a listener whose oldest proxy is `envoy`. Returns a warning if `Retry-After` is left
 /// out: a header that only informs clients is no reason to fail their requests.
-pub(super) fn put_on(
-    written: &RawObject,
+pub(super) fn apply(
+    settings: &RawObject,
     envoy: impl Fn() -> EnvoyVersion,
-    made: &mut HttpListener,
+    listener: &mut HttpListener,
     faults: &mut Vec<Diagnostic>,
 ) -> Option<Diagnostic> {
     let RawObject {
@@ -44,7 +44,7 @@ pub(super) fn put_on(
         early_request_headers,
         late_response_headers,
         host,
-    } = written;
+    } = settings;
     let early = early_request_headers.as_ref().map(|it| changes("earlyRequestHeaders", it, faults)).unwrap_or_default();
     let late = late_response_headers.as_ref().map(|it| changes("lateResponseHeaders", it, faults)).unwrap_or_default();
     let preserved = (*preserve_x_request_id == Some(true)).then_some(RequestIdAction::PreserveOrGenerate);
@@ -53,7 +53,7 @@ pub(super) fn put_on(
         forwarded_certificate(it, &envoy).map_err(|fault| refused(fault.within("xForwardedClientCert"))).ok()
     });
     let limit = max_request_header_limit.as_ref().and_then(|limit| kibibytes(limit).map_err(&mut refused).ok());
-    made.headers = Some(HeaderSettings {
+    listener.headers = Some(HeaderSettings {
         enable_envoy_headers: *enable_envoy_headers == Some(true),
         disable_rate_limit_headers: *disable_rate_limit_headers == Some(true),
         x_forwarded_client_cert: certificate,
@@ -69,13 +69,13 @@ pub(super) fn put_on(
         late_remove_response_headers: late.remove,
         late_remove_response_headers_on_match: late.remove_on_match,
     });
-    made.host = host
+    listener.host = host
         .as_ref()
         .and_then(|host| host.strip_trailing_host_dot)
         .map(|strip_trailing_host_dot| HostSettings { strip_trailing_host_dot });
     let is_wanted = !(*disable_retry_after_header)?;
     let too_old = is_wanted.then(|| envoy().require(EnvoyFeature::RetryAfter).err()).flatten();
-    made.retry_after = is_wanted && too_old.is_none();
+    listener.retry_after = is_wanted && too_old.is_none();
     let path = FieldPath::field("disableRetryAfterHeader").within("headers").within("spec");
     too_old.map(|message| Diagnostic::new(path, "UnsupportedEnvoyVersion", format!("Retry-After {message}")))
 }
@@ -83,19 +83,19 @@ pub(super) fn put_on(
 /// `maxRequestHeaderLimit`, rounded up.
 fn kibibytes(limit: &Quantity) -> Result<u32, Diagnostic> {
     let bytes = limit.value().and_then(|bytes| u32::try_from(bytes).ok());
-    let bytes = bytes.filter(|bytes| (1024..=MOST_HEADER_KIB * 1024).contains(bytes));
+    let bytes = bytes.filter(|bytes| (1024..=MAX_HEADER_KIB * 1024).contains(bytes));
     bytes.map(|bytes| bytes.div_ceil(1024)).ok_or_else(|| {
-        let message = format!("{limit} must be a size from 1Ki to {MOST_HEADER_KIB}Ki, such as 96Ki");
+        let message = format!("{limit} must be a size from 1Ki to {MAX_HEADER_KIB}Ki, such as 96Ki");
         Diagnostic::new(FieldPath::field("maxRequestHeaderLimit"), INVALID, message)
     })
 }
 
 /// Certificate details are kept only in the modes that write them to the XFCC header.
 fn forwarded_certificate(
-    written: &CertSpec,
+    settings: &CertSpec,
     envoy: impl Fn() -> EnvoyVersion,
 ) -> Result<XForwardedClientCert, Diagnostic> {
-    let CertSpec { mode, cert_details_to_add } = written;
+    let CertSpec { mode, cert_details_to_add } = settings;
     let mode = mode.unwrap_or(XfccForwardMode::Sanitize);
     let writes = matches!(mode, XfccForwardMode::AppendForward | XfccForwardMode::SanitizeSet);
     let details = if writes { cert_details_to_add.clone() } else { Vec::new() };
@@ -109,7 +109,7 @@ fn forwarded_certificate(
 }
 
 #[derive(Default)]
-struct Changes {
+struct HeaderChanges {
     ordered: Vec<HeaderMutation>,
     add: Vec<AddHeader>,
     remove: Vec<String>,
@@ -117,25 +117,25 @@ struct Changes {
 }
 
 /// The header mutations in `field`. Outside `mutations`, the first entry for a header wins; names are case-insensitive.
-fn changes(field: &'static str, written: &EnvoyHttpHeaderFilter, faults: &mut Vec<Diagnostic>) -> Changes {
-    let EnvoyHttpHeaderFilter { mutations, set, add, add_if_absent, remove, remove_on_match } = written;
+fn changes(field: &'static str, settings: &EnvoyHttpHeaderFilter, faults: &mut Vec<Diagnostic>) -> HeaderChanges {
+    let EnvoyHttpHeaderFilter { mutations, set, add, add_if_absent, remove, remove_on_match } = settings;
     let mut refused = |fault: Diagnostic| faults.push(fault.within(field).within("headers").within("spec"));
-    let mut made = Changes::default();
+    let mut translated = HeaderChanges::default();
     for (index, spec) in mutations.iter().enumerate() {
-        made.ordered.extend(mutation(spec).map_err(|fault| refused(fault.within_item("mutations", index))).ok());
+        translated.ordered.extend(mutation(spec).map_err(|fault| refused(fault.within_item("mutations", index))).ok());
     }
     for (list, headers, append, absent) in
         [("add", add, true, false), ("set", set, false, false), ("addIfAbsent", add_if_absent, false, true)]
     {
         for (index, header) in headers.iter().enumerate() {
-            match added(header, append) {
+            match header_to_add(header, append) {
                 Err((part, message)) => {
-                    let meant = header_value::meant(&header.value).filter(|_| part == "value");
-                    let fault = Diagnostic::new(FieldPath::field(part), INVALID, message).meaning(meant);
+                    let meant = header_value::suggestion(&header.value).filter(|_| part == "value");
+                    let fault = Diagnostic::new(FieldPath::field(part), INVALID, message).with_suggestion(meant);
                     refused(fault.within_item(list, index));
                 }
-                Ok(header) if made.add.iter().any(|it| it.name.eq_ignore_ascii_case(&header.name)) => {}
-                Ok(header) => made.add.push(AddHeader { add_if_absent: absent, ..header }),
+                Ok(header) if translated.add.iter().any(|it| it.name.eq_ignore_ascii_case(&header.name)) => {}
+                Ok(header) => translated.add.push(AddHeader { add_if_absent: absent, ..header }),
             }
         }
     }
@@ -143,17 +143,21 @@ fn changes(field: &'static str, written: &EnvoyHttpHeaderFilter, faults: &mut Ve
         if name.is_empty() {
             let message = "the header has no name";
             refused(Diagnostic::new(FieldPath::root(), INVALID, message).within_item("remove", index));
-        } else if !made.remove.iter().any(|it| it.eq_ignore_ascii_case(name)) {
-            made.remove.push(name.clone());
+        } else if !translated.remove.iter().any(|it| it.eq_ignore_ascii_case(name)) {
+            translated.remove.push(name.clone());
         }
     }
-    made.remove_on_match = string_matches("removeOnMatch", "", remove_on_match, &mut refused);
-    if mutations.is_empty() && made.add.is_empty() && made.remove.is_empty() && made.remove_on_match.is_empty() {
+    translated.remove_on_match = string_matches("removeOnMatch", "", remove_on_match, &mut refused);
+    if mutations.is_empty()
+        && translated.add.is_empty()
+        && translated.remove.is_empty()
+        && translated.remove_on_match.is_empty()
+    {
         refused(Diagnostic::new(
             FieldPath::root(),
             INVALID,
             "changes no header; specify a header, or remove the field",
         ));
     }
-    made
+    translated
 }

@@ -14,62 +14,63 @@ use gateway_ir::listener::http::HttpListener;
 use gateway_ir::values::{AddressRange, address_range};
 
 use crate::policies::attachment::spec::INVALID;
-use crate::policies::cluster_settings::{Faults, http2};
+use crate::policies::cluster_settings::{FaultCollector, http2};
 use crate::policies::string_match::string_matches;
 
 const PORTS: RangeInclusive<u32> = 1..=65_535;
 
 /// Applies the request settings to a listener.
-pub(super) fn put_on(
+pub(super) fn apply(
     spec: &ClientTrafficPolicySpec,
     connection: Option<&ClientConnection>,
-    made: &mut HttpListener,
+    listener: &mut HttpListener,
     faults: &mut Vec<Diagnostic>,
 ) {
-    made.client_ip_detection.clone_from(&spec.client_ip_detection);
+    listener.client_ip_detection.clone_from(&spec.client_ip_detection);
     let trusted = spec.client_ip_detection.iter().flat_map(|it| &it.x_forwarded_for).flat_map(|it| &it.trusted_cidrs);
     for (index, range) in trusted.enumerate().filter(|(_, range)| AddressRange::read(range).is_none()) {
-        let fault = Diagnostic::new(FieldPath::root(), INVALID, format!("{range:?} {}", address_range::FORM));
+        let fault =
+            Diagnostic::new(FieldPath::root(), INVALID, format!("{range:?} {}", address_range::INVALID_CIDR_MESSAGE));
         let fault = fault.within_item("trustedCIDRs", index).within("xForwardedFor").within("clientIPDetection");
         faults.push(fault.within("spec"));
     }
-    made.forward_proto_config = spec.proxy_protocol.as_ref().and_then(|it| it.forward_proto_config.clone());
-    if let Some(config) = &made.forward_proto_config {
-        check_forward_proto(config, &mut Faults(faults));
+    listener.forward_proto_config = spec.proxy_protocol.as_ref().and_then(|it| it.forward_proto_config.clone());
+    if let Some(config) = &listener.forward_proto_config {
+        check_forward_proto(config, &mut FaultCollector(faults));
     }
-    made.health_check.clone_from(&spec.health_check);
-    made.match_backend_scheme = spec.scheme == Some(SchemeHeaderTransform::MatchBackend);
+    listener.health_check.clone_from(&spec.health_check);
+    listener.match_backend_scheme = spec.scheme == Some(SchemeHeaderTransform::MatchBackend);
     if let Some(PathSpec { escaped_slashes_action, disable_merge_slashes }) = &spec.path {
-        made.path.merge_slashes = *disable_merge_slashes != Some(true);
-        made.path.escaped_slashes_action = escaped_slashes_action.or(made.path.escaped_slashes_action);
+        listener.path.merge_slashes = *disable_merge_slashes != Some(true);
+        listener.path.escaped_slashes_action = escaped_slashes_action.or(listener.path.escaped_slashes_action);
     }
     if let Some(grpc) = &spec.grpc {
-        made.grpc.get_or_insert_default().enable_grpc_web = grpc.enable_web;
+        listener.grpc.get_or_insert_default().enable_grpc_web = grpc.enable_web;
     }
-    made.http1 = spec.http1.as_ref().map(|http1| self::http1(http1, connection, &made.hostnames, faults));
+    listener.http1 = spec.http1.as_ref().map(|http1| self::http1(http1, connection, &listener.hostnames, faults));
     let mut found = Vec::new();
-    made.http2 = spec.http2.as_ref().and_then(|it| http2(it, &mut found));
+    listener.http2 = spec.http2.as_ref().and_then(|it| http2(it, &mut found));
     faults.extend(found.into_iter().map(|fault| fault.within("spec")));
 }
 
-fn check_forward_proto(config: &ForwardProtoConfig, faults: &mut Faults<'_>) {
+fn check_forward_proto(config: &ForwardProtoConfig, faults: &mut FaultCollector<'_>) {
     const PATH: [&str; 3] = ["spec", "proxyProtocol", "forwardProtoConfig"];
     let ForwardProtoConfig { https_destination_ports: https, http_destination_ports: http } = config;
     if https.is_empty() && http.is_empty() {
-        faults.refuse(&PATH, "set httpsDestinationPorts, httpDestinationPorts or both");
+        faults.reject(&PATH, "set httpsDestinationPorts, httpDestinationPorts or both");
     }
     for port in https.iter().chain(http) {
-        faults.within(&PATH, Some(*port), PORTS);
+        faults.check_range(&PATH, Some(*port), PORTS);
     }
     if let Some(port) = https.iter().find(|port| http.contains(port)) {
-        faults.refuse(&PATH, format!("port {port} is in both lists: remove it from one"));
+        faults.reject(&PATH, format!("port {port} is in both lists: remove it from one"));
     }
 }
 
 /// The HTTP/3 settings of a listener that can serve it.
 pub(super) fn http3(spec: &Http3Spec, faults: &mut Vec<Diagnostic>) -> Http3Settings {
     let Http3Spec { advertised_port } = spec;
-    Faults(faults).within(&["spec", "http3", "advertisedPort"], *advertised_port, PORTS);
+    FaultCollector(faults).check_range(&["spec", "http3", "advertisedPort"], *advertised_port, PORTS);
     Http3Settings { advertised_port: advertised_port.filter(|port| PORTS.contains(port)) }
 }
 

@@ -10,27 +10,27 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::RawKind;
 use gateway_ir::tls::{TlsCaCertificate, TlsConfig, TlsCrl};
 
-use crate::engine::view::View;
+use crate::engine::view::TrackedResources;
 use crate::policies::attachment::spec::INVALID;
 use crate::policies::string_match::{string_match, string_matches};
 use crate::reference_grants::ReferenceFrom;
-use crate::secrets::referenced::{self, AUTHORITIES};
+use crate::secrets::referenced::{self, CA_KEY};
 use crate::tls_parameters;
 
 /// The data key that holds a CRL.
-const REVOKED: &str = "ca.crl";
+const CRL_KEY: &str = "ca.crl";
 
 /// Applies the TLS settings to a listener that terminates TLS. `owner` is the policy.
-pub(super) fn put_on(
-    view: &View<'_>,
+pub(super) fn apply(
+    view: &TrackedResources<'_>,
     owner: &ObjectKey,
-    written: Option<&ClientTlsSettings>,
-    made: &mut TlsConfig,
+    settings: Option<&ClientTlsSettings>,
+    config: &mut TlsConfig,
     faults: &mut Vec<Diagnostic>,
 ) {
-    made.min_version = Some(TlsVersion::V1_2);
-    made.max_version = Some(TlsVersion::V1_3);
-    let Some(written) = written else { return };
+    config.min_version = Some(TlsVersion::V1_2);
+    config.max_version = Some(TlsVersion::V1_3);
+    let Some(settings) = settings else { return };
     let ClientTlsSettings {
         client_validation,
         min_version,
@@ -41,36 +41,36 @@ pub(super) fn put_on(
         alpn_protocols,
         fingerprints,
         session,
-    } = written;
+    } = settings;
     let at = |fault: Diagnostic| fault.within("tls").within("spec");
     if let Some(protocols) = alpn_protocols {
-        made.alpn_protocols = Some(protocols.iter().map(ToString::to_string).collect());
+        config.alpn_protocols = Some(protocols.iter().map(ToString::to_string).collect());
     }
-    made.min_version = min_version.clone().or(made.min_version.take());
-    made.max_version = max_version.clone().or(made.max_version.take());
+    config.min_version = min_version.clone().or(config.min_version.take());
+    config.max_version = max_version.clone().or(config.max_version.take());
     if let Some(fault) = tls_parameters::fault(ciphers, ecdh_curves, signature_algorithms, INVALID) {
         return faults.push(at(fault));
     }
-    made.ciphers.clone_from(ciphers);
-    made.ecdh_curves.clone_from(ecdh_curves);
-    made.signature_algorithms.clone_from(signature_algorithms);
-    made.fingerprints.clone_from(fingerprints);
+    config.ciphers.clone_from(ciphers);
+    config.ecdh_curves.clone_from(ecdh_curves);
+    config.signature_algorithms.clone_from(signature_algorithms);
+    config.fingerprints.clone_from(fingerprints);
     if let Some(validation) = client_validation
-        && let Err(fault) = validate(view, owner, validation, made)
+        && let Err(fault) = validate(view, owner, validation, config)
     {
         return faults.push(at(fault.within("clientValidation")));
     }
     let resumption = session.as_ref().and_then(|session| session.resumption.as_ref());
-    made.stateless_session_resumption = resumption.is_some_and(|it| it.stateless.is_some());
-    made.stateful_session_resumption = resumption.is_some_and(|it| it.stateful.is_some());
+    config.stateless_session_resumption = resumption.is_some_and(|it| it.stateless.is_some());
+    config.stateful_session_resumption = resumption.is_some_and(|it| it.stateful.is_some());
 }
 
 /// Configures client certificate validation.
 fn validate(
-    view: &View<'_>,
+    view: &TrackedResources<'_>,
     owner: &ObjectKey,
-    written: &ClientValidationContext,
-    made: &mut TlsConfig,
+    settings: &ClientValidationContext,
+    config: &mut TlsConfig,
 ) -> Result<(), Diagnostic> {
     let ClientValidationContext {
         optional,
@@ -81,74 +81,74 @@ fn validate(
         subject_alt_names,
         crl,
         allow_expired_certificate,
-    } = written;
+    } = settings;
     let mode = mode.unwrap_or(if *optional { Mode::VerifyIfGiven } else { Mode::RequireAndVerify });
-    made.client_validation_enabled = true;
-    made.require_client_certificate = matches!(mode, Mode::RequireAny | Mode::RequireAndVerify);
-    made.accept_untrusted = matches!(mode, Mode::Request | Mode::RequireAny);
+    config.client_validation_enabled = true;
+    config.require_client_certificate = matches!(mode, Mode::RequireAny | Mode::RequireAndVerify);
+    config.accept_untrusted = matches!(mode, Mode::Request | Mode::RequireAny);
 
     let names = RawKind::ClientTrafficPolicy.names();
     let from = ReferenceFrom { group: names.group, kind: names.kind, namespace: &owner.namespace };
-    let authorities = authorities(view, from, ca_certificate_refs)?;
-    if !authorities.is_empty() {
-        let name = format!("{owner}/{AUTHORITIES}");
-        made.ca_certificate =
-            Some(TlsCaCertificate { name, certificate: authorities.into(), ..TlsCaCertificate::default() });
+    let ca_pem = ca_bundle(view, from, ca_certificate_refs)?;
+    if !ca_pem.is_empty() {
+        let name = format!("{owner}/{CA_KEY}");
+        config.ca_certificate =
+            Some(TlsCaCertificate { name, certificate: ca_pem.into(), ..TlsCaCertificate::default() });
     } else if matches!(mode, Mode::VerifyIfGiven | Mode::RequireAndVerify) {
         let message = format!("must refer to the CA certificates that verify clients in mode {mode}");
         return Err(Diagnostic::new(FieldPath::field("caCertificateRefs"), INVALID, message));
     }
-    made.verify_certificate_spki.clone_from(spki_hashes);
-    made.verify_certificate_hash.clone_from(certificate_hashes);
-    made.allow_expired_certificate = *allow_expired_certificate == Some(true);
+    config.verify_certificate_spki.clone_from(spki_hashes);
+    config.verify_certificate_hash.clone_from(certificate_hashes);
+    config.allow_expired_certificate = *allow_expired_certificate == Some(true);
     if let Some(names) = subject_alt_names {
-        put_names_on(names, made).map_err(|fault| fault.within("subjectAltNames"))?;
+        add_san_matchers(names, config).map_err(|fault| fault.within("subjectAltNames"))?;
     }
-    made.crl = crl.as_ref().map(|crl| revoked(view, from, owner, crl)).transpose()?.flatten();
+    config.crl = crl.as_ref().map(|crl| revocation_list(view, from, owner, crl)).transpose()?.flatten();
     Ok(())
 }
 
 /// All referenced CA certificates, deduplicated.
-fn authorities(
-    view: &View<'_>,
+fn ca_bundle(
+    view: &TrackedResources<'_>,
     from: ReferenceFrom<'_>,
     references: &[SecretObjectReference],
 ) -> Result<String, Diagnostic> {
     let mut certificates = Vec::new();
     for (index, reference) in references.iter().enumerate() {
         let at = |fault: Diagnostic| fault.within_item("caCertificateRefs", index);
-        let data = referenced::value(view, from, reference, AUTHORITIES).map_err(at)?;
-        referenced::add_authorities(view, &data, &mut certificates)
+        let data = referenced::value(view, from, reference, CA_KEY).map_err(at)?;
+        referenced::add_ca_certificates(view, &data, &mut certificates)
             .map_err(|message| at(Diagnostic::new(FieldPath::root(), INVALID, message)))?;
     }
     Ok(referenced::encode(&certificates))
 }
 
-fn revoked(
-    view: &View<'_>,
+fn revocation_list(
+    view: &TrackedResources<'_>,
     from: ReferenceFrom<'_>,
     owner: &ObjectKey,
-    written: &CrlContext,
+    settings: &CrlContext,
 ) -> Result<Option<TlsCrl>, Diagnostic> {
-    let CrlContext { refs, only_verify_leaf_certificate } = written;
+    let CrlContext { refs, only_verify_leaf_certificate } = settings;
     let mut data = Vec::new();
     for (index, reference) in refs.iter().enumerate() {
         let at = |fault: Diagnostic| fault.within_item("refs", index).within("crl");
-        let list = referenced::value(view, from, reference, REVOKED).map_err(at)?;
-        referenced::check_revoked(view, &list)
+        let list = referenced::value(view, from, reference, CRL_KEY).map_err(at)?;
+        referenced::check_crl(view, &list)
             .map_err(|message| at(Diagnostic::new(FieldPath::root(), INVALID, message)))?;
         data.extend(list);
     }
     Ok((!data.is_empty()).then(|| TlsCrl {
-        name: format!("{owner}/{REVOKED}"),
+        name: format!("{owner}/{CRL_KEY}"),
         data: data.into(),
         only_verify_leaf_certificate: *only_verify_leaf_certificate == Some(true),
     }))
 }
 
 /// Adds the SAN matchers, of which a certificate must match one. Each matcher's `name` is its SAN type.
-fn put_names_on(written: &SubjectAltNames, made: &mut TlsConfig) -> Result<(), Diagnostic> {
-    let SubjectAltNames { dns_names, email_addresses, ip_addresses, uris, other_names } = written;
+fn add_san_matchers(settings: &SubjectAltNames, config: &mut TlsConfig) -> Result<(), Diagnostic> {
+    let SubjectAltNames { dns_names, email_addresses, ip_addresses, uris, other_names } = settings;
     let mut refused = None;
     for (field, name, matches) in [
         ("dnsNames", "DNS", dns_names),
@@ -157,11 +157,11 @@ fn put_names_on(written: &SubjectAltNames, made: &mut TlsConfig) -> Result<(), D
         ("uris", "URI", uris),
     ] {
         let found = string_matches(field, name, matches, |fault| refused = refused.take().or(Some(fault)));
-        made.match_typed_subject_alt_names.extend(found);
+        config.match_typed_subject_alt_names.extend(found);
     }
     for (index, other) in other_names.iter().enumerate() {
         let found = string_match(&other.oid, &other.string_match);
-        made.match_typed_subject_alt_names.push(found.map_err(|fault| fault.within_item("otherNames", index))?);
+        config.match_typed_subject_alt_names.push(found.map_err(|fault| fault.within_item("otherNames", index))?);
     }
     refused.map_or(Ok(()), Err)
 }

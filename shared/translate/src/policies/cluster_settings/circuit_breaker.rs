@@ -5,12 +5,12 @@ use gateway_api::backend::circuit_breaker::{
 };
 use gateway_ir::traffic::circuit_breaker::{CircuitBreaker, PerEndpointCircuitBreakers, RetryBudget};
 
-use super::Faults;
+use super::FaultCollector;
 
 /// The default `minRetryConcurrency`.
-const LEAST_RETRIES: u32 = 3;
+const DEFAULT_MIN_RETRY_CONCURRENCY: u32 = 3;
 
-pub(super) fn circuit_breaker(spec: &Spec, faults: &mut Faults<'_>) -> CircuitBreaker {
+pub(super) fn circuit_breaker(spec: &Spec, faults: &mut FaultCollector<'_>) -> CircuitBreaker {
     let Spec {
         max_connections,
         max_pending_requests,
@@ -20,7 +20,7 @@ pub(super) fn circuit_breaker(spec: &Spec, faults: &mut Faults<'_>) -> CircuitBr
         per_endpoint,
         retry_budget,
     } = spec;
-    let mut limit = |field: &str, value: Option<i64>| faults.number(&["circuitBreaker", field], value);
+    let mut limit = |field: &str, value: Option<i64>| faults.check_u32(&["circuitBreaker", field], value);
     CircuitBreaker {
         max_connections: limit("maxConnections", *max_connections),
         max_pending_requests: limit("maxPendingRequests", *max_pending_requests),
@@ -28,17 +28,20 @@ pub(super) fn circuit_breaker(spec: &Spec, faults: &mut Faults<'_>) -> CircuitBr
         max_requests_per_connection: limit("maxRequestsPerConnection", *max_requests_per_connection),
         max_parallel_retries: limit("maxParallelRetries", *max_parallel_retries),
         per_endpoint: per_endpoint.as_ref().map(|PerEndpointSpec { max_connections }| PerEndpointCircuitBreakers {
-            max_connections: faults.number(&["circuitBreaker", "perEndpoint", "maxConnections"], *max_connections),
+            max_connections: faults.check_u32(&["circuitBreaker", "perEndpoint", "maxConnections"], *max_connections),
         }),
         retry_budget: retry_budget.as_ref().map(|spec| budget(spec, faults)),
     }
 }
 
-fn budget(spec: &BudgetSpec, faults: &mut Faults<'_>) -> RetryBudget {
+fn budget(spec: &BudgetSpec, faults: &mut FaultCollector<'_>) -> RetryBudget {
     let BudgetSpec { percent, min_retry_concurrency } = spec;
     let share = f64::from(percent.numerator) / f64::from(percent.denominator.unwrap_or(100)) * 100.0;
     if !(0.0..=100.0).contains(&share) {
-        faults.refuse(&["circuitBreaker", "retryBudget", "percent"], "must be from 0 to 100 percent");
+        faults.reject(&["circuitBreaker", "retryBudget", "percent"], "must be from 0 to 100 percent");
     }
-    RetryBudget { percent: share, min_retry_concurrency: min_retry_concurrency.unwrap_or(LEAST_RETRIES) }
+    RetryBudget {
+        percent: share,
+        min_retry_concurrency: min_retry_concurrency.unwrap_or(DEFAULT_MIN_RETRY_CONCURRENCY),
+    }
 }

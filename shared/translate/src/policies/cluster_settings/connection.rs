@@ -10,21 +10,21 @@ use gateway_api::kubernetes::quantity::Quantity;
 use gateway_ir::listener::client_connection::TcpKeepalive;
 use gateway_ir::traffic::connection::{BackendConnection, Dns, Preconnect, ProxyProtocol};
 
-use super::Faults;
+use super::FaultCollector;
 
 /// Envoy requires a DNS refresh rate longer than this.
 const SHORTEST_REFRESH: Duration = Duration::from_millis(1);
 
 /// `socketBufferLimit` has no effect in Envoy Gateway either.
-pub(super) fn connection(spec: &ConnectionSpec, faults: &mut Faults<'_>) -> BackendConnection {
+pub(super) fn connection(spec: &ConnectionSpec, faults: &mut FaultCollector<'_>) -> BackendConnection {
     let ConnectionSpec { buffer_limit, socket_buffer_limit: _, preconnect } = spec;
     let buffer_limit = buffer_limit
         .as_ref()
-        .and_then(|limit| bytes(limit).map_err(|message| faults.refuse(&["connection", "bufferLimit"], message)).ok());
+        .and_then(|limit| bytes(limit).map_err(|message| faults.reject(&["connection", "bufferLimit"], message)).ok());
     let preconnect = preconnect.as_ref().map(|PreconnectPolicy { per_endpoint_percent, predictive_percent }| {
         let percents = [("perEndpointPercent", per_endpoint_percent), ("predictivePercent", predictive_percent)];
         for (field, percent) in percents {
-            faults.within(&["connection", "preconnect", field], *percent, 100..=300);
+            faults.check_range(&["connection", "preconnect", field], *percent, 100..=300);
         }
         Preconnect { per_endpoint_percent: *per_endpoint_percent, predictive_percent: *predictive_percent }
     });
@@ -38,19 +38,19 @@ pub(in crate::policies) fn bytes(limit: &Quantity) -> Result<u32, String> {
 }
 
 /// Linux's maximums (`MAX_TCP_KEEPCNT`, `MAX_TCP_KEEPIDLE` and `MAX_TCP_KEEPINTVL`).
-const MOST_PROBES: u32 = 127;
-const LONGEST_SECONDS: u32 = 32_767;
+const MAX_KEEPALIVE_PROBES: u32 = 127;
+const MAX_KEEPALIVE_SECONDS: u32 = 32_767;
 
 /// Values above Linux's maximums are clamped and 0 becomes the system default. Otherwise listeners and
 /// backend connections would fail to open.
 pub(in crate::policies) fn keepalive(spec: &KeepaliveSpec) -> TcpKeepalive {
     let KeepaliveSpec { probes, idle_time, interval } = spec;
     let seconds = |duration: Duration| u32::try_from(duration.as_secs()).unwrap_or(u32::MAX);
-    let taken = |value: Option<u32>, most: u32| value.filter(|value| *value > 0).map(|value| value.min(most));
+    let clamp = |value: Option<u32>, most: u32| value.filter(|value| *value > 0).map(|value| value.min(most));
     TcpKeepalive {
-        probes: taken(*probes, MOST_PROBES),
-        idle_time: taken(idle_time.map(seconds), LONGEST_SECONDS),
-        interval: taken(interval.map(seconds), LONGEST_SECONDS),
+        probes: clamp(*probes, MAX_KEEPALIVE_PROBES),
+        idle_time: clamp(idle_time.map(seconds), MAX_KEEPALIVE_SECONDS),
+        interval: clamp(interval.map(seconds), MAX_KEEPALIVE_SECONDS),
     }
 }
 
@@ -60,10 +60,10 @@ pub(super) fn proxy_protocol(spec: &ProxyProtocolSpec) -> ProxyProtocol {
 }
 
 /// Leaves `name` empty. It identifies shared DNS caches, and callers that need it set it.
-pub(super) fn dns(spec: &DnsSpec, faults: &mut Faults<'_>) -> Dns {
+pub(super) fn dns(spec: &DnsSpec, faults: &mut FaultCollector<'_>) -> Dns {
     let DnsSpec { dns_refresh_rate, respect_dns_ttl, lookup_family } = spec;
     if dns_refresh_rate.is_some_and(|rate| rate <= SHORTEST_REFRESH) {
-        faults.refuse(&["dns", "dnsRefreshRate"], "must be longer than 1ms");
+        faults.reject(&["dns", "dnsRefreshRate"], "must be longer than 1ms");
     }
     Dns {
         dns_refresh_rate: *dns_refresh_rate,

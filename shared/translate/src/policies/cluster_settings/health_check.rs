@@ -15,15 +15,15 @@ use gateway_ir::traffic::health_check::{
     OutlierDetection, TcpHealthChecker,
 };
 
-use super::Faults;
+use super::FaultCollector;
 use crate::telemetry::health_check_log;
 
 /// The default expected status of a healthy backend.
 const OK: u16 = 200;
 
-pub(super) fn health_check(spec: &Spec, faults: &mut Faults<'_>) -> HealthCheck {
+pub(super) fn health_check(spec: &Spec, faults: &mut FaultCollector<'_>) -> HealthCheck {
     let Spec { active, passive, panic_threshold } = spec;
-    faults.within(&["healthCheck", "panicThreshold"], *panic_threshold, 0..=100);
+    faults.check_range(&["healthCheck", "panicThreshold"], *panic_threshold, 0..=100);
     HealthCheck {
         active: active.as_ref().map(|spec| self::active(spec, faults)),
         passive: passive.as_ref().map(|spec| self::passive(spec, faults)),
@@ -40,7 +40,7 @@ pub(in crate::policies) fn choose_protocol(check: &mut HealthCheck, conventions:
     http.may_negotiate = http.protocol == auto && conventions.envoy.has(EnvoyFeature::NegotiatedHealthChecks);
 }
 
-fn passive(spec: &PassiveSpec, faults: &mut Faults<'_>) -> OutlierDetection {
+fn passive(spec: &PassiveSpec, faults: &mut FaultCollector<'_>) -> OutlierDetection {
     let PassiveSpec {
         split_external_local_origin_errors,
         interval,
@@ -53,11 +53,11 @@ fn passive(spec: &PassiveSpec, faults: &mut Faults<'_>) -> OutlierDetection {
         always_eject_one_endpoint,
     } = spec;
     let path = |field| ["healthCheck", "passive", field];
-    faults.positive(&path("interval"), *interval);
-    faults.positive(&path("baseEjectionTime"), *base_ejection_time);
-    let most = faults.number(&path("maxEjectionPercent"), max_ejection_percent.map(i64::from));
-    faults.within(&path("maxEjectionPercent"), most, 0..=100);
-    faults.within(&path("failurePercentageThreshold"), *failure_percentage_threshold, 0..=100);
+    faults.check_positive(&path("interval"), *interval);
+    faults.check_positive(&path("baseEjectionTime"), *base_ejection_time);
+    let most = faults.check_u32(&path("maxEjectionPercent"), max_ejection_percent.map(i64::from));
+    faults.check_range(&path("maxEjectionPercent"), most, 0..=100);
+    faults.check_range(&path("failurePercentageThreshold"), *failure_percentage_threshold, 0..=100);
     OutlierDetection {
         interval: *interval,
         split_external_local_origin_errors: *split_external_local_origin_errors,
@@ -71,7 +71,7 @@ fn passive(spec: &PassiveSpec, faults: &mut Faults<'_>) -> OutlierDetection {
     }
 }
 
-fn active(spec: &ActiveSpec, faults: &mut Faults<'_>) -> ActiveHealthCheck {
+fn active(spec: &ActiveSpec, faults: &mut FaultCollector<'_>) -> ActiveHealthCheck {
     let ActiveSpec {
         timeout,
         interval,
@@ -87,8 +87,8 @@ fn active(spec: &ActiveSpec, faults: &mut Faults<'_>) -> ActiveHealthCheck {
         health_check_log,
     } = spec;
     let path = |field| ["healthCheck", "active", field];
-    faults.positive(&path("timeout"), *timeout);
-    faults.positive(&path("interval"), *interval);
+    faults.check_positive(&path("timeout"), *timeout);
+    faults.check_positive(&path("interval"), *interval);
     let is = |kind| *r#type == kind;
     ActiveHealthCheck {
         timeout: *timeout,
@@ -97,7 +97,7 @@ fn active(spec: &ActiveSpec, faults: &mut Faults<'_>) -> ActiveHealthCheck {
         unhealthy_threshold: *unhealthy_threshold,
         healthy_threshold: *healthy_threshold,
         disable_connection_reuse: *disable_connection_reuse,
-        http: http.as_ref().filter(|_| is(ActiveHealthCheckerType::Http)).map(by_http),
+        http: http.as_ref().filter(|_| is(ActiveHealthCheckerType::Http)).map(http_checker),
         tcp: tcp.as_ref().filter(|_| is(ActiveHealthCheckerType::Tcp)).map(|TcpSpec { send, receive }| {
             TcpHealthChecker { send: send.as_ref().map(payload), receive: receive.as_ref().map(payload) }
         }),
@@ -108,7 +108,7 @@ fn active(spec: &ActiveSpec, faults: &mut Faults<'_>) -> ActiveHealthCheck {
         overrides: overrides.as_ref().map(|OverridesSpec { port }| {
             let port = port.and_then(|port| u32::try_from(port).ok()).filter(|port| (1..=65_535).contains(port));
             if port.is_none() {
-                faults.refuse(&["healthCheck", "active", "overrides", "port"], "must be a port from 1 to 65535");
+                faults.reject(&["healthCheck", "active", "overrides", "port"], "must be a port from 1 to 65535");
             }
             HealthCheckOverrides { port: port.unwrap_or_default() }
         }),
@@ -116,7 +116,7 @@ fn active(spec: &ActiveSpec, faults: &mut Faults<'_>) -> ActiveHealthCheck {
     }
 }
 
-fn by_http(spec: &HttpSpec) -> HttpHealthChecker {
+fn http_checker(spec: &HttpSpec) -> HttpHealthChecker {
     let HttpSpec {
         hostname,
         path,

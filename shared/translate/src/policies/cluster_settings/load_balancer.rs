@@ -11,13 +11,13 @@ use gateway_ir::traffic::load_balancer::{
     LoadBalancer, OutOfBandReporting, PreferLocalZone, Random, RoundRobin, SlowStart, WeightedZoneConfig,
 };
 
-use super::Faults;
+use super::FaultCollector;
 
 /// The largest consistent hash table size that Envoy accepts.
-const LONGEST_TABLE: u64 = 5_000_011;
+const MAX_TABLE_SIZE: u64 = 5_000_011;
 
 /// The load balancer; `None` for a dynamic module, which Envoy Gateway ignores too.
-pub(super) fn load_balancer(spec: &Spec, faults: &mut Faults<'_>) -> Option<LoadBalancer> {
+pub(super) fn load_balancer(spec: &Spec, faults: &mut FaultCollector<'_>) -> Option<LoadBalancer> {
     let Spec {
         r#type,
         consistent_hash,
@@ -31,20 +31,20 @@ pub(super) fn load_balancer(spec: &Spec, faults: &mut Faults<'_>) -> Option<Load
         .as_ref()
         .and_then(|SlowStartSpec { window }| *window)
         .map(|window| SlowStart { window: Some(window) });
-    let mut made = LoadBalancer::default();
+    let mut translated = LoadBalancer::default();
     match r#type {
-        LoadBalancerType::ConsistentHash => made.consistent_hash = Some(hash(consistent_hash.as_ref(), faults)),
-        LoadBalancerType::LeastRequest => made.least_request = Some(LeastRequest { slow_start }),
-        LoadBalancerType::Random => made.random = Some(Random {}),
-        LoadBalancerType::RoundRobin => made.round_robin = Some(RoundRobin { slow_start }),
+        LoadBalancerType::ConsistentHash => translated.consistent_hash = Some(hash(consistent_hash.as_ref(), faults)),
+        LoadBalancerType::LeastRequest => translated.least_request = Some(LeastRequest { slow_start }),
+        LoadBalancerType::Random => translated.random = Some(Random {}),
+        LoadBalancerType::RoundRobin => translated.round_robin = Some(RoundRobin { slow_start }),
         LoadBalancerType::BackendUtilization => {
             let utilization = backend_utilization.as_ref().map(utilization).unwrap_or_default();
-            made.backend_utilization = Some(BackendUtilization { slow_start, ..utilization });
+            translated.backend_utilization = Some(BackendUtilization { slow_start, ..utilization });
         }
         LoadBalancerType::DynamicModule => return None,
     }
     if let Some(ZoneAware { prefer_local, weighted_zones }) = zone_aware {
-        made.prefer_local = prefer_local.as_ref().map(|spec| {
+        translated.prefer_local = prefer_local.as_ref().map(|spec| {
             let PreferSpec { force, min_endpoints_threshold, fail_traffic_on_panic, percentage_enabled } = spec;
             PreferLocalZone {
                 force: force.as_ref().map(|ForceSpec { min_endpoints_in_zone_threshold }| ForceLocalZone {
@@ -55,18 +55,18 @@ pub(super) fn load_balancer(spec: &Spec, faults: &mut Faults<'_>) -> Option<Load
                 percentage_enabled: *percentage_enabled,
             }
         });
-        made.weighted_zones = weighted_zones
+        translated.weighted_zones = weighted_zones
             .iter()
             .map(|ZoneSpec { zone, weight }| WeightedZoneConfig { zone: zone.clone(), weight: *weight })
             .collect();
     }
-    made.endpoint_override = endpoint_override.as_ref().map(|OverrideSpec { extract_from }| EndpointOverride {
+    translated.endpoint_override = endpoint_override.as_ref().map(|OverrideSpec { extract_from }| EndpointOverride {
         extract_from: extract_from
             .iter()
             .map(|FromSpec { header }| EndpointOverrideExtractFrom { header: header.clone() })
             .collect(),
     });
-    Some(made)
+    Some(translated)
 }
 
 fn utilization(spec: &UtilizationSpec) -> BackendUtilization {
@@ -93,45 +93,45 @@ fn utilization(spec: &UtilizationSpec) -> BackendUtilization {
     }
 }
 
-fn hash(spec: Option<&HashSpec>, faults: &mut Faults<'_>) -> ConsistentHash {
+fn hash(spec: Option<&HashSpec>, faults: &mut FaultCollector<'_>) -> ConsistentHash {
     const PATH: [&str; 2] = ["loadBalancer", "consistentHash"];
     let Some(HashSpec { r#type, header, headers, cookie, query_params, table_size }) = spec else {
-        faults.refuse(&PATH, "is required: set the request attribute to hash on");
+        faults.reject(&PATH, "is required: set the request attribute to hash on");
         return ConsistentHash::default();
     };
-    if let Some(size) = table_size.filter(|size| *size > LONGEST_TABLE || !is_prime(*size)) {
-        let message = format!("{size} must be a prime number no larger than {LONGEST_TABLE}");
+    if let Some(size) = table_size.filter(|size| *size > MAX_TABLE_SIZE || !is_prime(*size)) {
+        let message = format!("{size} must be a prime number no larger than {MAX_TABLE_SIZE}");
         // Users often pick a power of two; suggest the next prime.
-        let next = (size..=LONGEST_TABLE).find(|size| is_prime(*size));
-        faults.refuse_meaning(&["loadBalancer", "consistentHash", "tableSize"], message, next);
+        let next = (size..=MAX_TABLE_SIZE).find(|size| is_prime(*size));
+        faults.reject_with_suggestion(&["loadBalancer", "consistentHash", "tableSize"], message, next);
     }
-    let mut made = ConsistentHash { table_size: *table_size, ..ConsistentHash::default() };
+    let mut translated = ConsistentHash { table_size: *table_size, ..ConsistentHash::default() };
     let named = match r#type {
         ConsistentHashType::SourceIp => {
-            made.source_ip = Some(true);
+            translated.source_ip = Some(true);
             true
         }
         ConsistentHashType::Header => {
-            made.headers = header.iter().cloned().collect();
-            all_named(&made.headers, |Header { name }| name)
+            translated.headers = header.iter().cloned().collect();
+            all_named(&translated.headers, |Header { name }| name)
         }
         ConsistentHashType::Headers => {
-            made.headers = headers.iter().flatten().cloned().collect();
-            all_named(&made.headers, |Header { name }| name)
+            translated.headers = headers.iter().flatten().cloned().collect();
+            all_named(&translated.headers, |Header { name }| name)
         }
         ConsistentHashType::Cookie => {
-            made.cookie.clone_from(cookie);
+            translated.cookie.clone_from(cookie);
             all_named(cookie.as_slice(), |Cookie { name, .. }| name)
         }
         ConsistentHashType::QueryParams => {
-            made.query_params = query_params.iter().flatten().cloned().collect();
-            all_named(&made.query_params, |QueryParam { name }| name)
+            translated.query_params = query_params.iter().flatten().cloned().collect();
+            all_named(&translated.query_params, |QueryParam { name }| name)
         }
     };
     if !named {
-        faults.refuse(&PATH, format!("type {} requires a name to hash on", r#type.as_str()));
+        faults.reject(&PATH, format!("type {} requires a name to hash on", r#type.as_str()));
     }
-    made
+    translated
 }
 
 fn all_named<T>(of: &[T], name: fn(&T) -> &String) -> bool {

@@ -40,10 +40,10 @@ pub(crate) fn features(settings: &ClusterSettings, faults: &mut Vec<Diagnostic>)
         http1,
         http2,
     } = settings;
-    let mut faults = Faults(faults);
+    let mut faults = FaultCollector(faults);
     let active = health_check.as_ref().and_then(|check| check.active.as_ref());
     if http1.is_some() && active.is_some_and(|active| active.r#type == ActiveHealthCheckerType::Grpc) {
-        faults.refuse(&["http1"], "can't be used with a gRPC health check, which needs HTTP/2");
+        faults.reject(&["http1"], "can't be used with a gRPC health check, which needs HTTP/2");
     }
     TrafficFeatures {
         cluster: ClusterTrafficFeatures {
@@ -69,7 +69,9 @@ pub(crate) fn features(settings: &ClusterSettings, faults: &mut Vec<Diagnostic>)
 ///
 /// # Errors
 /// The first invalid setting. Its path starts with `backendSettings`.
-pub(crate) fn of_service(settings: Option<&ClusterSettings>) -> Result<Option<Arc<TrafficFeatures>>, Diagnostic> {
+pub(crate) fn backend_settings_features(
+    settings: Option<&ClusterSettings>,
+) -> Result<Option<Arc<TrafficFeatures>>, Diagnostic> {
     let mut faults = Vec::new();
     let features = settings.map(|settings| features(settings, &mut faults));
     match faults.into_iter().next() {
@@ -89,51 +91,51 @@ pub fn of_rate_limit_service(settings: &ClusterSettings) -> Result<ClusterTraffi
 }
 
 /// Collects faults about invalid fields.
-pub(in crate::policies) struct Faults<'f>(pub(in crate::policies) &'f mut Vec<Diagnostic>);
+pub(in crate::policies) struct FaultCollector<'f>(pub(in crate::policies) &'f mut Vec<Diagnostic>);
 
-impl Faults<'_> {
+impl FaultCollector<'_> {
     /// Records that the field at `path` (outermost name first) is invalid.
-    pub(in crate::policies) fn refuse(&mut self, path: &[&str], message: impl Into<String>) {
-        self.refuse_meaning(path, message, None::<Value>);
+    pub(in crate::policies) fn reject(&mut self, path: &[&str], message: impl Into<String>) {
+        self.reject_with_suggestion(path, message, None::<Value>);
     }
 
     /// Like `refuse`, with a suggested value if there is an obvious one.
-    pub(in crate::policies) fn refuse_meaning(
+    pub(in crate::policies) fn reject_with_suggestion(
         &mut self,
         path: &[&str],
         message: impl Into<String>,
-        meant: Option<impl Into<Value>>,
+        suggestion: Option<impl Into<Value>>,
     ) {
         let path = path.iter().rev().fold(FieldPath::root(), |path, name| path.within(*name));
-        self.0.push(Diagnostic::new(path, INVALID, message).meaning(meant));
+        self.0.push(Diagnostic::new(path, INVALID, message).with_suggestion(suggestion));
     }
 
     /// Rejects a duration that isn't positive, as Envoy does.
-    pub(in crate::policies) fn positive(&mut self, path: &[&str], time: Option<Duration>) {
+    pub(in crate::policies) fn check_positive(&mut self, path: &[&str], time: Option<Duration>) {
         if time.is_some_and(|time| time <= Duration::ZERO) {
-            self.refuse(path, "must be longer than 0s");
+            self.reject(path, "must be longer than 0s");
         }
     }
 
     /// `value` as a `u32`; records a fault if it is out of range.
-    pub(in crate::policies) fn number(&mut self, path: &[&str], value: Option<i64>) -> Option<u32> {
+    pub(in crate::policies) fn check_u32(&mut self, path: &[&str], value: Option<i64>) -> Option<u32> {
         let value = value?;
         let number = u32::try_from(value).ok();
         if number.is_none() {
-            self.refuse(path, format!("{value} isn't between 0 and {}", u32::MAX));
+            self.reject(path, format!("{value} isn't between 0 and {}", u32::MAX));
         }
         number
     }
 
     /// Rejects a value outside `allowed`.
-    pub(in crate::policies) fn within(
+    pub(in crate::policies) fn check_range(
         &mut self,
         path: &[&str],
         value: Option<u32>,
         allowed: std::ops::RangeInclusive<u32>,
     ) {
         if let Some(value) = value.filter(|value| !allowed.contains(value)) {
-            self.refuse(path, format!("{value} isn't between {} and {}", allowed.start(), allowed.end()));
+            self.reject(path, format!("{value} isn't between {} and {}", allowed.start(), allowed.end()));
         }
     }
 }
@@ -152,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn each_value_that_envoy_refuses_is_named_by_its_field() {
+    fn invalid_cluster_setting_is_reported_at_its_field() {
         let cases = [
             (json!({"timeout": {"tcp": {"connectTimeout": "0s"}}}), "timeout.tcp.connectTimeout"),
             (json!({"circuitBreaker": {"maxConnections": -1}}), "circuitBreaker.maxConnections"),
@@ -188,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn settings_that_envoy_takes_have_no_faults() {
+    fn valid_cluster_settings_have_no_faults() {
         let settings = json!({
             "timeout": {"tcp": {"connectTimeout": "1s"}, "http": {"requestTimeout": "0s"}},
             "retry": {"numRetries": 0, "perRetry": {"backOff": {"baseInterval": "1s", "maxInterval": "1s"}}},

@@ -7,24 +7,24 @@ use gateway_api::backend::retry::{
 };
 use gateway_ir::traffic::retry::{BackOffPolicy, PerRetryPolicy, Retry, RetryOn};
 
-use super::Faults;
+use super::FaultCollector;
 
-pub(super) fn retry(spec: &Spec, faults: &mut Faults<'_>) -> Retry {
+pub(super) fn retry(spec: &Spec, faults: &mut FaultCollector<'_>) -> Retry {
     let Spec { num_retries, num_attempts_per_priority, retry_on, per_retry } = spec;
     Retry {
-        num_retries: faults.number(&["retry", "numRetries"], num_retries.map(i64::from)),
+        num_retries: faults.check_u32(&["retry", "numRetries"], num_retries.map(i64::from)),
         num_attempts_per_priority: *num_attempts_per_priority,
-        retry_on: retry_on.as_ref().and_then(|spec| on(spec, faults)),
+        retry_on: retry_on.as_ref().and_then(|spec| retry_conditions(spec, faults)),
         per_retry: per_retry.as_ref().and_then(|spec| per_attempt(spec, faults)),
     }
 }
 
 /// The retry triggers and status codes, sorted and deduplicated.
-fn on(spec: &OnSpec, faults: &mut Faults<'_>) -> Option<RetryOn> {
+fn retry_conditions(spec: &OnSpec, faults: &mut FaultCollector<'_>) -> Option<RetryOn> {
     let OnSpec { triggers, http_status_codes } = spec;
     for trigger in triggers {
         if let TriggerEnum::Other(name) = trigger {
-            faults.refuse(&["retry", "retryOn", "triggers"], format!("{name:?} is not a supported retry trigger"));
+            faults.reject(&["retry", "retryOn", "triggers"], format!("{name:?} is not a supported retry trigger"));
         }
     }
     let mut triggers = triggers.clone();
@@ -35,22 +35,22 @@ fn on(spec: &OnSpec, faults: &mut Faults<'_>) -> Option<RetryOn> {
         .then(|| RetryOn { triggers, http_status_codes: statuses.into_iter().collect() })
 }
 
-fn per_attempt(spec: &PerRetrySpec, faults: &mut Faults<'_>) -> Option<PerRetryPolicy> {
+fn per_attempt(spec: &PerRetrySpec, faults: &mut FaultCollector<'_>) -> Option<PerRetryPolicy> {
     let PerRetrySpec { timeout, back_off } = spec;
-    let back_off = back_off.as_ref().and_then(|spec| waits(spec, faults));
+    let back_off = back_off.as_ref().and_then(|spec| back_off_policy(spec, faults));
     (timeout.is_some() || back_off.is_some()).then_some(PerRetryPolicy { timeout: *timeout, back_off })
 }
 
-fn waits(spec: &BackOffSpec, faults: &mut Faults<'_>) -> Option<BackOffPolicy> {
+fn back_off_policy(spec: &BackOffSpec, faults: &mut FaultCollector<'_>) -> Option<BackOffPolicy> {
     let BackOffSpec { base_interval, max_interval } = spec;
     let path = |field| ["retry", "perRetry", "backOff", field];
-    faults.positive(&path("baseInterval"), *base_interval);
-    faults.positive(&path("maxInterval"), *max_interval);
+    faults.check_positive(&path("baseInterval"), *base_interval);
+    faults.check_positive(&path("maxInterval"), *max_interval);
     match (base_interval, max_interval) {
         (None, None) => return None,
-        (None, Some(_)) => faults.refuse(&path("baseInterval"), "is required when maxInterval is set"),
+        (None, Some(_)) => faults.reject(&path("baseInterval"), "is required when maxInterval is set"),
         (Some(base), Some(longest)) if base > longest => {
-            faults.refuse(&path("maxInterval"), "can't be less than baseInterval");
+            faults.reject(&path("maxInterval"), "can't be less than baseInterval");
         }
         _ => {}
     }

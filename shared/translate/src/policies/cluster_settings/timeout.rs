@@ -3,14 +3,14 @@
 use gateway_api::backend::timeout::{HttpTimeout as HttpSpec, TcpTimeout as TcpSpec, Timeout as Spec};
 use gateway_ir::traffic::timeout::{ClusterHttpTimeout, HttpTimeout, TcpTimeout, Timeout};
 
-use super::Faults;
+use super::FaultCollector;
 
 /// Translates the backend timeouts.
-pub(super) fn timeout(spec: &Spec, faults: &mut Faults<'_>) -> Timeout {
+pub(super) fn timeout(spec: &Spec, faults: &mut FaultCollector<'_>) -> Timeout {
     let Spec { tcp, http } = spec;
     // Envoy Gateway leaves an empty object out.
     let tcp = tcp.as_ref().filter(|tcp| tcp.connect_timeout.is_some()).map(|TcpSpec { connect_timeout }| {
-        faults.positive(&["timeout", "tcp", "connectTimeout"], *connect_timeout);
+        faults.check_positive(&["timeout", "tcp", "connectTimeout"], *connect_timeout);
         TcpTimeout { connect_timeout: *connect_timeout }
     });
     let http = http.as_ref().map(|spec| {

@@ -6,18 +6,18 @@ use gateway_api::envoy_proxy::dynamic_module::{
 };
 use gateway_ir::extensions::dynamic_module::{DynamicModule, RemoteDynamicModuleSource};
 
-use super::{Reading, invalid, name};
+use super::{PolicyInput, invalid, name};
 use crate::policies::security::external_service::protocol;
 
 /// The filter.
 pub(super) fn dynamic_module(
-    reading: &Reading<'_, '_, '_>,
+    input: &PolicyInput<'_, '_, '_>,
     index: usize,
     spec: &Spec,
 ) -> Result<DynamicModule, Diagnostic> {
     let Spec { name: module, filter_name, config, terminal_filter } = spec;
     let allowed =
-        reading.source.place.envoy_proxy.map(|proxy| proxy.spec.dynamic_modules.as_slice()).unwrap_or_default();
+        input.source.context.envoy_proxy.map(|proxy| proxy.spec.dynamic_modules.as_slice()).unwrap_or_default();
     let fault =
         |message: &str| invalid(format!("dynamicModules of the EnvoyProxy {message} {module:?}")).within("name");
     let entry = allowed.iter().find(|entry| entry.name == *module).ok_or_else(|| fault("has no module"))?;
@@ -36,7 +36,7 @@ pub(super) fn dynamic_module(
         _ => return Err(fault("has no source for module")),
     };
     Ok(DynamicModule {
-        name: name(reading.source.owner("dynamicModule"), "dynamic-module", index),
+        name: name(input.source.owner("dynamicModule"), "dynamic-module", index),
         path,
         remote,
         filter_name: filter_name.clone().unwrap_or_default(),

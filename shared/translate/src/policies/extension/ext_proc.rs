@@ -11,7 +11,7 @@ use gateway_ir::destination::AppProtocol;
 use gateway_ir::extensions::ext_proc::ExtProc;
 use gateway_ir::metadata::ResourceMetadata;
 
-use super::{Reading, from, invalid, name};
+use super::{PolicyInput, invalid, name, reference_from};
 use crate::backends::Referrer;
 use crate::backends::external_service::destination;
 use crate::policies::attachment::spec::INVALID;
@@ -21,7 +21,7 @@ use crate::policies::cluster_settings;
 const LONGEST_TIMEOUT: Duration = Duration::from_secs(3600);
 
 /// Translates one `extProc` entry.
-pub(super) fn ext_proc(reading: &Reading<'_, '_, '_>, index: usize, spec: &Spec) -> Result<ExtProc, Diagnostic> {
+pub(super) fn ext_proc(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &Spec) -> Result<ExtProc, Diagnostic> {
     let Spec {
         backend_ref,
         backend_refs,
@@ -39,24 +39,24 @@ pub(super) fn ext_proc(reading: &Reading<'_, '_, '_>, index: usize, spec: &Spec)
     if message_timeout.is_some_and(|timeout| timeout > LONGEST_TIMEOUT) {
         return Err(invalid("must be at most 1h").within("messageTimeout"));
     }
-    let owner = reading.source.owner("extProc");
+    let owner = input.source.owner("extProc");
     let name = name(owner, "extproc", index);
-    let place = reading.source.place;
+    let place = input.source.context;
     let referrer = Referrer {
-        from: from(owner),
+        from: reference_from(owner),
         name: &owner.id.key.name,
         speaks: AppProtocol::Grpc,
         gateway: place.gateway,
         envoy_proxy: place.envoy_proxy,
         routing_type: None,
     };
-    let noted = ResourceMetadata {
+    let policy_metadata = ResourceMetadata {
         kind: EnvoyExtensionPolicy::KIND.to_owned(),
         name: owner.id.key.name.to_string(),
         namespace: owner.id.key.namespace.to_string(),
         ..ResourceMetadata::default()
     };
-    let destination = destination(reading.view, &referrer, noted, &name, backend_refs)
+    let destination = destination(input.view, &referrer, policy_metadata, &name, backend_refs)
         .map_err(|fault| Diagnostic { reason: INVALID, ..fault.diagnostic })?;
     let ExtProcProcessingMode { request, response, allow_mode_override } = processing_mode.clone().unwrap_or_default();
     let ExtProcMetadata { accessible_namespaces, writable_namespaces } = metadata.clone().unwrap_or_default();
@@ -66,7 +66,7 @@ pub(super) fn ext_proc(reading: &Reading<'_, '_, '_>, index: usize, spec: &Spec)
         authority: backend_refs.first().map(|first| authority(owner, first)).unwrap_or_default(),
         name,
         destination,
-        traffic: cluster_settings::of_service(backend_settings.as_ref())?,
+        traffic: cluster_settings::backend_settings_features(backend_settings.as_ref())?,
         message_timeout: *message_timeout,
         shadow_mode: *shadow_mode,
         fail_open: *fail_open,

@@ -13,46 +13,48 @@ use gateway_ir::destination::{AppProtocol, DestinationSetting, RouteDestination}
 use gateway_ir::extensions::extension_backend::ExtensionBackend;
 use gateway_ir::metadata::ResourceMetadata;
 
-use super::{Reading, from, invalid};
-use crate::backends::{Referrer, Target, resolve};
-use crate::policies::attachment::source::Source;
+use super::{PolicyInput, invalid, reference_from};
+use crate::backends::{BackendTarget, Referrer, resolve};
+use crate::policies::attachment::source::PolicySource;
 use crate::policies::attachment::spec::{self, INVALID};
 use crate::policies::cluster_settings;
 
 /// The entries that apply, and the policy that has them. Unlike other lists, an empty one inherits the parent's.
-pub(super) fn listed<'s>(source: &Source<'s>, merged: &[Spec]) -> (&'s RawObject, Vec<Spec>) {
-    match source.above {
-        Some(above) if merged.is_empty() => (above, spec::Spec::<EnvoyExtensionPolicySpec>::of(above).value.backends),
+pub(super) fn effective_backends<'s>(source: &PolicySource<'s>, merged: &[Spec]) -> (&'s RawObject, Vec<Spec>) {
+    match source.parent_policy {
+        Some(above) if merged.is_empty() => {
+            (above, spec::ParsedSpec::<EnvoyExtensionPolicySpec>::of(above).value.backends)
+        }
         _ => (source.owner("backends"), merged.to_vec()),
     }
 }
 
 /// Translates one `backends` entry of `owner`.
 pub(super) fn backend(
-    reading: &Reading<'_, '_, '_>,
+    input: &PolicyInput<'_, '_, '_>,
     owner: &RawObject,
     spec: &Spec,
 ) -> Result<ExtensionBackend, Diagnostic> {
-    if !reading.view.config().extension_backends_enabled {
+    if !input.view.config().extension_backends_enabled {
         let fault = invalid(
             "extension backends are disabled: set extensionApis.enableExtensionBackends in the EnvoyGateway configuration",
         );
-        return Err(fault.mended_by(Remedy::SwitchOn("extensionApis.enableExtensionBackends")));
+        return Err(fault.with_remedy(Remedy::SwitchOn("extensionApis.enableExtensionBackends")));
     }
     let Spec { name: alias, backend_ref, backend_settings } = spec;
     if let Some(fault) = backend_settings.as_ref().and_then(unsupported) {
         return Err(fault.within("backendSettings"));
     }
-    let (place, key) = (reading.source.place, &owner.id.key);
+    let (place, key) = (input.source.context, &owner.id.key);
     let referrer = Referrer {
-        from: from(owner),
+        from: reference_from(owner),
         name: &key.name,
         speaks: AppProtocol::Http,
         gateway: place.gateway,
         envoy_proxy: place.envoy_proxy,
         routing_type: None,
     };
-    let setting = resolve(reading.view, &referrer, &Target::from(backend_ref))
+    let setting = resolve(input.view, &referrer, &BackendTarget::from(backend_ref))
         .map_err(|fault| Diagnostic { reason: INVALID, ..fault.diagnostic }.within("backendRef"))?;
     // Merged Gateways share their clusters, but each has its own client certificate.
     let gateway = place.gateway.map(|gateway| gateway.key().to_string()).unwrap_or_default();
@@ -74,7 +76,7 @@ pub(super) fn backend(
         let fault = invalid("the backend mixes FQDNs and IP addresses: all endpoints must have the same address type");
         return Err(fault.within("backendRef"));
     }
-    let traffic = cluster_settings::of_service(backend_settings.as_ref())?;
+    let traffic = cluster_settings::backend_settings_features(backend_settings.as_ref())?;
     Ok(ExtensionBackend { name: alias.clone(), destination, traffic })
 }
 

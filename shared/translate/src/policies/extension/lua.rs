@@ -6,22 +6,22 @@ use gateway_api::envoy_extension_policy::{Lua as Spec, LuaValueType};
 use gateway_api::envoy_proxy::lua::{LuaValidation, LuaValidationConfig, StrictValidation};
 use gateway_api::gateway_api::references::{LocalObjectReference, SecretObjectReference};
 use gateway_ir::extensions::lua::Lua;
-use gateway_ir::values::lua_script::{self, Check};
+use gateway_ir::values::lua_script::{self, LuaCheck};
 
-use super::{Reading, from, invalid, name};
+use super::{PolicyInput, invalid, name, reference_from};
 use crate::secrets::referenced;
 
 /// The ConfigMap key that holds a script.
 const ENTRY: &str = "lua";
 
 /// The script.
-pub(super) fn lua(reading: &Reading<'_, '_, '_>, index: usize, spec: &Spec) -> Result<Lua, Diagnostic> {
-    if !reading.view.config().lua_enabled {
+pub(super) fn lua(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &Spec) -> Result<Lua, Diagnostic> {
+    if !input.view.config().lua_enabled {
         let fault = invalid("Lua is disabled: set extensionApis.enableLua in the EnvoyGateway configuration");
-        return Err(fault.mended_by(Remedy::SwitchOn("extensionApis.enableLua")));
+        return Err(fault.with_remedy(Remedy::SwitchOn("extensionApis.enableLua")));
     }
     let Spec { r#type, inline, value_ref, filter_context } = spec;
-    let owner = reading.source.owner("lua");
+    let owner = input.source.owner("lua");
     let (field, code) = match (r#type, inline, value_ref) {
         (Some(LuaValueType::ValueRef), _, Some(LocalObjectReference { group: _, kind, name })) => {
             let reference = SecretObjectReference {
@@ -30,7 +30,7 @@ pub(super) fn lua(reading: &Reading<'_, '_, '_>, index: usize, spec: &Spec) -> R
                 ..SecretObjectReference::default()
             };
             let fault = |fault: Diagnostic| fault.within("valueRef");
-            let code = referenced::value(reading.view, from(owner), &reference, ENTRY).map_err(fault)?;
+            let code = referenced::value(input.view, reference_from(owner), &reference, ENTRY).map_err(fault)?;
             ("valueRef", String::from_utf8(code).map_err(|_| fault(invalid("the script is not valid UTF-8")))?)
         }
         (None | Some(LuaValueType::Inline), Some(code), _) => ("inline", code.clone()),
@@ -41,20 +41,20 @@ pub(super) fn lua(reading: &Reading<'_, '_, '_>, index: usize, spec: &Spec) -> R
             return Err(invalid("is required: set the script").within("inline"));
         }
     };
-    let place = reading.source.place;
-    let conventions = reading.view.conventions(place.gateway, place.envoy_proxy);
+    let place = input.source.context;
+    let conventions = input.view.conventions(place.gateway, place.envoy_proxy);
     let proxy = place.envoy_proxy.map(|proxy| &proxy.spec);
     let LuaValidationConfig { validation_type, strict_validation } =
         proxy.and_then(|proxy| proxy.lua.clone()).unwrap_or_default();
     let allowed = strict_validation.or_else(|| conventions.lua_allowlist.then(StrictValidation::default));
     let check = match validation_type.or_else(|| proxy?.lua_validation) {
-        None | Some(LuaValidation::Strict) => Check::Run(allowed.as_ref()),
+        None | Some(LuaValidation::Strict) => LuaCheck::Run(allowed.as_ref()),
         // Even with validation disabled, a script that fails to load would break the listener for other routes.
-        Some(LuaValidation::InsecureSyntax | LuaValidation::Disabled) => Check::Syntax,
+        Some(LuaValidation::InsecureSyntax | LuaValidation::Disabled) => LuaCheck::Syntax,
     };
     lua_script::check(&code, check).map_err(|wrong| {
-        let meant = lua_script::meant(&code).filter(|_| field == "inline");
-        invalid(wrong).meaning(meant.filter(|code| lua_script::check(code, check).is_ok())).within(field)
+        let meant = lua_script::with_entry_points_corrected(&code).filter(|_| field == "inline");
+        invalid(wrong).with_suggestion(meant.filter(|code| lua_script::check(code, check).is_ok())).within(field)
     })?;
     let name = name(owner, "lua", index);
     let shared_vm_id = conventions.lua_slots.then(|| name.clone());

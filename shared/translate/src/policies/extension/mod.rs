@@ -13,16 +13,16 @@ use gateway_api::kubernetes::metadata::Object;
 use gateway_api::raw_object::RawObject;
 use gateway_ir::extensions::EnvoyExtensionFeatures;
 
-use crate::engine::view::View;
-use crate::policies::attachment::source::Source;
-use crate::policies::attachment::spec::{INVALID, Spec};
+use crate::engine::view::TrackedResources;
+use crate::policies::attachment::source::PolicySource;
+use crate::policies::attachment::spec::{INVALID, ParsedSpec};
 use crate::reference_grants::ReferenceFrom;
 
 /// The input for translating a policy.
 #[derive(Clone, Copy, Debug)]
-struct Reading<'r, 'v, 's> {
-    view: &'r View<'v>,
-    source: &'r Source<'s>,
+struct PolicyInput<'r, 'v, 's> {
+    view: &'r TrackedResources<'v>,
+    source: &'r PolicySource<'s>,
 }
 
 /// A translated policy.
@@ -37,8 +37,8 @@ pub(super) struct Extensions {
 }
 
 /// Translates a policy.
-pub(super) fn effect(view: &View<'_>, source: &Source<'_>) -> Extensions {
-    let Spec { value: spec, faults } = source.read::<EnvoyExtensionPolicySpec>();
+pub(super) fn translate(view: &TrackedResources<'_>, source: &PolicySource<'_>) -> Extensions {
+    let ParsedSpec { value: spec, faults } = source.read::<EnvoyExtensionPolicySpec>();
     let EnvoyExtensionPolicySpec {
         target_ref: _,
         target_refs: _,
@@ -50,8 +50,8 @@ pub(super) fn effect(view: &View<'_>, source: &Source<'_>) -> Extensions {
         dynamic_module,
         backends,
     } = &spec;
-    let mut found = Found { closes: !faults.is_empty(), faults };
-    if source.place.below_http {
+    let mut found = ExtensionFaults { closes: !faults.is_empty(), faults };
+    if source.context.is_layer4 {
         let are_set = [
             ("wasm", !wasm.is_empty()),
             ("extProc", !ext_proc.is_empty()),
@@ -63,47 +63,48 @@ pub(super) fn effect(view: &View<'_>, source: &Source<'_>) -> Extensions {
             let fault = invalid("applies only to HTTP requests, but the route forwards connections");
             found.add(fault.within(*field), false);
         }
-        let Found { faults, closes } = found;
+        let ExtensionFaults { faults, closes } = found;
         return Extensions { features: EnvoyExtensionFeatures::default(), faults, closes };
     }
-    let reading = Reading { view, source };
-    let (owner, backends) = extension_backend::listed(source, backends);
+    let input = PolicyInput { view, source };
+    let (owner, backends) = extension_backend::effective_backends(source, backends);
     let features = EnvoyExtensionFeatures {
-        ext_procs: found.each("extProc", ext_proc, |index, spec| {
-            ext_proc::ext_proc(&reading, index, spec).map_err(|fault| (fault, spec.fail_open))
+        ext_procs: found.translate_each("extProc", ext_proc, |index, spec| {
+            ext_proc::ext_proc(&input, index, spec).map_err(|fault| (fault, spec.fail_open))
         }),
-        wasms: found.each("wasm", wasm, |index, spec| {
-            wasm::wasm(&reading, index, spec).map_err(|fault| (fault, spec.fail_open))
+        wasms: found.translate_each("wasm", wasm, |index, spec| {
+            wasm::wasm(&input, index, spec).map_err(|fault| (fault, spec.fail_open))
         }),
-        luas: found.each("lua", lua, |index, spec| lua::lua(&reading, index, spec).map_err(|fault| (fault, None))),
-        dynamic_modules: found.each("dynamicModule", dynamic_module, |index, spec| {
-            dynamic_module::dynamic_module(&reading, index, spec).map_err(|fault| (fault, None))
+        luas: found
+            .translate_each("lua", lua, |index, spec| lua::lua(&input, index, spec).map_err(|fault| (fault, None))),
+        dynamic_modules: found.translate_each("dynamicModule", dynamic_module, |index, spec| {
+            dynamic_module::dynamic_module(&input, index, spec).map_err(|fault| (fault, None))
         }),
-        backends: found.each("backends", &backends, |_, spec| {
-            extension_backend::backend(&reading, owner, spec).map_err(|fault| (fault, None))
+        backends: found.translate_each("backends", &backends, |_, spec| {
+            extension_backend::backend(&input, owner, spec).map_err(|fault| (fault, None))
         }),
     };
-    let Found { faults, closes } = found;
+    let ExtensionFaults { faults, closes } = found;
     Extensions { features, faults, closes }
 }
 
 /// The faults collected so far.
-struct Found {
+struct ExtensionFaults {
     faults: Vec<Diagnostic>,
     closes: bool,
 }
 
-impl Found {
+impl ExtensionFaults {
     /// The extensions in the list `field` that can run; a broken one doesn't affect the others.
-    fn each<S, T>(
+    fn translate_each<S, T>(
         &mut self,
         field: &'static str,
         specs: &[S],
-        made: impl Fn(usize, &S) -> Result<T, (Diagnostic, Option<bool>)>,
+        translate_one: impl Fn(usize, &S) -> Result<T, (Diagnostic, Option<bool>)>,
     ) -> Vec<T> {
         let mut extensions = Vec::with_capacity(specs.len());
         for (index, spec) in specs.iter().enumerate() {
-            match made(index, spec) {
+            match translate_one(index, spec) {
                 Ok(extension) => extensions.push(extension),
                 Err((fault, fail_open)) => self.add(fault.within_item(field, index), fail_open == Some(true)),
             }
@@ -124,7 +125,7 @@ fn invalid(message: impl Into<String>) -> Diagnostic {
 }
 
 /// A policy as the `from` of a ReferenceGrant.
-fn from(policy: &RawObject) -> ReferenceFrom<'_> {
+fn reference_from(policy: &RawObject) -> ReferenceFrom<'_> {
     let namespace = &policy.id.key.namespace;
     ReferenceFrom { group: EnvoyExtensionPolicy::GROUP, kind: EnvoyExtensionPolicy::KIND, namespace }
 }

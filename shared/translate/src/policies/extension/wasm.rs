@@ -15,21 +15,21 @@ use gateway_api::gateway_api::references::SecretObjectReference;
 use gateway_api::names::hash;
 use gateway_api::raw_object::RawObject;
 use gateway_ir::extensions::wasm::{HttpWasmCode, Wasm};
-use gateway_resources::externals::Module;
-use gateway_resources::questions::{IMAGE, Login, ModuleSource, image_url};
+use gateway_resources::externals::WasmModule;
+use gateway_resources::questions::{ModuleSource, OCI_SCHEME, RegistryCredentials, image_url};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{Reading, from, invalid, name};
-use crate::secrets::referenced::{self, AUTHORITIES};
+use super::{PolicyInput, invalid, name, reference_from};
+use crate::secrets::referenced::{self, CA_KEY};
 
 /// The module.
-pub(super) fn wasm(reading: &Reading<'_, '_, '_>, index: usize, spec: &Spec) -> Result<Wasm, Diagnostic> {
+pub(super) fn wasm(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &Spec) -> Result<Wasm, Diagnostic> {
     let Spec { name: wasm_name, root_id, code, config, fail_open, env, vm_sharing_scope } = spec;
-    let owner = reading.source.owner("wasm");
+    let owner = input.source.owner("wasm");
     let name = name(owner, "wasm", index);
     let (code, path) = match (code, wasm_name) {
-        (Some(code), _) => (Some(fetched(reading, owner, &name, code).map_err(|fault| fault.within("code"))?), None),
-        (None, Some(module)) => (None, Some(local(reading, module).map_err(|fault| fault.within("name"))?)),
+        (Some(code), _) => (Some(remote_code(input, owner, &name, code).map_err(|fault| fault.within("code"))?), None),
+        (None, Some(module)) => (None, Some(local(input, module).map_err(|fault| fault.within("name"))?)),
         (None, None) => {
             return Err(
                 invalid("is required, unless name selects a module in wasmModules of the EnvoyProxy").within("code")
@@ -52,8 +52,8 @@ pub(super) fn wasm(reading: &Reading<'_, '_, '_>, index: usize, spec: &Spec) -> 
 }
 
 /// The path of the module `name` of the EnvoyProxy.
-fn local(reading: &Reading<'_, '_, '_>, name: &str) -> Result<String, Diagnostic> {
-    let modules = reading.source.place.envoy_proxy.map(|proxy| proxy.spec.wasm_modules.as_slice()).unwrap_or_default();
+fn local(input: &PolicyInput<'_, '_, '_>, name: &str) -> Result<String, Diagnostic> {
+    let modules = input.source.context.envoy_proxy.map(|proxy| proxy.spec.wasm_modules.as_slice()).unwrap_or_default();
     match modules.iter().find(|module| module.name == name).map(|module| &module.source) {
         Some(WasmModuleSource { r#type: _, local: Some(LocalWasmModuleSource { path }) }) if path.starts_with('/') => {
             Ok(path.clone())
@@ -72,8 +72,8 @@ fn shared_vm_id(owner: &RawObject, path: Option<&str>, host_keys: &[String]) -> 
 }
 
 /// Where proxies get the code.
-fn fetched(
-    reading: &Reading<'_, '_, '_>,
+fn remote_code(
+    input: &PolicyInput<'_, '_, '_>,
     owner: &RawObject,
     extension: &str,
     code: &WasmCodeSource,
@@ -81,38 +81,38 @@ fn fetched(
     let WasmCodeSource { r#type, http, image, pull_policy } = code;
     let (field, source) = match (r#type, http, image) {
         (WasmCodeSourceType::Http, Some(HttpWasmCodeSource { url, sha256, tls }), _) => {
-            let authorities = authorities(reading, owner, tls.as_ref()).map_err(|fault| fault.within("http"))?;
-            ("http", Source { url: url.clone(), sha256, authorities, login: None })
+            let ca_pem = trusted_cas(input, owner, tls.as_ref()).map_err(|fault| fault.within("http"))?;
+            ("http", CodeSource { url: url.clone(), sha256, ca_pem, login: None })
         }
         (WasmCodeSourceType::Image, _, Some(ImageWasmCodeSource { url, sha256, pull_secret_ref, tls })) => {
-            let authorities = authorities(reading, owner, tls.as_ref()).map_err(|fault| fault.within("image"))?;
-            let login = pull_secret_ref.as_ref().map(|reference| login(reading, owner, reference)).transpose();
+            let ca_pem = trusted_cas(input, owner, tls.as_ref()).map_err(|fault| fault.within("image"))?;
+            let login = pull_secret_ref.as_ref().map(|reference| pull_credentials(input, owner, reference)).transpose();
             let login = login.map_err(|fault| fault.within("pullSecretRef").within("image"))?;
-            ("image", Source { url: image_url(url), sha256, authorities, login })
+            ("image", CodeSource { url: image_url(url), sha256, ca_pem, login })
         }
         (WasmCodeSourceType::Http, None, _) => return Err(invalid("is required for type HTTP").within("http")),
         (WasmCodeSourceType::Image, _, None) => return Err(invalid("is required for type Image").within("image")),
     };
-    let Source { url, sha256, authorities, login } = source;
-    let is_latest = url.starts_with(IMAGE) && url.ends_with(":latest");
-    let is_fetched_anew = match pull_policy {
+    let CodeSource { url, sha256, ca_pem, login } = source;
+    let is_latest = url.starts_with(OCI_SCHEME) && url.ends_with(":latest");
+    let is_refetched = match pull_policy {
         Some(policy) => *policy == ImagePullPolicy::Always,
         None => is_latest,
     };
-    let asked = ModuleSource {
+    let request = ModuleSource {
         extension: extension.into(),
         url: url.as_str().into(),
         sha256: sha256.as_ref().map(|digits| digits.to_ascii_lowercase().into()),
-        authorities,
+        authorities: ca_pem,
         login,
-        revision: (is_fetched_anew && sha256.is_none()).then(|| revision(owner).into()),
+        revision: (is_refetched && sha256.is_none()).then(|| revision(owner).into()),
     };
     let fault = |message: String| invalid(message).within(field);
-    match reading.view.wasm_module(asked) {
-        None => Err(fault(format!("the Wasm module {url} has not been downloaded yet")).mended_by(Remedy::Ask)),
+    match input.view.wasm_module(request) {
+        None => Err(fault(format!("the Wasm module {url} has not been downloaded yet")).with_remedy(Remedy::Ask)),
         Some(Err(error)) => Err(fault(format!("the Wasm module {url} can't be downloaded: {error}"))),
         Some(Ok(module)) => {
-            let Module { url: elsewhere, sha256: of_module, image_sha256, is_checked } = &**module;
+            let WasmModule { url: elsewhere, sha256: of_module, image_sha256, is_checked } = &**module;
             let found = image_sha256.as_ref().unwrap_or(of_module);
             // An already verified module may be the previous one, which stays in use until the new one is fetched.
             if !is_checked && sha256.as_ref().is_some_and(|wanted| !wanted.eq_ignore_ascii_case(found)) {
@@ -121,7 +121,7 @@ fn fetched(
                     .within(field));
             }
             Ok(HttpWasmCode {
-                serving_url: elsewhere.clone().unwrap_or_else(|| served_by_us(reading.view.config(), of_module)),
+                serving_url: elsewhere.clone().unwrap_or_else(|| agent_module_url(input.view.config(), of_module)),
                 sha256: of_module.clone(),
                 original_downloading_url: url,
             })
@@ -131,18 +131,18 @@ fn fetched(
 
 /// The URL at which the agent serves the module with this checksum. In host mode, proxies are configured to reach that
 /// name.
-fn served_by_us(config: &Config, sha256: &str) -> String {
+fn agent_module_url(config: &Config, sha256: &str) -> String {
     let Config { controller_namespace, dns_domain, module_server, running_on_host, .. } = config;
     let scheme = if *running_on_host || module_server.is_some() { "http" } else { "https" };
     format!("{scheme}://envoy-gateway.{controller_namespace}.svc.{dns_domain}:{MODULE_PORT}/{sha256}.wasm")
 }
 
 /// The code's source, as the policy specifies it.
-struct Source<'s> {
+struct CodeSource<'s> {
     url: String,
     sha256: &'s Option<String>,
-    authorities: Arc<str>,
-    login: Option<Login>,
+    ca_pem: Arc<str>,
+    login: Option<RegistryCredentials>,
 }
 
 /// A hash that changes with each change to the policy, including its annotations: users annotate it to force a refetch.
@@ -154,24 +154,25 @@ fn revision(owner: &RawObject) -> String {
 }
 
 /// The CAs trusted in addition to the system's.
-fn authorities(
-    reading: &Reading<'_, '_, '_>,
+fn trusted_cas(
+    input: &PolicyInput<'_, '_, '_>,
     owner: &RawObject,
     tls: Option<&WasmCodeSourceTlsConfig>,
 ) -> Result<Arc<str>, Diagnostic> {
     let Some(WasmCodeSourceTlsConfig { ca_certificate_ref }) = tls else { return Ok("".into()) };
     let within = |fault: Diagnostic| fault.within("caCertificateRef").within("tls");
-    let bundle = referenced::value(reading.view, from(owner), ca_certificate_ref, AUTHORITIES).map_err(within)?;
+    let bundle = referenced::value(input.view, reference_from(owner), ca_certificate_ref, CA_KEY).map_err(within)?;
     let mut usable = Vec::new();
-    referenced::add_authorities(reading.view, &bundle, &mut usable).map_err(|wrong| within(invalid(wrong)))?;
+    referenced::add_ca_certificates(input.view, &bundle, &mut usable).map_err(|wrong| within(invalid(wrong)))?;
     Ok(referenced::encode(&usable).into())
 }
 
 /// The credentials for an image's registry.
-fn login(
-    reading: &Reading<'_, '_, '_>,
+fn pull_credentials(
+    input: &PolicyInput<'_, '_, '_>,
     owner: &RawObject,
     reference: &SecretObjectReference,
-) -> Result<Login, Diagnostic> {
-    referenced::entry(reading.view, from(owner), reference, ".dockerconfigjson").map(|content| Login(content.into()))
+) -> Result<RegistryCredentials, Diagnostic> {
+    referenced::entry(input.view, reference_from(owner), reference, ".dockerconfigjson")
+        .map(|content| RegistryCredentials(content.into()))
 }

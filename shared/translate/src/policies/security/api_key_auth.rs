@@ -7,11 +7,11 @@ use gateway_api::security_policy::{ApiKeyAuth as Spec, ExtractFrom as PlaceSpec}
 use gateway_ir::form::bytes::PrivateBytes;
 use gateway_ir::security::api_key_auth::{ApiKeyAuth, ApiKeyCredential, ExtractFrom};
 
-use super::{Reading, check_header, invalid};
+use super::{PolicyInput, check_header, invalid};
 
 /// Translates API key authentication: each Secret entry is a client ID and its key. The first entry for a client wins;
 /// a key shared by two clients is an error.
-pub(super) fn api_key_auth(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<ApiKeyAuth, Diagnostic> {
+pub(super) fn api_key_auth(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Result<ApiKeyAuth, Diagnostic> {
     let Spec { credential_refs, extract_from, forward_client_id_header, sanitize } = spec;
     for (is_missing, field, what) in [
         (credential_refs.is_empty(), "credentialRefs", "is required: refer to a Secret with API keys"),
@@ -21,12 +21,12 @@ pub(super) fn api_key_auth(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result
             return Err(invalid(what.to_owned()).within(field));
         }
     }
-    let owner = reading.source.owner("apiKeyAuth/credentialRefs");
+    let owner = input.source.owner("apiKeyAuth/credentialRefs");
     let mut credentials: Vec<ApiKeyCredential> = Vec::new();
     let (mut clients, mut keys) = (BTreeSet::new(), BTreeSet::new());
     for (index, reference) in credential_refs.iter().enumerate() {
         let fault = |fault: Diagnostic| fault.within_item("credentialRefs", index);
-        for (client, key) in reading.entries(owner, reference).map_err(fault)? {
+        for (client, key) in input.entries(owner, reference).map_err(fault)? {
             if !clients.insert(client.clone()) {
                 continue;
             }

@@ -14,12 +14,12 @@ use gateway_ir::security::authorization::{Authorization, AuthorizationRule, Prin
 use gateway_ir::traffic::rate_limit::CidrMatch;
 use gateway_ir::values::{RegularExpression, cel};
 
-use super::{Reading, check_header, invalid, name};
+use super::{PolicyInput, check_header, invalid, name};
 
 /// Translates authorization rules. The default action is to deny.
-pub(super) fn authorization(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<Authorization, Diagnostic> {
+pub(super) fn authorization(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Result<Authorization, Diagnostic> {
     let Spec { rules, default_action } = spec;
-    let owner = reading.source.owner("authorization/rules");
+    let owner = input.source.owner("authorization/rules");
     let rules = rules
         .iter()
         .enumerate()
@@ -32,34 +32,38 @@ pub(super) fn authorization(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Resul
 
 /// Checks the JWT providers that rules name against `jwt`, both after merging. A rule with an unknown provider never
 /// matches, so a `Deny` rule would let requests through.
-pub(super) fn check_providers(reading: &Reading<'_, '_, '_>, spec: &Spec, jwt: Option<&Jwt>) -> Result<(), Diagnostic> {
+pub(super) fn check_providers(
+    input: &PolicyInput<'_, '_, '_>,
+    spec: &Spec,
+    jwt: Option<&Jwt>,
+) -> Result<(), Diagnostic> {
     let known = || jwt.into_iter().flat_map(|jwt| &jwt.providers).map(|provider| provider.name.as_str());
     let rules = spec.rules.iter().enumerate();
     let mut named = rules.filter_map(|(index, rule)| Some((index, &rule.principal.as_ref()?.jwt.as_ref()?.provider)));
     let Some((index, name)) = named.find(|(_, name)| known().all(|it| it != name.as_str())) else { return Ok(()) };
-    if jwt.is_some() && !reading.conventions().known_jwt_providers {
+    if jwt.is_some() && !input.conventions().known_jwt_providers {
         return Ok(());
     }
     let message = format!(
         "there is no JWT provider {name}; add it to jwt.providers of this policy or of the policy it is merged with"
     );
-    let fault = invalid(message).meaning(similar(name, known()).first().copied());
+    let fault = invalid(message).with_suggestion(similar(name, known()).first().copied());
     Err(fault.within("provider").within("jwt").within("principal").within_item("rules", index))
 }
 
 /// Like `authorization`, for a non-HTTP route, where only the client's address is available.
-pub(super) fn of_connections(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<Authorization, Diagnostic> {
+pub(super) fn layer4_authorization(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Result<Authorization, Diagnostic> {
     for (index, rule) in spec.rules.iter().enumerate() {
         let PrincipalSpec { client_cid_rs: _, jwt, headers, client_ip_geo_locations } =
             rule.principal.clone().unwrap_or_default();
-        let asks = jwt.is_some() || !headers.is_empty() || !client_ip_geo_locations.is_empty();
-        if asks || rule.cel.is_some() || rule.operation.is_some() {
+        let needs_http = jwt.is_some() || !headers.is_empty() || !client_ip_geo_locations.is_empty();
+        if needs_http || rule.cel.is_some() || rule.operation.is_some() {
             let message =
                 "matches on more than the client IP address, but the route forwards connections, not HTTP requests";
             return Err(invalid(message.to_owned()).within_item("rules", index));
         }
     }
-    authorization(reading, spec)
+    authorization(input, spec)
 }
 
 fn rule(owner: &RawObject, index: usize, spec: &RuleSpec) -> Result<AuthorizationRule, Diagnostic> {
@@ -67,7 +71,7 @@ fn rule(owner: &RawObject, index: usize, spec: &RuleSpec) -> Result<Authorizatio
     check_path(operation.as_ref())?;
     if let Some(expression) = cel {
         cel::check(expression)
-            .map_err(|wrong| invalid(format!("is not a valid CEL expression: {wrong}")).within("cel"))?;
+            .map_err(|error| invalid(format!("is not a valid CEL expression: {error}")).within("cel"))?;
     }
     let PrincipalSpec { client_cid_rs, jwt, headers, client_ip_geo_locations } = principal.clone().unwrap_or_default();
     let ranges = client_cid_rs.iter().enumerate().map(|(index, cidr)| {
@@ -76,7 +80,7 @@ fn rule(owner: &RawObject, index: usize, spec: &RuleSpec) -> Result<Authorizatio
             // For a bare address, suggest the single-address CIDR.
             let address: Option<IpAddr> = cidr.parse().ok();
             let meant = address.map(|address| format!("{address}/{}", if address.is_ipv4() { 32 } else { 128 }));
-            invalid(message).meaning(meant).within_item("clientCIDRs", index).within("principal")
+            invalid(message).with_suggestion(meant).within_item("clientCIDRs", index).within("principal")
         })
     });
     for (index, header) in headers.iter().enumerate() {
@@ -95,17 +99,17 @@ fn rule(owner: &RawObject, index: usize, spec: &RuleSpec) -> Result<Authorizatio
 
 fn check_path(operation: Option<&Operation>) -> Result<(), Diagnostic> {
     let Some(path) = operation.and_then(|operation| operation.path.as_ref()) else { return Ok(()) };
-    let wrong = match &path.r#type {
+    let error = match &path.r#type {
         None | Some(PathMatchType::PathPrefix | PathMatchType::Exact) => return Ok(()),
         Some(PathMatchType::RegularExpression) => match RegularExpression::new(path.value.as_str()) {
             Ok(_) => return Ok(()),
-            Err(wrong) => {
-                invalid(wrong).meaning(RegularExpression::meant(&path.value).map(String::from)).within("value")
-            }
+            Err(error) => invalid(error)
+                .with_suggestion(RegularExpression::suggest_correction(&path.value).map(String::from))
+                .within("value"),
         },
         Some(PathMatchType::Other(kind)) => {
             invalid(format!("{kind:?} is not a supported path match type")).within("type")
         }
     };
-    Err(wrong.within("path").within("operation"))
+    Err(error.within("path").within("operation"))
 }

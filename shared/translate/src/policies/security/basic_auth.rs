@@ -6,18 +6,18 @@ use gateway_ir::form::bytes::PrivateBytes;
 use gateway_ir::security::basic_auth::BasicAuth;
 use gateway_ir::values::htpasswd;
 
-use super::{Reading, check_header, invalid};
+use super::{PolicyInput, check_header, invalid};
 
 /// The key of the Secret with users and passwords.
 const KEY: &str = ".htpasswd";
 
 /// Translates basic authentication.
-pub(super) fn basic_auth(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<BasicAuth, Diagnostic> {
+pub(super) fn basic_auth(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Result<BasicAuth, Diagnostic> {
     let Spec { users, forward_username_header } = spec;
-    let owner = reading.source.owner("basicAuth");
+    let owner = input.source.owner("basicAuth");
     let fault = |fault: Diagnostic| fault.within("users");
-    let written = reading.secret(owner, users, KEY).map_err(fault)?;
-    let users = htpasswd::read(&written).map_err(|wrong| fault(invalid(format!("{KEY}: {wrong}"))))?;
+    let written = input.secret(owner, users, KEY).map_err(fault)?;
+    let users = htpasswd::read(&written).map_err(|error| fault(invalid(format!("{KEY}: {error}"))))?;
     if let Some(header) = forward_username_header {
         check_header(header).map_err(|fault| fault.within("forwardUsernameHeader"))?;
     }

@@ -37,7 +37,7 @@ pub(super) fn cors(spec: &Spec) -> Result<Cors, Diagnostic> {
 /// A matcher for origins. Envoy allows every origin if a matcher accepts the text `*`.
 fn expression(text: &str) -> Result<StringMatch, Diagnostic> {
     let expression = RegularExpression::new(text)
-        .map_err(|wrong| invalid(format!("{text:?} is not a valid regular expression: {wrong}")))?;
+        .map_err(|error| invalid(format!("{text:?} is not a valid regular expression: {error}")))?;
     match expression.matches_whole("*") {
         Some(false) => Ok(StringMatch { safe_regex: Some(expression), ..StringMatch::default() }),
         Some(true) => Err(invalid(format!(

@@ -18,7 +18,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_origin_counts_without_its_scheme() {
+    fn csrf_additional_origins_are_matched_without_scheme() {
         let spec = Spec { additional_origins: vec!["https://*.a.com:8443".into(), "b.com".into()], ..Spec::default() };
         let origins = csrf(&spec).additional_origins;
         assert_eq!(

@@ -16,20 +16,20 @@ use gateway_ir::security::ext_auth::{
     BodyToExtAuth, ContextExtention, ExtAuth, GrpcExtAuthService, HttpExtAuthService,
 };
 
-use super::{Reading, external_service, invalid, name};
+use super::{PolicyInput, external_service, invalid, name};
 use crate::policies::cluster_settings;
 
 /// The fields common to HTTP and gRPC authorization services.
-struct Service<'s> {
+struct AuthService<'s> {
     field: &'static str,
-    speaks: AppProtocol,
+    app_protocol: AppProtocol,
     backend_ref: Option<&'s BackendObjectReference>,
     backend_refs: &'s [EnvoyBackendRef],
     settings: Option<&'s ClusterSettings>,
 }
 
 /// Translates `extAuth`.
-pub(super) fn ext_auth(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<ExtAuth, Diagnostic> {
+pub(super) fn ext_auth(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Result<ExtAuth, Diagnostic> {
     let Spec {
         grpc,
         http,
@@ -42,41 +42,41 @@ pub(super) fn ext_auth(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<Ext
         context_extensions,
         status_on_error,
     } = spec;
-    let Service { field, speaks, backend_ref, backend_refs, settings } = match (http, grpc) {
-        (Some(HttpSpec { backend_ref, backend_refs, backend_settings, .. }), None) => Service {
+    let AuthService { field, app_protocol, backend_ref, backend_refs, settings } = match (http, grpc) {
+        (Some(HttpSpec { backend_ref, backend_refs, backend_settings, .. }), None) => AuthService {
             field: "http",
-            speaks: AppProtocol::Http,
+            app_protocol: AppProtocol::Http,
             backend_ref: backend_ref.as_ref(),
             backend_refs,
             settings: backend_settings.as_ref(),
         },
-        (None, Some(GrpcSpec { backend_ref, backend_refs, backend_settings })) => Service {
+        (None, Some(GrpcSpec { backend_ref, backend_refs, backend_settings })) => AuthService {
             field: "grpc",
-            speaks: AppProtocol::Grpc,
+            app_protocol: AppProtocol::Grpc,
             backend_ref: backend_ref.as_ref(),
             backend_refs,
             settings: backend_settings.as_ref(),
         },
         _ => return Err(invalid("set grpc or http".to_owned())),
     };
-    let single: Vec<EnvoyBackendRef> = backend_ref.map(external_service::only).into_iter().collect();
+    let single: Vec<EnvoyBackendRef> = backend_ref.map(external_service::to_envoy_backend_ref).into_iter().collect();
     let references = if backend_refs.is_empty() { &single } else { backend_refs };
-    let owner = reading.source.owner_of_any(&[
+    let owner = input.source.owner_of_any(&[
         "extAuth/http/backendRefs",
         "extAuth/http/backendRef",
         "extAuth/grpc/backendRefs",
         "extAuth/grpc/backendRef",
     ]);
     let within = |fault: Diagnostic| fault.within(field);
-    let destination = reading.service(owner, speaks, references, "extauth/0").map_err(within)?;
+    let destination = input.service(owner, app_protocol, references, "extauth/0").map_err(within)?;
     let destination = destination
         .ok_or_else(|| within(invalid("at least one backend is required".to_owned()).within("backendRefs")))?;
-    let authority = references.first().map(|first| authority(reading, owner, first)).unwrap_or_default();
-    let context = context_extensions.iter().enumerate().map(|(index, told)| {
-        context_extension(reading, owner, told).map_err(|fault| fault.within_item("contextExtensions", index))
+    let authority = references.first().map(|first| authority(input, owner, first)).unwrap_or_default();
+    let context = context_extensions.iter().enumerate().map(|(index, extension)| {
+        context_extension(input, owner, extension).map_err(|fault| fault.within_item("contextExtensions", index))
     });
     Ok(ExtAuth {
-        name: filter_name(reading),
+        name: filter_name(input),
         grpc: grpc
             .as_ref()
             .map(|_| GrpcExtAuthService { destination: destination.clone(), authority: authority.clone() }),
@@ -87,7 +87,7 @@ pub(super) fn ext_auth(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<Ext
             path_override: http.path_override.clone().unwrap_or_default(),
             headers_to_backend: http.headers_to_backend.clone(),
         }),
-        traffic: cluster_settings::of_service(settings).map_err(within)?,
+        traffic: cluster_settings::backend_settings_features(settings).map_err(within)?,
         headers_to_ext_auth: headers_to_ext_auth.clone(),
         body_to_ext_auth: body_to_ext_auth.as_ref().map(|BodySpec { max_request_bytes, pack_as_bytes }| {
             BodyToExtAuth {
@@ -105,9 +105,9 @@ pub(super) fn ext_auth(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<Ext
 }
 
 /// Routes on a port share a filter by name, but a policy's settings differ with each parent policy it is merged with.
-fn filter_name(reading: &Reading<'_, '_, '_>) -> String {
-    let owner = reading.source.owner("extAuth");
-    match reading.source.above {
+fn filter_name(input: &PolicyInput<'_, '_, '_>) -> String {
+    let owner = input.source.owner("extAuth");
+    match input.source.parent_policy {
         Some(above) if above.id != owner.id && above.spec.get("extAuth").is_some() => {
             format!("{}/with/{}", name(owner), above.id.key)
         }
@@ -116,7 +116,7 @@ fn filter_name(reading: &Reading<'_, '_, '_>) -> String {
 }
 
 /// The `:authority` of requests to the service: the host of the first backend.
-fn authority(reading: &Reading<'_, '_, '_>, owner: &RawObject, reference: &EnvoyBackendRef) -> String {
+fn authority(input: &PolicyInput<'_, '_, '_>, owner: &RawObject, reference: &EnvoyBackendRef) -> String {
     let namespace = reference.namespace.as_deref().unwrap_or(&owner.id.key.namespace);
     let with_port = |host: &str, port: &dyn std::fmt::Display| {
         if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
@@ -124,7 +124,7 @@ fn authority(reading: &Reading<'_, '_, '_>, owner: &RawObject, reference: &Envoy
     let host = format!("{}.{namespace}", reference.name);
     if reference.kind.as_deref() == Some("Backend") {
         let backend =
-            reading.view.backend(&gateway_api::kubernetes::metadata::ObjectKey::new(namespace, &reference.name));
+            input.view.backend(&gateway_api::kubernetes::metadata::ObjectKey::new(namespace, &reference.name));
         let name = backend.and_then(|backend| backend.spec.endpoints.iter().find_map(|it| it.fqdn.as_ref()));
         return name.map_or(host, |name| with_port(&name.hostname, &name.port));
     }
@@ -133,7 +133,7 @@ fn authority(reading: &Reading<'_, '_, '_>, owner: &RawObject, reference: &Envoy
 
 /// A context extension, sent with each request to the service that the policy `receiver` names.
 fn context_extension(
-    reading: &Reading<'_, '_, '_>,
+    input: &PolicyInput<'_, '_, '_>,
     receiver: &RawObject,
     spec: &ContextExtension,
 ) -> Result<ContextExtention, Diagnostic> {
@@ -145,12 +145,13 @@ fn context_extension(
     let fault = |fault: Diagnostic| fault.within("valueRef");
     let LocalObjectKeyReference { group: _, kind, name: object, key } =
         value_ref.as_ref().ok_or_else(|| fault(invalid("is required: refer to a ConfigMap or Secret".to_owned())))?;
-    let told = |policy: &RawObject| {
+    let defines_extension = |policy: &RawObject| {
         let known = policy.spec.pointer("/extAuth/contextExtensions").and_then(serde_json::Value::as_array);
         known.into_iter().flatten().any(|it| it.get("name").is_some_and(|it| it == name))
     };
-    let source = reading.source;
-    let owner = if told(source.policy) { source.policy } else { source.above.unwrap_or(source.policy) };
+    let source = input.source;
+    let owner =
+        if defines_extension(source.policy) { source.policy } else { source.parent_policy.unwrap_or(source.policy) };
     if kind == "Secret" && receiver.id == source.policy.id && owner.id.key.namespace != receiver.id.key.namespace {
         let message = format!(
             "{} reads this value from a Secret in its own namespace, so it is not sent to a service that this policy \
@@ -161,12 +162,12 @@ fn context_extension(
     }
     let reference =
         SecretObjectReference { kind: Some(kind.clone()), name: object.clone(), ..SecretObjectReference::default() };
-    let mut value = reading.secret(owner, &reference, key).map_err(fault)?;
+    let mut value = input.secret(owner, &reference, key).map_err(fault)?;
     if kind == "Secret" {
         // Envoy Gateway base64-decodes the Secret's value a second time, and users' Secrets rely on that.
         value.retain(|byte| !matches!(byte, b'\r' | b'\n'));
-        let wrong = "the value must be base64-encoded, in addition to the base64 encoding of Secret data";
-        value = STANDARD.decode(value).map_err(|_| fault(invalid(wrong.to_owned())))?;
+        let error = "the value must be base64-encoded, in addition to the base64 encoding of Secret data";
+        value = STANDARD.decode(value).map_err(|_| fault(invalid(error.to_owned())))?;
     }
     Ok(ContextExtention { name: name.clone(), value: PrivateBytes::from(value) })
 }

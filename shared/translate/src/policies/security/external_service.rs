@@ -25,7 +25,7 @@ pub(in crate::policies) fn protocol(url: &str) -> Result<AppProtocol, String> {
 }
 
 /// Checks a URL that proxies connect to. In a pod, loopback has Envoy's admin interface.
-pub(super) fn check_reach(url: &str, config: &Config) -> Result<(), String> {
+pub(super) fn check_destination(url: &str, config: &Config) -> Result<(), String> {
     let uri: Option<Uri> = url.parse().ok();
     let host = uri.as_ref().and_then(Uri::host).unwrap_or_default();
     if config.protects_loopback && local_address::is_loopback_host(host) {
@@ -60,7 +60,7 @@ fn is_host(host: &str) -> bool {
 }
 
 /// Converts a single `backendRef` into an entry of `backendRefs`.
-pub(super) fn only(reference: &BackendObjectReference) -> EnvoyBackendRef {
+pub(super) fn to_envoy_backend_ref(reference: &BackendObjectReference) -> EnvoyBackendRef {
     let BackendObjectReference { group, kind, name, namespace, port } = reference.clone();
     EnvoyBackendRef { group, kind, name, namespace, port, ..EnvoyBackendRef::default() }
 }
@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_server_has_a_name_or_an_address() {
+    fn service_url_host_must_be_a_dns_name_or_ip_address() {
         let passes = |host| protocol(&format!("https://{host}/auth")).is_ok();
         assert_eq!(["id.example.com", "10.0.0.1:8443", "[::1]"].map(passes), [true; 3]);
         assert_eq!(["*.example.com", "$(HOST)", "[a]", "a:b"].map(passes), [false; 4]);

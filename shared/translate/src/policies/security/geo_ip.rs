@@ -45,21 +45,21 @@ pub(crate) fn fault(rules: &Authorization, databases: &Databases) -> Option<Diag
     if !rules.uses_client_ip_geo_locations() {
         return None;
     }
-    let wrong = match databases {
-        Err(wrong) => (*wrong).to_owned(),
+    let error = match databases {
+        Err(error) => (*error).to_owned(),
         Ok(databases) => {
-            let field = missing(rules, databases)?;
+            let field = missing_database(rules, databases)?;
             format!(
                 "the rules require a GeoIP database that is not configured: set geoIP.provider.maxMind.{field} in \
                  the EnvoyProxy"
             )
         }
     };
-    Some(Diagnostic::new(FieldPath::field("authorization").within("spec"), INVALID, wrong))
+    Some(Diagnostic::new(FieldPath::field("authorization").within("spec"), INVALID, error))
 }
 
 /// The first database that the rules need and that isn't configured.
-fn missing(rules: &Authorization, databases: &GeoIpMaxMindProvider) -> Option<&'static str> {
+fn missing_database(rules: &Authorization, databases: &GeoIpMaxMindProvider) -> Option<&'static str> {
     let GeoIpMaxMindProvider { city_db_path, country_db_path, asn_db_path, isp_db_path, anonymous_ip_db_path } =
         databases;
     let places = || rules.rules.iter().flat_map(|rule| &rule.principal.client_ip_geo_locations);
@@ -77,10 +77,10 @@ fn missing(rules: &Authorization, databases: &GeoIpMaxMindProvider) -> Option<&'
 }
 
 /// Removes the GeoIP provider from a listener if none of its routes needs it.
-pub(crate) fn keep_what_is_used(listener: &mut HttpListener) {
+pub(crate) fn remove_unused_provider(listener: &mut HttpListener) {
     let Some(GeoIpProvider { max_mind: Some(databases) }) = &listener.geo_ip_provider else { return };
     let mut rules = listener.routes.iter().filter_map(|route| route.security.as_ref()?.authorization.as_deref());
-    if !rules.any(|rules| rules.uses_client_ip_geo_locations() && missing(rules, databases).is_none()) {
+    if !rules.any(|rules| rules.uses_client_ip_geo_locations() && missing_database(rules, databases).is_none()) {
         listener.geo_ip_provider = None;
     }
 }

@@ -9,40 +9,40 @@ use gateway_api::security_policy::jwt::{
 use gateway_ir::security::jwt::{Jwt, JwtProvider, RemoteJwks};
 use gateway_ir::values::json_web_keys;
 
-use super::{Reading, check_header, external_service, invalid};
+use super::{PolicyInput, check_header, external_service, invalid};
 use crate::policies::cluster_settings;
 
 /// The ConfigMap key that holds a JWKS.
 const KEY: &str = "jwks";
 
 /// Translates JWT authentication.
-pub(super) fn jwt(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<Jwt, Diagnostic> {
+pub(super) fn jwt(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Result<Jwt, Diagnostic> {
     let Spec { optional, fail_open, providers } = spec;
     if providers.is_empty() {
         return Err(invalid("at least one JWT provider is required".to_owned()).within("providers"));
     }
-    let made = providers.iter().enumerate().map(|(index, provider)| {
+    let translated = providers.iter().enumerate().map(|(index, provider)| {
         let twice = providers.iter().take(index).any(|other| other.name == provider.name);
-        let made = if provider.name.is_empty() {
+        let translated = if provider.name.is_empty() {
             Err(invalid("a provider needs a name".to_owned()).within("name"))
         } else if twice {
             Err(invalid(format!("another provider has the name {:?}", provider.name)).within("name"))
         } else {
-            self::provider(reading, index, provider)
+            self::provider(input, index, provider)
         };
-        made.map_err(|fault| fault.within_item("providers", index))
+        translated.map_err(|fault| fault.within_item("providers", index))
     });
-    let (policy, above) = (&reading.source.policy.id.key, reading.source.above);
+    let (policy, above) = (&input.source.policy.id.key, input.source.parent_policy);
     let of_policy = || above.map_or_else(|| policy.to_string(), |above| format!("{policy}+{}", above.id.key));
     Ok(Jwt {
-        requirement_name: reading.conventions().jwt_requirements_by_policy.then(of_policy),
+        requirement_name: input.conventions().jwt_requirements_by_policy.then(of_policy),
         allow_missing: optional.unwrap_or_default(),
         allow_missing_or_failed: fail_open.unwrap_or_default(),
-        providers: made.collect::<Result<_, _>>()?,
+        providers: translated.collect::<Result<_, _>>()?,
     })
 }
 
-fn provider(reading: &Reading<'_, '_, '_>, index: usize, spec: &ProviderSpec) -> Result<JwtProvider, Diagnostic> {
+fn provider(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &ProviderSpec) -> Result<JwtProvider, Diagnostic> {
     let ProviderSpec {
         name,
         issuer,
@@ -53,9 +53,9 @@ fn provider(reading: &Reading<'_, '_, '_>, index: usize, spec: &ProviderSpec) ->
         recompute_route,
         extract_from,
     } = spec;
-    check_issuer(issuer.as_deref().unwrap_or_default()).map_err(|wrong| invalid(wrong).within("issuer"))?;
+    check_issuer(issuer.as_deref().unwrap_or_default()).map_err(|error| invalid(error).within("issuer"))?;
     for (index, claim) in claim_to_headers.iter().enumerate() {
-        check_claim(reading, claim).map_err(|fault| fault.within_item("claimToHeaders", index))?;
+        check_claim(input, claim).map_err(|fault| fault.within_item("claimToHeaders", index))?;
     }
     for (index, place) in extract_from.iter().flat_map(|places| &places.headers).enumerate() {
         let within = |fault: Diagnostic| fault.within("name").within_item("headers", index).within("extractFrom");
@@ -63,9 +63,9 @@ fn provider(reading: &Reading<'_, '_, '_>, index: usize, spec: &ProviderSpec) ->
     }
     let (remote_jwks, local_jwks) = match (remote_jwks, local_jwks) {
         (Some(remote), None) => {
-            (Some(remote_keys(reading, index, remote).map_err(|fault| fault.within("remoteJWKS"))?), None)
+            (Some(remote_keys(input, index, remote).map_err(|fault| fault.within("remoteJWKS"))?), None)
         }
-        (None, Some(local)) => (None, Some(local_keys(reading, local).map_err(|fault| fault.within("localJWKS"))?)),
+        (None, Some(local)) => (None, Some(local_keys(input, local).map_err(|fault| fault.within("localJWKS"))?)),
         _ => return Err(invalid("set remoteJWKS or localJWKS".to_owned())),
     };
     Ok(JwtProvider {
@@ -80,7 +80,7 @@ fn provider(reading: &Reading<'_, '_, '_>, index: usize, spec: &ProviderSpec) ->
     })
 }
 
-fn check_claim(reading: &Reading<'_, '_, '_>, spec: &ClaimToHeader) -> Result<(), Diagnostic> {
+fn check_claim(input: &PolicyInput<'_, '_, '_>, spec: &ClaimToHeader) -> Result<(), Diagnostic> {
     let ClaimToHeader { header, claim, claim_path } = spec;
     check_header(header).map_err(|fault| fault.within("header"))?;
     let (checked, field) = match (claim.as_deref(), claim_path.as_slice()) {
@@ -88,9 +88,9 @@ fn check_claim(reading: &Reading<'_, '_, '_>, spec: &ClaimToHeader) -> Result<()
         (Some(_), []) => return Ok(()),
         (Some(_), _) => (Err("set claim or claimPath, not both".to_owned()), "claimPath"),
         (None, keys) if keys.iter().any(String::is_empty) => (Err("a key must not be empty".to_owned()), "claimPath"),
-        (None, _) => (reading.conventions().envoy.require(EnvoyFeature::ClaimPath), "claimPath"),
+        (None, _) => (input.conventions().envoy.require(EnvoyFeature::ClaimPath), "claimPath"),
     };
-    checked.map_err(|wrong| invalid(wrong).within(field))
+    checked.map_err(|error| invalid(error).within(field))
 }
 
 /// An issuer with a colon must be a URI, and one with an at sign an email address (RFC 7519, 4.1.1).
@@ -112,25 +112,25 @@ fn check_issuer(issuer: &str) -> Result<(), String> {
     }
 }
 
-fn remote_keys(reading: &Reading<'_, '_, '_>, index: usize, spec: &RemoteSpec) -> Result<RemoteJwks, Diagnostic> {
+fn remote_keys(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &RemoteSpec) -> Result<RemoteJwks, Diagnostic> {
     let RemoteSpec { backend_ref: _, backend_refs, backend_settings, uri, cache_duration, failed_refetch_duration } =
         spec;
-    let speaks = external_service::protocol(uri).map_err(|wrong| invalid(wrong).within("uri"))?;
-    let owner = reading.source.owner("jwt/providers");
-    let destination = reading.service(owner, speaks, backend_refs, &format!("jwt/{index}"))?;
+    let app_protocol = external_service::protocol(uri).map_err(|error| invalid(error).within("uri"))?;
+    let owner = input.source.owner("jwt/providers");
+    let destination = input.service(owner, app_protocol, backend_refs, &format!("jwt/{index}"))?;
     if destination.is_none() {
-        external_service::check_reach(uri, reading.view.config()).map_err(|wrong| invalid(wrong).within("uri"))?;
+        external_service::check_destination(uri, input.view.config()).map_err(|error| invalid(error).within("uri"))?;
     }
     Ok(RemoteJwks {
         destination: destination.map(Into::into),
-        traffic: cluster_settings::of_service(backend_settings.as_ref())?,
+        traffic: cluster_settings::backend_settings_features(backend_settings.as_ref())?,
         uri: uri.clone(),
         cache_duration: *cache_duration,
         failed_refetch_duration: *failed_refetch_duration,
     })
 }
 
-fn local_keys(reading: &Reading<'_, '_, '_>, spec: &LocalJwks) -> Result<String, Diagnostic> {
+fn local_keys(input: &PolicyInput<'_, '_, '_>, spec: &LocalJwks) -> Result<String, Diagnostic> {
     let LocalJwks { r#type, inline, value_ref } = spec;
     let (keys, field) = match r#type {
         None | Some(LocalJwksType::Inline) => {
@@ -144,22 +144,22 @@ fn local_keys(reading: &Reading<'_, '_, '_>, spec: &LocalJwks) -> Result<String,
                 name: reference.name.clone(),
                 ..SecretObjectReference::default()
             };
-            let owner = reading.source.owner("jwt/providers");
-            let keys = reading.secret_or_only(owner, &reference, KEY).map_err(|fault| fault.within("valueRef"))?;
+            let owner = input.source.owner("jwt/providers");
+            let keys = input.secret_or_only(owner, &reference, KEY).map_err(|fault| fault.within("valueRef"))?;
             (String::from_utf8_lossy(&keys).into_owned(), "valueRef")
         }
     };
-    let meant = || set_of(&keys).filter(|_| field == "inline");
+    let meant = || suggested_jwks(&keys).filter(|_| field == "inline");
     let checked =
         check_keys(&keys).and_then(|set| json_web_keys::check(&set)).and_then(|()| json_web_keys::check_text(&keys));
-    checked.map_err(|wrong| invalid(wrong).meaning(meant()).within(field))?;
+    checked.map_err(|error| invalid(error).with_suggestion(meant()).within(field))?;
     Ok(keys)
 }
 
 /// Checks that the JWKS contains keys. With an unparsable JWKS, Envoy rejects every token without reporting why.
 fn check_keys(keys: &str) -> Result<serde_json::Value, String> {
     let set: serde_json::Value =
-        serde_json::from_str(keys).map_err(|wrong| format!("the keys aren't a JSON Web Key Set: {wrong}"))?;
+        serde_json::from_str(keys).map_err(|error| format!("the keys aren't a JSON Web Key Set: {error}"))?;
     match set.get("keys").and_then(serde_json::Value::as_array) {
         Some(keys) if !keys.is_empty() => Ok(set),
         _ => Err("the JSON Web Key Set has no keys under \"keys\"".to_owned()),
@@ -167,7 +167,7 @@ fn check_keys(keys: &str) -> Result<serde_json::Value, String> {
 }
 
 /// The JWKS to suggest when the user wrote a bare key or a list of keys.
-fn set_of(keys: &str) -> Option<String> {
+fn suggested_jwks(keys: &str) -> Option<String> {
     let keys: serde_json::Value = serde_json::from_str(keys).ok()?;
     let keys = if keys.get("kty").is_some() { serde_json::json!([keys]) } else { keys };
     let is_list = keys.as_array().is_some_and(|keys| keys.iter().all(|key| key.get("kty").is_some()));
@@ -180,7 +180,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn issuers_are_uris_addresses_or_names() {
+    fn jwt_issuer_must_be_a_uri_email_address_or_plain_name() {
         for good in ["", "accounts", "https://a.com", "urn:x:y", "a@b.com", "https://[2001:db8::1]/x"] {
             assert_eq!(check_issuer(good), Ok(()), "{good}");
         }
@@ -190,12 +190,12 @@ mod tests {
     }
 
     #[test]
-    fn a_set_without_keys_is_none() {
+    fn jwks_without_keys_is_rejected_and_bare_key_gets_a_suggestion() {
         assert!(check_keys(r#"{"keys":[{"kty":"oct"}]}"#).is_ok());
         for bad in ["", "[]", r#"{"keys":[]}"#, "{"] {
             assert!(check_keys(bad).is_err(), "{bad}");
-            assert_eq!(set_of(bad), None, "{bad}");
+            assert_eq!(suggested_jwks(bad), None, "{bad}");
         }
-        assert_eq!(set_of(r#"{"kty":"oct"}"#).as_deref(), Some(r#"{"keys":[{"kty":"oct"}]}"#));
+        assert_eq!(suggested_jwks(r#"{"kty":"oct"}"#).as_deref(), Some(r#"{"keys":[{"kty":"oct"}]}"#));
     }
 }

@@ -27,20 +27,20 @@ use http::HeaderName;
 
 use crate::backends::Referrer;
 use crate::backends::external_service::destination;
-use crate::engine::view::View;
-use crate::policies::attachment::source::Source;
-use crate::policies::attachment::spec::{INVALID, Spec};
+use crate::engine::view::TrackedResources;
+use crate::policies::attachment::source::PolicySource;
+use crate::policies::attachment::spec::{INVALID, ParsedSpec};
 use crate::reference_grants::ReferenceFrom;
 use crate::secrets::referenced;
 
 /// The fields that apply only to HTTP routes.
-const ABOUT_REQUESTS: [&str; 7] = ["apiKeyAuth", "basicAuth", "cors", "csrf", "extAuth", "jwt", "oidc"];
+const HTTP_ONLY_FIELDS: [&str; 7] = ["apiKeyAuth", "basicAuth", "cors", "csrf", "extAuth", "jwt", "oidc"];
 
 /// The input for translating a policy.
 #[derive(Clone, Copy, Debug)]
-struct Reading<'r, 'v, 's> {
-    view: &'r View<'v>,
-    source: &'r Source<'s>,
+struct PolicyInput<'r, 'v, 's> {
+    view: &'r TrackedResources<'v>,
+    source: &'r PolicySource<'s>,
 }
 
 /// A translated policy.
@@ -57,8 +57,8 @@ pub(super) struct SecurityEffect {
 }
 
 /// Translates a policy.
-pub(super) fn effect(view: &View<'_>, source: &Source<'_>) -> SecurityEffect {
-    let Spec { value: spec, mut faults } = source.read::<SecurityPolicySpec>();
+pub(super) fn translate(view: &TrackedResources<'_>, source: &PolicySource<'_>) -> SecurityEffect {
+    let ParsedSpec { value: spec, mut faults } = source.read::<SecurityPolicySpec>();
     let SecurityPolicySpec {
         target_ref: _,
         target_refs: _,
@@ -73,8 +73,8 @@ pub(super) fn effect(view: &View<'_>, source: &Source<'_>) -> SecurityEffect {
         ext_auth,
         authorization,
     } = &spec;
-    let reading = Reading { view, source };
-    if source.place.below_http {
+    let input = PolicyInput { view, source };
+    if source.context.is_layer4 {
         let are_set = [
             api_key_auth.is_some(),
             basic_auth.is_some(),
@@ -84,15 +84,15 @@ pub(super) fn effect(view: &View<'_>, source: &Source<'_>) -> SecurityEffect {
             jwt.is_some(),
             oidc.is_some(),
         ];
-        faults.extend(ABOUT_REQUESTS.iter().zip(are_set).filter(|(_, is_set)| *is_set).map(|(field, _)| {
+        faults.extend(HTTP_ONLY_FIELDS.iter().zip(are_set).filter(|(_, is_set)| *is_set).map(|(field, _)| {
             invalid("applies only to HTTP requests, but the route forwards connections".to_owned())
                 .within(*field)
                 .within("spec")
         }));
-        let authorization = part(
+        let authorization = translate_section(
             "authorization",
             authorization.as_ref(),
-            |spec| authorization::of_connections(&reading, spec),
+            |spec| authorization::layer4_authorization(&input, spec),
             &mut faults,
         );
         let features = SecurityFeatures { authorization, ..SecurityFeatures::default() };
@@ -102,24 +102,29 @@ pub(super) fn effect(view: &View<'_>, source: &Source<'_>) -> SecurityEffect {
     }
     faults.extend(oidc::check_pass_through(&spec).err().map(|fault| fault.within("spec")));
     let mut features = SecurityFeatures {
-        cors: part("cors", cors.as_ref(), cors::cors, &mut faults),
+        cors: translate_section("cors", cors.as_ref(), cors::cors, &mut faults),
         csrf: csrf.as_ref().map(|spec| Box::new(csrf::csrf(spec))),
-        jwt: part("jwt", jwt.as_ref(), |spec| jwt::jwt(&reading, spec), &mut faults),
-        oidc: part("oidc", oidc.as_ref(), |spec| oidc::oidc(&reading, spec), &mut faults),
-        api_key_auth: part(
+        jwt: translate_section("jwt", jwt.as_ref(), |spec| jwt::jwt(&input, spec), &mut faults),
+        oidc: translate_section("oidc", oidc.as_ref(), |spec| oidc::oidc(&input, spec), &mut faults),
+        api_key_auth: translate_section(
             "apiKeyAuth",
             api_key_auth.as_ref(),
-            |spec| api_key_auth::api_key_auth(&reading, spec),
+            |spec| api_key_auth::api_key_auth(&input, spec),
             &mut faults,
         ),
-        basic_auth: part("basicAuth", basic_auth.as_ref(), |spec| basic_auth::basic_auth(&reading, spec), &mut faults),
+        basic_auth: translate_section(
+            "basicAuth",
+            basic_auth.as_ref(),
+            |spec| basic_auth::basic_auth(&input, spec),
+            &mut faults,
+        ),
         ext_auth: None,
-        authorization: part(
+        authorization: translate_section(
             "authorization",
             authorization.as_ref(),
             |spec| {
-                authorization::check_providers(&reading, spec, jwt.as_ref())?;
-                authorization::authorization(&reading, spec)
+                authorization::check_providers(&input, spec, jwt.as_ref())?;
+                authorization::authorization(&input, spec)
             },
             &mut faults,
         ),
@@ -131,36 +136,37 @@ pub(super) fn effect(view: &View<'_>, source: &Source<'_>) -> SecurityEffect {
     // `failOpen` also lets requests pass when `extAuth` itself can't be translated, but doesn't excuse other faults.
     let mut closes = !faults.is_empty();
     let known = faults.len();
-    features.ext_auth = part("extAuth", ext_auth.as_ref(), |spec| ext_auth::ext_auth(&reading, spec), &mut faults);
+    features.ext_auth =
+        translate_section("extAuth", ext_auth.as_ref(), |spec| ext_auth::ext_auth(&input, spec), &mut faults);
     let fails_open = ext_auth.as_ref().is_some_and(|spec| spec.fail_open == Some(true));
     closes |= faults.len() > known && !fails_open;
     let lacks_rules = authorization.is_some() && features.authorization.is_none();
-    let concerns_connections = lacks_rules || !faults.iter().all(is_about_requests);
+    let concerns_connections = lacks_rules || !faults.iter().all(is_http_only_fault);
     SecurityEffect { features, faults, closes, concerns_connections }
 }
 
 /// Whether `policy` is a SecurityPolicy that restricts clients in a way that needs HTTP requests.
 pub(super) fn protects_requests(policy: &RawObject) -> bool {
     let is_set = |field: &&str| *field != "cors" && policy.spec.get(field).is_some_and(|value| !value.is_null());
-    policy.id.kind == RawKind::SecurityPolicy && ABOUT_REQUESTS.iter().any(is_set)
+    policy.id.kind == RawKind::SecurityPolicy && HTTP_ONLY_FIELDS.iter().any(is_set)
 }
 
 /// Whether a fault is about a field that applies only to HTTP routes.
-fn is_about_requests(fault: &Diagnostic) -> bool {
+fn is_http_only_fault(fault: &Diagnostic) -> bool {
     let path = fault.path.to_string();
     let part = path.strip_prefix("spec.").and_then(|rest| rest.split(['.', '[']).next());
-    part.is_some_and(|part| ABOUT_REQUESTS.contains(&part))
+    part.is_some_and(|part| HTTP_ONLY_FIELDS.contains(&part))
 }
 
 /// Translates one part of a policy; a fault in it doesn't affect the other parts.
-fn part<S, T>(
+fn translate_section<S, T>(
     field: &str,
     spec: Option<&S>,
-    made: impl FnOnce(&S) -> Result<T, Diagnostic>,
+    translate_spec: impl FnOnce(&S) -> Result<T, Diagnostic>,
     faults: &mut Vec<Diagnostic>,
 ) -> Option<Box<T>> {
-    match made(spec?) {
-        Ok(made) => Some(Box::new(made)),
+    match translate_spec(spec?) {
+        Ok(translate_spec) => Some(Box::new(translate_spec)),
         Err(fault) => {
             faults.push(fault.within(field).within("spec"));
             None
@@ -184,19 +190,19 @@ fn name(policy: &RawObject) -> String {
 }
 
 /// A policy as the `from` of a ReferenceGrant.
-fn from(policy: &RawObject) -> ReferenceFrom<'_> {
+fn reference_from(policy: &RawObject) -> ReferenceFrom<'_> {
     ReferenceFrom { group: SecurityPolicy::GROUP, kind: SecurityPolicy::KIND, namespace: &policy.id.key.namespace }
 }
 
-impl Reading<'_, '_, '_> {
+impl PolicyInput<'_, '_, '_> {
     /// The conventions of the Gateway's fleet.
     fn conventions(&self) -> Conventions {
-        self.view.conventions(self.source.place.gateway, self.source.place.envoy_proxy)
+        self.view.conventions(self.source.context.gateway, self.source.context.envoy_proxy)
     }
 
     /// The value under `key` of the object that `owner` refers to.
     fn secret(&self, owner: &RawObject, reference: &SecretObjectReference, key: &str) -> Result<Vec<u8>, Diagnostic> {
-        referenced::entry(self.view, from(owner), reference, key)
+        referenced::entry(self.view, reference_from(owner), reference, key)
     }
 
     /// Like `secret`, falling back to the object's only value.
@@ -206,7 +212,7 @@ impl Reading<'_, '_, '_> {
         reference: &SecretObjectReference,
         key: &str,
     ) -> Result<Vec<u8>, Diagnostic> {
-        referenced::value(self.view, from(owner), reference, key)
+        referenced::value(self.view, reference_from(owner), reference, key)
     }
 
     /// All values of the object that `owner` refers to.
@@ -215,11 +221,11 @@ impl Reading<'_, '_, '_> {
         owner: &RawObject,
         reference: &SecretObjectReference,
     ) -> Result<BTreeMap<String, Vec<u8>>, Diagnostic> {
-        referenced::entries(self.view, from(owner), reference)
+        referenced::entries(self.view, reference_from(owner), reference)
     }
 
     /// The value under `key` of the Secret `name` in the controller namespace.
-    fn own(&self, name: &str, key: &str) -> Result<Vec<u8>, Diagnostic> {
+    fn control_plane_secret(&self, name: &str, key: &str) -> Result<Vec<u8>, Diagnostic> {
         let object = ObjectKey::new(&self.view.config().controller_namespace, name);
         let value = self.view.secret(&object).and_then(|secret| secret.value(key).map(<[u8]>::to_vec));
         value.filter(|value| !value.is_empty()).ok_or_else(|| {
@@ -231,7 +237,7 @@ impl Reading<'_, '_, '_> {
     fn service(
         &self,
         owner: &RawObject,
-        speaks: AppProtocol,
+        app_protocol: AppProtocol,
         references: &[EnvoyBackendRef],
         what: &str,
     ) -> Result<Option<RouteDestination>, Diagnostic> {
@@ -239,11 +245,11 @@ impl Reading<'_, '_, '_> {
             return Ok(None);
         }
         let referrer = Referrer {
-            from: from(owner),
+            from: reference_from(owner),
             name: &owner.id.key.name,
-            speaks,
-            gateway: self.source.place.gateway,
-            envoy_proxy: self.source.place.envoy_proxy,
+            speaks: app_protocol,
+            gateway: self.source.context.gateway,
+            envoy_proxy: self.source.context.envoy_proxy,
             routing_type: None,
         };
         let metadata = ResourceMetadata {

@@ -14,11 +14,11 @@ use gateway_ir::destination::RouteDestination;
 use gateway_ir::form::bytes::PrivateBytes;
 use gateway_ir::security::oidc::{Oidc, OidcProvider};
 use gateway_ir::values::SubstitutionFormat;
-use gateway_resources::externals::Endpoints;
+use gateway_resources::externals::OidcEndpoints;
 use gateway_resources::questions::Issuer;
 use ring::hmac;
 
-use super::{Reading, check_header, external_service, invalid, name};
+use super::{PolicyInput, check_header, external_service, invalid, name};
 use crate::policies::cluster_settings;
 
 /// The key of the Secret with the client's secret.
@@ -34,7 +34,7 @@ const REDIRECT_PATH: &str = "/oauth2/callback";
 const LOGOUT_PATH: &str = "/logout";
 
 /// Translates the OIDC settings.
-pub(super) fn oidc(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<Oidc, Diagnostic> {
+pub(super) fn oidc(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Result<Oidc, Diagnostic> {
     let Spec {
         provider,
         client_id,
@@ -59,30 +59,30 @@ pub(super) fn oidc(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<Oidc, D
         disable_token_encryption,
         pass_through_auth_header,
     } = spec;
-    let source = reading.source;
-    let provider = self::provider(reading, provider).map_err(|fault| fault.within("provider"))?;
+    let source = input.source;
+    let provider = self::provider(input, provider).map_err(|fault| fault.within("provider"))?;
     let client_id = match (client_id, client_id_ref) {
         (Some(id), _) => id.clone(),
         (None, Some(reference)) => {
-            let id = reading.secret(source.owner("oidc/clientIDRef"), reference, CLIENT_ID);
+            let id = input.secret(source.owner("oidc/clientIDRef"), reference, CLIENT_ID);
             String::from_utf8_lossy(&id.map_err(|fault| fault.within("clientIDRef"))?).into_owned()
         }
         (None, None) => return Err(invalid("set clientID or clientIDRef".to_owned())),
     };
     let owner = source.owner("oidc");
     let client_secret =
-        reading.secret(owner, client_secret, CLIENT_SECRET).map_err(|fault| fault.within("clientSecret"))?;
+        input.secret(owner, client_secret, CLIENT_SECRET).map_err(|fault| fault.within("clientSecret"))?;
     let redirect_path = match redirect_url {
-        Some(url) => redirect_path(url).map_err(|wrong| invalid(wrong).within("redirectURL"))?,
+        Some(url) => redirect_path(url).map_err(|error| invalid(error).within("redirectURL"))?,
         None => REDIRECT_PATH,
     };
     let redirect_url = redirect_url.as_deref().unwrap_or(REDIRECT_URL);
-    SubstitutionFormat::new(redirect_url).map_err(|wrong| invalid(wrong).within("redirectURL"))?;
+    SubstitutionFormat::new(redirect_url).map_err(|error| invalid(error).within("redirectURL"))?;
     if let Some(forwarding) = forward_id_token {
         check_header(&forwarding.header).map_err(|fault| fault.within("header").within("forwardIDToken"))?;
     }
     let post_logout_redirect = match post_logout_redirect {
-        Some(spec) => after_logout(reading, spec).map_err(|fault| fault.within("postLogoutRedirect"))?,
+        Some(spec) => logout_redirect(input, spec).map_err(|fault| fault.within("postLogoutRedirect"))?,
         None => None,
     };
     if code_verifier_ttl.is_some_and(|time| time < Duration::from_secs(1)) {
@@ -98,8 +98,8 @@ pub(super) fn oidc(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<Oidc, D
     if !scopes.iter().any(|scope| scope == "openid") {
         scopes.push("openid".to_owned());
     }
-    let shared_key = reading.own(OIDC_HMAC_SECRET, HMAC_KEY).or_else(|missing| {
-        let config = reading.view.config();
+    let shared_key = input.control_plane_secret(OIDC_HMAC_SECRET, HMAC_KEY).or_else(|missing| {
+        let config = input.view.config();
         // Offline, the key that the control plane will have is unknown. Any stand-in must be secret too.
         let stand_in = || config.input_lacks_control_plane.then(|| client_secret.clone());
         config.oidc_hmac_key.as_ref().map(|SecretKey(key)| key.to_vec()).or_else(stand_in).ok_or(missing)
@@ -131,7 +131,7 @@ pub(super) fn oidc(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<Oidc, D
         cookie_name_overrides: cookie_names.clone(),
         cookie_domain: cookie_domain.clone(),
         cookie_config: cookie_config.clone(),
-        token_cookie_chunking: chunks_cookies(reading),
+        token_cookie_chunking: chunks_cookies(input),
         pass_through_auth_header: pass_through_auth_header.unwrap_or_default(),
         disable_token_encryption: disable_token_encryption.unwrap_or_default(),
         deny_redirect: deny_redirect.clone(),
@@ -139,9 +139,9 @@ pub(super) fn oidc(reading: &Reading<'_, '_, '_>, spec: &Spec) -> Result<Oidc, D
 }
 
 /// Whether large tokens are split across cookies. Every proxy of the fleet must be able to join them again.
-fn chunks_cookies(reading: &Reading<'_, '_, '_>) -> bool {
-    let conventions = reading.conventions();
-    let is_wanted = reading.view.config().oidc_token_cookie_chunking.unwrap_or(conventions.token_cookie_chunking);
+fn chunks_cookies(input: &PolicyInput<'_, '_, '_>) -> bool {
+    let conventions = input.conventions();
+    let is_wanted = input.view.config().oidc_token_cookie_chunking.unwrap_or(conventions.token_cookie_chunking);
     is_wanted && conventions.envoy.has(EnvoyFeature::CookieChunking)
 }
 
@@ -161,18 +161,18 @@ fn check_cookie_names(names: &OidcCookieNames, suffix: &str) -> Result<(), Diagn
 }
 
 /// The redirect after a logout with one field set; `None` for the default.
-fn after_logout(
-    reading: &Reading<'_, '_, '_>,
+fn logout_redirect(
+    input: &PolicyInput<'_, '_, '_>,
     spec: &OidcPostLogoutRedirect,
 ) -> Result<Option<OidcPostLogoutRedirect>, Diagnostic> {
     let OidcPostLogoutRedirect { uri, disabled } = spec;
     // A merged policy can have both fields. Its own takes precedence over its parent's.
-    let own = |field: &str| reading.source.policy.spec.pointer(&format!("/oidc/postLogoutRedirect/{field}")).is_some();
+    let own = |field: &str| input.source.policy.spec.pointer(&format!("/oidc/postLogoutRedirect/{field}")).is_some();
     if *disabled == Some(true) && (own("disabled") || !own("uri")) {
         return Ok(Some(OidcPostLogoutRedirect { uri: None, disabled: Some(true) }));
     }
     let Some(uri) = uri else { return Ok(None) };
-    check_logout_uri(uri).map_err(|wrong| invalid(format!("{uri:?} {wrong}")).within("uri"))?;
+    check_logout_uri(uri).map_err(|error| invalid(format!("{uri:?} {error}")).within("uri"))?;
     Ok(Some(OidcPostLogoutRedirect { uri: Some(uri.clone()), disabled: None }))
 }
 
@@ -190,7 +190,7 @@ fn check_logout_uri(uri: &str) -> Result<(), String> {
     }
 }
 
-fn provider(reading: &Reading<'_, '_, '_>, spec: &ProviderSpec) -> Result<OidcProvider, Diagnostic> {
+fn provider(input: &PolicyInput<'_, '_, '_>, spec: &ProviderSpec) -> Result<OidcProvider, Diagnostic> {
     let ProviderSpec {
         backend_ref: _,
         backend_refs,
@@ -200,19 +200,19 @@ fn provider(reading: &Reading<'_, '_, '_>, spec: &ProviderSpec) -> Result<OidcPr
         token_endpoint,
         end_session_endpoint,
     } = spec;
-    external_service::check_issuer(issuer).map_err(|wrong| invalid(wrong).within("issuer"))?;
+    external_service::check_issuer(issuer).map_err(|error| invalid(error).within("issuer"))?;
     let (url, field) = token_endpoint.as_ref().map_or((issuer, "issuer"), |url| (url, "tokenEndpoint"));
-    let speaks = external_service::protocol(url).map_err(|wrong| invalid(wrong).within(field))?;
-    let owner = reading.source.owner("oidc/provider/backendRefs");
-    let destination = reading.service(owner, speaks, backend_refs, "oidc/0")?;
-    let written = |url: &Option<String>| url.clone().filter(|url| !url.is_empty());
+    let app_protocol = external_service::protocol(url).map_err(|error| invalid(error).within(field))?;
+    let owner = input.source.owner("oidc/provider/backendRefs");
+    let destination = input.service(owner, app_protocol, backend_refs, "oidc/0")?;
+    let configured = |url: &Option<String>| url.clone().filter(|url| !url.is_empty());
     let (authorization, token, end) =
-        (written(authorization_endpoint), written(token_endpoint), written(end_session_endpoint));
+        (configured(authorization_endpoint), configured(token_endpoint), configured(end_session_endpoint));
     // Configured endpoints take precedence over discovered ones; discovery runs only if a required one is missing.
     let (authorization_endpoint, token_endpoint, end_session_endpoint) = match (authorization, token) {
         (Some(authorization), Some(token)) => (authorization, token, end),
         (authorization, token) => {
-            let found = discover(reading, issuer, destination.as_ref());
+            let found = discover(input, issuer, destination.as_ref());
             let found = found.map_err(|fault| fault.within("issuer"))?;
             (
                 authorization.unwrap_or_else(|| found.authorization_endpoint.clone()),
@@ -223,15 +223,15 @@ fn provider(reading: &Reading<'_, '_, '_>, spec: &ProviderSpec) -> Result<OidcPr
     };
     // An invalid URL makes Envoy reject the whole shared listener.
     for (url, field) in [(&authorization_endpoint, "authorizationEndpoint"), (&token_endpoint, "tokenEndpoint")] {
-        external_service::protocol(url).map_err(|wrong| invalid(wrong).within(field))?;
+        external_service::protocol(url).map_err(|error| invalid(error).within(field))?;
     }
     if destination.is_none() {
-        external_service::check_reach(&token_endpoint, reading.view.config())
-            .map_err(|wrong| invalid(wrong).within(field))?;
+        external_service::check_destination(&token_endpoint, input.view.config())
+            .map_err(|error| invalid(error).within(field))?;
     }
     Ok(OidcProvider {
         destination: destination.map(Into::into),
-        traffic: cluster_settings::of_service(backend_settings.as_ref())?,
+        traffic: cluster_settings::backend_settings_features(backend_settings.as_ref())?,
         authorization_endpoint,
         token_endpoint,
         end_session_endpoint,
@@ -240,32 +240,32 @@ fn provider(reading: &Reading<'_, '_, '_>, spec: &ProviderSpec) -> Result<OidcPr
 
 /// The issuer's endpoints from OIDC discovery. If `service` has CA certificates, they are used for the issuer too.
 fn discover<'v>(
-    reading: &Reading<'_, 'v, '_>,
+    input: &PolicyInput<'_, 'v, '_>,
     issuer: &str,
     service: Option<&RouteDestination>,
-) -> Result<&'v Endpoints, Diagnostic> {
+) -> Result<&'v OidcEndpoints, Diagnostic> {
     let tls = service.into_iter().flat_map(|service| &service.settings).find_map(|setting| setting.tls.as_ref());
     let authorities = tls.and_then(|tls| tls.tls.ca_certificate.as_ref());
     let authorities = authorities.map(|it| String::from_utf8_lossy(it.certificate.as_slice())).unwrap_or_default();
-    let asked = Issuer { url: issuer.into(), authorities: (&*authorities).into() };
-    match reading.view.issuer(asked) {
+    let request = Issuer { url: issuer.into(), authorities: (&*authorities).into() };
+    match input.view.issuer(request) {
         Some(Ok(endpoints)) => Ok(endpoints),
         Some(Err(error)) => Err(invalid(format!("{issuer}: OIDC discovery failed: {error}"))),
         None => Err(invalid(format!(
             "OIDC discovery for {issuer} has not completed yet; set authorizationEndpoint and tokenEndpoint to skip it"
         ))
-        .mended_by(Remedy::Ask)),
+        .with_remedy(Remedy::Ask)),
     }
 }
 
 /// The path of a redirect URL, which may contain command operators. `/` is rejected: it can't be distinguished from the
 /// application's pages.
 fn redirect_path(url: &str) -> Result<&str, String> {
-    let wrong = || format!("{url:?} must be a URL with a path, such as https://example.com/oauth2/callback");
-    let (scheme, rest) = url.split_once("://").ok_or_else(wrong)?;
-    let start = rest.find('/').filter(|start| *start > 0).ok_or_else(wrong)?;
-    let path = rest.get(start..).filter(|path| *path != "/").ok_or_else(wrong)?;
-    if matches!(scheme, "http" | "https" | "%REQ(x-forwarded-proto)%") { Ok(path) } else { Err(wrong()) }
+    let error = || format!("{url:?} must be a URL with a path, such as https://example.com/oauth2/callback");
+    let (scheme, rest) = url.split_once("://").ok_or_else(error)?;
+    let start = rest.find('/').filter(|start| *start > 0).ok_or_else(error)?;
+    let path = rest.get(start..).filter(|path| *path != "/").ok_or_else(error)?;
+    if matches!(scheme, "http" | "https" | "%REQ(x-forwarded-proto)%") { Ok(path) } else { Err(error()) }
 }
 
 /// A suffix that keeps the cookies of different policies apart (FNV-1a, as in Envoy Gateway).
@@ -306,7 +306,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_path_people_come_back_to_is_found() {
+    fn redirect_path_is_extracted_from_valid_redirect_url() {
         assert_eq!(redirect_path("https://a.com/x/callback"), Ok("/x/callback"));
         assert_eq!(redirect_path(REDIRECT_URL), Ok(REDIRECT_PATH));
         for bad in ["a.com/x", "https://a.com", "https://a.com/", "https:///x", "ftp://a.com/x"] {
@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn the_uri_after_a_logout_reads_only_request_headers() {
+    fn post_logout_uri_allows_only_req_command_operators() {
         for good in ["https://a.com/", "%REQ(x-forwarded-proto)%://%REQ(:authority)%/a%%20b"] {
             assert_eq!(check_logout_uri(good), Ok(()), "{good}");
         }
@@ -325,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn the_cookie_suffix_is_envoy_gateways() {
+    fn cookie_suffix_is_fnv1a_hash_as_in_envoy_gateway() {
         assert_eq!(cookie_suffix(""), "811c9dc5");
         assert_eq!(cookie_suffix("a"), "e40c292c");
     }

@@ -10,12 +10,12 @@ use gateway_api::http_route_filter::HttpRouteFilterResource;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_ir::route::http::HttpRoute as IrRoute;
 
-use crate::backends::Target;
+use crate::backends::BackendTarget;
 use crate::decision::{RouteFault, RouteKind};
-use crate::engine::view::View;
-use crate::routes::filters::{Filters, Place};
+use crate::engine::view::TrackedResources;
+use crate::routes::filters::{FilterLocation, Filters};
 use crate::routes::reason;
-use crate::routes::scope::Scope;
+use crate::routes::scope::RouteScope;
 
 /// The highest value that Envoy accepts.
 const LAST: u32 = 128;
@@ -24,7 +24,12 @@ const LAST: u32 = 128;
 ///
 /// # Errors
 /// It isn't the only one of an HTTPRoute's backendRef, or is out of range. Paths begin at the HTTPRouteFilter's `spec`.
-pub fn apply(scope: &Scope<'_, '_>, place: Place<'_>, priority: i32, filters: &mut Filters) -> Result<(), RouteFault> {
+pub fn apply(
+    scope: &RouteScope<'_, '_>,
+    place: FilterLocation<'_>,
+    priority: i32,
+    filters: &mut Filters,
+) -> Result<(), RouteFault> {
     let message = if scope.kind != RouteKind::Http || !place.is_of_backend() {
         "a priority is supported only in the filters of an HTTPRoute's backendRef: move the filter there".to_owned()
     } else if filters.backend_priority.is_some() {
@@ -35,11 +40,15 @@ pub fn apply(scope: &Scope<'_, '_>, place: Place<'_>, priority: i32, filters: &m
     } else {
         format!("priority {priority} is not supported; use 0 to {LAST}")
     };
-    Err(filters.refuse(RouteFault::accepted(FieldPath::field("backendPriority"), reason::UNSUPPORTED_VALUE, message)))
+    Err(filters.fail_closed(RouteFault::accepted(
+        FieldPath::field("backendPriority"),
+        reason::UNSUPPORTED_VALUE,
+        message,
+    )))
 }
 
 /// The priority that the filters of a backendRef in `namespace` set.
-pub fn of_filters(view: &View<'_>, namespace: &str, filters: &[HttpRouteRuleFilter]) -> Option<u32> {
+pub fn of_filters(view: &TrackedResources<'_>, namespace: &str, filters: &[HttpRouteRuleFilter]) -> Option<u32> {
     let references = filters.iter().filter_map(|filter| filter.extension_ref.as_ref());
     references
         .filter(|it| it.group == HttpRouteFilterResource::GROUP && it.kind == HttpRouteFilterResource::KIND)
@@ -48,7 +57,7 @@ pub fn of_filters(view: &View<'_>, namespace: &str, filters: &[HttpRouteRuleFilt
 }
 
 /// The priority of a backendRef that is valid but has no endpoints, and therefore has no setting to read it from.
-pub fn without_endpoints(scope: &Scope<'_, '_>, target: &Target<'_>) -> Option<u32> {
+pub fn without_endpoints(scope: &RouteScope<'_, '_>, target: &BackendTarget<'_>) -> Option<u32> {
     of_filters(scope.view, &scope.route.namespace, target.filters).or_else(|| {
         target.kind.filter(|kind| *kind == Backend::KIND)?;
         let key = ObjectKey::new(target.namespace.unwrap_or(&scope.route.namespace), target.name);
@@ -84,7 +93,7 @@ pub fn why_separate(route: &IrRoute) -> (&'static str, &'static str) {
 /// The `rules` to report because their priorities have no effect, each with the cause. `routes` are their IR routes,
 /// and `rule_of` finds the index of the rule in the name of one.
 pub fn ineffective<'r, M>(
-    view: &View<'_>,
+    view: &TrackedResources<'_>,
     namespace: &str,
     rules: &[RequestRouteRule<M>],
     routes: impl Iterator<Item = &'r IrRoute>,

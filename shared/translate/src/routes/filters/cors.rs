@@ -8,12 +8,17 @@ use gateway_ir::security::cors::Cors;
 use gateway_ir::values::RegularExpression;
 
 use crate::decision::RouteFault;
-use crate::routes::filters::{Filters, Place};
+use crate::routes::filters::{FilterLocation, Filters};
 use crate::routes::matches::exact;
-use crate::routes::scope::Scope;
+use crate::routes::scope::RouteScope;
 
 /// Sets the CORS policy; of two CORS filters the later one wins.
-pub fn apply(_: &Scope<'_, '_>, _: Place<'_>, filter: &HttpRouteRuleFilter, filters: &mut Filters) -> Vec<RouteFault> {
+pub fn apply(
+    _: &RouteScope<'_, '_>,
+    _: FilterLocation<'_>,
+    filter: &HttpRouteRuleFilter,
+    filters: &mut Filters,
+) -> Vec<RouteFault> {
     if let Some(cors) = &filter.cors {
         filters.cors = Some(translate(cors));
     }
@@ -50,7 +55,8 @@ pub fn preflight(route: &IrRoute) -> Option<IrRoute> {
         return None;
     }
     let own = route.header_matches.iter().filter(|header| header.name != ":method").cloned();
-    let preflight = [exact(":method", "OPTIONS"), there("origin"), there("access-control-request-method")];
+    let preflight =
+        [exact(":method", "OPTIONS"), header_present("origin"), header_present("access-control-request-method")];
     Some(IrRoute {
         name: format!("{}/cors-preflight", route.name).into(),
         metadata: route.metadata.clone(),
@@ -63,7 +69,7 @@ pub fn preflight(route: &IrRoute) -> Option<IrRoute> {
 }
 
 /// Matches a header that is present, with any value.
-fn there(name: &str) -> StringMatch {
+fn header_present(name: &str) -> StringMatch {
     let anything = RegularExpression::of_wildcard("*");
     StringMatch { name: name.to_owned(), safe_regex: Some(anything), ..StringMatch::default() }
 }
@@ -73,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_star_stands_for_anything_and_a_dot_for_itself() {
+    fn cors_wildcard_origin_becomes_regex_with_escaped_dots() {
         let expression = |origin| origin_match(origin).safe_regex.map(String::from);
         assert_eq!(expression("https://*.example.com").as_deref(), Some(r"https://.*\.example\.com"));
         assert_eq!(expression("*").as_deref(), Some(".*"));

@@ -11,7 +11,7 @@ use crate::decision::RouteFault;
 use crate::reference_grants::{ReferenceFrom, ReferenceTo, permitted};
 use crate::routes::filters::Filters;
 use crate::routes::reason;
-use crate::routes::scope::Scope;
+use crate::routes::scope::RouteScope;
 
 /// The key of a Secret that holds a credential.
 const CREDENTIAL_KEY: &str = "credential";
@@ -21,7 +21,7 @@ const CREDENTIAL_KEY: &str = "credential";
 /// # Errors
 /// The Secret isn't there, holds no credential, or may not be referred to. Paths begin at the HTTPRouteFilter's `spec`.
 pub fn apply(
-    scope: &Scope<'_, '_>,
+    scope: &RouteScope<'_, '_>,
     filter: &ObjectKey,
     injection: &HttpCredentialInjectionFilter,
     filters: &mut Filters,
@@ -30,9 +30,9 @@ pub fn apply(
     if let Some(name) = header.as_ref().filter(|name| name.contains(['\0', '\n', '\r'])) {
         let message = format!("{name:?} is not a header name: remove the line break or NUL character");
         let path = FieldPath::field("header").within("credentialInjection");
-        return Err(filters.refuse(RouteFault::accepted(path, reason::UNSUPPORTED_VALUE, message)));
+        return Err(filters.fail_closed(RouteFault::accepted(path, reason::UNSUPPORTED_VALUE, message)));
     }
-    let credential = credential(scope, filter, injection).map_err(|fault| filters.refuse(fault))?;
+    let credential = credential(scope, filter, injection).map_err(|fault| filters.fail_closed(fault))?;
     filters.credential_injection = Some(CredentialInjection {
         name: format!("httproutefilter/{filter}"),
         header: header.clone(),
@@ -43,7 +43,7 @@ pub fn apply(
 }
 
 fn credential(
-    scope: &Scope<'_, '_>,
+    scope: &RouteScope<'_, '_>,
     filter: &ObjectKey,
     injection: &HttpCredentialInjectionFilter,
 ) -> Result<PrivateBytes, RouteFault> {
@@ -80,7 +80,7 @@ fn credential(
         Some(bytes) if !bytes.is_empty() => Ok(PrivateBytes::from(bytes.to_vec())),
         _ => {
             let message = format!("Secret {key} has no credential: put it under the key {CREDENTIAL_KEY}");
-            Err(fault("name", message).lies_in(Secret::KIND, &key, FieldPath::root()))
+            Err(fault("name", message).with_origin(Secret::KIND, &key, FieldPath::root()))
         }
     }
 }

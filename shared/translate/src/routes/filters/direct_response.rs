@@ -11,9 +11,9 @@ use gateway_ir::route::header::AddHeader;
 use crate::decision::{FaultCondition, RouteFault};
 use crate::response_body::response_body;
 use crate::routes::filters::Filters;
-use crate::routes::filters::header_modifier::added;
+use crate::routes::filters::header_modifier::header_to_add;
 use crate::routes::reason;
-use crate::routes::scope::Scope;
+use crate::routes::scope::RouteScope;
 
 /// The status codes Envoy allows in a direct response.
 const STATUSES: RangeInclusive<i64> = 200..=599;
@@ -24,19 +24,20 @@ const STATUSES: RangeInclusive<i64> = 200..=599;
 /// The ConfigMap with the body is missing or empty, or a header or the status is invalid. Paths are relative to the
 /// HTTPRouteFilter's `spec`.
 pub fn apply(
-    scope: &Scope<'_, '_>,
+    scope: &RouteScope<'_, '_>,
     response: &HttpDirectResponseFilter,
     filters: &mut Filters,
 ) -> Result<(), RouteFault> {
-    let (response, headers) = made(scope, response).map_err(|fault| filters.refuse(fault.within("directResponse")))?;
+    let (response, headers) =
+        translate(scope, response).map_err(|fault| filters.fail_closed(fault.within("directResponse")))?;
     filters.add_response_headers.extend(headers);
     filters.direct_response = Some(response);
     Ok(())
 }
 
 /// The response, and its headers.
-fn made(
-    scope: &Scope<'_, '_>,
+fn translate(
+    scope: &RouteScope<'_, '_>,
     response: &HttpDirectResponseFilter,
 ) -> Result<(CustomResponse, Vec<AddHeader>), RouteFault> {
     let HttpDirectResponseFilter { content_type, body, status_code, header } = response;
@@ -61,13 +62,13 @@ fn headers(kind: &Option<String>, header: Option<&HttpHeaderFilter>) -> Result<V
     let mut headers = Vec::new();
     if let Some(kind) = kind {
         let header = HttpHeader { name: "Content-Type".to_owned(), value: kind.clone() };
-        headers.push(added(&header, false).map_err(|(_, message)| unsupported("contentType", message))?);
+        headers.push(header_to_add(&header, false).map_err(|(_, message)| unsupported("contentType", message))?);
     }
     let Some(HttpHeaderFilter { add, set, remove: _ }) = header else { return Ok(headers) };
     for (list, wanted, append) in [("add", add, true), ("set", set, false)] {
         for (index, wanted) in wanted.iter().enumerate() {
             headers.push(
-                added(wanted, append).map_err(|(field, message)| {
+                header_to_add(wanted, append).map_err(|(field, message)| {
                     unsupported(field, message).within_item(list, index).within("header")
                 })?,
             );

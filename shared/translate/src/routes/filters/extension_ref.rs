@@ -9,22 +9,22 @@ use gateway_api::unknown_fields;
 
 use crate::decision::RouteFault;
 use crate::routes::filters::{
-    Filters, Place, backend_priority, credential_injection, direct_response, grpc_json_transcoder, mirror,
+    FilterLocation, Filters, backend_priority, credential_injection, direct_response, grpc_json_transcoder, mirror,
     url_rewrite_extended,
 };
 use crate::routes::reason;
-use crate::routes::scope::Scope;
+use crate::routes::scope::RouteScope;
 
 /// Applies the referenced object. If it is missing or of an unknown kind, requests get a 500 response.
 pub fn apply(
-    scope: &Scope<'_, '_>,
-    place: Place<'_>,
+    scope: &RouteScope<'_, '_>,
+    place: FilterLocation<'_>,
     filter: &HttpRouteRuleFilter,
     filters: &mut Filters,
 ) -> Vec<RouteFault> {
     let Some(reference) = &filter.extension_ref else {
         let message = "a filter of type ExtensionRef requires extensionRef";
-        return vec![filters.refuse(RouteFault::accepted(
+        return vec![filters.fail_closed(RouteFault::accepted(
             FieldPath::field("extensionRef"),
             reason::UNSUPPORTED_VALUE,
             message,
@@ -32,7 +32,7 @@ pub fn apply(
     };
     let ours = reference.group == HttpRouteFilterResource::GROUP && reference.kind == HttpRouteFilterResource::KIND;
     let mut servers = scope.view.config().extension_servers.iter();
-    let of_extension = servers.any(|server| server.is_referred_to(&reference.group, &reference.kind));
+    let of_extension = servers.any(|server| server.handles_filter_or_backend(&reference.group, &reference.kind));
     if !ours && !of_extension {
         let message = format!(
             "{}/{} is not a supported filter kind; use {}/{}, or list the kind in extensionManager.resources of the \
@@ -42,7 +42,7 @@ pub fn apply(
             HttpRouteFilterResource::GROUP,
             HttpRouteFilterResource::KIND
         );
-        return vec![filters.refuse(RouteFault::accepted(
+        return vec![filters.fail_closed(RouteFault::accepted(
             FieldPath::field("kind").within("extensionRef"),
             reason::UNSUPPORTED_VALUE,
             message,
@@ -55,14 +55,14 @@ pub fn apply(
     }
     let object = if ours { scope.view.http_route_filter(&key) } else { None };
     match object {
-        Some(object) => spec(scope, place, &key, object, filters)
+        Some(object) => apply_http_route_filter(scope, place, &key, object, filters)
             .err()
-            .map(|fault| fault.about(&key).within("extensionRef"))
+            .map(|fault| fault.in_http_route_filter(&key).within("extensionRef"))
             .into_iter()
             .collect(),
         None => {
             let message = format!("there is no {} {key}: create it, or correct the reference", reference.kind);
-            vec![filters.refuse(RouteFault::reference(
+            vec![filters.fail_closed(RouteFault::reference(
                 FieldPath::field("name").within("extensionRef"),
                 reason::UNSUPPORTED_VALUE,
                 message,
@@ -72,9 +72,9 @@ pub fn apply(
 }
 
 /// Adds the parts of an HTTPRouteFilter, up to the first one that can't be used.
-fn spec(
-    scope: &Scope<'_, '_>,
-    place: Place<'_>,
+fn apply_http_route_filter(
+    scope: &RouteScope<'_, '_>,
+    place: FilterLocation<'_>,
     key: &ObjectKey,
     object: &HttpRouteFilterResource,
     filters: &mut Filters,
@@ -98,7 +98,7 @@ fn spec(
     if let Some(path) = object.metadata.unknown_fields.first() {
         let path = FieldPath::field(path.trim_start_matches("spec."));
         let message = unknown_fields::message("the rules that use the filter return 500");
-        return Err(filters.refuse(RouteFault::accepted(path, reason::UNSUPPORTED_VALUE, message)));
+        return Err(filters.fail_closed(RouteFault::accepted(path, reason::UNSUPPORTED_VALUE, message)));
     }
     // The first direct response wins, and no request is forwarded.
     if filters.direct_response.is_some() {
@@ -128,13 +128,13 @@ fn spec(
 impl RouteFault {
     /// Attributes the fault to the HTTPRouteFilter `key`. The path inside that object moves into the message, and the
     /// path in the route ends at the reference.
-    fn about(mut self, key: &ObjectKey) -> Self {
+    fn in_http_route_filter(mut self, key: &ObjectKey) -> Self {
         let inside = std::mem::take(&mut self.diagnostic.path);
         if inside.is_root() {
             self.diagnostic.message = format!("HTTPRouteFilter {key}: {}", self.diagnostic.message);
             return self;
         }
         self.diagnostic.message = format!("HTTPRouteFilter {key}, spec.{inside}: {}", self.diagnostic.message);
-        self.lies_in(HttpRouteFilterResource::KIND, key, inside.within("spec"))
+        self.with_origin(HttpRouteFilterResource::KIND, key, inside.within("spec"))
     }
 }

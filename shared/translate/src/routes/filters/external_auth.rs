@@ -9,16 +9,16 @@ use gateway_api::names::hash;
 use gateway_ir::destination::{AppProtocol, DestinationAddressType, DestinationSetting, RouteDestination};
 use gateway_ir::route::external_auth::{ExternalAuth, HttpExternalAuth};
 
-use crate::backends::{self, Referrer, Target};
+use crate::backends::{self, BackendTarget, Referrer};
 use crate::decision::RouteFault;
-use crate::routes::filters::{Filters, Place};
+use crate::routes::filters::{FilterLocation, Filters};
 use crate::routes::reason;
-use crate::routes::scope::Scope;
+use crate::routes::scope::RouteScope;
 
 /// Adds an authorization service. Every fault makes the rule respond with 500.
 pub fn apply(
-    scope: &Scope<'_, '_>,
-    _: Place<'_>,
+    scope: &RouteScope<'_, '_>,
+    _: FilterLocation<'_>,
     filter: &HttpRouteRuleFilter,
     filters: &mut Filters,
 ) -> Vec<RouteFault> {
@@ -35,7 +35,7 @@ pub fn apply(
 }
 
 fn external_auth(
-    scope: &Scope<'_, '_>,
+    scope: &RouteScope<'_, '_>,
     spec: &HttpExternalAuthFilter,
     position: usize,
 ) -> Result<ExternalAuth, RouteFault> {
@@ -58,7 +58,8 @@ fn external_auth(
         let message = format!("must be a number of bytes from 0 to {}", u32::MAX);
         RouteFault::accepted(FieldPath::field("maxSize").within("forwardBody"), reason::UNSUPPORTED_VALUE, message)
     })?;
-    let setting = service(scope, speaks, &Target::from(backend_ref)).map_err(|fault| fault.within("backendRef"))?;
+    let setting =
+        service(scope, speaks, &BackendTarget::from(backend_ref)).map_err(|fault| fault.within("backendRef"))?;
     let by_name = setting.endpoints.first().filter(|_| setting.address_type == Some(DestinationAddressType::Fqdn));
     let authority = match by_name {
         Some(endpoint) => format!("{}:{}", endpoint.host, endpoint.port),
@@ -82,7 +83,11 @@ fn external_auth(
 }
 
 /// The service's endpoints. A service without any is an unresolved reference, so that the rule fails closed.
-fn service(scope: &Scope<'_, '_>, speaks: AppProtocol, target: &Target<'_>) -> Result<DestinationSetting, RouteFault> {
+fn service(
+    scope: &RouteScope<'_, '_>,
+    speaks: AppProtocol,
+    target: &BackendTarget<'_>,
+) -> Result<DestinationSetting, RouteFault> {
     let referrer = Referrer { speaks, ..scope.referrer() };
     let setting = backends::resolve(scope.view, &referrer, target).map_err(RouteFault::as_reference)?;
     // With a dynamic resolver, the client would choose the service.

@@ -14,9 +14,9 @@ use gateway_ir::route::grpc_json_transcoder::GrpcJsonTranscoder as IrTranscoder;
 use gateway_ir::values::proto_descriptors::ProtoDescriptors;
 
 use crate::decision::{RouteFault, RouteKind};
-use crate::routes::filters::{Filters, Place};
+use crate::routes::filters::{FilterLocation, Filters};
 use crate::routes::reason;
-use crate::routes::scope::Scope;
+use crate::routes::scope::RouteScope;
 
 /// The key of a ConfigMap that holds a descriptor set.
 const KEY: &str = "proto-descriptor";
@@ -26,21 +26,21 @@ const KEY: &str = "proto-descriptor";
 /// # Errors
 /// It isn't the only one of an HTTPRoute's rule, or Envoy would reject it. Paths begin at the HTTPRouteFilter's `spec`.
 pub fn apply(
-    scope: &Scope<'_, '_>,
-    place: Place<'_>,
+    scope: &RouteScope<'_, '_>,
+    place: FilterLocation<'_>,
     filter: &ObjectKey,
     transcoder: &GrpcJsonTranscoder,
     filters: &mut Filters,
 ) -> Result<(), RouteFault> {
-    let made = if scope.kind != RouteKind::Http || place.is_of_backend() {
+    let translated = if scope.kind != RouteKind::Http || place.is_of_backend() {
         Err(unsupported("transcoding is supported only in the filters of an HTTPRoute's rule: move the filter there"))
     } else if filters.grpc_json_transcoder.is_some() {
         Err(unsupported("a rule can have only one transcoder: combine the descriptor sets"))
     } else {
         translate(scope, filter, transcoder)
     };
-    let made = made.map_err(|fault| filters.refuse(fault.within("grpcJSONTranscoder")))?;
-    filters.grpc_json_transcoder = Some(made);
+    let translated = translated.map_err(|fault| filters.fail_closed(fault.within("grpcJSONTranscoder")))?;
+    filters.grpc_json_transcoder = Some(translated);
     Ok(())
 }
 
@@ -49,7 +49,7 @@ fn unsupported(message: impl Into<String>) -> RouteFault {
 }
 
 fn translate(
-    scope: &Scope<'_, '_>,
+    scope: &RouteScope<'_, '_>,
     filter: &ObjectKey,
     transcoder: &GrpcJsonTranscoder,
 ) -> Result<IrTranscoder, RouteFault> {
@@ -67,9 +67,9 @@ fn translate(
     let key = ObjectKey::new(&filter.namespace, name);
     let map = scope.view.config_map(&key).ok_or_else(|| at("name", format!("there is no ConfigMap {key}")))?;
     let in_map = |message: String| {
-        at("name", format!("ConfigMap {key}: {message}")).lies_in(ConfigMap::KIND, &key, FieldPath::root())
+        at("name", format!("ConfigMap {key}: {message}")).with_origin(ConfigMap::KIND, &key, FieldPath::root())
     };
-    let encoded = stored(map).ok_or_else(|| in_map(format!("put the descriptor set under the key {KEY}")))?;
+    let encoded = descriptor_bytes(map).ok_or_else(|| in_map(format!("put the descriptor set under the key {KEY}")))?;
     let descriptors = ProtoDescriptors::read(&encoded).map_err(in_map)?;
     let services = descriptors.services(services).map_err(|message| unsupported(message).within("services"))?;
     descriptors.check_http_rules(&services).map_err(in_map)?;
@@ -88,7 +88,7 @@ fn translate(
 }
 
 /// The descriptor set in a ConfigMap.
-fn stored(map: &ConfigMap) -> Option<Vec<u8>> {
+fn descriptor_bytes(map: &ConfigMap) -> Option<Vec<u8>> {
     let only = || map.binary_data.values().next().filter(|_| map.data.is_empty() && map.binary_data.len() == 1);
     if let Some(bytes) = map.binary_data.get(KEY).or_else(only) {
         return Some(bytes.0.clone());

@@ -5,15 +5,15 @@ use gateway_api::gateway_api::http_route_rule_filter::{HttpHeader, HttpHeaderFil
 use gateway_ir::route::header::AddHeader;
 
 use crate::decision::RouteFault;
-use crate::routes::filters::{Filters, Place};
+use crate::routes::filters::{FilterLocation, Filters};
 use crate::routes::header_value;
 use crate::routes::reason;
-use crate::routes::scope::Scope;
+use crate::routes::scope::RouteScope;
 
 /// Changes headers of requests.
 pub fn requests(
-    _: &Scope<'_, '_>,
-    _: Place<'_>,
+    _: &RouteScope<'_, '_>,
+    _: FilterLocation<'_>,
     filter: &HttpRouteRuleFilter,
     filters: &mut Filters,
 ) -> Vec<RouteFault> {
@@ -26,8 +26,8 @@ pub fn requests(
 
 /// Changes headers of responses.
 pub fn responses(
-    _: &Scope<'_, '_>,
-    _: Place<'_>,
+    _: &RouteScope<'_, '_>,
+    _: FilterLocation<'_>,
     filter: &HttpRouteRuleFilter,
     filters: &mut Filters,
 ) -> Vec<RouteFault> {
@@ -45,13 +45,13 @@ fn modify(filter: &HttpHeaderFilter, add: &mut Vec<AddHeader>, remove: &mut Vec<
     let mut faults = Vec::new();
     for (list, headers, append) in [("add", &filter.add, true), ("set", &filter.set, false)] {
         for (index, header) in headers.iter().enumerate() {
-            match added(header, append) {
+            match header_to_add(header, append) {
                 Err((field, message)) => {
-                    let meant = header_value::meant(&header.value).filter(|_| field == "value");
-                    let fault = unsupported(FieldPath::field(field), message).meaning(meant);
+                    let meant = header_value::suggestion(&header.value).filter(|_| field == "value");
+                    let fault = unsupported(FieldPath::field(field), message).with_suggestion(meant);
                     faults.push(fault.within_item(list, index));
                 }
-                Ok(header) if add.iter().any(|there| there.name.eq_ignore_ascii_case(&header.name)) => {}
+                Ok(header) if add.iter().any(|existing| existing.name.eq_ignore_ascii_case(&header.name)) => {}
                 Ok(header) => add.push(header),
             }
         }
@@ -59,7 +59,7 @@ fn modify(filter: &HttpHeaderFilter, add: &mut Vec<AddHeader>, remove: &mut Vec<
     for (index, name) in filter.remove.iter().enumerate() {
         match name_fault(name) {
             Some(message) => faults.push(unsupported(FieldPath::root(), message).within_item("remove", index)),
-            None if remove.iter().any(|there| there.eq_ignore_ascii_case(name)) => {}
+            None if remove.iter().any(|existing| existing.eq_ignore_ascii_case(name)) => {}
             None => remove.push(name.clone()),
         }
     }
@@ -74,7 +74,7 @@ fn unsupported(path: FieldPath, message: String) -> RouteFault {
 ///
 /// # Errors
 /// The name of the invalid field, and a message.
-pub fn added(header: &HttpHeader, append: bool) -> Result<AddHeader, (&'static str, String)> {
+pub fn header_to_add(header: &HttpHeader, append: bool) -> Result<AddHeader, (&'static str, String)> {
     let HttpHeader { name, value } = header;
     if let Some(message) = name_fault(name) {
         return Err(("name", message));
@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_mention_of_a_header_counts() {
+    fn first_modifier_entry_for_a_header_wins_ignoring_case() {
         let filter = HttpHeaderFilter {
             add: vec![header("X-A", "1"), header("x-a", "2")],
             set: vec![header("X-a", "3"), header("b", "4")],
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn headers_that_cant_be_changed_are_named_and_the_others_are_changed() {
+    fn invalid_header_modifiers_are_reported_and_valid_ones_apply() {
         let filter = HttpHeaderFilter {
             add: vec![header("", "1"), header("Host", "h"), header("good", "1"), header("bad", "a\nb")],
             set: vec![header(":path", "x"), header("share", "100%"), header("full", "100%%")],

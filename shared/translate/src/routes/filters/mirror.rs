@@ -13,16 +13,16 @@ use gateway_api::kubernetes::service::Service;
 use gateway_ir::destination::{DestinationAddressType, DestinationSetting, RouteDestination};
 use gateway_ir::route::mirror::MirrorPolicy;
 
-use crate::backends::{self, Target};
+use crate::backends::{self, BackendTarget};
 use crate::decision::RouteFault;
-use crate::routes::filters::{Filters, Place};
-use crate::routes::scope::Scope;
+use crate::routes::filters::{FilterLocation, Filters};
+use crate::routes::scope::RouteScope;
 use crate::routes::{hostname, reason};
 
 /// Adds a mirror. A backend that can't be used is a fault, and there is no mirror then.
 pub fn apply(
-    scope: &Scope<'_, '_>,
-    place: Place<'_>,
+    scope: &RouteScope<'_, '_>,
+    place: FilterLocation<'_>,
     filter: &HttpRouteRuleFilter,
     filters: &mut Filters,
 ) -> Vec<RouteFault> {
@@ -30,7 +30,7 @@ pub fn apply(
         return Vec::new();
     };
     let name = format!("{}-mirror-{}", place.rule, place.index);
-    let setting = match backends::resolve(scope.view, &scope.referrer(), &Target::from(backend_ref)) {
+    let setting = match backends::resolve(scope.view, &scope.referrer(), &BackendTarget::from(backend_ref)) {
         Ok(setting) => setting.unwrap_or_default(),
         Err(fault) => return vec![fault.within("backendRef").within("requestMirror")],
     };
@@ -71,7 +71,7 @@ pub fn modify(modifier: &RequestMirrorModifier, filters: &mut Filters) -> Result
 }
 
 /// Gives all mirrors of a rule the host that [`modify`] noted. Fault paths are relative to the rule.
-pub fn rewrite_hosts(scope: &Scope<'_, '_>, filters: &mut Filters) -> Option<RouteFault> {
+pub fn rewrite_hosts(scope: &RouteScope<'_, '_>, filters: &mut Filters) -> Option<RouteFault> {
     let MirrorHostname { r#type: _, literal } = filters.mirror_hostname.as_ref()?;
     for mirror in &mut filters.mirrors {
         mirror.host = literal.clone().or_else(|| dns_name(scope, mirror.destination.settings.first()?));
@@ -85,7 +85,7 @@ pub fn rewrite_hosts(scope: &Scope<'_, '_>, filters: &mut Filters) -> Option<Rou
 }
 
 /// The DNS name of a Service, or the hostname that all endpoints have.
-fn dns_name(scope: &Scope<'_, '_>, setting: &DestinationSetting) -> Option<String> {
+fn dns_name(scope: &RouteScope<'_, '_>, setting: &DestinationSetting) -> Option<String> {
     let object = setting.metadata.as_deref()?;
     let service = match &*object.kind {
         Service::KIND => Some(&*object.name),
@@ -121,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_fraction_wins_over_percent() {
+    fn mirror_fraction_takes_precedence_over_percent() {
         assert_eq!(percentage(None, None), None);
         assert_eq!(percentage(Some(20), None), Some(20.0));
         let fraction = Fraction { numerator: 1, denominator: Some(8) };

@@ -32,7 +32,7 @@ use gateway_ir::security::cors::Cors;
 
 use crate::decision::{RouteFault, RouteKind};
 use crate::routes::reason;
-use crate::routes::scope::Scope;
+use crate::routes::scope::RouteScope;
 
 /// The combined effect of the filters processed so far.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -73,14 +73,14 @@ pub struct Filters {
 
 /// The location of a filter: its rule and its index there.
 #[derive(Clone, Copy, Debug)]
-pub struct Place<'p> {
+pub struct FilterLocation<'p> {
     /// The IR name of the rule, used to name what the filter generates. Empty for the filters of a backendRef.
     pub rule: &'p str,
     /// Its index in the list of filters.
     pub index: usize,
 }
 
-impl Place<'_> {
+impl FilterLocation<'_> {
     /// Whether the filter is on a backendRef.
     const fn is_of_backend(&self) -> bool {
         self.rule.is_empty()
@@ -88,43 +88,47 @@ impl Place<'_> {
 }
 
 /// One kind of filter.
-struct Step {
+struct FilterHandler {
     /// The filter's `type`.
     kind: &'static str,
     /// Whether GRPCRoutes have it too.
     grpc: bool,
     /// Applies the filter to the accumulated `Filters`. Fault paths are relative to the filter.
-    apply: fn(&Scope<'_, '_>, Place<'_>, &HttpRouteRuleFilter, &mut Filters) -> Vec<RouteFault>,
+    apply: fn(&RouteScope<'_, '_>, FilterLocation<'_>, &HttpRouteRuleFilter, &mut Filters) -> Vec<RouteFault>,
 }
 
 /// Every kind of filter we serve.
-const STEPS: &[Step] = &[
-    Step { kind: "RequestHeaderModifier", grpc: true, apply: header_modifier::requests },
-    Step { kind: "ResponseHeaderModifier", grpc: true, apply: header_modifier::responses },
-    Step { kind: "RequestRedirect", grpc: false, apply: redirect::apply },
-    Step { kind: "URLRewrite", grpc: false, apply: url_rewrite::apply },
-    Step { kind: "RequestMirror", grpc: true, apply: mirror::apply },
-    Step { kind: "CORS", grpc: false, apply: cors::apply },
-    Step { kind: "ExternalAuth", grpc: false, apply: external_auth::apply },
-    Step { kind: "ExtensionRef", grpc: true, apply: extension_ref::apply },
+const HANDLERS: &[FilterHandler] = &[
+    FilterHandler { kind: "RequestHeaderModifier", grpc: true, apply: header_modifier::requests },
+    FilterHandler { kind: "ResponseHeaderModifier", grpc: true, apply: header_modifier::responses },
+    FilterHandler { kind: "RequestRedirect", grpc: false, apply: redirect::apply },
+    FilterHandler { kind: "URLRewrite", grpc: false, apply: url_rewrite::apply },
+    FilterHandler { kind: "RequestMirror", grpc: true, apply: mirror::apply },
+    FilterHandler { kind: "CORS", grpc: false, apply: cors::apply },
+    FilterHandler { kind: "ExternalAuth", grpc: false, apply: external_auth::apply },
+    FilterHandler { kind: "ExtensionRef", grpc: true, apply: extension_ref::apply },
 ];
 
 /// The combined effect of the filters of a rule (IR name `rule`) or backendRef, and their faults. Fault paths are
 /// relative to the rule.
-pub fn filters(scope: &Scope<'_, '_>, rule: &str, list: &[HttpRouteRuleFilter]) -> (Filters, Vec<RouteFault>) {
+pub fn filters(scope: &RouteScope<'_, '_>, rule: &str, list: &[HttpRouteRuleFilter]) -> (Filters, Vec<RouteFault>) {
     let mut filters = Filters::default();
     let mut faults = Vec::new();
-    let steps = || STEPS.iter().filter(|step| step.grpc || scope.kind != RouteKind::Grpc);
+    let handlers = || HANDLERS.iter().filter(|handler| handler.grpc || scope.kind != RouteKind::Grpc);
     for (index, filter) in list.iter().enumerate() {
         if filters.direct_response.is_some() && !follows_response(&filter.r#type, !faults.is_empty()) {
             continue;
         }
-        let found = match steps().find(|step| step.kind == filter.r#type.as_str()) {
-            Some(step) => (step.apply)(scope, Place { rule, index }, filter, &mut filters),
+        let found = match handlers().find(|handler| handler.kind == filter.r#type.as_str()) {
+            Some(handler) => (handler.apply)(scope, FilterLocation { rule, index }, filter, &mut filters),
             None => {
-                let known = steps().map(|step| step.kind).collect::<Vec<_>>().join(", ");
+                let known = handlers().map(|handler| handler.kind).collect::<Vec<_>>().join(", ");
                 let message = format!("filter type {:?} is not supported; use one of {known}", filter.r#type.as_str());
-                vec![filters.refuse(RouteFault::accepted(FieldPath::field("type"), reason::UNSUPPORTED_VALUE, message))]
+                vec![filters.fail_closed(RouteFault::accepted(
+                    FieldPath::field("type"),
+                    reason::UNSUPPORTED_VALUE,
+                    message,
+                ))]
             }
         };
         faults.extend(found.into_iter().map(|fault| fault.within_item("filters", index)));
@@ -146,13 +150,13 @@ fn follows_response(kind: &HttpRouteFilterType, is_refusal: bool) -> bool {
 
 impl Filters {
     /// Makes the rule respond with 500, because a filter can't be applied.
-    fn refuse(&mut self, fault: RouteFault) -> RouteFault {
+    fn fail_closed(&mut self, fault: RouteFault) -> RouteFault {
         self.direct_response = Some(CustomResponse { status_code: Some(500), ..CustomResponse::default() });
         fault
     }
 
     /// Applies the filters to an IR route.
-    pub fn put_on(&self, route: &mut IrRoute) {
+    pub fn apply_to(&self, route: &mut IrRoute) {
         let Self {
             direct_response,
             redirect,

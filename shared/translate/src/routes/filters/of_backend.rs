@@ -9,7 +9,7 @@ use gateway_ir::destination::DestinationFilters;
 use crate::decision::RouteFault;
 use crate::routes::filters as rule_filters;
 use crate::routes::reason;
-use crate::routes::scope::Scope;
+use crate::routes::scope::RouteScope;
 
 /// Whether all filters are of kinds that a backendRef can have.
 ///
@@ -30,7 +30,7 @@ pub fn check_kinds(filters: &[HttpRouteRuleFilter]) -> Result<(), RouteFault> {
                     return fault(FieldPath::field("path").within("urlRewrite"), message);
                 }
             }
-            HttpRouteFilterType::ExtensionRef if is_known(filter) => {}
+            HttpRouteFilterType::ExtensionRef if is_http_route_filter(filter) => {}
             other => {
                 let message = format!(
                     "filter type {other} is not supported on a backendRef; use RequestHeaderModifier, \
@@ -44,7 +44,7 @@ pub fn check_kinds(filters: &[HttpRouteRuleFilter]) -> Result<(), RouteFault> {
 }
 
 /// Whether the filter refers to an HTTPRouteFilter. Extension server filters apply to routes, not to single backends.
-fn is_known(filter: &HttpRouteRuleFilter) -> bool {
+fn is_http_route_filter(filter: &HttpRouteRuleFilter) -> bool {
     filter.extension_ref.as_ref().is_some_and(|reference| {
         reference.group == HttpRouteFilterResource::GROUP && reference.kind == HttpRouteFilterResource::KIND
     })
@@ -54,7 +54,10 @@ fn is_known(filter: &HttpRouteRuleFilter) -> bool {
 ///
 /// # Errors
 /// The first filter that can't be used.
-pub fn filters(scope: &Scope<'_, '_>, list: &[HttpRouteRuleFilter]) -> Result<Option<DestinationFilters>, RouteFault> {
+pub fn filters(
+    scope: &RouteScope<'_, '_>,
+    list: &[HttpRouteRuleFilter],
+) -> Result<Option<DestinationFilters>, RouteFault> {
     if list.is_empty() {
         return Ok(None);
     }
@@ -97,7 +100,7 @@ pub fn filters(scope: &Scope<'_, '_>, list: &[HttpRouteRuleFilter]) -> Result<Op
         );
         return Err(RouteFault::reference(FieldPath::field("filters"), reason::INVALID_BACKEND_FILTERS, message));
     }
-    let made = DestinationFilters {
+    let translated = DestinationFilters {
         add_request_headers,
         remove_request_headers,
         add_response_headers,
@@ -106,5 +109,5 @@ pub fn filters(scope: &Scope<'_, '_>, list: &[HttpRouteRuleFilter]) -> Result<Op
         url_rewrite: url_rewrite.map(Box::new),
     };
     // Filters give a backend its own cluster, and priorities work only within one cluster.
-    Ok(Some(made).filter(|made| backend_priority.is_none() || *made != DestinationFilters::default()))
+    Ok(Some(translated).filter(|translated| backend_priority.is_none() || *translated != DestinationFilters::default()))
 }

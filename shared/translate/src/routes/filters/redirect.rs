@@ -7,16 +7,21 @@ use gateway_api::gateway_api::http_route_rule_filter::{
 use gateway_ir::route::redirect::{HttpPathModifier, Redirect};
 
 use crate::decision::RouteFault;
-use crate::routes::filters::{Filters, Place};
+use crate::routes::filters::{FilterLocation, Filters};
 use crate::routes::hostname;
 use crate::routes::reason;
-use crate::routes::scope::Scope;
+use crate::routes::scope::RouteScope;
 
 /// Statuses Envoy can redirect with.
 const STATUSES: [i64; 5] = [301, 302, 303, 307, 308];
 
 /// Sets the redirect; a rule has one at most.
-pub fn apply(_: &Scope<'_, '_>, _: Place<'_>, filter: &HttpRouteRuleFilter, filters: &mut Filters) -> Vec<RouteFault> {
+pub fn apply(
+    _: &RouteScope<'_, '_>,
+    _: FilterLocation<'_>,
+    filter: &HttpRouteRuleFilter,
+    filters: &mut Filters,
+) -> Vec<RouteFault> {
     if filters.redirect.is_some() {
         let message = "a rule can have only one redirect: remove this RequestRedirect or the previous one";
         return vec![RouteFault::accepted(FieldPath::root(), reason::UNSUPPORTED_VALUE, message)];
@@ -86,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_cant_be_redirected_to_is_a_fault_at_its_field() {
+    fn invalid_redirect_is_reported_at_its_field() {
         let none = HttpRequestRedirectFilter::default();
         let path = |path| ApiPathModifier {
             r#type: HttpPathModifierType::Other(path),

@@ -9,31 +9,38 @@ use gateway_ir::route::url_rewrite::{ExtendedHttpPathModifier, HttpHostModifier,
 
 use crate::decision::RouteFault;
 use crate::routes::filters::redirect::unknown_path_type;
-use crate::routes::filters::{Filters, Place};
+use crate::routes::filters::{FilterLocation, Filters};
 use crate::routes::hostname;
 use crate::routes::reason;
-use crate::routes::scope::Scope;
+use crate::routes::scope::RouteScope;
 
 /// Adds the rewrite; a rule rewrites the host once and the path once.
-pub fn apply(_: &Scope<'_, '_>, _: Place<'_>, filter: &HttpRouteRuleFilter, filters: &mut Filters) -> Vec<RouteFault> {
+pub fn apply(
+    _: &RouteScope<'_, '_>,
+    _: FilterLocation<'_>,
+    filter: &HttpRouteRuleFilter,
+    filters: &mut Filters,
+) -> Vec<RouteFault> {
     let Some(rewrite) = &filter.url_rewrite else { return Vec::new() };
     let fault = match &filters.url_rewrite {
-        Some(there) if conflicts(rewrite, there) => Some(twice()),
+        Some(existing) if conflicts(rewrite, existing) => Some(duplicate_rewrite_fault()),
         _ => merge(rewrite, &mut filters.url_rewrite).err().map(|fault| fault.within("urlRewrite")),
     };
     fault.into_iter().collect()
 }
 
 /// The fault for rewriting the host or the path twice.
-pub fn twice() -> RouteFault {
+pub fn duplicate_rewrite_fault() -> RouteFault {
     let message = "a rule can have only one host rewrite and one path rewrite: remove this rewrite or the previous one";
     RouteFault::accepted(FieldPath::root(), reason::UNSUPPORTED_VALUE, message)
 }
 
 /// Whether there is a URLRewrite before this one, or an HTTPRouteFilter that rewrites the same thing.
-fn conflicts(rewrite: &HttpUrlRewriteFilter, there: &UrlRewrite) -> bool {
-    let second = (core_path(there) || core_host(there)) && (rewrite.hostname.is_some() || rewrite.path.is_some());
-    second || (rewrite.hostname.is_some() && extended_host(there)) || (rewrite.path.is_some() && extended_path(there))
+fn conflicts(rewrite: &HttpUrlRewriteFilter, existing: &UrlRewrite) -> bool {
+    let second = (core_path(existing) || core_host(existing)) && (rewrite.hostname.is_some() || rewrite.path.is_some());
+    second
+        || (rewrite.hostname.is_some() && extended_host(existing))
+        || (rewrite.path.is_some() && extended_path(existing))
 }
 
 /// Whether a URLRewrite changes the path.
@@ -62,21 +69,21 @@ pub fn extended_host(rewrite: &UrlRewrite) -> bool {
         .is_some_and(|host| host.header.is_some() || host.backend.is_some() || host.path_regex.is_some())
 }
 
-/// Merges the rewrite into `there`. If the path is invalid, the host rewrite still applies.
-fn merge(filter: &HttpUrlRewriteFilter, there: &mut Option<UrlRewrite>) -> Result<(), RouteFault> {
+/// Merges the rewrite into `existing`. If the path is invalid, the host rewrite still applies.
+fn merge(filter: &HttpUrlRewriteFilter, existing: &mut Option<UrlRewrite>) -> Result<(), RouteFault> {
     let HttpUrlRewriteFilter { hostname, path } = filter;
     if let Some(name) = hostname {
         if let Some(fault) = hostname::fault(name) {
             return Err(RouteFault::accepted(FieldPath::field("hostname"), reason::UNSUPPORTED_VALUE, fault));
         }
-        let rewrite = there.get_or_insert_default();
+        let rewrite = existing.get_or_insert_default();
         rewrite
             .host
             .get_or_insert_with(|| HttpHostModifier { name: Some(name.clone()), ..HttpHostModifier::default() });
     }
     if let Some(path) = path {
         let path = path_modifier(path).map_err(|fault| fault.within("path"))?;
-        let rewrite = there.get_or_insert_default();
+        let rewrite = existing.get_or_insert_default();
         rewrite.path.get_or_insert(ExtendedHttpPathModifier { path, regex_match_replace: None });
     }
     Ok(())
@@ -122,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn a_path_needs_the_value_of_its_type_and_no_other() {
+    fn path_rewrite_requires_only_the_value_field_of_its_type() {
         let fault = |filter: &HttpUrlRewriteFilter| merge(filter, &mut None).unwrap_err().diagnostic.path.to_string();
         assert_eq!(fault(&path(HttpPathModifierType::ReplaceFullPath, None, None)), "path.replaceFullPath");
         assert_eq!(
@@ -134,11 +141,11 @@ mod tests {
     }
 
     #[test]
-    fn host_and_path_come_together_from_two_filters_and_a_second_host_is_refused() {
+    fn second_host_rewrite_conflicts_but_path_after_header_host_does_not() {
         let host = HttpUrlRewriteFilter { hostname: Some("a.example.com".to_owned()), path: None };
-        let mut there = None;
-        merge(&host, &mut there).unwrap();
-        let rewrite = there.unwrap();
+        let mut existing = None;
+        merge(&host, &mut existing).unwrap();
+        let rewrite = existing.unwrap();
         assert!(core_host(&rewrite) && !core_path(&rewrite));
         assert!(conflicts(&host, &rewrite));
         let by_header = UrlRewrite {

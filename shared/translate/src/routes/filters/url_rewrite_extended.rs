@@ -9,7 +9,9 @@ use gateway_ir::values::RegularExpression;
 
 use crate::decision::RouteFault;
 use crate::routes::filters::Filters;
-use crate::routes::filters::url_rewrite::{core_host, core_path, extended_host, extended_path, twice};
+use crate::routes::filters::url_rewrite::{
+    core_host, core_path, duplicate_rewrite_fault, extended_host, extended_path,
+};
 use crate::routes::matches::expression;
 use crate::routes::reason;
 
@@ -20,8 +22,8 @@ use crate::routes::reason;
 /// `spec`.
 pub fn merge(rewrite: &EnvoyHttpUrlRewriteFilter, filters: &mut Filters) -> Result<(), RouteFault> {
     let EnvoyHttpUrlRewriteFilter { hostname, path, append_x_forwarded_host } = rewrite;
-    if filters.url_rewrite.as_ref().is_some_and(|there| conflicts(rewrite, there)) {
-        return Err(twice());
+    if filters.url_rewrite.as_ref().is_some_and(|existing| conflicts(rewrite, existing)) {
+        return Err(duplicate_rewrite_fault());
     }
     if let Some(path) = path {
         let path = path_modifier(path).map_err(|fault| fault.within("path").within("urlRewrite"))?;
@@ -38,10 +40,10 @@ pub fn merge(rewrite: &EnvoyHttpUrlRewriteFilter, filters: &mut Filters) -> Resu
 }
 
 /// Whether there is an HTTPRouteFilter with a rewrite before this one, or a URLRewrite of the same thing.
-fn conflicts(rewrite: &EnvoyHttpUrlRewriteFilter, there: &UrlRewrite) -> bool {
+fn conflicts(rewrite: &EnvoyHttpUrlRewriteFilter, existing: &UrlRewrite) -> bool {
     let second =
-        (extended_path(there) || extended_host(there)) && (rewrite.hostname.is_some() || rewrite.path.is_some());
-    second || (rewrite.hostname.is_some() && core_host(there)) || (rewrite.path.is_some() && core_path(there))
+        (extended_path(existing) || extended_host(existing)) && (rewrite.hostname.is_some() || rewrite.path.is_some());
+    second || (rewrite.hostname.is_some() && core_host(existing)) || (rewrite.path.is_some() && core_path(existing))
 }
 
 fn unsupported(path: FieldPath, message: String) -> RouteFault {
@@ -108,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_path_by_regular_expression() {
+    fn regex_path_rewrite_is_applied_once_and_needs_a_valid_pattern() {
         let mut filters = Filters::default();
         merge(&by_regex("^/a"), &mut filters).unwrap();
         assert!(extended_path(filters.url_rewrite.as_ref().unwrap()));

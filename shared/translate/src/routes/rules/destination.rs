@@ -8,12 +8,12 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_ir::destination::{BackendWeights, DestinationSetting};
 use gateway_ir::route::extension_ref::UnstructuredRef;
 
-use crate::backends::{self, Target};
+use crate::backends::{self, BackendTarget};
 use crate::decision::{FaultCondition, RouteFault, RouteKind};
 use crate::routes::filters::{Filters, backend_priority, grpc_json_transcoder, of_backend as filters};
 use crate::routes::reason;
 use crate::routes::rules::shared_clusters;
-use crate::routes::scope::Scope;
+use crate::routes::scope::RouteScope;
 
 /// A translated backendRef.
 #[derive(Clone, Debug, PartialEq)]
@@ -25,10 +25,10 @@ pub struct Destination {
 }
 
 /// The setting `name` for a backendRef. With weight 0 it has only a name and a weight.
-pub fn destination(scope: &Scope<'_, '_>, target: &Target<'_>, name: Arc<str>) -> Destination {
+pub fn destination(scope: &RouteScope<'_, '_>, target: &BackendTarget<'_>, name: Arc<str>) -> Destination {
     let weight = target.weight.map_or(1, |weight| u32::try_from(weight).unwrap_or(0));
     let bare = DestinationSetting { name, weight: Some(weight), ..DestinationSetting::default() };
-    match behind(scope, target) {
+    match resolve_with_filters(scope, target) {
         Ok(Some(setting)) => {
             Destination { setting: DestinationSetting { name: bare.name, weight: bare.weight, ..setting }, fault: None }
         }
@@ -41,7 +41,10 @@ pub fn destination(scope: &Scope<'_, '_>, target: &Target<'_>, name: Arc<str>) -
     }
 }
 
-fn behind(scope: &Scope<'_, '_>, target: &Target<'_>) -> Result<Option<DestinationSetting>, RouteFault> {
+fn resolve_with_filters(
+    scope: &RouteScope<'_, '_>,
+    target: &BackendTarget<'_>,
+) -> Result<Option<DestinationSetting>, RouteFault> {
     filters::check_kinds(target.filters)?;
     let Some(setting) = backends::resolve(scope.view, &scope.referrer(), target)? else { return Ok(None) };
     let filters = filters::filters(scope, target.filters)?;
@@ -70,13 +73,13 @@ pub(super) struct Backends {
 }
 
 /// What a rule does with its requests.
-pub(super) enum Verdict {
+pub(super) enum RuleAction {
     Forward,
-    Answer(u32),
+    DirectResponse(u32),
 }
 
 pub(super) fn backends(
-    scope: &Scope<'_, '_>,
+    scope: &RouteScope<'_, '_>,
     rule: &str,
     refs: &[HttpBackendRef],
     filters: &Filters,
@@ -95,15 +98,15 @@ pub(super) fn backends(
     };
     let wants_names = scope.envoy_proxy().is_some_and(|proxy| proxy.telemetry.is_some());
     for (index, reference) in refs.iter().enumerate() {
-        let target = Target::from(reference);
+        let target = BackendTarget::from(reference);
         let Destination { mut setting, mut fault } =
             destination(scope, &target, format!("{rule}/backend/{index}").into());
         if filters.grpc_json_transcoder.is_some()
-            && let Err(unfit) = grpc_json_transcoder::use_grpc(&mut setting)
+            && let Err(protocol_fault) = grpc_json_transcoder::use_grpc(&mut setting)
         {
             setting =
                 DestinationSetting { name: setting.name, weight: setting.weight, ..DestinationSetting::default() };
-            fault = Some(unfit);
+            fault = Some(protocol_fault);
         }
         if let Some(fault) = fault {
             if fault.condition == FaultCondition::BackendsAvailable {
@@ -152,11 +155,11 @@ impl Backends {
 
     /// Forwards requests if a usable backend has a non-zero weight. Otherwise responds with 503 if backends only lack
     /// endpoints, and with 500 in all other cases.
-    pub(super) fn verdict(&self, filters: &Filters, faults: &mut Vec<RouteFault>) -> Verdict {
+    pub(super) fn action(&self, filters: &Filters, faults: &mut Vec<RouteFault>) -> RuleAction {
         if self.weights.valid == 0 {
-            return Verdict::Answer(if self.without_endpoints && !self.broken { 503 } else { 500 });
+            return RuleAction::DirectResponse(if self.without_endpoints && !self.broken { 503 } else { 500 });
         }
-        let Some(resolver) = self.resolver else { return Verdict::Forward };
+        let Some(resolver) = self.resolver else { return RuleAction::Forward };
         let host_from_path = filters
             .url_rewrite
             .as_ref()
@@ -172,17 +175,17 @@ impl Backends {
             RouteFault::reference(FieldPath::root(), reason::INVALID_BACKEND_REF, message)
                 .within_item("backendRefs", resolver)
         } else {
-            return Verdict::Forward;
+            return RuleAction::Forward;
         };
         faults.push(fault);
-        Verdict::Answer(500)
+        RuleAction::DirectResponse(500)
     }
 }
 
 /// The stat name of rule `rule`, if the EnvoyProxy has a pattern for it (`telemetry.metrics.clusterStatName`).
 /// `backends` are `namespace/name`.
 pub(super) fn stat_name(
-    scope: &Scope<'_, '_>,
+    scope: &RouteScope<'_, '_>,
     rule: usize,
     rule_name: Option<&str>,
     backends: &[String],

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use gateway_api::diagnostic::FieldPath;
 use gateway_api::gateway_api::http_route::{RequestRoute, RequestRouteRule};
-use gateway_api::kubernetes::metadata::{Object, ObjectMeta, Refusal};
+use gateway_api::kubernetes::metadata::{AdmissionError, Object, ObjectMeta};
 use gateway_api::unknown_fields;
 use gateway_ir::destination::RouteDestination;
 use gateway_ir::metadata::ResourceMetadata;
@@ -16,12 +16,12 @@ use gateway_ir::route::string_match::StringMatch;
 use crate::decision::{FaultCondition, RouteFault, RouteKind};
 use crate::metadata::resource_metadata;
 use crate::routes::filters::{Filters, cors, filters};
-use crate::routes::fragment::Rules;
-use crate::routes::matches::{RequestMatch, combinations, put_on};
+use crate::routes::fragment::TranslatedRules;
+use crate::routes::matches::{RequestMatch, apply_combination, combinations};
 use crate::routes::reason;
-use crate::routes::rules::destination::{Verdict, backends, stat_name};
-use crate::routes::rules::shared_clusters::Shared;
-use crate::routes::scope::Scope;
+use crate::routes::rules::destination::{RuleAction, backends, stat_name};
+use crate::routes::rules::shared_clusters::SharedDestination;
+use crate::routes::scope::RouteScope;
 
 pub mod destination;
 pub mod outcome;
@@ -36,15 +36,15 @@ pub struct RuleRoutes {
     /// Its IR routes, in match order, without hostnames.
     pub routes: Vec<IrRoute>,
     /// The destination to use instead when clusters are shared.
-    pub shared: Option<Shared>,
+    pub shared: Option<SharedDestination>,
 }
 
 /// Translates all rules of a route.
-pub fn rules<M: RequestMatch>(scope: &Scope<'_, '_>, route: &RequestRoute<M>) -> Rules<Vec<RuleRoutes>>
+pub fn rules<M: RequestMatch>(scope: &RouteScope<'_, '_>, route: &RequestRoute<M>) -> TranslatedRules<Vec<RuleRoutes>>
 where
     RequestRoute<M>: Object,
 {
-    let mut rules: Rules<Vec<RuleRoutes>> = Rules::default();
+    let mut rules: TranslatedRules<Vec<RuleRoutes>> = TranslatedRules::default();
     for (index, rule) in route.spec.rules.iter().enumerate() {
         let metadata = Arc::new(resource_metadata(route, rule.name.clone()));
         if let Some(path) = route.metadata().unknown_fields.covering("rules", Some(index)) {
@@ -54,37 +54,39 @@ where
                 rules.faults.push(fault);
             }
             rules.dropped.push(index);
-            rules.pieces.push(closed(scope.kind, rule, &rule_name(scope, index), &metadata));
+            rules.pieces.push(fail_closed_routes(scope.kind, rule, &rule_name(scope, index), &metadata));
             continue;
         }
-        let refused = refused(route.metadata(), index);
-        let made = one(scope, metadata, index, rule, refused);
-        if made.faults.iter().any(|fault| fault.condition == FaultCondition::Accepted) {
+        let rejection = proxy_rejection(route.metadata(), index);
+        let translated = translate_rule(scope, metadata, index, rule, rejection);
+        if translated.faults.iter().any(|fault| fault.condition == FaultCondition::Accepted) {
             rules.dropped.push(index);
         }
-        rules.pieces.push(made.made);
-        rules.faults.extend(made.faults.into_iter().map(|fault| fault.within_item("rules", index).within("spec")));
+        rules.pieces.push(translated.routes);
+        rules
+            .faults
+            .extend(translated.faults.into_iter().map(|fault| fault.within_item("rules", index).within("spec")));
     }
     rules
 }
 
 /// One translated rule and its faults.
 #[derive(Default)]
-struct Rule {
-    made: RuleRoutes,
+struct TranslatedRule {
+    routes: RuleRoutes,
     faults: Vec<RouteFault>,
 }
 
 /// A rule that proxies rejected.
-struct Refused {
+struct ProxyRejection {
     fault: RouteFault,
     /// Whether its matches were rejected. Then no route is left that could respond with 500.
     by_its_matches: bool,
 }
 
 /// The rejection by proxies that applies to rule `index`, if any. A field outside the rules affects all rules.
-fn refused(metadata: &ObjectMeta, index: usize) -> Option<Refused> {
-    let Refusal { path, message } = metadata.refused.as_deref()?;
+fn proxy_rejection(metadata: &ObjectMeta, index: usize) -> Option<ProxyRejection> {
+    let AdmissionError { path, message } = metadata.refused.as_deref()?;
     let field = if path.starts_with("spec.rules[") {
         path.strip_prefix(&format!("spec.rules[{index}]"))?.trim_start_matches('.')
     } else {
@@ -92,20 +94,21 @@ fn refused(metadata: &ObjectMeta, index: usize) -> Option<Refused> {
     };
     let place = if field.is_empty() { FieldPath::root() } else { FieldPath::field(field.to_owned()) };
     let fault = RouteFault::accepted(place, reason::UNSUPPORTED_VALUE, message.clone());
-    Some(Refused { fault, by_its_matches: field.starts_with("matches") || path == "spec" })
+    Some(ProxyRejection { fault, by_its_matches: field.starts_with("matches") || path == "spec" })
 }
 
-fn one<M: RequestMatch>(
-    scope: &Scope<'_, '_>,
+fn translate_rule<M: RequestMatch>(
+    scope: &RouteScope<'_, '_>,
     metadata: Arc<ResourceMetadata>,
     index: usize,
     rule: &RequestRouteRule<M>,
-    refused: Option<Refused>,
-) -> Rule {
+    rejection: Option<ProxyRejection>,
+) -> TranslatedRule {
     let name = rule_name(scope, index);
-    if let Some(Refused { fault, by_its_matches }) = refused {
-        let made = if by_its_matches { RuleRoutes::default() } else { closed(scope.kind, rule, &name, &metadata) };
-        return Rule { made, faults: vec![fault] };
+    if let Some(ProxyRejection { fault, by_its_matches }) = rejection {
+        let rule_routes =
+            if by_its_matches { RuleRoutes::default() } else { fail_closed_routes(scope.kind, rule, &name, &metadata) };
+        return TranslatedRule { routes: rule_routes, faults: vec![fault] };
     }
     let (filters, mut faults) = filters(scope, &name, &rule.filters);
     // A mirror without endpoints leaves the rule working.
@@ -119,19 +122,19 @@ fn one<M: RequestMatch>(
         Ok(session) => session,
         Err(fault) => {
             faults.push(fault);
-            return Rule { made: closed(scope.kind, rule, &name, &metadata), faults };
+            return TranslatedRule { routes: fail_closed_routes(scope.kind, rule, &name, &metadata), faults };
         }
     };
     let mut routes = match matched_routes(scope.kind, rule, &name, &filters, session.as_ref(), &metadata) {
         Ok(routes) => routes,
         Err(fault) => {
             faults.push(fault);
-            return Rule { made: RuleRoutes::default(), faults };
+            return TranslatedRule { routes: RuleRoutes::default(), faults };
         }
     };
     let mut backends = backends(&scope.of_rule(index), &name, &rule.backend_refs, &filters, &mut faults);
     if rule.backend_refs.len() > 1
-        && shared_clusters::stay_together(scope, &backends.settings, rule.session_persistence.is_some())
+        && shared_clusters::need_single_cluster(scope, &backends.settings, rule.session_persistence.is_some())
     {
         backends.clusters.fill(None);
     }
@@ -143,18 +146,18 @@ fn one<M: RequestMatch>(
     let mut shared = None;
     if filters_failed {
         for route in &mut routes {
-            route.direct_response = Some(status(500));
+            route.direct_response = Some(direct_response(500));
         }
-        return Rule { made: RuleRoutes { routes, shared }, faults };
+        return TranslatedRule { routes: RuleRoutes { routes, shared }, faults };
     }
-    match backends.verdict(&filters, &mut faults) {
-        Verdict::Answer(code) => {
-            for route in routes.iter_mut().filter(|route| !is_answered(route)) {
-                route.direct_response = Some(status(code));
+    match backends.action(&filters, &mut faults) {
+        RuleAction::DirectResponse(code) => {
+            for route in routes.iter_mut().filter(|route| !responds_locally(route)) {
+                route.direct_response = Some(direct_response(code));
             }
         }
-        Verdict::Forward => {
-            if routes.iter().any(|route| !is_answered(route)) {
+        RuleAction::Forward => {
+            if routes.iter().any(|route| !responds_locally(route)) {
                 let stat_name = stat_name(scope, index, rule.name.as_deref(), &backends.names).map(Arc::from);
                 let destination = Arc::new(RouteDestination {
                     name: name.into(),
@@ -164,17 +167,17 @@ fn one<M: RequestMatch>(
                     metadata: Some(metadata),
                 });
                 shared = shared_clusters::shared(scope, &destination, &backends.clusters);
-                for route in routes.iter_mut().filter(|route| !is_answered(route)) {
+                for route in routes.iter_mut().filter(|route| !responds_locally(route)) {
                     route.destination = Some(Arc::clone(&destination));
                 }
             }
         }
     }
-    Rule { made: RuleRoutes { routes, shared }, faults }
+    TranslatedRule { routes: RuleRoutes { routes, shared }, faults }
 }
 
 /// The IR name of a rule and its destination: `httproute/namespace/name/rule/0`.
-fn rule_name(scope: &Scope<'_, '_>, index: usize) -> String {
+fn rule_name(scope: &RouteScope<'_, '_>, index: usize) -> String {
     let kind = scope.kind.kind().to_lowercase();
     format!("{kind}/{}/{}/rule/{index}", scope.route.namespace, scope.route.name)
 }
@@ -186,17 +189,17 @@ pub fn rule_of(name: &str) -> Option<usize> {
 }
 
 /// Whether Envoy responds itself, with a direct response or a redirect.
-fn is_answered(route: &IrRoute) -> bool {
+fn responds_locally(route: &IrRoute) -> bool {
     route.direct_response.is_some() || route.redirect.is_some()
 }
 
 /// A direct response with only a status code.
-pub(super) fn status(code: u32) -> Box<CustomResponse> {
+pub(super) fn direct_response(code: u32) -> Box<CustomResponse> {
     Box::new(CustomResponse { status_code: Some(code), ..CustomResponse::default() })
 }
 
 /// A rule that keeps only its matches, and responds with 500.
-fn closed<M: RequestMatch>(
+fn fail_closed_routes<M: RequestMatch>(
     kind: RouteKind,
     rule: &RequestRouteRule<M>,
     name: &str,
@@ -213,7 +216,7 @@ fn closed<M: RequestMatch>(
     };
     let mut routes = matched_routes(kind, &bare, name, &Filters::default(), None, metadata).unwrap_or_default();
     for route in &mut routes {
-        route.direct_response = Some(status(500));
+        route.direct_response = Some(direct_response(500));
     }
     RuleRoutes { routes, shared: None }
 }
@@ -238,20 +241,20 @@ fn matched_routes<M: RequestMatch>(
             retry: retry::retry(rule).map(Box::new),
             ..IrRoute::default()
         };
-        filters.put_on(&mut route);
+        filters.apply_to(&mut route);
         route
     };
     let combinations = combinations(&rule.matches, &filters.matches);
     if combinations.is_empty() {
         let mut route = template(&-1);
-        write_out_replaced_prefix(&mut route);
+        normalize_replaced_prefix(&mut route);
         return Ok(vec![route]);
     }
     let mut routes = Vec::with_capacity(combinations.len());
     for (index, combination) in combinations.into_iter().enumerate() {
         let mut route = template(&index);
-        put_on(&mut route, combination)?;
-        write_out_replaced_prefix(&mut route);
+        apply_combination(&mut route, combination)?;
+        normalize_replaced_prefix(&mut route);
         let preflight = cors::preflight(&route);
         routes.push(route);
         routes.extend(preflight);
@@ -261,7 +264,7 @@ fn matched_routes<M: RequestMatch>(
 
 /// Normalizes the prefix that a rewrite or redirect replaces: a missing path becomes the prefix `/`, and any other
 /// prefix loses its trailing slash.
-fn write_out_replaced_prefix(route: &mut IrRoute) {
+fn normalize_replaced_prefix(route: &mut IrRoute) {
     let rewrite = route.url_rewrite.as_ref().and_then(|rewrite| rewrite.path.as_ref()).map(|path| &path.path);
     let redirect = route.redirect.as_ref().and_then(|redirect| redirect.path.as_ref());
     if !rewrite.into_iter().chain(redirect).any(|path| path.prefix_match_replace.is_some()) {
@@ -283,8 +286,8 @@ mod tests {
     use gateway_resources::{Resources, decode};
 
     use super::*;
-    use crate::engine::view::{Attachments, View};
-    use crate::policies::extension_server::OnRoute;
+    use crate::engine::view::{Attachments, TrackedResources};
+    use crate::policies::extension_server::ExtensionServerPolicies;
     use crate::policies::routing::Routing;
 
     const BACKENDS: &str = "
@@ -323,7 +326,7 @@ spec: {type: DynamicResolver}
 ";
 
     /// What a route with these rules (YAML) becomes beside [`BACKENDS`].
-    fn made(rules_text: &str) -> Rules<Vec<IrRoute>> {
+    fn translate_rules(rules_text: &str) -> TranslatedRules<Vec<IrRoute>> {
         let route = format!(
             "{BACKENDS}apiVersion: gateway.networking.k8s.io/v1\nkind: HTTPRoute\nmetadata: {{name: cart, namespace: shop}}\nspec:\n  rules:\n{rules_text}"
         );
@@ -332,35 +335,35 @@ spec: {type: DynamicResolver}
         let objects: Vec<AnyObject> = decoded.objects.into_iter().map(|found| found.object).collect();
         let resources: Resources = objects.into_iter().collect();
         let (attachments, config) = (Attachments::default(), Config { backend_enabled: true, ..Config::default() });
-        let view = View::new(&resources, &attachments, &config);
+        let view = TrackedResources::new(&resources, &attachments, &config);
         let route = Arc::clone(resources.http_routes().get(&ObjectKey::new("shop", "cart")).unwrap());
         let routing = Routing::default();
-        let scope = Scope {
+        let scope = RouteScope {
             view: &view,
             kind: RouteKind::Http,
             route: &route.key(),
             gateway: None,
             routing: &routing,
-            extension_policies: &OnRoute::default(),
+            extension_policies: &ExtensionServerPolicies::default(),
             rule: None,
         };
-        let Rules { pieces, faults, dropped } = rules(&scope, &route);
-        Rules { pieces: pieces.into_iter().flat_map(|it| it.routes).collect(), faults, dropped }
+        let TranslatedRules { pieces, faults, dropped } = rules(&scope, &route);
+        TranslatedRules { pieces: pieces.into_iter().flat_map(|it| it.routes).collect(), faults, dropped }
     }
 
-    fn with_backends(refs: &str) -> Rules<Vec<IrRoute>> {
-        made(&format!("  - backendRefs: [{refs}]\n"))
+    fn with_backends(refs: &str) -> TranslatedRules<Vec<IrRoute>> {
+        translate_rules(&format!("  - backendRefs: [{refs}]\n"))
     }
 
     /// The status requests are answered with; none where they are forwarded.
-    fn answer(made: &Rules<Vec<IrRoute>>) -> Option<u32> {
+    fn direct_response_status(made: &TranslatedRules<Vec<IrRoute>>) -> Option<u32> {
         let [route] = made.pieces.as_slice() else { panic!("one route: {:?}", made.pieces) };
         assert_ne!(route.destination.is_some(), route.direct_response.is_some());
         route.direct_response.as_ref().and_then(|response| response.status_code)
     }
 
     #[test]
-    fn requests_are_answered_where_no_backend_can_take_them() {
+    fn rule_without_usable_backend_responds_500_or_503() {
         for (refs, code, found) in [
             ("{name: good, port: 80}", None, ""),
             ("", Some(500), ""),
@@ -389,7 +392,7 @@ spec: {type: DynamicResolver}
             ),
         ] {
             let made = with_backends(refs);
-            assert_eq!(answer(&made), code, "{refs}");
+            assert_eq!(direct_response_status(&made), code, "{refs}");
             let shown: Vec<_> =
                 made.faults.iter().map(|f| format!("{} {}", f.diagnostic.reason, f.diagnostic.path)).collect();
             assert_eq!(shown.join(";"), found, "{refs}");
@@ -398,18 +401,18 @@ spec: {type: DynamicResolver}
     }
 
     #[test]
-    fn a_broken_reference_keeps_its_share() {
+    fn invalid_backend_ref_keeps_its_traffic_weight() {
         let made = with_backends("{name: good, port: 80, weight: 3}, {name: gone, port: 80, weight: 1}");
         let destination = made.pieces[0].destination.as_ref().unwrap();
         let shares: Vec<_> = destination.settings.iter().map(|s| (s.weight, s.invalid, s.endpoints.len())).collect();
         assert_eq!(shares, [(Some(3), false, 1), (Some(1), true, 0)]);
         let both = with_backends("{name: empty, port: 80}, {name: gone, port: 80}");
-        assert_eq!(answer(&both), Some(500), "a broken reference is worse than one without endpoints");
+        assert_eq!(direct_response_status(&both), Some(500), "a broken reference is worse than one without endpoints");
     }
 
     #[test]
     fn the_matches_of_a_rule_share_one_destination() {
-        let made = made(
+        let made = translate_rules(
             "  - matches: [{path: {value: /a}}, {path: {value: /b}}]\n    backendRefs: [{name: good, port: 80}]\n",
         );
         let names: Vec<_> = made.pieces.iter().map(|route| &*route.name).collect();
@@ -423,8 +426,8 @@ spec: {type: DynamicResolver}
     }
 
     #[test]
-    fn a_rule_that_cant_be_used_takes_no_other_with_it() {
-        let made = made(
+    fn invalid_rule_is_dropped_without_affecting_other_rules() {
+        let made = translate_rules(
             "  - matches: [{path: {type: RegularExpression, value: 'a('}}]
   - filters: [{type: Magic}]
     backendRefs: [{name: good, port: 80}]

@@ -40,17 +40,17 @@ impl RouteFault {
         self
     }
 
-    /// The same fault, with its origin in a field of another object ([`Diagnostic::lies_in`]).
+    /// The same fault, with its origin in a field of another object ([`Diagnostic::with_origin`]).
     #[must_use]
-    pub fn lies_in(mut self, kind: &'static str, key: &ObjectKey, path: FieldPath) -> Self {
-        self.diagnostic = self.diagnostic.lies_in(kind, key, path);
+    pub fn with_origin(mut self, kind: &'static str, key: &ObjectKey, path: FieldPath) -> Self {
+        self.diagnostic = self.diagnostic.with_origin(kind, key, path);
         self
     }
 
     /// The same fault, with a suggested value for its field, if there is an obvious one.
     #[must_use]
-    pub fn meaning(mut self, value: Option<impl Into<Value>>) -> Self {
-        self.diagnostic = self.diagnostic.meaning(value);
+    pub fn with_suggestion(mut self, value: Option<impl Into<Value>>) -> Self {
+        self.diagnostic = self.diagnostic.with_suggestion(value);
         self
     }
 

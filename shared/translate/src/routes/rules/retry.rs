@@ -25,7 +25,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_attempt_has_the_backends_time() {
+    fn backend_request_timeout_becomes_per_retry_timeout() {
         let rule = HttpRouteRule {
             retry: Some(HttpRouteRetry { codes: vec![500, 503], attempts: Some(4), backoff: None }.into()),
             timeouts: Some(HttpRouteTimeouts { request: None, backend_request: Some(Duration::from_secs(1)) }.into()),
@@ -38,7 +38,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_retry_is_still_one() {
+    fn empty_retry_field_enables_default_retries() {
         let rule = HttpRouteRule { retry: Some(HttpRouteRetry::default().into()), ..HttpRouteRule::default() };
         assert_eq!(retry(&rule), Some(Retry::default()));
         assert_eq!(retry(&HttpRouteRule::default()), None);

@@ -81,7 +81,7 @@ mod tests {
     use super::*;
 
     /// The IR as JSON, or the path of the fault.
-    fn of(behavior: Behavior, session: Value) -> Value {
+    fn translate_json(behavior: Behavior, session: Value) -> Value {
         let conventions = Conventions::new(behavior, EnvoyVersion::DEFAULT);
         match session_persistence(
             &serde_json::from_value(session).unwrap(),
@@ -94,16 +94,19 @@ mod tests {
     }
 
     #[test]
-    fn the_behavior_chooses_the_default_name_and_path() {
-        assert_eq!(of(Behavior::V1_9, json!({})), json!({"cookie": {"name": "httproute-default-route-1-rule-0"}}));
+    fn default_session_name_and_cookie_path_depend_on_behavior_setting() {
+        assert_eq!(
+            translate_json(Behavior::V1_9, json!({})),
+            json!({"cookie": {"name": "httproute-default-route-1-rule-0"}})
+        );
         let hashed = "httproute-default-route-1-rule-0-925140bc";
-        assert_eq!(of(Behavior::V1_10, json!({})), json!({"cookie": {"name": hashed, "path": "/"}}));
-        assert_eq!(of(Behavior::V1_10, json!({"type": "Header"})), json!({"header": {"name": hashed}}));
+        assert_eq!(translate_json(Behavior::V1_10, json!({})), json!({"cookie": {"name": hashed, "path": "/"}}));
+        assert_eq!(translate_json(Behavior::V1_10, json!({"type": "Header"})), json!({"header": {"name": hashed}}));
     }
 
     #[test]
-    fn the_newer_shape_takes_precedence_and_has_its_cookie_at_the_root() {
-        let of = |session| of(Behavior::V1_9, session);
+    fn cookie_field_overrides_session_name_and_defaults_to_root_path() {
+        let of = |session| translate_json(Behavior::V1_9, session);
         assert_eq!(
             of(json!({"sessionName": "old", "cookie": {"name": "new"}})),
             json!({"cookie": {"name": "new", "path": "/"}})
@@ -116,24 +119,25 @@ mod tests {
     }
 
     #[test]
-    fn only_a_permanent_cookie_lives_as_long_as_the_session() {
+    fn only_permanent_cookie_gets_absolute_timeout_as_ttl() {
         for field in ["cookie", "cookieConfig"] {
             for (lifetime, has_ttl) in [("Session", false), ("Permanent", true)] {
-                let made = of(Behavior::V1_9, json!({"absoluteTimeout": "1h", field: {"lifetimeType": lifetime}}));
+                let made =
+                    translate_json(Behavior::V1_9, json!({"absoluteTimeout": "1h", field: {"lifetimeType": lifetime}}));
                 assert_eq!(made["cookie"].get("ttl").is_some(), has_ttl, "{field} {made}");
             }
         }
     }
 
     #[test]
-    fn what_cannot_be_used_is_a_fault_at_its_field() {
+    fn invalid_session_persistence_is_reported_at_its_field() {
         for (session, field) in [
             (json!({"type": "Magic"}), "type"),
             (json!({"sessionName": ""}), "sessionName"),
             (json!({"type": "Header", "header": {"name": ""}}), "header.name"),
             (json!({"cookie": {"path": "/; Domain=example.com"}}), "cookie.path"),
         ] {
-            assert_eq!(of(Behavior::V1_9, session), format!("UnsupportedValue sessionPersistence.{field}"));
+            assert_eq!(translate_json(Behavior::V1_9, session), format!("UnsupportedValue sessionPersistence.{field}"));
         }
     }
 }

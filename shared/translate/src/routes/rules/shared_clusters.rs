@@ -12,16 +12,16 @@ use gateway_api::raw_object::RawKind;
 use gateway_ir::destination::{BackendCluster, BackendClusterRef, DestinationSetting, RouteDestination};
 use serde_json::Value;
 
-use crate::backends::Target;
+use crate::backends::BackendTarget;
 use crate::backends::references::kind;
 use crate::fleets::fleet::ListenerContext;
-use crate::policies::attachment::applied::Applied;
+use crate::policies::attachment::applied::AppliedPolicy;
 use crate::policies::attachment::of_backend;
-use crate::routes::scope::Scope;
+use crate::routes::scope::RouteScope;
 
 /// A rule's destination when its clusters are shared.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Shared {
+pub struct SharedDestination {
     /// The destination, which refers to the shared clusters.
     pub destination: Arc<RouteDestination>,
     /// The clusters, as this rule would make them.
@@ -29,7 +29,7 @@ pub struct Shared {
 }
 
 /// The name of the shared cluster for the backend `target`; `None` if the rule needs its own cluster.
-pub fn name(scope: &Scope<'_, '_>, target: &Target<'_>, setting: &DestinationSetting) -> Option<Arc<str>> {
+pub fn name(scope: &RouteScope<'_, '_>, target: &BackendTarget<'_>, setting: &DestinationSetting) -> Option<Arc<str>> {
     let gateway = scope.gateway?;
     let MergeBackendsConfig { selector } = gateway.merge_backends.as_ref()?;
     let served = !setting.invalid && setting.weight != Some(0) && !setting.endpoints.is_empty();
@@ -37,7 +37,7 @@ pub fn name(scope: &Scope<'_, '_>, target: &Target<'_>, setting: &DestinationSet
         return None;
     }
     // Shared clusters use the Gateway's routing type, so a rule that overrides it can't share.
-    if scope.is_routed_apart() {
+    if scope.overrides_routing_type() {
         return None;
     }
     let kind = kind(target);
@@ -52,7 +52,7 @@ pub fn name(scope: &Scope<'_, '_>, target: &Target<'_>, setting: &DestinationSet
     Some(format!("{kind}/{key}/{port}{protocol}").to_lowercase().into())
 }
 
-fn labels<'a>(scope: &Scope<'_, 'a>, kind: &str, key: &ObjectKey) -> Option<&'a Labels> {
+fn labels<'a>(scope: &RouteScope<'_, 'a>, kind: &str, key: &ObjectKey) -> Option<&'a Labels> {
     match kind {
         Service::KIND => scope.view.service(key).map(|it| &it.metadata.labels),
         ServiceImport::KIND => scope.view.service_import(key).map(|it| &it.metadata.labels),
@@ -61,14 +61,18 @@ fn labels<'a>(scope: &Scope<'_, 'a>, kind: &str, key: &ObjectKey) -> Option<&'a 
 }
 
 /// Whether the backends of one rule must stay in one cluster: for failover, consistent hashing or session persistence.
-pub fn stay_together(scope: &Scope<'_, '_>, settings: &[DestinationSetting], keeps_clients: bool) -> bool {
+pub fn need_single_cluster(
+    scope: &RouteScope<'_, '_>,
+    settings: &[DestinationSetting],
+    has_session_persistence: bool,
+) -> bool {
     let by_hash = || {
         scope.gateway.is_some_and(|it| {
             it.traffic.as_ref().is_some_and(|above| is_hashed(&above.policy.spec))
                 && !scope.view.conventions(Some(&it.gateway), it.envoy_proxy.as_deref()).hashed_backends_merge
         })
     };
-    keeps_clients || settings.iter().any(|setting| setting.priority.is_some()) || by_hash()
+    has_session_persistence || settings.iter().any(|setting| setting.priority.is_some()) || by_hash()
 }
 
 fn is_hashed(spec: &Value) -> bool {
@@ -76,15 +80,19 @@ fn is_hashed(spec: &Value) -> bool {
 }
 
 /// The destination, with each setting that has an entry in `names` replaced by a reference to that shared cluster.
-pub fn shared(scope: &Scope<'_, '_>, destination: &RouteDestination, names: &[Option<Arc<str>>]) -> Option<Shared> {
+pub fn shared(
+    scope: &RouteScope<'_, '_>,
+    destination: &RouteDestination,
+    names: &[Option<Arc<str>>],
+) -> Option<SharedDestination> {
     if names.iter().all(Option::is_none) {
         return None;
     }
-    let mut made = RouteDestination { settings: Vec::new(), ..destination.clone() };
+    let mut rewritten = RouteDestination { settings: Vec::new(), ..destination.clone() };
     let mut clusters: Vec<Arc<BackendCluster>> = Vec::new();
     for (setting, name) in destination.settings.iter().zip(names) {
         let Some(name) = name else {
-            made.settings.push(setting.clone());
+            rewritten.settings.push(setting.clone());
             continue;
         };
         if !clusters.iter().any(|cluster| cluster.name == *name) {
@@ -97,20 +105,24 @@ pub fn shared(scope: &Scope<'_, '_>, destination: &RouteDestination, names: &[Op
                 use_client_protocol: None,
             };
             if let Some(gateway) = scope.gateway {
-                of_backend::put_on(scope.view, gateway, &mut cluster);
+                of_backend::apply_to_cluster(scope.view, gateway, &mut cluster);
             }
             clusters.push(Arc::new(cluster));
         }
         let traffic = clusters.iter().find(|cluster| cluster.name == *name).and_then(|it| it.traffic.as_ref());
         let http3 = traffic.is_some_and(|traffic| traffic.http3.is_some());
-        made.backend_cluster_refs.push(BackendClusterRef { name: Arc::clone(name), http3, weight: setting.weight });
+        rewritten.backend_cluster_refs.push(BackendClusterRef {
+            name: Arc::clone(name),
+            http3,
+            weight: setting.weight,
+        });
     }
-    Some(Shared { destination: Arc::new(made), clusters })
+    Some(SharedDestination { destination: Arc::new(rewritten), clusters })
 }
 
 /// Whether a rule with these effective policies needs cluster settings that differ from the Gateway's.
-pub fn needs_own_clusters(listener: &ListenerContext, policies: &[Arc<Applied>]) -> bool {
-    let is_own = |applied: &Applied| !listener.above.iter().any(|above| above.policy.id == applied.policy);
+pub fn needs_own_clusters(listener: &ListenerContext, policies: &[Arc<AppliedPolicy>]) -> bool {
+    let is_own = |applied: &AppliedPolicy| !listener.above.iter().any(|above| above.policy.id == applied.policy);
     listener.shapes_clusters
         || policies.iter().any(|it| it.policy.kind == RawKind::BackendTrafficPolicy && it.shapes_clusters && is_own(it))
 }
@@ -120,7 +132,7 @@ mod tests {
     use gateway_api::config::Config;
     use gateway_resources::{Resources, decode};
 
-    use crate::translate::{Cache, Translation, translate};
+    use crate::translate::{Translation, TranslationCache, translate};
 
     const EDGE: &str = r#"
 apiVersion: gateway.networking.k8s.io/v1
@@ -175,7 +187,7 @@ endpoints: [{addresses: [10.0.0.1]}]
         let decoded = decode::manifests("test.yaml", &format!("{EDGE}{}", more.concat()));
         assert_eq!(decoded.errors, []);
         let resources: Resources = decoded.objects.into_iter().map(|found| found.object).collect();
-        translate(&resources, &Config::default(), &mut Cache::default())
+        translate(&resources, &Config::default(), &mut TranslationCache::default())
     }
 
     /// The clusters that are shared, and for each route of the first listener those it refers to and its own backends.
@@ -200,7 +212,7 @@ endpoints: [{addresses: [10.0.0.1]}]
     }
 
     #[test]
-    fn who_wants_something_else_of_a_backend_has_a_cluster_apart() {
+    fn route_or_listener_with_own_cluster_settings_gets_its_own_cluster() {
         let routes = || vec![route("one", CART), route("two", CART)];
         let with = |policy: String| clusters(&[routes(), vec![policy]].concat()).1;
         let timeout = "timeout: {tcp: {connectTimeout: 1s}}";
@@ -214,7 +226,7 @@ endpoints: [{addresses: [10.0.0.1]}]
     }
 
     #[test]
-    fn what_the_gateway_wants_of_backends_holds_for_shared_clusters() {
+    fn gateway_policy_cluster_settings_apply_to_shared_clusters() {
         let timeout = "timeout: {tcp: {connectTimeout: 1s}, http: {requestTimeout: 2s, connectionIdleTimeout: 3s}}";
         let translation = translated(&[route("one", CART), policy("kind: Gateway, name: edge", timeout)]);
         let cluster = &translation.xds["shop/edge"].backend_clusters[0];
@@ -228,7 +240,7 @@ endpoints: [{addresses: [10.0.0.1]}]
         assert_eq!(cluster.setting.as_ref().unwrap().weight, None);
     }
 
-    const WISHES: &[&str] = &[
+    const POLICY_SETTINGS: &[&str] = &[
         "retry: {}",
         "retry: {}, mergeType: JSONMerge",
         "timeout: {tcp: {connectTimeout: 1s}}, mergeType: JSONMerge",
@@ -241,12 +253,12 @@ endpoints: [{addresses: [10.0.0.1]}]
         /// Whoever makes a shared cluster first, it is what each of its users would have made alone.
         #[test]
         fn the_same_name_means_the_same_settings(
-            users in proptest::collection::vec((0..4, proptest::option::of(proptest::sample::select(WISHES))), 2..5),
+            users in proptest::collection::vec((0..4, proptest::option::of(proptest::sample::select(POLICY_SETTINGS))), 2..5),
             above in proptest::sample::select(&["retry: {}", "circuitBreaker: {maxConnections: 7}"][..]),
         ) {
             let above = policy("kind: Gateway, name: edge", above);
-            let users = users.iter().enumerate().map(|(index, (weight, wish))| {
-                let own = wish.map(|wish| policy(&format!("kind: HTTPRoute, name: r{index}"), wish)).unwrap_or_default();
+            let users = users.iter().enumerate().map(|(index, (weight, setting_yaml))| {
+                let own = setting_yaml.map(|setting_yaml| policy(&format!("kind: HTTPRoute, name: r{index}"), setting_yaml)).unwrap_or_default();
                 route(&format!("r{index}"), &format!("{{name: cart, port: 80, weight: {weight}}}"))
                     + &own.replace("name: p,", &format!("name: p{index},"))
             });

@@ -16,7 +16,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_backends_time_counts_unless_there_are_attempts() {
+    fn backend_request_timeout_is_route_timeout_only_without_retry() {
         let (request, backend) = (Some(Duration::from_secs(10)), Some(Duration::from_secs(2)));
         let mut rule = HttpRouteRule {
             timeouts: Some(HttpRouteTimeouts { request, backend_request: backend }.into()),

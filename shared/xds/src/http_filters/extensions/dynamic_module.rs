@@ -5,7 +5,7 @@ use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
 
 use crate::cluster::external_service::ExternalService;
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::encode::pack;
 use crate::message::pb::core::data_source::Specifier;
@@ -15,17 +15,17 @@ use crate::message::pb::extensions::filters::http::dynamic_modules::v3::DynamicM
 use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::route::Route;
 use crate::message::values::json_text;
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
-pub(crate) const KIND: Kind = Kind {
+pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
     route,
-    fault,
+    validate,
     numbered: true,
-    does: "runs a dynamic module, which may modify the request or respond",
-    ..Kind::new("envoy.filters.http.dynamic_modules", chain)
+    effect: "runs a dynamic module, which may modify the request or respond",
+    ..HttpFilterKind::new("envoy.filters.http.dynamic_modules", chain)
 };
 
-fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let all = kind::first_by_name(chained.routes.iter().flat_map(|route| modules(route)), |one| &one.name);
     // Routes whose module config can't be built are closed.
     Ok(all.into_iter().filter_map(|one| filter(one).ok()).collect())
@@ -38,7 +38,7 @@ fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
 }
 
 /// Checks that the filter config of each of the route's modules can be built.
-fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
+fn validate(source: &HttpRoute, _: &HttpListener) -> Result<(), BuildError> {
     modules(source).iter().try_for_each(|one| filter(one).map(drop))
 }
 
@@ -59,7 +59,7 @@ fn filter_name(source: &DynamicModule) -> String {
     format!("{}/{}", KIND.name, source.name)
 }
 
-fn filter(source: &DynamicModule) -> Result<HttpFilter, Invalid> {
+fn filter(source: &DynamicModule) -> Result<HttpFilter, BuildError> {
     let DynamicModule {
         name: _,
         path,

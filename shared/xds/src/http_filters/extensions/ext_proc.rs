@@ -6,7 +6,7 @@ use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
 
 use crate::cluster::external_service::ExternalService;
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::pb::core::{GrpcService, grpc_service};
 use crate::message::pb::extensions::filters::http::ext_proc::v3::metadata_options::MetadataNamespaces;
@@ -16,20 +16,20 @@ use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::route::Route;
 use crate::message::pb::types::HttpStatus;
 use crate::message::values::{duration, seconds};
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
 /// The timeout of the whole gRPC stream for one request.
 const TIMEOUT_SECONDS: i64 = 10;
 
-pub(crate) const KIND: Kind = Kind {
+pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
     route,
-    fault,
+    validate,
     numbered: true,
-    does: "calls an external processor, which may modify the request or respond",
-    ..Kind::new("envoy.filters.http.ext_proc", chain)
+    effect: "calls an external processor, which may modify the request or respond",
+    ..HttpFilterKind::new("envoy.filters.http.ext_proc", chain)
 };
 
-fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let all = kind::first_by_name(chained.routes.iter().flat_map(|route| processors(route)), |one| &one.name);
     // Routes whose processor config can't be built are closed.
     Ok(all.into_iter().filter_map(|one| filter(one).ok()).collect())
@@ -42,7 +42,7 @@ fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
 }
 
 /// Checks that the filter config of each of the route's processors can be built.
-fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
+fn validate(source: &HttpRoute, _: &HttpListener) -> Result<(), BuildError> {
     processors(source).iter().try_for_each(|one| filter(one).map(drop))
 }
 
@@ -63,7 +63,7 @@ fn filter_name(source: &ExtProc) -> String {
     format!("{}/{}", KIND.name, source.name)
 }
 
-fn filter(source: &ExtProc) -> Result<HttpFilter, Invalid> {
+fn filter(source: &ExtProc) -> Result<HttpFilter, BuildError> {
     let ExtProc {
         name: _,
         destination: _,
@@ -97,8 +97,8 @@ fn filter(source: &ExtProc) -> Result<HttpFilter, Invalid> {
         receiving_namespaces: namespaces(receiving_metadata_namespaces),
         ..MetadataOptions::default()
     };
-    let (request_body, request_trailers) = body(*request_body_processing_mode);
-    let (response_body, response_trailers) = body(*response_body_processing_mode);
+    let (request_body, request_trailers) = body_send_modes(*request_body_processing_mode);
+    let (response_body, response_trailers) = body_send_modes(*response_body_processing_mode);
     let config = ExternalProcessor {
         grpc_service: Some(GrpcService {
             target_specifier: Some(grpc_service::TargetSpecifier::EnvoyGrpc(server)),
@@ -107,8 +107,8 @@ fn filter(source: &ExtProc) -> Result<HttpFilter, Invalid> {
             ..GrpcService::default()
         }),
         processing_mode: Some(ProcessingMode {
-            request_header_mode: sent(*request_header_processing).into(),
-            response_header_mode: sent(*response_header_processing).into(),
+            request_header_mode: header_send_mode(*request_header_processing).into(),
+            response_header_mode: header_send_mode(*response_header_processing).into(),
             request_body_mode: request_body.into(),
             response_body_mode: response_body.into(),
             request_trailer_mode: request_trailers.into(),
@@ -127,12 +127,12 @@ fn filter(source: &ExtProc) -> Result<HttpFilter, Invalid> {
     Ok(kind::disabled(&filter_name(source), &config))
 }
 
-const fn sent(wanted: bool) -> HeaderSendMode {
+const fn header_send_mode(wanted: bool) -> HeaderSendMode {
     if wanted { HeaderSendMode::Send } else { HeaderSendMode::Skip }
 }
 
 /// The send modes of the body and the trailers. Envoy requires trailers to be sent in full-duplex mode.
-const fn body(source: Option<ExtProcBodyProcessingMode>) -> (BodySendMode, HeaderSendMode) {
+const fn body_send_modes(source: Option<ExtProcBodyProcessingMode>) -> (BodySendMode, HeaderSendMode) {
     match source {
         None => (BodySendMode::None, HeaderSendMode::Skip),
         Some(ExtProcBodyProcessingMode::Streamed) => (BodySendMode::Streamed, HeaderSendMode::Skip),

@@ -5,7 +5,7 @@ use gateway_ir::extensions::lua::Lua;
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
 
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::encode::pack;
 use crate::message::newer_fields::pack_with_shared_vm_id;
@@ -16,24 +16,24 @@ use crate::message::pb::extensions::filters::http::lua::v3::{Lua as Filter, LuaP
 use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::route::Route;
 use crate::message::values::json_object;
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
 /// Empty filters are added in blocks, because a listener is drained when their number changes.
-const SLOTS_AT_ONCE: usize = 10;
+const SLOT_BLOCK_SIZE: usize = 10;
 
-pub(crate) const KIND: Kind = Kind {
+pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
     route,
-    fault,
+    validate,
     numbered: true,
-    does: "runs a Lua script, which may modify the request or respond",
-    ..Kind::new("envoy.filters.http.lua", chain)
+    effect: "runs a Lua script, which may modify the request or respond",
+    ..HttpFilterKind::new("envoy.filters.http.lua", chain)
 };
 
-fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let all = || chained.routes.iter().flat_map(|route| scripts(route).iter().enumerate());
     let used = all().filter(|(_, one)| one.shared_vm_id.is_some()).map(|(slot, _)| slot + 1).max().unwrap_or_default();
     let slots =
-        (0..used.next_multiple_of(SLOTS_AT_ONCE)).map(|slot| kind::disabled(&slot_name(slot), &Filter::default()));
+        (0..used.next_multiple_of(SLOT_BLOCK_SIZE)).map(|slot| kind::disabled(&slot_name(slot), &Filter::default()));
     let own = all().map(|(_, one)| one).filter(|one| one.shared_vm_id.is_none());
     Ok(kind::first_by_name(own, |one| &one.name).into_iter().map(filter).chain(slots).collect())
 }
@@ -61,9 +61,9 @@ pub(super) fn filter_names(source: &HttpRoute) -> impl Iterator<Item = String> {
 }
 
 /// Checks that every script has source code.
-fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
+fn validate(source: &HttpRoute, _: &HttpListener) -> Result<(), BuildError> {
     if scripts(source).iter().any(|one| one.code.as_ref().is_none_or(String::is_empty)) {
-        return Err(Invalid::new("envoyExtensions.luas", "a script has no source"));
+        return Err(BuildError::new("envoyExtensions.luas", "a script has no source"));
     }
     Ok(())
 }

@@ -6,7 +6,7 @@ use gateway_ir::extensions::wasm::{HttpWasmCode, Wasm};
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
 
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::encode::pack;
 use crate::message::pb::core::{
@@ -18,24 +18,24 @@ use crate::message::pb::extensions::wasm::v3::{EnvironmentVariables, PluginConfi
 use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::route::Route;
 use crate::message::values::{duration, json_text, uint32};
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
 /// The cluster of the control plane's Wasm module server.
 pub(crate) const CLUSTER: &str = "wasm_cluster";
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 const FETCH_RETRIES: u32 = 10;
-const FIRST_WAIT: Duration = Duration::from_secs(1);
-const LONGEST_WAIT: Duration = Duration::from_secs(30);
+const BASE_BACKOFF: Duration = Duration::from_secs(1);
+const MAX_BACKOFF: Duration = Duration::from_secs(30);
 
-pub(crate) const KIND: Kind = Kind {
+pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
     route,
-    fault,
+    validate,
     numbered: true,
-    does: "runs a Wasm module, which may modify the request or respond",
-    ..Kind::new("envoy.filters.http.wasm", chain)
+    effect: "runs a Wasm module, which may modify the request or respond",
+    ..HttpFilterKind::new("envoy.filters.http.wasm", chain)
 };
 
-fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let all = kind::first_by_name(chained.routes.iter().flat_map(|route| modules(route)), |one| &one.name);
     // Routes whose module has no code are closed.
     Ok(all.into_iter().filter_map(|one| filter(one).ok()).collect())
@@ -48,7 +48,7 @@ fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
 }
 
 /// Checks that every module has a code source.
-fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
+fn validate(source: &HttpRoute, _: &HttpListener) -> Result<(), BuildError> {
     modules(source).iter().try_for_each(|one| filter(one).map(drop))
 }
 
@@ -63,13 +63,13 @@ fn filter_name(source: &Wasm) -> String {
 
 /// Builds the filter. Envoy 1.39 keeps using the VM of a `vm_id` even when the fetched code changes, so
 /// the ID includes the code's hash.
-fn filter(source: &Wasm) -> Result<HttpFilter, Invalid> {
+fn filter(source: &Wasm) -> Result<HttpFilter, BuildError> {
     let Wasm { name, root_id, wasm_name, config, fail_open, http_wasm_code, path, shared_vm_id, host_keys } = source;
     let id = shared_vm_id.as_ref().unwrap_or(name);
     let (vm_id, code) = match (http_wasm_code, path) {
         (Some(code), _) => (format!("{id}~{}", code.sha256), fetched(code)),
         (None, Some(path)) => (id.clone(), file(path)),
-        (None, None) => return Err(Invalid::new("envoyExtensions.wasms", "the Wasm module has no code source")),
+        (None, None) => return Err(BuildError::new("envoyExtensions.wasms", "the Wasm module has no code source")),
     };
     let environment = EnvironmentVariables { host_env_keys: host_keys.clone(), ..EnvironmentVariables::default() };
     let machine = VmConfig {
@@ -111,8 +111,8 @@ fn fetched(source: &HttpWasmCode) -> AsyncDataSource {
             retry_policy: Some(RetryPolicy {
                 num_retries: Some(uint32(FETCH_RETRIES)),
                 retry_back_off: Some(BackoffStrategy {
-                    base_interval: Some(duration(FIRST_WAIT)),
-                    max_interval: Some(duration(LONGEST_WAIT)),
+                    base_interval: Some(duration(BASE_BACKOFF)),
+                    max_interval: Some(duration(MAX_BACKOFF)),
                 }),
                 ..RetryPolicy::default()
             }),

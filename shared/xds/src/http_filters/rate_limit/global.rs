@@ -8,7 +8,7 @@ use gateway_ir::route::http::HttpRoute;
 use gateway_ir::traffic::rate_limit::{GlobalRateLimit, RateLimitCost, RateLimitRule, RateLimitValueMetadata};
 
 use super::{AddressKeys, Condition, alternatives, generic, header_option};
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::encode::pack;
 use crate::message::pb::core::{ApiVersion, GrpcService, grpc_service};
@@ -21,16 +21,19 @@ use crate::message::pb::route::rate_limit::{Action, HitsAddend, Override, r#over
 use crate::message::pb::route::{RateLimit, Route, route};
 use crate::message::pb::wkt;
 use crate::message::values::duration;
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
 const NAME: &str = "envoy.filters.http.ratelimit";
 /// The cluster of the rate limit service.
 pub const CLUSTER: &str = "ratelimit_cluster";
 
-pub(crate) const KIND: Kind =
-    Kind { route, does: "queries the rate limit service, and returns 429 over the limit", ..Kind::new(NAME, chain) };
+pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
+    route,
+    effect: "queries the rate limit service, and returns 429 over the limit",
+    ..HttpFilterKind::new(NAME, chain)
+};
 
-fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let mut limits = chained.routes.iter().filter_map(|route| limit(route)).peekable();
     if limits.peek().is_none() {
         return Ok(Vec::new());
@@ -46,9 +49,9 @@ fn route(route: &mut Route, source: &HttpRoute, listener: &HttpListener) {
     let (Some(limit), Some(route::Action::Route(_))) = (limit(source), &route.action) else { return };
     let own = listener.core.name.as_str();
     let mut by_domain: BTreeMap<String, Vec<RateLimit>> = BTreeMap::new();
-    for counted in counted(limit, own, &source.name) {
-        let limits = rate_limits(&counted);
-        by_domain.entry(counted.domain).or_default().extend(limits);
+    for rule_descriptor in rule_descriptors(limit, own, &source.name) {
+        let limits = rate_limits(&rule_descriptor);
+        by_domain.entry(rule_descriptor.domain).or_default().extend(limits);
     }
     for (domain, rate_limits) in by_domain {
         let name = filter_name(&domain, own);
@@ -63,7 +66,7 @@ pub(crate) fn limit(source: &HttpRoute) -> Option<&GlobalRateLimit> {
 }
 
 /// A descriptor entry: key and value. The value is `None` if each distinct value is counted separately.
-pub(crate) type Name = (String, Option<String>);
+pub(crate) type DescriptorEntry = (String, Option<String>);
 
 /// One rule, from which both the proxy's actions and the rate limit service's descriptors are built.
 pub(crate) struct RuleDescriptor<'r> {
@@ -80,7 +83,7 @@ pub(crate) struct RuleDescriptor<'r> {
 
 impl RuleDescriptor<'_> {
     /// The rule's descriptor entries, outermost first.
-    pub(crate) fn names(&self) -> Vec<Name> {
+    pub(crate) fn entries(&self) -> Vec<DescriptorEntry> {
         let owner = (self.owner.to_owned(), Some(self.owner.to_owned()));
         let conditions = self.alternatives.first().into_iter().flatten();
         let names = conditions.map(|Condition { key, value, action: _ }| (key.clone(), value.clone()));
@@ -89,19 +92,23 @@ impl RuleDescriptor<'_> {
 }
 
 /// The rules of a route on `listener`.
-pub(crate) fn counted<'r>(limit: &'r GlobalRateLimit, listener: &str, route: &'r str) -> Vec<RuleDescriptor<'r>> {
+pub(crate) fn rule_descriptors<'r>(
+    limit: &'r GlobalRateLimit,
+    listener: &str,
+    route: &'r str,
+) -> Vec<RuleDescriptor<'r>> {
     let GlobalRateLimit { rules } = limit;
     let mut all: Vec<RuleDescriptor<'r>> = Vec::new();
     for (index, rule) in rules.iter().enumerate() {
-        let place = place_in_domain(rules, index);
-        let counted = |address: &AddressKeys| RuleDescriptor {
+        let place = index_in_domain(rules, index);
+        let rule_descriptor = |address: &AddressKeys| RuleDescriptor {
             rule,
             domain: domain(rule, listener),
             owner: if is_shared(rule) { &rule.name } else { route },
             alternatives: if rule.has_matches() {
                 alternatives(rule, place, address)
             } else {
-                vec![vec![all_of(place)]]
+                vec![vec![match_all(place)]]
             },
         };
         let common = AddressKeys { range: "masked_remote_address".to_owned(), single: "remote_address".to_owned() };
@@ -109,16 +116,16 @@ pub(crate) fn counted<'r>(limit: &'r GlobalRateLimit, listener: &str, route: &'r
             range: format!("rule-{place}-masked-remote-address"),
             single: format!("rule-{place}-remote-address"),
         };
-        let first = counted(&common);
+        let first = rule_descriptor(&common);
         // Rules that match only on the same addresses would share a counter, so later ones get their own keys.
-        let is_taken = all.iter().any(|there| there.domain == first.domain && there.names() == first.names());
-        all.push(if is_taken { counted(&own) } else { first });
+        let is_taken = all.iter().any(|there| there.domain == first.domain && there.entries() == first.entries());
+        all.push(if is_taken { rule_descriptor(&own) } else { first });
     }
     all
 }
 
 /// A condition that matches every request.
-fn all_of(place: usize) -> Condition {
+fn match_all(place: usize) -> Condition {
     let key = format!("rule-{place}-match--1");
     Condition { value: Some(key.clone()), action: generic(&key), key }
 }
@@ -136,7 +143,7 @@ fn domain(rule: &RateLimitRule, listener: &str) -> String {
 }
 
 /// A rule's index within its domain. Shared and unshared rules are numbered separately.
-fn place_in_domain(rules: &[RateLimitRule], index: usize) -> usize {
+fn index_in_domain(rules: &[RateLimitRule], index: usize) -> usize {
     let shared = rules.get(index).is_some_and(is_shared);
     rules.iter().take(index).filter(|rule| is_shared(rule) == shared).count()
 }
@@ -177,8 +184,8 @@ fn filter(domain: &str, source: &HcmSource<'_>, listener: &HttpListener) -> Http
 }
 
 /// Envoy's rate limit actions for one rule: for the request, and for the response cost when the stream is done.
-fn rate_limits(counted: &RuleDescriptor<'_>) -> Vec<RateLimit> {
-    let RuleDescriptor { rule, domain: _, owner, alternatives } = counted;
+fn rate_limits(rule_descriptor: &RuleDescriptor<'_>) -> Vec<RateLimit> {
+    let RuleDescriptor { rule, domain: _, owner, alternatives } = rule_descriptor;
     let mut limits = Vec::new();
     for conditions in alternatives {
         let actions =
@@ -225,15 +232,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shared_rules_are_counted_in_the_domain_of_their_policy_and_numbered_there() {
+    fn shared_rate_limit_rules_get_their_policys_domain_and_own_numbering() {
         let rule = |shared, name: &str| RateLimitRule {
             shared: Some(shared),
             name: name.to_owned(),
             ..RateLimitRule::default()
         };
         let rules = [rule(false, "a/p/rule/0"), rule(true, "a/p/rule/1"), rule(false, "a/p/rule/2")];
-        let told: Vec<_> =
-            (0..).zip(&rules).map(|(index, rule)| (domain(rule, "web"), place_in_domain(&rules, index))).collect();
-        assert_eq!(told, [("web".to_owned(), 0), ("a/p".to_owned(), 0), ("web".to_owned(), 1)]);
+        let domains: Vec<_> =
+            (0..).zip(&rules).map(|(index, rule)| (domain(rule, "web"), index_in_domain(&rules, index))).collect();
+        assert_eq!(domains, [("web".to_owned(), 0), ("a/p".to_owned(), 0), ("web".to_owned(), 1)]);
     }
 }

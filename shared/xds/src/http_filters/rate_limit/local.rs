@@ -6,7 +6,7 @@ use gateway_ir::route::http::HttpRoute;
 use gateway_ir::traffic::rate_limit::{LocalRateLimit, RateLimitValue};
 
 use super::{AddressKeys, Condition, alternatives, header_option};
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::encode::pack;
 use crate::message::pb::core::RuntimeFractionalPercent;
@@ -18,16 +18,16 @@ use crate::message::pb::route::rate_limit::Action;
 use crate::message::pb::route::{RateLimit, Route, route};
 use crate::message::pb::types::TokenBucket;
 use crate::message::values::{boolean, hundredths, seconds, uint32};
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
 const NAME: &str = "envoy.filters.http.local_ratelimit";
 const STAT_PREFIX: &str = "http_local_rate_limiter";
 /// How many distinct values are tracked at once, across all rules that count them separately.
 const DISTINCT_VALUES: u32 = 10_000;
 
-pub(crate) const KIND: Kind = Kind { route, fault, ..Kind::new(NAME, chain) };
+pub(crate) const KIND: HttpFilterKind = HttpFilterKind { route, validate, ..HttpFilterKind::new(NAME, chain) };
 
-fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let config = || EnvoyLocalRateLimit {
         stat_prefix: STAT_PREFIX.to_owned(),
         max_dynamic_descriptors: Some(uint32(DISTINCT_VALUES)),
@@ -45,11 +45,11 @@ fn route(route: &mut Route, source: &HttpRoute, listener: &HttpListener) {
 }
 
 /// Checks for a limit that would make Envoy reject the whole route configuration.
-fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
+fn validate(source: &HttpRoute, _: &HttpListener) -> Result<(), BuildError> {
     let Some(limit) = limit(source) else { return Ok(()) };
     let mut limits = std::iter::once(&limit.default).chain(limit.rules.iter().map(|rule| &rule.limit));
     if limits.any(|limit| limit.requests == 0 || limit.seconds().is_none()) {
-        return Err(Invalid::new(
+        return Err(BuildError::new(
             "traffic.rateLimit.local",
             "the rate limit is invalid: set a unit and at least 1 request",
         ));

@@ -62,28 +62,28 @@ fn alternatives(rule: &RateLimitRule, index: usize, address: &AddressKeys) -> Ve
         let mut all: Vec<Condition> = header_matches
             .iter()
             .enumerate()
-            .map(|(place, header)| of_header(match_key(index, place), &header.name, header))
+            .map(|(place, header)| header_condition(match_key(index, place), &header.name, header))
             .collect();
-        all.extend(method.map(|method| of_header(format!("rule-{index}-method"), ":method", method)));
-        all.extend(path_match.as_ref().map(|path| of_header(format!("rule-{index}-path"), ":path", path)));
+        all.extend(method.map(|method| header_condition(format!("rule-{index}-method"), ":method", method)));
+        all.extend(path_match.as_ref().map(|path| header_condition(format!("rule-{index}-path"), ":path", path)));
         for (place, path) in more_path_matches.iter().enumerate() {
-            all.push(of_header(format!("rule-{index}-path-{place}"), ":path", path));
+            all.push(header_condition(format!("rule-{index}-path-{place}"), ":path", path));
         }
         for (place, range) in more_cidr_matches.iter().enumerate() {
             let key = |name: &str| format!("rule-{index}-{name}-{place}");
-            all.extend(of_address(
+            all.extend(address_conditions(
                 range,
                 &AddressKeys { range: key("masked-remote-address"), single: key("remote-address") },
             ));
         }
         if let Some(range) = cidr_match {
-            all.extend(of_address(range, address));
+            all.extend(address_conditions(range, address));
         }
         let after_headers = header_matches.len()..;
         all.extend(
             after_headers
                 .zip(query_param_matches)
-                .map(|(place, parameter)| of_query_parameter(match_key(index, place), parameter)),
+                .map(|(place, parameter)| query_parameter_condition(match_key(index, place), parameter)),
         );
         all
     };
@@ -97,7 +97,7 @@ fn match_key(rule: usize, place: usize) -> String {
     format!("rule-{rule}-match-{place}")
 }
 
-fn of_header(key: String, header: &str, source: &StringMatch) -> Condition {
+fn header_condition(key: String, header: &str, source: &StringMatch) -> Condition {
     if source.distinct {
         let action = ActionSpecifier::RequestHeaders(RequestHeaders {
             header_name: header.to_owned(),
@@ -120,7 +120,7 @@ fn of_header(key: String, header: &str, source: &StringMatch) -> Condition {
     Condition { value: Some(key.clone()), key, action }
 }
 
-fn of_query_parameter(key: String, source: &QueryParamMatch) -> Condition {
+fn query_parameter_condition(key: String, source: &QueryParamMatch) -> Condition {
     let QueryParamMatch { string_match: source } = source;
     if source.distinct {
         let action = ActionSpecifier::QueryParameters(QueryParameters {
@@ -144,7 +144,7 @@ fn of_query_parameter(key: String, source: &QueryParamMatch) -> Condition {
 }
 
 /// One descriptor entry for the range, followed by one for the client's address if addresses are counted separately.
-fn of_address(source: &CidrMatch, keys: &AddressKeys) -> Vec<Condition> {
+fn address_conditions(source: &CidrMatch, keys: &AddressKeys) -> Vec<Condition> {
     let CidrMatch { cidr, mask_len, is_ipv6: _, distinct, invert } = source;
     let matcher = AddressMatcher {
         ranges: vec![CidrRange {

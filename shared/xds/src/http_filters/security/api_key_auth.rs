@@ -4,7 +4,7 @@ use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::security::api_key_auth::{ApiKeyAuth, ApiKeyCredential, ExtractFrom};
 
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::encode::pack;
 use crate::message::pb::extensions::filters::http::api_key_auth::v3::{
@@ -12,13 +12,13 @@ use crate::message::pb::extensions::filters::http::api_key_auth::v3::{
 };
 use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::route::Route;
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
 const NAME: &str = "envoy.filters.http.api_key_auth";
 
-pub(crate) const KIND: Kind = Kind { route, ..Kind::new(NAME, chain) };
+pub(crate) const KIND: HttpFilterKind = HttpFilterKind { route, ..HttpFilterKind::new(NAME, chain) };
 
-fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     // Envoy takes from here whatever a route leaves unset, so no route's settings may be here.
     let wanted = chained.routes.iter().any(|route| keys(route).is_some());
     Ok(wanted.then(|| kind::disabled(NAME, &Filter::default())).into_iter().collect())

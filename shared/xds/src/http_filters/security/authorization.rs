@@ -11,7 +11,7 @@ use gateway_ir::traffic::rate_limit::CidrMatch;
 use gateway_ir::values::RegularExpression;
 use gateway_ir::values::regular_expression::of_path;
 
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::http_filters::security::{geo_ip, jwt};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::encode::pack;
@@ -30,22 +30,22 @@ use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::matcher::{ListMatcher, ValueMatcher, list_matcher, value_matcher};
 use crate::message::pb::rbac::{Action, rbac};
 use crate::message::pb::route::Route;
-use crate::message::predicate::{all, any, cel_holds, extension, header_is, header_matches, not, single};
+use crate::message::predicate::{all, any, cel_predicate, extension, header_is, header_matches, not, single};
 use crate::message::string_match::exact;
 use crate::message::values::uint32;
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
 const NAME: &str = "envoy.filters.http.rbac";
 
-pub(crate) const KIND: Kind = Kind { route, fault, ..Kind::new(NAME, chain) };
+pub(crate) const KIND: HttpFilterKind = HttpFilterKind { route, validate, ..HttpFilterKind::new(NAME, chain) };
 
-fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let wanted = chained.routes.iter().any(|route| rules(route).is_some());
     Ok(wanted.then(|| kind::filter(NAME, &Rbac::default())).into_iter().collect())
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
-    if let Some(Ok(matcher)) = rules(source).map(rules_of_requests) {
+    if let Some(Ok(matcher)) = rules(source).map(http_rbac_matcher) {
         let config = RbacPerRoute { rbac: Some(Rbac { matcher: Some(matcher), ..Rbac::default() }) };
         route.typed_per_filter_config.insert(NAME.to_owned(), pack(&config));
     }
@@ -54,16 +54,16 @@ fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
 const BEFORE_LOGIN_NAME: &str = "envoy.filters.http.pre_auth_rbac";
 
 /// The check of client addresses before an OIDC login.
-pub(crate) const BEFORE_LOGIN: Kind =
-    Kind { route: route_before_login, ..Kind::new(BEFORE_LOGIN_NAME, chain_before_login) };
+pub(crate) const BEFORE_LOGIN: HttpFilterKind =
+    HttpFilterKind { route: route_before_login, ..HttpFilterKind::new(BEFORE_LOGIN_NAME, chain_before_login) };
 
-fn chain_before_login(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn chain_before_login(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let wanted = chained.routes.iter().any(|route| rules_before_login(route).is_some());
     Ok(wanted.then(|| kind::filter(BEFORE_LOGIN_NAME, &Rbac::default())).into_iter().collect())
 }
 
 fn route_before_login(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
-    if let Some(Ok(matcher)) = rules_before_login(source).as_ref().map(rules_of_requests) {
+    if let Some(Ok(matcher)) = rules_before_login(source).as_ref().map(http_rbac_matcher) {
         let config = RbacPerRoute { rbac: Some(Rbac { matcher: Some(matcher), ..Rbac::default() }) };
         route.typed_per_filter_config.insert(BEFORE_LOGIN_NAME.to_owned(), pack(&config));
     }
@@ -74,20 +74,20 @@ fn rules_before_login(source: &HttpRoute) -> Option<Authorization> {
 }
 
 /// Checks that the route's rules can be enforced.
-fn fault(source: &HttpRoute, listener: &HttpListener) -> Result<(), Invalid> {
+fn validate(source: &HttpRoute, listener: &HttpListener) -> Result<(), BuildError> {
     let Some(rules) = rules(source) else { return Ok(()) };
-    if rules.uses_client_ip_geo_locations() && !geo_ip::is_known(listener) {
+    if rules.uses_client_ip_geo_locations() && !geo_ip::has_database(listener) {
         let message = "its rules use geolocation, but the listener has no GeoIP database";
-        return Err(Invalid::new("security.authorization", message));
+        return Err(BuildError::new("security.authorization", message));
     }
-    rules_of_requests(rules).map(drop)
+    http_rbac_matcher(rules).map(drop)
 }
 
 fn rules(source: &HttpRoute) -> Option<&Authorization> {
     source.security.as_ref()?.authorization.as_deref()
 }
 
-fn rules_of_requests(source: &Authorization) -> Result<Matcher, Invalid> {
+fn http_rbac_matcher(source: &Authorization) -> Result<Matcher, BuildError> {
     first_match(source, |rule| {
         let AuthorizationRule { name: _, action: _, operation, principal, cel } = rule;
         let Principal { client_cidrs, jwt, headers, client_ip_geo_locations } = principal;
@@ -99,7 +99,7 @@ fn rules_of_requests(source: &Authorization) -> Result<Matcher, Invalid> {
         all.extend(address_in(client_cidrs)?);
         all.extend(any(client_ip_geo_locations.iter().filter_map(geo_ip::predicate).collect()));
         all.extend(cel.as_deref().map(expression_holds).transpose()?);
-        all.extend(jwt.iter().flat_map(token_has));
+        all.extend(jwt.iter().flat_map(jwt_predicates));
         all.extend(headers.iter().filter_map(|AuthorizationHeaderMatch { name, values }| {
             any(values.iter().map(|value| header_is(name, value, false)).collect())
         }));
@@ -108,16 +108,16 @@ fn rules_of_requests(source: &Authorization) -> Result<Matcher, Invalid> {
 }
 
 /// The rules of a TCP route.
-pub(crate) fn rules_of_connections(source: &Authorization) -> Result<Matcher, Invalid> {
-    first_match(&for_addresses(source), |rule| address_in(&rule.principal.client_cidrs))
+pub(crate) fn tcp_rbac_matcher(source: &Authorization) -> Result<Matcher, BuildError> {
+    first_match(&address_only_rules(source), |rule| address_in(&rule.principal.client_cidrs))
 }
 
 /// The clients that a UDP route serves: those that match one of the predicates, of which there is at least one. UDP has
 /// no RBAC filter, so each Allow rule becomes a predicate that excludes the Deny rules before it.
-pub(crate) fn allowed_udp_clients(source: &Authorization) -> Result<Vec<Predicate>, Invalid> {
+pub(crate) fn allowed_udp_clients(source: &Authorization) -> Result<Vec<Predicate>, BuildError> {
     /// Deny ranges are repeated for each later Allow rule, so their number needs a limit.
-    const MOST_REPEATED: usize = 100_000;
-    let Authorization { rules, default_action } = for_addresses(source);
+    const MAX_REPEATED_RANGES: usize = 100_000;
+    let Authorization { rules, default_action } = address_only_rules(source);
     let everyone: Vec<CidrMatch> = ["0.0.0.0/0", "::/0"].into_iter().filter_map(CidrMatch::of).collect();
     let rules = rules.iter().map(|rule| (rule.action, &rule.principal.client_cidrs));
     let (mut allowed, mut denied, mut repeated) = (Vec::new(), Vec::new(), 0_usize);
@@ -128,9 +128,9 @@ pub(crate) fn allowed_udp_clients(source: &Authorization) -> Result<Vec<Predicat
             continue;
         }
         repeated = repeated.saturating_add(denied.len());
-        if repeated > MOST_REPEATED {
+        if repeated > MAX_REPEATED_RANGES {
             let message = "too many Allow rules follow Deny rules for a UDP route; combine their clientCIDRs";
-            return Err(Invalid::new("security.authorization", message));
+            return Err(BuildError::new("security.authorization", message));
         }
         allowed.extend(all(address_in(ranges)?.into_iter().chain(address_in(&denied)?.map(not)).collect()));
     }
@@ -142,22 +142,23 @@ pub(crate) fn allowed_udp_clients(source: &Authorization) -> Result<Vec<Predicat
 
 /// The rules to apply where only the client's address is known. Allow rules with other conditions are dropped; the
 /// other conditions of Deny rules are to be ignored.
-fn for_addresses(source: &Authorization) -> Authorization {
-    let asks_more = |AuthorizationRule { name: _, action: _, operation, principal, cel }: &AuthorizationRule| {
-        let Principal { client_cidrs: _, jwt, headers, client_ip_geo_locations } = principal;
-        let of_client = jwt.is_some() || !headers.is_empty() || !client_ip_geo_locations.is_empty();
-        of_client || operation.is_some() || cel.is_some()
-    };
-    let counts = |rule: &&AuthorizationRule| rule.action == AuthorizationAction::Deny || !asks_more(rule);
-    let rules = source.rules.iter().filter(counts).cloned().collect();
+fn address_only_rules(source: &Authorization) -> Authorization {
+    let has_other_conditions =
+        |AuthorizationRule { name: _, action: _, operation, principal, cel }: &AuthorizationRule| {
+            let Principal { client_cidrs: _, jwt, headers, client_ip_geo_locations } = principal;
+            let of_client = jwt.is_some() || !headers.is_empty() || !client_ip_geo_locations.is_empty();
+            of_client || operation.is_some() || cel.is_some()
+        };
+    let applies = |rule: &&AuthorizationRule| rule.action == AuthorizationAction::Deny || !has_other_conditions(rule);
+    let rules = source.rules.iter().filter(applies).cloned().collect();
     Authorization { rules, default_action: source.default_action }
 }
 
 /// The first matching rule wins. A rule without conditions always matches, and ends the list.
 fn first_match(
     source: &Authorization,
-    holds: impl Fn(&AuthorizationRule) -> Result<Option<Predicate>, Invalid>,
-) -> Result<Matcher, Invalid> {
+    holds: impl Fn(&AuthorizationRule) -> Result<Option<Predicate>, BuildError>,
+) -> Result<Matcher, BuildError> {
     let mut matchers = Vec::with_capacity(source.rules.len());
     let mut otherwise = action("default", source.default_action);
     for rule in &source.rules {
@@ -187,7 +188,7 @@ fn action(name: &str, source: AuthorizationAction) -> matcher::OnMatch {
 }
 
 /// Matches the `:path` header, which may include a query string.
-fn path_is(source: &PathMatch) -> Result<Predicate, Invalid> {
+fn path_is(source: &PathMatch) -> Result<Predicate, BuildError> {
     let PathMatch { r#type, value, invert } = source;
     let regex = |regex: String| {
         MatchPattern::SafeRegex(RegexMatcher {
@@ -200,11 +201,14 @@ fn path_is(source: &PathMatch) -> Result<Predicate, Invalid> {
         None | Some(PathMatchType::PathPrefix) => regex(of_path(value, true)),
         Some(PathMatchType::Exact) => regex(of_path(value, false)),
         Some(PathMatchType::RegularExpression) => {
-            let fault = |fault| Invalid::new("security.authorization", format!("path {value:?}: {fault}"));
+            let fault = |fault| BuildError::new("security.authorization", format!("path {value:?}: {fault}"));
             regex(RegularExpression::new(value.as_str()).map_err(fault)?.as_str().to_owned())
         }
         Some(PathMatchType::Other(kind)) => {
-            return Err(Invalid::new("security.authorization", format!("{kind:?} is not a supported path match type")));
+            return Err(BuildError::new(
+                "security.authorization",
+                format!("{kind:?} is not a supported path match type"),
+            ));
         }
     };
     let predicate = header_matches(":path", StringMatcher { match_pattern: Some(pattern), ..StringMatcher::default() });
@@ -216,14 +220,14 @@ fn path_is(source: &PathMatch) -> Result<Predicate, Invalid> {
 }
 
 /// Matches a client address in one of the ranges; `None` if there are no ranges.
-fn address_in(ranges: &[CidrMatch]) -> Result<Option<Predicate>, Invalid> {
+fn address_in(ranges: &[CidrMatch]) -> Result<Option<Predicate>, BuildError> {
     if ranges.is_empty() {
         return Ok(None);
     }
     let range = |range: &CidrMatch| {
-        let network = range
-            .network()
-            .ok_or_else(|| Invalid::new("security.authorization", format!("{:?} is not a valid CIDR", range.cidr)))?;
+        let network = range.network().ok_or_else(|| {
+            BuildError::new("security.authorization", format!("{:?} is not a valid CIDR", range.cidr))
+        })?;
         Ok(CidrRange { address_prefix: network.to_string(), prefix_len: Some(uint32(range.mask_len)) })
     };
     let ranges = ranges.iter().map(range).collect::<Result<_, _>>()?;
@@ -232,22 +236,25 @@ fn address_in(ranges: &[CidrMatch]) -> Result<Option<Predicate>, Invalid> {
     Ok(Some(single("client_ip", pack(&SourceIpInput {}), matcher)))
 }
 
-fn expression_holds(expression: &str) -> Result<Predicate, Invalid> {
-    cel_holds(expression)
-        .map_err(|fault| Invalid::new("security.authorization", format!("CEL expression {expression:?}: {fault}")))
+fn expression_holds(expression: &str) -> Result<Predicate, BuildError> {
+    cel_predicate(expression)
+        .map_err(|fault| BuildError::new("security.authorization", format!("CEL expression {expression:?}: {fault}")))
 }
 
 /// Predicates for a JWT: all scopes (in the `scope` or `scp` claim), and one of the values of each claim.
-fn token_has(source: &JwtPrincipal) -> Vec<Predicate> {
+fn jwt_predicates(source: &JwtPrincipal) -> Vec<Predicate> {
     let JwtPrincipal { provider, claims, scopes } = source;
     let scopes = scopes.iter().filter_map(|scope| {
-        let under = |name| claim("scope", &[provider, name], listed(scope));
+        let under = |name| claim("scope", &[provider, name], list_contains(scope));
         any(vec![under("scope"), under("scp")])
     });
     let claims = claims.iter().filter_map(|JwtClaim { name, value_type, values }| {
         let path: Vec<&str> = std::iter::once(provider.as_str()).chain(name.split('.')).collect();
         let is_list = *value_type == Some(JwtClaimValueType::StringArray);
-        any(values.iter().map(|value| claim("claim", &path, if is_list { listed(value) } else { is(value) })).collect())
+        any(values
+            .iter()
+            .map(|value| claim("claim", &path, if is_list { list_contains(value) } else { equals_value(value) }))
+            .collect())
     });
     scopes.chain(claims).collect()
 }
@@ -260,12 +267,12 @@ fn claim(name: &str, path: &[&str], value: ValueMatcher) -> Predicate {
     single(name, pack(&input), single_predicate::Matcher::CustomMatch(matcher))
 }
 
-fn is(value: &str) -> ValueMatcher {
+fn equals_value(value: &str) -> ValueMatcher {
     ValueMatcher { match_pattern: Some(value_matcher::MatchPattern::StringMatch(exact(value))) }
 }
 
-fn listed(value: &str) -> ValueMatcher {
-    let list = ListMatcher { match_pattern: Some(list_matcher::MatchPattern::OneOf(Box::new(is(value)))) };
+fn list_contains(value: &str) -> ValueMatcher {
+    let list = ListMatcher { match_pattern: Some(list_matcher::MatchPattern::OneOf(Box::new(equals_value(value)))) };
     ValueMatcher { match_pattern: Some(value_matcher::MatchPattern::ListMatch(Box::new(list))) }
 }
 
@@ -274,7 +281,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn udp_rules_that_would_grow_too_large_are_refused() {
+    fn udp_authorization_with_too_many_repeated_ranges_is_rejected() {
         let rules = |pairs: usize| {
             let principal =
                 Principal { client_cidrs: CidrMatch::of("10.0.0.0/8").into_iter().collect(), ..Principal::default() };
@@ -295,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn what_isnt_known_of_a_connection_lets_nobody_in() {
+    fn tcp_authorization_with_http_only_conditions_denies_all_clients() {
         let rule = |action| AuthorizationRule {
             name: "r".to_owned(),
             action,
@@ -304,7 +311,7 @@ mod tests {
             cel: Some("true".to_owned()),
         };
         let outcome = |action, default_action| {
-            let made = rules_of_connections(&Authorization { rules: vec![rule(action)], default_action }).unwrap();
+            let made = tcp_rbac_matcher(&Authorization { rules: vec![rule(action)], default_action }).unwrap();
             let Some(matcher::on_match::OnMatch::Action(action)) = made.on_no_match.unwrap().on_match else {
                 return None;
             };

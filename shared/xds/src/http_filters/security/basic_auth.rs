@@ -4,18 +4,19 @@ use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::security::basic_auth::BasicAuth;
 
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::encode::pack;
 use crate::message::pb::extensions::filters::http::basic_auth::v3::{BasicAuth as Filter, BasicAuthPerRoute};
 use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::route::Route;
 use crate::message::values::inline_bytes;
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
-pub(crate) const KIND: Kind = Kind { route, ..Kind::new("envoy.filters.http.basic_auth", chain) };
+pub(crate) const KIND: HttpFilterKind =
+    HttpFilterKind { route, ..HttpFilterKind::new("envoy.filters.http.basic_auth", chain) };
 
-fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let lists = kind::first_by_name(chained.routes.iter().filter_map(|route| users(route)), |auth| &auth.name);
     Ok(lists.into_iter().map(filter).collect())
 }

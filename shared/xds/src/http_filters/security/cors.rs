@@ -4,7 +4,7 @@ use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::security::cors::Cors;
 
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::encode::pack;
 use crate::message::pb::extensions::filters::http::cors::v3::{Cors as Filter, CorsPolicy};
@@ -12,13 +12,13 @@ use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::route::Route;
 use crate::message::string_match::string_matcher;
 use crate::message::values::boolean;
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
 const NAME: &str = "envoy.filters.http.cors";
 
-pub(crate) const KIND: Kind = Kind { route, ..Kind::new(NAME, chain) };
+pub(crate) const KIND: HttpFilterKind = HttpFilterKind { route, ..HttpFilterKind::new(NAME, chain) };
 
-fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let wanted = chained.routes.iter().any(|route| rules(route).is_some());
     Ok(wanted.then(|| kind::filter(NAME, &Filter {})).into_iter().collect())
 }
@@ -58,13 +58,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_star_among_others_stands_alone() {
+    fn cors_method_list_with_a_wildcard_becomes_the_wildcard() {
         let rules = Cors { allow_methods: vec!["GET".to_owned(), "*".to_owned()], ..Cors::default() };
         assert_eq!(policy(&rules).allow_methods, "*");
     }
 
     #[test]
-    fn the_routes_own_rules_win_over_its_policy() {
+    fn route_cors_filter_takes_precedence_over_security_policy() {
         let with = |age| Cors { max_age: Some(gateway_api::duration::Duration::from_secs(age)), ..Cors::default() };
         let security = gateway_ir::security::SecurityFeatures {
             cors: Some(Box::new(with(1))),

@@ -5,20 +5,21 @@ use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::credential_injection::CredentialInjection;
 use gateway_ir::route::http::HttpRoute;
 
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::pb::extensions::filters::http::credential_injector::v3::CredentialInjector;
 use crate::message::pb::extensions::http::injected_credentials::generic::v3::Generic;
 use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::route::Route;
 use crate::message::values::extension;
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 use crate::tls::sds::secret_reference;
 use crate::tls::secrets::credential_name;
 
-pub(crate) const KIND: Kind = Kind { route, ..Kind::new("envoy.filters.http.credential_injector", chain) };
+pub(crate) const KIND: HttpFilterKind =
+    HttpFilterKind { route, ..HttpFilterKind::new("envoy.filters.http.credential_injector", chain) };
 
-fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     Ok(chained.routes.iter().filter_map(|route| route.credential_injection.as_deref()).map(filter).collect())
 }
 

@@ -5,7 +5,7 @@ use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::security::csrf::Csrf;
 
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::encode::pack;
 use crate::message::pb::core::RuntimeFractionalPercent;
@@ -15,14 +15,17 @@ use crate::message::pb::route::Route;
 use crate::message::pb::types::FractionalPercent;
 use crate::message::string_match::string_matcher;
 use crate::message::values::{fraction, hundredths};
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
 const NAME: &str = "envoy.filters.http.csrf";
 
-pub(crate) const KIND: Kind =
-    Kind { route, does: "returns 403 for a mutating cross-origin request", ..Kind::new(NAME, chain) };
+pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
+    route,
+    effect: "returns 403 for a mutating cross-origin request",
+    ..HttpFilterKind::new(NAME, chain)
+};
 
-fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let wanted = chained.routes.iter().any(|route| rules(route).is_some());
     let config = || CsrfPolicy { filter_enabled: share(hundredths(0)), ..CsrfPolicy::default() };
     Ok(wanted.then(|| kind::filter(NAME, &config())).into_iter().collect())
@@ -43,13 +46,13 @@ fn rules(source: &HttpRoute) -> Option<&Csrf> {
 fn policy(source: &Csrf) -> CsrfPolicy {
     let Csrf { shadow_fraction, additional_origins } = source;
     CsrfPolicy {
-        filter_enabled: share(shadow_fraction.as_ref().map_or(hundredths(100), |shadow| fraction(&rest(shadow)))),
+        filter_enabled: share(shadow_fraction.as_ref().map_or(hundredths(100), |shadow| fraction(&complement(shadow)))),
         shadow_enabled: shadow_fraction.as_ref().and_then(|_| share(hundredths(100))),
         additional_origins: additional_origins.iter().map(string_matcher).collect(),
     }
 }
 
-fn rest(of: &Fraction) -> Fraction {
+fn complement(of: &Fraction) -> Fraction {
     let denominator = of.denominator.unwrap_or(100);
     Fraction { numerator: denominator.saturating_sub(of.numerator).max(0), denominator: Some(denominator) }
 }
@@ -63,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_only_counted_is_not_enforced() {
+    fn csrf_shadow_fraction_is_subtracted_from_the_enforced_share() {
         let enforced = |shadow_fraction| {
             let made = policy(&Csrf { shadow_fraction, ..Csrf::default() });
             made.filter_enabled.and_then(|enabled| enabled.default_value).map(|value| value.numerator)

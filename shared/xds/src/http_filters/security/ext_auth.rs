@@ -7,7 +7,7 @@ use gateway_ir::security::ext_auth::{
 };
 
 use crate::cluster::external_service::{ExternalService, TIMEOUT};
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::encode::pack;
 use crate::message::metadata::NAMESPACE;
@@ -22,28 +22,29 @@ use crate::message::pb::route::Route;
 use crate::message::pb::types::{HttpStatus, StatusCode};
 use crate::message::string_match::exact;
 use crate::message::values::duration;
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
-pub(crate) const KIND: Kind = Kind {
+pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
     route,
-    fault,
-    does: "calls an external authorization service, which may deny the request",
-    ..Kind::new("envoy.filters.http.ext_authz", chain)
+    validate,
+    effect: "calls an external authorization service, which may deny the request",
+    ..HttpFilterKind::new("envoy.filters.http.ext_authz", chain)
 };
 
-fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
-    let services = kind::first_by_name(chained.routes.iter().filter_map(|route| decider(route)), |auth| &auth.name);
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
+    let services =
+        kind::first_by_name(chained.routes.iter().filter_map(|route| ext_auth_settings(route)), |auth| &auth.name);
     // Routes whose filter config can't be built are closed.
     Ok(services.into_iter().filter_map(|auth| filter(auth).ok()).collect())
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
-    if let Some(auth) = decider(source) {
-        let told = |ContextExtention { name, value }: &ContextExtention| {
+    if let Some(auth) = ext_auth_settings(source) {
+        let entry = |ContextExtention { name, value }: &ContextExtention| {
             (name.clone(), String::from_utf8_lossy(value.as_slice()).into_owned())
         };
         let settings = CheckSettings {
-            context_extensions: auth.context_extensions.iter().map(told).collect(),
+            context_extensions: auth.context_extensions.iter().map(entry).collect(),
             ..CheckSettings::default()
         };
         let config = ExtAuthzPerRoute { r#override: Some(Override::CheckSettings(settings)) };
@@ -52,8 +53,8 @@ fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
 }
 
 /// Checks that the route's external authorization config can be built.
-fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
-    decider(source).map_or(Ok(()), |auth| filter(auth).map(drop))
+fn validate(source: &HttpRoute, _: &HttpListener) -> Result<(), BuildError> {
+    ext_auth_settings(source).map_or(Ok(()), |auth| filter(auth).map(drop))
 }
 
 /// The authorization service.
@@ -63,7 +64,7 @@ pub(crate) fn service(source: &ExtAuth) -> Option<ExternalService<'_>> {
     Some(ExternalService { destination: Some(destination), url: "", traffic: source.traffic.as_deref() })
 }
 
-fn decider(source: &HttpRoute) -> Option<&ExtAuth> {
+fn ext_auth_settings(source: &HttpRoute) -> Option<&ExtAuth> {
     source.security.as_ref()?.ext_auth.as_deref()
 }
 
@@ -71,7 +72,7 @@ fn filter_name(source: &ExtAuth) -> String {
     format!("{}/{}", KIND.name, source.name)
 }
 
-fn filter(source: &ExtAuth) -> Result<HttpFilter, Invalid> {
+fn filter(source: &ExtAuth) -> Result<HttpFilter, BuildError> {
     let ExtAuth {
         name: _,
         grpc,
@@ -86,11 +87,11 @@ fn filter(source: &ExtAuth) -> Result<HttpFilter, Invalid> {
         context_extensions: _,
         status_on_error,
     } = source;
-    let missing = || Invalid::new("security.extAuth", "no authorization service is set");
+    let missing = || BuildError::new("security.extAuth", "no authorization service is set");
     let called = service(source).ok_or_else(missing)?;
     let timeout = duration(timeout.unwrap_or(TIMEOUT));
     if let Some(code) = status_on_error.filter(|code| StatusCode::try_from(*code).is_err()) {
-        return Err(Invalid::new("security.extAuth", format!("{code} is not a status code that Envoy supports")));
+        return Err(BuildError::new("security.extAuth", format!("{code} is not a status code that Envoy supports")));
     }
     let retry_policy = called.retry_policy()?;
     let cluster = called.cluster_name()?;

@@ -8,7 +8,7 @@ use gateway_ir::route::external_auth::{ExternalAuth, HttpExternalAuth};
 use gateway_ir::route::http::HttpRoute;
 
 use crate::cluster::external_service::{ExternalService, TIMEOUT};
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::pb::core::{ApiVersion, GrpcService, HttpUri, grpc_service, http_uri};
 use crate::message::pb::extensions::filters::http::ext_authz::v3::{
@@ -19,21 +19,22 @@ use crate::message::pb::matcher::string_matcher::MatchPattern;
 use crate::message::pb::matcher::{ListStringMatcher, StringMatcher};
 use crate::message::pb::mutation_rules::HeaderMutationRules;
 use crate::message::pb::route::Route;
-use crate::message::string_match::{exact, own_regex};
+use crate::message::string_match::{exact, trusted_regex};
 use crate::message::values::{boolean, duration};
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
-pub(crate) const KIND: Kind = Kind {
+pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
     route,
     numbered: true,
-    does: "calls the service of the rule's ExternalAuth filter, which may deny the request",
-    ..Kind::new("envoy.filters.http.external_auth", chain)
+    effect: "calls the service of the rule's ExternalAuth filter, which may deny the request",
+    ..HttpFilterKind::new("envoy.filters.http.external_auth", chain)
 };
 
 /// Headers that describe the service's own response. They would corrupt the request.
-const OF_RESPONSE: &str = "content-(length|type|encoding)|transfer-encoding|connection|keep-alive|upgrade|te|trailer";
+const RESPONSE_ONLY_HEADERS: &str =
+    "content-(length|type|encoding)|transfer-encoding|connection|keep-alive|upgrade|te|trailer";
 
-fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     Ok(chained.routes.iter().flat_map(|route| &route.external_auth).map(filter).collect())
 }
 
@@ -88,7 +89,7 @@ fn filter(source: &ExternalAuth) -> HttpFilter {
         // These rules also keep `host` and Envoy's own headers as they are.
         decoder_header_mutation_rules: copies_all.then(|| HeaderMutationRules {
             disallow_system: Some(boolean(true)),
-            disallow_expression: Some(own_regex(OF_RESPONSE)),
+            disallow_expression: Some(trusted_regex(RESPONSE_ONLY_HEADERS)),
             ..HeaderMutationRules::default()
         }),
         services: Some(services),
@@ -105,6 +106,6 @@ fn named(names: &[String]) -> Option<ListStringMatcher> {
 
 /// Matches every header.
 fn any() -> ListStringMatcher {
-    let match_pattern = Some(MatchPattern::SafeRegex(own_regex(".*")));
+    let match_pattern = Some(MatchPattern::SafeRegex(trusted_regex(".*")));
     ListStringMatcher { patterns: vec![StringMatcher { match_pattern, ..StringMatcher::default() }] }
 }

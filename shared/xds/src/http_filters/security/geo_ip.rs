@@ -8,7 +8,7 @@ use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::security::authorization::Authorization;
 
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::pb::cncf::r#type::matcher::v3::matcher::matcher_list::Predicate;
 use crate::message::pb::extensions::filters::http::geoip::v3::{Geoip, geoip};
@@ -18,65 +18,65 @@ use crate::message::pb::extensions::geoip_providers::maxmind::v3::MaxMindConfig;
 use crate::message::pb::hcm::HttpFilter;
 use crate::message::predicate::{all, header_is};
 use crate::message::values::extension;
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
 /// A geolocation property: its header, and the value a rule requires along with whether to ignore case.
-struct Property {
+struct GeoProperty {
     header: &'static str,
-    asked: fn(&ClientIpGeoLocation) -> Option<(String, bool)>,
+    required_value: fn(&ClientIpGeoLocation) -> Option<(String, bool)>,
     field: fn(&mut GeolocationFieldKeys) -> &mut String,
 }
 
 /// Every property.
-const PROPERTIES: &[Property] = &[
-    Property {
+const PROPERTIES: &[GeoProperty] = &[
+    GeoProperty {
         header: "x-eg-internal-geoip-country",
-        asked: |place| text(place.country.as_ref()),
+        required_value: |place| text(place.country.as_ref()),
         field: |keys| &mut keys.country,
     },
-    Property {
+    GeoProperty {
         header: "x-eg-internal-geoip-region",
-        asked: |place| text(place.region.as_ref()),
+        required_value: |place| text(place.region.as_ref()),
         field: |keys| &mut keys.region,
     },
-    Property {
+    GeoProperty {
         header: "x-eg-internal-geoip-city",
-        asked: |place| text(place.city.as_ref()),
+        required_value: |place| text(place.city.as_ref()),
         field: |keys| &mut keys.city,
     },
-    Property {
+    GeoProperty {
         header: "x-eg-internal-geoip-asn",
-        asked: |place| Some((place.asn?.to_string(), false)),
+        required_value: |place| Some((place.asn?.to_string(), false)),
         field: |keys| &mut keys.asn,
     },
-    Property {
+    GeoProperty {
         header: "x-eg-internal-geoip-isp",
-        asked: |place| text(place.isp.as_ref()),
+        required_value: |place| text(place.isp.as_ref()),
         field: |keys| &mut keys.isp,
     },
-    Property {
+    GeoProperty {
         header: "x-eg-internal-geoip-anon",
-        asked: |place| hidden(place, |way| way.is_anonymous),
+        required_value: |place| anonymity_flag(place, |way| way.is_anonymous),
         field: |keys| &mut keys.anon,
     },
-    Property {
+    GeoProperty {
         header: "x-eg-internal-geoip-anon-vpn",
-        asked: |place| hidden(place, |way| way.is_vpn),
+        required_value: |place| anonymity_flag(place, |way| way.is_vpn),
         field: |keys| &mut keys.anon_vpn,
     },
-    Property {
+    GeoProperty {
         header: "x-eg-internal-geoip-anon-hosting",
-        asked: |place| hidden(place, |way| way.is_hosting),
+        required_value: |place| anonymity_flag(place, |way| way.is_hosting),
         field: |keys| &mut keys.anon_hosting,
     },
-    Property {
+    GeoProperty {
         header: "x-eg-internal-geoip-anon-tor",
-        asked: |place| hidden(place, |way| way.is_tor),
+        required_value: |place| anonymity_flag(place, |way| way.is_tor),
         field: |keys| &mut keys.anon_tor,
     },
-    Property {
+    GeoProperty {
         header: "x-eg-internal-geoip-anon-proxy",
-        asked: |place| hidden(place, |way| way.is_proxy),
+        required_value: |place| anonymity_flag(place, |way| way.is_proxy),
         field: |keys| &mut keys.anon_proxy,
     },
 ];
@@ -85,17 +85,20 @@ fn text(value: Option<&String>) -> Option<(String, bool)> {
     value.map(|value| (value.clone(), true))
 }
 
-fn hidden(place: &ClientIpGeoLocation, by: fn(&GeoIpAnonymousMatch) -> Option<bool>) -> Option<(String, bool)> {
-    Some((by(place.anonymous.as_ref()?)?.to_string(), false))
+fn anonymity_flag(
+    location: &ClientIpGeoLocation,
+    by: fn(&GeoIpAnonymousMatch) -> Option<bool>,
+) -> Option<(String, bool)> {
+    Some((by(location.anonymous.as_ref()?)?.to_string(), false))
 }
 
-pub(crate) const KIND: Kind = Kind::new("envoy.filters.http.geoip", chain);
+pub(crate) const KIND: HttpFilterKind = HttpFilterKind::new("envoy.filters.http.geoip", chain);
 
-fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let Some(databases) = databases(chained.listener) else { return Ok(Vec::new()) };
     let routes = || source.listeners.iter().flat_map(|chained| &chained.routes).copied();
     let mut keys = GeolocationFieldKeys::default();
-    for property in asked_by(routes()) {
+    for property in properties_used_by(routes()) {
         property.header.clone_into((property.field)(&mut keys));
     }
     if keys == GeolocationFieldKeys::default() {
@@ -131,7 +134,7 @@ fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<Http
 }
 
 /// Whether the listener has a GeoIP database.
-pub(in crate::http_filters) fn is_known(listener: &HttpListener) -> bool {
+pub(in crate::http_filters) fn has_database(listener: &HttpListener) -> bool {
     databases(listener).is_some()
 }
 
@@ -141,13 +144,13 @@ pub(crate) fn headers<'a>(routes: impl Iterator<Item = &'a HttpRoute> + Clone) -
     if !rules.any(Authorization::uses_client_ip_geo_locations) {
         return Vec::new();
     }
-    asked_by(routes).map(|property| property.header).collect()
+    properties_used_by(routes).map(|property| property.header).collect()
 }
 
 /// Matches clients at this location; `None` if the location has no conditions.
-pub(in crate::http_filters) fn predicate(place: &ClientIpGeoLocation) -> Option<Predicate> {
-    let of = |property: &Property| {
-        (property.asked)(place).map(|(value, ignore_case)| header_is(property.header, &value, ignore_case))
+pub(in crate::http_filters) fn predicate(location: &ClientIpGeoLocation) -> Option<Predicate> {
+    let of = |property: &GeoProperty| {
+        (property.required_value)(location).map(|(value, ignore_case)| header_is(property.header, &value, ignore_case))
     };
     all(PROPERTIES.iter().filter_map(of).collect())
 }
@@ -156,12 +159,16 @@ fn databases(listener: &HttpListener) -> Option<&GeoIpMaxMindProvider> {
     listener.geo_ip_provider.as_ref()?.max_mind.as_ref()
 }
 
-fn asked_by<'a>(routes: impl Iterator<Item = &'a HttpRoute> + Clone) -> impl Iterator<Item = &'static Property> {
+fn properties_used_by<'a>(
+    routes: impl Iterator<Item = &'a HttpRoute> + Clone,
+) -> impl Iterator<Item = &'static GeoProperty> {
     PROPERTIES.iter().filter(move |property| {
         let mut rules = routes
             .clone()
             .filter_map(|route| route.security.as_ref()?.authorization.as_deref())
             .flat_map(|authorization| &authorization.rules);
-        rules.any(|rule| rule.principal.client_ip_geo_locations.iter().any(|place| (property.asked)(place).is_some()))
+        rules.any(|rule| {
+            rule.principal.client_ip_geo_locations.iter().any(|location| (property.required_value)(location).is_some())
+        })
     })
 }

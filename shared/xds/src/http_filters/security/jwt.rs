@@ -8,7 +8,7 @@ use gateway_ir::route::http::HttpRoute;
 use gateway_ir::security::jwt::{Jwt, JwtProvider, RemoteJwks};
 
 use crate::cluster::external_service::ExternalService;
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::encode::{encode, pack, put_field};
 use crate::message::pb::core::data_source::Specifier;
@@ -23,22 +23,22 @@ use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::route::Route;
 use crate::message::pb::wkt::Empty;
 use crate::message::values::duration;
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 
 pub(in crate::http_filters) const NAME: &str = "envoy.filters.http.jwt_authn";
 /// The length limit of generated names, which join any number of user-supplied provider names.
-const LONGEST_NAME: usize = 256;
+const MAX_NAME_LENGTH: usize = 256;
 
-pub(crate) const KIND: Kind = Kind { route, fault, ..Kind::new(NAME, chain) };
+pub(crate) const KIND: HttpFilterKind = HttpFilterKind { route, validate, ..HttpFilterKind::new(NAME, chain) };
 
-fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
+fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     // The first listener adds the filter, with the providers of all listeners' routes.
     if !source.listeners.first().is_some_and(|first| std::ptr::eq(first, chained)) {
         return Ok(Vec::new());
     }
     let mut config = JwtAuthentication::default();
     let mut last = None;
-    for tokens in source.listeners.iter().flat_map(|chained| &chained.routes).filter_map(|route| tokens(route)) {
+    for tokens in source.listeners.iter().flat_map(|chained| &chained.routes).filter_map(|route| jwt_settings(route)) {
         // Routes under one policy are adjacent and share its settings.
         if last.is_some_and(|last| std::ptr::eq(last, tokens)) {
             continue;
@@ -53,15 +53,15 @@ fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<Http
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
-    if let Some(Ok(Requirement { name, .. })) = tokens(source).map(requirement) {
+    if let Some(Ok(Requirement { name, .. })) = jwt_settings(source).map(requirement) {
         let config = PerRouteConfig { requirement_specifier: Some(RequirementSpecifier::RequirementName(name)) };
         route.typed_per_filter_config.insert(NAME.to_owned(), pack(&config));
     }
 }
 
 /// Checks that the config of the route's providers can be built.
-fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
-    tokens(source).map_or(Ok(()), |tokens| requirement(tokens).map(drop))
+fn validate(source: &HttpRoute, _: &HttpListener) -> Result<(), BuildError> {
+    jwt_settings(source).map_or(Ok(()), |tokens| requirement(tokens).map(drop))
 }
 
 /// The providers' remote JWKS servers.
@@ -69,7 +69,7 @@ pub(crate) fn services(source: &Jwt) -> impl Iterator<Item = ExternalService<'_>
     source.providers.iter().filter_map(|provider| provider.remote_jwks.as_ref()).map(key_server)
 }
 
-fn tokens(source: &HttpRoute) -> Option<&Jwt> {
+fn jwt_settings(source: &HttpRoute) -> Option<&Jwt> {
     source.security.as_ref()?.jwt.as_deref()
 }
 
@@ -84,15 +84,15 @@ struct Requirement {
     requirement: JwtRequirement,
 }
 
-fn requirement(source: &Jwt) -> Result<Requirement, Invalid> {
+fn requirement(source: &Jwt) -> Result<Requirement, BuildError> {
     let Jwt { requirement_name, allow_missing, allow_missing_or_failed, providers } = source;
     let mut names: Vec<&str> = providers.iter().map(|provider| provider.name.as_str()).collect();
     if names.is_empty() {
-        return Err(Invalid::new("security.jwt", "no JWT provider is set"));
+        return Err(BuildError::new("security.jwt", "no JWT provider is set"));
     }
     let providers: Vec<(String, EnvoyProvider)> = providers
         .iter()
-        .map(|source| provider(source).map(|made| (name_with_hash(&source.name, &hashed(&made)), made)))
+        .map(|source| provider(source).map(|made| (name_with_hash(&source.name, &bytes_to_hash(&made)), made)))
         .collect::<Result<_, _>>()?;
     let mut any: Vec<RequiresType> =
         providers.iter().map(|(name, _)| RequiresType::ProviderName(name.clone())).collect();
@@ -121,13 +121,13 @@ fn requirement(source: &Jwt) -> Result<Requirement, Invalid> {
 /// Appends a hash of `content`, so that only equal configs share a name.
 fn name_with_hash(readable: &str, content: &[u8]) -> String {
     let hash = hash(content, 8);
-    let longest = LONGEST_NAME.saturating_sub(hash.len() + 1);
+    let longest = MAX_NAME_LENGTH.saturating_sub(hash.len() + 1);
     let end = (0..=longest.min(readable.len())).rev().find(|end| readable.is_char_boundary(*end)).unwrap_or(0);
     format!("{}_{hash}", readable.get(..end).unwrap_or_default())
 }
 
 /// Encodes the provider in the field order that Envoy Gateway hashes: `oneof` fields come last.
-fn hashed(provider: &EnvoyProvider) -> Vec<u8> {
+fn bytes_to_hash(provider: &EnvoyProvider) -> Vec<u8> {
     let mut rest = provider.clone();
     let keys = rest.jwks_source_specifier.take();
     let mut bytes = encode(&rest);
@@ -149,7 +149,7 @@ fn hashed(provider: &EnvoyProvider) -> Vec<u8> {
     bytes
 }
 
-fn provider(source: &JwtProvider) -> Result<EnvoyProvider, Invalid> {
+fn provider(source: &JwtProvider) -> Result<EnvoyProvider, BuildError> {
     let JwtProvider {
         name,
         issuer,
@@ -166,7 +166,7 @@ fn provider(source: &JwtProvider) -> Result<EnvoyProvider, Invalid> {
             ..DataSource::default()
         }),
         (None, Some(remote)) => jwt_provider::JwksSourceSpecifier::RemoteJwks(remote_keys(remote)?),
-        (None, None) => return Err(Invalid::new("security.jwt", format!("issuer {name:?} has no keys"))),
+        (None, None) => return Err(BuildError::new("security.jwt", format!("issuer {name:?} has no keys"))),
     };
     let JwtExtractor { headers, cookies, params } = extract_from.clone().unwrap_or_default();
     Ok(EnvoyProvider {
@@ -201,7 +201,7 @@ fn provider(source: &JwtProvider) -> Result<EnvoyProvider, Invalid> {
     })
 }
 
-fn remote_keys(source: &RemoteJwks) -> Result<EnvoyJwks, Invalid> {
+fn remote_keys(source: &RemoteJwks) -> Result<EnvoyJwks, BuildError> {
     let server = key_server(source);
     Ok(EnvoyJwks {
         http_uri: Some(server.http_uri()?),
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn names_tell_equal_from_different_and_stay_short() {
+    fn jwt_requirement_name_depends_on_content_and_has_a_length_limit() {
         let name = |jwt: &Jwt| requirement(jwt).map(|made| made.name).unwrap_or_default();
         assert_eq!(name(&named("a")), name(&named("a")));
         assert_ne!(name(&named("a")), name(&Jwt { allow_missing: true, ..named("a") }));
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn an_issuer_without_keys_is_a_fault() {
+    fn jwt_without_a_provider_or_jwks_is_rejected() {
         let jwt = Jwt { providers: vec![JwtProvider::default()], ..Jwt::default() };
         assert!(requirement(&jwt).is_err() && requirement(&Jwt::default()).is_err());
     }

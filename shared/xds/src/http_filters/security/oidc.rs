@@ -12,7 +12,7 @@ use gateway_ir::security::oidc::{Oidc, OidcProvider};
 use gateway_ir::values::RegularExpression;
 
 use crate::cluster::external_service::ExternalService;
-use crate::http_filters::kind::{self, Kind};
+use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::encode::pack;
 use crate::message::newer_fields::pack_with_token_cookie_chunking;
@@ -29,22 +29,26 @@ use crate::message::pb::route::header_matcher::HeaderMatchSpecifier;
 use crate::message::pb::route::{HeaderMatcher, Route};
 use crate::message::string_match::{exact, regex};
 use crate::message::values::{boolean, duration};
-use crate::problem::Invalid;
+use crate::problem::BuildError;
 use crate::tls::sds::secret_reference;
 use crate::tls::secrets::{oidc_client_secret_name, oidc_hmac_secret_name};
 
 const NAME: &str = "envoy.filters.http.oauth2";
 
-pub(crate) const KIND: Kind =
-    Kind { route, fault, does: "redirects unauthenticated clients to the identity provider", ..Kind::new(NAME, chain) };
+pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
+    route,
+    validate,
+    effect: "redirects unauthenticated clients to the identity provider",
+    ..HttpFilterKind::new(NAME, chain)
+};
 
-fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, Invalid> {
-    let wanted = chained.routes.iter().any(|route| login(route).is_some());
+fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
+    let wanted = chained.routes.iter().any(|route| oidc_settings(route).is_some());
     Ok(wanted.then(|| kind::filter(NAME, &OAuth2::default())).into_iter().collect())
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
-    if let Some((oidc, security)) = login(source)
+    if let Some((oidc, security)) = oidc_settings(source)
         && let Ok(config) = options(oidc, security)
     {
         let config = OAuth2PerRoute { config: Some(config) };
@@ -54,8 +58,8 @@ fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
 }
 
 /// Checks that the route's OIDC config can be built.
-fn fault(source: &HttpRoute, _: &HttpListener) -> Result<(), Invalid> {
-    login(source).map_or(Ok(()), |(oidc, security)| options(oidc, security).map(drop))
+fn validate(source: &HttpRoute, _: &HttpListener) -> Result<(), BuildError> {
+    oidc_settings(source).map_or(Ok(()), |(oidc, security)| options(oidc, security).map(drop))
 }
 
 /// The server of the token endpoint.
@@ -65,12 +69,12 @@ pub(crate) fn service(source: &Oidc) -> ExternalService<'_> {
     ExternalService { destination: destination.as_deref(), url: token_endpoint, traffic: traffic.as_deref() }
 }
 
-fn login(source: &HttpRoute) -> Option<(&Oidc, &SecurityFeatures)> {
+fn oidc_settings(source: &HttpRoute) -> Option<(&Oidc, &SecurityFeatures)> {
     let security = source.security.as_deref()?;
     Some((security.oidc.as_deref()?, security))
 }
 
-fn options(source: &Oidc, security: &SecurityFeatures) -> Result<OAuth2Config, Invalid> {
+fn options(source: &Oidc, security: &SecurityFeatures) -> Result<OAuth2Config, BuildError> {
     let Oidc {
         name,
         provider,
@@ -134,7 +138,7 @@ fn options(source: &Oidc, security: &SecurityFeatures) -> Result<OAuth2Config, I
             .jwt
             .as_ref()
             .filter(|_| *pass_through_auth_header)
-            .map(|jwt| carries_token(jwt))
+            .map(|jwt| token_header_matchers(jwt))
             .unwrap_or_default(),
         auth_scopes: scopes.clone(),
         resources: resources.clone(),
@@ -210,7 +214,7 @@ fn path(value: &str) -> PathMatcher {
     PathMatcher { rule: Some(path_matcher::Rule::Path(exact(value))) }
 }
 
-fn header(source: &OidcDenyRedirectHeader) -> Result<HeaderMatcher, Invalid> {
+fn header(source: &OidcDenyRedirectHeader) -> Result<HeaderMatcher, BuildError> {
     let OidcDenyRedirectHeader { name, string_match } = source;
     let value = string_match.value.clone();
     let pattern = match string_match.r#type {
@@ -218,7 +222,7 @@ fn header(source: &OidcDenyRedirectHeader) -> Result<HeaderMatcher, Invalid> {
         Some(StringMatchType::Suffix) => MatchPattern::Suffix(value),
         Some(StringMatchType::RegularExpression) => {
             let pattern = RegularExpression::new(value)
-                .map_err(|fault| Invalid::new("security.oidc", format!("denyRedirect, header {name}: {fault}")))?;
+                .map_err(|fault| BuildError::new("security.oidc", format!("denyRedirect, header {name}: {fault}")))?;
             MatchPattern::SafeRegex(regex(&pattern))
         }
         Some(StringMatchType::Exact) | None => MatchPattern::Exact(value),
@@ -227,7 +231,7 @@ fn header(source: &OidcDenyRedirectHeader) -> Result<HeaderMatcher, Invalid> {
 }
 
 /// Matches requests with a token in a header that the JWT filter reads. These skip the login.
-fn carries_token(source: &Jwt) -> Vec<HeaderMatcher> {
+fn token_header_matchers(source: &Jwt) -> Vec<HeaderMatcher> {
     let mut headers = Vec::new();
     for provider in &source.providers {
         match &provider.extract_from {

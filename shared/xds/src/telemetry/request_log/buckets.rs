@@ -1,7 +1,7 @@
 //! The token buckets that bound the log's rate in each Envoy. They are xDS resources of their own, so a new rate drains
 //! no listener.
 
-use super::line::{ConnectionLine, Line};
+use super::line::{ConnectionLine, RequestLogLine};
 use crate::message::encode::pack;
 use crate::message::pb::types::TokenBucket;
 use crate::message::pb::wkt;
@@ -13,12 +13,12 @@ pub const TOKEN_BUCKET_TYPE_URL: &str = "type.googleapis.com/envoy.type.v3.Token
 /// The entries of one class that a proxy may send at once.
 const BURST: u32 = 2_000;
 
-/// The gRPC statuses of [`Class::Failure`]. Envoy takes a response without a status for UNKNOWN (2), so that is left out.
+/// The gRPC statuses of [`LogClass::Failure`]. Envoy takes a response without a status for UNKNOWN (2), so that is left out.
 pub(super) const GRPC_ERRORS: std::ops::RangeInclusive<u8> = 3..=16;
 
 /// The entries that share a bucket. A flood of one class doesn't displace the others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Class {
+pub enum LogClass {
     /// Requests with a status from 400 to 499.
     ClientError,
     /// Other requests with an error status or a response flag.
@@ -31,13 +31,13 @@ pub enum Class {
     Connection,
 }
 
-impl Class {
+impl LogClass {
     /// Every class.
     pub const ALL: [Self; 5] =
         [Self::ClientError, Self::Failure, Self::Success, Self::FlaggedConnection, Self::Connection];
 
     /// The class of a request.
-    pub fn of_request(line: &Line<'_>) -> Self {
+    pub fn of_request(line: &RequestLogLine<'_>) -> Self {
         match line.status {
             400..500 => Self::ClientError,
             500.. => Self::Failure,

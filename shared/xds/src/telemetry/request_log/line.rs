@@ -1,10 +1,10 @@
 //! The formats of the log's entries, and their parsers. Only the last field of a format can contain spaces.
 
-/// The format that [`Line::parse`] reads.
+/// The format that [`RequestLogLine::parse`] reads.
 pub(super) const SHORT_FORMAT: &str = "%RESPONSE_CODE% %RESPONSE_FLAGS% %DURATION% %ROUTE_NAME% %UPSTREAM_CLUSTER_RAW% \
      %UPSTREAM_HOST% %RESPONSE_CODE_DETAILS% %UPSTREAM_TRANSPORT_FAILURE_REASON%";
 
-/// What [`Line::parse_full`] reads before [`SHORT_FORMAT`]. One character of a CORS header shows that it is present.
+/// What [`RequestLogLine::parse_full`] reads before [`SHORT_FORMAT`]. One character of a CORS header shows that it is present.
 pub(super) const FULL_PREFIX: &str = "%DOWNSTREAM_DIRECT_LOCAL_PORT% %FILTER_CHAIN_NAME% \
      %DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT% %UPSTREAM_REQUEST_ATTEMPT_COUNT% %BYTES_SENT% \
      %RESP(grpc-status):2%%TRAILER(grpc-status):2% %REQ(access-control-request-method):1% \
@@ -19,7 +19,7 @@ pub(super) const CONNECTION_FORMAT: &str = "%DOWNSTREAM_DIRECT_LOCAL_PORT% %FILT
 
 /// The outcome of one request. A field that Envoy doesn't have is empty.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Line<'l> {
+pub struct RequestLogLine<'l> {
     /// The response status; 0 if there was no response.
     pub status: u16,
     /// The response flags, separated by commas.
@@ -98,7 +98,7 @@ fn fields(text: &str, number: usize) -> impl Iterator<Item = &str> {
     text.splitn(number, ' ').map(|field| if field == "-" { "" } else { field })
 }
 
-impl<'l> Line<'l> {
+impl<'l> RequestLogLine<'l> {
     /// Parses a line of [`ERRORS`](super::ERRORS) or [`OTHERS`](super::OTHERS); `None` if it has another format.
     pub fn parse(text: &'l str) -> Option<Self> {
         let mut fields = fields(text, 8);
@@ -179,7 +179,7 @@ mod tests {
     fn the_grpc_status_is_read_from_headers_or_trailers() {
         let status = |field: &str| {
             let text = format!("80 chain 10.0.0.9 1 0 {field} - - - 200 - 3 route c 10.0.0.1:80 via_upstream -");
-            Line::parse_full(&text).unwrap().grpc_status
+            RequestLogLine::parse_full(&text).unwrap().grpc_status
         };
         assert_eq!(["14-", "-0", "--"].map(status), [Some(14), Some(0), None]);
     }
@@ -187,7 +187,7 @@ mod tests {
     #[test]
     fn each_format_has_the_fields_that_its_parser_reads() {
         let filled = |format: &str| format.split(' ').map(|_| "1").collect::<Vec<_>>().join(" ");
-        assert_eq!(Line::parse_full(&filled(&format!("{FULL_PREFIX}{SHORT_FORMAT}"))).unwrap().reason, "1");
+        assert_eq!(RequestLogLine::parse_full(&filled(&format!("{FULL_PREFIX}{SHORT_FORMAT}"))).unwrap().reason, "1");
         assert_eq!(ConnectionLine::parse(&filled(CONNECTION_FORMAT)).unwrap().downstream_reason, "1");
     }
 }

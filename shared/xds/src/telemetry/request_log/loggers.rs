@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::buckets::{Class, GRPC_ERRORS};
+use super::buckets::{GRPC_ERRORS, LogClass};
 use super::line::{CONNECTION_FORMAT, FULL_PREFIX, SHORT_FORMAT};
 use crate::message::encode::pack;
 use crate::message::pb::accesslog::access_log_filter::FilterSpecifier;
@@ -26,7 +26,7 @@ use crate::telemetry::log_cluster;
 
 /// One of the logs.
 #[derive(Clone, Copy, Debug)]
-pub struct Log {
+pub struct LogStream {
     /// Its `log_name`.
     pub name: &'static str,
     /// The longest time that Envoy buffers a line.
@@ -34,26 +34,28 @@ pub struct Log {
 }
 
 /// The requests that their token bucket admits. They are sent soon, so that the next query sees them.
-pub const REQUESTS: Log = Log { name: "gateway-agent/requests", delay: Duration::from_millis(200) };
+pub const REQUESTS: LogStream = LogStream { name: "gateway-agent/requests", delay: Duration::from_millis(200) };
 
 /// The connections that their token bucket admits.
-pub const CONNECTIONS: Log = Log { name: "gateway-agent/connections", delay: REQUESTS.delay };
+pub const CONNECTIONS: LogStream = LogStream { name: "gateway-agent/connections", delay: REQUESTS.delay };
 
 /// A random sample of all requests.
-pub const REQUEST_SAMPLE: Log = Log { name: "gateway-agent/request-sample", delay: Duration::from_millis(950) };
+pub const REQUEST_SAMPLE: LogStream =
+    LogStream { name: "gateway-agent/request-sample", delay: Duration::from_millis(950) };
 
 /// A random sample of all connections.
-pub const CONNECTION_SAMPLE: Log = Log { name: "gateway-agent/connection-sample", delay: REQUEST_SAMPLE.delay };
+pub const CONNECTION_SAMPLE: LogStream =
+    LogStream { name: "gateway-agent/connection-sample", delay: REQUEST_SAMPLE.delay };
 
 /// A sample has one of this many entries.
 pub const SAMPLE_ONE_IN: u32 = 250;
 
 /// Without token buckets: responses with an error status or a response flag.
-pub const ERRORS: Log = Log { name: "gateway-agent/errors", delay: Duration::from_millis(50) };
+pub const ERRORS: LogStream = LogStream { name: "gateway-agent/errors", delay: Duration::from_millis(50) };
 
 /// Without token buckets: responses with a status below 400. Envoy can't filter on the absence of flags, so a response
 /// with one is in both logs.
-pub const OTHERS: Log = Log { name: "gateway-agent/others", delay: Duration::from_millis(250) };
+pub const OTHERS: LogStream = LogStream { name: "gateway-agent/others", delay: Duration::from_millis(250) };
 
 /// The access logs of a connection manager. Each filter that a successful request passes costs Envoy time, so there are
 /// few, and the gRPC status is only checked if it `serves_grpc`. Elsewhere, gRPC errors share the bucket of successes.
@@ -61,9 +63,11 @@ pub(crate) fn request_logs(cluster: &str, serves_grpc: bool) -> [AccessLog; 2] {
     let statuses = GRPC_ERRORS.map(i32::from).collect();
     let grpc_error = filter(FilterSpecifier::GrpcStatusFilter(GrpcStatusFilter { statuses, exclude: false }));
     let failed = if serves_grpc { any([any_flag(), grpc_error]) } else { any_flag() };
-    let below_400 = any([all([failed, token(Class::Failure)]), token(Class::Success)]);
-    let errors =
-        any([all([status(Op::Le, 499), token(Class::ClientError)]), all([status(Op::Ge, 500), token(Class::Failure)])]);
+    let below_400 = any([all([failed, token(LogClass::Failure)]), token(LogClass::Success)]);
+    let errors = any([
+        all([status(Op::Le, 499), token(LogClass::ClientError)]),
+        all([status(Op::Ge, 500), token(LogClass::Failure)]),
+    ]);
     let admitted = any([all([status(Op::Le, 399), below_400]), all([status(Op::Ge, 400), errors])]);
     let format = format!("{FULL_PREFIX}{SHORT_FORMAT}");
     [log(cluster, REQUESTS, &format, admitted), log(cluster, REQUEST_SAMPLE, &format, sample())]
@@ -71,7 +75,7 @@ pub(crate) fn request_logs(cluster: &str, serves_grpc: bool) -> [AccessLog; 2] {
 
 /// The access logs of a listener.
 pub(crate) fn connection_logs(cluster: &str) -> [AccessLog; 2] {
-    let admitted = any([all([any_flag(), token(Class::FlaggedConnection)]), token(Class::Connection)]);
+    let admitted = any([all([any_flag(), token(LogClass::FlaggedConnection)]), token(LogClass::Connection)]);
     [
         log(cluster, CONNECTIONS, CONNECTION_FORMAT, admitted),
         log(cluster, CONNECTION_SAMPLE, CONNECTION_FORMAT, sample()),
@@ -116,7 +120,7 @@ fn status_with_key(op: Op, default_value: u32, runtime_key: String) -> AccessLog
 }
 
 /// Takes a token from the bucket of `class`, and matches if there is one.
-fn token(class: Class) -> AccessLogFilter {
+fn token(class: LogClass) -> AccessLogFilter {
     let bucket = DynamicTokenBucket { resource_name: class.bucket_name().to_owned(), config_source: Some(ads()) };
     let config = pack(&ProcessRateLimitFilter { dynamic_config: Some(bucket) });
     filter(FilterSpecifier::ExtensionFilter(ExtensionFilter {
@@ -136,7 +140,7 @@ fn sample() -> AccessLogFilter {
     }))
 }
 
-fn log(cluster: &str, Log { name, delay }: Log, format: &str, filter: AccessLogFilter) -> AccessLog {
+fn log(cluster: &str, LogStream { name, delay }: LogStream, format: &str, filter: AccessLogFilter) -> AccessLog {
     #[expect(deprecated, reason = "proxies that are pinned to Envoy 1.36 or older reject the newer fields")]
     let config = pack(&OpenTelemetryAccessLogConfig {
         common_config: Some(CommonGrpcAccessLogConfig {

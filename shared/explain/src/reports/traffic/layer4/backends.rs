@@ -3,9 +3,9 @@
 use gateway_ir::destination::DestinationSetting;
 use gateway_translate::decision::{ParentOutcome, RouteFragment};
 
-use crate::reports::facts::Facts;
+use crate::reports::facts::ExplainContext;
 use crate::reports::facts::provenance::only_cluster;
-use crate::reports::traffic::rule::{Backend, addresses};
+use crate::reports::traffic::rule::{RuleBackend, addresses};
 
 /// Where a Route sends its traffic in one fleet.
 #[derive(Default)]
@@ -19,7 +19,7 @@ impl<'f> Destination<'f> {
         let parents = route.parents.iter();
         let ours =
             parents.filter(|it| matches!(&it.outcome, ParentOutcome::Ours { ir_key: key, .. } if **key == *ir_key));
-        let Some((listener, route)) = ours.flat_map(|parent| parent.below_http()).next() else {
+        let Some((listener, route)) = ours.flat_map(|parent| parent.layer4_routes()).next() else {
             return Self::default();
         };
         let shared = listener.clusters.iter().filter_map(|cluster| cluster.setting.as_ref());
@@ -31,8 +31,8 @@ impl<'f> Destination<'f> {
     }
 
     /// The backend that has one of `endpoints`, or the only one.
-    pub(super) fn backend(&self, facts: &Facts<'_>, endpoints: &[String]) -> Option<Backend<'f>> {
+    pub(super) fn backend(&self, context: &ExplainContext<'_>, endpoints: &[String]) -> Option<RuleBackend<'f>> {
         let found = self.settings.iter().find(|it| addresses(it).any(|address| endpoints.contains(&address)));
-        Backend::of(facts, found.or(self.settings.first().filter(|_| self.settings.len() == 1))?)
+        RuleBackend::of(context, found.or(self.settings.first().filter(|_| self.settings.len() == 1))?)
     }
 }

@@ -5,11 +5,11 @@ use gateway_api::raw_object::RawObject;
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 
 use crate::reports::certificate::{in_pem, is_self_signed};
-use crate::reports::facts::{Facts, manifest_of, value_at};
+use crate::reports::facts::{ExplainContext, manifest_of, value_at};
 use crate::reports::findings::CONNECTIONS_FAIL;
 use crate::reports::fix::Fix;
-use crate::reports::question::Kind;
-use crate::reports::report::{Finding, Subject};
+use crate::reports::question::ExplainKind;
+use crate::reports::report::{Finding, ReportedObject};
 use crate::reports::subjects::effective_policies;
 use crate::reports::traffic::cause::Cause;
 use crate::reports::words::list;
@@ -17,32 +17,43 @@ use crate::reports::words::list;
 const ALPN: &str = "spec.tls.alpnProtocols";
 
 /// A listener, with its Gateway.
-pub(super) type Listener<'f> = (&'f GatewayContext, &'f ListenerContext);
+pub(super) type GatewayListener<'f> = (&'f GatewayContext, &'f ListenerContext);
 
 /// The ClientTrafficPolicy of a listener.
-pub(super) fn policy<'f>(facts: &Facts<'f>, (gateway, listener): Listener<'_>) -> Option<&'f RawObject> {
-    let id = effective_policies::id_of_listener(facts, gateway, listener, ClientTrafficPolicy)?;
-    facts.outcome.resources.raw_objects().with_id(&id).map(|it| &**it)
+pub(super) fn policy<'f>(
+    context: &ExplainContext<'f>,
+    (gateway, listener): GatewayListener<'_>,
+) -> Option<&'f RawObject> {
+    let id = effective_policies::id_of_listener(context, gateway, listener, ClientTrafficPolicy)?;
+    context.outcome.resources.raw_objects().with_id(&id).map(|it| &**it)
 }
 
 /// The ClientTrafficPolicy of one of `listeners` that sets `path`.
-pub(super) fn policy_with(facts: &Facts<'_>, listeners: &[Listener<'_>], path: &str) -> Option<Subject> {
-    let mut policies = listeners.iter().filter_map(|listener| policy(facts, *listener));
+pub(super) fn policy_with(
+    context: &ExplainContext<'_>,
+    listeners: &[GatewayListener<'_>],
+    path: &str,
+) -> Option<ReportedObject> {
+    let mut policies = listeners.iter().filter_map(|listener| policy(context, *listener));
     let policy = policies.find(|it| value_at(&it.spec, path.trim_start_matches("spec.")).is_some())?;
-    Some(facts.subject_of(Kind::Raw(ClientTrafficPolicy), &policy.id.key))
+    Some(context.subject_of(ExplainKind::Raw(ClientTrafficPolicy), &policy.id.key))
 }
 
 /// The finding for connections to `listeners` that end because of `cause`.
-pub(super) fn finding(facts: &Facts<'_>, listeners: &[Listener<'_>], cause: Cause) -> Option<Finding> {
+pub(super) fn finding(
+    context: &ExplainContext<'_>,
+    listeners: &[GatewayListener<'_>],
+    cause: Cause,
+) -> Option<Finding> {
     let &(gateway, listener) = listeners.first()?;
-    let parent = facts.subject(listener.parent.kind.kind(), &listener.parent.key);
+    let parent = context.subject(listener.parent.kind.kind(), &listener.parent.key);
     let index = gateway.listeners_of(&listener.parent).iter().position(|it| it.ir_name == listener.ir_name)?;
     let name = format!("listener {}", list(listeners.iter().map(|(_, it)| it.listener.name.as_str()), "and"));
     let own = |field: &str, cause: String| {
         CONNECTIONS_FAIL.found(parent.clone(), cause).at(format!("spec.listeners[{index}]{field}"))
     };
     // The field of the policy if there is one, and else the listener.
-    let at = |path: &str, cause: String| match policy_with(facts, listeners, path) {
+    let at = |path: &str, cause: String| match policy_with(context, listeners, path) {
         Some(policy) => CONNECTIONS_FAIL.found(policy, cause).at(path),
         None => own("", cause),
     };
@@ -57,7 +68,7 @@ pub(super) fn finding(facts: &Facts<'_>, listeners: &[Listener<'_>], cause: Caus
     Some(match cause {
         Cause::NoProxyHeader => {
             let cause = format!("{name} requires a PROXY protocol header");
-            let policy = policy_with(facts, listeners, "spec.proxyProtocol");
+            let policy = policy_with(context, listeners, "spec.proxyProtocol");
             let optional = policy.iter().map(|it| Fix::set(it, "spec.proxyProtocol.optional", true));
             at(if policy.is_some() { "spec.proxyProtocol" } else { "spec.enableProxyProtocol" }, cause)
                 .fix("enable the PROXY protocol on the load balancer")
@@ -89,14 +100,14 @@ pub(super) fn finding(facts: &Facts<'_>, listeners: &[Listener<'_>], cause: Caus
             .fix("if these clients should pass without one, make the validation optional or remove it"),
         Cause::BadClientCertificate => validation(format!("the client certificates fail the validation of {name}"))
             .fix("check the CA, the expiry and the names of the clients' certificates against `clientValidation`"),
-        Cause::NoRequest if policy_with(facts, listeners, ALPN).is_some() => certificate(
-            facts,
+        Cause::NoRequest if policy_with(context, listeners, ALPN).is_some() => with_certificate_hints(
+            context,
             listener,
             at(ALPN, format!("clients don't accept the ALPN protocols or the certificate of {name}"))
                 .fix(format!("add the clients' protocol to `{ALPN}`; gRPC needs h2")),
         ),
-        Cause::CertificateRefused | Cause::NoRequest => certificate(
-            facts,
+        Cause::CertificateRefused | Cause::NoRequest => with_certificate_hints(
+            context,
             listener,
             own(".tls.certificateRefs", format!("clients don't accept the certificate of {name}")),
         ),
@@ -112,8 +123,8 @@ pub(super) fn finding(facts: &Facts<'_>, listeners: &[Listener<'_>], cause: Caus
 }
 
 /// Adds to `finding` what may be wrong with the certificate of `listener`.
-fn certificate(facts: &Facts<'_>, listener: &ListenerContext, finding: Finding) -> Finding {
-    let read = facts.certificates_of(listener).find_map(|(key, pem)| Some((pem?, key)));
+fn with_certificate_hints(context: &ExplainContext<'_>, listener: &ListenerContext, finding: Finding) -> Finding {
+    let read = context.certificates_of(listener).find_map(|(key, pem)| Some((pem?, key)));
     let trust = "check that it is for the name that clients use, and that they trust its CA";
     let Some((pem, key)) = read else { return finding.fix(trust) };
     let chain = in_pem(pem);

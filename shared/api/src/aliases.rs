@@ -1,0 +1,132 @@
+//! This crate as `gateway-shared` exports it: with the earlier names of renamed items. The workspace uses none of them.
+
+#![expect(missing_docs, reason = "the modules only repeat those of the crate")]
+
+pub use crate::*;
+
+pub mod extension_server {
+    pub use crate::extension_server::*;
+
+    #[deprecated]
+    #[doc(hidden)]
+    pub use self::HookResponse as Answer;
+    #[deprecated]
+    #[doc(hidden)]
+    pub type Answers = HookResponses;
+    #[deprecated]
+    #[doc(hidden)]
+    pub type Everything = HookResourceTypes;
+    #[deprecated]
+    #[doc(hidden)]
+    pub type Question = HookRequest;
+    #[deprecated]
+    #[doc(hidden)]
+    pub use self::HookRequestId as QuestionId;
+    #[deprecated]
+    #[doc(hidden)]
+    pub type Questions = HookRequests;
+}
+
+pub mod isolation {
+    pub use crate::isolation::*;
+
+    #[deprecated]
+    #[doc(hidden)]
+    pub type Rules = IsolationRules;
+}
+
+pub mod kubernetes {
+    pub use crate::kubernetes::*;
+
+    pub mod metadata {
+        pub use crate::kubernetes::metadata::*;
+
+        #[deprecated]
+        #[doc(hidden)]
+        pub type Refusal = AdmissionError;
+    }
+}
+
+pub mod raw_object {
+    pub use crate::raw_object::*;
+
+    #[deprecated]
+    #[doc(hidden)]
+    pub use self::PolicyTarget as Target;
+}
+
+pub mod status {
+    pub use crate::status::*;
+
+    #[deprecated]
+    #[doc(hidden)]
+    pub use self::false_condition as fails;
+    #[deprecated]
+    #[doc(hidden)]
+    pub use self::true_condition as holds;
+}
+
+#[doc(hidden)]
+impl backend_traffic_policy::compression::Compression {
+    #[deprecated]
+    pub fn numbers(&self) -> Vec<([&'static str; 2], Option<u32>, std::ops::RangeInclusive<u32>)> {
+        self.numeric_settings()
+    }
+}
+
+#[doc(hidden)]
+impl diagnostic::Diagnostic {
+    #[deprecated]
+    pub fn is_open(&self) -> bool {
+        self.is_awaiting_fetch()
+    }
+
+    #[deprecated]
+    pub fn lies_in(
+        self,
+        kind: &'static str,
+        key: &kubernetes::metadata::ObjectKey,
+        path: gateway_documents::field_path::FieldPath,
+    ) -> Self {
+        self.with_origin(kind, key, path)
+    }
+
+    #[deprecated]
+    pub fn meaning(self, value: Option<impl Into<serde_json::Value>>) -> Self {
+        self.with_suggestion(value)
+    }
+
+    #[deprecated]
+    pub fn mended_by(self, remedy: diagnostic::Remedy) -> Self {
+        self.with_remedy(remedy)
+    }
+}
+
+#[doc(hidden)]
+impl extension_server::ExtensionServer {
+    #[deprecated]
+    pub fn has_policies(&self, (group, kind): (&str, &str)) -> bool {
+        self.handles_policy((group, kind))
+    }
+
+    #[deprecated]
+    pub fn is_referred_to(&self, group: &str, kind: &str) -> bool {
+        self.handles_filter_or_backend(group, kind)
+    }
+}
+
+#[doc(hidden)]
+impl raw_object::RawObject {
+    #[deprecated]
+    pub fn refused(self, refusals: Vec<kubernetes::metadata::AdmissionError>) -> Self {
+        self.with_admission_errors(refusals)
+    }
+}
+
+#[doc(hidden)]
+impl unknown_fields::UnknownFields {
+    #[deprecated]
+    pub fn closing(&self) -> impl Iterator<Item = &str> {
+        self.failing_closed()
+    }
+}
