@@ -1,4 +1,4 @@
-//! What a user may do who has rights in one namespace only.
+//! What a user with RBAC permissions in only one namespace can do.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, eventually};
 use crate::install::indented;
 use crate::kubectl::Kubectl;
 
-/// They get explanations of what they may read, refusals in words for the rest, and can neither install nor uninstall.
+/// The user can explain what they may read, gets an error for the rest, and can neither install nor uninstall.
 pub(crate) async fn namespace_user_sees_only_own_objects_and_cannot_install(
     cluster: Arc<Cluster>,
 ) -> anyhow::Result<()> {
@@ -34,12 +34,12 @@ pub(crate) async fn namespace_user_sees_only_own_objects_and_cannot_install(
     print!("{}", indented(&printed.err));
     let all = user.output(&["gateway", "status", "-A"]).await?;
     ensure!(all.code == 0 && all.out.contains(mine) && !all.out.contains(other), "{}{}", all.out, all.err);
-    // Their own Gateway's proxies, how their changes travelled, and nobody else's.
+    // The user sees only their own Gateway's proxies, and can follow their own changes.
     let own = user.output(&["gateway", "proxies"]).await?;
     ensure!(own.code == 0 && own.out.contains("team-a/edge") && !own.out.contains(other), "{}{}", own.out, own.err);
     ensure!(user.output(&["gateway", "wait", "httproute/home", "--timeout=30s"]).await?.code == 0, "they can't wait");
     ensure!(user.output(&["gateway", "trace", "httproute/home"]).await?.code == 0, "they can't follow their changes");
-    // What a shell offers them is theirs, too.
+    // Shell completion offers their own objects.
     for (words, offered) in [
         (&["trace", "httproute/"][..], "httproute/home"),
         (&["wait", "gateway/e"], "gateway/edge"),
@@ -48,12 +48,12 @@ pub(crate) async fn namespace_user_sees_only_own_objects_and_cannot_install(
         let printed = user.output(&[&["gateway", "__complete"], words].concat()).await?;
         ensure!(printed.out.lines().any(|line| line == offered), "{} offers {}", words.join(" "), printed.out);
     }
-    // A request of their own is sent, and what the proxy says of it told, though they may not reach it.
+    // A live trace of their own route works, though they can't reach the proxy themselves.
     let url = format!("http://{mine}.example.com/");
     let live = user.output(&["gateway", "trace", &url, "--gateway", "team-a/edge", "--live"]).await?;
     ensure!(live.code == 0 && live.out.contains("200 after"), "{}{}", live.out, live.err);
     ensure!(live.out.contains("HTTPRoute team-a/home, rule 0 →"), "the proxy's log says nothing: {}", live.out);
-    // Somebody else's they learn of what anybody does who sends it, and have nothing sent.
+    // A trace of another namespace's route shows only what any client would see, and `--live` is refused.
     let (url, gateway) = (format!("http://{other}.example.com/"), format!("{other}/edge"));
     let theirs = user.output(&["gateway", "trace", &url, "--gateway", &gateway]).await?;
     ensure!(!theirs.out.contains("home") && !theirs.out.contains("echo"), "it tells of others' Routes: {}", theirs.out);

@@ -1,7 +1,7 @@
-//! What an API server stores and refuses is what files are read as.
+//! Offline admission of manifests, compared with a real API server.
 //!
-//! The manifests of `applied.yaml`, and each of them with every single mistake [`variations`] knows, are created without
-//! being kept, and the answer is held against `schema::Definition`. `GATEWAY_TEST_MANIFESTS` names a folder with more.
+//! Each manifest of `applied.yaml`, and each of its [`variations`], is created in a dry run, and the result is compared
+//! with offline admission. `GATEWAY_TEST_MANIFESTS` names a folder with more manifests.
 
 use std::sync::Arc;
 
@@ -17,8 +17,7 @@ use crate::cluster::Cluster;
 
 const NAMESPACE: &str = "applied";
 
-/// Everything that is stored is stored as we say, and everything that is refused we refuse. The definitions are those
-/// that came with the installation.
+/// Offline admission stores and rejects the same objects as the API server, with the CRDs of the installation.
 pub(crate) async fn offline_admission_matches_api_server_defaults_and_validation(
     cluster: Arc<Cluster>,
 ) -> anyhow::Result<()> {

@@ -1,4 +1,4 @@
-//! Certificates of the control plane are replaced while requests and changes go on.
+//! Rotation of the control plane's certificates, under traffic and configuration changes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +22,7 @@ pub(crate) async fn certificate_rotation_under_load_fails_no_request(cluster: Ar
     let load = Load::start_at(2, address, &home_request(namespace));
     let before = cluster.kubectl.get(&["secret", "envoy-gateway", "-n", CONTROL_PLANE]).await?;
     let image = &cluster.image;
-    // The account of the Job that made them has the rights for it.
+    // The ServiceAccount of the certgen Job has the required permissions.
     let accounts = cluster.kubectl.run(&["get", "serviceaccounts", "-n", CONTROL_PLANE, "-o", "name"]).await?;
     let account =
         accounts.lines().find_map(|name| name.strip_prefix("serviceaccount/").filter(|name| name.ends_with("certgen")));

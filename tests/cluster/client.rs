@@ -1,4 +1,4 @@
-//! Every command that asks, as an administrator and as somebody with rights in one namespace.
+//! Every query command, run as an administrator and as a user of one namespace.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::access::namespace_user;
 use crate::cluster::{Cluster, WAIT_TIMEOUT, eventually, route};
 use crate::kubectl::Kubectl;
 
-/// A command, what an administrator is told among other things, and whether a user of the namespace may ask it.
+/// A command, a part of its output, and whether a user of the namespace may run it.
 const COMMANDS: &[(&str, &str, bool)] = &[
     ("status", "HTTPRoute", true),
     ("status service", "echo", true),
@@ -34,7 +34,7 @@ const COMMANDS: &[(&str, &str, bool)] = &[
     ("check", "is the leader", false),
 ];
 
-/// An administrator is told everything, somebody else what is theirs; what was recorded says the same.
+/// An administrator sees everything, and a user only their namespace. The same holds for their support bundles.
 pub(crate) async fn query_commands_respect_rbac_and_work_from_a_bundle(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     let (mine, other) = ("team-b", "team-c");
     cluster.deploy_serving_route(mine).await?;
@@ -117,7 +117,7 @@ pub(crate) async fn query_commands_respect_rbac_and_work_from_a_bundle(cluster: 
     cluster.delete_namespace(other).await
 }
 
-/// What `dashboard` shows `who` first.
+/// The first page of `dashboard` for the user `who`.
 async fn first_page(who: &Kubectl) -> anyhow::Result<String> {
     let mut command = who.start(&["gateway", "dashboard", "--no-open"])?;
     let mut lines = BufReader::new(command.stdout.take().context("its stdout")?).lines();
@@ -127,7 +127,7 @@ async fn first_page(who: &Kubectl) -> anyhow::Result<String> {
     Ok(get(address).send(authority.port()).await?.body)
 }
 
-/// What would come of a manifest is told to who may apply it.
+/// Only a user who may apply a manifest can preview it.
 async fn preview_requires_update_permission(cluster: &Cluster, user: &Kubectl, namespace: &str) -> anyhow::Result<()> {
     let mistyped = route(namespace, "home", "one").replace("name: echo", "name: ecko");
     let warns = async |who: &Kubectl| {
@@ -145,7 +145,7 @@ async fn preview_requires_update_permission(cluster: &Cluster, user: &Kubectl, n
     eventually("the new right to count", WAIT_TIMEOUT, async || warns(user).await).await
 }
 
-/// A status that the API server doesn't let the agent write is said to be behind.
+/// A status that the API server doesn't let the agent write is reported as stale.
 async fn unwritable_status_is_reported_stale(cluster: &Cluster, user: &Kubectl, namespace: &str) -> anyhow::Result<()> {
     let refusal = format!(
         "apiVersion: admissionregistration.k8s.io/v1

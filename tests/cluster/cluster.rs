@@ -17,7 +17,7 @@ pub(crate) const CONTROL_PLANE: &str = "envoy-gateway-system";
 /// The GatewayClass of the tests.
 pub(crate) const CLASS: &str = "eg";
 
-/// The image of backends, which says what it was asked.
+/// The image of the backends, which echo each request.
 const ECHO_IMAGE: &str = "registry.k8s.io/gateway-api/echo-basic:v1.5.1";
 
 /// How long something may take that needs a pod to start.
@@ -30,7 +30,7 @@ pub(crate) struct Cluster {
     pub(crate) kubectl: Kubectl,
     /// The agent's image.
     pub(crate) image: String,
-    /// The file with Gateway API's definitions.
+    /// The file with the Gateway API CRDs.
     pub(crate) gateway_api_crds: String,
     /// The conformance suite, compiled.
     pub(crate) suite: PathBuf,
@@ -84,7 +84,7 @@ impl Cluster {
         Ok(socket.local_addr()?.ip())
     }
 
-    /// Applies Gateway API's definitions, as they are published.
+    /// Applies the Gateway API CRDs as they are published.
     pub(crate) async fn apply_definitions(&self) -> anyhow::Result<()> {
         let words = ["apply", "--server-side", "--force-conflicts", "-f", &self.gateway_api_crds];
         self.kubectl.run(&words).await.map(drop)
@@ -199,7 +199,7 @@ pub(crate) async fn wait_for_version(
     .await
 }
 
-/// Asks again and again until the answer is good.
+/// Calls `poll` until it succeeds, for at most `limit`.
 pub(crate) async fn eventually<T>(
     what: &str,
     limit: Duration,

@@ -1,4 +1,4 @@
-//! Gateway API's definitions come and go while the agent runs.
+//! The Gateway API CRDs are removed and installed while the agent runs.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use anyhow::ensure;
 
 use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, WAIT_TIMEOUT, class, condition, eventually, gateway, route};
 
-/// An agent that starts where no definition is installed is ready; once they are installed, it serves.
+/// An agent that starts without the CRDs becomes ready, and serves once they are installed.
 pub(crate) async fn agent_starts_without_crds_and_serves_once_they_are_installed(
     cluster: Arc<Cluster>,
 ) -> anyhow::Result<()> {
@@ -34,7 +34,7 @@ pub(crate) async fn agent_starts_without_crds_and_serves_once_they_are_installed
     eventually("a GatewayClass", WAIT_TIMEOUT, async || kubectl.apply(&[&class(CLASS)]).await).await?;
     cluster.deploy_serving_route("definitions").await?;
     cluster.delete_namespace("definitions").await?;
-    // The quick start went with its definitions.
+    // Deleting the CRDs deleted the quickstart's objects.
     cluster.deploy_serving_route("quickstart").await.map(drop)
 }
 

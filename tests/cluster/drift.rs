@@ -1,4 +1,4 @@
-//! What others do to our objects, and what we don't do to theirs.
+//! Drift in the objects that the agent manages, and name conflicts with objects that it doesn't.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, condition, echo, eventually, gateway, home_request, route};
 
-/// Somebody edits the Deployment of a fleet: it comes back as it was, and no request notices.
+/// A manual edit of a fleet's Deployment is reverted, and no request fails.
 pub(crate) async fn edited_proxy_deployment_is_reconciled_without_failed_requests(
     cluster: Arc<Cluster>,
 ) -> anyhow::Result<()> {

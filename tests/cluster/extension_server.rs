@@ -1,4 +1,4 @@
-//! An extension server and kinds that nobody else knows: their definitions come after the agent, and traffic shows them.
+//! An extension server with its own kinds, whose CRDs are installed after the agent has started.
 
 use std::sync::Arc;
 
@@ -13,8 +13,8 @@ use crate::install::indented;
 
 const NAMESPACE: &str = "extended";
 
-/// A route with a filter of the server's own is closed until its definition, the object and the server's word are there. The
-/// policy gets its status, and people are told of both by the names that kubectl takes.
+/// A route with the server's filter fails closed until the CRD, the object and the server's response are there. The
+/// policy gets a status, and the plugin explains both objects by their kubectl names.
 pub(crate) async fn extension_resources_change_traffic_and_get_status(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     let kubectl = &cluster.kubectl;
     let address = cluster.deploy_serving_route(NAMESPACE).await?;
@@ -75,7 +75,7 @@ pub(crate) async fn extension_resources_change_traffic_and_get_status(cluster: A
     cluster.delete_namespace(NAMESPACE).await
 }
 
-/// Whoever may read the objects is told of them, and nobody else.
+/// Only users who may read the objects can explain them.
 async fn extension_resources_are_explained_only_with_permission(cluster: &Cluster) -> anyhow::Result<()> {
     let taken = format!("httproute/{NAMESPACE}/marked/");
     for object in ["mark/red", "rules.example.com/strict"] {
@@ -100,7 +100,7 @@ async fn extension_resources_are_explained_only_with_permission(cluster: &Cluste
     Ok(())
 }
 
-/// The definition of a kind of the server's.
+/// The CRD for one of the server's kinds.
 fn definition(kind: &str, plural: &str) -> String {
     let singular = kind.to_lowercase();
     let anything = "{type: object, x-kubernetes-preserve-unknown-fields: true}";

@@ -1,4 +1,4 @@
-//! What people make of a fleet: one for many Gateways, one that scales.
+//! Fleet settings: merged Gateways and autoscaling.
 
 use std::sync::Arc;
 
@@ -46,7 +46,7 @@ pub(crate) async fn merged_gateways_share_one_fleet(cluster: Arc<Cluster>) -> an
     cluster.kubectl.run(&["delete", "envoyproxy", class_name, "-n", CONTROL_PLANE]).await.map(drop)
 }
 
-/// With an autoscaler the number of replicas is its business; a disruption budget is made where one is asked for.
+/// With an HPA, the agent leaves the number of replicas alone. `envoyPDB` creates a PodDisruptionBudget.
 pub(crate) async fn replica_count_is_left_to_the_hpa(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     let namespace = "scaling";
     let printed = "provider:
@@ -66,7 +66,7 @@ pub(crate) async fn replica_count_is_left_to_the_hpa(cluster: Arc<Cluster>) -> a
     ensure!(autoscaler.pointer("/spec/scaleTargetRef/name") == Some(&name.into()), "{autoscaler}");
     let budget = cluster.owned_by_gateway("pdb", namespace, "edge").await?;
     ensure!(budget.pointer("/spec/minAvailable") == Some(&1.into()), "{budget}");
-    // What the autoscaler says stays, also when we write the Deployment again.
+    // The autoscaler's replica count survives when the agent applies the Deployment again.
     cluster.kubectl.run(&["scale", "deployment", name, "-n", CONTROL_PLANE, "--replicas=2"]).await?;
     cluster.kubectl.run(&["label", "deployment", name, "-n", CONTROL_PLANE, "app.kubernetes.io/component-"]).await?;
     eventually("the label again", WAIT_TIMEOUT, async || {

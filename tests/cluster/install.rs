@@ -1,4 +1,4 @@
-//! From nothing to traffic, and back to nothing.
+//! Installation, the quickstart and uninstallation.
 
 use std::sync::Arc;
 
@@ -59,7 +59,7 @@ pub(crate) async fn repeated_install_replaces_no_pod(cluster: Arc<Cluster>) -> a
     Ok(())
 }
 
-/// Uninstalling ends, takes what was installed, and leaves definitions and objects of users unless told otherwise.
+/// `uninstall` removes what was installed, and keeps CRDs and users' objects unless `--crds` is set.
 pub(crate) async fn uninstall_keeps_what_the_user_owns(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     let printed = cluster.kubectl.output(&["gateway", "uninstall", "--yes"]).await?;
     print!("{}", indented(&[printed.out, printed.err].concat()));
@@ -82,7 +82,7 @@ pub(crate) async fn uninstall_keeps_what_the_user_owns(cluster: Arc<Cluster>) ->
     Ok(())
 }
 
-/// What a program said, set apart from what the tests say.
+/// A program's output, indented to set it apart from the tests' own.
 pub(crate) fn indented(text: &str) -> String {
     text.lines().map(|line| format!("  | {line}\n")).collect()
 }

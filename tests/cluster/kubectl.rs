@@ -1,4 +1,4 @@
-//! kubectl, as people type it.
+//! Runs kubectl.
 
 use std::io::ErrorKind;
 use std::process::Stdio;
@@ -14,7 +14,7 @@ pub(crate) struct Kubectl {
     kubeconfig: Option<std::path::PathBuf>,
 }
 
-/// What a command said.
+/// The result of a kubectl command.
 #[derive(Clone, Debug)]
 pub(crate) struct KubectlOutput {
     /// Its exit code.
@@ -31,7 +31,7 @@ impl Kubectl {
         Self { kubeconfig: Some(kubeconfig) }
     }
 
-    /// Runs it, whatever comes of it.
+    /// Runs it, and returns its output and exit code.
     pub(crate) async fn output(&self, words: &[&str]) -> anyhow::Result<KubectlOutput> {
         self.output_with_stdin(words, "").await
     }
@@ -46,7 +46,7 @@ impl Kubectl {
         command.spawn().context("start kubectl")
     }
 
-    /// Runs it with that on stdin, whatever comes of it.
+    /// Runs it with `stdin`, and returns its output and exit code.
     pub(crate) async fn output_with_stdin(&self, words: &[&str], stdin: &str) -> anyhow::Result<KubectlOutput> {
         let mut child = self.start(words)?;
         if let Some(mut input) = child.stdin.take() {
@@ -66,7 +66,7 @@ impl Kubectl {
         })
     }
 
-    /// Runs it and gives what it prints.
+    /// Runs it, and returns its stdout. Fails unless it exits with 0.
     pub(crate) async fn run(&self, words: &[&str]) -> anyhow::Result<String> {
         let printed = self.output(words).await?;
         ensure!(

@@ -1,4 +1,4 @@
-//! The rate limit service in a cluster: made when it is asked for, counting for all proxies, gone when nobody asks.
+//! The rate limit service: deployed when it is configured, and removed when it no longer is.
 
 use std::sync::Arc;
 

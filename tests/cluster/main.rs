@@ -42,7 +42,7 @@ use cluster::Cluster;
 use suite::Test;
 use tokio::task::LocalSet;
 
-/// Everything, in order: what a person does first comes first, and what disturbs everyone else comes last.
+/// All tests, in order: installation first, and the disruptive ones last.
 const TESTS: &[Test] = &[
     Test::new("install", |cluster| Box::pin(install::install_returns_when_the_agent_is_ready(cluster))),
     Test::new("applied", |cluster| {

@@ -1,4 +1,4 @@
-//! Objects that can't be read: one finding each, and everything else goes on.
+//! Objects that can't be decoded: each is logged once, and other objects are still served.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, eventually, route, wait_for_version};
 
-/// The kinds an agent reads, each with its definition and version.
+/// Kinds that the agent reads, each with its CRD and API version.
 const KINDS: &[(&str, &str, &str)] = &[
     ("GatewayClass", "gatewayclasses.gateway.networking.k8s.io", "gateway.networking.k8s.io/v1"),
     ("Gateway", "gateways.gateway.networking.k8s.io", "gateway.networking.k8s.io/v1"),
@@ -22,8 +22,8 @@ const KINDS: &[(&str, &str, &str)] = &[
     ("HTTPRouteFilter", "httproutefilters.gateway.envoyproxy.io", "gateway.envoyproxy.io/v1alpha1"),
 ];
 
-/// The definitions are opened so that the API server takes anything, as a server with newer ones would; then there is
-/// one object of each kind that can't be read.
+/// Removes the schemas from the CRDs so that the API server accepts anything, as it might with newer CRDs. Then creates
+/// one malformed object of each kind.
 pub(crate) async fn malformed_object_of_each_kind_is_logged_once_and_blocks_nothing(
     cluster: Arc<Cluster>,
 ) -> anyhow::Result<()> {
@@ -60,7 +60,7 @@ async fn malformed_objects(cluster: &Cluster, namespace: &str, address: std::net
         eventually(kind, Duration::from_secs(20), async || cluster.kubectl.apply(&[&document.to_string()]).await)
             .await?;
     }
-    // Everything else goes on: a change is served.
+    // A change to another object is still served.
     cluster.kubectl.apply(&[&route(namespace, "home", "beside")]).await?;
     wait_for_version(address, namespace, "beside", WAIT_TIMEOUT).await?;
     // Each is one finding, and the agent says so once.
@@ -77,7 +77,7 @@ async fn malformed_objects(cluster: &Cluster, namespace: &str, address: std::net
     .await
 }
 
-/// Makes a definition take anything.
+/// Makes a CRD accept any content.
 async fn remove_schema(cluster: &Cluster, name: &str, definition: &Value) -> anyhow::Result<()> {
     let mut versions = definition["spec"]["versions"].clone();
     for version in versions.as_array_mut().context("no versions")? {

@@ -1,4 +1,4 @@
-//! Fleets beside their Gateways, whose proxies prove who they are by token.
+//! GatewayNamespace mode, in which proxies authenticate with a ServiceAccount token.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -21,10 +21,10 @@ use tonic::{Code, Request, Status};
 
 use crate::cluster::{CONTROL_PLANE, Cluster};
 
-/// Who tokens of proxies are for.
+/// The audience of the proxies' tokens.
 const AUDIENCE: &str = "envoy-gateway.envoy-gateway-system.svc.cluster.local";
 
-/// A fleet in its Gateway's namespace serves; who asks for its configuration with another token than its own is refused.
+/// A fleet in its Gateway's namespace serves. An xDS request with any token but the proxy's own is refused.
 pub(crate) async fn xds_accepts_only_the_proxys_own_token_in_gateway_namespace_mode(
     cluster: Arc<Cluster>,
 ) -> anyhow::Result<()> {
@@ -108,7 +108,7 @@ async fn first_xds_response(
     Ok(answer.type_url)
 }
 
-/// A connection to the control plane that trusts its authority.
+/// A connection to the control plane's xDS port that trusts its CA.
 async fn control_plane(cluster: &Cluster) -> anyhow::Result<Channel> {
     let service = cluster.kubectl.get(&["service", "envoy-gateway", "-n", CONTROL_PLANE]).await?;
     let address = service.pointer("/spec/clusterIP").and_then(Value::as_str).context("no address")?;

@@ -1,4 +1,5 @@
-//! `docs/troubleshooting/executed-transcript.md` is played through as it stands there: every command is run, and every line it promises has to come.
+//! Runs every command of `docs/troubleshooting/executed-transcript.md`, and checks that it prints the lines on the
+//! page.
 
 use std::sync::Arc;
 
@@ -9,7 +10,7 @@ use crate::cluster::Cluster;
 
 const PAGE: &str = include_str!("../../docs/troubleshooting/executed-transcript.md");
 
-/// Stands for whatever differs from cluster to cluster.
+/// Matches any text, for values that differ between clusters.
 const WILDCARD: char = '…';
 
 /// A command of the page, and the lines it promises.
@@ -19,7 +20,7 @@ struct Step<'p> {
     expected: Vec<&'p str>,
 }
 
-/// A Gateway and its Route are broken at each layer in turn; the answers find it, and what they advise mends it.
+/// A Gateway and its Route are broken at each layer in turn. The plugin finds each error, and its fix works.
 pub(crate) async fn troubleshooting_transcript_matches_real_output(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     cluster.deploy_serving_route("night").await?;
     for Step { command, expected } in steps(PAGE) {
@@ -37,7 +38,7 @@ pub(crate) async fn troubleshooting_transcript_matches_real_output(cluster: Arc<
     cluster.delete_namespace("night").await
 }
 
-/// What stands in the blocks of a terminal.
+/// The commands in the page's `console` blocks.
 fn steps(page: &str) -> Vec<Step<'_>> {
     let mut steps: Vec<Step<'_>> = Vec::new();
     let mut is_terminal = false;

@@ -1,4 +1,4 @@
-//! What requests notice when agents or the API server are gone: nothing.
+//! Outages of the agent and the API server, during which no request may fail.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -12,13 +12,13 @@ use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, eventually, home_requ
 /// How often the agent is killed.
 const KILLS: usize = 20;
 
-/// How long the API server stands still. After 50 s Kubernetes itself may take the node for dead, and its pods out of Services.
+/// How long the API server is stopped. After 50 s Kubernetes may mark the node as lost, and remove its endpoints.
 const OUTAGE: Duration = Duration::from_secs(35);
 
 /// The Lease the leader holds.
 const LEASE: &str = "5b9825d2.gateway.envoyproxy.io";
 
-/// The agent is killed again and again while requests go on: none fails, and each time it comes back it goes on working.
+/// The agent is killed repeatedly under traffic. No request fails, and each new agent serves changes.
 pub(crate) async fn killing_the_agent_repeatedly_fails_no_request(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     let namespace = "killed";
     let address = cluster.deploy_serving_route(namespace).await?;
@@ -27,7 +27,7 @@ pub(crate) async fn killing_the_agent_repeatedly_fails_no_request(cluster: Arc<C
         for agent in cluster.agents().await? {
             kill_agent(&cluster, &agent).await?;
         }
-        // Every other time something changes while nobody watches.
+        // Every other time, a route changes while no agent runs.
         if kill % 2 == 0 {
             cluster.kubectl.apply(&[&route(namespace, "home", &format!("v{kill}"))]).await?;
             wait_for_version(address, namespace, &format!("v{kill}"), WAIT_TIMEOUT).await?;
@@ -78,7 +78,7 @@ pub(crate) async fn second_replica_takes_over_when_leader_is_killed(cluster: Arc
     })
     .await?;
     println!("  its status was written {:.1} s after it", killed.elapsed().as_secs_f32());
-    // The one that was killed may have written that with its last breath.
+    // The killed leader may still have written that status.
     eventually("another leader", WAIT_TIMEOUT, async || {
         let after = leader(&cluster).await?;
         ensure!(!after.starts_with(&before), "{after} still leads");
@@ -91,7 +91,7 @@ pub(crate) async fn second_replica_takes_over_when_leader_is_killed(cluster: Arc
     cluster.delete_namespace(namespace).await
 }
 
-/// The API server stands still for a while: traffic goes on, and what changed is caught up with soon after.
+/// The API server is stopped for a while. Traffic continues, and a later change is served within seconds.
 pub(crate) async fn api_server_outage_fails_no_request(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     let Some(processes) = &cluster.processes else {
         println!("  not run: the API server of a cluster that isn't ours is not stopped");
@@ -116,7 +116,7 @@ pub(crate) async fn api_server_outage_fails_no_request(cluster: Arc<Cluster>) ->
     cluster.delete_namespace(namespace).await
 }
 
-/// As a node that dies does it: no time to say good-bye.
+/// Deletes the pod without a grace period, as when its node is lost.
 async fn kill_agent(cluster: &Cluster, pod: &str) -> anyhow::Result<()> {
     let words = ["delete", "pod", pod, "-n", CONTROL_PLANE, "--grace-period=0", "--force", "--ignore-not-found"];
     cluster.kubectl.run(&words).await.map(drop)

@@ -1,4 +1,4 @@
-//! A running Envoy Gateway is replaced and given back, and no request notices.
+//! A running Envoy Gateway is taken over and restored, and no request fails.
 
 use std::sync::Arc;
 
@@ -13,11 +13,11 @@ use crate::cluster::{
 use crate::install::indented;
 use crate::outage::none_failed;
 
-/// The ConfigMap with the authority of the agent's certificate.
+/// The ConfigMap with the CA of the agent's certificate.
 const CA_CONFIG_MAP: &str = "envoy-gateway-ca";
 
-/// The layout is that of Envoy Gateway's chart: its names, labels and owner. What runs in it is our program, since what
-/// matters to the plugin is whose objects they are, and to proxies that somebody answers.
+/// The objects have the names, labels and owner of Envoy Gateway's chart, but run our agent. The plugin only looks at
+/// who owns the objects, and the proxies only need an xDS server.
 pub(crate) async fn take_over_and_restore_fail_no_request(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     let kubectl = &cluster.kubectl;
     let printed = kubectl.output(&["gateway", "uninstall", "--yes"]).await?;
@@ -50,7 +50,7 @@ pub(crate) async fn take_over_and_restore_fail_no_request(cluster: Arc<Cluster>)
 
     let refused = kubectl.output(&["gateway", "install", "--yes", "--image", &cluster.image]).await?;
     ensure!(refused.code != 0, "install went over an Envoy Gateway without being told to");
-    // What would be closed is told before anything is touched.
+    // Objects that would fail closed are reported before anything is changed.
     accepted_by_envoy_gateway(&cluster, namespace).await?;
     let blocked = kubectl.output(&["gateway", "install", "--take-over", "--yes", "--image", &cluster.image]).await?;
     let words = format!("BackendTrafficPolicy {namespace}/limit would fail closed");
@@ -116,8 +116,8 @@ pub(crate) fn api_key_route(namespace: &str) -> String {
     )
 }
 
-/// A policy whose status says what Envoy Gateway would of it. The agent that stands for it here would say something else,
-/// so nobody looks meanwhile.
+/// Creates a policy with the status that Envoy Gateway would give it. The agent is stopped, since it would overwrite
+/// that.
 async fn accepted_by_envoy_gateway(cluster: &Cluster, namespace: &str) -> anyhow::Result<()> {
     let kubectl = &cluster.kubectl;
     kubectl.run(&["scale", "deployment", "envoy-gateway", "-n", CONTROL_PLANE, "--replicas=0"]).await?;
@@ -143,7 +143,7 @@ async fn accepted_by_envoy_gateway(cluster: &Cluster, namespace: &str) -> anyhow
     Ok(())
 }
 
-/// A limit that nobody counts without a rate limit service, on a route with a guard.
+/// A global rate limit on the route with an API key. It fails closed, because there is no rate limit service.
 fn limit(namespace: &str) -> String {
     format!(
         "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: BackendTrafficPolicy\n\

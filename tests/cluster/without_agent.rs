@@ -192,7 +192,7 @@ async fn catalogue_mistakes_are_diagnosed(cluster: &Cluster) -> anyhow::Result<(
     Ok(())
 }
 
-/// The layers that files show, of what `case` asks about.
+/// The report for the object of `case`, cut to the layers that need no proxy.
 async fn explained(who: &Kubectl, case: &MistakeCase) -> anyhow::Result<Report> {
     let (kind, key) = case.head.ask.split_once(' ').context("no kind")?;
     let (namespace, name) = key.split_once('/').context("no namespace")?;

@@ -228,7 +228,7 @@ extensionApis: {{enableBackend: true, enableLua: true, enableExtensionBackends: 
     )
 }
 
-/// Writes a file beside its place and moves it there, so that nobody sees half of it.
+/// Writes a file atomically, so that the agent never reads half of it.
 ///
 /// # Panics
 /// When it can't be written.

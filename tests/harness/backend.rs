@@ -13,7 +13,7 @@ use tokio_rustls::TlsAcceptor;
 use crate::certificates::{CertAndKey, TestCa};
 use crate::echo;
 
-/// An [`echo`] server on loopback that counts. It stops when it is dropped.
+/// An [`echo`] server on loopback that counts its requests. It stops when it is dropped.
 #[derive(Debug)]
 pub struct EchoBackend {
     /// The port it listens on.
@@ -35,7 +35,7 @@ impl EchoBackend {
         Self { port, request_count, task }
     }
 
-    /// Starts one that speaks TLS and shows this certificate; with an authority for `clients` it wants one of theirs, too.
+    /// Starts one that serves TLS with this certificate. With a CA in `clients`, it requires a client certificate.
     ///
     /// # Panics
     /// When loopback has no free port, or the certificate is none.
@@ -61,18 +61,18 @@ impl EchoBackend {
         Self { port, request_count, task }
     }
 
-    /// How many requests it has been asked.
+    /// How many requests it has received.
     pub fn request_count(&self) -> usize {
         self.request_count.load(Ordering::SeqCst)
     }
 }
 
-/// What requests are read from once a connection is open.
+/// A connection after its handshake.
 trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> ByteStream for S {}
 
-/// Connections after what comes first on them; those on which it doesn't are passed over.
+/// Accepts connections after their PROXY header and TLS handshake, and drops those that fail.
 struct HandshakeListener {
     listener: TcpListener,
     is_proxied: bool,

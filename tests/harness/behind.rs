@@ -15,7 +15,7 @@ use crate::oidc;
 /// The running servers.
 #[derive(Debug)]
 pub struct CatalogueBackends {
-    /// Each port of the catalogue, with the loopback port that stands for it.
+    /// Each port of the catalogue, with the loopback port that replaces it.
     pub ports: Vec<(u16, u16)>,
     _servers: ([EchoBackend; 4], GrpcServices),
 }

@@ -1,4 +1,4 @@
-//! A real browser without a window, told what to do over the pipe that Chromium has for that.
+//! A headless Chromium, controlled through the DevTools protocol over a pipe.
 
 #![expect(clippy::indexing_slicing, reason = "what a JSON document doesn't have is null")]
 
@@ -156,7 +156,7 @@ impl Browser {
         shot["data"].as_str().unwrap_or_default().to_owned()
     }
 
-    /// What the page complained about since this was asked last.
+    /// The page's errors since the last call.
     pub fn console_errors(&mut self) -> Vec<String> {
         std::mem::take(&mut self.console_errors)
     }

@@ -1,4 +1,4 @@
-//! Certificates made for one test, signed by an authority of its own.
+//! Certificates for one test, signed by its own CA.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::net::SocketAddr;
@@ -33,7 +33,7 @@ pub struct CertAndKey {
 }
 
 impl TestCa {
-    /// A new authority.
+    /// A new CA.
     ///
     /// # Panics
     /// When no key can be made.
@@ -94,15 +94,15 @@ impl TestCa {
         CertAndKey { certificate: certificate.pem(), key: key.serialize_pem() }
     }
 
-    /// The authority's own certificate, as PEM.
+    /// The CA's certificate, as PEM.
     pub fn ca_pem(&self) -> String {
         self.issuer.pem()
     }
 
-    /// The list of revoked certificates of this authority, as PEM: those for `hosts`.
+    /// A CRL of this CA that revokes the certificates for `hosts`, as PEM.
     ///
     /// # Panics
-    /// When the authority can't sign it.
+    /// When the CA can't sign it.
     pub fn crl(&self, hosts: &[&str]) -> String {
         let revoked = |host: &&str| RevokedCertParams {
             serial_number: serial_number(host),
@@ -135,10 +135,10 @@ impl TestCa {
             .with_root_certificates(self.roots())
     }
 
-    /// A client that trusts this authority and nobody else, and checks the name it asked for.
+    /// A client that trusts only this CA, and verifies the server name.
     ///
     /// # Panics
-    /// When the authority's own certificate can't be read.
+    /// When the CA's certificate can't be read.
     pub fn client_config(&self) -> Arc<ClientConfig> {
         Arc::new(self.client(ALL_VERSIONS).with_no_client_auth())
     }
@@ -146,7 +146,7 @@ impl TestCa {
     /// The same client, speaking this version of TLS alone.
     ///
     /// # Panics
-    /// When the authority's own certificate can't be read.
+    /// When the CA's certificate can't be read.
     pub fn client_with_version(&self, version: &'static SupportedProtocolVersion) -> Arc<ClientConfig> {
         Arc::new(self.client(&[version]).with_no_client_auth())
     }
@@ -154,7 +154,7 @@ impl TestCa {
     /// The same client, showing this certificate.
     ///
     /// # Panics
-    /// When the authority's own certificate or this one can't be read.
+    /// When the CA's certificate or this one can't be read.
     pub fn client_with_certificate(&self, pair: &CertAndKey) -> Arc<ClientConfig> {
         let (chain, key) = pair.read();
         Arc::new(self.client(ALL_VERSIONS).with_client_auth_cert(chain, key).expect("they belong together"))
@@ -180,7 +180,7 @@ impl CertAndKey {
         (vec![certificate], PrivateKeyDer::from_pem_slice(self.key.as_bytes()).expect("a key"))
     }
 
-    /// A server with this certificate that speaks HTTP/2 and HTTP/1.1; with an authority for `clients`, only to theirs.
+    /// An HTTP/2 and HTTP/1.1 server with this certificate. With a CA in `clients`, it requires a client certificate.
     ///
     /// # Panics
     /// When certificate or key can't be read.
@@ -203,8 +203,7 @@ impl CertAndKey {
     }
 }
 
-/// Takes connections at a port of loopback, encrypted as this server does it, and hands on what comes through them in plain text to
-/// the port `behind`, as long as the future runs.
+/// Terminates TLS on a loopback port and forwards the plain text to the port `behind`, while the future runs.
 ///
 /// # Panics
 /// When loopback has no free port.
@@ -231,7 +230,7 @@ impl Default for TestCa {
     }
 }
 
-/// The ConfigMap `namespace/name` with the certificate of this authority, for those who have to trust it.
+/// The ConfigMap `namespace/name` with the CA's certificate.
 pub fn config_map(namespace: &str, name: &str, authority: &TestCa) -> String {
     let own = authority.ca_pem();
     let indented: String = own.lines().map(|line| format!("    {line}\n")).collect();

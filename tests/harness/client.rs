@@ -1,4 +1,4 @@
-//! An HTTP client that tells exactly what came back, over plain connections and TLS.
+//! An HTTP/1.1 client for plain connections and TLS that returns each response unchanged.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use crate::wait;
 /// How long one request may take.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// What to ask.
+/// An HTTP request.
 #[derive(Clone, Debug)]
 pub struct TestRequest {
     method: String,
@@ -31,7 +31,7 @@ pub struct TestRequest {
     body: Bytes,
 }
 
-/// What came back.
+/// An HTTP response.
 #[derive(Clone, Debug)]
 pub struct TestResponse {
     /// The status code.
@@ -79,7 +79,7 @@ impl TestRequest {
         Self { body: vec![b'x'; bytes].into(), ..self }
     }
 
-    /// Asks on a connection of its own.
+    /// Sends it to `port` on loopback, on a new connection.
     ///
     /// # Errors
     /// When no whole answer comes.
@@ -87,7 +87,7 @@ impl TestRequest {
         self.send_to(loopback(port)).await
     }
 
-    /// Asks on a connection of its own to that address.
+    /// Sends it to `address`, on a new connection.
     ///
     /// # Errors
     /// When no whole answer comes.
@@ -95,7 +95,8 @@ impl TestRequest {
         Connection::open(address).await?.send(self).await
     }
 
-    /// Asks again and again until an answer `holds`, and returns it. Whoever waits in vain reads the last one and `log`.
+    /// Repeats the request until `holds` accepts the response, and returns that. A timeout shows the last one and
+    /// `log`.
     pub async fn send_until(
         &self,
         port: u16,
@@ -109,7 +110,7 @@ impl TestRequest {
         .await
     }
 
-    /// Asks over TLS, with the host as server name, and trusting what `config` trusts.
+    /// Sends it over TLS, with the host as SNI.
     ///
     /// # Errors
     /// When the certificate isn't good for the host, or no whole answer comes.
@@ -117,7 +118,7 @@ impl TestRequest {
         self.over_tls_with_sni(&self.host, port, config).await
     }
 
-    /// Asks over TLS, with another server name than the host.
+    /// Sends it over TLS, with `name` as SNI.
     ///
     /// # Errors
     /// When the certificate isn't good for that name, or no whole answer comes.
@@ -150,7 +151,7 @@ async fn connected(from: IpAddr, address: SocketAddr) -> anyhow::Result<TcpStrea
 /// Sends these bytes as they are, and gives what comes back until the other side closes the connection.
 ///
 /// # Errors
-/// When nobody listens there, or the connection stays open.
+/// When the connection fails, or stays open.
 pub async fn raw(port: u16, sent: &str) -> anyhow::Result<String> {
     let mut stream = connected([0, 0, 0, 0].into(), loopback(port)).await?;
     stream.write_all(sent.as_bytes()).await.context("send")?;
@@ -170,7 +171,7 @@ impl Connection {
     /// Opens one.
     ///
     /// # Errors
-    /// When nobody listens there.
+    /// When the connection fails.
     pub async fn open(address: SocketAddr) -> anyhow::Result<Self> {
         Self::open_from([0, 0, 0, 0].into(), address).await
     }
@@ -178,15 +179,15 @@ impl Connection {
     /// Opens one from an address of this machine, such as any in 127.0.0.0/8.
     ///
     /// # Errors
-    /// When it isn't ours, or nobody listens there.
+    /// When `from` isn't a local address, or the connection fails.
     pub async fn open_from(from: IpAddr, address: SocketAddr) -> anyhow::Result<Self> {
         Self::over(connected(from, address).await?).await
     }
 
-    /// Opens one that begins as a proxy in front would, which says with the PROXY protocol who the client is.
+    /// Opens one that begins with a PROXY protocol header for `client`.
     ///
     /// # Errors
-    /// When nobody listens there.
+    /// When the connection fails.
     pub async fn open_with_proxy_header(client: IpAddr, address: SocketAddr) -> anyhow::Result<Self> {
         let mut stream = connected([0, 0, 0, 0].into(), address).await?;
         let header = format!("PROXY TCP4 {client} {} 40000 {}\r\n", address.ip(), address.port());
@@ -194,10 +195,10 @@ impl Connection {
         Self::over(stream).await
     }
 
-    /// Opens one with TLS that asks for the server `name`, and trusts what `config` trusts.
+    /// Opens one with TLS, and `name` as SNI.
     ///
     /// # Errors
-    /// When nobody listens there, or the certificate isn't good for that name.
+    /// When the connection fails, or the certificate isn't valid for `name`.
     pub async fn open_tls(
         from: IpAddr,
         address: SocketAddr,
@@ -257,7 +258,8 @@ impl TestResponse {
         self.headers.iter().find(|(found, _)| found == name).map(|(_, value)| value.as_str())
     }
 
-    /// One thing the backend says it was asked (see [`crate::echo::serve`]); null where no backend of ours answered.
+    /// One field of the request as the backend echoed it (see [`crate::echo::serve`]); null if no echo backend
+    /// responded.
     pub fn echoed(&self, what: &str) -> Value {
         let echo: Value = serde_json::from_str(&self.body).unwrap_or_default();
         echo.get(what).cloned().unwrap_or_default()

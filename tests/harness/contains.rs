@@ -34,7 +34,7 @@ fn at(path: &str, actual: &Value, expected: &Value) -> Option<String> {
     }
 }
 
-/// Holds `actual` against the YAML `expected`.
+/// Asserts that `actual` contains the YAML `expected`.
 ///
 /// # Panics
 /// When they differ as [`difference`] has it.

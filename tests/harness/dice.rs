@@ -1,4 +1,4 @@
-//! Chance that can be repeated: the same numbers for the same seed.
+//! Repeatable random numbers: the same seed gives the same sequence.
 
 /// A source of numbers.
 #[derive(Clone, Debug)]
@@ -7,7 +7,7 @@ pub struct SeededRng(u64);
 impl SeededRng {
     /// One for `seed`.
     pub const fn new(seed: u64) -> Self {
-        // From nothing comes nothing.
+        // Xorshift never leaves the state 0.
         Self(seed ^ 0x9e37_79b9_7f4a_7c15)
     }
 

@@ -43,8 +43,8 @@ pub fn binary() -> PathBuf {
     find().unwrap_or_else(|error| panic!("{error}"))
 }
 
-/// A port on loopback that nobody has now, below those the system hands out to clients, so that no connection of
-/// another test takes it before it is listened on.
+/// A free port on loopback. It is below the ephemeral range, so that no other test's connection takes it before it is
+/// bound.
 ///
 /// # Panics
 /// When there is none.
@@ -66,7 +66,7 @@ pub struct Envoy {
 }
 
 impl Envoy {
-    /// Starts an Envoy of the fleet `ir_key` that asks the xDS server at `xds`.
+    /// Starts an Envoy of the fleet `ir_key` that connects to the xDS server at `xds`.
     ///
     /// # Panics
     /// When it can't be started.
@@ -92,11 +92,11 @@ impl Envoy {
         Self::spawn(Command::new(program), ir_key, &BootstrapOptions { local_cluster, zone, ..options })
     }
 
-    /// Starts an Envoy of the fleet `ir_key` with a network of its own, where nobody else is: every port is free, and it
-    /// reaches no backend. It asks the xDS server behind the Unix socket `xds`.
+    /// Starts an Envoy of the fleet `ir_key` in its own network namespace, where every port is free and no backend is
+    /// reachable. It connects to the xDS server on the Unix socket `xds`.
     ///
     /// # Panics
-    /// When it can't be started, or nobody may have networks of their own here.
+    /// When it can't be started, or network namespaces aren't permitted.
     pub fn start_in_network_namespace(program: &Path, ir_key: &str, xds: &Path) -> Self {
         let mut alone = Command::new("unshare");
         if !rustix::process::geteuid().is_root() {
@@ -106,7 +106,7 @@ impl Envoy {
         alone.args(["--net", "--", "sh", "-c", r#"ip link set lo up && exec "$0" "$@""#]).arg(program);
         let transport = XdsTransport::Socket { path: xds.display().to_string() };
         let options = BootstrapOptions { transport, ..BootstrapOptions::standalone("", 0) };
-        // What it is told to close makes room at once.
+        // Removed listeners release their ports quickly.
         alone.args(["--drain-time-s", "1", "--parent-shutdown-time-s", "2"]);
         Self::spawn(alone, ir_key, &options)
     }

@@ -1,4 +1,4 @@
-//! An extension server, as somebody would write one, whose mood a test chooses.
+//! An extension server whose behavior a test chooses.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -44,9 +44,9 @@ pub enum ServerMode {
     ReturnsError,
     /// It never answers.
     Hangs,
-    /// It sends what no Envoy takes.
+    /// It sends bytes that aren't a valid message.
     ReturnsGarbage,
-    /// It sends more than anybody reads.
+    /// It sends a response that exceeds the size limit.
     ReturnsOversized,
 }
 
@@ -89,7 +89,7 @@ impl ExtensionServer {
         Self::serve(None, ServerMode::Modifies, move |router| router.serve_with_incoming(incoming))
     }
 
-    /// Starts one that shows this certificate and wants one from that authority.
+    /// Starts one that serves TLS with this certificate, and requires a client certificate from the CA `clients`.
     pub async fn encrypted(pair: &CertAndKey, clients: &TestCa) -> Self {
         let plain = Self::start(([127, 0, 0, 1], 0).into(), ServerMode::Modifies).await;
         let (address, accepting) = tls_terminator(plain.port(), pair.server_config(Some(clients))).await;
@@ -131,7 +131,7 @@ impl ExtensionServer {
         self.state.lock().unwrap_or_else(PoisonError::into_inner).mode = mode;
     }
 
-    /// What it was asked since the last time, in order: the hook, and with how many objects.
+    /// The hook calls since the last time, in order, each with the names of its objects.
     pub fn take_calls(&self) -> Vec<String> {
         std::mem::take(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner).calls)
     }
@@ -157,7 +157,7 @@ fn names(objects: &[ExtensionResource]) -> String {
 }
 
 impl Service {
-    /// Notes the question, and gives the answer that the mood allows: `change` is what a server that works does.
+    /// Records the call, and responds according to the mode. `change` is the hook's normal modification.
     async fn answer<M: Message + Default>(
         &self,
         call: String,
@@ -262,7 +262,7 @@ impl EnvoyGatewayExtension for Service {
         Ok(Response::new(PostClusterModifyResponse { cluster: Some(cluster) }))
     }
 
-    /// Whoever is at 127.0.0.2 is at 127.0.0.1.
+    /// Replaces the endpoint address 127.0.0.2 with 127.0.0.1.
     async fn post_endpoints_modify(
         &self,
         request: Request<PostEndpointsModifyRequest>,

@@ -1,4 +1,4 @@
-//! gRPC services of one test: one decides about requests, one reads and changes them. Envoy asks them, or has them behind it.
+//! gRPC services for one test: external authorization and an external processor. They also serve as gRPC backends.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -37,7 +37,7 @@ pub struct GrpcServices {
     /// The port they listen on.
     pub port: u16,
     call_count: Arc<AtomicUsize>,
-    /// Whoever waits at the other end is told when this is gone.
+    /// Dropping it stops the server.
     _running: oneshot::Sender<()>,
 }
 

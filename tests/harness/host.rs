@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use crate::agent::{configuration, explain, write};
 use crate::envoy::free_port;
 
-/// A standalone agent and all it runs. When it is dropped, the agent is told to stop, its Envoys with it, and waited for.
+/// A standalone agent and its Envoys. Dropping it stops them, and waits for the agent to exit.
 #[derive(Debug)]
 pub struct StandaloneAgent {
     program: PathBuf,
@@ -94,7 +94,7 @@ impl StandaloneAgent {
         self.agent = Some(agent);
     }
 
-    /// Kills the agent as nothing can be caught (SIGKILL); its Envoys go on.
+    /// Kills the agent with SIGKILL. Its Envoys keep running.
     ///
     /// # Panics
     /// When it doesn't run.

@@ -1,5 +1,4 @@
-//! What holds of every table that a fleet is served, whatever it was made from. Envoy takes some of these faults without a word, and
-//! traffic finds them.
+//! Invariants of every xDS snapshot. Envoy accepts some violations without a NACK, and then requests fail.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -8,8 +7,8 @@ use gateway_shared::xds::message::json::to_json;
 use gateway_shared::xds::table::{ResourceType, XdsResources};
 use serde_json::Value;
 
-/// Clusters that no table has: those of the bootstrap, and the one that stands for backends which can't be used. Its share of the
-/// requests is answered 500 because nobody has it.
+/// Clusters that are never served over xDS: those of the bootstrap, and the placeholder for invalid backends, whose
+/// absence makes Envoy respond with 500.
 const IMPLICIT_CLUSTERS: [&str; 4] = ["xds_cluster", "wasm_cluster", "prometheus_stats", "invalid-backend-cluster"];
 
 /// What is wrong with `table`, one sentence each.

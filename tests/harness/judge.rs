@@ -1,4 +1,4 @@
-//! The real Envoy as a judge of configurations: it is served one after the other, and says what it refuses.
+//! Validates configurations with the real Envoy: serves them one after the other, and collects its NACKs.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -18,28 +18,28 @@ use crate::envoy::Envoy;
 
 /// The fleet it belongs to.
 const FLEET: &str = "infra/judged";
-/// Where it asks, in a folder of its own.
+/// The xDS socket, in a temporary folder.
 const SOCKET: &str = "xds.sock";
-/// How long it may think about one configuration: it goes on without secrets that nobody gives it after 15 seconds.
+/// The time limit for one configuration. Envoy waits 15 seconds for a secret that isn't served.
 const TIMEOUT: Duration = Duration::from_secs(20);
 /// How often the ledger is read.
 const POLL: Duration = Duration::from_millis(4);
-/// So many times it has to say the same: a listener asks for its routes only when it is taken, and what came with one that is refused is
-/// sent once more.
+/// For how many polls the state must be unchanged. A listener requests its routes only once it is accepted, and
+/// resources that came with a rejected one are sent again.
 const STABLE_POLLS: u32 = 5;
 
-/// What Envoy has against one resource.
+/// Envoy's NACK of one resource.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct EnvoyRejection {
     /// The resource's type.
     pub kind: ResourceType,
-    /// Its name, or nothing where Envoy didn't say a word in time.
+    /// Its name; empty if Envoy didn't respond in time.
     pub name: Arc<str>,
-    /// Envoy's words.
+    /// The NACK message.
     pub text: Arc<str>,
 }
 
-/// An Envoy that judges.
+/// An Envoy and its xDS server.
 #[derive(Debug)]
 pub struct EnvoyValidator {
     program: PathBuf,
@@ -66,7 +66,7 @@ impl EnvoyValidator {
         Self { program: program.to_owned(), envoy, cache, ledger, socket }
     }
 
-    /// What Envoy refuses of `table`, what it never answers about, and whether it ends because of it.
+    /// The resources of `table` that Envoy rejects, never responds to, or crashes on.
     pub async fn rejections(&mut self, table: &XdsResources) -> Vec<EnvoyRejection> {
         let table = &without_warming(table);
         let mut served = self.serve_from_empty(table).await;
@@ -114,8 +114,8 @@ impl EnvoyValidator {
         self.serve(table).await
     }
 
-    /// Serves `table` until Envoy has an opinion of all of it; says whether it had one in time, or Envoy's last words where
-    /// it ended.
+    /// Serves `table` until Envoy has ACKed or NACKed all of it, and returns whether it did so in time. Fails with
+    /// Envoy's error if it exits.
     async fn serve(&mut self, table: &XdsResources) -> Result<(bool, NodeDelivery), String> {
         self.cache.publish(&Arc::from(FLEET), Arc::new(table.clone()), SystemTime::now());
         let began = Instant::now();
@@ -144,10 +144,11 @@ impl EnvoyValidator {
     }
 }
 
-/// The same, with clusters that are ready before their health checks are: nobody answers those, and Envoy acknowledges no clusters
-/// while one isn't ready.
+/// The same, with clusters that don't wait for their health checks. No backend responds to those, and Envoy ACKs no
+/// cluster while one is warming.
 fn without_warming(table: &XdsResources) -> XdsResources {
-    /// `wait_for_warm_on_init: {value: false}` of a `Cluster`, field 54; what is said last counts.
+    /// `wait_for_warm_on_init: {value: false}` of a `Cluster`, field 54. The last occurrence of a field takes
+    /// precedence.
     const READY_AT_ONCE: [u8; 3] = [0xb2, 0x03, 0x00];
     let mut changed = table.clone();
     for cluster in table.of(ResourceType::Cluster).iter() {
@@ -157,7 +158,7 @@ fn without_warming(table: &XdsResources) -> XdsResources {
     changed
 }
 
-/// Whether the proxy has an opinion of everything of `kind`. Routes are asked for by listeners, which may have been refused.
+/// Whether the proxy has ACKed or NACKed everything of `kind`. A rejected listener never requests its routes.
 fn is_settled(delivery: &NodeDelivery, table: &XdsResources, kind: ResourceType) -> bool {
     let wanted = table.of(kind);
     let Some(of_kind) = delivery.types.get(&kind) else {

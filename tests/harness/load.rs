@@ -1,4 +1,4 @@
-//! Requests that go on while something happens, each of them counted.
+//! Continuous requests during a test, with a count of their results.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -36,7 +36,7 @@ impl Load {
         Self::start_at(workers, loopback(port), request)
     }
 
-    /// Starts `workers` that ask whoever is at `address`.
+    /// Starts `workers` that send requests to `address`.
     pub fn start_at(workers: usize, address: SocketAddr, request: &TestRequest) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
         let succeeded = Arc::new(AtomicUsize::new(0));
@@ -51,7 +51,7 @@ impl Load {
         self.succeeded.load(Ordering::SeqCst)
     }
 
-    /// Ends the requests and counts.
+    /// Stops the requests, and returns their results.
     ///
     /// # Panics
     /// When a worker panicked.

@@ -30,13 +30,13 @@ pub struct MistakeCase {
 pub struct CaseHeader {
     /// The mistake, in one sentence.
     pub mistake: String,
-    /// Where somebody told of it.
+    /// Where a user reported it.
     pub reported: Option<String>,
     /// The manifests it is made in, beside those that all cases have: a file of `base`.
     base: Option<String>,
     /// The edit that makes it.
     edit: Edit,
-    /// What is asked about: `KIND NAMESPACE/NAME`.
+    /// The object to explain: `KIND NAMESPACE/NAME`.
     #[serde(default = "checkout")]
     pub ask: String,
     /// The right answer.
@@ -63,7 +63,7 @@ pub struct CaseHeader {
 #[serde(untagged, deny_unknown_fields)]
 enum Edit {
     Changed {
-        /// The object whose text is changed, where it stands in others, too.
+        /// The object to edit, if others contain the same text.
         r#in: Option<String>,
         right: String,
         wrong: String,
@@ -91,7 +91,7 @@ pub struct ExpectedDiagnosis {
     pub object: String,
     /// Its field.
     pub field: Option<String>,
-    /// What stands on the line that is named.
+    /// The text on the line that the finding must name.
     pub line: Option<String>,
     /// A part of the cause.
     #[serde(default)]
@@ -105,7 +105,7 @@ pub enum Repair {
     #[default]
     #[serde(rename = "as printed")]
     AsPrinted,
-    /// By somebody who does what no patch can.
+    /// By a manual change that no patch can make.
     #[serde(rename = "by hand")]
     ByHand,
 }
@@ -159,7 +159,7 @@ impl MistakeCase {
         Ok(Self { name, head, good: words.substitute(&good), broken: words.substitute(&broken) })
     }
 
-    /// The line (from 1) that the answer has to name, if the mistake stands on one.
+    /// The line (from 1) that the finding must name, if the mistake is on one.
     pub fn line(&self) -> Option<usize> {
         let at = match (&self.head.answer.line, &self.head.edit) {
             (Some(line), _) => self.broken.find(line.as_str())?,
@@ -240,7 +240,7 @@ impl MistakeCase {
         self
     }
 
-    /// The same case with these words changed wherever they stand as a whole.
+    /// The same case with these whole words replaced.
     #[must_use]
     pub fn with_replacements(mut self, changes: &[(String, String)]) -> Self {
         self.good = replace_words(&self.good, changes);
@@ -333,7 +333,7 @@ fn overlay(base: &str, own: &str) -> String {
     text
 }
 
-/// The words that stand for keys and certificates, and what they stand for, as YAML on one line.
+/// The placeholders for keys and certificates, and their values as single-line YAML.
 struct PemPlaceholders(Vec<(&'static str, String)>);
 
 impl PemPlaceholders {

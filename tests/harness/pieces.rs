@@ -1,4 +1,4 @@
-//! What odd values are made of: short texts that mean something to those who read them, or nearly do.
+//! Fragments that unusual values are generated from: valid and almost valid syntax.
 
 /// What formats are made of.
 pub const FORMATS: &[&str] = &[

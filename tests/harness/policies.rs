@@ -5,8 +5,8 @@ use crate::certificates::{TestCa, secret};
 /// Specs of ClientTrafficPolicies, documents of YAML, that have all fields between them: some exclude each other.
 pub const CLIENT_TRAFFIC_SPECS: &str = include_str!("full-policies/client-traffic-policy.yaml");
 
-/// What these policies refer to when they stand in the namespace `infra`: certificates of `authority`, and its list of revoked ones,
-/// which are those for `revoked`. And the Secret `infra/shop` for a listener `shop.example.com`.
+/// The objects that these policies refer to from the namespace `infra`: the CA's certificate, its CRL for the hosts
+/// `revoked`, and the Secret `infra/shop` for a listener `shop.example.com`.
 pub fn referenced_objects(authority: &TestCa, revoked: &[&str]) -> String {
     let indented = |text: String| text.lines().map(|line| format!("    {line}\n")).collect::<String>();
     let (certificate, revoked) = (indented(authority.ca_pem()), indented(authority.crl(revoked)));

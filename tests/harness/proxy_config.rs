@@ -1,4 +1,4 @@
-//! What a proxy was sent, in the words a test asks about it.
+//! The resources that a proxy was sent, with look-ups and assertions for tests.
 
 use gateway_shared::xds::plain_name;
 use gateway_shared::xds::table::ResourceType;
@@ -76,7 +76,7 @@ impl ProxyConfig {
         found
     }
 
-    /// The routes of the virtual host that has `domain`, in the order Envoy tries them, wherever it stands.
+    /// The routes of the virtual host that has `domain`, in the order Envoy tries them.
     ///
     /// # Panics
     /// When no virtual host has it, or more than one.
@@ -106,25 +106,25 @@ impl ProxyConfig {
         }
     }
 
-    /// Holds the only route for `domain` against this YAML.
+    /// Asserts that the only route for `domain` contains this YAML.
     #[track_caller]
     pub fn expect_route(&self, domain: &str, expected: &str) {
         assert_contains(self.route(domain), expected);
     }
 
-    /// Holds the routes for `domain`, in their order, against this YAML list.
+    /// Asserts that the routes for `domain`, in their order, contain this YAML list.
     #[track_caller]
     pub fn expect_routes(&self, domain: &str, expected: &str) {
         assert_contains(&Value::Array(self.routes(domain).to_vec()), expected);
     }
 
-    /// Holds the cluster against this YAML.
+    /// Asserts that the cluster contains this YAML.
     #[track_caller]
     pub fn expect_cluster(&self, name: &str, expected: &str) {
         assert_contains(self.cluster(name), expected);
     }
 
-    /// Holds the listener against this YAML.
+    /// Asserts that the listener contains this YAML.
     #[track_caller]
     pub fn expect_listener(&self, name: &str, expected: &str) {
         assert_contains(self.listener(name), expected);

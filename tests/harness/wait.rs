@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 /// How long something may take that is expected at once. Generous: the machine may be busy with other tests.
 pub const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Asks again and again until the answer is `Ok`, and returns it.
+/// Calls `poll` until it returns `Ok`, and returns that value.
 ///
 /// # Panics
 /// When that takes longer than [`WAIT_TIMEOUT`], with the last answer.

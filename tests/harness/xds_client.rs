@@ -1,5 +1,5 @@
-//! A client that asks for configuration as Envoy does: one delta stream, clusters and listeners all, everything else by
-//! the names these mention, each response acknowledged.
+//! An xDS client that behaves like Envoy: one delta stream, wildcard subscriptions to clusters and listeners, the
+//! resources that those refer to by name, and an ACK for each response.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -26,7 +26,7 @@ pub struct XdsClient {
     task: JoinHandle<()>,
 }
 
-/// Why a client doesn't take a resource, by its JSON form; `None` where it does.
+/// The NACK message for a resource in its JSON form; `None` to accept it.
 pub type NackRule = fn(&Value) -> Option<&'static str>;
 
 /// What a client has.
@@ -111,7 +111,7 @@ impl Drop for XdsClient {
     }
 }
 
-/// The conversation on one stream.
+/// The state of one stream.
 struct DeltaStream<'a> {
     requests: mpsc::Sender<DeltaDiscoveryRequest>,
     node: Option<Node>,

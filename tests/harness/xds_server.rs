@@ -28,7 +28,7 @@ impl TestXdsServer {
     /// Starts one at `address`.
     ///
     /// # Panics
-    /// When somebody else is there.
+    /// When the address is in use.
     pub async fn start(address: SocketAddr, table: XdsResources, options: XdsOptions) -> Self {
         let listener = TcpListener::bind(address).await.expect("the address is free");
         let (cache, ledger) = (SnapshotCache::new(), Ledger::new());

@@ -1,4 +1,4 @@
-//! `bundle`: what may be asked of it.
+//! The arguments of `bundle`.
 
 use std::path::PathBuf;
 
@@ -6,7 +6,7 @@ use clap::Args;
 
 use super::source::{AgentFlags, FileFlags};
 
-/// What `bundle` is asked.
+/// The arguments of `bundle`.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -36,7 +36,7 @@ pub struct Bundle {
     #[command(flatten)]
     pub files: FileFlags,
 
-    /// The agent to ask.
+    /// The agent to query.
     #[command(flatten)]
     pub agent: AgentFlags,
 }

@@ -1,11 +1,11 @@
-//! `completion`: what may be asked of it, and kubectl's own way of asking.
+//! The arguments of `completion`, and of the hidden command that kubectl calls for completions.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 
-/// What `completion` is asked.
+/// The arguments of `completion`.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -40,7 +40,7 @@ pub enum Shell {
     Fish,
 }
 
-/// The words so far; the last is the one to complete and may be empty.
+/// The words typed so far. The last is the one to complete, and may be empty.
 #[derive(Debug, Args)]
 pub struct Complete {
     /// What was typed after `kubectl gateway`.

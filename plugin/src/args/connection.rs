@@ -1,4 +1,4 @@
-//! Which cluster is meant and as whom: the flags kubectl has for it.
+//! kubectl's flags for the cluster and the user.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use gateway_shared::api::duration;
 
-/// How to reach a cluster. What isn't said is as in kubectl: `KUBECONFIG`, then `~/.kube/config`, then the pod we run in.
+/// How to reach a cluster. The defaults are kubectl's: `KUBECONFIG`, then `~/.kube/config`, then the pod's own account.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 #[command(next_help_heading = "Cluster options")]
 pub struct ConnectionFlags {

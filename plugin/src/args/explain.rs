@@ -1,4 +1,4 @@
-//! `explain`: what may be asked of it.
+//! The arguments of `explain`.
 
 use clap::{Args, ValueEnum};
 
@@ -6,7 +6,7 @@ use super::output::{FailOn, Format};
 use super::selection::ScopeFlags;
 use super::source::{AgentFlags, FileFlags};
 
-/// What `explain` is asked.
+/// The arguments of `explain`.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -44,7 +44,7 @@ pub struct Explain {
     #[arg(required = true, value_name = "TYPE/NAME")]
     pub object: Vec<String>,
 
-    /// Among which.
+    /// The namespace and label selector.
     #[command(flatten)]
     pub scope: ScopeFlags,
 
@@ -60,7 +60,7 @@ pub struct Explain {
     #[arg(short, long, requires = "fix")]
     pub yes: bool,
 
-    /// Manifests to ask.
+    /// Manifests to read instead of querying an agent.
     #[command(flatten)]
     pub files: FileFlags,
 
@@ -68,7 +68,7 @@ pub struct Explain {
     #[arg(long, value_enum, default_value_t = FailOn::Error, value_name = "SEVERITY")]
     pub fail_on: FailOn,
 
-    /// The agent to ask.
+    /// The agent to query.
     #[command(flatten)]
     pub agent: AgentFlags,
 

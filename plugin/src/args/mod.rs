@@ -1,4 +1,4 @@
-//! The command line: what may be typed, and the help that teaches it.
+//! The command line: arguments and help.
 
 pub mod bundle;
 pub mod completion;
@@ -31,10 +31,10 @@ const AS_PLUGIN: &str = "kubectl gateway";
 /// How examples and usage call the program under any other name.
 const AS_PROGRAM: &str = "gateway";
 
-/// What stands for the program's name in the examples.
+/// The placeholder for the program's name in the examples.
 const NAME: &str = "{name}";
 
-/// Help begins with what the command is for, then shows it, then lists what can be set.
+/// The layout of help: the description, examples, options and usage.
 const HELP: &str = "\
 {about-with-newline}
 {before-help}{all-args}
@@ -183,7 +183,7 @@ fn with_program_name(command: clap::Command, program: &str, path: String) -> cla
 /// Reads the command line.
 ///
 /// # Errors
-/// What the parser has to say: help that was asked for, or what is wrong.
+/// With the help text if it was requested, or with a usage error.
 pub fn parse(words: Vec<OsString>, program: &'static str) -> Result<Cli, clap::Error> {
     let egctl::ConvertedArgs { words, notes: _ } = egctl::convert(words);
     let mut command = command(program);

@@ -1,4 +1,4 @@
-//! `analyze` and `diff`: what may be asked of them.
+//! The arguments of `analyze` and `diff`.
 
 use clap::{Args, ValueEnum};
 
@@ -6,7 +6,7 @@ use super::output::FailOn;
 use super::selection::NamespaceFlag;
 use super::source::{AgentFlags, FileFlags};
 
-/// What `analyze` is asked.
+/// The arguments of `analyze`.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -35,7 +35,7 @@ pub struct Analyze {
     pub manifests: PreviewFlags,
 }
 
-/// What `diff` is asked.
+/// The arguments of `diff`.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -58,10 +58,10 @@ pub struct Diff {
     pub manifests: PreviewFlags,
 }
 
-/// What stands for the cluster that the agent is in.
+/// The value of `--against` that selects the cluster.
 pub const CLUSTER: &str = "cluster";
 
-/// Manifests that aren't applied yet, and how to tell what would come of them.
+/// The flags that `analyze` and `diff` share.
 #[derive(Debug, Args)]
 pub struct PreviewFlags {
     /// The manifests.
@@ -80,7 +80,7 @@ pub struct PreviewFlags {
     #[arg(long, value_enum, default_value_t = FailOn::Error, value_name = "SEVERITY")]
     pub fail_on: FailOn,
 
-    /// The agent to ask.
+    /// The agent to query.
     #[command(flatten)]
     pub agent: AgentFlags,
 

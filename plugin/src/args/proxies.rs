@@ -1,4 +1,4 @@
-//! `proxies`: what may be asked of it.
+//! The arguments of `proxies`.
 
 use clap::Args;
 
@@ -6,7 +6,7 @@ use super::output::Format;
 use super::selection::ScopeFlags;
 use super::source::AgentFlags;
 
-/// What `proxies` is asked.
+/// The arguments of `proxies`.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -21,7 +21,7 @@ pub struct Proxies {
     #[arg(value_name = "GATEWAY")]
     pub gateway: Option<String>,
 
-    /// Among which.
+    /// The namespace and label selector.
     #[command(flatten)]
     pub scope: ScopeFlags,
 
@@ -29,7 +29,7 @@ pub struct Proxies {
     #[arg(short, long, conflicts_with = "from")]
     pub watch: bool,
 
-    /// The agent to ask.
+    /// The agent to query.
     #[command(flatten)]
     pub agent: AgentFlags,
 

@@ -12,7 +12,7 @@ pub struct NamespaceFlag {
     pub namespace: Option<String>,
 }
 
-/// The flags that say among which objects to look.
+/// The flags that limit a query by namespace and labels.
 #[derive(Clone, Debug, Default, Args)]
 pub struct ScopeFlags {
     /// Namespace to use
@@ -29,13 +29,13 @@ pub struct ScopeFlags {
 }
 
 impl ScopeFlags {
-    /// The namespace that is meant, none for all. `here` is that of the context; files have none, and all of them are meant.
+    /// The selected namespace; `None` for all. `here` is the context's namespace, which files don't have.
     pub fn namespace_or(&self, here: Option<&str>) -> Option<String> {
         self.namespace.as_deref().or(here).filter(|_| !self.all_namespaces).map(str::to_owned)
     }
 
-    /// The Gateways that are meant, as an agent is asked: `namespace/name`, with nothing for what may be anything. Proxies stand
-    /// elsewhere than those who ask about them, so the namespace `here` counts only for one that is `named`.
+    /// The Gateways to query, as `namespace/name`; an empty part matches all. Gateways are often in another namespace
+    /// than the user's, so the context's namespace `here` applies only to a `named` Gateway.
     pub fn gateways(&self, named: Option<&str>, here: &str) -> String {
         match named.map(|name| name.trim_start_matches("gateway/")) {
             Some(key) if key.contains('/') => key.to_owned(),
@@ -63,7 +63,7 @@ pub fn targets(words: &[String]) -> Result<Vec<ObjectArgument>, String> {
     read(words, |word, name| Ok(ObjectArgument { kind: kind(word)?, name: name.map(str::to_owned) }))
 }
 
-/// The same, where any type may be one that only extension servers know: those who know them have the last word.
+/// Like [`targets`], but an unknown type is kept as an extension server's kind, to be resolved later.
 ///
 /// # Errors
 /// What can't be read, and what could be written instead.

@@ -1,4 +1,4 @@
-//! Where answers come from: files (`-f`, `--config`), a running agent (`--agent`), or what one said (`--from`).
+//! The source of a query: files (`-f`, `--config`), a running agent (`--agent`), or a support bundle (`--from`).
 
 use std::path::PathBuf;
 
@@ -70,8 +70,8 @@ pub struct AgentFlags {
     pub connection: ConnectionFlags,
 }
 
-/// What stands for the agent on this host.
+/// The value of `--agent` that selects the standalone agent on this machine.
 pub const LOCAL_AGENT: &str = "local";
 
-/// Where `kubectl gateway install` puts the agent unless it is told otherwise.
+/// The default namespace of the agent.
 pub const CONTROL_PLANE_NAMESPACE: &str = "envoy-gateway-system";

@@ -1,4 +1,4 @@
-//! `status`: what may be asked of it.
+//! The arguments of `status`.
 
 use clap::Args;
 
@@ -7,7 +7,7 @@ use super::output::Format;
 use super::selection::ScopeFlags;
 use super::source::{AgentFlags, FileFlags};
 
-/// What `status` is asked.
+/// The arguments of `status`.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -28,7 +28,7 @@ pub struct Status {
     #[arg(value_name = "TYPE")]
     pub object: Vec<String>,
 
-    /// Among which.
+    /// The namespace and label selector.
     #[command(flatten)]
     pub scope: ScopeFlags,
 
@@ -36,7 +36,7 @@ pub struct Status {
     #[arg(short, long, conflicts_with_all = ["input", "from"])]
     pub watch: bool,
 
-    /// Manifests to ask.
+    /// Manifests to read instead of querying an agent.
     #[command(flatten)]
     pub files: FileFlags,
 
@@ -44,7 +44,7 @@ pub struct Status {
     #[arg(long, value_enum, default_value_t = FailOn::Error, value_name = "SEVERITY")]
     pub fail_on: FailOn,
 
-    /// The agent to ask.
+    /// The agent to query.
     #[command(flatten)]
     pub agent: AgentFlags,
 

@@ -1,4 +1,4 @@
-//! `trace`: what may be asked of it.
+//! The arguments of `trace`.
 
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -9,7 +9,7 @@ use super::output::Format;
 use super::selection::NamespaceFlag;
 use super::source::{AgentFlags, FileFlags};
 
-/// What `trace` is asked.
+/// The arguments of `trace`.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -77,7 +77,7 @@ pub struct Trace {
     #[arg(long, requires = "live")]
     pub all_proxies: bool,
 
-    /// Which namespace.
+    /// The namespace.
     #[command(flatten)]
     pub namespace: NamespaceFlag,
 
@@ -105,11 +105,11 @@ pub struct Trace {
     #[arg(long, value_name = "FILE", requires = "cases")]
     pub junit: Option<PathBuf>,
 
-    /// Manifests to ask.
+    /// Manifests to read instead of querying an agent.
     #[command(flatten)]
     pub files: FileFlags,
 
-    /// The agent to ask.
+    /// The agent to query.
     #[command(flatten)]
     pub agent: AgentFlags,
 

@@ -1,4 +1,4 @@
-//! `translate`: what may be asked of it.
+//! The arguments of `translate`.
 
 use std::path::PathBuf;
 
@@ -7,7 +7,7 @@ use clap::{Args, ValueEnum};
 use super::output::DocumentFormat;
 use super::source::FileFlags;
 
-/// What `translate` is asked.
+/// The arguments of `translate`.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:

@@ -1,11 +1,11 @@
-//! `version`: what may be asked of it.
+//! The arguments of `version`.
 
 use clap::Args;
 
 use super::output::Format;
 use super::source::AgentFlags;
 
-/// What `version` is asked.
+/// The arguments of `version`.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -22,7 +22,7 @@ pub struct Version {
     #[arg(long)]
     pub client: bool,
 
-    /// The agent to ask.
+    /// The agent to query.
     #[command(flatten)]
     pub agent: AgentFlags,
 

@@ -1,4 +1,4 @@
-//! `wait`: what may be asked of it.
+//! The arguments of `wait`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use super::output::{FailOn, Format};
 use super::selection::NamespaceFlag;
 use super::source::AgentFlags;
 
-/// What `wait` is asked.
+/// The arguments of `wait`.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -31,7 +31,7 @@ pub struct Wait {
     #[arg(value_name = "TYPE/NAME", required_unless_present = "filename")]
     pub object: Vec<String>,
 
-    /// Which namespace.
+    /// The namespace.
     #[command(flatten)]
     pub namespace: NamespaceFlag,
 
@@ -51,7 +51,7 @@ pub struct Wait {
     #[arg(long, value_enum, default_value_t = FailOn::Error, value_name = "SEVERITY")]
     pub fail_on: FailOn,
 
-    /// The agent to ask.
+    /// The agent to query.
     #[command(flatten)]
     pub agent: AgentFlags,
 

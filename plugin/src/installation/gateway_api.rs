@@ -1,4 +1,4 @@
-//! The Gateway API's own definitions: from its release, a file or a URL.
+//! The Gateway API CRDs to install: from its release, a file or a URL.
 
 use std::path::Path;
 use std::time::Duration;
@@ -25,7 +25,7 @@ pub const OLDEST_COMPLETE_VERSION: &str = "v1.6.1";
 /// The maximum download size, in bytes. A release is about 1 MiB.
 const MAX_DOWNLOAD_BYTES: usize = 32 << 20;
 
-/// Where the definitions come from.
+/// Where the CRDs come from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CrdSource {
     /// Nowhere: they are left alone.
@@ -133,7 +133,7 @@ impl GatewayApiCrds {
         }
     }
 
-    /// The version of the definitions.
+    /// The version of the CRDs.
     pub fn version(&self) -> Option<Version> {
         version::version(self.version_text()?)
     }
@@ -145,7 +145,7 @@ impl GatewayApiCrds {
         self.annotation("gateway.networking.k8s.io/bundle-version")
     }
 
-    /// The release channel of the definitions.
+    /// The release channel of the CRDs.
     pub fn channel(&self) -> Option<Channel> {
         match (&self.source, self.annotation("gateway.networking.k8s.io/channel")) {
             (CrdSource::Release(channel), _) => Some(*channel),
@@ -160,7 +160,7 @@ impl GatewayApiCrds {
         self.definitions().find_map(|object| object.content.get("metadata")?.get("annotations")?.get(name)?.as_str())
     }
 
-    /// The definitions among the objects.
+    /// The CRDs among the objects.
     pub fn definitions(&self) -> impl Iterator<Item = &InstallObject> {
         self.objects.iter().filter(|object| object.kind == InstallKind::CustomResourceDefinition)
     }

@@ -24,7 +24,7 @@ pub struct InstalledObjects {
     pub classes: Vec<(String, bool)>,
     /// The classes that carry our finalizer.
     pub with_finalizer: BTreeSet<String>,
-    /// Definitions and the policies that come with them: their keys, and whether we made them.
+    /// CRDs and their admission policies: their keys, and whether we created them.
     pub definitions: Vec<(Key, bool)>,
     /// The namespace carries our label.
     pub namespace_ours: bool,
@@ -39,7 +39,7 @@ pub struct InstalledObjects {
 pub struct RemovalScope {
     /// Proxies.
     pub fleets: bool,
-    /// Definitions, and every object of their kinds.
+    /// CRDs, and every object of their kinds.
     pub crds: bool,
 }
 
@@ -50,7 +50,7 @@ pub struct Removal {
     pub agent: Vec<Key>,
     /// Then proxies.
     pub fleets: Vec<Key>,
-    /// Then definitions and classes.
+    /// Then CRDs and GatewayClasses.
     pub definitions: Vec<Key>,
     /// The GatewayClasses to remove our finalizer from.
     pub released: Vec<String>,
@@ -74,7 +74,7 @@ impl Removal {
             generated,
             neighbours,
         } = found;
-        // Without its definitions, another control plane would take down all its proxies.
+        // Without its CRDs, another control plane would take down all its proxies.
         let crds = scope.crds && neighbours.is_empty();
         let mut removal = Self { agent: ours.clone(), ..Self::default() };
         let fleets_stay = !fleets.is_empty() && !scope.fleets;
@@ -150,7 +150,7 @@ fn objects(count: usize) -> String {
     if count == 1 { "1 object".to_owned() } else { format!("{count} objects") }
 }
 
-/// Whether it is a definition an installation makes, or one of the policies that come with them.
+/// Whether `name` is that of a CRD that an installation creates, or of one of their admission policies.
 pub fn is_definition(name: &str) -> bool {
     [GATEWAY_API, GATEWAY_API_EXPERIMENTAL, ENVOY_GATEWAY]
         .iter()

@@ -98,7 +98,7 @@ mod tests {
         Step { name: name.to_owned(), done: true, at, took, note: note.to_owned(), slowest: false }
     }
 
-    /// Three proxies have it, and nobody sent a request yet.
+    /// Three proxies have the change, and have had no request yet.
     fn arrived() -> Propagation {
         let reached = |name: &str, acknowledged| ProxyArrival {
             name: name.to_owned(),

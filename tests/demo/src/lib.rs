@@ -1,4 +1,4 @@
-//! A small HTTP server that answers with what it was asked: the backend of the demo and of the end-to-end tests.
+//! A small HTTP server that echoes each request: the backend of the demo and of the end-to-end tests.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -77,12 +77,12 @@ impl TranslationCase {
         self.outcome(decode::manifests(&self.name, manifests))
     }
 
-    /// What `manifests` become that somebody applies: with defaults, and without what breaks the definitions' rules.
+    /// Translates `manifests` as if they were applied: with the CRDs' defaults, and without objects that they reject.
     pub fn applied(&self, manifests: &str) -> PipelineOutput {
         self.outcome(decode::applied(&self.name, manifests))
     }
 
-    /// What is said of the objects.
+    /// The statuses of the objects.
     pub fn statuses(&self, outcome: &PipelineOutput) -> Vec<ObjectStatus> {
         object_statuses(&outcome.resources, &self.config, &outcome.translation, None, &outcome.xds_build_report())
     }

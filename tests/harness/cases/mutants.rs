@@ -1,4 +1,4 @@
-//! A case with one value replaced by an odd one of its type.
+//! A case with one value replaced by an unusual one of its type.
 
 use gateway_shared::pipeline::PipelineOutput;
 use gateway_shared::translate::status::object::ObjectStatus;
@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::cases::TranslationCase;
 use crate::dice::SeededRng;
 
-/// Kinds of which no other object's routes hear when one of them is wrong.
+/// Kinds whose errors must not affect the status of other routes.
 const ISOLATED_KINDS: [&str; 8] = [
     "HTTPRoute",
     "GRPCRoute",
@@ -33,8 +33,7 @@ pub struct Mutant {
 }
 
 impl Mutant {
-    /// The routes whose status is another one than without the change, though the change is none of theirs. `outcome` is
-    /// what the mutant became.
+    /// The other routes whose status the mutation changes. `outcome` is the mutant's translation.
     pub fn affected_other_routes(&self, case: &TranslationCase, outcome: &PipelineOutput) -> Vec<String> {
         // A policy that goes from one route to another changes both.
         if !ISOLATED_KINDS.contains(&self.kind.as_str()) || self.change.contains(" spec.target") {
@@ -51,7 +50,8 @@ impl Mutant {
     }
 }
 
-/// Texts that somebody reads somewhere: as an address, a path, an expression, a format, a time, a name, a certificate.
+/// Strings that some parser may treat specially: as an address, path, expression, format, duration, name or
+/// certificate.
 const TEXTS: &[&str] = &[
     "",
     " ",
@@ -157,7 +157,7 @@ const NUMBERS: &[i64] = &[
     9_007_199_254_740_993,
 ];
 
-/// What is changed: objects somebody writes to say what is to be served, and what they refer to.
+/// The API groups whose objects are mutated.
 const GROUPS: [&str; 3] = ["gateway.networking.k8s.io/", "gateway.envoyproxy.io/", "v1"];
 
 /// `manifests` with one value changed, if there is one that may be.

@@ -1,4 +1,4 @@
-//! How long a warm agent takes to answer what `kubectl gateway` asks, each in one round trip; and what files take.
+//! The latency of the plugin's queries: against a warm agent, with a real Envoy, and from files.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -20,16 +20,16 @@ use gateway_tests::measuring::{BASE_OBJECTS, endpoint_slice, median, millis, rou
 use kubectl_gateway::exit::Exit;
 use kubectl_gateway::render::style::Environment;
 
-/// The number of routes an agent is asked about.
+/// The number of routes.
 const ROUTES: usize = 5_000;
 
-/// How often each question is asked; the median is printed.
+/// How often each query runs; the median is printed.
 const ROUNDS: usize = 11;
 
 /// The same for questions that take a second each.
 const ROUNDS_FROM_FILES: usize = 3;
 
-/// Asks an agent with one proxy that has all routes.
+/// Queries an agent with one proxy that has all routes.
 pub(crate) fn run() -> anyhow::Result<()> {
     let size = ROUTES;
     let mut documents = BASE_OBJECTS.map(str::to_owned).to_vec();

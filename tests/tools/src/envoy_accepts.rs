@@ -1,5 +1,5 @@
-//! `make envoy-accepts`: what golden cases become is served to the real Envoy, and so are the same cases with one value
-//! replaced by an odd one. Whatever it refuses is a fault of ours: a value that a user can write must not cost others their configuration.
+//! `make envoy-accepts`: serves the xDS of the golden cases, and of their mutants, to the real Envoy. Every NACK is a
+//! bug, because a value that one user can write must not block other users' configuration.
 
 use std::path::PathBuf;
 use std::time::Instant;
@@ -14,8 +14,8 @@ use gateway_tests::dice::SeededRng;
 use gateway_tests::judge::{EnvoyRejection, EnvoyValidator};
 use gateway_tests::{envoy, invariants};
 
-/// What Envoy says of faults that nobody sees from here: files that only a proxy has, and a backend asked for its health in a
-/// protocol that it isn't said to speak, which costs that backend alone. `docs/reference/limitations.md` lists them.
+/// NACK messages for errors that translation can't detect: files that only a proxy has, and a gRPC health check for a
+/// backend without HTTP/2, which affects only that backend. The manual lists them as limitations.
 const KNOWN_REJECTIONS: &[&str] = &[
     "Invalid path: /certs/ca.crt",
     "Failed to load dynamic module: /usr/lib/envoy/modules/",
@@ -43,7 +43,7 @@ pub(crate) struct Args {
     keep: Option<PathBuf>,
 }
 
-/// Judges everything that is asked for; says how many resources were refused.
+/// Validates the selected cases and mutants. Returns the number of problems.
 pub(crate) async fn run(args: &Args) -> anyhow::Result<usize> {
     let Args { folders, only, mutants, seed, keep } = args;
     let program = envoy::find()?;
@@ -101,13 +101,13 @@ async fn envoy_rejections(judge: &mut EnvoyValidator, outcome: &PipelineOutput) 
     refusals
 }
 
-/// Prints what Envoy takes and is wrong nevertheless; says how much that is.
+/// Prints the violations of invariants, and returns their number.
 fn print_violations(what: &str, outcome: &PipelineOutput) -> usize {
     let broken = outcome.snapshots.values().flat_map(|snapshot| invariants::violations(&snapshot.table));
     broken.inspect(|broken| println!("{what}\n  {broken}")).count()
 }
 
-/// Prints what is refused; says how much that is.
+/// Prints the rejections, and returns their number.
 fn print_rejections(what: &str, refusals: &[EnvoyRejection]) -> usize {
     for EnvoyRejection { kind, name, text } in refusals {
         println!("{what}\n  {} {name}: {text}", kind.label());

@@ -15,7 +15,7 @@ use gateway_tests::judge::EnvoyValidator;
 use gateway_tests::pieces::{CONDITIONS, EXPRESSIONS, FORMATS};
 use serde_json::{Value, json};
 
-/// So many are judged at once: Envoy answers for each of them.
+/// How many values are served at once. Envoy accepts or rejects each one separately.
 const BATCH_SIZE: usize = 50;
 
 /// Compares our verdicts on values with those of the real Envoy.
@@ -91,7 +91,7 @@ const KINDS: &[ValueKind] = &[
     },
 ];
 
-/// Names in TLS settings: the list they stand in there, and whether we let one pass.
+/// A list in the TLS parameters, and whether we accept a name in it.
 type TlsList = (&'static str, fn(&[String]) -> bool);
 
 const TLS_LISTS: &[TlsList] = &[
@@ -100,7 +100,7 @@ const TLS_LISTS: &[TlsList] = &[
     ("signatureAlgorithms", |names| tls_parameters::first_unknown(&[], &[], names).is_none()),
 ];
 
-/// Names that stand in such lists somewhere, by whatever program they are read.
+/// Names that any TLS library accepts in such lists, and some invalid ones.
 const TLS_NAMES: &[&str] = &[
     "ECDHE-ECDSA-AES128-GCM-SHA256",
     "ECDHE-RSA-AES256-GCM-SHA384",
@@ -182,7 +182,7 @@ fn log(filter: Value, format: Value) -> Value {
     })
 }
 
-/// A listener that takes no connections, and is judged like any other.
+/// A listener that binds no port, but that Envoy validates like any other.
 fn listener(name: &str, port: usize, manager: Value, transport: Option<Value>) -> Value {
     let router = json!({"name": "router", "typedConfig": {"@type": "type.googleapis.com/envoy.extensions.filters.http.router.v3.Router"}});
     let of_type =
@@ -241,7 +241,7 @@ struct ValueCase {
     listener: (Value, Option<Value>),
 }
 
-/// Asks Envoy about `values`, and prints where it says something else than we do.
+/// Serves `values` to Envoy, and prints where its verdict differs from ours.
 async fn compare(kind: &str, values: &[ValueCase], judge: &mut EnvoyValidator) -> anyhow::Result<bool> {
     let (began, mut let_through, mut held_back) = (Instant::now(), 0, 0);
     for batch in values.chunks(BATCH_SIZE) {

@@ -1,4 +1,4 @@
-//! `config`: what may be asked of it.
+//! The arguments of `config`.
 
 use clap::{Args, ValueEnum};
 
@@ -6,7 +6,7 @@ use crate::args::output::Format;
 use crate::args::selection::ScopeFlags;
 use crate::args::source::AgentFlags;
 
-/// What `config` is asked.
+/// The arguments of `config`.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -33,7 +33,7 @@ pub struct Config {
     #[arg(value_name = "GATEWAY|PROXY")]
     pub gateway: Option<String>,
 
-    /// Among which.
+    /// The namespace and label selector.
     #[command(flatten)]
     pub scope: ScopeFlags,
 
@@ -41,7 +41,7 @@ pub struct Config {
     #[arg(long)]
     pub diff: bool,
 
-    /// The agent to ask.
+    /// The agent to query.
     #[command(flatten)]
     pub agent: AgentFlags,
 

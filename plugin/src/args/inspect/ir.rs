@@ -1,4 +1,4 @@
-//! `ir`: what may be asked of it.
+//! The arguments of `ir`.
 
 use clap::Args;
 
@@ -6,7 +6,7 @@ use crate::args::output::Format;
 use crate::args::selection::ScopeFlags;
 use crate::args::source::{AgentFlags, FileFlags};
 
-/// What `ir` is asked.
+/// The arguments of `ir`.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -23,7 +23,7 @@ pub struct Ir {
     #[arg(value_name = "GATEWAY")]
     pub gateway: Option<String>,
 
-    /// Among which.
+    /// The namespace and label selector.
     #[command(flatten)]
     pub scope: ScopeFlags,
 
@@ -31,11 +31,11 @@ pub struct Ir {
     #[arg(long)]
     pub show_secrets: bool,
 
-    /// Manifests to ask.
+    /// Manifests to read instead of querying an agent.
     #[command(flatten)]
     pub files: FileFlags,
 
-    /// The agent to ask.
+    /// The agent to query.
     #[command(flatten)]
     pub agent: AgentFlags,
 

@@ -1,4 +1,4 @@
-//! `log-level`: what may be asked of it.
+//! The arguments of `log-level`.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use crate::args::output::Format;
 use crate::args::selection::NamespaceFlag;
 use crate::args::source::AgentFlags;
 
-/// What `log-level` is asked.
+/// The arguments of `log-level`.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -36,7 +36,7 @@ pub struct LogLevel {
     #[arg(value_name = "[LOGGER=]LEVEL", requires = "gateway")]
     pub levels: Vec<String>,
 
-    /// Which namespace.
+    /// The namespace.
     #[command(flatten)]
     pub namespace: NamespaceFlag,
 
@@ -48,7 +48,7 @@ pub struct LogLevel {
     #[arg(long, requires = "gateway", conflicts_with = "levels")]
     pub reset: bool,
 
-    /// The agent to ask.
+    /// The agent to query.
     #[command(flatten)]
     pub agent: AgentFlags,
 

@@ -1,4 +1,4 @@
-//! `logs`: what may be asked of it.
+//! The arguments of `logs`.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use gateway_shared::api::duration;
 use crate::args::selection::NamespaceFlag;
 use crate::args::source::AgentFlags;
 
-/// What `logs` is asked.
+/// The arguments of `logs`.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -29,7 +29,7 @@ pub struct Logs {
     #[arg(value_name = "TYPE/NAME")]
     pub object: Vec<String>,
 
-    /// Which namespace.
+    /// The namespace.
     #[command(flatten)]
     pub namespace: NamespaceFlag,
 
@@ -45,7 +45,7 @@ pub struct Logs {
     #[arg(long, value_name = "LINES")]
     pub tail: Option<u32>,
 
-    /// The agent to ask.
+    /// The agent to query.
     #[command(flatten)]
     pub agent: AgentFlags,
 }

@@ -1,4 +1,4 @@
-//! What may be asked of the verbs that look into the fleet.
+//! The arguments of the commands that inspect proxies.
 
 pub mod config;
 pub mod ir;

@@ -1,4 +1,4 @@
-//! `snapshot`: what may be asked of it.
+//! The arguments of `snapshot`.
 
 use clap::Args;
 
@@ -6,7 +6,7 @@ use crate::args::output::Format;
 use crate::args::selection::ScopeFlags;
 use crate::args::source::{AgentFlags, FileFlags};
 
-/// What `snapshot` is asked.
+/// The arguments of `snapshot`.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -23,15 +23,15 @@ pub struct Snapshot {
     #[arg(value_name = "GATEWAY")]
     pub gateway: Option<String>,
 
-    /// Among which.
+    /// The namespace and label selector.
     #[command(flatten)]
     pub scope: ScopeFlags,
 
-    /// Manifests to ask.
+    /// Manifests to read instead of querying an agent.
     #[command(flatten)]
     pub files: FileFlags,
 
-    /// The agent to ask.
+    /// The agent to query.
     #[command(flatten)]
     pub agent: AgentFlags,
 

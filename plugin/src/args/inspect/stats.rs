@@ -1,4 +1,4 @@
-//! `stats`: what may be asked of it.
+//! The arguments of `stats`.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use crate::args::output::Format;
 use crate::args::selection::ScopeFlags;
 use crate::args::source::AgentFlags;
 
-/// What `stats` is asked.
+/// The arguments of `stats`.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -30,7 +30,7 @@ pub struct Stats {
     #[arg(value_name = "TYPE/NAME")]
     pub object: Vec<String>,
 
-    /// Among which.
+    /// The namespace and label selector.
     #[command(flatten)]
     pub scope: ScopeFlags,
 
@@ -42,7 +42,7 @@ pub struct Stats {
     #[arg(short, long)]
     pub watch: bool,
 
-    /// The agent to ask.
+    /// The agent to query.
     #[command(flatten)]
     pub agent: AgentFlags,
 

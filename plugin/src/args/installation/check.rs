@@ -1,11 +1,11 @@
-//! `check`: what may be asked of it.
+//! The arguments of `check`.
 
 use clap::Args;
 
 use crate::args::output::Format;
 use crate::args::source::AgentFlags;
 
-/// What `check` is asked.
+/// The arguments of `check`.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:

@@ -1,4 +1,4 @@
-//! `install` and `upgrade`: what may be asked of them.
+//! The arguments of `install` and `upgrade`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use crate::args::connection::ConnectionFlags;
 use crate::args::output::DocumentFormat;
 use crate::args::source::CONTROL_PLANE_NAMESPACE;
 
-/// What `install` is asked.
+/// The arguments of `install`.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -44,12 +44,12 @@ pub struct Install {
     #[arg(short, long, value_enum, value_name = "FORMAT")]
     pub output: Option<DocumentFormat>,
 
-    /// How it is done.
+    /// How the changes are applied.
     #[command(flatten)]
     pub doing: ApplyFlags,
 }
 
-/// What `upgrade` is asked.
+/// The arguments of `upgrade`.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -67,7 +67,7 @@ pub struct Upgrade {
     #[command(flatten)]
     pub settings: InstallFlags,
 
-    /// How it is done.
+    /// How the changes are applied.
     #[command(flatten)]
     pub doing: ApplyFlags,
 }
@@ -133,7 +133,7 @@ pub struct InstallFlags {
     pub accept_differences: bool,
 }
 
-/// How it is done.
+/// How the changes are applied.
 #[derive(Clone, Debug, Args)]
 pub struct ApplyFlags {
     /// Make no changes. `client` lists the objects, and `server` runs a server-side dry run for each
@@ -173,7 +173,7 @@ pub enum Channel {
     Experimental,
 }
 
-/// Who is asked what would happen.
+/// The mode of `--dry-run`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum DryRun {
     /// List the objects
@@ -182,7 +182,7 @@ pub enum DryRun {
     Server,
 }
 
-/// An empty name is a variable that isn't set, and hardly means all namespaces.
+/// Rejects an empty name, which is more likely an unset shell variable than a wish for all namespaces.
 fn parse_watched_namespace(text: &str) -> Result<String, String> {
     if text.is_empty() {
         return Err("the namespace name is empty; use `*` for all namespaces".to_owned());

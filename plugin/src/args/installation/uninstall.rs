@@ -1,4 +1,4 @@
-//! `uninstall`: what may be asked of it.
+//! The arguments of `uninstall`.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use gateway_shared::api::duration;
 use crate::args::connection::ConnectionFlags;
 use crate::args::source::CONTROL_PLANE_NAMESPACE;
 
-/// What `uninstall` is asked.
+/// The arguments of `uninstall`.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:

@@ -1,10 +1,10 @@
-//! `dashboard`: what may be asked of it.
+//! The arguments of `dashboard`.
 
 use clap::Args;
 
 use crate::args::source::AgentFlags;
 
-/// What `dashboard` is asked.
+/// The arguments of `dashboard`.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -23,7 +23,7 @@ pub struct Dashboard {
     #[arg(long, value_name = "PORT", default_value_t = 0, hide_default_value = true)]
     pub port: u16,
 
-    /// The agent to ask.
+    /// The agent to query.
     #[command(flatten)]
     pub agent: AgentFlags,
 }

@@ -1,11 +1,11 @@
-//! `graph`: what may be asked of it.
+//! The arguments of `graph`.
 
 use clap::{Args, ValueEnum};
 
 use crate::args::selection::ScopeFlags;
 use crate::args::source::{AgentFlags, FileFlags};
 
-/// What `graph` is asked.
+/// The arguments of `graph`.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
@@ -23,7 +23,7 @@ pub struct Graph {
     #[arg(value_name = "TYPE")]
     pub object: Vec<String>,
 
-    /// Among which.
+    /// The namespace and label selector.
     #[command(flatten)]
     pub scope: ScopeFlags,
 
@@ -31,11 +31,11 @@ pub struct Graph {
     #[arg(long)]
     pub all: bool,
 
-    /// Manifests to ask.
+    /// Manifests to read instead of querying an agent.
     #[command(flatten)]
     pub files: FileFlags,
 
-    /// The agent to ask.
+    /// The agent to query.
     #[command(flatten)]
     pub agent: AgentFlags,
 

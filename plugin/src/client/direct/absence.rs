@@ -57,7 +57,7 @@ mod tests {
     use super::*;
     use crate::installation::fake_cluster::{response, with_handler};
 
-    /// What is said if the ConfigMap is answered with `code`, and the Service has `port` or is forbidden.
+    /// The message if the request for the ConfigMap returns `code`, and the Service has `port` or is forbidden.
     async fn absence_message(code: u16, port: Option<&'static str>) -> Result<Option<String>, Failure> {
         let cluster = with_handler(move |request| {
             let code = if request.uri().path().contains("/services/") { port.map_or(403, |_| 200) } else { code };

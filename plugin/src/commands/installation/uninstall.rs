@@ -395,7 +395,7 @@ mod tests {
         }
     }
 
-    /// How it ends, what is said, and what is done.
+    /// Returns the exit code, the text on stderr, and the write requests.
     async fn run_uninstall(objects: Vec<InstallObject>, args: &Uninstall) -> (Option<Exit>, String, Vec<String>) {
         let (cluster, done) = fake_cluster::cluster(objects);
         let (mut out, mut err) = (Vec::new(), Vec::new());

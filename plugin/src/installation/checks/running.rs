@@ -38,7 +38,7 @@ pub(super) fn gateway_api(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<I
     super::gateway_api::check(facts, plan)
 }
 
-/// Whether the agent has the rights it needs.
+/// Whether the agent has its RBAC permissions.
 pub(super) fn roles(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
     let roles: Vec<&InstallObject> = plan.objects.iter().filter(|object| ROLES.contains(&object.kind)).collect();
     let is_hidden = |object: &InstallObject| {

@@ -1,4 +1,4 @@
-//! Tests of the checks: facts in, words out.
+//! Tests of the checks, from a cluster's state to the printed lines.
 
 use std::collections::BTreeMap;
 

@@ -39,7 +39,7 @@ pub struct ClusterState {
     pub denied: Vec<RequiredPermission>,
     /// Whether the user may grant permissions they don't have themselves (`escalate`).
     pub may_escalate: bool,
-    /// Custom resource definitions of the Gateway API and of ours, by name; `None` when they may not be listed.
+    /// The Gateway API's CRDs and ours, by name; `None` when they may not be listed.
     pub definitions: Option<BTreeMap<String, InstalledCrd>>,
     /// The Envoy Gateway control planes, ours included, in all namespaces; `None` when they may not be listed.
     pub control_planes: Option<Vec<ControlPlane>>,
@@ -72,7 +72,7 @@ pub enum NamespaceProblem {
     Terminating,
 }
 
-/// A custom resource definition.
+/// A CRD in the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct InstalledCrd {
     /// Its release, from the Gateway API's `bundle-version` annotation.
@@ -176,10 +176,10 @@ fn text(value: &Value, path: &[&str]) -> Option<String> {
     path.iter().try_fold(value, |value, key| value.get(key))?.as_str().map(str::to_owned)
 }
 
-/// The definitions of the Gateway API and ours, by name; `None` when they may not be listed.
+/// The Gateway API's CRDs and ours, by name; `None` when they may not be listed.
 ///
 /// # Errors
-/// When the API server can't be asked.
+/// When the API server can't be queried.
 pub async fn definitions(cluster: &Cluster) -> Result<Option<BTreeMap<String, InstalledCrd>>, Failure> {
     let Some(all) = none_if_forbidden(live::list(cluster, InstallKind::CustomResourceDefinition, "").await)? else {
         return Ok(None);
@@ -191,7 +191,7 @@ pub async fn definitions(cluster: &Cluster) -> Result<Option<BTreeMap<String, In
 }
 
 impl InstalledCrd {
-    /// The definition in a document.
+    /// Reads a CRD manifest.
     pub fn of(value: &Value) -> Self {
         let stored = value.pointer("/status/storedVersions").and_then(Value::as_array);
         Self {
@@ -344,7 +344,7 @@ async fn safe_upgrades(cluster: &Cluster) -> Result<bool, Failure> {
 }
 
 impl ClusterState {
-    /// Whether there are definitions of the Gateway API.
+    /// Whether any Gateway API CRD is installed.
     pub fn has_gateway_api(&self) -> bool {
         let mut names = self.definitions.iter().flatten().map(|(name, _)| name);
         names.any(|name| name.strip_suffix(GATEWAY_API).is_some_and(|rest| rest.ends_with('.')))

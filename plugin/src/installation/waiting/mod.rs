@@ -52,10 +52,10 @@ where
     }
 }
 
-/// Waits until the API server serves the definitions.
+/// Waits until the API server serves the CRDs.
 ///
 /// # Errors
-/// When it doesn't in time, or can't be asked.
+/// On timeout, or when the API server can't be queried.
 pub async fn established(
     cluster: &Cluster,
     names: &[String],

@@ -168,7 +168,7 @@ fn programs() -> anyhow::Result<Programs> {
     Ok(Programs { agent: program("gateway-agent")?, plugin: program("kubectl-gateway")? })
 }
 
-/// Waits until Envoy serves the first request, and tells how long that took.
+/// Waits until Envoy serves the first request, and returns how long that took.
 async fn wait_until_served(agent: &mut Child, log: &Path) -> anyhow::Result<Duration> {
     let started = Instant::now();
     loop {

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use clap::Parser;
 
-/// A small HTTP server that answers with what it was asked.
+/// A small HTTP server that echoes each request.
 #[derive(Debug, Parser)]
 struct Args {
     /// What it calls itself.

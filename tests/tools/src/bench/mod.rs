@@ -200,7 +200,7 @@ fn rss_mib() -> anyhow::Result<f64> {
     mib("VmRSS:")
 }
 
-/// A size that the kernel tells of this process, in MiB.
+/// A memory figure of this process from `/proc`, in MiB.
 fn mib(field: &str) -> anyhow::Result<f64> {
     let status = std::fs::read_to_string("/proc/self/status")?;
     let line = status

@@ -15,7 +15,7 @@ use super::{cpu, endpoint_slice, median, millis, object, route, service, timed};
 /// How often each change is made; the median is printed.
 const ROUNDS: usize = 5;
 
-/// What is said of translations that are sent to nobody.
+/// The xDS results for a translation that isn't served.
 static NOTHING_SERVED: XdsBuildReport = XdsBuildReport { patched: Vec::new(), refused: Vec::new() };
 
 /// What there is beside the Gateway.
@@ -126,7 +126,7 @@ fn measure_row(row: &Row, size: usize) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// How long it takes to find whose status may be another, and to make these.
+/// The CPU time to find the objects whose status may have changed, and to compute those statuses.
 fn status_update_time(config: &Config, old: &PipelineOutput, new: &PipelineOutput) -> anyhow::Result<Duration> {
     let held = HeldFleets::new();
     let of = |outcome| statuses(config, &held, outcome);
@@ -141,7 +141,7 @@ fn statuses<'o>(config: &'o Config, held: &'o HeldFleets, outcome: &'o PipelineO
     Statuses { resources, config, translation, live: None, held, served: &NOTHING_SERVED }
 }
 
-/// Limits the time of requests for the whole Gateway; the first one counts.
+/// A request timeout for the whole Gateway. The first such policy takes precedence.
 fn on_gateway(index: usize, value: usize) -> String {
     timeout_policy(index, "Gateway", "edge", value)
 }
@@ -156,7 +156,7 @@ fn timeout_policy(index: usize, target: &str, name: &str, value: usize) -> Strin
     policy("BackendTrafficPolicy", index, target, name, &asks)
 }
 
-/// Asks the first Service whether a request may go on to the route with this number.
+/// External authorization by the first Service, for the route with this number.
 fn with_authorization(index: usize, value: usize) -> String {
     let asks = format!(r#""extAuth":{{"http":{{"backendRefs":[{{"name":"s0","port":3000}}],"path":"/{value}"}}}}"#);
     policy("SecurityPolicy", index, "HTTPRoute", &format!("r{index}"), &asks)
@@ -173,7 +173,7 @@ fn policy(kind: &str, index: usize, target: &str, name: &str, asks: &str) -> Str
     )
 }
 
-/// Speaks TLS to the first Service; the first one counts.
+/// A BackendTLSPolicy for the first Service. The first such policy takes precedence.
 fn on_service(index: usize, value: usize) -> String {
     format!(
         r#"{{"apiVersion":"gateway.networking.k8s.io/v1","kind":"BackendTLSPolicy","metadata":{{"name":"p{index}","namespace":"bench"}},"spec":{{"targetRefs":[{{"group":"","kind":"Service","name":"s0"}}],"validation":{{"hostname":"s{value}.example.com","wellKnownCACertificates":"System"}}}}}}"#

@@ -1,4 +1,4 @@
-//! Broken manifests for everything that reads them. None may leave more behind than one that starts from nothing.
+//! Mutated manifests for everything that reads them. An incremental translation must equal one from an empty cache.
 
 use std::sync::Arc;
 
@@ -74,7 +74,7 @@ fn damage(text: &mut String, rng: &mut SeededRng) {
     }
 }
 
-/// Does with manifests all that anybody does; says what is wrong with the result.
+/// Translates, explains and traces the manifests. Returns the first problem.
 pub(super) fn check(case: &TranslationCase, text: &str) -> Option<String> {
     let outcome = case.applied(text);
     let _statuses = case.statuses(&outcome);
@@ -105,7 +105,7 @@ fn name<'t>(change: &XdsResourceChange<'t>) -> &'t str {
     }
 }
 
-/// Asks about every object, and where a request goes.
+/// Explains every object, and traces some requests.
 fn run_queries(outcome: &PipelineOutput) {
     let sources = Sources::default();
     let context = ExplainContext::new(outcome, &sources, None);

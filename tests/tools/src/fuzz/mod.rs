@@ -47,7 +47,7 @@ pub(crate) struct Args {
     keep: PathBuf,
 }
 
-/// Where the last panic was, and what it said.
+/// The location and message of the last panic.
 static PANIC: Mutex<String> = Mutex::new(String::new());
 
 pub(crate) fn run(args: &Args) -> anyhow::Result<ExitCode> {
@@ -115,7 +115,7 @@ impl Run<'_> {
         self.began.elapsed().as_secs() < self.args.minutes * 60
     }
 
-    /// Has `read` say what is wrong with what comes of `input`, and keeps that where something is.
+    /// Runs `read` for `input`, and keeps the input in a file if it finds a problem, panics or is slow.
     fn attempt(&mut self, origin: &str, input: &[u8], read: impl FnOnce() -> Option<String>) -> anyhow::Result<()> {
         self.inputs += 1;
         // It is there before, since nothing can be written once stack or memory have run out.

@@ -1,4 +1,4 @@
-//! Broken values for one parser. Each stands where a user or a server would put it, and goes the whole way to what proxies are served.
+//! Mutated values for one parser. Each is put where a user or a server would put it, and is translated to xDS.
 
 use std::sync::Arc;
 
@@ -52,7 +52,7 @@ pub(super) enum Parser {
     Pem,
 }
 
-/// A value, and where it stands.
+/// A value, and the field that holds it.
 #[derive(Clone, Debug)]
 pub(super) struct Input {
     pub(super) field: &'static str,
@@ -114,7 +114,7 @@ impl FuzzTarget {
         }
     }
 
-    /// What proxies are served with `input`, where no status has anything against it.
+    /// The xDS resources for `input`; `None` if a status reports it as invalid.
     pub(super) fn served(&self, input: &Input) -> Option<Arc<XdsResources>> {
         let mut resources = self.base_resources.clone();
         if self.parser == Parser::Discovery {
@@ -227,7 +227,7 @@ fn policy(kind: &str, mut spec: Value) -> Value {
     json!({"apiVersion": "gateway.envoyproxy.io/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec})
 }
 
-/// A Secret with these entries; of two for one field the later counts.
+/// A Secret with these entries. Of two for one field, the later takes precedence.
 fn secret<'i>(namespace: &str, name: &str, entries: impl IntoIterator<Item = &'i Input>) -> Value {
     let data: Value = entries.into_iter().map(|it| (it.field, STANDARD.encode(&it.bytes))).collect();
     let metadata = json!({"name": name, "namespace": namespace});
