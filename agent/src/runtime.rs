@@ -244,7 +244,7 @@ provider: {type: Custom, custom: {resource: {type: File, file: {paths: [PATH]}}}
         let agent = agent.await.unwrap();
         assert_ne!(agent.addresses, before, "another one");
 
-        // An address that is taken: the agent that can't begin leaves the place to the one before.
+        // The new address is in use, so the previous settings are restored.
         let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let mut unusable = read(CONFIG);
         unusable.xds_address = taken.local_addr().ok();

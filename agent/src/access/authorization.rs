@@ -113,7 +113,7 @@ impl fmt::Display for RbacPermission {
 /// A pending access review. `Err` is the reason why the review failed.
 pub type PendingReview = Pin<Box<dyn Future<Output = Result<bool, String>> + Send>>;
 
-/// Reviews whether a caller has a right.
+/// Reviews whether a caller has a permission.
 pub type AccessReviewer = dyn Fn(Caller, RbacPermission) -> PendingReview + Send + Sync;
 
 /// Cached review results, each with the time of its review.

@@ -1,4 +1,4 @@
-//! Filters proxies by RBAC: a visitor sees the proxies of Gateways they may read, without the names of objects they may
+//! Filters proxies by RBAC: a requester sees the proxies of Gateways they may read, without the names of objects they may
 //! not.
 
 use std::sync::Arc;
@@ -75,7 +75,7 @@ mod tests {
     use crate::access::authorization::{Authorizer, PendingReview};
     use crate::access::caller::Caller;
 
-    /// What one who may do what `allowed` says is told of a proxy that rejects a route of `bank`.
+    /// The proxy list, as JSON, that a user with the `allowed` permissions gets. Its proxy rejects a Route of `bank`.
     async fn visible_proxies(allowed: &'static [&'static str]) -> String {
         let review = move |_: Caller, permission: RbacPermission| -> PendingReview {
             Box::pin(async move { Ok(allowed.contains(&permission.to_string().as_str())) })

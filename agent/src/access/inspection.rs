@@ -1,4 +1,4 @@
-//! Filters traffic and xDS resources by RBAC: a visitor sees the objects they may list, and those they requested by
+//! Filters traffic and xDS resources by RBAC: a requester sees the objects they may list, and those they requested by
 //! name and may get.
 
 use gateway_shared::api::kinds::ObjectKind;
@@ -126,7 +126,7 @@ mod tests {
         ReportedObject { kind, namespace, name, generation: None, origin: None }
     }
 
-    /// What one who may do what `allowed` says, and asks for `named`, sees of the traffic of two namespaces.
+    /// The traffic that a user with the `allowed` permissions gets of two namespaces, for a query that names `named`.
     async fn visible_traffic(allowed: &'static [&'static str], named: Option<&ReportedObject>) -> Vec<String> {
         let review = move |_: Caller, permission: RbacPermission| -> PendingReview {
             Box::pin(async move { Ok(allowed.contains(&permission.to_string().as_str())) })

@@ -1,4 +1,4 @@
-//! Filters lists by RBAC: a visitor sees the objects they may list, and those they requested by name and may get. The
+//! Filters lists by RBAC: a requester sees the objects they may list, and those they requested by name and may get. The
 //! note about omitted objects depends only on their permissions, so it doesn't reveal what exists.
 
 use gateway_shared::api::envoy_gateway::extension::GroupVersionKind;
@@ -66,7 +66,7 @@ impl ListedKind {
         own == kind
     }
 
-    /// The right to get the object `name`.
+    /// The permission to get the object `name`.
     fn get_permission(&self, namespace: &str, name: &str) -> RbacPermission {
         RbacPermission::get(self.kind, namespace, &format!("{}{name}", self.prefix))
     }
@@ -188,7 +188,7 @@ mod tests {
     use crate::access::authorization::{Authorizer, PendingReview};
     use crate::access::caller::Caller;
 
-    /// One who may do what `allowed` says, as `verb resource namespace/name`.
+    /// A user with the `allowed` permissions, each as `verb resource namespace/name`.
     fn requester_with(allowed: &'static [&'static str]) -> Requester {
         let review = move |_: Caller, permission: RbacPermission| -> PendingReview {
             let asked =

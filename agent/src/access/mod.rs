@@ -1,7 +1,7 @@
 //! Authentication and authorization for the agent's API.
 //!
 //! [`authentication`] identifies the caller by a client certificate from the cluster's CA, or by a token that the API
-//! server accepts. [`rights`] checks with the API server whether they may read the requested object. Unauthenticated
+//! server accepts. [`authorization`] checks with the API server whether they may read the requested object. Unauthenticated
 //! callers only get the version.
 
 pub mod authentication;

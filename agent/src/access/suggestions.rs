@@ -63,7 +63,7 @@ mod tests {
     use crate::access::authorization::{Authorizer, PendingReview};
     use crate::access::caller::Caller;
 
-    /// What one who may do what `allowed` says is told of when they ask about an HTTPRoute of `shop`.
+    /// The objects that the report on an HTTPRoute of `shop` may name, for a user with the `allowed` permissions.
     async fn nameable_with(allowed: &'static [&'static str]) -> VisibleObjects {
         let review = move |_: Caller, permission: RbacPermission| -> PendingReview {
             Box::pin(async move { Ok(allowed.contains(&permission.to_string().as_str())) })

@@ -1,4 +1,4 @@
-//! Filters request traces by RBAC: a visitor sees what any client could learn by sending the request, plus the objects
+//! Filters request traces by RBAC: a requester sees what any client could learn by sending the request, plus the objects
 //! they may read.
 
 use std::collections::BTreeMap;
@@ -98,7 +98,7 @@ pub async fn redact(mut trace: Trace, requester: &Requester) -> Result<Trace, St
 
 /// Requires that `requester` may have the agent send this request.
 ///
-/// A read-only request requires `get` on the matching Route, or on the Gateway if no Route matches. The visitor sees
+/// A read-only request requires `get` on the matching Route, or on the Gateway if no Route matches. The requester sees
 /// the outcome, not the content of the response. A TCP or TLS probe sends no data, and is read-only too. Other methods,
 /// datagrams, and headers that proxies trust, such as a PROXY header, require `update`: a user who can update the Route
 /// can already redirect its requests anywhere.
@@ -178,7 +178,7 @@ mod tests {
         Requester::Authenticated { caller: Caller::default(), rights: Authorizer::new(Arc::new(review)) }
     }
 
-    /// A request that `shop/cart` takes, and `bank/vault` doesn't.
+    /// The trace of a request that matches `shop/cart` and not `bank/vault`.
     fn sample_trace() -> Trace {
         let object = |kind, namespace, name| json!({"kind": kind, "namespace": namespace, "name": name});
         let route = |object, matches, taken| json!({"object": object, "rule": 0, "matches": matches, "taken": taken, "fits": taken});
@@ -199,7 +199,7 @@ mod tests {
         serde_json::from_value(trace).unwrap()
     }
 
-    /// What one who may do what `allowed` says is told of it.
+    /// The sample trace, as JSON, redacted for a user with the `allowed` permissions.
     async fn redacted_json(allowed: &'static [&'static str]) -> String {
         serde_json::to_string(&redact(sample_trace(), &requester_with(allowed)).await.unwrap()).unwrap()
     }
@@ -216,7 +216,7 @@ mod tests {
         trace.request.headers.clear();
         trace.request.method = "DELETE".to_owned();
         assert!(may_send(&trace, &reader).await.is_err() && may_send(&trace, &owner).await.is_ok());
-        // Another's Route may take it: nobody can tell.
+        // A Route that may match needs permission too.
         trace.considered.first_mut().unwrap().unsure = true;
         assert!(may_send(&trace, &owner).await.is_err());
     }

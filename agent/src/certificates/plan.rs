@@ -174,7 +174,7 @@ mod tests {
     use super::*;
     use crate::certificates::authority::ControlPlaneLocation;
 
-    /// Now, in whole seconds as certificates count.
+    /// The current time in whole seconds, the resolution of certificates.
     fn now() -> SystemTime {
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap();
         SystemTime::UNIX_EPOCH + Duration::from_secs(now.as_secs())
@@ -193,7 +193,7 @@ mod tests {
         existing.certificates.extend(step.writes.clone());
     }
 
-    /// Who trusts whom: a holder accepts every certificate signed by an authority of its bundle.
+    /// Whether a CA in the bundle of `who` signed the certificate of `whom`.
     fn trusts(who: &TlsFiles, whom: &TlsFiles, now: SystemTime) -> bool {
         let crossed = TlsFiles { authorities: who.authorities.clone(), ..whom.clone() };
         inspect(&crossed, CertificateOwner::Proxy, now).is_ok()
@@ -227,7 +227,7 @@ mod tests {
         for step in &rotation.steps {
             let before = existing.clone();
             apply(&mut existing, step);
-            // The kubelet may have handed the step on to any of them.
+            // The kubelet may have updated any of the pods first.
             for (holder, ahead) in &existing.certificates {
                 for (other, behind) in before.certificates.iter().filter(|(other, _)| *other != holder) {
                     assert!(trusts(ahead, behind, now), "{}: {holder:?} refuses {other:?}", step.message);

@@ -25,9 +25,9 @@ use crate::xds::ledger::NodeDelivery;
 const NOTE_LIMIT: usize = 1000;
 /// How often an Event is repeated while its problem lasts. Events are kept for an hour.
 const REPEAT_INTERVAL: Duration = Duration::from_mins(50);
-/// How long a resolved complaint is remembered, so that a flapping one isn't reported each time.
+/// How long a resolved problem is remembered, so that a flapping one isn't reported each time.
 const RESOLVED_RETENTION: Duration = Duration::from_mins(10);
-/// The maximum number of complaints reported in one [`WINDOW`].
+/// The maximum number of problems reported in one [`WINDOW`].
 const EVENTS_PER_WINDOW: usize = 20;
 const WINDOW: Duration = Duration::from_mins(1);
 
@@ -57,13 +57,13 @@ pub(super) enum EventCause {
     },
 }
 
-/// The complaints that depend only on the translation. Only the leader reports them.
+/// The problems that depend only on the translation. Only the leader reports them.
 pub(super) fn of_objects(outcome: &PipelineOutput) -> BTreeSet<EventCause> {
     let found = unenforced_policies(&outcome.resources, &outcome.translation).into_iter();
     found.map(|(object, text)| EventCause::NotEnforced { object, text: text.into() }).collect()
 }
 
-/// Complaints for our policies whose global rate limits aren't enforced, because no rate limit service is connected.
+/// Problems of our policies whose global rate limits aren't enforced, because no rate limit service is connected.
 pub(super) fn unenforced_rate_limits(outcome: &PipelineOutput, facts: &RateLimitFacts) -> BTreeSet<EventCause> {
     let consequence = if facts.fail_closed { "fail with status 500" } else { "are not rate limited" };
     let text: Arc<str> =
@@ -74,7 +74,7 @@ pub(super) fn unenforced_rate_limits(outcome: &PipelineOutput, facts: &RateLimit
     limiting.map(|object| EventCause::NotEnforced { object: object.id.clone(), text: Arc::clone(&text) }).collect()
 }
 
-/// Complaints about rejected and held back configuration. The latter are the same on every replica, so only the leader
+/// Rejected and held back configuration. The latter are the same on every replica, so only the leader
 /// (`is_leader`) reports them.
 pub(super) fn delivery_problems(
     nodes: &[NodeDelivery],
@@ -115,7 +115,7 @@ pub(super) struct PendingEvent {
 }
 
 impl EventCause {
-    /// The Events for this complaint: on the object that caused it, if that can be proven, else on the fleet's
+    /// The Events for this problem: on the object that caused it, if that can be proven, else on the fleet's
     /// Gateways.
     pub(super) fn events(&self, outcome: &PipelineOutput) -> Vec<PendingEvent> {
         let (ir_key, reason, note) = match self {
@@ -194,10 +194,10 @@ fn truncate_note(mut note: String) -> String {
     note
 }
 
-/// Deduplicates and rate-limits complaints.
+/// Deduplicates and rate-limits problems.
 #[derive(Debug, Default)]
 pub(super) struct EventThrottle {
-    /// When each complaint was last reported, and when it was last observed.
+    /// When each problem was last reported, and when it was last observed.
     reported: BTreeMap<EventCause, (Instant, Instant)>,
     window: Option<(Instant, usize)>,
 }

@@ -1,5 +1,5 @@
-//! Emits Events, as shown by `kubectl describe`, on objects whose configuration a proxy rejects or that can't be served
-//! (design §6 rules 14 and 20). Each replica reports on the proxies connected to it.
+//! Emits Events, as shown by `kubectl describe`, on objects whose configuration a proxy rejects or that can't be served.
+//! Each replica reports on the proxies connected to it.
 
 mod complaint;
 
@@ -19,7 +19,7 @@ use crate::translation::{LatestTranslation, PublishedTranslation};
 use crate::xds::ledger::Ledger;
 use complaint::{EventCause, EventThrottle, PendingEvent, delivery_problems};
 
-/// How often to check for new complaints.
+/// How often to check for new problems.
 const PERIOD: Duration = Duration::from_secs(2);
 /// How often to check whether the rate limit service is connected, which may query other agents.
 const SERVICE_PERIOD: Duration = Duration::from_secs(15);

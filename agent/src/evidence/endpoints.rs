@@ -115,7 +115,7 @@ mod tests {
             Self { memory: EndpointHistory::default(), now: Instant::now() }
         }
 
-        /// What is said some seconds later, with these counts: refused, open, requests, good.
+        /// The diagnosis `seconds` later, for these counts: refused, open, requests, good.
         fn after(&mut self, seconds: u64, [refused, open, requests, good]: [u64; 4]) -> Option<EndpointFailure> {
             self.now += Duration::from_secs(seconds);
             let counts = EndpointCounters { refused, open, requests, good, bad: requests - good };
@@ -165,12 +165,12 @@ mod tests {
     fn requests_between_samples_do_not_hide_a_refusing_endpoint() {
         let mut endpoint = Endpoint::new();
         assert_eq!(endpoint.after(0, [0, 1, 9, 9]), None);
-        // One more was answered before it died.
+        // One more request succeeded before the endpoint failed.
         assert_eq!(endpoint.after(5, [2, 0, 10, 10]), Some(EndpointFailure::MayRefuse { attempts: 2 }));
         assert_eq!(endpoint.after(5, [3, 0, 10, 10]), Some(EndpointFailure::Refuses { attempts: 1, seconds: Some(5) }));
         let mut other = Endpoint::new();
         assert_eq!(other.after(0, [0, 1, 9, 9]), None);
-        // The last one was lost with its connection.
+        // The last request was lost with its connection.
         assert_eq!(other.after(5, [2, 0, 10, 9]), Some(EndpointFailure::Refuses { attempts: 2, seconds: Some(5) }));
         assert_eq!(other.after(5, [2, 1, 11, 10]), None);
     }

@@ -134,7 +134,7 @@ mod tests {
         assert_eq!(path, "/clusters?filter=%5E(httproute/shop/a%5C%2Eb/rule/0|x)%24");
     }
 
-    /// Serves these answers on one connection, and returns what was asked.
+    /// Serves `answers` on one connection. Returns the result of the query, and the requested paths.
     async fn query_mock_envoy(
         clusters: &ClusterSelection,
         answers: Vec<Value>,
@@ -170,7 +170,7 @@ mod tests {
                 "rq_total::7",
                 "health_flags::healthy",
             ];
-            // Long enough to come in pieces.
+            // Long enough to arrive in several chunks.
             let head = format!("cart::observability_name::{}\n", "x".repeat(10_000));
             json!(head + &fields.map(|field| format!("cart::10.0.0.1:80::{field}\n")).concat())
         };
@@ -195,7 +195,7 @@ mod tests {
         assert_eq!(facts.older_routes, ["httproute/shop/old".to_owned()].into());
         assert_eq!(facts.endpoints.get("cart"), Some(&EndpointCount { healthy: 1, total: 1 }));
         assert_eq!(facts.counters.scripts.get("http-80").map(|it| it.errors), Some(3));
-        // Which of its failures and successes came last is found out by looking again.
+        // A second sample shows that the failures came after the successes.
         let dead = facts.ailing.first().unwrap();
         assert!(matches!(dead.what, EndpointFailure::Refuses { attempts: 3, seconds: Some(_) }), "{dead:?}");
         assert_eq!(dead.address, "10.0.0.1:80");

@@ -113,7 +113,7 @@ impl Peers {
         found
     }
 
-    /// Like `told`, and with the recent requests of `scope`. It isn't cached: a verdict has to see the last ACK and the
+    /// Like `responses`, and with the recent requests of `scope`. It isn't cached: a verdict has to see the last ACK and the
     /// last request.
     pub(super) async fn query_all(&self, scope: Option<&RequestScope>) -> PeerResponses {
         let why = match tokio::time::timeout(QUERY_TIMEOUT, self.replicas()).await {

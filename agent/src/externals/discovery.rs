@@ -84,7 +84,7 @@ mod tests {
         proxies: HttpProxies::NONE,
     };
 
-    /// What is made of one answer.
+    /// Runs discovery against a server that sends `answer`. Returns the result and the request line.
     async fn discover_with_response(answer: &'static str) -> (Result<OidcEndpoints, FetchError>, String) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}/realm/", listener.local_addr().unwrap());

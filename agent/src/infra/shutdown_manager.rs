@@ -70,7 +70,7 @@ pub struct ShutdownArgs {
     pub exit_at_connections: u64,
 }
 
-/// Runs the manager until it is told to stop.
+/// Runs the manager until SIGTERM or SIGINT.
 ///
 /// # Errors
 /// When it can't listen.

@@ -68,7 +68,7 @@ pub(super) enum LeaseAction {
     Create(LeaseRecord),
     /// The lease is ours, released or expired: write this, unless the Lease has changed since it was read.
     Update(LeaseRecord),
-    /// Somebody else holds it.
+    /// Another replica holds it.
     Wait,
 }
 
@@ -185,10 +185,10 @@ mod tests {
     fn a_lease_is_taken_when_it_has_not_changed_for_its_duration_by_our_clock() {
         let (mut elector, start) = (Elector::new("b", DURATION), Instant::now());
         let after = |seconds| start + Duration::from_secs(seconds);
-        // Its holder's clock is hours behind: that says nothing.
+        // The holder's clock is hours behind, which doesn't expire the lease.
         assert_eq!(elector.next(Some(record("a", -9_999, 3)), start, wall(0)), LeaseAction::Wait);
         assert_eq!(elector.next(Some(record("a", -9_999, 3)), after(14), wall(14)), LeaseAction::Wait);
-        // It is alive.
+        // The holder has renewed it.
         assert_eq!(elector.next(Some(record("a", -9_990, 3)), after(14), wall(14)), LeaseAction::Wait);
         assert_eq!(elector.next(Some(record("a", -9_990, 3)), after(28), wall(28)), LeaseAction::Wait);
         let taken = LeaseRecord { acquired: Some(wall(29)), ..record("b", 29, 4) };

@@ -34,7 +34,7 @@ pub struct Election {
     pub identity: String,
     /// For how long a lease is good.
     pub lease_duration: Duration,
-    /// For how long a leader goes on trying to renew before it gives up.
+    /// How long a leader keeps trying to renew before it steps down.
     pub renew_deadline: Duration,
     /// The interval between attempts.
     pub retry_period: Duration,
@@ -150,7 +150,7 @@ impl Candidate {
         }
     }
 
-    /// Returns when the lease is lost: somebody else has it, or it couldn't be renewed for too long.
+    /// Returns when the lease is lost: another replica holds it, or it couldn't be renewed for too long.
     async fn renew_until_lost(&mut self) {
         let mut renewed = Instant::now();
         loop {

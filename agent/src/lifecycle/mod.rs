@@ -84,7 +84,7 @@ impl Agent {
     pub async fn run_until_failure(&self) -> String {
         tokio::select! {
             why = self.tasks.failure() => why,
-            // `keep_host` ends when the translation task does, which is an essential task.
+            // `reconcile_host` ends when the translation task does, which is an essential task.
             () = self.reconcile_host() => self.tasks.failure().await,
         }
     }

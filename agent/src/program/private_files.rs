@@ -81,7 +81,7 @@ mod tests {
         let folder = directory.path().join("a-long-name-".repeat(10));
         let path = folder.join("xds.sock");
         let mode = |path: &Path| std::fs::metadata(path).unwrap().permissions().mode() & 0o777;
-        // The second time there is a socket that nobody listens on any more.
+        // The second round finds the stale socket file of the first.
         for _ in 0..2 {
             let listener = listen(&path).unwrap();
             assert_eq!((mode(&folder), mode(&path)), (0o700, 0o600));

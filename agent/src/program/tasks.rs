@@ -48,7 +48,7 @@ impl Tasks {
         });
     }
 
-    /// Like `essential`, for a task that never returns: it is dropped when the agent stops.
+    /// Like `spawn_essential`, for a task that never returns: it is dropped when the agent stops.
     pub fn spawn_endless(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
         let stop = self.stop.clone();
         self.spawn_essential(name, async move {

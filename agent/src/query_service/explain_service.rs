@@ -125,7 +125,7 @@ impl ExplainService {
         self.respond_for(&[], translated, concern, nameable, make).await
     }
 
-    /// Like `answer`, and only gathers the recent requests of `objects`. It also checks which of them have a stale status.
+    /// Like `respond`, and only gathers the recent requests of `objects`. It also checks which of them have a stale status.
     async fn respond_for<T: Send + 'static>(
         &self,
         objects: &[(ExplainKind, ObjectKey)],

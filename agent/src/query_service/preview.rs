@@ -19,7 +19,7 @@ use crate::access::{Requester, previewing, suggestions};
 use crate::provider::kube::unread_secrets;
 use crate::translation::{PublishedTranslation, SharedCache};
 
-/// Makes previews, one at a time: each may translate everything anew.
+/// Makes previews, one at a time: each may need a full translation.
 #[derive(Clone)]
 pub struct Previewer {
     config: Arc<Config>,
@@ -44,7 +44,7 @@ impl Previewer {
     /// The effect of applying `objects` (each in JSON), redacted for `requester`.
     ///
     /// # Errors
-    /// `INVALID_ARGUMENT` when one can't be decoded, `PERMISSION_DENIED` when the visitor may not apply one.
+    /// `INVALID_ARGUMENT` when one can't be decoded, `PERMISSION_DENIED` when the requester may not apply one.
     pub async fn preview(
         &self,
         translated: &PublishedTranslation,

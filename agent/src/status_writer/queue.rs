@@ -31,7 +31,7 @@ pub(super) enum WriteResult {
     UpToDate,
     /// The status was written.
     Written,
-    /// This object failed; others may go on.
+    /// This object failed; others are not affected.
     Failed,
     /// The API server is overloaded or unreachable: the whole queue pauses.
     ServerUnavailable,
@@ -366,7 +366,7 @@ mod tests {
             assert_eq!(queue.next(now), Some(subject("a")));
             queue.done(subject("a"), WriteResult::Written, now);
         }
-        // One that was quiet for long starts anew.
+        // After a quiet period, the cooldown is the initial one again.
         now += 10 * MAX_COOLDOWN;
         queue.push(subject("a"));
         assert_eq!(queue.next(now), Some(subject("a")));

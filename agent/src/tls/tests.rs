@@ -1,4 +1,4 @@
-//! Real handshakes over loopback: who gets in, what a peer can't do, and certificates that change.
+//! Real handshakes over loopback: client authentication, idle clients and certificate reloads.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -47,7 +47,7 @@ async fn call(server: SocketAddr, pair: Option<&CertificatePair>, authority: &st
     Ok(greeting)
 }
 
-/// A server that tells everybody whether they showed a certificate.
+/// A server that responds with whether the client presented a certificate.
 async fn server(directory: &Path, peers: ClientCertPolicy, stop: &CancellationToken) -> (SocketAddr, Arc<AtomicUsize>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -77,7 +77,7 @@ async fn mtls_accepts_only_our_ca_and_an_idle_client_blocks_no_other() {
     let stop = CancellationToken::new();
     let _stop = stop.clone().drop_guard();
     let (address, failures) = server(directory.path(), ClientCertPolicy::Required, &stop).await;
-    // One that says nothing holds up nobody.
+    // A client that sends nothing blocks no other.
     let silent = TcpStream::connect(address).await.unwrap();
     let mut plain = TcpStream::connect(address).await.unwrap();
     plain.write_all(b"GET / HTTP/1.1\r\n\r\n").await.unwrap();
@@ -103,7 +103,7 @@ async fn oldest_pending_handshake_is_dropped_for_a_new_client() {
     let called =
         tokio::time::timeout(Duration::from_secs(5), call(address, Some(&ours.proxy), &ours.ca_certificate)).await;
     assert_eq!(called.unwrap().as_deref(), Ok("known"));
-    // The oldest made room for the last ten and the one that called.
+    // The oldest handshakes were dropped for the last ten and the real client.
     assert_eq!(failures.load(Ordering::SeqCst), 11);
 }
 

@@ -96,7 +96,7 @@ impl Quarantine {
         self.held.insert(place, suspect);
     }
 
-    /// Adds the objects quarantined by other or earlier agents. Those that have changed since are released by `mark`.
+    /// Adds the objects quarantined by other or earlier agents. Those that have changed since are released by `apply`.
     pub(super) fn restore(&mut self, known: &[Suspect]) {
         for suspect in known {
             self.held.entry((suspect.kind, suspect.key.clone())).or_insert_with(|| suspect.clone());

@@ -244,7 +244,7 @@ mod tests {
     async fn answer(stored: Stored, request: Request) -> (StatusCode, String) {
         let (parts, body) = request.into_parts();
         if parts.uri.query().is_some_and(|query| query.contains("watch=")) {
-            // Nothing happens.
+            // The watch delivers no events.
             std::future::pending().await
         }
         let body = axum::body::to_bytes(body, usize::MAX).await.unwrap();
@@ -318,7 +318,7 @@ mod tests {
         let mut second = start();
         second.known.changed().await.unwrap();
         assert_eq!(**second.known.borrow(), [accused("b")]);
-        // Who holds nothing back takes nothing away.
+        // A second agent adds its entry to those of the first.
         second.held.send_replace([accused("b"), accused("c")].into());
         written(2).await;
     }

@@ -92,7 +92,7 @@ mod tests {
         serde_json::from_value::<EnvoyProxy>(json).unwrap().into()
     }
 
-    /// What becomes of these sets of objects, one after the other.
+    /// Translates each set of objects in turn, and returns the last output.
     fn translate_in_turn(steps: Vec<Vec<AnyObject>>, config: &Config) -> PipelineOutput {
         let (mut held, mut cache, mut outcome) =
             (RetainedProxies::default(), pipeline::Cache::default(), PipelineOutput::default());

@@ -76,7 +76,7 @@ pub enum TokenError {
     /// It doesn't belong to a service account.
     #[error("the token belongs to {0}, which is not a service account")]
     NoAccount(String),
-    /// It is not bound to a pod, so anybody could have it.
+    /// It is not bound to a pod, so it doesn't identify a proxy.
     #[error("the token is not bound to a pod: use a projected volume with serviceAccountToken")]
     NoPod,
     /// The token is for a different pod than the stream claims.

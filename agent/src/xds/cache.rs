@@ -135,7 +135,7 @@ impl SnapshotCache {
         })
     }
 
-    /// Forgets `ir_key`: proxies that are connected get an empty snapshot (design rule 18), new ones wait.
+    /// Forgets `ir_key`: proxies that are connected get an empty snapshot, so that they stop serving. New ones wait.
     /// Returns whether there was something to forget.
     pub fn remove(&self, ir_key: &str, at: SystemTime) -> bool {
         self.with_slots(|slots| {

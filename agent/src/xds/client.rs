@@ -1,4 +1,4 @@
-//! A scripted proxy for the tests of both dialects: it asks, answers and remembers what it was sent.
+//! A scripted proxy for the tests of both xDS variants: it subscribes, replies and records what it was sent.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -122,7 +122,7 @@ impl FakeEnvoy {
         self.sent()
     }
 
-    /// A new stream: asks again for everything, saying what it has.
+    /// Opens a new stream, and subscribes again with the versions that it has.
     pub(super) fn reconnect(&mut self) -> Vec<String> {
         let snapshot = self.stream.snapshot.clone();
         self.stream = XdsStream::new(self.stream.options);
@@ -140,7 +140,7 @@ impl FakeEnvoy {
         lines
     }
 
-    /// A new stream, and what the fleet is served changed meanwhile.
+    /// Reconnects after the snapshot has changed to `lines`.
     pub(super) fn reconnect_to(&mut self, lines: &[&str]) -> Vec<String> {
         let snapshot = Snapshot::new(Arc::from("key"), Arc::new(table(lines)), SystemTime::UNIX_EPOCH);
         self.stream.snapshot = Some(Arc::new(snapshot));
@@ -231,7 +231,7 @@ impl FakeEnvoy {
         }
     }
 
-    /// What is held, as `route r: words`.
+    /// The held changes, as `route configuration +r: reason`.
     pub(super) fn held(&self) -> Vec<String> {
         let line = |(kind, name, hold): (ResourceType, &Arc<str>, &Hold)| {
             let sign = if hold.removal { "-" } else { "+" };

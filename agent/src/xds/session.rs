@@ -28,9 +28,9 @@ use crate::xds::protocol::stream::{ProxyReply, StreamOptions, XdsStream, XdsVari
 use crate::xds::protocol::wire::ResponseChunks;
 use crate::xds::protocol::{delta, sotw};
 
-/// A request of either dialect.
+/// A request of either xDS variant.
 pub(super) trait Request: prost::Message + Default + 'static {
-    /// The dialect.
+    /// Delta or SotW.
     const VARIANT: XdsVariant;
     /// The request's `node`, if it has one.
     fn node(&self) -> Option<&Node>;

@@ -96,7 +96,7 @@ impl<'r> ProbeClient<'r> {
     }
 }
 
-/// The reply that `error` stands for; `what` says what failed.
+/// Converts `error` to a reply. `what` describes the step that failed.
 pub(super) fn failure(what: &str, error: &(dyn Error + 'static)) -> Reply {
     let causes = std::iter::successors(Some(error), |&error| error.source());
     let mut of_tls = causes.filter_map(|it| it.downcast_ref::<io::Error>()?.get_ref()?.downcast_ref::<rustls::Error>());

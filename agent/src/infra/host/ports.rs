@@ -136,12 +136,12 @@ mod tests {
         let mut ports = PortOwners::read(folder.path().to_owned());
         assert_eq!(assigned(&mut ports, &[("b", &[80, 81])]), "b 80 81 -0");
         assert_eq!(assigned(&mut ports, &[("a", &[80, 82]), ("b", &[80, 81])]), "a 82 -1, b 80 81 -0");
-        // The agent that comes next knows it, too.
+        // The assignments survive a restart of the agent.
         let mut ports = PortOwners::read(folder.path().to_owned());
         assert_eq!(assigned(&mut ports, &[("a", &[80, 82]), ("b", &[80, 81])]), "a 82 -1, b 80 81 -0");
         assert_eq!(assigned(&mut ports, &[("a", &[80, 82]), ("b", &[81])]), "a 80 82 -0, b 81 -0");
         assert_eq!(assigned(&mut ports, &[("c", &[82])]), "c 82 -0");
-        // Of a fleet that nothing is said about its ports are its own.
+        // A fleet that is kept without a snapshot keeps its ports.
         assert_eq!(assigned(&mut ports, &[("kept", &[90])]), "kept 90 -0");
         assert_eq!(assigned(&mut ports, &[("a", &[90])]), "a  -1");
     }

@@ -20,8 +20,8 @@ use super::replicas;
 pub(super) enum DesiredState {
     /// These objects and no others, in the order they are applied.
     Objects(Arc<[RenderedObject]>),
-    /// Keep the existing objects: the fleet can't be rendered, has nothing to serve, or its Gateway isn't accepted
-    /// (design §6 rules 3 and 25). Holds the reason if it isn't reported elsewhere.
+    /// Keep the existing objects: the fleet can't be rendered, has nothing to serve, or its Gateway isn't accepted.
+    /// Holds the reason if it isn't reported elsewhere.
     Keep(Option<String>),
 }
 

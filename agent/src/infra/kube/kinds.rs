@@ -6,7 +6,7 @@ use std::sync::Arc;
 use gateway_shared::infra::object::{InfraKind, InfraObject};
 use kube::core::{ApiResource, GroupVersionKind};
 
-/// Every kind, in the order it is applied (design §6 rule 24).
+/// Every kind, in the order it is applied: pods need their ServiceAccount and ConfigMap to start.
 pub(super) const KINDS: [InfraKind; 7] = [
     InfraKind::ServiceAccount,
     InfraKind::ConfigMap,

@@ -1,4 +1,4 @@
-//! What is decided about one fleet, situation by situation.
+//! Tests of the diff for one fleet.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use super::kinds::{InfraObjectId, KINDS};
 
 const FLEET: &str = "n/g";
 
-/// One fleet and the time, with everything that is known of it.
+/// The inputs of the diff for one fleet.
 struct World {
     wanted: DesiredState,
     store: LiveObjects,
@@ -44,12 +44,12 @@ impl World {
         diff::decide(&DiffInput { fleet: FLEET, wanted, store, applied, claims, complete, now })
     }
 
-    /// Words for what is decided.
+    /// A description of each action.
     fn steps(&self) -> Vec<String> {
         self.decide().actions.iter().map(step).collect()
     }
 
-    /// Makes the cluster so as everything says that is decided.
+    /// Applies the actions to the live objects.
     fn execute(&mut self) {
         for action in self.decide().actions {
             match action {
@@ -147,7 +147,7 @@ fn drifted_deployment_is_reverted_unless_the_server_normalized_it() {
     world.execute();
     world.put_live(&id(InfraKind::Deployment, "a"), FLEET, json!({"spec": {"image": "v2", "more": true}}));
     assert_eq!(world.steps(), ["restore spec.image of Deployment n/a"]);
-    // What the API server itself writes in another way is no reason.
+    // A value that the API server normalized is not drift.
     let applied = world.applied.get_mut(&id(InfraKind::Deployment, "a")).unwrap();
     applied.rewritten = [("spec.image".to_owned(), r#""v2""#.to_owned())].into();
     assert!(world.steps().is_empty());

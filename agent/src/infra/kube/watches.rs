@@ -218,7 +218,7 @@ mod tests {
 
     use super::*;
 
-    /// An API server that is away for so many lists and has nothing then. The queries of watches go to `queries`.
+    /// An API server that fails the first `lists` lists, then has no objects. Watch queries go to `queries`.
     fn unavailable_for(lists: usize, queries: Arc<Mutex<Vec<String>>>) -> Client {
         let left = Arc::new(AtomicUsize::new(lists));
         let answer = move |request: Request<Body>| {

@@ -1,4 +1,4 @@
-//! Files change in every way files change; what comes out is what they say.
+//! Tests of the file provider with real files.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -153,7 +153,7 @@ async fn load_is_incomplete_while_a_file_has_never_been_valid() {
 #[tokio::test]
 async fn duplicate_object_uses_the_last_file_and_falls_back_to_the_other() {
     let folder = tempfile::tempdir().unwrap();
-    // What copies are called stands before the name of the file.
+    // A name with " copy" sorts before the original name.
     let (copy, file) = (folder.path().join("routes copy.yaml"), folder.path().join("routes.yaml"));
     std::fs::write(&file, namespace("same")).unwrap();
     std::fs::write(&copy, namespace("same")).unwrap();
@@ -194,7 +194,7 @@ async fn a_file_is_not_read_while_it_is_being_written() {
     watched.wait_for(&["a", "b"]).await;
     let mut file = std::fs::File::create(&path).unwrap();
     for name in ["a", "b"] {
-        // Whole documents, so that nothing but the open file says that there is more to come.
+        // Each write is a complete document, so only the open file shows that more follows.
         tokio::time::sleep(REMOVAL_DELAY.mul_f32(0.7)).await;
         file.write_all(namespace(name).as_bytes()).unwrap();
         file.flush().unwrap();
@@ -226,7 +226,7 @@ async fn objects_are_kept_while_their_folder_is_moved_away() {
         let mut watched = start_provider(&path).await;
         watched.wait_for(&["a"]).await;
         std::fs::rename(&folder, &aside).unwrap();
-        // Longer than between two looks at everything, and than a file may be away.
+        // Longer than the rescan interval plus the removal delay.
         tokio::time::sleep(Duration::from_secs(2) + REMOVAL_DELAY.mul_f32(1.5)).await;
         let loaded = watched.wait_for(&["a"]).await;
         assert_eq!(loaded.errors.is_empty(), path != folder, "{:?}", loaded.errors);
@@ -293,7 +293,7 @@ async fn briefly_missing_or_unreadable_file_keeps_its_objects() {
     std::fs::write(folder.path().join("b.yaml"), namespace("b")).unwrap();
     let mut watched = start_provider(folder.path()).await;
     watched.wait_for(&["a", "b"]).await;
-    // As editors do it; then as people do it.
+    // Editors rename the file, then write a new one.
     std::fs::rename(&path, &aside).unwrap();
     tokio::time::sleep(REMOVAL_DELAY / 3).await;
     std::fs::write(&path, namespace("a") + &namespace("c")).unwrap();
@@ -303,7 +303,7 @@ async fn briefly_missing_or_unreadable_file_keeps_its_objects() {
         seen.insert(names(watched.loaded.borrow_and_update().as_ref().unwrap()).len());
     }
     assert!(!seen.contains(&1), "{seen:?}");
-    // A file that can't be read is no file without objects.
+    // An unreadable file is not treated as empty.
     std::fs::remove_file(&path).unwrap();
     std::os::unix::fs::symlink("a.yaml", &path).unwrap();
     tokio::time::sleep(REMOVAL_DELAY.mul_f32(1.5)).await;
@@ -367,7 +367,7 @@ async fn policy_that_fails_validation_keeps_its_previous_version() {
     };
     let loaded = watched.wait_for(&["a"]).await;
     let before = spec(&loaded, "old");
-    // Beside what can't be read nothing else goes.
+    // While the file has an error, no other object of it is removed.
     for (name, there, mistake) in [
         ("b", &["a", "b"][..], "requestReceivedTimeout: 30"),
         ("c", &["a", "b", "c"][..], "requestRecievedTimeout: 30s"),
@@ -396,7 +396,7 @@ async fn load_is_incomplete_until_files_settle_after_start() {
     tokio::time::timeout(Duration::from_secs(5), complete).await.unwrap().unwrap();
 }
 
-/// Otherwise each look at the files would be a reason for the next one.
+/// Otherwise each scan would trigger the next one.
 #[tokio::test]
 async fn reading_files_triggers_no_watch_event() {
     let above = tempfile::tempdir().unwrap();

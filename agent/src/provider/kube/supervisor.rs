@@ -279,7 +279,7 @@ mod tests {
 
     use super::*;
 
-    /// What an API server knows: the kinds it lists, and the kinds whose objects it has.
+    /// An API server: the kinds in its discovery, and the kinds that can be listed.
     #[derive(Clone, Default)]
     struct MockApiServer {
         lists: Arc<Mutex<BTreeSet<&'static str>>>,
@@ -328,7 +328,7 @@ mod tests {
         }
     }
 
-    /// The kinds that are planned in each of the plans that were told.
+    /// The kinds of each plan that was sent.
     fn plans(events: &mut mpsc::Receiver<StoreEvent>) -> Vec<BTreeSet<&'static str>> {
         std::iter::from_fn(|| events.try_recv().ok())
             .filter_map(|event| match event {

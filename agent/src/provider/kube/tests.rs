@@ -1,4 +1,4 @@
-//! The store, driven by what watches say.
+//! Tests of the store, driven by watch events.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -72,7 +72,7 @@ fn nothing_is_complete_before_every_kind_was_listed_once() {
     assert_eq!(store.missing().map(|source| source.kind).collect::<Vec<_>>(), ["Gateway"]);
     assert!(list(&mut store, "Gateway", vec![]));
     assert!(store.is_complete());
-    // A list that begins again takes nothing away.
+    // A relist leaves the store complete.
     store.apply(StoreEvent::Restarted(source("Gateway")));
     assert!(store.is_complete());
 }
@@ -85,7 +85,7 @@ fn relist_removes_deleted_objects_only_when_it_completes() {
     store.apply(StoreEvent::Restarted(source("HTTPRoute")));
     assert_eq!(names(&store), ["a", "b", "c"]);
     assert!(!store.apply(StoreEvent::Listed(source("HTTPRoute"), read("HTTPRoute", route("a", "a.example")))));
-    // The list breaks off and begins again.
+    // The list fails and restarts.
     store.apply(StoreEvent::Restarted(source("HTTPRoute")));
     store.apply(StoreEvent::Listed(source("HTTPRoute"), read("HTTPRoute", route("c", "c.example"))));
     store.apply(StoreEvent::Listed(source("HTTPRoute"), read("HTTPRoute", route("d", "d.example"))));
@@ -141,7 +141,7 @@ fn undecodable_object_is_reported_once_and_keeps_its_previous_version() {
     assert!(store.apply(changed("HTTPRoute", route("a", "a.example"))));
     assert!(store.apply(deleted("HTTPRoute", "shop", "b")));
     assert!(store.loaded().errors.is_empty());
-    // One that was deleted while nobody watched leaves no finding behind either.
+    // An object that was deleted while the watch was down leaves no finding either.
     store.apply(changed("HTTPRoute", broken("b")));
     assert!(list(&mut store, "HTTPRoute", vec![route("a", "a.example")]));
     assert!(store.loaded().errors.is_empty());
@@ -155,7 +155,7 @@ fn removed_kind_drops_its_objects_and_is_relisted_when_it_returns() {
     assert!(store.apply(StoreEvent::Planned(BTreeSet::from([source("Gateway")]), Vec::new())));
     assert!(names(&store).is_empty() && store.is_complete());
     assert!(!seen.exists("HTTPRoute", &ObjectKey::new("shop", "a")));
-    // It comes back, and has to be listed.
+    // The kind returns, and has to be listed.
     store.apply(StoreEvent::Planned(BTreeSet::from([source("Gateway"), source("HTTPRoute")]), Vec::new()));
     assert!(!store.is_complete());
     assert!(list(&mut store, "HTTPRoute", vec![route("a", "a.example")]));
@@ -192,7 +192,7 @@ fn objects_are_loaded_only_while_their_namespace_is_selected() {
     list(&mut store, "Service", vec![service("shop"), service("gateway-system")]);
     list(&mut store, "Namespace", vec![namespace("off")]);
     assert!(names(&store).is_empty());
-    // The control plane's own.
+    // Services in the control plane's namespace are always loaded.
     assert_eq!(store.loaded().resources.services().len(), 1);
     assert!(store.apply(changed("Namespace", namespace("on"))));
     assert_eq!((names(&store), store.loaded().resources.services().len()), (vec!["a".to_owned()], 2));
@@ -221,12 +221,12 @@ fn gateway_class_parameters_are_loaded_despite_namespace_selector() {
     assert_eq!(proxies(&store), 1);
 }
 
-/// What the watch says of a Secret.
+/// The metadata of a Secret, as its watch delivers it.
 fn secret(name: &str, version: &str) -> Value {
     json!({"metadata": {"namespace": "shop", "name": name, "resourceVersion": version}})
 }
 
-/// What reading it gives, asked when `requested` was its version.
+/// The result of fetching a Secret, for a fetch that started at the version `requested`.
 fn secret_read(name: &str, requested: &str, version: &str, text: &str) -> StoreEvent {
     let mut object = secret(name, version);
     object["metadata"]["annotations"] = json!({"note": "large"});
@@ -247,7 +247,7 @@ fn to_read(store: &mut ObjectStore) -> Vec<String> {
     store.secrets_to_read().into_iter().map(|(key, version)| format!("{} {version}", key.name)).collect()
 }
 
-/// What the certificates of `shop` hold: nothing where they aren't read.
+/// The `tls.crt` of each Secret; empty if the Secret isn't fetched.
 fn secret_contents(store: &ObjectStore) -> Vec<(String, String)> {
     let loaded = store.loaded();
     let held = loaded.resources.secrets().iter().map(|secret| {
@@ -261,7 +261,7 @@ fn pairs(expected: &[(&str, &str)]) -> Vec<(String, String)> {
     expected.iter().map(|(name, text)| ((*name).to_owned(), (*text).to_owned())).collect()
 }
 
-/// The certificate that the Gateway names, as far as it is known.
+/// The certificate that the loaded Gateway refers to.
 fn referenced_certificate(store: &ObjectStore) -> Option<String> {
     let loaded = store.loaded();
     let gateway = loaded.resources.gateways().iter().next()?;
@@ -284,7 +284,7 @@ fn object_waits_for_its_secrets_and_unreferenced_data_is_dropped() {
         (Some("a".to_owned()), pairs(&[("a", "one"), ("b", "")]))
     );
 
-    // What a Secret held goes on until its next version is read. A list that begins anew changes nothing.
+    // A Secret keeps its data until its next version is fetched. A relist changes nothing.
     assert!(!store.apply(changed("Secret", secret("a", "2"))));
     assert_eq!(
         (to_read(&mut store), secret_contents(&store)),
@@ -294,7 +294,7 @@ fn object_waits_for_its_secrets_and_unreferenced_data_is_dropped() {
     list(&mut store, "Secret", vec![secret("a", "3"), secret("b", "1")]);
     assert_eq!((to_read(&mut store), secret_contents(&store)), (vec![], pairs(&[("a", "three"), ("b", "")])));
 
-    // So does an object that refers to another one now. Reading that fails once.
+    // The Gateway keeps its previous version until its new Secret is fetched. The first fetches fail.
     assert!(!store.apply(changed("Gateway", gateway("b"))));
     for _ in 0..2 {
         assert_eq!(to_read(&mut store), ["b 1"]);
@@ -330,7 +330,7 @@ fn late_read_of_a_deleted_or_recreated_secret_is_ignored() {
     assert_eq!(secret_contents(&store), []);
     assert!(store.apply(secret_read("a", "5", "5", "new")));
     assert_eq!(secret_contents(&store), pairs(&[("a", "new")]));
-    // One that goes while nobody watches is gone, read or not.
+    // A Secret that is deleted while the watch is down is no longer fetched.
     store.apply(deleted("Secret", "shop", "a"));
     store.apply(changed("Secret", secret("a", "6")));
     list(&mut store, "Secret", vec![]);

@@ -180,9 +180,9 @@ fn from_metadata(event: watcher::Event<PartialObjectMeta<UntypedObject>>) -> wat
 enum Recovery {
     /// Try the same again.
     Retry,
-    /// Wait a moment and list everything anew.
+    /// Wait a moment, then relist.
     Relist,
-    /// List everything anew, at once and page by page.
+    /// Relist at once, with pagination.
     RelistPaginated,
 }
 
@@ -199,7 +199,7 @@ mod tests {
     use super::super::store::ObjectStore;
     use super::*;
 
-    /// An API server that has empty namespaces, and lets nobody into the namespace `gone`.
+    /// An API server with empty namespaces that returns 403 for the namespace `gone`.
     fn server() -> Client {
         let answer = |request: Request<Body>| async move {
             if request.uri().query().is_some_and(|query| query.contains("watch=")) {

@@ -26,7 +26,7 @@ pub enum HoldReason {
     ClusterRejected(Arc<str>),
     /// Something that may still use it is not replaced yet, or its replacement not acknowledged.
     NotReplacedYet(ResourceType),
-    /// The proxy rejected the replacement of this resource, and goes on using what is to be removed.
+    /// The proxy rejected the replacement of this resource, and still uses what is to be removed.
     StillUsed(ResourceType, Arc<str>),
     /// The proxy has just reconnected and hasn't reported all its resources yet.
     JustReconnected,

@@ -20,7 +20,7 @@ use crate::xds::protocol::subscription::{Subscription, SubscriptionChange};
 /// How a stream behaves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StreamOptions {
-    /// The dialect spoken.
+    /// Delta or SotW.
     pub variant: XdsVariant,
     /// Whether several types share the stream (ADS) and are pushed make-before-break.
     pub ordered: bool,
@@ -28,7 +28,7 @@ pub struct StreamOptions {
     pub hold_limit: Duration,
 }
 
-/// The two dialects of xDS.
+/// The two variants of the xDS protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum XdsVariant {
     /// Incremental: responses carry what changed.

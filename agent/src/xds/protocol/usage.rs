@@ -58,8 +58,8 @@ mod tests {
     use crate::xds::client::{Cluster, FakeEnvoy, Route};
     use crate::xds::protocol::stream::XdsVariant;
 
-    /// Clusters come and go while one route configuration stays rejected: it is walked once, and again when a cluster is
-    /// new that it may mention.
+    /// While a route configuration stays rejected, it is scanned once, and again only when there is a new cluster that
+    /// it may mention.
     #[test]
     fn references_of_a_rejected_resource_are_cached_until_new_names_appear() {
         let mut client = FakeEnvoy::new(XdsVariant::Delta);

@@ -1,4 +1,4 @@
-//! Streams over real gRPC whose token is checked: every service, either dialect.
+//! Streams over real gRPC whose token is checked: every service, either xDS variant.
 
 use std::sync::Arc;
 
@@ -48,7 +48,7 @@ fn with_token<M>(message: M, token: Option<&str>) -> Request<tokio_stream::Iter<
     request
 }
 
-/// How the stream of each service and dialect ends.
+/// How the stream of each service and xDS variant ends.
 async fn stream_results(channel: &Channel, token: Option<&str>, ir_key: &str) -> Vec<Result<(), Code>> {
     let type_url = ResourceType::Cluster.type_url().to_owned();
     let sotw = || DiscoveryRequest { node: node(ir_key), type_url: type_url.clone(), ..DiscoveryRequest::default() };

@@ -1,4 +1,4 @@
-//! The rules of the incremental dialect.
+//! The rules of Delta xDS.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,7 +12,7 @@ fn client() -> FakeEnvoy {
 
 const NONE: [&str; 0] = [];
 
-/// An early Envoy waits for the first snapshot; it gets neither an error nor an emptiness that would clear it.
+/// An Envoy that connects early waits. An empty response would clear its configuration.
 #[test]
 fn nothing_is_sent_before_the_first_snapshot() {
     let mut client = client();
@@ -32,7 +32,7 @@ fn wildcard_subscription_gets_a_response_even_if_it_is_empty() {
     assert_eq!(client.ack(Listener), NONE);
 }
 
-/// Only listeners and clusters are all meant when none is named.
+/// An empty list of names is a wildcard only for listeners and clusters.
 #[test]
 fn no_names_mean_everything_for_listeners_and_clusters_only() {
     let mut client = client();
@@ -61,7 +61,7 @@ fn only_changes_are_sent() {
     assert_eq!(client.names_of(Cluster), "b c");
 }
 
-/// A change that is undone before it was sent is none.
+/// The stream compares only the latest snapshot with what the proxy has.
 #[test]
 fn change_reverted_before_it_is_sent_causes_no_response() {
     let mut client = client();
@@ -78,7 +78,7 @@ fn change_reverted_before_it_is_sent_causes_no_response() {
     assert_eq!(client.sent(), NONE);
 }
 
-/// What nobody subscribed to is not sent.
+/// Resources without a subscription are not sent.
 #[test]
 fn named_subscriptions_get_their_names() {
     let mut client = client();
@@ -92,8 +92,8 @@ fn named_subscriptions_get_their_names() {
     assert_eq!(client.publish(&["route r 2", "route s 3"]), ["route +s"]);
 }
 
-/// A name that doesn't exist is answered as removed, once, so that the proxy doesn't wait for its time-out; and it is
-/// sent when it comes into being.
+/// A name that doesn't exist is reported as removed, once, so that the proxy doesn't wait for its timeout. The
+/// resource is sent when it is created.
 #[test]
 fn missing_resource_is_reported_as_removed_and_sent_once_it_exists() {
     let mut client = client();
@@ -113,7 +113,7 @@ fn a_repeated_subscription_is_answered_again() {
     assert_eq!(client.subscribe(Route, &["r"]), ["route +r"]);
 }
 
-/// Wildcard and names together: leaving the name keeps the resource, and says so.
+/// The proxy can't know whether the wildcard covers the name, so the resource or its removal is sent again.
 #[test]
 fn name_unsubscribed_under_a_wildcard_is_resent() {
     let mut client = client();
@@ -124,13 +124,13 @@ fn name_unsubscribed_under_a_wildcard_is_resent() {
     client.ack(Cluster);
     assert_eq!(client.change(Cluster, &[], &["gone"]), ["cluster -gone"]);
     client.ack(Cluster);
-    // Leaving the wildcard leaves everything that isn't named.
+    // Unsubscribing from the wildcard keeps only the named resources.
     assert_eq!(client.change(Cluster, &["a"], &["*"]), ["cluster +a"]);
     client.ack(Cluster);
     assert_eq!(client.publish(&["cluster a 2", "cluster b 1"]), ["cluster +a"]);
 }
 
-/// A wildcard of the old style (no names) goes on when names are added.
+/// A legacy wildcard (no names) stays when names are added.
 #[test]
 fn names_are_added_to_a_wildcard() {
     let mut client = client();
@@ -142,7 +142,7 @@ fn names_are_added_to_a_wildcard() {
     assert_eq!(client.publish(&["cluster a 1", "cluster b 1", "cluster c 1"]), ["cluster +b +c"]);
 }
 
-/// On reconnect nothing is sent that is there, but an answer: what changed is sent, what is gone is removed.
+/// A reconnecting proxy gets a response, with only the changes and removals.
 #[test]
 fn reconnect_sends_only_what_differs_from_initial_versions() {
     let mut client = client();
@@ -152,7 +152,7 @@ fn reconnect_sends_only_what_differs_from_initial_versions() {
     client.ack_all();
     assert_eq!(client.reconnect(), ["cluster"]);
     client.ack_all();
-    // It never acknowledges what it wasn't sent, and has it all the same.
+    // The proxy is up to date without an ACK.
     let current = client.stream.snapshot.clone().map(|snapshot| snapshot.table.of(Endpoints).version_info());
     assert!(current.is_some() && client.stream.settled(Endpoints) == current);
     assert_eq!(client.publish(&["cluster a 1", "cluster b 1", "endpoints a 2", "endpoints b 1"]), ["endpoints +a"]);
@@ -165,13 +165,13 @@ fn reconnect_sends_only_what_differs_from_initial_versions() {
     let new = ["cluster a 1", "cluster c 1", "endpoints a 2", "endpoints b 2"];
     assert_eq!(client.publish(&new), ["cluster +c", "endpoints +b"]);
     client.ack_all();
-    // Removals wait a moment, until the proxy has said all it has.
+    // Removals wait until the proxy has reported all its resources.
     assert_eq!(client.wait(Duration::from_secs(2)), ["cluster -b"]);
     client.ack_all();
     assert_eq!(client.names_of(Cluster), "a c");
 }
 
-/// A version nobody could have sent is another version.
+/// An initial version that isn't one of our hashes counts as outdated.
 #[test]
 fn resource_with_an_unknown_initial_version_is_resent() {
     let mut client = client();
@@ -180,7 +180,7 @@ fn resource_with_an_unknown_initial_version_is_resent() {
     assert_eq!(client.subscribe(Cluster, &[]), ["cluster +a"]);
 }
 
-/// An answer to a response that isn't under way counts for nothing; subscriptions in it do.
+/// A NACK with an unknown nonce is ignored, but its subscriptions apply.
 #[test]
 fn stale_nonces_are_ignored() {
     let mut client = client();
@@ -207,7 +207,7 @@ fn a_rejected_version_is_not_repeated() {
         client.stream.rejected(Route).map(|(name, it)| (&**name, &*it.text)).collect::<Vec<_>>(),
         [("r", "bad")]
     );
-    // Back to what it has: nothing to send, and nothing is wrong any more.
+    // Reverting to the accepted version sends nothing, and clears the rejection.
     assert_eq!(client.publish(&["route r 1"]), NONE);
     assert_eq!(client.stream.rejected(Route).count(), 0);
     assert_eq!(client.publish(&["route r 3"]), ["route +r"]);
@@ -223,7 +223,7 @@ fn nack_that_names_a_cluster_does_not_resend_the_others() {
     assert_eq!(client.publish(&["cluster a 1", "cluster b 2", "cluster c 1"]), ["cluster +b"]);
 }
 
-/// A rejection without a name costs the innocent a few more responses, never their update.
+/// If a NACK names no resource, the valid ones still arrive, after a few more responses.
 #[test]
 fn unnamed_rejected_resource_is_found_by_bisection() {
     let mut client = client();
@@ -238,7 +238,7 @@ fn unnamed_rejected_resource_is_found_by_bisection() {
     assert_eq!(client.stream.rejected(Route).map(|(name, _)| &**name).collect::<Vec<_>>(), ["c"]);
 }
 
-/// What was sent in place of a rejected version decides: the rejection says nothing about it.
+/// Only the reply to the newer version decides.
 #[test]
 fn nack_of_a_superseded_version_is_not_recorded() {
     let mut client = client();

@@ -100,7 +100,7 @@ fn run(variant: XdsVariant, steps: &[Step]) -> Result<(), TestCaseError> {
             }
         }
     }
-    // Let it come to rest; content that was rejected changes first.
+    // Let the stream settle. Rejected content is replaced first.
     if rejected {
         let lines: Vec<String> = NAMES
             .iter()
@@ -121,7 +121,7 @@ fn run(variant: XdsVariant, steps: &[Step]) -> Result<(), TestCaseError> {
         let want = expected(&last, kind, &names);
         let mut has = client.loaded.get(&kind).cloned().unwrap_or_default();
         if variant == XdsVariant::Sotw {
-            // Such a client isn't told that an endpoint or route is gone.
+            // SotW can't report that an endpoint or route is removed.
             has.retain(|name, _| matches!(kind, Cluster | Listener) || want.contains_key(name));
         }
         prop_assert_eq!(has, want, "{:?}", kind);

@@ -1,4 +1,4 @@
-//! Make before break, in both dialects.
+//! Make before break, in both xDS variants.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ const NONE: [&str; 0] = [];
 const BEFORE: [&str; 4] = ["cluster a 1", "endpoints a 1", "listener l 1", "route r 1 a"];
 const AFTER: [&str; 4] = ["cluster b 1", "endpoints b 1", "listener l 1", "route r 1 b"];
 
-/// A client that has everything in `lines`, as Envoy would come to it.
+/// A client that has subscribed to and ACKed everything in `lines`, in Envoy's order.
 fn settled(variant: XdsVariant, lines: &[&str]) -> FakeEnvoy {
     let mut client = FakeEnvoy::new(variant);
     client.publish(lines);
@@ -78,7 +78,7 @@ fn only_dependants_of_a_warming_cluster_wait() {
     assert_eq!(client.ack(Cluster), ["route +s"]);
 }
 
-/// Nobody waits longer than the limit.
+/// No wait is longer than the hold limit.
 #[test]
 fn a_cluster_that_never_warms_is_not_waited_for_for_ever() {
     let mut client = settled(XdsVariant::Delta, &BEFORE);
@@ -104,7 +104,7 @@ fn a_hanging_cluster_does_not_slow_down_later_ones() {
     assert_eq!(client.ack(Endpoints), ["route +r"]);
 }
 
-/// Nobody waits for a cluster that was rejected: the other routes of the configuration count at once.
+/// The other routes of the route configuration take effect at once.
 #[test]
 fn route_does_not_wait_for_a_rejected_cluster() {
     let mut client = settled(XdsVariant::Delta, &BEFORE);
@@ -112,7 +112,7 @@ fn route_does_not_wait_for_a_rejected_cluster() {
     assert_eq!(client.nack(Cluster, "Error adding/updating cluster(s) b: bad"), ["route +r"]);
 }
 
-/// Where several clusters were sent and Envoy names none, those that are all right come first.
+/// If the NACK of several clusters names none, a route waits until its cluster is ACKed separately.
 #[test]
 fn routes_wait_for_clusters_that_were_rejected_along_with_another() {
     let mut client = settled(XdsVariant::Delta, &BEFORE);
@@ -134,7 +134,7 @@ fn listener_waits_for_the_clusters_of_its_new_routes() {
     assert_eq!(client.change(Route, &["r~2"], &[]), ["route +r~2"]);
 }
 
-/// A rejected change of a cluster that exists holds nothing: the old one serves.
+/// The old version of the cluster keeps serving.
 #[test]
 fn route_is_sent_when_an_update_of_its_cluster_is_rejected() {
     let mut client = settled(XdsVariant::Delta, &BEFORE);
@@ -159,7 +159,7 @@ fn a_rejected_route_keeps_its_clusters() {
     assert_eq!(client.ack(Route), ["cluster -a"]);
 }
 
-/// Envoy builds a changed cluster anew and waits for its endpoints, though they are the same.
+/// Envoy rebuilds a changed cluster and waits for its endpoints, even if they are unchanged.
 #[test]
 fn unchanged_endpoints_are_resent_after_their_cluster_changes() {
     let changed = ["cluster a 2 a", "endpoints a 1", "listener l 1", "route r 1 a"];
@@ -169,14 +169,14 @@ fn unchanged_endpoints_are_resent_after_their_cluster_changes() {
     }
 }
 
-/// Envoy comes back with endpoints it has, and waits for those of changed clusters all the same: it is sent the clusters
-/// before it said a word about endpoints.
+/// A reconnecting Envoy waits for the endpoints of changed clusters, even if it has them. It is sent the clusters
+/// before it subscribes to endpoints.
 #[test]
 fn clusters_that_changed_while_a_proxy_was_away_get_their_endpoints() {
     let before = ["cluster a 1 a", "cluster b 1 b", "endpoints a 1", "endpoints b 1", "listener l 1", "route r 1 a"];
     let after = ["cluster a 2 a", "cluster b 1 b", "endpoints a 1", "endpoints b 1", "listener l 1", "route r 1 a"];
     let delta = vec!["cluster +a", "endpoints +a", "listener"];
-    // Nobody knows which clusters such a client has.
+    // A SotW client doesn't report which clusters it has.
     let sotw = vec!["cluster +a +b", "endpoints +a +b"];
     for (variant, expected) in [(XdsVariant::Delta, delta), (XdsVariant::Sotw, sotw)] {
         let mut client = settled(variant, &before);
@@ -185,7 +185,7 @@ fn clusters_that_changed_while_a_proxy_was_away_get_their_endpoints() {
         assert_eq!(client.stream.subscribed(Endpoints), Some(2));
         assert!(client.held().is_empty());
 
-        // An agent that has just started gets its first snapshot when all questions are there.
+        // An agent that has just started gets its first snapshot after all subscriptions.
         let mut client = settled(variant, &before);
         client.stream.snapshot = None;
         assert_eq!(client.reconnect(), NONE);
@@ -196,7 +196,7 @@ fn clusters_that_changed_while_a_proxy_was_away_get_their_endpoints() {
 const REJECTED_CLUSTER_USE: [&str; 1] =
     ["cluster -a: the proxy rejected the new version of route configuration r, and its old version uses this"];
 
-/// What a proxy brought along counts with the content of the same version.
+/// The content of a resource from an earlier stream is known if the snapshot has the same version.
 #[test]
 fn a_rejected_route_keeps_its_clusters_after_a_reconnect() {
     let mut client = settled(XdsVariant::Delta, &BEFORE);
@@ -210,7 +210,7 @@ fn a_rejected_route_keeps_its_clusters_after_a_reconnect() {
     assert_eq!(client.held(), REJECTED_CLUSTER_USE);
 }
 
-/// Nobody knows what a version uses that was replaced while the proxy was away: everything stays.
+/// The references of a version that was replaced while the proxy was disconnected are unknown.
 #[test]
 fn rejected_route_with_unknown_old_content_keeps_all_clusters() {
     let mut client = settled(XdsVariant::Delta, &BEFORE);
@@ -222,7 +222,7 @@ fn rejected_route_with_unknown_old_content_keeps_all_clusters() {
     assert_eq!(client.held(), REJECTED_CLUSTER_USE);
 }
 
-/// Envoy rejects a secret for the settings of a listener that uses it: when that is another one, the secret is sent again.
+/// Envoy validates a secret together with the listener that uses it.
 #[test]
 fn a_rejected_secret_is_sent_again_when_its_listener_changes() {
     let mut client = settled(XdsVariant::Delta, &["listener l 1 s", "secret s 1"]);
@@ -248,7 +248,7 @@ fn a_rejected_listener_keeps_its_secrets() {
     );
 }
 
-/// A port that is taken may come free: the listener is tried again, less and less often.
+/// The port may become free.
 #[test]
 fn listener_whose_port_is_in_use_is_retried_with_backoff() {
     let taken = "Error adding/updating listener(s) l: cannot bind '0.0.0.0:10080': Address already in use\n";
@@ -268,7 +268,7 @@ fn listener_whose_port_is_in_use_is_retried_with_backoff() {
     }
 }
 
-/// Listeners that change places do so in one response, or the address would be taken.
+/// Otherwise the old listener could still hold the address.
 #[test]
 fn listener_removal_and_addition_go_in_one_response() {
     let mut client = settled(XdsVariant::Delta, &["cluster a 1", "listener old 1 a"]);

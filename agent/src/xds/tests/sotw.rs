@@ -1,4 +1,4 @@
-//! The rules of the state-of-the-world dialect.
+//! The rules of the state-of-the-world variant.
 
 use super::super::client::{Cluster, Endpoints, FakeEnvoy, Listener, Route};
 use crate::xds::protocol::stream::{ProxyReply, XdsVariant};
@@ -35,7 +35,7 @@ fn endpoints_are_sent_only_when_subscribed_and_changed() {
     client.ack(Endpoints);
     assert_eq!(client.publish(&["endpoints a 2", "endpoints b 1"]), ["endpoints +a"]);
     client.ack(Endpoints);
-    // That one is gone can't be said.
+    // SotW can't report the removal of endpoints.
     assert_eq!(client.publish(&["endpoints a 2"]), NONE);
     assert_eq!(client.publish(&["endpoints a 2", "endpoints b 1"]), ["endpoints +b"]);
 }
@@ -71,7 +71,7 @@ fn an_acknowledgement_is_not_answered() {
     assert_eq!(client.ack(Cluster), NONE);
 }
 
-/// A client that comes back with the current version gets no clusters; what it asks for by name it may lack all the same.
+/// A client that reconnects with the current version gets no clusters. It may still lack resources that it names.
 #[test]
 fn a_reconnect_with_the_current_version_gets_only_what_it_names() {
     let mut client = client();
@@ -89,7 +89,7 @@ fn a_reconnect_with_the_current_version_gets_only_what_it_names() {
     assert_eq!(client.publish(&["cluster a 2", "endpoints a 2"]), ["cluster +a"]);
 }
 
-/// The version of a client says nothing of what it has thrown away since.
+/// The client's version doesn't show which resources it has dropped since.
 #[test]
 fn resubscribed_resource_is_resent_after_a_reconnect() {
     let mut client = client();

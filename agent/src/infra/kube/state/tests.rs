@@ -1,4 +1,4 @@
-//! From Gateways to what is done about their fleets, watch by watch and translation by translation.
+//! Tests of the reconciler's state machine: watch events and translations go in, actions come out.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -42,7 +42,7 @@ fn settings() -> InfraSettings {
     }
 }
 
-/// A cluster in which every write goes well.
+/// A cluster in which every write succeeds.
 struct World {
     state: ReconcilerState,
     config: Config,
@@ -71,7 +71,7 @@ impl World {
         self.state.next(self.now, 8)
     }
 
-    /// Does all there is to do, and gives words for it.
+    /// Executes actions until none is left, and returns a description of each.
     fn settle(&mut self) -> Vec<String> {
         let mut steps = Vec::new();
         loop {
