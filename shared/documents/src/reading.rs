@@ -19,12 +19,33 @@ pub struct ReadError(Box<ReadErrorDetails>);
 
 #[derive(Debug)]
 struct ReadErrorDetails {
+    kind: ReadErrorKind,
     message: String,
     /// The path of the field; `None` until a caller that knows it sets it.
     path: Option<FieldPath>,
 }
 
+/// The cause of a [`ReadError`], for callers that can correct it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReadErrorKind {
+    /// The field takes a string, but has a value of another type.
+    ExpectedString,
+    /// The mapping lacks this required field.
+    MissingField(&'static str),
+    /// Any other cause.
+    Other,
+}
+
 impl ReadError {
+    fn new(kind: ReadErrorKind, message: String) -> Self {
+        Self(Box::new(ReadErrorDetails { kind, message, path: None }))
+    }
+
+    /// The cause.
+    pub fn kind(&self) -> ReadErrorKind {
+        self.0.kind
+    }
+
     /// serde's error message.
     pub fn message(&self) -> &str {
         &self.0.message
@@ -54,15 +75,23 @@ impl std::error::Error for ReadError {}
 impl serde::de::Error for ReadError {
     #[cold]
     fn custom<T: fmt::Display>(message: T) -> Self {
-        Self(Box::new(ReadErrorDetails { message: message.to_string(), path: None }))
+        Self::new(ReadErrorKind::Other, message.to_string())
     }
 
     #[cold]
     fn invalid_type(found: Unexpected<'_>, expected: &dyn Expected) -> Self {
+        // serde identifies the expected type only by its description.
+        let expected = expected.to_string();
+        let kind = if expected.starts_with("a string") { ReadErrorKind::ExpectedString } else { ReadErrorKind::Other };
         match found {
-            Unexpected::Unit => Self::custom(format_args!("invalid type: null, expected {expected}")),
-            _ => Self::custom(format_args!("invalid type: {found}, expected {expected}")),
+            Unexpected::Unit => Self::new(kind, format!("invalid type: null, expected {expected}")),
+            _ => Self::new(kind, format!("invalid type: {found}, expected {expected}")),
         }
+    }
+
+    #[cold]
+    fn missing_field(field: &'static str) -> Self {
+        Self::new(ReadErrorKind::MissingField(field), format!("missing field `{field}`"))
     }
 }
 
@@ -309,6 +338,14 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn error_kind_tells_a_non_string_from_a_missing_field() {
+        let kind = |value| read::<std::ops::Range<String>>(&value).unwrap_err().kind();
+        assert_eq!(kind(json!({"start": 1, "end": "b"})), ReadErrorKind::ExpectedString);
+        assert_eq!(kind(json!({"start": "a"})), ReadErrorKind::MissingField("end"));
+        assert_eq!(kind(json!("a")), ReadErrorKind::Other);
+    }
 
     #[test]
     fn null_deserializes_as_empty_list() {

@@ -21,7 +21,7 @@ use super::lines::{self, LineIndex};
 use super::salvage;
 use super::source::{ManifestSource, not_json, template_line};
 use super::typed::{CAPITALIZED, FieldMismatch, UNKNOWN_FIELD, UNKNOWN_FIELD_FAILS_CLOSED, UNQUOTED};
-use crate::schema::{AdmissionResult, CrdSchema, FieldError, IGNORED, Suggestion};
+use crate::schema::{AdmissionResult, CrdSchema, FieldError, Suggestion};
 
 /// The consequence of an invalid policy for its targets.
 const TARGETS_FAIL_CLOSED: &str = "until it is corrected, the object's targets fail closed";
@@ -298,23 +298,21 @@ impl FileDecoder<'_> {
         for field in empty_fields(&object) {
             self.warning(location, identity.clone(), &field, EMPTY_FIELD.to_owned());
         }
-        let AdmissionResult { mut unknown, faults } = schema.admit(&mut object);
-        unknown
-            .iter_mut()
-            .for_each(|error| error.message = error.message.replace(IGNORED, "the setting can't be applied"));
+        let AdmissionResult { unknown, faults } =
+            schema.admit_with_consequence(&mut object, "the setting can't be applied");
         let policy = match json::object(kind, &object) {
             Ok(AnyObject::Raw(policy)) => policy,
             Ok(other) => return self.keep(location, identity, Some(other), Vec::new()),
             Err(ObjectDecodeError { path, message }) => return self.error(location, identity, &path, message),
         };
-        let error: Vec<FieldError> = version.into_iter().chain(unknown).chain(faults).collect();
-        let refusals = error.iter().map(|FieldError { path, message, instead: _ }| AdmissionError {
+        let errors: Vec<FieldError> = version.into_iter().chain(unknown).chain(faults).collect();
+        let refusals = errors.iter().map(|FieldError { path, message, instead: _ }| AdmissionError {
             path: path.clone(),
             message: message.clone(),
         });
         let policy = Arc::unwrap_or_clone(policy).with_admission_errors(refusals.collect());
         let consequence = if policy.targets.is_empty() { PROTECTS_NOTHING } else { TARGETS_FAIL_CLOSED };
-        let refused = error.into_iter().map(|FieldError { path, message, instead }| {
+        let refused = errors.into_iter().map(|FieldError { path, message, instead }| {
             let finding = self.finding(location, identity.clone(), &path, message);
             ManifestFinding { instead: instead.map(Box::new), ..finding }
         });

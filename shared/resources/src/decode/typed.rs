@@ -2,7 +2,7 @@
 
 use gateway_api::raw_object::{Document, RawKind, RawObject};
 use gateway_documents::field_path::{FieldPath, Step};
-use gateway_documents::reading::{self, ReadError, read_with_unknown_fields};
+use gateway_documents::reading::{self, ReadError, ReadErrorKind, read_with_unknown_fields};
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
@@ -25,7 +25,7 @@ pub(super) const UNQUOTED: &str =
 pub(super) struct LenientDecode<T> {
     pub(super) result: Result<T, FieldMismatch>,
     pub(super) unknown: Vec<String>,
-    /// Those of the unknown fields that ask for something ([`with_values`]).
+    /// Those of the unknown fields that have a value ([`with_values`]).
     pub(super) unknown_with_values: Vec<String>,
     /// Numbers and booleans that were read as the strings their fields expect.
     pub(super) unquoted: Vec<String>,
@@ -37,6 +37,8 @@ pub(super) struct LenientDecode<T> {
 
 /// A value that doesn't fit its field.
 pub(super) struct FieldMismatch {
+    /// The cause.
+    pub(super) kind: ReadErrorKind,
     /// The field.
     pub(super) path: String,
     /// What is wrong with it.
@@ -47,7 +49,12 @@ pub(super) struct FieldMismatch {
 
 impl FieldMismatch {
     fn of(error: ReadError) -> Self {
-        Self { path: error.path().to_string(), message: reword_serde_error(error.message()), steps: error.path() }
+        Self {
+            kind: error.kind(),
+            path: error.path().to_string(),
+            message: reword_serde_error(error.message()),
+            steps: error.path(),
+        }
     }
 }
 
@@ -94,7 +101,7 @@ fn decode_with_corrections<T: DeserializeOwned>(value: &mut Value) -> LenientDec
         let Attempt { result, unknown } = attempt::<T>(value);
         if let Err(error) = &result
             && unquoted.len() < MAX_UNQUOTED
-            && error.message.starts_with("must be a string")
+            && error.kind == ReadErrorKind::ExpectedString
             && quote(value, &error.steps)
         {
             unquoted.push(error.path.clone());
@@ -112,8 +119,8 @@ fn decode_with_corrections<T: DeserializeOwned>(value: &mut Value) -> LenientDec
     }
 }
 
-/// The paths of those `fields` of `object` that ask for something. `null`, an empty list of filters and an empty
-/// routability don't; another empty value may mean that nothing is allowed.
+/// The paths of those `fields` of `object` that have a value. `null`, an empty list of filters and an empty
+/// routability count as none; another empty value may mean that nothing is allowed.
 pub(super) fn with_values(object: &Value, fields: &[FieldPath]) -> Vec<String> {
     let is_set = |path: &&FieldPath| {
         let value = path.get(object);

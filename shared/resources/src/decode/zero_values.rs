@@ -2,6 +2,7 @@
 //! string is the same as an absent value.
 
 use gateway_documents::field_path::{FieldPath, Step};
+use gateway_documents::reading::ReadErrorKind;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -40,7 +41,7 @@ fn with_field_corrected<T: DeserializeOwned>(value: &Value, error: &FieldMismatc
         let (Step::Field(field), object) = error.steps.split_last()? else { return None };
         return Some((error.steps.clone(), with(&object, field, Value::Null)?));
     }
-    let field = error.message.strip_prefix("the field `")?.strip_suffix("` is missing")?;
+    let ReadErrorKind::MissingField(field) = error.kind else { return None };
     let path = error.steps.clone().child(field.to_owned());
     let fits = |changed: &Value| typed::<T>(changed.clone()).result.err().is_none_or(|next| next.steps != path);
     let candidates = if field == "type" { type_candidates(&error.path, at) } else { vec!["".into(), 0.into()] };

@@ -104,8 +104,8 @@ fn in_seconds(node: &SchemaNode, value: &Value) -> Option<String> {
 }
 
 /// The message for a value of the wrong type.
-fn wrong_type(expected: SchemaType, found: &Value) -> String {
-    let expected = match expected {
+fn wrong_type(type_: SchemaType, found: &Value) -> String {
+    let expected = match type_ {
         SchemaType::Mapping => "a mapping",
         SchemaType::List => "a list",
         SchemaType::String => "a string",
@@ -119,10 +119,10 @@ fn wrong_type(expected: SchemaType, found: &Value) -> String {
         Value::Null => format!("must be {expected}, but is empty"),
         Value::Object(_) => format!("must be {expected}, not a mapping"),
         Value::Array(_) => format!("must be {expected}, not a list"),
-        Value::Bool(_) | Value::Number(_) if expected == "a string" => {
+        Value::Bool(_) | Value::Number(_) if type_ == SchemaType::String => {
             format!("must be a string, not {found}; put it in quotes")
         }
-        Value::String(text) if expected == "a list" => {
+        Value::String(text) if type_ == SchemaType::List => {
             format!("must be a list, not {}; write [{text}]", abbreviated(found))
         }
         _ => format!("must be {expected}, not {}", abbreviated(found)),

@@ -21,7 +21,6 @@ use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use flate2::read::GzDecoder;
 use gateway_documents::field_path::Cursor;
 use node::SchemaNode;
-pub(crate) use prune::IGNORED;
 use serde_json::{Map, Value, json};
 
 use crate::crds;
@@ -32,7 +31,7 @@ pub struct CrdSchema {
     root: SchemaNode,
 }
 
-/// Definitions by `apiVersion` and kind; `None` where there is none.
+/// Schemas by `apiVersion` and kind; `None` where there is none.
 type SchemaCache = BTreeMap<(String, String), Option<Arc<CrdSchema>>>;
 
 /// The result of admitting an object.
@@ -71,11 +70,11 @@ impl FieldError {
 }
 
 impl CrdSchema {
-    /// The definition of a kind, if there is one; Kubernetes' built-in kinds have none.
+    /// The schema of a kind, if there is one; Kubernetes' built-in kinds have none.
     pub fn of(api_version: &str, kind: &str) -> Option<Arc<Self>> {
-        static KNOWN: Mutex<SchemaCache> = Mutex::new(BTreeMap::new());
+        static CACHE: Mutex<SchemaCache> = Mutex::new(BTreeMap::new());
         let (group, version) = api_version.split_once('/')?;
-        let mut cache = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cache = CACHE.lock().unwrap_or_else(PoisonError::into_inner);
         let crd_schema = cache.entry((api_version.to_owned(), kind.to_owned())).or_insert_with(|| {
             let schema = match (group, version) {
                 ("gateway.envoyproxy.io", "v1alpha1") => crds::schema_of(kind),
@@ -96,12 +95,17 @@ impl CrdSchema {
 
     /// Prunes, defaults and validates an object (without `apiVersion` and `kind`) in place.
     pub fn admit(&self, object: &mut Value) -> AdmissionResult {
+        self.admit_with_consequence(object, "it is ignored, as it would be in a cluster")
+    }
+
+    /// Like [`Self::admit`], with `consequence` in the message for each unknown field.
+    pub(crate) fn admit_with_consequence(&self, object: &mut Value, consequence: &str) -> AdmissionResult {
         // The status is a subresource, and is never applied with its object.
         if let Value::Object(fields) = object {
             fields.remove("status");
         }
         let mut admitted = AdmissionResult::default();
-        prune::prune(&self.root, object, Cursor::Root, &mut admitted.unknown);
+        prune::prune(&self.root, object, Cursor::Root, consequence, &mut admitted.unknown);
         prune::apply_defaults(&self.root, object);
         check::check(&self.root, object, Cursor::Root, &mut admitted.faults);
         // CEL rules assume that the types are valid.

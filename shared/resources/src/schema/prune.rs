@@ -8,27 +8,30 @@ use super::check::coerced;
 use super::node::{SchemaNode, SchemaType};
 use super::{FieldError, Suggestion};
 
-/// The part of the message that says what happens to an unknown field.
-pub(crate) const IGNORED: &str = "it is ignored, as it would be in a cluster";
-
-/// Removes the fields of `value` that `node` doesn't define, and records them.
-pub(super) fn prune(node: &SchemaNode, value: &mut Value, path: Cursor<'_>, unknown: &mut Vec<FieldError>) {
+/// Removes the fields of `value` that `node` doesn't define, and records each with its `consequence`.
+pub(super) fn prune(
+    node: &SchemaNode,
+    value: &mut Value,
+    path: Cursor<'_>,
+    consequence: &str,
+    unknown: &mut Vec<FieldError>,
+) {
     match value {
         Value::Object(fields) if node.type_ == SchemaType::Mapping => fields.retain(|name, value| {
             let path = Cursor::Field(&path, name);
             let Some(field) = node.field(name) else {
                 if !node.keeps_unknown {
-                    unknown.push(unknown_field_error(node, name, value, path));
+                    unknown.push(unknown_field_error(node, name, value, path, consequence));
                 }
                 return node.keeps_unknown;
             };
-            prune(field, value, path, unknown);
+            prune(field, value, path, consequence, unknown);
             !value.is_null()
         }),
         Value::Array(items) => {
             if let Some(item) = &node.items {
                 for (index, value) in items.iter_mut().enumerate() {
-                    prune(item, value, Cursor::Item(&path, index), unknown);
+                    prune(item, value, Cursor::Item(&path, index), consequence, unknown);
                 }
             }
         }
@@ -37,11 +40,17 @@ pub(super) fn prune(node: &SchemaNode, value: &mut Value, path: Cursor<'_>, unkn
 }
 
 /// The message for the field `name`, which `node` doesn't define.
-fn unknown_field_error(node: &SchemaNode, name: &str, value: &Value, path: Cursor<'_>) -> FieldError {
+fn unknown_field_error(
+    node: &SchemaNode,
+    name: &str,
+    value: &Value,
+    path: Cursor<'_>,
+    consequence: &str,
+) -> FieldError {
     let Some(near) = similar(name, node.properties.keys().map(String::as_str)).first().copied() else {
-        return FieldError::new(path, format!("unknown field, {IGNORED}; check its spelling and indentation"));
+        return FieldError::new(path, format!("unknown field, {consequence}; check its spelling and indentation"));
     };
-    let message = format!("unknown field, {IGNORED}; did you mean {near}?");
+    let message = format!("unknown field, {consequence}; did you mean {near}?");
     let value = node.field(near).and_then(|field| coerced(field, value));
     let instead = value.map(|value| Suggestion { path: path.sibling_path(near).to_string(), value });
     FieldError { instead, ..FieldError::new(path, message) }
