@@ -10,7 +10,6 @@ use super::objects::Key;
 use crate::args::output::DocumentFormat;
 use crate::exit::{Exit, Failure};
 use crate::render::printer::Printer;
-use crate::render::style::Tone;
 use crate::render::yaml::yaml;
 
 /// Prints the objects as `kubectl apply -f -` reads them: YAML documents, or a list in JSON.
@@ -49,17 +48,9 @@ pub fn changes(title: &str, changes: &[FieldChange], printer: &mut Printer<'_>) 
     printer.note(&format!("  {title}"));
     let (descriptions, changes): (Vec<&FieldChange>, Vec<&FieldChange>) =
         changes.iter().partition(|it| it.is_description());
-    for FieldChange { path, before, after } in changes.iter().take(MAX_CHANGES) {
+    for FieldChange { path, before, after, .. } in changes.iter().take(MAX_CHANGES) {
         let style = printer.style;
-        let text = match (before, after) {
-            (None, Some(after)) => format!("{path}: {}", style.paint(Tone::Good, after)),
-            (Some(before), None) => format!("{path}: {} (removed)", style.paint(Tone::Bad, before)),
-            (before, after) => format!(
-                "{path}: {} → {}",
-                style.paint(Tone::Bad, before.as_deref().unwrap_or("nothing")),
-                style.paint(Tone::Good, after.as_deref().unwrap_or("nothing"))
-            ),
-        };
+        let text = style.field_change(path, before.as_deref(), after.as_deref());
         let text = if style.unicode { text } else { text.replace('→', "->") };
         printer.note(&format!("    {text}"));
     }

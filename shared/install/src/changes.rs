@@ -13,16 +13,21 @@ pub struct FieldChange {
     pub before: Option<String>,
     /// The new value; `None` for a removed field.
     pub after: Option<String>,
+    /// Whether the field is a description in the schema of a CRD.
+    pub in_crd_description: bool,
 }
 
 impl FieldChange {
     /// Whether only the documentation in the schema of a CRD changes.
     pub fn is_description(&self) -> bool {
-        let field = self.path.split(" from line ").next().unwrap_or_default();
-        // Directly below `properties`, `description` is the name of a field.
-        let owner = field.strip_suffix(".description");
-        owner.is_some_and(|owner| owner.contains(".openAPIV3Schema") && !owner.ends_with(".properties"))
+        self.in_crd_description
     }
+}
+
+fn is_crd_description(path: &str) -> bool {
+    // Directly below `properties`, `description` is the name of a field.
+    let owner = path.strip_suffix(".description");
+    owner.is_some_and(|owner| owner.contains(".openAPIV3Schema") && !owner.ends_with(".properties"))
 }
 
 /// Metadata fields that the API server manages.
@@ -64,7 +69,12 @@ fn compare(path: &str, before: &Value, after: &Value, found: &mut Vec<FieldChang
             found.push(text_change(path, before, after));
         }
         (before, after) => {
-            found.push(FieldChange { path: path.to_owned(), before: summarize(before), after: summarize(after) });
+            found.push(FieldChange {
+                path: path.to_owned(),
+                before: summarize(before),
+                after: summarize(after),
+                in_crd_description: is_crd_description(path),
+            });
         }
     }
 }
@@ -73,7 +83,12 @@ fn compare(path: &str, before: &Value, after: &Value, found: &mut Vec<FieldChang
 fn text_change(path: &str, before: &str, after: &str) -> FieldChange {
     let same = before.lines().zip(after.lines()).take_while(|(before, after)| before == after).count();
     let line = |text: &str| text.lines().nth(same).map(|line| line.trim().to_owned());
-    FieldChange { path: format!("{path} from line {}", same + 1), before: line(before), after: line(after) }
+    FieldChange {
+        path: format!("{path} from line {}", same + 1),
+        before: line(before),
+        after: line(after),
+        in_crd_description: is_crd_description(path),
+    }
 }
 
 fn is_compared(path: &str, key: &str) -> bool {
@@ -126,7 +141,7 @@ mod tests {
         let or = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
         changes(before, after)
             .into_iter()
-            .map(|FieldChange { path, before, after }| format!("{path}: {} -> {}", or(before), or(after)))
+            .map(|FieldChange { path, before, after, .. }| format!("{path}: {} -> {}", or(before), or(after)))
             .collect()
     }
 

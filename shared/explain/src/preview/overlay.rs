@@ -156,7 +156,7 @@ fn changed_secret_keys(existing: &Secret, updated: &Secret) -> Vec<FieldChange> 
 }
 
 impl From<changes::FieldChange> for FieldChange {
-    fn from(changes::FieldChange { path, before, after }: changes::FieldChange) -> Self {
+    fn from(changes::FieldChange { path, before, after, .. }: changes::FieldChange) -> Self {
         Self { path, before, after }
     }
 }
