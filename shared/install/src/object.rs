@@ -7,7 +7,7 @@ use super::text;
 /// The steps of an installation, in order: each depends on the earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum InstallStep {
-    /// Custom resource definitions.
+    /// The CRDs.
     Definitions,
     /// The namespace.
     Namespace,

@@ -144,7 +144,7 @@ fn summary_lists_workloads_first() {
     let objects = render(&options(Values::default()));
     let summary = summary(&objects);
     assert!(summary.starts_with("1 Deployment, 1 Service, 1 ConfigMap, 1 Job, 2 ServiceAccounts"), "{summary}");
-    assert!(summary.ends_with("1 Namespace") || summary.ends_with("CustomResourceDefinitions"), "{summary}");
+    assert!(summary.ends_with(&format!("1 Namespace, {} CustomResourceDefinitions", crds::all().len())), "{summary}");
 }
 
 #[test]

@@ -22,7 +22,7 @@ pub const DEFAULT_IMAGE: &str = match RELEASED_IMAGE {
 };
 
 /// The values of an installation, set by flags or in a YAML file. The fields are the agent's own keys, which take
-/// precedence over those in `chart`. [`Checked`](crate::chart::keys::Checked) finds unknown keys.
+/// precedence over those in `chart`. [`crate::chart::keys::ValuesKeyCheck`] finds unknown keys.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Values {

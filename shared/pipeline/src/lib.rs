@@ -83,7 +83,7 @@ impl Snapshot {
     }
 }
 
-/// Why a fleet is still served the result of an earlier translation ("conditions green, data plane old").
+/// Why a fleet is still served the result of an earlier translation, although its conditions may be true.
 #[derive(Clone, Debug, PartialEq)]
 pub struct HeldBack {
     /// What is wrong with the newer IR.
@@ -272,14 +272,18 @@ mod tests {
             (["a.com", "b.com", "c.com"].map(|host| text.contains(host)), snapshot.open.len())
         };
         let first = run(&resources(&["a.com"], &responses), &config, &mut cache);
-        assert_eq!(served(&first), ([true, false, false], 1), "there is something to look at");
-        // What is newer waits until the server has seen the first one.
+        assert_eq!(served(&first), ([true, false, false], 1), "the table without hooks is available");
+        // Newer changes wait until the server has responded for the first draft.
         let second = run(&resources(&["a.com", "b.com"], &responses), &config, &mut cache);
         assert_eq!(served(&second), ([true, false, false], 1));
         let unchanged = Arc::new(HookResponse::Given(Vec::new().into()));
         responses.extend(second.snapshots["n/g"].open.iter().map(|it| (it.id(), Arc::clone(&unchanged))));
         let third = run(&resources(&["a.com", "b.com", "c.com"], &responses), &config, &mut cache);
-        assert_eq!(served(&third), ([true, false, false], 2), "it is served, and the latest is asked about");
+        assert_eq!(
+            served(&third),
+            ([true, false, false], 2),
+            "the first draft is served, and the latest is sent to the server"
+        );
         responses.extend(third.snapshots["n/g"].open.iter().map(|it| (it.id(), Arc::clone(&unchanged))));
         let last = run(&resources(&["a.com", "b.com", "c.com"], &responses), &config, &mut cache);
         assert_eq!(served(&last), ([true, true, true], 0));

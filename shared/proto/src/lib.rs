@@ -19,7 +19,7 @@ pub mod v1 {
     }
 }
 
-/// What extension servers are asked.
+/// The API of extension servers.
 #[expect(
     missing_docs,
     clippy::allow_attributes,

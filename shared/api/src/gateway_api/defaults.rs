@@ -14,7 +14,7 @@ use crate::gateway_api::http_route_rule_filter::HttpRequestRedirectFilter;
 use crate::gateway_api::references::{BackendObjectReference, ParentReference, SecretObjectReference};
 
 /// The group of the Gateway API.
-pub const GATEWAY_GROUP: &str = "gateway.networking.k8s.io";
+pub const GATEWAY_GROUP: &str = crate::kinds::GATEWAY_API;
 
 impl ParentReference {
     /// The parent's group; that of the Gateway API when absent.

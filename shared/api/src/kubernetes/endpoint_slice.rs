@@ -6,7 +6,7 @@ use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::api::discovery::v1::{EndpointConditions, EndpointHints, EndpointPort};
 use serde::{Deserialize, Serialize};
 
-use crate::kubernetes::metadata::{ObjectMeta, object};
+use crate::kubernetes::metadata::{ObjectMeta, null_is_empty, object};
 use crate::schema::string_enum::string_enum;
 
 /// Label that names the Service a slice belongs to.
@@ -68,13 +68,4 @@ object!(EndpointSlice);
 
 fn ipv4() -> EndpointSliceAddressType {
     EndpointSliceAddressType::Ipv4
-}
-
-/// `endpoints: null` is what the API server shows for a Service without pods.
-fn null_is_empty<'de, D, T>(deserializer: D) -> Result<Vec<T>, D::Error>
-where
-    D: serde::Deserializer<'de>,
-    T: Deserialize<'de>,
-{
-    Option::deserialize(deserializer).map(Option::unwrap_or_default)
 }

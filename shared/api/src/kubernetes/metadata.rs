@@ -77,8 +77,11 @@ fn is_zero(number: &i64) -> bool {
     *number == 0
 }
 
-/// Reads a null `labels:` as an empty map, like the API server.
-fn null_is_empty<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Labels, D::Error> {
+/// Reads null as an empty map or list. Manifests have `labels:` without a value, and the API server returns
+/// `endpoints: null` for a Service without pods.
+pub(super) fn null_is_empty<'de, D: serde::Deserializer<'de>, T: Default + Deserialize<'de>>(
+    deserializer: D,
+) -> Result<T, D::Error> {
     Option::deserialize(deserializer).map(Option::unwrap_or_default)
 }
 

@@ -1,9 +1,9 @@
 //! Merges our status into an object's current status: our entries are replaced, while other controllers' entries keep
-//! their content and position (design §6 rules 2 and 9).
+//! their content and position, as Gateway API requires.
 
 use serde_json::{Map, Value, json};
 
-use crate::kinds::ENVOY_GATEWAY;
+use crate::kinds::{ENVOY_GATEWAY, GATEWAY_API};
 
 /// Which part of the statuses of a kind is ours.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,7 +34,7 @@ const ANCESTORS: SharedList = SharedList { name: "ancestors", reference: "ancest
 const MAX_CONDITIONS: usize = 8;
 
 /// The API server's defaults for a reference's group and kind.
-const DEFAULT_GROUP: &str = "gateway.networking.k8s.io";
+const DEFAULT_GROUP: &str = GATEWAY_API;
 const DEFAULT_KIND: &str = "Gateway";
 
 /// The status we want for an object.
@@ -312,7 +312,7 @@ mod tests {
 
     #[test]
     fn parent_entries_of_other_controllers_keep_content_and_position() {
-        // Odd as it is: it isn't ours to judge.
+        // Another controller's entry is kept even if it is malformed.
         let theirs = json!({"controllerName": "example.com/them", "parentRef": {"name": "g"}, "odd": [1]});
         let current = parents(&[
             parent_with_defaults("gone", OUR_CONTROLLER, &[accepted("True", THEN)]),

@@ -69,7 +69,7 @@ pub struct OutOfBandReporting {
     pub reporting_period: Option<Duration>,
     /// On which port.
     pub port: Option<i32>,
-    /// Under which authority.
+    /// The `:authority` of the report request.
     pub authority: Option<String>,
 }
 

@@ -33,7 +33,7 @@ mod tests {
         for good in ["10.0.0.0/8", "10.1.2.3/32", "0.0.0.0/0", "::/0", "2001:db8::1/128"] {
             assert!(AddressRange::read(good).is_some(), "{good}");
         }
-        // The pattern of the definitions lets the last two pass.
+        // The pattern in the CRDs accepts the last two.
         for bad in ["", "10.0.0.1", "10.0.0.0/33", "10.0.0/8", "::/129", "10.0.0.0/-1", "999.0.0.0/8", "10.0.0.0/99"] {
             assert!(AddressRange::read(bad).is_none(), "{bad}");
         }

@@ -1,4 +1,4 @@
-//! Manifests, good and bad, and what is said about them.
+//! Tests of decoding valid and invalid manifests, and of their findings.
 
 use gateway_api::any_object::AnyObject;
 
@@ -248,7 +248,7 @@ fn policy_gets_crd_defaults_and_invalid_policy_is_kept_with_its_errors() {
     assert_eq!((good.spec.pointer("/healthCheck/active/timeout"), refusals.len()), (Some(&"1s".into()), 0));
     let (_, refusals) = policy(&format!("{target}\n  timout: {{}}\n  loadBalancer: {{type: RoundRobbin}}"));
     assert_eq!(refusals, ["spec.timout", "spec.loadBalancer.type"]);
-    // Which kind is meant can't be told, and each may be protected.
+    // The intended kind is unknown, so objects of every kind with that name fail closed.
     let (mistyped, refusals) = policy(&target.replace("HTTPRoute", "HttpRoute"));
     assert!(!refusals.is_empty() && mistyped.targets.len() > 5, "{refusals:?}");
 }

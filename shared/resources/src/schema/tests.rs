@@ -1,4 +1,4 @@
-//! What is stored and what is refused, against definitions as they are.
+//! Tests of pruning, defaulting and validation against the real CRDs.
 
 use serde_json::{Value, json};
 
