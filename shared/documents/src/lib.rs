@@ -2,6 +2,7 @@
 
 pub mod aliases;
 pub mod field_path;
+pub mod field_pattern;
 pub mod reading;
 pub mod similar;
 pub mod yaml;

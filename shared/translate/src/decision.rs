@@ -132,7 +132,7 @@ pub enum ParentOutcome {
         /// That Gateway's class.
         class: String,
     },
-    /// The Gateway is ours but can't be used (it is in the failed set); its own status says why. No status is written.
+    /// The Gateway is ours but can't be used; its own status says why. No status is written.
     FailedGateway {
         /// The Gateway it names.
         gateway: ObjectKey,
@@ -235,7 +235,7 @@ pub enum ListenerOutcome {
 /// The route condition that reports a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum FaultCondition {
-    /// `Accepted`: the rule can't be used as it stands.
+    /// `Accepted`: the rule can't be used as written.
     Accepted,
     /// `ResolvedRefs`: something it refers to isn't there or isn't allowed.
     ResolvedRefs,

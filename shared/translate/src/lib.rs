@@ -3,8 +3,8 @@
 //! A *fleet* is the Gateways that share one IR key: one Gateway, or with `mergeGateways` all Gateways of a class.
 //! Fleets are translated first, from Gateways alone. Then each route is attached to the fleets' listeners, and assembly
 //! inserts the routes' IR into those listeners. Each fleet and route is translated by a function that reads other
-//! objects only through a [`engine::view::TrackedResources`], which records the look-ups, so that it is translated again only when
-//! one of their results changes.
+//! objects only through [`engine::view::TrackedResources`], which records the look-ups, so that it is translated again
+//! only when one of their results changes.
 
 pub mod aliases;
 pub mod attachment;
@@ -12,6 +12,7 @@ pub mod backends;
 pub mod decision;
 pub mod engine;
 pub mod fleets;
+pub mod ignored_fields;
 mod ip_family;
 mod listeners;
 mod metadata;

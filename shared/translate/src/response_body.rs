@@ -4,7 +4,7 @@ use gateway_api::backend_traffic_policy::response_override::{CustomResponseBody,
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::kubernetes::config_map::ConfigMap;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
-use gateway_ir::form::bytes::Bytes;
+use gateway_ir::serialization::bytes::Bytes;
 use gateway_ir::values::substitution_format::check_body_format;
 
 use crate::engine::view::TrackedResources;

@@ -59,7 +59,7 @@ impl Translation {
         self.fleets.iter().map(|(key, fleet)| (key, &fleet.infra))
     }
 
-    /// Whether the fleet `key` keeps its current configuration (design §6 rules 3 and 25). It does if none of its
+    /// Whether the fleet `key` keeps its current configuration. It does if none of its
     /// Gateways can be used, or one's EnvoyProxy is missing. A fleet that is no longer planned is also kept if a fault
     /// may be the cause: its Gateway has no class, or it is unknown whether the class merges Gateways, which determines
     /// fleet names.

@@ -1,6 +1,8 @@
 //! Conventions that the compiler doesn't check: pure crates, file headers and names, and links in the docs.
+#![expect(clippy::expect_used, reason = "an unreadable file fails the test")]
 
 mod commands;
+mod decoded_fields;
 mod dependencies;
 mod import_cycles;
 mod judged;
@@ -47,13 +49,12 @@ fn sources(folder: impl AsRef<str>) -> Vec<(PathBuf, String)> {
     let mut found = Vec::new();
     let mut folders = vec![root().join(folder)];
     while let Some(folder) = folders.pop() {
-        let Ok(entries) = fs::read_dir(&folder) else { continue };
-        for entry in entries.flatten() {
-            let path = entry.path();
+        for entry in fs::read_dir(&folder).expect("a source folder can be listed") {
+            let path = entry.expect("a source folder can be listed").path();
             if path.is_dir() {
                 folders.push(path);
             } else if path.extension().is_some_and(|extension| extension == "rs") {
-                let text = fs::read_to_string(&path).unwrap_or_default();
+                let text = fs::read_to_string(&path).expect("a source file is text");
                 found.push((path, text));
             }
         }
@@ -67,7 +68,7 @@ fn sources(folder: impl AsRef<str>) -> Vec<(PathBuf, String)> {
 fn shared_crates_use_no_io_clock_or_environment() {
     let mut broken = Vec::new();
     for (path, text) in pure_folders().into_iter().flat_map(sources) {
-        // Unit tests may read files; they stand at the end.
+        // Unit tests, at the end of a file, may read files.
         let code = text.split("#[cfg(test)]").next().unwrap_or_default();
         for line in code.lines().filter(|line| !line.trim_start().starts_with("//")) {
             for reach in IMPURE.iter().filter(|reach| line.contains(**reach)) {

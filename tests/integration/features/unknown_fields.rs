@@ -188,3 +188,12 @@ fn unknown_fields_of_a_stored_object_survive_a_round_trip() {
     assert_eq!(read.metadata().unknown_fields.all().collect::<Vec<_>>(), ["spec.listeners[0].filters"]);
     assert_eq!(decode::object(ObjectKind::Gateway, &read.manifest().unwrap()).unwrap(), read);
 }
+
+#[test]
+fn use_default_gateways_is_reported_by_explain_and_analyze_as_having_no_effect() {
+    let route = http_route("home", &format!("  useDefaultGateways: All\n  rules: [{{{TO_CART}}}]"));
+    for arguments in [&["explain", "httproute/home", "-n", "shop"][..], &["analyze"]] {
+        let (_, text) = plugin_output(arguments, &objects(&[GATEWAY, &route]));
+        assert!(text.contains("EGX-2208") && text.contains("spec.useDefaultGateways has no effect"), "{text}");
+    }
+}

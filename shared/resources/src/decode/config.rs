@@ -6,6 +6,7 @@ use gateway_documents::yaml::Budget;
 use serde_yaml::Value;
 
 use super::finding::ManifestFinding;
+use super::ignored_settings::ignored_settings;
 use super::lines::LineIndex;
 use super::service_settings;
 use super::source::{ManifestSource, not_json};
@@ -28,7 +29,7 @@ pub struct DecodedConfig {
     pub config: EnvoyGateway,
     /// The extra keys outside the API.
     pub extras: ConfigExtras,
-    /// Fields that were not understood.
+    /// Fields that were not understood or have no effect.
     pub warnings: Vec<ManifestFinding>,
 }
 
@@ -96,8 +97,9 @@ pub(super) fn read(
     let unknown = unknown.chain(pruned.into_iter().map(found));
     let unquoted = typed.unquoted.iter().map(|path| finding(path, super::typed::UNQUOTED.to_owned()));
     let capitalized = typed.capitalized.iter().map(|path| finding(path, super::typed::CAPITALIZED.to_owned()));
-    let flags = typed.result.iter().flat_map(unknown_flags).map(|(path, message)| finding(&path, message));
-    let warnings: Vec<_> = unknown.chain(unquoted).chain(capitalized).chain(empty).chain(flags).collect();
+    let unused = typed.result.iter().flat_map(|config| [unknown_flags(config), ignored_settings(config)].concat());
+    let unused = unused.map(|(path, message)| finding(&path, message));
+    let warnings: Vec<_> = unknown.chain(unquoted).chain(capitalized).chain(empty).chain(unused).collect();
     match typed.result {
         Ok(config) => Ok(DecodedConfig { config, extras, warnings }),
         Err(mistake) => Err(std::iter::once(finding(&mistake.path, mistake.message)).chain(warnings).collect()),

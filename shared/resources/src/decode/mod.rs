@@ -9,6 +9,7 @@ mod config;
 mod decoded;
 mod documents;
 mod finding;
+mod ignored_settings;
 mod json;
 mod kinds;
 mod lines;

@@ -90,7 +90,7 @@ fn listener_decisions(
     decisions
 }
 
-/// The first check that fails, or attachment (design §6 rule 4).
+/// The first check that fails, or attachment.
 fn listener_outcome(
     view: &TrackedResources<'_>,
     route: AttachingRoute<'_>,

@@ -3,7 +3,7 @@
 
 use gateway_ir::destination::AppProtocol;
 
-/// The upstream protocol, given the referrer's protocol (`referrer_protocol`) and the backend's application protocols (`names`),
+/// The upstream protocol, given the referrer's protocol and the backend's application protocols (`names`),
 /// and whether HTTP/1.1 must be forced (WebSockets).
 pub fn upstream_protocol<'p>(
     referrer_protocol: AppProtocol,

@@ -10,7 +10,7 @@ use gateway_api::gateway_api::references::SecretObjectReference;
 use gateway_api::kubernetes::metadata::{Object, ObjectKey};
 use gateway_api::kubernetes::secret::Secret;
 use gateway_api::names::PROXY_SECRET;
-use gateway_ir::form::bytes::{Bytes, PrivateBytes};
+use gateway_ir::serialization::bytes::{Bytes, PrivateBytes};
 use gateway_ir::tls::{TlsCertificate, TlsConfig};
 
 use crate::attachment::kinds::ROUTE_GROUP;

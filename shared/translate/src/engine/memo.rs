@@ -128,7 +128,7 @@ impl<K: Clone + Eq + Hash + Ord, V> Memo<K, V> {
 
 #[cfg(test)]
 mod tests {
-    use gateway_resources::questions::Issuer;
+    use gateway_resources::fetch_requests::Issuer;
 
     use super::*;
 

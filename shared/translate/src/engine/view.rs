@@ -24,7 +24,7 @@ use gateway_api::kubernetes::service::Service;
 use gateway_api::kubernetes::service_import::ServiceImport;
 use gateway_api::raw_object::{RawId, RawKind, RawObject, TargetKind, extension_key};
 use gateway_resources::externals::{FetchResult, OidcEndpoints, WasmModule};
-use gateway_resources::questions::{Issuer, ModuleSource};
+use gateway_resources::fetch_requests::{Issuer, ModuleSource};
 use gateway_resources::{Kind, LookupKey, LookupKind, Resources, ServiceOwner};
 use rustc_hash::FxHashMap;
 

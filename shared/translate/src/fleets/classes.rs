@@ -56,7 +56,7 @@ impl ClassDecision {
     }
 }
 
-/// Decides about every GatewayClass that names our controller, by name (design §6 rule 1).
+/// Decides about every GatewayClass that names our controller, by name.
 pub fn decide(resources: &Resources, config: &Config) -> BTreeMap<Arc<str>, ClassDecision> {
     resources
         .gateway_classes()

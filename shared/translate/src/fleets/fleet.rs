@@ -81,7 +81,7 @@ pub struct GatewayContext {
     pub ir_key: Arc<str>,
     /// The effective EnvoyProxy: default, GatewayClass's and Gateway's, merged.
     pub envoy_proxy: Option<Arc<EnvoyProxy>>,
-    /// Set when the Gateway can't be used (the failed set): the reason and message for `Accepted=False`.
+    /// Set when the Gateway can't be used: the reason and message for `Accepted=False`.
     pub failed: Option<Diagnostic>,
     /// Set when the Gateway isn't accepted but is still served, without the faulty part.
     pub rejected: Option<Diagnostic>,

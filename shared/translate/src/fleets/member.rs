@@ -28,7 +28,7 @@ pub(crate) struct FleetGateway {
     pub(crate) own_faults: Vec<Diagnostic>,
     /// The ignored settings of its effective EnvoyProxy, and the deprecated fields of its own.
     pub(crate) warnings: Vec<Diagnostic>,
-    /// Why it can't be used (design §6 rule 3).
+    /// Why it can't be used.
     pub(crate) failed: Option<Diagnostic>,
     /// Why it isn't accepted, although it is still served without the faulty part.
     pub(crate) rejected: Option<Diagnostic>,

@@ -42,7 +42,7 @@ const READINESS_PATH: &str = "/ready";
 /// A fleet before translation: its key and its Gateways.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FleetPlan {
-    /// `namespace/name` of the Gateway, or the class's name when its Gateways are merged (design §6 rule 13).
+    /// `namespace/name` of the Gateway, or the class's name when its Gateways are merged.
     pub ir_key: Arc<str>,
     /// The class.
     pub class: ClassDecision,
@@ -310,7 +310,7 @@ mod tests {
         let context = &fleets[0].gateways[0];
         assert_eq!(context.rejected.as_ref().unwrap().path.to_string(), "spec.infrastructure.parametersRef");
         assert!(context.failed.is_none());
-        // What a new one would be like, as Envoy Gateway has it.
+        // The IR falls back to the class's EnvoyProxy, as in Envoy Gateway.
         assert_eq!(fleets[0].frame.http[0].core.address, "::");
         assert!(fleets[0].keeps_current_config());
     }

@@ -303,7 +303,7 @@ mod tests {
         assert_eq!(conflict_reasons(&["0/a HTTP 80", "0/b HTTP 80"], false), ["-", hostname]);
         assert_eq!(conflict_reasons(&["0 HTTP 80", "0/a TCP 80", "0/b HTTP 80 a.b"], false), ["-", protocol, "-"]);
         assert_eq!(conflict_reasons(&["0/a HTTPS 443 a.b", "0/b HTTP 443 a.b"], false), ["-", protocol]);
-        // A set that is at odds with itself has no place that another one wants.
+        // A ListenerSet whose own listeners conflict loses the port to another one.
         assert_eq!(conflict_reasons(&["0/a HTTP 80", "0/a TCP 80", "0/b TCP 80"], false), [protocol, protocol, "-"]);
         assert_eq!(conflict_reasons(&["0 HTTP 80", "0 TCP 80", "0/a HTTP 80 a.b"], false), [protocol; 3]);
     }

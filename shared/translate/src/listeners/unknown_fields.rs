@@ -14,8 +14,8 @@ use super::parents::ListenerParent;
 use crate::parent::ParentKind;
 use crate::policies::enforcement::{FailClosedCause, FailClosedOwner, FailClosedScope};
 
-/// The closing of listener `index` of `parent`, by a field of that listener, of `parent` as a whole, or of `gateway`
-/// as a whole.
+/// Why listener `index` of `parent` fails closed: an unknown field of that listener, of `parent` as a whole, or of
+/// `gateway` as a whole.
 pub(super) fn fail_closed_cause(
     gateway: &Gateway,
     parent: &ListenerParent<'_>,

@@ -10,6 +10,7 @@ use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::{RawId, RawKind, RawObject};
 use gateway_api::security_policy::SecurityPolicySpec;
+use gateway_documents::field_pattern::set_fields;
 use gateway_documents::reading::field_names;
 use serde_json::Value;
 
@@ -43,10 +44,41 @@ pub fn unknown_fields(policy: &RawObject) -> Vec<String> {
 }
 
 /// Fields below `spec` that have no effect in Envoy Gateway either. Statuses match Envoy Gateway's, so only `explain`
-/// reports them.
+/// reports them. A path has no list indexes.
 pub const IGNORED_FIELDS: &[(RawKind, &[&str])] = &[
     (RawKind::ClientTrafficPolicy, &["connection.socketBufferLimit"]),
-    (RawKind::BackendTrafficPolicy, &["connection.socketBufferLimit", "loadBalancer.dynamicModule"]),
+    (
+        RawKind::BackendTrafficPolicy,
+        &[
+            "connection.socketBufferLimit",
+            "loadBalancer.dynamicModule",
+            "rateLimit.local.rules.cost",
+            "rateLimit.local.rules.shared",
+            "rateLimit.local.rules.limit.fromMetadata",
+            "responseOverride.redirect.path.replacePrefixMatch",
+        ],
+    ),
+    (
+        RawKind::SecurityPolicy,
+        &[
+            "extAuth.grpc.backendSettings.connection.socketBufferLimit",
+            "extAuth.grpc.backendSettings.loadBalancer.dynamicModule",
+            "extAuth.http.backendSettings.connection.socketBufferLimit",
+            "extAuth.http.backendSettings.loadBalancer.dynamicModule",
+            "jwt.providers.remoteJWKS.backendSettings.connection.socketBufferLimit",
+            "jwt.providers.remoteJWKS.backendSettings.loadBalancer.dynamicModule",
+            "oidc.provider.backendSettings.connection.socketBufferLimit",
+            "oidc.provider.backendSettings.loadBalancer.dynamicModule",
+        ],
+    ),
+    (
+        RawKind::EnvoyExtensionPolicy,
+        &[
+            "backends.backendSettings.connection.socketBufferLimit",
+            "extProc.backendSettings.connection.socketBufferLimit",
+            "extProc.backendSettings.loadBalancer.dynamicModule",
+        ],
+    ),
     // Each implementation defines options under its own domain, and we define none.
     (RawKind::BackendTlsPolicy, &["options"]),
 ];
@@ -54,8 +86,19 @@ pub const IGNORED_FIELDS: &[(RawKind, &[&str])] = &[
 /// The fields without effect that a policy sets.
 pub fn ignored_fields(policy: &RawObject) -> impl Iterator<Item = String> {
     let fields = IGNORED_FIELDS.iter().filter(|(kind, _)| *kind == policy.id.kind).flat_map(|(_, fields)| *fields);
-    let set = fields.filter(|field| policy.spec.pointer(&format!("/{}", field.replace('.', "/"))).is_some());
-    set.map(|field| format!("spec.{field}")).chain(without_codec(policy))
+    let set = fields.flat_map(|field| set_fields(&policy.spec, field));
+    set.map(|path| format!("spec.{path}")).chain(without_codec(policy)).chain(unselected_rate_limit(policy))
+}
+
+/// The rate limit of a BackendTrafficPolicy that its `rateLimit.type` doesn't select.
+fn unselected_rate_limit(policy: &RawObject) -> Option<String> {
+    let limits = policy.spec.get("rateLimit")?;
+    let other = match limits.get("type")?.as_str()? {
+        "Global" => "local",
+        "Local" => "global",
+        _ => return None,
+    };
+    limits.get(other).map(|_| format!("spec.rateLimit.{other}"))
 }
 
 /// The compressors of a BackendTrafficPolicy that lack the field of their type, such as `gzip: {}`.
@@ -65,8 +108,8 @@ fn without_codec(policy: &RawObject) -> impl Iterator<Item = String> {
         let kind = it.get("type").and_then(Value::as_str);
         kind.is_some_and(|kind| it.get(kind.to_ascii_lowercase()).is_none())
     };
-    let idle = compressors.into_iter().flatten().enumerate().filter(move |(_, it)| lacks_it(it));
-    idle.map(|(index, _)| format!("spec.compressor[{index}]"))
+    let incomplete = compressors.into_iter().flatten().enumerate().filter(move |(_, it)| lacks_it(it));
+    incomplete.map(|(index, _)| format!("spec.compressor[{index}]"))
 }
 
 /// A message explaining why a policy isn't enforced as written; `None` if it is.
@@ -129,7 +172,7 @@ pub struct FailClosedCause {
 }
 
 impl FailClosedCause {
-    /// The closing caused by a fault of a policy.
+    /// The cause for a fault of a policy.
     pub fn because_of(policy: &RawId, covered: FailClosedScope, fault: &Diagnostic) -> Self {
         let field = fault.path.to_string();
         Self { by: FailClosedOwner::Policy(policy.clone()), field, covered, fault: Some(Box::new(fault.clone())) }
@@ -146,7 +189,7 @@ impl fmt::Display for FailClosedCause {
     }
 }
 
-/// The closings caused by a policy's unknown fields.
+/// One cause for each unknown field of a policy.
 pub fn unknown_field_causes(policy: &RawObject) -> Vec<FailClosedCause> {
     let covered = widest_scope(policy.id.kind);
     let closing =
@@ -180,6 +223,43 @@ mod tests {
         let policy = json!({"metadata": {"name": "p"}, "spec": {"compressor": compressors}});
         let policy = Document::deserialize(policy).unwrap().of(RawKind::BackendTrafficPolicy);
         assert_eq!(ignored_fields(&policy).collect::<Vec<_>>(), ["spec.compressor[0]"]);
+    }
+
+    fn ignored_paths(kind: RawKind, spec: &Value) -> Vec<String> {
+        let policy = Document::deserialize(json!({"metadata": {"name": "p"}, "spec": spec})).unwrap().of(kind);
+        ignored_fields(&policy).collect()
+    }
+
+    #[test]
+    fn global_only_fields_are_listed_as_ignored_in_local_rate_limits() {
+        let rules = json!({"rules": [{"shared": false}, {"shared": true, "cost": {}}]});
+        let paths = |limit: Value| ignored_paths(RawKind::BackendTrafficPolicy, &json!({"rateLimit": limit}));
+        let expected = ["spec.rateLimit.local.rules[1].cost", "spec.rateLimit.local.rules[1].shared"];
+        assert_eq!(paths(json!({"local": rules, "global": rules})), expected);
+        assert_eq!(paths(json!({"type": "Global", "local": {}, "global": rules})), ["spec.rateLimit.local"]);
+    }
+
+    #[test]
+    fn socket_buffer_limit_in_backend_settings_is_listed_as_ignored() {
+        let service = json!({"backendSettings": {"connection": {"socketBufferLimit": "1Ki"}}});
+        assert_eq!(
+            ignored_paths(RawKind::EnvoyExtensionPolicy, &json!({"extProc": [{}, service]})),
+            ["spec.extProc[1].backendSettings.connection.socketBufferLimit"]
+        );
+    }
+
+    #[test]
+    fn every_ignored_policy_field_exists_in_the_crd_schema() {
+        for (kind, paths) in IGNORED_FIELDS.iter().filter(|(kind, _)| *kind != RawKind::BackendTlsPolicy) {
+            let schema = crds::schema_of(kind.names().kind).unwrap();
+            for path in *paths {
+                let mut field = &schema["properties"]["spec"];
+                for name in path.split('.') {
+                    field = &field.get("items").unwrap_or(field)["properties"][name];
+                }
+                assert!(field.is_object(), "{kind:?} has no {path}");
+            }
+        }
     }
 
     #[test]

@@ -11,7 +11,7 @@ pub mod extension_server;
 pub(super) mod patch;
 pub mod routing;
 pub mod security;
-mod string_match;
+pub(crate) mod string_match;
 
 #[cfg(test)]
 mod tests;

@@ -67,3 +67,12 @@ pub(super) fn path_match(spec: &PathMatch) -> Result<StringMatch, String> {
         Some(PathMatchType::Other(name)) => return Err(format!("{name:?} is not a supported path match type")),
     })
 }
+
+/// A matcher for a CORS or CSRF origin, in which `*` matches anything.
+pub(crate) fn origin_match(origin: &str) -> StringMatch {
+    if origin.contains('*') {
+        StringMatch { safe_regex: Some(RegularExpression::of_wildcard(origin)), ..StringMatch::default() }
+    } else {
+        StringMatch { exact: Some(origin.to_owned()), ..StringMatch::default() }
+    }
+}

@@ -1,9 +1,9 @@
-//! What is protected stays closed: every kind of policy, on everything it can be attached to.
+//! Policy precedence, statuses and fail-closed behavior, for every kind of policy and target.
 
 use std::sync::Arc;
 
 use gateway_api::config::Config;
-use gateway_ir::served::XdsBuildReport;
+use gateway_ir::build_report::XdsBuildReport;
 use gateway_resources::externals::Externals;
 use gateway_resources::{Resources, decode};
 use serde_json::Value;
@@ -90,7 +90,7 @@ fn fixture(more: &str) -> Fixture {
     fixture_with_externals(more, Externals::default())
 }
 
-/// The same, where others answered this.
+/// Like [`fixture`], with these results of OIDC discovery and Wasm downloads.
 fn fixture_with_externals(more: &str, externals: Externals) -> Fixture {
     let decoded = decode::manifests("test.yaml", &format!("{EDGE}{more}"));
     assert_eq!(decoded.errors, []);
@@ -102,7 +102,7 @@ fn fixture_with_externals(more: &str, externals: Externals) -> Fixture {
 }
 
 impl Fixture {
-    /// What is open: of each listener the rules of `home` that are served, and `tcp` where connections are.
+    /// What is served: `a1` is rule 1 of `home` on listener `a`, `tcp` the TCPRoute, `tls` a listener without routes.
     fn served_routes(&self) -> String {
         let xds = &self.translation.xds["shop/edge"];
         let mut open = Vec::new();
@@ -122,7 +122,7 @@ impl Fixture {
         open.join(" ")
     }
 
-    /// The status of an object: where it is told, what and why.
+    /// The status of an object: the first condition of each parent or ancestor, one a line.
     fn status_summary(&self, kind: &str, name: &str) -> String {
         let statuses =
             object_statuses(&self.resources, &self.config, &self.translation, None, &XdsBuildReport::default());
@@ -262,7 +262,7 @@ fn unavailable_wasm_module_fails_closed_unless_fail_open() {
         let status = world.status_summary("EnvoyExtensionPolicy", "p");
         assert!(status.starts_with(summary), "{status}");
     }
-    // Nobody was asked yet, which is neither.
+    // Before the first download, the status is pending and the routes fail closed.
     let spec =
         format!("{}, wasm: [{{code: {{type: HTTP, http: {{url: 'http://a/b'}}}}}}]", target_refs("HTTPRoute home"));
     let world = fixture(&policy("EnvoyExtensionPolicy", "p", &spec));
@@ -392,7 +392,7 @@ fn backend_tls_policy(target: &str, hostname: &str, year: u16) -> String {
 }
 
 impl Fixture {
-    /// The server names that backends are asked for on the first listener, one for each rule.
+    /// The upstream SNIs on the first listener, one for each rule.
     fn server_names(&self) -> Vec<Option<&str>> {
         let routes = &self.translation.xds["shop/edge"].http[0].routes;
         let settings = routes.iter().map(|route| &route.destination.as_ref().unwrap().settings[0]);
@@ -406,7 +406,7 @@ fn backend_tls_policy_on_port_overrides_older_one_on_service() {
     assert_eq!(fixture(&whole).server_names(), [Some("whole"); 2]);
     let both = fixture(&format!("{whole}{}", backend_tls_policy("Service cart http", "port", 2025)));
     assert_eq!(both.server_names(), [Some("port"); 2]);
-    // Nobody uses the other ports.
+    // No route uses the Service's other ports.
     assert_eq!(both.status_summary("BackendTLSPolicy", "whole"), "");
     let elsewhere = fixture(&format!("{whole}{}", backend_tls_policy("Service cart other", "port", 2019)));
     assert_eq!(elsewhere.server_names(), [Some("whole"); 2]);
@@ -487,7 +487,7 @@ fn routing_type_comes_from_most_specific_backend_traffic_policy() {
     let (pod, service) = ("10.0.0.1", "10.96.0.1");
     assert_eq!(addresses(&[]), format!("{pod} {pod}"));
     assert_eq!(addresses(std::slice::from_ref(&gateway)), format!("{service} {service}"));
-    // One that isn't merged leaves nothing to the Gateway's; one that is does.
+    // A route's policy inherits the Gateway's routing type only if it is merged.
     assert_eq!(addresses(&[gateway.clone(), on("HTTPRoute home", "retry: {}", "r")]), format!("{pod} {pod}"));
     let merged = on("HTTPRoute home", "mergeType: StrategicMerge, retry: {}", "r");
     assert_eq!(addresses(&[gateway.clone(), merged]), format!("{service} {service}"));
@@ -497,7 +497,7 @@ fn routing_type_comes_from_most_specific_backend_traffic_policy() {
     assert_eq!(addresses(&[on("Gateway edge a", "routingType: Service", "l")]), format!("{service} {service}"));
 }
 
-/// The Service with an address of its own, which takes the place of the other one.
+/// Replaces the Service in [`EDGE`] with one that has a ClusterIP.
 const SERVICE_WITH_CLUSTER_IP: &str = "---
 apiVersion: v1
 kind: Service

@@ -1,13 +1,13 @@
 //! Serving certificates from Secrets: the whole chain must parse and be valid now, and the key must match it.
 //!
 //! A chain is rejected as a whole: with one certificate missing, Envoy would reject it and everything pushed along with
-//! it (design §6 rule 15).
+//! it.
 
 use std::collections::BTreeSet;
 
 use gateway_api::kubernetes::metadata::Timestamp;
 use gateway_api::kubernetes::secret::Secret;
-use gateway_ir::form::bytes::{Bytes, PrivateBytes};
+use gateway_ir::serialization::bytes::{Bytes, PrivateBytes};
 use gateway_ir::tls::TlsCertificate;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;

@@ -6,7 +6,7 @@ use gateway_api::diagnostic::Diagnostic;
 use gateway_api::gateway_api::gateway::Gateway;
 use gateway_api::gateway_api::gateway::tls::{FrontendTlsValidation, FrontendValidationModeType};
 use gateway_api::kubernetes::metadata::Object;
-use gateway_ir::form::bytes::Bytes;
+use gateway_ir::serialization::bytes::Bytes;
 use gateway_ir::tls::TlsCaCertificate;
 
 use super::ca_certificates::{self, CaCertificates};

@@ -12,3 +12,5 @@ pub mod redacted;
 pub(super) mod referenced;
 pub(super) mod sds;
 pub(super) mod upstream_ca;
+
+pub use self::sds::SDS_SECRET_TYPE;

@@ -4,7 +4,7 @@
 //! EC key. If the key doesn't include it (optional for EC, never present for Ed25519), it is derived from the private
 //! part.
 
-use gateway_ir::form::bytes::PrivateBytes;
+use gateway_ir::serialization::bytes::PrivateBytes;
 use pem::Pem;
 use ring::rand::SystemRandom;
 use ring::signature::{

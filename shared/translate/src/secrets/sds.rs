@@ -4,7 +4,7 @@ use gateway_api::kubernetes::secret::Secret;
 use gateway_ir::tls::SdsConfig;
 
 /// The type of such a Secret.
-pub(crate) const SDS_SECRET_TYPE: &str = "gateway.envoyproxy.io/sds";
+pub const SDS_SECRET_TYPE: &str = "gateway.envoyproxy.io/sds";
 
 /// Parses an SDS reference Secret.
 ///

@@ -4,7 +4,7 @@ use gateway_api::diagnostic::Diagnostic;
 use gateway_api::gateway_api::references::{LocalObjectReference, ObjectReference};
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::names::SYSTEM_TRUST_STORE;
-use gateway_ir::form::bytes::Bytes;
+use gateway_ir::serialization::bytes::Bytes;
 use gateway_ir::tls::TlsCaCertificate;
 
 use super::ca_certificates::{self, CaCertificates};

@@ -211,7 +211,7 @@ mod tests {
     use gateway_api::any_object::AnyObject;
     use gateway_api::config::Config;
     use gateway_api::status::live::{LiveAddress, LiveFleet, LiveFleets, LiveService};
-    use gateway_ir::served::XdsBuildReport;
+    use gateway_ir::build_report::XdsBuildReport;
     use gateway_resources::Resources;
 
     use super::*;
@@ -236,7 +236,7 @@ mod tests {
         ))
     }
 
-    /// What changes in the statuses of some objects when `change` is made to them, and how a full reading differs.
+    /// Two Gateways with three routes, translated incrementally.
     struct Fixture {
         resources: Resources,
         config: Config,
@@ -265,7 +265,7 @@ mod tests {
             Self { resources, config, cache, translation, live: LiveFleets::new() }
         }
 
-        /// Makes the change; returns what is found to have changed, having checked that it is all that did.
+        /// Applies `change` and returns the objects reported as changed. Asserts that no other status differs.
         fn change(&mut self, change: impl FnOnce(&mut Resources, &mut LiveFleets)) -> Vec<String> {
             let (resources, live, translation) = (self.resources.clone(), self.live.clone(), self.translation.clone());
             change(&mut self.resources, &mut self.live);

@@ -8,7 +8,7 @@ use gateway_api::config::Config;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::{Document, RawId, RawKind};
 use gateway_documents::reading::read;
-use gateway_ir::served::XdsBuildReport;
+use gateway_ir::build_report::XdsBuildReport;
 use gateway_resources::Resources;
 use gateway_resources::externals::Externals;
 use serde_json::Value;
@@ -121,7 +121,7 @@ pub fn takeover_differences(
     found
 }
 
-/// The closings of all rules, each with its route.
+/// The cause of each rule that fails closed, with its route.
 fn fail_closed_rules(translation: &Translation) -> impl Iterator<Item = (StatusSubject, &FailClosedCause)> {
     translation.routes.iter().flat_map(|(id, fragment)| {
         let closed = fragment.parents.iter().flat_map(ParentDecision::listeners).flat_map(|listener| &listener.closed);
@@ -189,7 +189,7 @@ impl FlatCondition<'_> {
 pub fn flat_conditions<'s>(status: &'s Value, controller: &str) -> Vec<FlatCondition<'s>> {
     let list = |name: &str| status.get(name).and_then(Value::as_array).into_iter().flatten();
     let text = |value: &'s Value, field: &str| value.get(field).and_then(Value::as_str).unwrap_or_default();
-    let listeners = list("listeners").map(|listener| (format!("listener {}", text(listener, "name")), listener));
+    let listeners = list("listeners").map(|listener| (listener_place(text(listener, "name")), listener));
     let others = list("parents").chain(list("ancestors"));
     let is_ours = |entry: &&'s Value| text(entry, "controllerName") == controller;
     let others = others.filter(is_ours).map(|entry| {
@@ -218,6 +218,11 @@ fn is_not_accepted(entry: &Value) -> bool {
         let text = |field: &str| condition.get(field).and_then(Value::as_str);
         text("type") == Some("Accepted") && text("status") == Some("False")
     })
+}
+
+/// The `place` of the conditions of the listener `name`.
+pub fn listener_place(name: &str) -> String {
+    format!("listener {name}")
 }
 
 #[cfg(test)]
@@ -335,7 +340,7 @@ spec:
         ]);
         let found = takeover_differences(resources, &before, &Config::default());
         let summary: Vec<_> = found.iter().map(|it| (it.closes, it.object.to_string())).collect();
-        // What the agent has to ask for is taken to be answered.
+        // OIDC discovery and Wasm downloads are assumed to succeed.
         assert_eq!(summary, [(true, "TCPRoute shop/queue".to_owned())], "{found:#?}");
     }
 }

@@ -55,7 +55,7 @@ pub fn gateway_status(context: &GatewayContext, found: &BTreeMap<Arc<str>, Liste
     GatewayStatus { addresses: Vec::new(), conditions, listeners, attached_listener_sets }
 }
 
-/// A Gateway is accepted when at least one of its listeners is (design §6 rule 7).
+/// A Gateway is accepted when at least one of its listeners is.
 fn accepted(context: &GatewayContext) -> Condition {
     let generation = context.gateway.metadata.generation;
     if let Some(fault) = context.failed.as_ref().or(context.rejected.as_ref()) {

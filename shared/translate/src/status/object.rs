@@ -10,7 +10,7 @@ use gateway_api::policy::status::PolicyStatus;
 use gateway_api::raw_object::{RawId, of_extension_key};
 use gateway_api::status::live::{LiveFleet, LiveFleets};
 use gateway_api::status::merge::DesiredStatus;
-use gateway_ir::served::XdsBuildReport;
+use gateway_ir::build_report::XdsBuildReport;
 use gateway_resources::Resources;
 use serde::Serialize;
 use serde_json::{Map, Value};
@@ -58,7 +58,7 @@ pub struct Statuses<'a> {
     pub served: &'a XdsBuildReport,
 }
 
-/// Messages explaining why fleets are still served an earlier translation, by IR key (design §6 rule 14).
+/// Messages explaining why fleets are still served an earlier translation, by IR key.
 pub type HeldFleets = BTreeMap<Arc<str>, String>;
 
 /// The live state of a Gateway's fleet. A failed Gateway's fleet may be under another key: without the class's

@@ -1,4 +1,4 @@
-//! A Gateway's `Programmed` condition and addresses, derived from its live fleet (design §6 rule 7).
+//! A Gateway's `Programmed` condition and addresses, derived from its live fleet.
 
 use gateway_api::config::Config;
 use gateway_api::gateway_api::gateway::{AddressType, GatewaySpecAddress, GatewayStatus, GatewayStatusAddress};

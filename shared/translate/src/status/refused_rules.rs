@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use gateway_api::gateway_api::route_status::RouteStatus;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::status::{false_condition, is_true, set, true_condition};
-use gateway_ir::served::RefusedRule;
+use gateway_ir::build_report::RefusedRule;
 
 use crate::decision::{RouteFragment, RouteKind};
 use crate::engine::assembly::RouteId;

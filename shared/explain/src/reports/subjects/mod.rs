@@ -15,6 +15,7 @@ pub(super) mod used;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_translate::engine::assembly::RouteId;
+use gateway_translate::ignored_fields::{self, IgnoredField};
 
 use super::direct::verdicts;
 use super::facts::{ExplainContext, sources, stale};
@@ -79,13 +80,16 @@ fn merge_duplicates(findings: Vec<Finding>) -> Vec<Finding> {
     merged
 }
 
-/// A warning for each harmless field that this version doesn't know, unless it is among the `reported` findings.
+/// A warning for each field that has no effect, or is unknown and harmless, unless it is among the `reported` findings.
 fn ignored_fields(context: &ExplainContext<'_>, subject: &ReportedObject, reported: &[Finding]) -> Vec<Finding> {
-    let object = context.outcome.resources.get(&subject.kind, &ObjectKey::new(&subject.namespace, &subject.name));
+    let object = context.outcome.resources.get(&subject.kind, &subject.object_key());
     let paths = object.iter().flat_map(|object| object.metadata().unknown_fields.harmless());
     let finding = |path: &str| {
         let cause = format!("{path} has no effect: this version doesn't support the field");
         NO_EFFECT_YET.found(subject.clone(), cause).at(path).fix("upgrade the agent, or remove the field")
     };
-    paths.filter(|path| reported.iter().all(|it| it.path.as_deref() != Some(path))).map(finding).collect()
+    let known = object.iter().flat_map(ignored_fields::ignored_fields).map(|IgnoredField { path, reason, fix }| {
+        NO_EFFECT_YET.found(subject.clone(), format!("{path} has no effect: {reason}")).at(path).fix(fix)
+    });
+    paths.filter(|path| reported.iter().all(|it| it.path.as_deref() != Some(path))).map(finding).chain(known).collect()
 }

@@ -27,7 +27,7 @@ use serde_json::Value;
 pub use self::fault::INVALID_PARAMETERS;
 use self::fault::invalid;
 use self::provider::provider_faults;
-use self::telemetry::telemetry_faults;
+use self::telemetry::{ignored_collector_fields, telemetry_faults};
 use crate::policies::attachment::decision::reason::DEPRECATED_FIELD;
 use crate::tls_parameters;
 
@@ -78,7 +78,8 @@ pub fn without_effect(spec: &EnvoyProxySpec) -> Vec<&'static str> {
         // On a host, proxies run the Envoy binary that the agent was given.
         ("provider.host.envoyVersion", host.is_some_and(|host| host.envoy_version.is_some())),
     ];
-    fields.into_iter().filter(|(_, is_set)| *is_set).map(|(field, _)| field).collect()
+    let fields = fields.into_iter().filter(|(_, is_set)| *is_set).map(|(field, _)| field);
+    fields.chain(telemetry.iter().flat_map(ignored_collector_fields)).collect()
 }
 
 /// Merges the three levels. The `mergeType` of the Gateway's EnvoyProxy controls how it is merged with the class's. The

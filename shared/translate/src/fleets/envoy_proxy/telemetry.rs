@@ -2,9 +2,12 @@
 
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::envoy_proxy::EnvoyProxySpec;
+use gateway_api::envoy_proxy::ProxyTelemetry;
 use gateway_api::envoy_proxy::access_log::{ProxyAccessLog, ProxyAccessLogFormatType, ProxyAccessLogSinkType};
 use gateway_api::envoy_proxy::metrics::ProxyMetrics;
+use gateway_api::envoy_proxy::tracing::TracingProviderType;
 use gateway_api::string_match::{StringMatch, StringMatchType};
+use gateway_documents::field_pattern::set_fields;
 use gateway_ir::values::RegularExpression;
 
 use super::fault::invalid;
@@ -18,6 +21,26 @@ pub(super) fn telemetry_faults(spec: &EnvoyProxySpec) -> Vec<Diagnostic> {
     let access_log = telemetry.access_log.iter().flat_map(access_log_faults).map(|fault| fault.within("accessLog"));
     let metrics = telemetry.metrics.iter().flat_map(metrics_faults).map(|fault| fault.within("metrics"));
     access_log.chain(metrics).map(|fault| fault.within("telemetry")).collect()
+}
+
+/// The settings of access log and tracing collectors that have no effect.
+const IGNORED_COLLECTOR_FIELDS: [&str; 6] = [
+    "telemetry.accessLog.settings.sinks.als.backendSettings.connection.socketBufferLimit",
+    "telemetry.accessLog.settings.sinks.als.backendSettings.loadBalancer.dynamicModule",
+    "telemetry.accessLog.settings.sinks.openTelemetry.backendSettings.connection.socketBufferLimit",
+    "telemetry.accessLog.settings.sinks.openTelemetry.backendSettings.loadBalancer.dynamicModule",
+    "telemetry.tracing.provider.backendSettings.connection.socketBufferLimit",
+    "telemetry.tracing.provider.backendSettings.loadBalancer.dynamicModule",
+];
+
+/// The paths below `spec` of the collector settings that are set but have no effect.
+pub(super) fn ignored_collector_fields(telemetry: &ProxyTelemetry) -> Vec<&'static str> {
+    let spec = serde_json::json!({"telemetry": telemetry});
+    let set = IGNORED_COLLECTOR_FIELDS.into_iter().filter(|field| !set_fields(&spec, field).is_empty());
+    // Envoy's Zipkin tracer has no setting for the service name.
+    let zipkin = telemetry.tracing.iter().map(|it| &it.provider).find(|it| it.r#type == TracingProviderType::Zipkin);
+    set.chain(zipkin.and_then(|it| it.service_name.as_ref()).map(|_| "telemetry.tracing.provider.serviceName"))
+        .collect()
 }
 
 fn access_log_faults(log: &ProxyAccessLog) -> Vec<Diagnostic> {

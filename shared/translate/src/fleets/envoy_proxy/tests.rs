@@ -127,3 +127,16 @@ fn backend_tls_fingerprints_are_listed_as_without_effect() {
     assert_eq!(without_effect(&spec), ["backendTLS.fingerprints"]);
     assert!(without_effect(&EnvoyProxySpec::default()).is_empty());
 }
+
+#[test]
+fn zipkin_service_name_and_collector_socket_buffer_are_listed_as_without_effect() {
+    let ignored = |kind: &str| {
+        let settings = serde_json::json!({"connection": {"socketBufferLimit": "1Ki"}});
+        let provider = serde_json::json!({"type": kind, "serviceName": "edge", "backendSettings": settings});
+        let spec = serde_json::json!({"telemetry": {"tracing": {"provider": provider}}});
+        without_effect(&serde_json::from_value(spec).unwrap())
+    };
+    let buffer = "telemetry.tracing.provider.backendSettings.connection.socketBufferLimit";
+    assert_eq!(ignored("Datadog"), [buffer]);
+    assert_eq!(ignored("Zipkin"), [buffer, "telemetry.tracing.provider.serviceName"]);
+}

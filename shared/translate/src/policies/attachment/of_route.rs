@@ -174,14 +174,14 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
         if !self.kind.is_http() {
             return self.layer4_fail_closed_cause(name, applied, listener);
         }
-        // A closing of the whole listener takes precedence.
+        // A cause that closes the whole listener takes precedence.
         let of_listener = listener.closing_routes.first();
         of_listener
             .cloned()
             .or_else(|| applied.iter().find_map(|applied| applied.fail_closed_cause_at(&listener.geo_ip)))
     }
 
-    /// For non-HTTP routes, any policy can close the rule. A listener's policies do so only if their closing isn't
+    /// For non-HTTP routes, any policy can close the rule. A listener's policies do so only if their scope isn't
     /// limited to HTTP.
     fn layer4_fail_closed_cause(
         &self,

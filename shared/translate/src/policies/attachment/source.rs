@@ -3,11 +3,16 @@
 use gateway_api::envoy_proxy::EnvoyProxy;
 use gateway_api::gateway_api::gateway::Gateway;
 use gateway_api::raw_object::RawObject;
+use gateway_ir::destination::AppProtocol;
+use gateway_ir::metadata::ResourceMetadata;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use crate::backends::referrer::Referrer;
+use crate::engine::view::TrackedResources;
 use crate::fleets::fleet::GatewayContext;
 use crate::policies::attachment::spec::ParsedSpec;
+use crate::reference_grants::ReferenceFrom;
 
 /// The Gateway that a policy is translated for, which determines how backends are resolved.
 #[derive(Clone, Copy, Debug, Default)]
@@ -21,7 +26,19 @@ pub(crate) struct PolicyContext<'p> {
 }
 
 impl<'p> PolicyContext<'p> {
-    /// The place for a Gateway's route-facing context.
+    /// `policy` as the referrer of a backend that uses `protocol`.
+    pub(crate) fn referrer(self, policy: &'p RawObject, protocol: AppProtocol) -> Referrer<'p> {
+        Referrer {
+            from: reference_from(policy),
+            name: &policy.id.key.name,
+            speaks: protocol,
+            gateway: self.gateway,
+            envoy_proxy: self.envoy_proxy,
+            routing_type: None,
+        }
+    }
+
+    /// The context for the routes of a translated Gateway.
     pub(crate) fn of(context: Option<&'p GatewayContext>, is_layer4: bool) -> Self {
         Self {
             gateway: context.map(|context| &*context.gateway),
@@ -61,5 +78,28 @@ impl<'s> PolicySource<'s> {
     pub(crate) fn owner_of_any(&self, fields: &[&str]) -> &'s RawObject {
         let has = |field: &&str| self.policy.spec.pointer(&format!("/{field}")).is_some();
         if fields.iter().any(has) { self.policy } else { self.parent_policy.unwrap_or(self.policy) }
+    }
+}
+
+/// A policy, and the other objects that it may refer to.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PolicyInput<'r, 'v, 's> {
+    pub(crate) view: &'r TrackedResources<'v>,
+    pub(crate) source: &'r PolicySource<'s>,
+}
+
+/// A policy as the `from` of a ReferenceGrant.
+pub(crate) fn reference_from(policy: &RawObject) -> ReferenceFrom<'_> {
+    let names = policy.id.kind.names();
+    ReferenceFrom { group: names.group, kind: names.kind, namespace: &policy.id.key.namespace }
+}
+
+/// The metadata of a destination that `policy` defines.
+pub(crate) fn destination_metadata(policy: &RawObject) -> ResourceMetadata {
+    ResourceMetadata {
+        kind: policy.id.kind.names().kind.to_owned(),
+        name: policy.id.key.name.to_string(),
+        namespace: policy.id.key.namespace.to_string(),
+        ..ResourceMetadata::default()
     }
 }

@@ -108,7 +108,7 @@ impl BackendTraffic {
         set_if_unset(&mut route.stat_name, name.as_ref());
     }
 
-    /// Like `put_on_tcp`, for a UDP route.
+    /// Like `apply_to_tcp_route`, for a UDP route.
     pub(in crate::policies) fn apply_to_udp_route(&self, route: &mut UdpRoute) {
         set_if_unset(&mut route.load_balancer, self.features.cluster.load_balancer.as_ref());
         set_if_unset(&mut route.dns, self.features.cluster.dns.as_ref());

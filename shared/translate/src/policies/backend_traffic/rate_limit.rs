@@ -52,9 +52,9 @@ pub(super) fn rate_limit(
     })
 }
 
-/// Merges a policy's rate limits with its parent policy's. If `merge_rules`, the rules of both apply; otherwise the policy's
-/// own rules, if it has any, replace the parent's. The local rule without selectors is apart from these: the parent's is
-/// inherited, where Envoy Gateway drops it.
+/// Merges a policy's rate limits with its parent policy's. If `merge_rules`, the rules of both apply; otherwise the
+/// policy's own rules, if it has any, replace the parent's. The parent's local rule without selectors is an exception: it
+/// is inherited, where Envoy Gateway drops it.
 ///
 /// # Errors
 /// When the units of the merged local rules don't fit together.

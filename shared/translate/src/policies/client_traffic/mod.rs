@@ -98,7 +98,7 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
             .collect()
     }
 
-    /// Applies the winning policy for `listener` to its IR listener. Returns a closing for the listener's routes if the
+    /// Applies the winning policy for `listener` to its IR listener. Returns why its routes fail closed if the
     /// policy can't be enforced as written.
     pub(crate) fn apply_to(
         &mut self,

@@ -99,7 +99,7 @@ impl FaultCollector<'_> {
         self.reject_with_suggestion(path, message, None::<Value>);
     }
 
-    /// Like `refuse`, with a suggested value if there is an obvious one.
+    /// Like `reject`, with a suggested value if there is an obvious one.
     pub(in crate::policies) fn reject_with_suggestion(
         &mut self,
         path: &[&str],

@@ -3,16 +3,12 @@
 use gateway_api::backend::cluster_settings::EnvoyBackendRef;
 use gateway_api::diagnostic::Diagnostic;
 use gateway_api::duration::Duration;
-use gateway_api::envoy_extension_policy::EnvoyExtensionPolicy;
 use gateway_api::envoy_extension_policy::ext_proc::{ExtProc as Spec, ExtProcMetadata, ExtProcProcessingMode};
-use gateway_api::kubernetes::metadata::Object;
 use gateway_api::raw_object::RawObject;
 use gateway_ir::destination::AppProtocol;
 use gateway_ir::extensions::ext_proc::ExtProc;
-use gateway_ir::metadata::ResourceMetadata;
 
-use super::{PolicyInput, invalid, name, reference_from};
-use crate::backends::Referrer;
+use super::{PolicyInput, destination_metadata, invalid, name};
 use crate::backends::external_service::destination;
 use crate::policies::attachment::spec::INVALID;
 use crate::policies::cluster_settings;
@@ -41,22 +37,8 @@ pub(super) fn ext_proc(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &Spe
     }
     let owner = input.source.owner("extProc");
     let name = name(owner, "extproc", index);
-    let place = input.source.context;
-    let referrer = Referrer {
-        from: reference_from(owner),
-        name: &owner.id.key.name,
-        speaks: AppProtocol::Grpc,
-        gateway: place.gateway,
-        envoy_proxy: place.envoy_proxy,
-        routing_type: None,
-    };
-    let policy_metadata = ResourceMetadata {
-        kind: EnvoyExtensionPolicy::KIND.to_owned(),
-        name: owner.id.key.name.to_string(),
-        namespace: owner.id.key.namespace.to_string(),
-        ..ResourceMetadata::default()
-    };
-    let destination = destination(input.view, &referrer, policy_metadata, &name, backend_refs)
+    let referrer = input.source.context.referrer(owner, AppProtocol::Grpc);
+    let destination = destination(input.view, &referrer, destination_metadata(owner), &name, backend_refs)
         .map_err(|fault| Diagnostic { reason: INVALID, ..fault.diagnostic })?;
     let ExtProcProcessingMode { request, response, allow_mode_override } = processing_mode.clone().unwrap_or_default();
     let ExtProcMetadata { accessible_namespaces, writable_namespaces } = metadata.clone().unwrap_or_default();

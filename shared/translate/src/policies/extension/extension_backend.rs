@@ -5,16 +5,15 @@ use std::sync::Arc;
 use gateway_api::backend::cluster_settings::ClusterSettings;
 use gateway_api::backend::load_balancer::LoadBalancerType;
 use gateway_api::diagnostic::{Diagnostic, Remedy};
+use gateway_api::envoy_extension_policy::EnvoyExtensionPolicySpec;
 use gateway_api::envoy_extension_policy::extension_backend::ExtensionBackend as Spec;
-use gateway_api::envoy_extension_policy::{EnvoyExtensionPolicy, EnvoyExtensionPolicySpec};
 use gateway_api::kubernetes::metadata::Object;
 use gateway_api::raw_object::RawObject;
 use gateway_ir::destination::{AppProtocol, DestinationSetting, RouteDestination};
 use gateway_ir::extensions::extension_backend::ExtensionBackend;
-use gateway_ir::metadata::ResourceMetadata;
 
-use super::{PolicyInput, invalid, reference_from};
-use crate::backends::{BackendTarget, Referrer, resolve};
+use super::{PolicyInput, destination_metadata, invalid};
+use crate::backends::{BackendTarget, resolve};
 use crate::policies::attachment::source::PolicySource;
 use crate::policies::attachment::spec::{self, INVALID};
 use crate::policies::cluster_settings;
@@ -45,31 +44,18 @@ pub(super) fn backend(
     if let Some(fault) = backend_settings.as_ref().and_then(unsupported) {
         return Err(fault.within("backendSettings"));
     }
-    let (place, key) = (input.source.context, &owner.id.key);
-    let referrer = Referrer {
-        from: reference_from(owner),
-        name: &key.name,
-        speaks: AppProtocol::Http,
-        gateway: place.gateway,
-        envoy_proxy: place.envoy_proxy,
-        routing_type: None,
-    };
+    let (context, key) = (input.source.context, &owner.id.key);
+    let referrer = context.referrer(owner, AppProtocol::Http);
     let setting = resolve(input.view, &referrer, &BackendTarget::from(backend_ref))
         .map_err(|fault| Diagnostic { reason: INVALID, ..fault.diagnostic }.within("backendRef"))?;
     // Merged Gateways share their clusters, but each has its own client certificate.
-    let gateway = place.gateway.map(|gateway| gateway.key().to_string()).unwrap_or_default();
+    let gateway = context.gateway.map(|gateway| gateway.key().to_string()).unwrap_or_default();
     let name = format!("envoyextensionpolicy/{key}/backend/{alias}/gateway/{gateway}/0");
     let named = |setting| DestinationSetting { name: format!("{name}/backend/0").into(), weight: Some(1), ..setting };
-    let metadata = ResourceMetadata {
-        kind: EnvoyExtensionPolicy::KIND.to_owned(),
-        name: key.name.to_string(),
-        namespace: key.namespace.to_string(),
-        ..ResourceMetadata::default()
-    };
     let destination = RouteDestination {
         name: name.as_str().into(),
         settings: setting.map(named).into_iter().collect(),
-        metadata: Some(Arc::new(metadata)),
+        metadata: Some(Arc::new(destination_metadata(owner))),
         ..RouteDestination::default()
     };
     if destination.has_mixed_endpoints() {

@@ -8,22 +8,13 @@ mod lua;
 mod wasm;
 
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
-use gateway_api::envoy_extension_policy::{EnvoyExtensionPolicy, EnvoyExtensionPolicySpec};
-use gateway_api::kubernetes::metadata::Object;
+use gateway_api::envoy_extension_policy::EnvoyExtensionPolicySpec;
 use gateway_api::raw_object::RawObject;
 use gateway_ir::extensions::EnvoyExtensionFeatures;
 
 use crate::engine::view::TrackedResources;
-use crate::policies::attachment::source::PolicySource;
+use crate::policies::attachment::source::{PolicyInput, PolicySource, destination_metadata, reference_from};
 use crate::policies::attachment::spec::{INVALID, ParsedSpec};
-use crate::reference_grants::ReferenceFrom;
-
-/// The input for translating a policy.
-#[derive(Clone, Copy, Debug)]
-struct PolicyInput<'r, 'v, 's> {
-    view: &'r TrackedResources<'v>,
-    source: &'r PolicySource<'s>,
-}
 
 /// A translated policy.
 #[derive(Debug)]
@@ -122,12 +113,6 @@ impl ExtensionFaults {
 
 fn invalid(message: impl Into<String>) -> Diagnostic {
     Diagnostic::new(FieldPath::root(), INVALID, message)
-}
-
-/// A policy as the `from` of a ReferenceGrant.
-fn reference_from(policy: &RawObject) -> ReferenceFrom<'_> {
-    let namespace = &policy.id.key.namespace;
-    ReferenceFrom { group: EnvoyExtensionPolicy::GROUP, kind: EnvoyExtensionPolicy::KIND, namespace }
 }
 
 /// An extension's IR name: `envoyextensionpolicy/shop/p/lua/0`.

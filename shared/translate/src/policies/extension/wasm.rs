@@ -16,7 +16,7 @@ use gateway_api::names::hash;
 use gateway_api::raw_object::RawObject;
 use gateway_ir::extensions::wasm::{HttpWasmCode, Wasm};
 use gateway_resources::externals::WasmModule;
-use gateway_resources::questions::{ModuleSource, OCI_SCHEME, RegistryCredentials, image_url};
+use gateway_resources::fetch_requests::{ModuleSource, OCI_SCHEME, RegistryCredentials, image_url};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{PolicyInput, invalid, name, reference_from};

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use gateway_api::diagnostic::Diagnostic;
 use gateway_api::security_policy::{ApiKeyAuth as Spec, ExtractFrom as PlaceSpec};
-use gateway_ir::form::bytes::PrivateBytes;
 use gateway_ir::security::api_key_auth::{ApiKeyAuth, ApiKeyCredential, ExtractFrom};
+use gateway_ir::serialization::bytes::PrivateBytes;
 
 use super::{PolicyInput, check_header, invalid};
 

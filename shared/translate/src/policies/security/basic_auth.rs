@@ -2,8 +2,8 @@
 
 use gateway_api::diagnostic::Diagnostic;
 use gateway_api::security_policy::BasicAuth as Spec;
-use gateway_ir::form::bytes::PrivateBytes;
 use gateway_ir::security::basic_auth::BasicAuth;
+use gateway_ir::serialization::bytes::PrivateBytes;
 use gateway_ir::values::htpasswd;
 
 use super::{PolicyInput, check_header, invalid};

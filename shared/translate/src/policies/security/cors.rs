@@ -7,6 +7,7 @@ use gateway_ir::security::cors::Cors;
 use gateway_ir::values::RegularExpression;
 
 use super::invalid;
+use crate::policies::string_match::origin_match;
 
 /// Cross-origin rules.
 pub(super) fn cors(spec: &Spec) -> Result<Cors, Diagnostic> {
@@ -23,7 +24,7 @@ pub(super) fn cors(spec: &Spec) -> Result<Cors, Diagnostic> {
         .iter()
         .enumerate()
         .map(|(index, text)| expression(text).map_err(|fault| fault.within_item("allowOriginRegexes", index)));
-    let origins = allow_origins.iter().map(|origin| Ok(self::origin(origin)));
+    let origins = allow_origins.iter().map(|origin| Ok(origin_match(origin)));
     Ok(Cors {
         allow_origins: origins.chain(expressions).collect::<Result<_, _>>()?,
         allow_methods: allow_methods.clone(),
@@ -44,14 +45,5 @@ fn expression(text: &str) -> Result<StringMatch, Diagnostic> {
             "{text:?} matches the text \"*\", so Envoy would allow every origin; start it with the scheme, such as https://"
         ))),
         None => Err(invalid("the regular expression is too large; split it into several".to_owned())),
-    }
-}
-
-/// A matcher for an origin, in which `*` matches anything.
-pub(super) fn origin(origin: &str) -> StringMatch {
-    if origin.contains('*') {
-        StringMatch { safe_regex: Some(RegularExpression::of_wildcard(origin)), ..StringMatch::default() }
-    } else {
-        StringMatch { exact: Some(origin.to_owned()), ..StringMatch::default() }
     }
 }

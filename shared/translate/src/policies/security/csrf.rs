@@ -3,14 +3,14 @@
 use gateway_api::security_policy::Csrf as Spec;
 use gateway_ir::security::csrf::Csrf;
 
-use super::cors::origin;
+use crate::policies::string_match::origin_match;
 
 /// Translates the CSRF settings.
 pub(super) fn csrf(spec: &Spec) -> Csrf {
     let Spec { shadow_fraction, additional_origins } = spec;
     // Envoy compares host and port alone.
     let hosts = additional_origins.iter().map(|origin| origin.split_once("://").map_or(origin.as_str(), |(_, it)| it));
-    Csrf { shadow_fraction: shadow_fraction.clone(), additional_origins: hosts.map(origin).collect() }
+    Csrf { shadow_fraction: shadow_fraction.clone(), additional_origins: hosts.map(origin_match).collect() }
 }
 
 #[cfg(test)]

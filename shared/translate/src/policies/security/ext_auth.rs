@@ -11,10 +11,10 @@ use gateway_api::security_policy::ext_auth::{
     GrpcExtAuthService as GrpcSpec, HttpExtAuthService as HttpSpec, LocalObjectKeyReference,
 };
 use gateway_ir::destination::AppProtocol;
-use gateway_ir::form::bytes::PrivateBytes;
 use gateway_ir::security::ext_auth::{
     BodyToExtAuth, ContextExtention, ExtAuth, GrpcExtAuthService, HttpExtAuthService,
 };
+use gateway_ir::serialization::bytes::PrivateBytes;
 
 use super::{PolicyInput, external_service, invalid, name};
 use crate::policies::cluster_settings;

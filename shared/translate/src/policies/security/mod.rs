@@ -17,31 +17,21 @@ use gateway_api::backend::cluster_settings::EnvoyBackendRef;
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::envoy_gateway::behavior::Conventions;
 use gateway_api::gateway_api::references::SecretObjectReference;
-use gateway_api::kubernetes::metadata::{Object, ObjectKey};
+use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::{RawKind, RawObject};
-use gateway_api::security_policy::{SecurityPolicy, SecurityPolicySpec};
+use gateway_api::security_policy::SecurityPolicySpec;
 use gateway_ir::destination::{AppProtocol, RouteDestination};
-use gateway_ir::metadata::ResourceMetadata;
 use gateway_ir::security::SecurityFeatures;
 use http::HeaderName;
 
-use crate::backends::Referrer;
 use crate::backends::external_service::destination;
 use crate::engine::view::TrackedResources;
-use crate::policies::attachment::source::PolicySource;
+use crate::policies::attachment::source::{PolicyInput, PolicySource, destination_metadata, reference_from};
 use crate::policies::attachment::spec::{INVALID, ParsedSpec};
-use crate::reference_grants::ReferenceFrom;
 use crate::secrets::referenced;
 
 /// The fields that apply only to HTTP routes.
 const HTTP_ONLY_FIELDS: [&str; 7] = ["apiKeyAuth", "basicAuth", "cors", "csrf", "extAuth", "jwt", "oidc"];
-
-/// The input for translating a policy.
-#[derive(Clone, Copy, Debug)]
-struct PolicyInput<'r, 'v, 's> {
-    view: &'r TrackedResources<'v>,
-    source: &'r PolicySource<'s>,
-}
 
 /// A translated policy.
 #[derive(Debug)]
@@ -189,11 +179,6 @@ fn name(policy: &RawObject) -> String {
     format!("securitypolicy/{}", policy.id.key)
 }
 
-/// A policy as the `from` of a ReferenceGrant.
-fn reference_from(policy: &RawObject) -> ReferenceFrom<'_> {
-    ReferenceFrom { group: SecurityPolicy::GROUP, kind: SecurityPolicy::KIND, namespace: &policy.id.key.namespace }
-}
-
 impl PolicyInput<'_, '_, '_> {
     /// The conventions of the Gateway's fleet.
     fn conventions(&self) -> Conventions {
@@ -239,26 +224,13 @@ impl PolicyInput<'_, '_, '_> {
         owner: &RawObject,
         app_protocol: AppProtocol,
         references: &[EnvoyBackendRef],
-        what: &str,
+        suffix: &str,
     ) -> Result<Option<RouteDestination>, Diagnostic> {
         if references.is_empty() {
             return Ok(None);
         }
-        let referrer = Referrer {
-            from: reference_from(owner),
-            name: &owner.id.key.name,
-            speaks: app_protocol,
-            gateway: self.source.context.gateway,
-            envoy_proxy: self.source.context.envoy_proxy,
-            routing_type: None,
-        };
-        let metadata = ResourceMetadata {
-            kind: SecurityPolicy::KIND.to_owned(),
-            name: owner.id.key.name.to_string(),
-            namespace: owner.id.key.namespace.to_string(),
-            ..ResourceMetadata::default()
-        };
-        destination(self.view, &referrer, metadata, &format!("{}/{what}", name(owner)), references)
+        let referrer = self.source.context.referrer(owner, app_protocol);
+        destination(self.view, &referrer, destination_metadata(owner), &format!("{}/{suffix}", name(owner)), references)
             .map(Some)
             .map_err(|fault| Diagnostic { reason: INVALID, ..fault.diagnostic })
     }

@@ -11,11 +11,11 @@ use gateway_api::security_policy::oidc::{
     Oidc as Spec, OidcCookieNames, OidcPostLogoutRedirect, OidcProvider as ProviderSpec,
 };
 use gateway_ir::destination::RouteDestination;
-use gateway_ir::form::bytes::PrivateBytes;
 use gateway_ir::security::oidc::{Oidc, OidcProvider};
+use gateway_ir::serialization::bytes::PrivateBytes;
 use gateway_ir::values::SubstitutionFormat;
 use gateway_resources::externals::OidcEndpoints;
-use gateway_resources::questions::Issuer;
+use gateway_resources::fetch_requests::Issuer;
 use ring::hmac;
 
 use super::{PolicyInput, check_header, external_service, invalid, name};

@@ -8,6 +8,7 @@ use gateway_ir::security::cors::Cors;
 use gateway_ir::values::RegularExpression;
 
 use crate::decision::RouteFault;
+use crate::policies::string_match::origin_match;
 use crate::routes::filters::{FilterLocation, Filters};
 use crate::routes::matches::exact;
 use crate::routes::scope::RouteScope;
@@ -35,15 +36,6 @@ fn translate(filter: &HttpCorsFilter) -> Cors {
         expose_headers: expose_headers.clone(),
         max_age: Some(Duration::from_secs(max_age.unwrap_or(0).into())),
         allow_credentials: allow_credentials.unwrap_or(false),
-    }
-}
-
-/// A matcher for an origin, in which `*` is a wildcard.
-fn origin_match(origin: &str) -> StringMatch {
-    if origin.contains('*') {
-        StringMatch { safe_regex: Some(RegularExpression::of_wildcard(origin)), ..StringMatch::default() }
-    } else {
-        StringMatch { exact: Some(origin.to_owned()), ..StringMatch::default() }
     }
 }
 

@@ -4,8 +4,8 @@ use gateway_api::diagnostic::FieldPath;
 use gateway_api::http_route_filter::{HttpCredentialInjectionFilter, HttpRouteFilterResource};
 use gateway_api::kubernetes::metadata::{Object, ObjectKey};
 use gateway_api::kubernetes::secret::Secret;
-use gateway_ir::form::bytes::PrivateBytes;
 use gateway_ir::route::credential_injection::CredentialInjection;
+use gateway_ir::serialization::bytes::PrivateBytes;
 
 use crate::decision::RouteFault;
 use crate::reference_grants::{ReferenceFrom, ReferenceTo, permitted};

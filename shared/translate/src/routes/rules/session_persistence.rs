@@ -4,7 +4,7 @@
 use gateway_api::diagnostic::FieldPath;
 use gateway_api::envoy_gateway::behavior::Conventions;
 use gateway_api::gateway_api::session_persistence::{
-    CookieLifetimeType, SessionCookie, SessionPersistence as ApiSession, SessionPersistenceType,
+    SessionCookie, SessionPersistence as ApiSession, SessionPersistenceType,
 };
 use gateway_api::names::hash;
 use gateway_ir::route::session_persistence::{
@@ -12,6 +12,7 @@ use gateway_ir::route::session_persistence::{
 };
 
 use crate::decision::RouteFault;
+use crate::ignored_fields::has_permanent_cookie;
 use crate::routes::reason;
 
 /// The session persistence of a rule. Envoy needs a session name, so the default is derived from the rule's name.
@@ -23,7 +24,7 @@ pub fn session_persistence(
     rule_name: &str,
     conventions: Conventions,
 ) -> Result<SessionPersistence, RouteFault> {
-    let ApiSession { session_name, absolute_timeout, r#type, cookie, header, cookie_config } = session;
+    let ApiSession { session_name, absolute_timeout, r#type, cookie, header, cookie_config: _ } = session;
     let name = |own: Option<&String>, field: FieldPath| match (own, session_name) {
         (Some(own), _) => not_empty(own, field),
         (None, Some(name)) => not_empty(name, FieldPath::field("sessionName")),
@@ -31,7 +32,7 @@ pub fn session_persistence(
     };
     match r#type {
         None | Some(SessionPersistenceType::Cookie) => {
-            let SessionCookie { name: own, path, lifetime_type } = cookie.clone().unwrap_or_default();
+            let SessionCookie { name: own, path, lifetime_type: _ } = cookie.clone().unwrap_or_default();
             let name = name(own.as_ref(), FieldPath::field("name").within("cookie"))?;
             let at_root = cookie.is_some() || conventions.session_cookies_at_root;
             let path = path.filter(|path| !path.is_empty()).or_else(|| at_root.then(|| "/".to_owned()));
@@ -39,8 +40,7 @@ pub fn session_persistence(
                 let message = "a cookie path can't contain `;` or control characters; write it like /cart";
                 return Err(fault(FieldPath::field("path").within("cookie"), message.to_owned()));
             }
-            let lifetime = lifetime_type.or_else(|| cookie_config.as_ref()?.lifetime_type.clone());
-            let ttl = absolute_timeout.filter(|_| lifetime == Some(CookieLifetimeType::Permanent));
+            let ttl = absolute_timeout.filter(|_| has_permanent_cookie(session));
             Ok(SessionPersistence { cookie: Some(CookieBasedSessionPersistence { name, path, ttl }), header: None })
         }
         Some(SessionPersistenceType::Header) => {

@@ -217,7 +217,7 @@ endpoints: [{addresses: [10.0.0.1]}]
         let with = |policy: String| clusters(&[routes(), vec![policy]].concat()).1;
         let timeout = "timeout: {tcp: {connectTimeout: 1s}}";
         assert_eq!(with(policy("kind: HTTPRoute, name: one", timeout)), [(0, 1), (1, 0)]);
-        // It keeps the Gateway's settings away, even if there are none.
+        // An unmerged policy overrides the Gateway's settings, even if there are none.
         assert_eq!(with(policy("kind: HTTPRoute, name: one", "retry: {}")), [(0, 1), (1, 0)]);
         assert_eq!(with(policy("kind: HTTPRoute, name: one", "retry: {}, mergeType: JSONMerge")), [(1, 0), (1, 0)]);
         assert_eq!(with(policy("kind: HTTPRoute, name: two", "routingType: Service, mergeType: JSONMerge")).len(), 2);
@@ -250,9 +250,9 @@ endpoints: [{addresses: [10.0.0.1]}]
     ];
 
     proptest::proptest! {
-        /// Whoever makes a shared cluster first, it is what each of its users would have made alone.
+        /// A shared cluster equals the one that each of its routes would get alone, whichever route creates it.
         #[test]
-        fn the_same_name_means_the_same_settings(
+        fn shared_clusters_with_the_same_name_have_the_same_settings(
             users in proptest::collection::vec((0..4, proptest::option::of(proptest::sample::select(POLICY_SETTINGS))), 2..5),
             above in proptest::sample::select(&["retry: {}", "circuitBreaker: {maxConnections: 7}"][..]),
         ) {

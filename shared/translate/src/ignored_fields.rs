@@ -1,0 +1,131 @@
+//! The fields of Gateways, ListenerSets and routes that are decoded but have no effect. Statuses match Envoy Gateway's,
+//! so only findings report them.
+
+use gateway_api::any_object::AnyObject;
+use gateway_api::gateway_api::gateway::GatewayDefaultScope;
+use gateway_api::gateway_api::gateway::listener::Listener;
+use gateway_api::gateway_api::http_route::RequestRouteSpec;
+use gateway_api::gateway_api::session_persistence::{CookieLifetimeType, SessionPersistence, SessionPersistenceType};
+
+/// A field that is set but has no effect.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct IgnoredField {
+    /// Its path, such as `spec.defaultScope`.
+    pub path: String,
+    /// Why it has no effect.
+    pub reason: &'static str,
+    /// What to do instead.
+    pub fix: &'static str,
+}
+
+/// The ignored fields that a Gateway, ListenerSet or route sets. Empty for other kinds.
+pub fn ignored_fields(object: &AnyObject) -> Vec<IgnoredField> {
+    const USE_DEFAULT: &str = "spec.useDefaultGateways";
+    match object {
+        AnyObject::Gateway(gateway) => {
+            let mut found = default_gateways("spec.defaultScope", gateway.spec.default_scope);
+            found.extend(tls_options(&gateway.spec.listeners));
+            found
+        }
+        AnyObject::ListenerSet(set) => tls_options(&set.spec.listeners).collect(),
+        AnyObject::HttpRoute(route) => default_gateways(USE_DEFAULT, route.spec.use_default_gateways)
+            .into_iter()
+            .chain(session_timeouts(&route.spec))
+            .collect(),
+        AnyObject::GrpcRoute(route) => default_gateways(USE_DEFAULT, route.spec.use_default_gateways)
+            .into_iter()
+            .chain(session_timeouts(&route.spec))
+            .collect(),
+        AnyObject::TlsRoute(route) => default_gateways(USE_DEFAULT, route.spec.use_default_gateways),
+        AnyObject::TcpRoute(route) => default_gateways(USE_DEFAULT, route.spec.use_default_gateways),
+        AnyObject::UdpRoute(route) => default_gateways(USE_DEFAULT, route.spec.use_default_gateways),
+        _ => Vec::new(),
+    }
+}
+
+/// The field at `path`, if it opts in to default Gateways.
+fn default_gateways(path: &str, scope: Option<GatewayDefaultScope>) -> Vec<IgnoredField> {
+    if scope != Some(GatewayDefaultScope::All) {
+        return Vec::new();
+    }
+    vec![IgnoredField {
+        path: path.to_owned(),
+        reason: "default Gateways are not supported",
+        fix: "name the Gateway in spec.parentRefs of each route",
+    }]
+}
+
+fn tls_options(listeners: &[Listener]) -> impl Iterator<Item = IgnoredField> {
+    let has_options = |listener: &Listener| listener.tls.as_ref().is_some_and(|tls| !tls.options.is_empty());
+    listeners.iter().enumerate().filter(move |(_, listener)| has_options(listener)).map(|(index, _)| IgnoredField {
+        path: format!("spec.listeners[{index}].tls.options"),
+        reason: "this controller defines no TLS options",
+        fix: "set TLS versions, ciphers and client validation in a ClientTrafficPolicy",
+    })
+}
+
+fn session_timeouts<M>(spec: &RequestRouteSpec<M>) -> impl Iterator<Item = IgnoredField> {
+    spec.rules.iter().enumerate().filter_map(|(index, rule)| {
+        let session = rule.session_persistence.as_ref()?;
+        (session.absolute_timeout.is_some() && !has_permanent_cookie(session)).then(|| IgnoredField {
+            path: format!("spec.rules[{index}].sessionPersistence.absoluteTimeout"),
+            reason: "only a Permanent cookie expires",
+            fix: "use a cookie with lifetimeType: Permanent, or remove the field",
+        })
+    })
+}
+
+/// Whether the session is kept in a cookie that outlives the browser session. `cookie` takes precedence over
+/// `cookieConfig`.
+pub(crate) fn has_permanent_cookie(session: &SessionPersistence) -> bool {
+    let lifetime = session.cookie.as_ref().and_then(|cookie| cookie.lifetime_type.as_ref());
+    let lifetime = lifetime.or_else(|| session.cookie_config.as_ref()?.lifetime_type.as_ref());
+    matches!(session.r#type, None | Some(SessionPersistenceType::Cookie))
+        && lifetime == Some(&CookieLifetimeType::Permanent)
+}
+
+#[cfg(test)]
+mod tests {
+    use gateway_resources::decode;
+
+    use super::*;
+
+    fn ignored_paths(kind: &str, spec: &str) -> Vec<String> {
+        let text = format!(
+            "apiVersion: gateway.networking.k8s.io/v1\nkind: {kind}\nmetadata: {{name: a}}\nspec: {{{spec}}}\n"
+        );
+        let decoded = decode::manifests("test.yaml", &text);
+        assert_eq!(decoded.errors, []);
+        ignored_fields(&decoded.objects[0].object).into_iter().map(|field| field.path).collect()
+    }
+
+    #[test]
+    fn use_default_gateways_is_reported_on_every_route_kind_unless_none() {
+        for kind in ["HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute"] {
+            let hostnames = if kind == "TLSRoute" { "hostnames: [a.example.com], " } else { "" };
+            let spec = |scope: &str| {
+                format!("useDefaultGateways: {scope}, {hostnames}rules: [{{backendRefs: [{{name: a, port: 80}}]}}]")
+            };
+            assert_eq!(ignored_paths(kind, &spec("All")), ["spec.useDefaultGateways"], "{kind}");
+            assert_eq!(ignored_paths(kind, &spec("None")), [""; 0], "{kind}");
+        }
+    }
+
+    #[test]
+    fn default_scope_and_listener_tls_options_are_reported() {
+        let listeners = "listeners: [{name: a, port: 80, protocol: HTTP}, \
+                         {name: b, port: 443, protocol: HTTPS, tls: {certificateRefs: [{name: a}], options: {a.example/b: c}}}]";
+        let options = "spec.listeners[1].tls.options";
+        let gateway = format!("gatewayClassName: eg, defaultScope: All, {listeners}");
+        assert_eq!(ignored_paths("Gateway", &gateway), ["spec.defaultScope", options]);
+        assert_eq!(ignored_paths("ListenerSet", &format!("parentRef: {{name: a}}, {listeners}")), [options]);
+    }
+
+    #[test]
+    fn absolute_timeout_is_reported_unless_the_cookie_is_permanent() {
+        let rules = ["type: Header, sessionName: a", "cookieConfig: {lifetimeType: Permanent}", "type: Cookie"]
+            .map(|session| format!("{{sessionPersistence: {{absoluteTimeout: 1h, {session}}}}}"));
+        let expected = [0, 2].map(|index| format!("spec.rules[{index}].sessionPersistence.absoluteTimeout"));
+        assert_eq!(ignored_paths("HTTPRoute", &format!("rules: [{}]", rules.join(", "))), expected);
+    }
+}
