@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use gateway_shared::resources::externals::{Externals, FetchRequests, FetchResult, OidcEndpoints};
-use gateway_shared::resources::questions::Issuer;
+use gateway_shared::resources::fetch_requests::Issuer;
 use hyper::{HeaderMap, Uri};
 
 use super::http::{CustomCas, FetchClient, document, expect_ok};

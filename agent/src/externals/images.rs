@@ -1,7 +1,7 @@
 //! Finds an image in a registry, and its layer with the Wasm module. The protocol follows the OCI Distribution
 //! Specification, the image formats the Wasm Image Specification.
 
-use gateway_shared::resources::questions::{OCI_SCHEME, RegistryCredentials};
+use gateway_shared::resources::fetch_requests::{OCI_SCHEME, RegistryCredentials};
 use hyper::body::Incoming;
 use hyper::header::{ACCEPT, AUTHORIZATION, HeaderMap, HeaderValue, WWW_AUTHENTICATE};
 use hyper::{Response, StatusCode, Uri};
@@ -270,7 +270,7 @@ fn parse_reference(url: &str) -> Option<ImageReference> {
         }
         _ => (DOCKER_HUB, name.to_owned()),
     };
-    let is_hub = [DOCKER_HUB, "docker.io", "index.docker.io", "registry-1.docker.io"].contains(&registry);
+    let is_hub = [DOCKER_HUB, "docker.io", "registry-1.docker.io"].contains(&registry);
     let registry = if is_hub { DOCKER_HUB } else { registry };
     let repository = if is_hub && !repository.contains('/') { format!("library/{repository}") } else { repository };
     let is_plain = |text: &str| {

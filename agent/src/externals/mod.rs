@@ -245,7 +245,7 @@ fn publish<Q: FetchRequest>(known: &BTreeMap<Arc<Q>, FetchState<Q::Found>>, answ
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::resources::questions::Issuer;
+    use gateway_shared::resources::fetch_requests::Issuer;
 
     use super::*;
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use gateway_shared::resources::externals::{Externals, FetchRequests, FetchResult, WasmModule};
-use gateway_shared::resources::questions::{ModuleSource, OCI_SCHEME, RegistryCredentials};
+use gateway_shared::resources::fetch_requests::{ModuleSource, OCI_SCHEME, RegistryCredentials};
 use hyper::{HeaderMap, Uri};
 use ring::digest::{Context, SHA256};
 use tempfile::NamedTempFile;

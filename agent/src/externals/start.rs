@@ -7,7 +7,7 @@ use std::sync::Arc;
 use anyhow::Context as _;
 use gateway_shared::config::MODULE_PORT;
 use gateway_shared::resources::externals::{Externals, FetchRequests};
-use gateway_shared::resources::questions::{Issuer, ModuleSource};
+use gateway_shared::resources::fetch_requests::{Issuer, ModuleSource};
 use gateway_shared::values::http_proxy::HttpProxies;
 use tokio::net::TcpListener;
 use tokio::sync::watch;

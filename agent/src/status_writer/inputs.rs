@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use gateway_shared::config::Config;
-use gateway_shared::ir::served::XdsBuildReport;
+use gateway_shared::ir::build_report::XdsBuildReport;
 use gateway_shared::status::live::LiveFleets;
 use gateway_shared::translate::status::object::{HeldFleets, Statuses};
 use gateway_shared::translate::status::subjects::{StatusSubject, StatusSubjectKind};

@@ -4,6 +4,12 @@
 
 pub use crate::*;
 
+#[deprecated]
+#[doc(hidden)]
+pub mod form {
+    pub use crate::serialization::*;
+}
+
 pub mod patch {
     pub use crate::patch::*;
 
@@ -12,8 +18,10 @@ pub mod patch {
     pub type Patched = PatchResult;
 }
 
+#[deprecated]
+#[doc(hidden)]
 pub mod served {
-    pub use crate::served::*;
+    pub use crate::build_report::*;
 
     #[deprecated]
     #[doc(hidden)]

@@ -6,11 +6,11 @@ use gateway_api::backend::tls::TlsVersion;
 use gateway_api::envoy_proxy::IpFamily;
 use serde::{Deserialize, Serialize};
 
-use crate::form::absence::{empty_as_none, is_default};
 use crate::metadata::ResourceMetadata;
 use crate::route::credential_injection::CredentialInjection;
 use crate::route::header::AddHeader;
 use crate::route::url_rewrite::UrlRewrite;
+use crate::serialization::absence::{empty_as_none, is_default};
 use crate::tls::TlsUpstreamConfig;
 use crate::traffic::ClusterTrafficFeatures;
 use crate::traffic::load_balancer::PreferLocalZone;

@@ -9,9 +9,9 @@ use gateway_api::gateway_api::http_route_rule_filter::HttpHeader;
 use serde::{Deserialize, Serialize};
 
 use crate::destination::RouteDestination;
-use crate::form::absence::is_default;
 use crate::listener::client_settings::Http3Settings;
 use crate::metadata::ResourceMetadata;
+use crate::serialization::absence::is_default;
 use crate::validation::{fault, within, within_item};
 
 /// The infrastructure one fleet of proxies needs.

@@ -13,9 +13,9 @@ macro_rules! ir_struct {
 }
 
 pub mod aliases;
+pub mod build_report;
 pub mod destination;
 pub mod extensions;
-pub mod form;
 pub mod infra;
 pub mod listener;
 pub mod merge;
@@ -23,7 +23,7 @@ pub mod metadata;
 pub mod patch;
 pub mod route;
 pub mod security;
-pub mod served;
+pub mod serialization;
 pub mod telemetry;
 pub mod tls;
 pub mod traffic;

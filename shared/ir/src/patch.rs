@@ -8,7 +8,7 @@ use gateway_api::raw_object::{RawId, RawKind};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::form::absence::is_default;
+use crate::serialization::absence::is_default;
 use crate::validation::fault;
 
 /// The patches of one policy.

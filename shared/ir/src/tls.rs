@@ -2,9 +2,9 @@
 
 use gateway_api::backend::tls::{TlsFingerprintType, TlsVersion};
 
-use crate::form::absence::is_default;
-use crate::form::bytes::{Bytes, PrivateBytes};
 use crate::route::string_match::StringMatch;
+use crate::serialization::absence::is_default;
+use crate::serialization::bytes::{Bytes, PrivateBytes};
 
 /// TLS options: server-side on a listener, client-side on an upstream.
 #[apply(ir_struct!)]

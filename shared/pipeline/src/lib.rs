@@ -9,7 +9,7 @@ use gateway_api::diagnostic::Diagnostic;
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_api::extension_server::{HookRequest, HookRequests, HookResponses};
 use gateway_ir as ir;
-use gateway_ir::served::{RefusedRule, XdsBuildReport};
+use gateway_ir::build_report::{RefusedRule, XdsBuildReport};
 use gateway_resources::Resources;
 use gateway_translate::translate::{self, Translation};
 use gateway_xds as xds;

@@ -48,8 +48,10 @@ pub mod externals {
     pub type Wanted = FetchRequests;
 }
 
+#[deprecated]
+#[doc(hidden)]
 pub mod questions {
-    pub use crate::questions::*;
+    pub use crate::fetch_requests::*;
 
     #[deprecated]
     #[doc(hidden)]

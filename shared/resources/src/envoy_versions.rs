@@ -8,7 +8,7 @@ use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_api::gateway_api::gateway::Gateway;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 
-use super::read::{LookupKey, LookupKind};
+use super::lookup::{LookupKey, LookupKind};
 
 /// The oldest connected Envoy of each fleet that has one older than the default version. A fleet is stored under the
 /// key of its Gateway or, if Gateways are merged, of their GatewayClass.

@@ -10,8 +10,8 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
-use super::questions::{Issuer, ModuleSource, image_url};
-use super::read::{LookupKey, LookupKind};
+use super::fetch_requests::{Issuer, ModuleSource, image_url};
+use super::lookup::{LookupKey, LookupKind};
 
 /// The result of a fetch, or an error message.
 pub type FetchResult<T> = Result<Arc<T>, Arc<str>>;

@@ -9,7 +9,7 @@ use gateway_api::raw_object::{PolicyTarget, RawId, RawKind, RawObject};
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 
-use super::read::{LookupKey, LookupKind};
+use super::lookup::{LookupKey, LookupKind};
 
 /// All objects that are kept as written.
 #[derive(Clone, Debug, Default, PartialEq)]

@@ -14,9 +14,9 @@ use rustc_hash::FxHashSet;
 
 use super::envoy_versions::OlderProxies;
 use super::externals::Externals;
-use super::kind::{Kind, PointerFirstEq, TableChange};
+use super::lookup::{LookupKey, LookupKind};
 use super::raw_objects::RawObjects;
-use super::read::{LookupKey, LookupKind};
+use super::table::{Kind, PointerFirstEq, TableChange};
 
 /// The kind of object a slice of endpoints belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]

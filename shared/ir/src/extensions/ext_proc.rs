@@ -6,7 +6,7 @@ use gateway_api::duration::Duration;
 use gateway_api::envoy_extension_policy::ext_proc::ExtProcBodyProcessingMode;
 
 use crate::destination::RouteDestination;
-use crate::form::absence::is_default;
+use crate::serialization::absence::is_default;
 use crate::traffic::TrafficFeatures;
 
 /// A service that reads and changes requests and responses.

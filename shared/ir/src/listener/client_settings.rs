@@ -6,10 +6,10 @@ use gateway_api::client_traffic_policy::requests::{
 use gateway_api::duration::Duration;
 use serde::{Deserialize, Serialize};
 
-use crate::form::absence::{empty_as_none, is_default};
 use crate::listener::header_mutation::HeaderMutation;
 use crate::route::header::AddHeader;
 use crate::route::string_match::StringMatch;
+use crate::serialization::absence::{empty_as_none, is_default};
 
 /// Normalization of request paths.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::form::absence::is_default;
 use crate::route::string_match::StringMatch;
+use crate::serialization::absence::is_default;
 use crate::values::SubstitutionFormat;
 
 /// One change to the headers.

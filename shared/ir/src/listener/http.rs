@@ -7,7 +7,6 @@ use gateway_api::client_traffic_policy::requests::{
 };
 use gateway_api::envoy_proxy::RequestIdExtensionAction;
 
-use crate::form::absence::{is_default, null_as_default};
 use crate::listener::CoreListenerDetails;
 use crate::listener::client_connection::{ClientConnection, ClientTimeout, TcpKeepalive};
 use crate::listener::client_settings::{
@@ -16,6 +15,7 @@ use crate::listener::client_settings::{
 };
 use crate::listener::geo_ip::GeoIpProvider;
 use crate::route::http::HttpRoute;
+use crate::serialization::absence::{is_default, null_as_default};
 use crate::tls::TlsConfig;
 
 /// One HTTP or HTTPS listener with its routes.

@@ -14,9 +14,9 @@ use std::sync::Arc;
 use gateway_api::envoy_proxy::IpFamily;
 use serde::{Deserialize, Serialize};
 
-use crate::form::absence::is_default;
 use crate::metadata::ResourceMetadata;
 use crate::route::extension_ref::UnstructuredRef;
+use crate::serialization::absence::is_default;
 
 /// Name, address and port of a listener.
 #[apply(ir_struct!)]

@@ -1,6 +1,6 @@
 //! Credentials added to requests.
 
-use crate::form::bytes::PrivateBytes;
+use crate::serialization::bytes::PrivateBytes;
 
 /// A credential to add to requests.
 #[apply(ir_struct!)]

@@ -2,7 +2,7 @@
 
 use gateway_api::http_route_filter::JsonPrintOptions;
 
-use crate::form::bytes::Bytes;
+use crate::serialization::bytes::Bytes;
 
 /// The gRPC services that a route offers as JSON over HTTP.
 #[apply(ir_struct!)]

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::form::absence::null_as_default;
+use crate::serialization::absence::null_as_default;
 use crate::values::SubstitutionFormat;
 
 /// A header to add to a request or response.

@@ -1,7 +1,7 @@
 //! API keys.
 
-use crate::form::absence::null_as_default;
-use crate::form::bytes::PrivateBytes;
+use crate::serialization::absence::null_as_default;
+use crate::serialization::bytes::PrivateBytes;
 
 /// API keys to check.
 #[apply(ir_struct!)]

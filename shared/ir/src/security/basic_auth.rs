@@ -1,6 +1,6 @@
 //! HTTP basic authentication.
 
-use crate::form::bytes::PrivateBytes;
+use crate::serialization::bytes::PrivateBytes;
 
 /// Basic authentication settings.
 #[apply(ir_struct!)]

@@ -2,8 +2,8 @@
 
 use gateway_api::duration::Duration;
 
-use crate::form::absence::is_default;
 use crate::route::string_match::StringMatch;
+use crate::serialization::absence::is_default;
 
 /// Which other origins may use a route, and how.
 #[apply(ir_struct!)]

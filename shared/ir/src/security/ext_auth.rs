@@ -5,8 +5,8 @@ use std::sync::Arc;
 use gateway_api::duration::Duration;
 
 use crate::destination::RouteDestination;
-use crate::form::absence::is_default;
-use crate::form::bytes::PrivateBytes;
+use crate::serialization::absence::is_default;
+use crate::serialization::bytes::PrivateBytes;
 use crate::traffic::TrafficFeatures;
 
 /// An external authorization service. One protocol is set.

@@ -6,7 +6,7 @@ use gateway_api::duration::Duration;
 use gateway_api::security_policy::jwt::{ClaimToHeader, JwtExtractor};
 
 use crate::destination::RouteDestination;
-use crate::form::absence::is_default;
+use crate::serialization::absence::is_default;
 use crate::traffic::TrafficFeatures;
 
 /// JWT authentication settings.

@@ -6,8 +6,8 @@ use gateway_api::duration::Duration;
 use gateway_api::security_policy::oidc::{OidcCookieConfig, OidcCookieNames, OidcDenyRedirect, OidcPostLogoutRedirect};
 
 use crate::destination::RouteDestination;
-use crate::form::absence::is_default;
-use crate::form::bytes::PrivateBytes;
+use crate::serialization::absence::is_default;
+use crate::serialization::bytes::PrivateBytes;
 use crate::traffic::TrafficFeatures;
 
 /// Login by OpenID Connect.

@@ -1,6 +1,6 @@
 //! Which statistics the proxies keep.
 
-use crate::form::absence::is_default;
+use crate::serialization::absence::is_default;
 
 /// Which statistics the proxies keep.
 #[apply(ir_struct!)]

@@ -6,8 +6,8 @@ use gateway_api::envoy_proxy::tracing::{TracingProvider, TracingSpanName};
 use gateway_api::gateway_api::http_route_rule_filter::HttpHeader;
 
 use crate::destination::RouteDestination;
-use crate::form::absence::is_default;
 use crate::metadata::{CustomTagMapEntry, MapEntry};
+use crate::serialization::absence::is_default;
 use crate::traffic::TrafficFeatures;
 
 /// Tracing of every HTTP listener.

@@ -4,7 +4,7 @@ use gateway_api::backend_traffic_policy::compression::{
     BrotliCompressor, Compression as Spec, CompressorType, GzipCompressor, ZstdCompressor,
 };
 
-use crate::form::absence::is_default;
+use crate::serialization::absence::is_default;
 
 /// One way to compress responses.
 #[apply(serde_object!)]

@@ -5,7 +5,7 @@ use gateway_api::backend::dns::DnsLookupFamily;
 use gateway_api::duration::Duration;
 use serde::{Deserialize, Serialize};
 
-use crate::form::absence::empty_as_none;
+use crate::serialization::absence::empty_as_none;
 
 /// Buffers of upstream connections.
 #[apply(ir_struct!)]

@@ -3,8 +3,8 @@
 use gateway_api::backend::health_check::HttpHealthCheckProtocol;
 use gateway_api::duration::Duration;
 
-use crate::form::absence::is_default;
-use crate::form::bytes::Bytes;
+use crate::serialization::absence::is_default;
+use crate::serialization::bytes::Bytes;
 
 /// Upstream health checks.
 #[apply(ir_struct!)]

@@ -4,7 +4,7 @@ use gateway_api::backend::load_balancer::{Cookie, Header, QueryParam};
 use gateway_api::duration::Duration;
 use serde::{Deserialize, Serialize};
 
-use crate::form::absence::null_as_default;
+use crate::serialization::absence::null_as_default;
 
 /// A load balancing policy. One algorithm is set.
 #[apply(ir_struct!)]

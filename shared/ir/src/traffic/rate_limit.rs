@@ -4,8 +4,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use gateway_api::backend_traffic_policy::rate_limit::{RateLimitUnit, XRateLimitHeadersOption};
 
-use crate::form::absence::{empty_as_none, null_as_default};
 use crate::route::string_match::StringMatch;
+use crate::serialization::absence::{empty_as_none, null_as_default};
 
 /// Global and local rate limits.
 #[apply(ir_struct!)]

@@ -2,10 +2,10 @@
 
 use gateway_api::backend_traffic_policy::response_override::ResponseOverrideSource;
 
-use crate::form::absence::empty_as_none;
 use crate::route::custom_response::CustomResponse;
 use crate::route::redirect::Redirect;
 use crate::route::string_match::StringMatch;
+use crate::serialization::absence::empty_as_none;
 
 /// Upstream responses to replace.
 #[apply(ir_struct!)]

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use gateway_shared::config::Config;
-use gateway_shared::ir::served::XdsBuildReport;
+use gateway_shared::ir::build_report::XdsBuildReport;
 use gateway_shared::pipeline::{Cache, PipelineOutput};
 use gateway_shared::resources::Resources;
 use gateway_shared::translate::status::object::{HeldFleets, Statuses, object_statuses};

@@ -6,7 +6,7 @@ use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::TargetKind;
 
-use super::questions::{Issuer, ModuleSource};
+use super::fetch_requests::{Issuer, ModuleSource};
 
 /// The table a look-up went to.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
