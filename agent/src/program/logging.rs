@@ -69,8 +69,22 @@ impl LogLevel {
 /// errors once. A log level can still enable these modules by name.
 const SILENCED_LIBRARIES: &str = "kube_client=off,kube_runtime=off";
 
+/// Log targets of earlier releases, each with the module that has replaced it.
+const RENAMED_TARGETS: [(&str, &str); 2] =
+    [("gateway_agent::api", "gateway_agent::query_service"), ("gateway_agent::agent", "gateway_agent::lifecycle")];
+
+/// One directive of a filter, with the current name of its target.
+fn with_current_target(directive: &str) -> String {
+    let renamed = RENAMED_TARGETS.iter().find_map(|(old, new)| {
+        let rest = directive.trim_start().strip_prefix(old)?;
+        (rest.is_empty() || rest.starts_with([':', '=', '['])).then(|| format!("{new}{rest}"))
+    });
+    renamed.unwrap_or_else(|| directive.to_owned())
+}
+
 fn parse(level: &str) -> Result<EnvFilter, String> {
-    EnvFilter::builder().parse(format!("{SILENCED_LIBRARIES},{level}")).map_err(|_| {
+    let directives = level.split(',').map(with_current_target).collect::<Vec<_>>().join(",");
+    EnvFilter::builder().parse(format!("{SILENCED_LIBRARIES},{directives}")).map_err(|_| {
         format!(
             "`{level}` is not a log level: use error, warn, info, debug or trace, or per-module levels such as \
              info,gateway_agent::xds=debug"
@@ -88,5 +102,31 @@ mod tests {
         assert_eq!(level.set("info,gateway_agent::xds=debug"), Ok(()));
         assert!(level.set("gateway=loud").is_err());
         assert_eq!(level.get(), "info,gateway_agent::xds=debug");
+    }
+
+    /// Whether `filter` enables debug messages of the query service, the lifecycle and the xDS server.
+    fn debug_enabled(filter: &str) -> [bool; 3] {
+        let subscriber = tracing_subscriber::registry().with(parse(filter).unwrap());
+        tracing::subscriber::with_default(subscriber, || {
+            [
+                tracing::enabled!(target: "gateway_agent::query_service::preview", tracing::Level::DEBUG),
+                tracing::enabled!(target: "gateway_agent::lifecycle", tracing::Level::DEBUG),
+                tracing::enabled!(target: "gateway_agent::xds", tracing::Level::DEBUG),
+            ]
+        })
+    }
+
+    #[test]
+    fn filter_with_a_module_path_of_an_earlier_release_applies_to_the_renamed_module() {
+        for (filter, enabled) in [
+            ("info,gateway_agent::api=debug", [true, false, false]),
+            ("info,gateway_agent::api::preview=debug", [true, false, false]),
+            ("gateway_agent::agent", [false, true, false]),
+            ("debug,gateway_agent::api=off,gateway_agent::agent=warn", [false, false, true]),
+            ("info,gateway_agent::query_service=debug,gateway_agent::lifecycle=debug", [true, true, false]),
+            ("info,gateway_agent::agents=debug", [false, false, false]),
+        ] {
+            assert_eq!(debug_enabled(filter), enabled, "{filter}");
+        }
     }
 }
