@@ -1,10 +1,10 @@
-//! Filters proxies by RBAC: a requester sees the proxies of Gateways they may read, without the names of objects they may
-//! not.
+//! Filters proxies by RBAC: a requester sees the proxies of Gateways they may read, without the names of objects they
+//! may not.
 
 use std::sync::Arc;
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::reports::proxies::{ProxyList, ProxyState};
+use gateway_shared::reports::proxies::{ProxyList, ProxyState, worst_type};
 use gateway_shared::reports::question::ExplainKind;
 use tonic::Status;
 
@@ -28,8 +28,8 @@ pub async fn readable(fleets: Vec<(Arc<str>, Vec<ObjectKey>)>, requester: &Reque
     Ok(readable)
 }
 
-/// Redacts from `list` the names of objects that `requester` may not read. Notes that proxies may be omitted, unless the
-/// request `named` a Gateway.
+/// Redacts from `list` the names of objects that `requester` may not read. Notes that proxies may be omitted, unless
+/// the request `named` a Gateway.
 ///
 /// # Errors
 /// `UNAVAILABLE` when the access review fails.
@@ -53,11 +53,12 @@ pub async fn redact(mut list: ProxyList, named: bool, requester: &Requester) -> 
                     ProxyState::Rejecting => "rejected; details require permission to get the object that caused it",
                     _ => "waiting; details require permission to get the object that caused it",
                 };
-                if proxy.why.ends_with(&served.why) {
-                    proxy.why = format!("{}: {hidden}", served.name);
-                }
                 (served.why, served.blame) = (hidden.to_owned(), None);
             }
+        }
+        // The proxy's summary quotes its worst type, which may have been redacted.
+        if let Some((_, why)) = worst_type(&proxy.types) {
+            proxy.why = why;
         }
     }
     if !named && !requester.may(&RbacPermission::list(ExplainKind::Gateway, "")).await? {
@@ -72,16 +73,10 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::access::authorization::{Authorizer, PendingReview};
-    use crate::access::caller::Caller;
 
     /// The proxy list, as JSON, that a user with the `allowed` permissions gets. Its proxy rejects a Route of `bank`.
     async fn visible_proxies(allowed: &'static [&'static str]) -> String {
-        let review = move |_: Caller, permission: RbacPermission| -> PendingReview {
-            Box::pin(async move { Ok(allowed.contains(&permission.to_string().as_str())) })
-        };
-        let requester =
-            Requester::Authenticated { caller: Caller::default(), rights: Authorizer::new(Arc::new(review)) };
+        let requester = Requester::with_permissions(allowed);
         let gateways = vec![ObjectKey::new("infra", "edge"), ObjectKey::new("bank", "vault")];
         if readable(vec![("eg".into(), gateways)], &requester).await.unwrap().is_empty() {
             return "nothing".to_owned();
@@ -105,6 +100,7 @@ mod tests {
         let own = visible_proxies(&["get gateways.gateway.networking.k8s.io edge in namespace infra"]).await;
         assert!(own.contains("infra/edge") && own.contains("envoy-1") && own.contains("not allowed to get"), "{own}");
         assert!(own.contains("waiting; details require"), "{own}");
+        assert!(own.contains("route configuration: rejected; details require"), "{own}");
         assert!(!own.contains("vault") && !own.contains("secret("), "{own}");
     }
 }

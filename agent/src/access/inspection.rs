@@ -113,13 +113,9 @@ pub async fn omission_note(requester: &Requester) -> Result<Option<String>, Stat
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use gateway_shared::inspect::traffic::{Counts, ProxySample, TrafficPoint};
 
     use super::*;
-    use crate::access::authorization::{Authorizer, PendingReview};
-    use crate::access::caller::Caller;
 
     fn subject(kind: &str, namespace: &str, name: &str) -> ReportedObject {
         let (kind, namespace, name) = (kind.to_owned(), namespace.to_owned(), name.to_owned());
@@ -128,11 +124,7 @@ mod tests {
 
     /// The traffic that a user with the `allowed` permissions gets of two namespaces, for a query that names `named`.
     async fn visible_traffic(allowed: &'static [&'static str], named: Option<&ReportedObject>) -> Vec<String> {
-        let review = move |_: Caller, permission: RbacPermission| -> PendingReview {
-            Box::pin(async move { Ok(allowed.contains(&permission.to_string().as_str())) })
-        };
-        let requester =
-            Requester::Authenticated { caller: Caller::default(), rights: Authorizer::new(Arc::new(review)) };
+        let requester = Requester::with_permissions(allowed);
         let series = |object: ReportedObject, route: Option<ReportedObject>| Series {
             place: TrafficPoint { object, port: None },
             route,

@@ -179,23 +179,16 @@ async fn omission_for_kind(
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use gateway_shared::reports::status::{ObjectState, StatusRow};
     use gateway_shared::translate::decision::RouteKind;
 
     use super::*;
-    use crate::access::authorization::{Authorizer, PendingReview};
-    use crate::access::caller::Caller;
 
     /// A user with the `allowed` permissions, each as `verb resource namespace/name`.
     fn requester_with(allowed: &'static [&'static str]) -> Requester {
-        let review = move |_: Caller, permission: RbacPermission| -> PendingReview {
-            let asked =
-                format!("{} {} {}/{}", permission.verb, permission.resource, permission.namespace, permission.name);
-            Box::pin(async move { Ok(allowed.contains(&asked.as_str())) })
-        };
-        Requester::Authenticated { caller: Caller::default(), rights: Authorizer::new(Arc::new(review)) }
+        Requester::allowed_if(move |RbacPermission { verb, resource, namespace, name, .. }| {
+            allowed.contains(&format!("{verb} {resource} {namespace}/{name}").as_str())
+        })
     }
 
     fn row(kind: &str, namespace: &str, name: &str) -> StatusRow {

@@ -1,8 +1,8 @@
 //! Authentication and authorization for the agent's API.
 //!
 //! [`authentication`] identifies the caller by a client certificate from the cluster's CA, or by a token that the API
-//! server accepts. [`authorization`] checks with the API server whether they may read the requested object. Unauthenticated
-//! callers only get the version.
+//! server accepts. [`authorization`] checks with the API server whether they may read the requested object.
+//! Unauthenticated callers only get the version.
 
 pub mod authentication;
 pub mod authorization;
@@ -37,9 +37,9 @@ pub enum Access {
     /// Callers must authenticate as Kubernetes users and be allowed to read the requested objects.
     Checked {
         /// Authentication.
-        callers: Authenticator,
+        authenticator: Authenticator,
         /// Authorization.
-        rights: Authorizer,
+        authorizer: Authorizer,
     },
 }
 
@@ -56,14 +56,17 @@ pub enum Requester {
         /// Their identity.
         caller: Caller,
         /// Checks their permissions.
-        rights: Authorizer,
+        authorizer: Authorizer,
     },
 }
 
 impl Access {
     /// Authenticates and authorizes with the API server of `client`.
     pub fn checked(client: &Client) -> Self {
-        Self::Checked { callers: Authenticator::new(client.clone()), rights: Authorizer::by_api_server(client.clone()) }
+        Self::Checked {
+            authenticator: Authenticator::new(client.clone()),
+            authorizer: Authorizer::by_api_server(client.clone()),
+        }
     }
 
     /// The sender of a request.
@@ -73,9 +76,9 @@ impl Access {
     pub async fn authenticate(&self, metadata: &MetadataMap, extensions: &Extensions) -> Result<Requester, Status> {
         match self {
             Self::Open { keys } => Ok(Requester::Anonymous { keys: *keys }),
-            Self::Checked { callers: authenticator, rights: authorizer } => {
+            Self::Checked { authenticator, authorizer } => {
                 let caller = authenticator.identify(metadata, extensions, authorizer).await?;
-                Ok(Requester::Authenticated { caller, rights: authorizer.clone() })
+                Ok(Requester::Authenticated { caller, authorizer: authorizer.clone() })
             }
         }
     }
@@ -85,7 +88,7 @@ impl Access {
         match (self, requester) {
             (Self::Open { .. }, _) => true,
             (Self::Checked { .. }, Requester::Anonymous { .. }) => false,
-            (Self::Checked { callers: authenticator, .. }, Requester::Authenticated { caller, .. }) => {
+            (Self::Checked { authenticator, .. }, Requester::Authenticated { caller, .. }) => {
                 authenticator.own_identity().await.is_some_and(|ourselves| ourselves.user == caller.user)
             }
         }
@@ -100,7 +103,7 @@ impl Requester {
     pub async fn may(&self, permission: &RbacPermission) -> Result<bool, Status> {
         match self {
             Self::Anonymous { keys } => Ok(*keys || *permission != RbacPermission::list_all_secrets()),
-            Self::Authenticated { caller, rights: authorizer } => authorizer.is_allowed(caller, permission).await,
+            Self::Authenticated { caller, authorizer } => authorizer.is_allowed(caller, permission).await,
         }
     }
 
@@ -134,8 +137,24 @@ impl Requester {
         }
         let name = match self {
             Self::Anonymous { keys: _ } => "an unauthenticated client",
-            Self::Authenticated { caller, rights: _ } => caller.user.as_str(),
+            Self::Authenticated { caller, authorizer: _ } => caller.user.as_str(),
         };
         Err(Status::permission_denied(format!("{name} is not allowed to {permission}")))
+    }
+}
+
+#[cfg(test)]
+impl Requester {
+    /// A user who has exactly the permissions for which `is_allowed` is true.
+    fn allowed_if(is_allowed: impl Fn(&RbacPermission) -> bool + Send + Sync + 'static) -> Self {
+        let review = move |_: Caller, permission: RbacPermission| -> authorization::PendingReview {
+            Box::pin(std::future::ready(Ok(is_allowed(&permission))))
+        };
+        Self::Authenticated { caller: Caller::default(), authorizer: Authorizer::new(std::sync::Arc::new(review)) }
+    }
+
+    /// A user who has exactly the `allowed` permissions, in the form in which they are displayed.
+    fn with_permissions(allowed: &'static [&'static str]) -> Self {
+        Self::allowed_if(move |permission| allowed.contains(&permission.to_string().as_str()))
     }
 }

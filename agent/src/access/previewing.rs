@@ -89,32 +89,20 @@ pub async fn redact(mut preview: Preview, requester: &Requester) -> Result<Previ
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use gateway_shared::api::kinds::ObjectKind;
     use gateway_shared::resources::decode;
     use serde_json::json;
 
     use super::*;
-    use crate::access::authorization::{Authorizer, PendingReview};
-    use crate::access::caller::Caller;
-
-    /// One who may do what `allowed` says.
-    fn requester_with(allowed: &'static [&'static str]) -> Requester {
-        let review = move |_: Caller, permission: RbacPermission| -> PendingReview {
-            Box::pin(async move { Ok(allowed.contains(&permission.to_string().as_str())) })
-        };
-        Requester::Authenticated { caller: Caller::default(), rights: Authorizer::new(Arc::new(review)) }
-    }
 
     #[tokio::test]
     async fn preview_needs_update_permission_on_its_objects() {
         let route = json!({"metadata": {"name": "cart", "namespace": "shop"}, "spec": {}});
         let objects = [decode::object(ObjectKind::HttpRoute, &route).unwrap()];
-        let one = requester_with(&["update httproutes.gateway.networking.k8s.io cart in namespace shop"]);
-        let all = requester_with(&["update httproutes.gateway.networking.k8s.io in namespace shop"]);
+        let one = Requester::with_permissions(&["update httproutes.gateway.networking.k8s.io cart in namespace shop"]);
+        let all = Requester::with_permissions(&["update httproutes.gateway.networking.k8s.io in namespace shop"]);
         assert!(may_apply(&objects, &one).await.is_ok() && may_apply(&objects, &all).await.is_ok());
-        let reader = requester_with(&["get httproutes.gateway.networking.k8s.io cart in namespace shop"]);
+        let reader = Requester::with_permissions(&["get httproutes.gateway.networking.k8s.io cart in namespace shop"]);
         let refused = may_apply(&objects, &reader).await.unwrap_err();
         assert!(refused.message().contains("is not allowed to update httproutes"), "{refused}");
     }
@@ -135,7 +123,7 @@ mod tests {
                 "after": {"route": of("HTTPRoute", "shop", "cart"), "answer": "what shop/cart answers", "good": true},
             }],
         });
-        let own = requester_with(&["get httproutes.gateway.networking.k8s.io cart in namespace shop"]);
+        let own = Requester::with_permissions(&["get httproutes.gateway.networking.k8s.io cart in namespace shop"]);
         let redacted = redact(serde_json::from_value(preview).unwrap(), &own).await.unwrap();
         assert_eq!((redacted.findings.len(), redacted.hidden.len()), (1, 2));
         let redacted = serde_json::to_string(&redacted).unwrap();

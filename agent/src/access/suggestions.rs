@@ -55,21 +55,13 @@ pub async fn nameable(requester: &Requester, questions: &[ExplainQuery]) -> Resu
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use gateway_shared::api::kubernetes::metadata::ObjectKey;
 
     use super::*;
-    use crate::access::authorization::{Authorizer, PendingReview};
-    use crate::access::caller::Caller;
 
     /// The objects that the report on an HTTPRoute of `shop` may name, for a user with the `allowed` permissions.
     async fn nameable_with(allowed: &'static [&'static str]) -> VisibleObjects {
-        let review = move |_: Caller, permission: RbacPermission| -> PendingReview {
-            Box::pin(async move { Ok(allowed.contains(&permission.to_string().as_str())) })
-        };
-        let requester =
-            Requester::Authenticated { caller: Caller::default(), rights: Authorizer::new(Arc::new(review)) };
+        let requester = Requester::with_permissions(allowed);
         let question = ExplainQuery {
             kind: ExplainKind::Route(RouteKind::Http),
             key: ObjectKey::new("shop", "checkout"),
@@ -96,11 +88,7 @@ mod tests {
 
     #[tokio::test]
     async fn extension_object_report_names_routes_but_no_extension_objects() {
-        let review = |_: Caller, permission: RbacPermission| -> PendingReview {
-            Box::pin(async move { Ok(permission.verb == "list") })
-        };
-        let requester =
-            Requester::Authenticated { caller: Caller::default(), rights: Authorizer::new(Arc::new(review)) };
+        let requester = Requester::allowed_if(|permission| permission.verb == "list");
         let question =
             ExplainQuery { kind: EXTENSION, key: ObjectKey::new("shop", "Mark.example.com/red"), all: false };
         let named = nameable(&requester, &[question]).await.unwrap();

@@ -1,5 +1,5 @@
-//! Filters request traces by RBAC: a requester sees what any client could learn by sending the request, plus the objects
-//! they may read.
+//! Filters request traces by RBAC: a requester sees what any client could learn by sending the request, plus the
+//! objects they may read.
 
 use std::collections::BTreeMap;
 
@@ -16,8 +16,8 @@ use super::authorization::RbacPermission;
 /// Prefixes of the headers that proxies trust from each other.
 const TRUSTED_HEADER_PREFIXES: [&str; 2] = ["x-forwarded-", "x-envoy-"];
 
-/// Redacts from `trace` the names of objects that `requester` may not read. Reading a Route is enough to see its Gateway,
-/// since the Route names it.
+/// Redacts from `trace` the names of objects that `requester` may not read. Reading a Route is enough to see its
+/// Gateway, since the Route names it.
 ///
 /// # Errors
 /// `UNAVAILABLE` when the access review fails.
@@ -161,22 +161,10 @@ pub async fn ambiguous_gateway_error(
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use gateway_shared::reports::report::API_VERSION;
     use serde_json::json;
 
     use super::*;
-    use crate::access::authorization::{Authorizer, PendingReview};
-    use crate::access::caller::Caller;
-
-    /// One who may do what `allowed` says.
-    fn requester_with(allowed: &'static [&'static str]) -> Requester {
-        let review = move |_: Caller, permission: RbacPermission| -> PendingReview {
-            Box::pin(async move { Ok(allowed.contains(&permission.to_string().as_str())) })
-        };
-        Requester::Authenticated { caller: Caller::default(), rights: Authorizer::new(Arc::new(review)) }
-    }
 
     /// The trace of a request that matches `shop/cart` and not `bank/vault`.
     fn sample_trace() -> Trace {
@@ -201,14 +189,18 @@ mod tests {
 
     /// The sample trace, as JSON, redacted for a user with the `allowed` permissions.
     async fn redacted_json(allowed: &'static [&'static str]) -> String {
-        serde_json::to_string(&redact(sample_trace(), &requester_with(allowed)).await.unwrap()).unwrap()
+        serde_json::to_string(&redact(sample_trace(), &Requester::with_permissions(allowed)).await.unwrap()).unwrap()
     }
 
     #[tokio::test]
     async fn unsafe_method_or_forwarded_header_needs_update_on_the_route() {
         const GET: &str = "get httproutes.gateway.networking.k8s.io cart in namespace shop";
         const UPDATE: &str = "update httproutes.gateway.networking.k8s.io cart in namespace shop";
-        let (reader, owner, nobody) = (requester_with(&[GET]), requester_with(&[GET, UPDATE]), requester_with(&[]));
+        let (reader, owner, nobody) = (
+            Requester::with_permissions(&[GET]),
+            Requester::with_permissions(&[GET, UPDATE]),
+            Requester::with_permissions(&[]),
+        );
         let mut trace = sample_trace();
         assert!(may_send(&trace, &reader).await.is_ok() && may_send(&trace, &nobody).await.is_err());
         trace.request.headers = vec![("x-forwarded-for".to_owned(), "10.0.0.1".to_owned())];
@@ -237,7 +229,7 @@ mod tests {
             (trace.request.protocol, trace.request.proxy_header) = (protocol, proxy_header);
             let mut allowed = Vec::new();
             for permissions in [&[GATEWAY][..], &[GET], &[GET, UPDATE]] {
-                allowed.push(may_send(&trace, &requester_with(permissions)).await.is_ok());
+                allowed.push(may_send(&trace, &Requester::with_permissions(permissions)).await.is_ok());
             }
             assert_eq!(allowed, wanted, "{protocol:?} {proxy_header}");
         }
@@ -257,7 +249,9 @@ mod tests {
         let filter = json!({"filter": "rbac", "does": "denies", "policy": object, "details": ["of the policy"]});
         trace.filters = vec![serde_json::from_value(filter).unwrap()];
         for (allowed, wanted) in [(&[CART][..], [true, false, false]), (&[], [false; 3])] {
-            let json = serde_json::to_string(&redact(trace.clone(), &requester_with(allowed)).await.unwrap()).unwrap();
+            let json =
+                serde_json::to_string(&redact(trace.clone(), &Requester::with_permissions(allowed)).await.unwrap())
+                    .unwrap();
             assert_eq!(
                 ["of the rule", "of the listener", "of the policy"].map(|it| json.contains(it)),
                 wanted,
@@ -274,7 +268,7 @@ mod tests {
             json!({"object": {"kind": "HTTPRoute", "namespace": "bank", "name": "vault"}, "endpoint": "10.0.0.9:1"});
         let observed = json!({"proxy": "p", "log": log, "differences": ["HTTPRoute bank/vault took it"]});
         trace.live = vec![serde_json::from_value(observed).unwrap()];
-        let json = serde_json::to_string(&redact(trace, &requester_with(&[CART])).await.unwrap()).unwrap();
+        let json = serde_json::to_string(&redact(trace, &Requester::with_permissions(&[CART])).await.unwrap()).unwrap();
         assert!(!json.contains("vault") && !json.contains("10.0.0.9") && json.contains("another Route"), "{json}");
     }
 

@@ -2,8 +2,8 @@
 
 use tracing::{Level, debug, error, info, warn};
 
-/// The end of the guard's notice that it skipped lines; their number comes first.
-pub(super) const SKIPPED: &str = "Envoy log lines skipped because they arrived too fast; see Envoy's log file";
+/// The end of the notice about skipped lines from a guard that an older agent started. Such a guard doesn't flag it.
+const OLDER_SKIP_NOTICE: &str = "Envoy log lines skipped because they arrived too fast; see Envoy's log file";
 
 /// The output of one Envoy process.
 #[derive(Debug, Default)]
@@ -23,6 +23,13 @@ impl EnvoyLog {
         }
     }
 
+    /// Logs the guard's notice that it skipped lines.
+    pub(super) fn relay_skip_notice(&mut self, ir_key: &str, notice: &str) {
+        // The next line may continue a message that was skipped.
+        self.level = Some(Level::DEBUG);
+        warn!(target: "envoy", ir_key, "{notice}");
+    }
+
     fn level_of(&mut self, is_stderr: bool, line: &str) -> Level {
         if let Some(level) = level_in_line(line) {
             self.level = if is_stderr { Some(level) } else { self.level };
@@ -34,8 +41,7 @@ impl EnvoyLog {
         } else if !is_stderr {
             // An access log entry.
             Level::INFO
-        } else if line.ends_with(SKIPPED) {
-            // The next line may continue a message that was skipped.
+        } else if line.ends_with(OLDER_SKIP_NOTICE) {
             self.level = Some(Level::DEBUG);
             Level::WARN
         } else {
@@ -67,7 +73,7 @@ mod tests {
 
     #[test]
     fn a_continuation_line_has_the_level_of_its_first_line() {
-        let skipped = format!("7 {SKIPPED}");
+        let skipped = format!("7 {OLDER_SKIP_NOTICE}");
         let mut log = EnvoyLog::default();
         for (is_stderr, line, level) in [
             (true, "'x-key', 'from a message that began earlier'", Level::DEBUG),
@@ -89,5 +95,13 @@ mod tests {
         ] {
             assert_eq!(log.level_of(is_stderr, line), level, "{line}");
         }
+    }
+
+    #[test]
+    fn a_continuation_line_after_skipped_lines_is_logged_at_debug() {
+        let mut log = EnvoyLog::default();
+        assert_eq!(log.level_of(true, "[12:00][7][warning][config] [a.cc:1] rejected:"), Level::WARN);
+        log.relay_skip_notice("infra/edge", "any wording");
+        assert_eq!(log.level_of(true, "the rest of a skipped message"), Level::DEBUG);
     }
 }

@@ -19,7 +19,6 @@ use tokio::process::{Child, ChildStderr, ChildStdout};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::{broadcast, mpsc, watch};
 
-use super::envoy_log::SKIPPED;
 use super::launch::{InstanceDir, Launch};
 use super::lease::{EnvoyState, GuardCommand, GuardEvent, Phase, receive, send};
 use super::log_file::LogFile;
@@ -350,10 +349,13 @@ async fn serve_agent(
                 Err(_) => return,
             },
             line = lines.recv() => match line {
-                Ok((error, line)) => GuardEvent::Log { error, line },
+                Ok((error, line)) => GuardEvent::Log { error, line, skipped: false },
                 Err(broadcast::error::RecvError::Lagged(missed)) => GuardEvent::Log {
                     error: true,
-                    line: format!("{missed} {SKIPPED}"),
+                    line: format!(
+                        "{missed} Envoy log lines skipped because they arrived too fast; see Envoy's log file"
+                    ),
+                    skipped: true,
                 },
                 Err(broadcast::error::RecvError::Closed) => return,
             },

@@ -132,7 +132,8 @@ async fn hold(
     loop {
         tokio::select! {
             event = lease.next() => match event {
-                Some(GuardEvent::Log { error, line }) => log.relay(&launch.ir_key, error, &line),
+                Some(GuardEvent::Log { skipped: true, line, .. }) => log.relay_skip_notice(&launch.ir_key, &line),
+                Some(GuardEvent::Log { error, line, .. }) => log.relay(&launch.ir_key, error, &line),
                 Some(GuardEvent::State(state)) => {
                     if state.phase == Phase::BackingOff {
                         log = EnvoyLog::default();

@@ -48,6 +48,9 @@ pub enum GuardEvent {
         error: bool,
         /// The line.
         line: String,
+        /// Whether it is the guard's notice that it skipped lines. Older guards don't send this field.
+        #[serde(default)]
+        skipped: bool,
     },
 }
 
@@ -116,4 +119,15 @@ pub(super) async fn send<T: Serialize>(to: &mut (impl AsyncWrite + Unpin), value
     let mut line = serde_json::to_vec(value)?;
     line.push(b'\n');
     to.write_all(&line).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn log_event_of_an_older_guard_is_read_without_the_skipped_field() {
+        let event: GuardEvent = serde_json::from_str(r#"{"event":"log","error":true,"line":"x"}"#).unwrap();
+        assert_eq!(event, GuardEvent::Log { error: true, line: "x".to_owned(), skipped: false });
+    }
 }

@@ -130,8 +130,8 @@ pub fn proxies(context: &ExplainContext<'_>, ir_keys: &[Arc<str>]) -> ProxyList 
 }
 
 /// All fleets, with their Gateways.
-pub fn fleets(facts: &ExplainContext<'_>) -> Vec<(Arc<str>, Vec<ObjectKey>)> {
-    let all = facts.outcome.translation.fleets.values().map(|fleet| {
+pub fn fleets(context: &ExplainContext<'_>) -> Vec<(Arc<str>, Vec<ObjectKey>)> {
+    let all = context.outcome.translation.fleets.values().map(|fleet| {
         let gateways: Vec<ObjectKey> =
             fleet.gateways.iter().map(|gateway_context| gateway_context.gateway.key()).collect();
         (Arc::clone(&fleet.ir_key), gateways)
@@ -225,6 +225,12 @@ fn missing_proxies_row(
     Some(placeholder_row(gateways, ProxyState::Missing, format!("{short} of {wanted} {are} connected{trouble}")))
 }
 
+/// The state and a one-line summary of the worst of a proxy's `types`; `None` if all are current.
+pub fn worst_type(types: &[ServedType]) -> Option<(ProxyState, String)> {
+    let worst = types.iter().min_by_key(|it| it.state).filter(|it| it.state != ProxyState::Current)?;
+    Some((worst.state, format!("{}: {}", worst.name, worst.why)))
+}
+
 fn proxy_row(
     context: &ExplainContext<'_>,
     ir_key: &str,
@@ -235,10 +241,9 @@ fn proxy_row(
     let ProxyFacts { node, agent, envoy, connected_seconds, admin, .. } = proxy;
     let kinds = ResourceType::ALL.into_iter().filter(|kind| !table.of(*kind).is_empty());
     let types: Vec<ServedType> = kinds.map(|kind| served_type(context, ir_key, kind, proxy, table)).collect();
-    let worst = types.iter().min_by_key(|it| it.state).filter(|it| it.state != ProxyState::Current);
     let skew = envoy.as_ref().filter(|version| !is_supported_envoy(version));
-    let (state, why) = match (worst, admin, skew) {
-        (Some(worst), ..) => (worst.state, format!("{}: {}", worst.name, worst.why)),
+    let (state, why) = match (worst_type(&types), admin, skew) {
+        (Some(worst), ..) => worst,
         (None, Some(MaybeKnown::Unknown(why)), _) => {
             (ProxyState::Unknown, format!("can't verify that its configuration is active: {why}"))
         }
