@@ -5,9 +5,8 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use k8s_openapi::api::authentication::v1::{TokenReview, TokenReviewSpec, TokenReviewStatus, UserInfo};
-use kube::api::{ObjectMeta, PostParams};
-use kube::{Api, Client};
+use k8s_openapi::api::authentication::v1::{TokenReviewStatus, UserInfo};
+use kube::Client;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tonic::metadata::MetadataMap;
 use tonic::{Extensions, Status};
@@ -15,6 +14,7 @@ use x509_parser::prelude::{FromDer as _, X509Certificate};
 
 use super::authorization::{Authorizer, RbacPermission};
 use super::caller::Caller;
+use crate::cluster::requests::{SERVICE_ACCOUNT_PREFIX, review_token};
 use crate::tls::connection::Peer;
 
 /// The path of our service account token, with which an agent authenticates to other agents.
@@ -26,17 +26,11 @@ const CACHE_TTL: Duration = Duration::from_secs(10);
 /// The maximum number of cached results. When the cache is full, other tokens are reviewed on every request.
 const CACHE_CAPACITY: usize = 1024;
 
-/// The timeout of a TokenReview.
-const REVIEW_TIMEOUT: Duration = Duration::from_secs(5);
-
 /// The group of all authenticated users.
 const AUTHENTICATED: &str = "system:authenticated";
 
 /// The group of anonymous users.
 const UNAUTHENTICATED: &str = "system:unauthenticated";
-
-/// The user name prefix of service accounts.
-const SERVICE_ACCOUNT_PREFIX: &str = "system:serviceaccount:";
 
 /// The API server's impersonation headers: the user, and one per group.
 const IMPERSONATE: (&str, &str) = ("impersonate-user", "impersonate-group");
@@ -93,20 +87,12 @@ impl Authenticator {
         if let Some(caller) = self.cached(token) {
             return Ok(caller);
         }
-        let spec = TokenReviewSpec { token: Some(token.to_owned()), audiences: None };
-        let review = TokenReview { metadata: ObjectMeta::default(), spec, status: None };
-        let reviews: Api<TokenReview> = Api::all(self.client.clone());
-        let params = PostParams::default();
-        let unavailable = |why: String| {
+        let status = review_token(self.client.clone(), token.to_owned(), None).await.map_err(|why| {
             Status::unavailable(format!(
                 "can't verify your token: the TokenReview request to the API server failed: {why}"
             ))
-        };
-        let response = match tokio::time::timeout(REVIEW_TIMEOUT, reviews.create(&params, &review)).await {
-            Ok(response) => response.map_err(|error| unavailable(error.to_string()))?,
-            Err(_) => return Err(unavailable(format!("timed out after {} s", REVIEW_TIMEOUT.as_secs()))),
-        };
-        let caller = caller_from_review(response.status).map_err(Status::unauthenticated)?;
+        })?;
+        let caller = caller_from_review(status).map_err(Status::unauthenticated)?;
         let mut cache = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
         cache.retain(|_, (at, _)| at.elapsed() < CACHE_TTL);
         if cache.len() < CACHE_CAPACITY {

@@ -8,6 +8,7 @@ use kube::{Api, Client};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+use crate::program::waiting::send_if_changed;
 use crate::tls::material::{ClientCertPolicy, certificates};
 
 /// The namespace and name of the ConfigMap with the CA.
@@ -31,11 +32,7 @@ pub fn follow(
         loop {
             match maps.get(CONFIG_MAP.1).await.map_err(error_message).and_then(client_cert_policy) {
                 Ok(policy) => {
-                    sender.send_if_modified(|before| {
-                        let differs = *before != policy;
-                        *before = policy;
-                        differs
-                    });
+                    send_if_changed(&sender, policy);
                     is_logged = false;
                 }
                 Err(why) if !is_logged => {

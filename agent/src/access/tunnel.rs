@@ -16,11 +16,11 @@ use hyper::service::service_fn;
 use hyper::upgrade::{OnUpgrade, Upgraded};
 use hyper::{HeaderMap, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 use tokio_util::task::AbortOnDropHandle;
 
+use crate::program::sockets::ByteStream;
 use crate::tls::connection::TlsConnection;
 use crate::tls::incoming::handshake;
 use crate::tls::material::ServerConfigWatch;
@@ -31,13 +31,8 @@ pub const PROTOCOL: &str = "gateway-agent";
 /// The first byte of a TLS connection.
 const TLS_HANDSHAKE: u8 = 0x16;
 
-/// A bidirectional byte stream.
-pub trait Bidirectional: AsyncRead + AsyncWrite + Send + Unpin {}
-
-impl<S: AsyncRead + AsyncWrite + Send + Unpin> Bidirectional for S {}
-
 /// A connection to the API, direct or tunneled.
-pub type ApiConnection = TlsConnection<Box<dyn Bidirectional>>;
+pub type ApiConnection = TlsConnection<Box<dyn ByteStream>>;
 
 /// Accepts a direct or tunneled TLS connection on `stream`.
 ///
@@ -45,7 +40,7 @@ pub type ApiConnection = TlsConnection<Box<dyn Bidirectional>>;
 /// Why the upgrade or the handshake failed.
 pub async fn open(stream: TcpStream, address: SocketAddr, current: ServerConfigWatch) -> Result<ApiConnection, String> {
     let mut first = [0];
-    let inner: Box<dyn Bidirectional> = match stream.peek(&mut first).await {
+    let inner: Box<dyn ByteStream> = match stream.peek(&mut first).await {
         Ok(1) if first == [TLS_HANDSHAKE] => Box::new(stream),
         Ok(1) => Box::new(TokioIo::new(upgraded(stream).await?)),
         Ok(_) => return Err("the client closed the connection without sending data".to_owned()),

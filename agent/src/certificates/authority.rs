@@ -119,7 +119,7 @@ impl GeneratedCertificates {
     /// When a name is invalid in a certificate, or the random number generator fails.
     pub fn generate(place: &ControlPlaneLocation, now: SystemTime) -> anyhow::Result<Self> {
         let authority = generate_ca(now)?;
-        let pair = |holder| pair(place, holder, now, &authority.issuer);
+        let pair = |holder| issue_certificate(place, holder, now, &authority.issuer);
         Ok(Self {
             server: pair(CertificateOwner::Server)?,
             proxy: pair(CertificateOwner::Proxy)?,
@@ -166,7 +166,7 @@ fn generate_ca(now: SystemTime) -> anyhow::Result<GeneratedCa> {
     Ok(GeneratedCa { certificate, issuer: Issuer::new(params, key) })
 }
 
-fn pair(
+fn issue_certificate(
     place: &ControlPlaneLocation,
     holder: CertificateOwner,
     now: SystemTime,

@@ -90,8 +90,8 @@ fn print_line(line: &str) {
     println!("{line}");
 }
 
-/// The key for OIDC cookies of a standalone agent: the one from `certgen --local`, else one that is generated once in the
-/// state directory.
+/// The key for OIDC cookies of a standalone agent: the one from `certgen --local`, else one that is generated once in
+/// the state directory.
 pub fn standalone_oidc_key(state: Option<&std::path::Path>) -> Option<Vec<u8>> {
     let of_certgen = config_home_of(None, &ProcessEnvironment::of_process())
         .map(|home| CertificateFolder { path: home.join("certs") });

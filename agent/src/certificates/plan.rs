@@ -210,6 +210,7 @@ mod tests {
         existing.oidc = true;
         let again = plan(&existing, &fresh(now), false, now);
         assert_eq!((again.steps.len(), again.make_oidc), (0, false));
+        assert_eq!(again.findings.len(), CertificateOwner::ALL.len());
         assert!(again.findings.iter().all(
             |finding| finding.state == CertificateState::Good && finding.text.contains("kept, valid for 1825 days")
         ));

@@ -33,6 +33,7 @@ use crate::translation::LatestTranslation;
 use crate::xds::ledger::Ledger;
 
 mod metrics;
+pub(super) mod requests;
 pub(super) mod watching;
 
 /// The Lease replicas share, as Envoy Gateway names it: an agent and an Envoy Gateway never lead at the same time.

@@ -1,8 +1,6 @@
 //! Timeouts and retry backoff for watches.
 
-use std::collections::hash_map::RandomState;
 use std::fmt::Debug;
-use std::hash::BuildHasher as _;
 use std::time::{Duration, Instant};
 
 use futures::Stream;
@@ -11,7 +9,7 @@ use kube::runtime::watcher::{self, Event, watcher};
 use kube::{Api, Resource};
 use serde::de::DeserializeOwned;
 
-use crate::program::waiting::Backoff;
+use crate::program::waiting::{Backoff, plus_jitter};
 
 /// The timeout of one watch request, in seconds. A connection that died silently is noticed 5 seconds after it.
 const WATCH_SECONDS: u32 = 120;
@@ -60,7 +58,8 @@ impl RetryBackoff {
             self.backoff.reset();
         }
         self.failed = Some(now);
-        with_jitter(self.backoff.next_delay())
+        // The jitter keeps watches from all retrying at once.
+        plus_jitter(self.backoff.next_delay(), 50)
     }
 }
 
@@ -76,14 +75,6 @@ impl WatchBackoff for RetryBackoff {
     /// Does nothing: only time resets the backoff. The start of a list counts as a success here, although no request
     /// has been sent yet.
     fn reset(&mut self) {}
-}
-
-/// Adds up to 50% to `delay`, so that watches don't all retry at once.
-fn with_jitter(delay: Duration) -> Duration {
-    // Hasher keys are the standard library's only source of randomness.
-    let random = RandomState::new().hash_one(()) % 1000;
-    let share = u32::try_from(random).unwrap_or_default();
-    delay + delay * share / 2000
 }
 
 #[cfg(test)]

@@ -71,7 +71,7 @@ fn verdict_badge(verdict: Verdict) -> Markup {
 
 /// A layer with its evidence and findings.
 fn layer(layer: &Layer, report: &Report) -> Markup {
-    let Layer { name, verdict, summary, evidence, findings, stages } = layer;
+    let Layer { name, verdict, summary, evidence, findings, stages, code: _ } = layer;
     let (class, sign, word) = match verdict {
         Verdict::Yes if layer.has_warning() => ("warning", "‼", "with a warning"),
         Verdict::Yes => ("serving", "✓", "yes"),

@@ -1,5 +1,5 @@
-//! Emits Events, as shown by `kubectl describe`, on objects whose configuration a proxy rejects or that can't be served.
-//! Each replica reports on the proxies connected to it.
+//! Emits Events, as shown by `kubectl describe`, on objects whose configuration a proxy rejects or that can't be
+//! served. Each replica reports on the proxies connected to it.
 
 mod complaint;
 

@@ -1,4 +1,5 @@
-//! Gathers what may explain failures, once there are any: probes of endpoints, recent changes, and the errors of scripts.
+//! Gathers what may explain failures, once there are any: probes of endpoints, recent changes, and the errors of
+//! scripts.
 
 use std::time::SystemTime;
 
@@ -80,7 +81,8 @@ fn script_error(line: &str, now: SystemTime) -> Option<ScriptError> {
     Some(ScriptError { line: number.parse().ok()?, message, ages: vec![age] })
 }
 
-/// The least age of a log line, in milliseconds. Envoy writes its local time, and time zones differ by quarters of an hour.
+/// The least age of a log line, in milliseconds. Envoy writes its local time, and time zones differ by quarters of an
+/// hour.
 fn least_age(line: &str, now: SystemTime) -> Option<u64> {
     const QUARTER: u64 = 15 * 60 * 1000;
     /// How far Envoy's clock may be ahead.

@@ -40,8 +40,8 @@ impl LogLevelOverrides {
         self.stop.clone().cancelled_owned()
     }
 
-    /// Sets `levels` on the proxies of `selector`, and reverts them after `after`. Runs to completion even if the caller
-    /// is cancelled. If it fails, an earlier override keeps its expiry.
+    /// Sets `levels` on the proxies of `selector`, and reverts them after `after`. Runs to completion even if the
+    /// caller is cancelled. If it fails, an earlier override keeps its expiry.
     pub async fn apply(
         &self,
         evidence: EvidenceSources,

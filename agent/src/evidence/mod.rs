@@ -262,7 +262,7 @@ impl EvidenceSources {
         } else {
             STANDALONE_RECONNECT_TIME
         };
-        awaited(connected, infra, self.started.elapsed(), reconnect_time)
+        reconnect_explanation(connected, infra, self.started.elapsed(), reconnect_time)
     }
 
     /// Queries an Envoy of the fleet on this host: the ready one, or else any with an admin address.
@@ -323,9 +323,9 @@ fn seconds_since(then: SystemTime, now: SystemTime) -> u64 {
     now.duration_since(then).map(|age| age.as_secs()).unwrap_or_default()
 }
 
-/// Explains why no proxy is connected yet, when the agent has been up for `running` and proxies take up to `reconnect_time` to
-/// reconnect. `None` if one is connected, or none can be.
-fn awaited(
+/// Explains why no proxy is connected yet, when the agent has been up for `running` and proxies take up to
+/// `reconnect_time` to reconnect. `None` if one is connected, or none can be.
+fn reconnect_explanation(
     connected: usize,
     infra: &MaybeKnown<InfraFacts>,
     running: Duration,
@@ -452,7 +452,9 @@ mod tests {
                 ..InfraFacts::default()
             })
         };
-        let after = |seconds, here, infra| awaited(here, &infra, Duration::from_secs(seconds), Duration::from_secs(32));
+        let after = |seconds, here, infra| {
+            reconnect_explanation(here, &infra, Duration::from_secs(seconds), Duration::from_secs(32))
+        };
         let said = after(3, 0, infra(1, None)).unwrap();
         assert!(said.contains("started 3 s ago") && said.contains("within 29 s"), "{said}");
         assert!(after(3, 0, MaybeKnown::unknown("?")).is_some());

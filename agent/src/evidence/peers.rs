@@ -113,8 +113,8 @@ impl Peers {
         found
     }
 
-    /// Like `responses`, and with the recent requests of `scope`. It isn't cached: a verdict has to see the last ACK and the
-    /// last request.
+    /// Like `responses`, and with the recent requests of `scope`. It isn't cached: a verdict has to see the last ACK
+    /// and the last request.
     pub(super) async fn query_all(&self, scope: Option<&RequestScope>) -> PeerResponses {
         let why = match tokio::time::timeout(QUERY_TIMEOUT, self.replicas()).await {
             Ok(Ok(replicas)) => {

@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use gateway_shared::pipeline::PipelineOutput;
 use gateway_shared::reports::facts::concern::{ClusterSelection, EvidenceScope};
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
 use super::EvidenceSources;
 use super::admin::{AdminConnection, PortForward};
 use super::pods::{ADMIN_PORT, PodName, ProxyPods};
 use crate::infra::admin_client::AdminAddress;
+use crate::program::sockets::ByteStream;
 
 /// One proxy, and how it is reached.
 pub(super) enum ReachableProxy<'w> {
@@ -19,13 +19,9 @@ pub(super) enum ReachableProxy<'w> {
     Pod { pods: &'w ProxyPods, pod: PodName },
 }
 
-/// A connection, as a trait object.
-pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
-impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
-
 /// An open connection.
 pub(super) struct ProxyConnection {
-    pub(super) stream: Box<dyn Stream>,
+    pub(super) stream: Box<dyn ByteStream>,
     /// The connection's local address, if the proxy sees it unchanged.
     pub(super) address: Option<String>,
     /// Keeps the port-forward alive as long as the connection.

@@ -107,8 +107,8 @@ impl EvidenceSources {
         sample
     }
 
-    /// What only the request log shows of each Route: the requests that filters rejected, which Envoy counts by listener,
-    /// and the gRPC errors and cut streams, which it counts as successes.
+    /// What only the request log shows of each Route: the requests that filters rejected, which Envoy counts by
+    /// listener, and the gRPC errors and cut streams, which it counts as successes.
     async fn rejected(&self, outcome: &PipelineOutput, concern: &EvidenceScope) -> Option<ProxySample> {
         let scope = RequestScope { fleets: concern.keys().cloned().collect(), routes: None };
         let mut routes = BTreeMap::<_, Counts>::new();

@@ -11,7 +11,6 @@ use gateway_shared::api::kubernetes::secret::Secret;
 use gateway_shared::extension_server::{HookRequest, HookResponse, method};
 use gateway_shared::resources::Resources;
 use hyper_util::rt::TokioIo;
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpStream, UnixStream};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::ClientConfig;
@@ -24,6 +23,7 @@ use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status};
 
 use super::settings::{RetrySettings, ServerAddress, ServerSettings, ServerTls};
+use crate::program::sockets::ByteStream;
 use crate::tls::client::{ClientIdentity, Trust, authorities, client, root_cause};
 
 /// The gRPC service that extension servers implement.
@@ -64,10 +64,6 @@ pub(crate) struct GrpcClient {
     max_response_bytes: usize,
     max_request_bytes: usize,
 }
-
-/// A bidirectional byte stream.
-trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
 impl GrpcClient {
     /// A connection to `server`.
@@ -152,8 +148,8 @@ async fn with_timeout(limit: Duration, call: impl Future<Output = Result<Bytes, 
     tokio::time::timeout(limit, call).await.unwrap_or_else(late)
 }
 
-async fn open_stream(address: &ServerAddress, tls: Option<Arc<ClientConfig>>) -> io::Result<Pin<Box<dyn Stream>>> {
-    let (stream, host): (Pin<Box<dyn Stream>>, _) = match address {
+async fn open_stream(address: &ServerAddress, tls: Option<Arc<ClientConfig>>) -> io::Result<Pin<Box<dyn ByteStream>>> {
+    let (stream, host): (Pin<Box<dyn ByteStream>>, _) = match address {
         ServerAddress::Tcp(host, port) => {
             let stream = TcpStream::connect((host.as_str(), *port)).await?;
             stream.set_nodelay(true)?;

@@ -67,7 +67,7 @@ impl ExternalsMetrics {
     }
 
     pub(super) fn failing(&self, kind: &'static str, count: usize) {
-        self.failing.get_or_create(&KindLabels { kind }).set(number(count));
+        self.failing.get_or_create(&KindLabels { kind }).set(crate::metrics::count(count));
     }
 
     pub(super) fn looked_up(&self, is_there: bool) {
@@ -79,14 +79,10 @@ impl ExternalsMetrics {
     }
 
     pub(super) fn modules(&self, count: usize) {
-        self.modules.set(number(count));
+        self.modules.set(crate::metrics::count(count));
     }
 }
 
 const fn status(succeeded: bool) -> &'static str {
     if succeeded { "success" } else { "failure" }
-}
-
-fn number(count: usize) -> i64 {
-    i64::try_from(count).unwrap_or(i64::MAX)
 }

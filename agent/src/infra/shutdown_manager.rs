@@ -223,7 +223,8 @@ async fn post(envoy: &AdminClient, path: &str) {
     }
 }
 
-/// The number of open client connections and UDP sessions; `None` if Envoy doesn't report it. An unreachable Envoy counts as 0.
+/// The number of open client connections and UDP sessions; `None` if Envoy doesn't report it. An unreachable Envoy
+/// counts as 0.
 async fn connections(envoy: &AdminClient) -> Result<Option<u64>, String> {
     // `^(listener\..*\.downstream_cx_active|udp\..*\.downstream_sess_active)$`
     let path = "/stats?filter=%5E(listener%5C..*%5C.downstream_cx_active%7Cudp%5C..*%5C.downstream_sess_active)%24&format=json";

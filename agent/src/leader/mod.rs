@@ -3,7 +3,7 @@
 mod elector;
 
 use std::sync::atomic::AtomicI64;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
 use k8s_openapi::jiff::Timestamp;
@@ -18,6 +18,7 @@ use tracing::{debug, info, warn};
 
 use crate::metrics::Metrics;
 use crate::program::tasks::Tasks;
+use crate::program::waiting::plus_jitter;
 use elector::{Elector, LeaseAction, LeaseRecord};
 
 /// How long giving the lease back may take.
@@ -146,7 +147,8 @@ impl Candidate {
                 );
                 logged_holder = holder;
             }
-            tokio::time::sleep(with_jitter(self.election.retry_period)).await;
+            // The jitter keeps replicas that start together from polling in lockstep.
+            tokio::time::sleep(plus_jitter(self.election.retry_period, 20)).await;
         }
     }
 
@@ -272,10 +274,4 @@ impl Candidate {
             self.last_error = last_error;
         }
     }
-}
-
-/// Adds up to 20%, so that replicas that start together don't keep polling in lockstep.
-fn with_jitter(period: Duration) -> Duration {
-    let nanos = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |now| now.subsec_nanos());
-    period + period.mul_f64(f64::from(nanos % 1_000) / 5_000.0)
 }

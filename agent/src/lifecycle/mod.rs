@@ -8,14 +8,13 @@ mod older_proxies;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::{error, info, warn};
 
 use self::components::Components;
 pub use self::listeners::BoundAddresses;
 use self::listeners::Listeners;
-use crate::infra::host::{Host, HostStatus};
+use crate::infra::host::Host;
 use crate::program::logging::LogLevel;
 use crate::program::settings::Settings;
 use crate::program::tasks::Tasks;
@@ -67,11 +66,6 @@ impl Agent {
             _stop_at_drop: stop.clone().drop_guard(),
             stop,
         })
-    }
-
-    /// The status of the Envoys on this host; `None` when the agent doesn't run them.
-    pub fn host_status(&self) -> Option<watch::Receiver<HostStatus>> {
-        self.host.as_ref().map(Host::status)
     }
 
     /// Its tasks.

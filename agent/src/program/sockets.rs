@@ -4,7 +4,13 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use socket2::{Domain, Socket, Type};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
+
+/// A connection of any transport, for use as a trait object.
+pub trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> ByteStream for S {}
 
 /// All addresses of both IP families.
 pub const ANY: IpAddr = IpAddr::V6(Ipv6Addr::UNSPECIFIED);
@@ -45,13 +51,12 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn one_socket_accepts_both_families() {
+    async fn wildcard_socket_accepts_ipv4_and_is_dual_stack_if_the_kernel_has_ipv6() {
         let listener = listen(SocketAddr::new(ANY, 0)).await.unwrap();
         let port = listener.local_addr().unwrap().port();
         TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await.unwrap();
-        if TcpListener::bind((Ipv6Addr::LOCALHOST, 0)).await.is_ok() {
-            TcpStream::connect((Ipv6Addr::LOCALHOST, port)).await.unwrap();
-        }
+        let has_ipv6 = TcpListener::bind((ANY, 0)).await.is_ok();
+        assert_eq!(listener.local_addr().unwrap().is_ipv6(), has_ipv6);
         assert_eq!(listen(SocketAddr::new(ANY, port)).await.unwrap_err().kind(), io::ErrorKind::AddrInUse);
     }
 }

@@ -1,16 +1,22 @@
-//! Waiting: exponential backoff, and futures that stay pending when an event loop has nothing to wait for.
+//! Helpers for event loops: backoff, jitter, watch channels, and futures that stay pending when there is nothing to
+//! wait for.
 
 use std::collections::hash_map::RandomState;
 use std::hash::BuildHasher as _;
 use std::time::{Duration, Instant};
 
-use tokio::sync::watch::Receiver;
+use tokio::sync::watch::{Receiver, Sender};
 
 /// Resolves when the value changes; never, if the sender was dropped.
 pub(crate) async fn changed<T>(receiver: &mut Receiver<T>) {
     if receiver.changed().await.is_err() {
         std::future::pending().await
     }
+}
+
+/// Stores `value`, and notifies the receivers only if it differs from the previous one.
+pub(crate) fn send_if_changed<T: PartialEq>(sender: &Sender<T>, value: T) {
+    sender.send_if_modified(|current| std::mem::replace(current, value) != *current);
 }
 
 /// Resolves at `at`; never, if it is `None`.
@@ -23,8 +29,17 @@ pub(crate) async fn sleep_until(at: Option<Instant>) {
 
 /// `period` with up to 10% random jitter either way, so that timers started together don't fire together.
 pub(crate) fn with_jitter(period: Duration) -> Duration {
-    let per_mille = u32::try_from(RandomState::new().hash_one(()) % 201).unwrap_or_default();
-    period / 1000 * (900 + per_mille)
+    period / 1000 * (900 + random_up_to(200))
+}
+
+/// `period` plus a random part of it, of at most `percent`.
+pub(crate) fn plus_jitter(period: Duration, percent: u32) -> Duration {
+    period + period / 1000 * random_up_to(percent * 10)
+}
+
+fn random_up_to(most: u32) -> u32 {
+    // Hasher keys are the standard library's only source of randomness.
+    u32::try_from(RandomState::new().hash_one(()) % (u64::from(most) + 1)).unwrap_or_default()
 }
 
 /// An exponential backoff.

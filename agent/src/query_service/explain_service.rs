@@ -125,7 +125,8 @@ impl ExplainService {
         self.respond_for(&[], translated, concern, nameable, make).await
     }
 
-    /// Like `respond`, and only gathers the recent requests of `objects`. It also checks which of them have a stale status.
+    /// Like `respond`, and only gathers the recent requests of `objects`. It also checks which of them have a stale
+    /// status.
     async fn respond_for<T: Send + 'static>(
         &self,
         objects: &[(ExplainKind, ObjectKey)],
@@ -151,8 +152,8 @@ impl ExplainService {
             .map_err(internal_error)?
     }
 
-    /// Traces a request and stores its Gateway in `wanted`. `results` are those of sending it, if it was sent. The trace
-    /// is not yet redacted for `requester`.
+    /// Traces a request and stores its Gateway in `wanted`. `results` are those of sending it, if it was sent. The
+    /// trace is not yet redacted for `requester`.
     async fn trace_request(
         &self,
         requester: &Requester,
@@ -395,7 +396,7 @@ impl Agent for ExplainService {
         }
         let proxies = self.evidence.connected().into_iter();
         let proxies =
-            proxies.map(|(ir_key, context)| Ok(ConnectedProxy { ir_key: ir_key.to_string(), facts: json(&context)? }));
+            proxies.map(|(ir_key, proxy)| Ok(ConnectedProxy { ir_key: ir_key.to_string(), facts: json(&proxy)? }));
         let rate_limit_services = u32::try_from(self.evidence.rate_limit_services()).unwrap_or(u32::MAX);
         let proxies = proxies.collect::<Result<_, Status>>()?;
         let requests = match (&self.evidence.request_log, serde_json::from_slice(&requests_of)) {

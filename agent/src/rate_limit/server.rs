@@ -1,4 +1,5 @@
-//! Serves the rate limit service its configuration: xDS with one type of resource, on a port of its own, as Envoy Gateway does.
+//! Serves the rate limit service its configuration: xDS with one type of resource, on a port of its own, as Envoy
+//! Gateway does.
 
 use std::path::PathBuf;
 use std::pin::Pin;

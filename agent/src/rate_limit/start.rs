@@ -13,8 +13,8 @@ use crate::program::settings::Settings;
 use crate::program::tasks::Tasks;
 use crate::translation::LatestTranslation;
 
-/// Serves the service's configuration, and runs the service if Envoys run on this host. `agent_binary` is the agent's own
-/// binary. Returns the tracker of connected services.
+/// Serves the service's configuration, and runs the service if Envoys run on this host. `agent_binary` is the agent's
+/// own binary. Returns the tracker of connected services.
 ///
 /// # Errors
 /// When the certificates can't be used, or there is no program to run.

@@ -87,7 +87,8 @@ async fn exchange(address: SocketAddr, request: &[u8]) -> Option<std::io::Result
     timeout(PROBE_TIMEOUT, exchange).await.ok()
 }
 
-/// The certificate that the endpoint presents, and whether it requires one. It isn't verified, and nothing is sent over the connection.
+/// The certificate that the endpoint presents, and whether it requires one. It isn't verified, and nothing is sent over
+/// the connection.
 async fn handshake(address: SocketAddr) -> Option<(Certificate, bool)> {
     let connector = TlsConnector::from(Arc::new(client(Trust::AnyCertificate, None, &[]).ok()?));
     let mut tls = connector.connect(address.ip().into(), TcpStream::connect(address).await.ok()?).await.ok()?;

@@ -240,8 +240,8 @@ impl RequestLog {
         IDLE_RETENTION + u64::try_from(time.saturating_duration_since(self.started).as_millis()).unwrap_or_default()
     }
 
-    /// Counts a batch from one proxy. Each entry comes with its start, in nanoseconds on the proxy's clock. Entries of a
-    /// random sample only show how complete the others are.
+    /// Counts a batch from one proxy. Each entry comes with its start, in nanoseconds on the proxy's clock. Entries of
+    /// a random sample only show how complete the others are.
     pub fn record(&self, node: &NodeIdentity, entries: &[(u64, LogEntry<'_>)], is_sample: bool) {
         let Some(translated) = self.latest.borrow().clone() else { return };
         let outcome = &*translated.outcome;

@@ -5,10 +5,11 @@ use gateway_shared::api::raw_object::of_extension_key;
 use gateway_shared::translate::status::subjects::StatusSubject;
 use kube::Client;
 use kube::api::{PatchParams, PostParams};
-use kube::core::{Request, Status, request};
+use kube::core::{Request, request};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use crate::cluster::requests::names_object;
 use crate::provider::kube::StatusCache;
 
 /// The field manager of our writes.
@@ -141,7 +142,7 @@ struct WriteResponse {
 fn classify_error(error: kube::Error) -> StatusError {
     match error {
         kube::Error::Api(status) => match status.code {
-            404 if names_one(&status) => StatusError::Gone,
+            404 if names_object(&status) => StatusError::Gone,
             404 => StatusError::Refused(format!(
                 "the API server has no status subresource for the watched version: install newer CRDs ({})",
                 status.message
@@ -153,11 +154,6 @@ fn classify_error(error: kube::Error) -> StatusError {
         kube::Error::SerdeError(error) => StatusError::Refused(error.to_string()),
         error => StatusError::ServerUnavailable(error.to_string()),
     }
-}
-
-/// Whether a 404 is about the object itself, rather than its kind, API version or status subresource.
-fn names_one(status: &Status) -> bool {
-    status.details.as_ref().is_some_and(|details| !details.name.is_empty())
 }
 
 #[cfg(test)]

@@ -4,12 +4,13 @@ use std::net::Ipv6Addr;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
-use gateway_shared::api::duration;
 use gateway_shared::api::envoy_gateway::telemetry::{
     EnvoyGatewayMetricSink, EnvoyGatewayOpenTelemetrySink, EnvoyGatewayTraceSink, EnvoyGatewayTraces,
 };
 use gateway_shared::api::envoy_gateway::{EnvoyGateway, EnvoyGatewayTelemetry};
 use gateway_shared::api::gateway_api::fraction::Fraction;
+
+use crate::program::checks::positive;
 
 /// The defaults of the OpenTelemetry specification.
 const METRICS_INTERVAL: Duration = Duration::from_mins(1);
@@ -110,19 +111,14 @@ impl Sink {
             other => bail!("{path}.protocol {other:?} is not supported: use grpc or http"),
         };
         let port = port.filter(|port| *port != 0).unwrap_or(default_port);
-        let positive = |time: Option<duration::Duration>, field: &str, default: Duration| {
-            let Some(time) = time else { return Ok(default) };
-            let nanos = u64::try_from(time.as_nanos()).ok().filter(|nanos| *nanos > 0);
-            nanos.map(Duration::from_nanos).with_context(|| format!("{path}.{field} must be greater than zero"))
-        };
         Ok(Self {
             host: host.clone(),
             port: u16::try_from(port)
                 .ok()
                 .with_context(|| format!("{path}.port {port} must be between 1 and 65535"))?,
             protocol,
-            interval: positive(*export_interval, "exportInterval", interval)?,
-            timeout: positive(*export_timeout, "exportTimeout", TIMEOUT)?,
+            interval: positive(*export_interval, &format!("{path}.exportInterval"))?.unwrap_or(interval),
+            timeout: positive(*export_timeout, &format!("{path}.exportTimeout"))?.unwrap_or(TIMEOUT),
         })
     }
 

@@ -162,7 +162,8 @@ pub fn load_and_watch(
     load_and_watch_observed(directory, policy, stop, |_| {})
 }
 
-/// Like [`load_and_watch`]. Calls `observe` with the files whenever they take effect, and with `None` when a reload fails.
+/// Like [`load_and_watch`]. Calls `observe` with the files whenever they take effect, and with `None` when a reload
+/// fails.
 pub(crate) fn load_and_watch_observed(
     directory: PathBuf,
     policy: watch::Receiver<ClientCertPolicy>,

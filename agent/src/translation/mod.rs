@@ -18,7 +18,7 @@ use tracing::{debug, error, info, warn};
 
 use crate::infra::host::ports::PortOwners;
 use crate::metrics::Metrics;
-use crate::program::waiting::changed;
+use crate::program::waiting::{changed, send_if_changed};
 use crate::provider::LoadedObjects;
 use crate::telemetry::trace::Trace;
 use crate::translation::journal::Journal;
@@ -178,12 +178,7 @@ pub async fn run(
             resources.set_older_proxies(Arc::clone(&external.older_proxies.borrow_and_update()));
             retained.restore(&mut resources);
             let rolled_back = quarantine.apply(&mut resources, loaded.complete);
-            held.send_if_modified(|current| {
-                let held = quarantine.held();
-                let differs = *current != held;
-                *current = held;
-                differs
-            });
+            send_if_changed(&held, quarantine.held());
             outputs.metrics.quarantined(held.borrow().len());
             let cache = outputs.cache.clone();
             match tokio::task::spawn_blocking(move || cache.translate(&resources, &configured)).await {
@@ -247,7 +242,8 @@ pub async fn run(
 }
 
 /// Waits until `cooldown` has passed since the last translation `ended`, and a proxy of each fleet whose snapshot it
-/// `replaced` has applied it. Envoy would not read a newer snapshot any sooner, so a burst costs one translation per ACK.
+/// `replaced` has applied it. Envoy would not read a newer snapshot any sooner, so a burst costs one translation per
+/// ACK.
 async fn pace(ended: tokio::time::Instant, cooldown: Duration, replaced: &[Arc<str>], snapshots: &SnapshotCache) {
     if ended.elapsed() < cooldown {
         tokio::time::sleep_until(ended + cooldown).await;

@@ -271,7 +271,7 @@ mod tests {
         (StatusCode::OK, answer.to_string())
     }
 
-    fn accused(name: &str) -> Suspect {
+    fn proxy_suspect(name: &str) -> Suspect {
         let object = |path: &str| {
             let sink = json!({"sinks": [{"type": "File", "file": {"path": path}}]});
             let spec = json!({"telemetry": {"accessLog": {"settings": [sink]}}});
@@ -311,21 +311,21 @@ mod tests {
         };
 
         let first = start();
-        first.held.send_replace([accused("a"), accused("b")].into());
+        first.held.send_replace([proxy_suspect("a"), proxy_suspect("b")].into());
         written(2).await;
-        first.held.send_replace([accused("b")].into());
+        first.held.send_replace([proxy_suspect("b")].into());
         written(1).await;
         let mut second = start();
         second.known.changed().await.unwrap();
-        assert_eq!(**second.known.borrow(), [accused("b")]);
+        assert_eq!(**second.known.borrow(), [proxy_suspect("b")]);
         // A second agent adds its entry to those of the first.
-        second.held.send_replace([accused("b"), accused("c")].into());
+        second.held.send_replace([proxy_suspect("b"), proxy_suspect("c")].into());
         written(2).await;
     }
 
     #[test]
     fn quarantined_secret_is_not_written_to_the_config_map() {
-        let secret = Suspect { kind: Secret::ROW, ..accused("a") };
+        let secret = Suspect { kind: Secret::ROW, ..proxy_suspect("a") };
         assert_eq!(entries(&[secret]), BTreeMap::new());
     }
 
@@ -336,8 +336,8 @@ mod tests {
         let start = || QuarantineStore::Folder(folder.path().to_owned()).start(&tasks);
         let first = start();
         assert_eq!(**first.known.borrow(), []);
-        first.held.send_replace([accused("a")].into());
-        while **start().known.borrow() != [accused("a")] {
+        first.held.send_replace([proxy_suspect("a")].into());
+        while **start().known.borrow() != [proxy_suspect("a")] {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     }

@@ -10,9 +10,8 @@ use std::time::{Duration, Instant};
 
 use gateway_shared::config::Config;
 use gateway_shared::translate::translate::Translation;
-use k8s_openapi::api::authentication::v1::{TokenReview, TokenReviewSpec, TokenReviewStatus, UserInfo};
-use kube::api::{ObjectMeta, PostParams};
-use kube::{Api, Client};
+use k8s_openapi::api::authentication::v1::{TokenReviewStatus, UserInfo};
+use kube::Client;
 use tokio::sync::watch;
 use tonic::Status;
 use tonic::metadata::MetadataMap;
@@ -20,6 +19,7 @@ use tonic::metadata::MetadataMap;
 use super::node::NodeIdentity;
 use super::token_cache::{LONGEST_USE, Pending, TokenCache};
 use crate::certificates::authority::SERVICE;
+use crate::cluster::requests::{SERVICE_ACCOUNT_PREFIX, review_token};
 
 /// How long a TokenReview result is used.
 #[derive(Clone, Copy)]
@@ -34,12 +34,6 @@ const FOR_STREAMS: Lifetimes = Lifetimes { accepted: Duration::from_secs(30), fa
 
 /// For batches of the request log. They come many times a second, also after an error, and are answered with no data.
 const FOR_LOGS: Lifetimes = Lifetimes { accepted: LONGEST_USE, failed: Duration::from_secs(10) };
-
-/// The timeout for a TokenReview.
-const REVIEW_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// The prefix of a service account's user name.
-const ACCOUNT_PREFIX: &str = "system:serviceaccount:";
 
 /// The key in the TokenReview's `user.extra` that holds the token's pod.
 const POD_NAME: &str = "authentication.kubernetes.io/pod-name";
@@ -131,7 +125,7 @@ pub fn token_identity(status: Option<TokenReviewStatus>, audience: &str) -> Resu
     }
     let UserInfo { username, groups: _, uid: _, extra } = user.unwrap_or_default();
     let username = username.unwrap_or_default();
-    let account = username.strip_prefix(ACCOUNT_PREFIX).and_then(|rest| rest.split_once(':'));
+    let account = username.strip_prefix(SERVICE_ACCOUNT_PREFIX).and_then(|rest| rest.split_once(':'));
     let Some((namespace, account)) = account else { return Err(TokenError::NoAccount(username)) };
     let pod = extra.unwrap_or_default().remove(POD_NAME).and_then(|names| names.into_iter().next());
     Ok(TokenIdentity { namespace: namespace.to_owned(), account: account.to_owned(), pod })
@@ -160,7 +154,8 @@ pub fn admit(bearer: &TokenIdentity, node: &NodeIdentity, fleet: Option<&FleetAc
     Err(TokenError::OtherFleet { namespace, account, claimed: node.ir_key.to_string() })
 }
 
-/// The token of a request. Envoy's credential injector sends the content of the token's file as it is, without a scheme.
+/// The token of a request. Envoy's credential injector sends the content of the token's file as it is, without a
+/// scheme.
 fn token(metadata: &MetadataMap) -> Option<&str> {
     let header = metadata.get("authorization")?.to_str().ok()?;
     let token = match header.split_once(' ') {
@@ -204,15 +199,8 @@ impl ProxyAuthenticator {
         let review = move |token: String| -> BoxedFuture<Result<Result<TokenIdentity, TokenError>, String>> {
             let (client, audience) = (client.clone(), audience.clone());
             Box::pin(async move {
-                let spec = TokenReviewSpec { token: Some(token), audiences: Some(vec![audience.clone()]) };
-                let review = TokenReview { metadata: ObjectMeta::default(), spec, status: None };
-                let reviews: Api<TokenReview> = Api::all(client);
-                let params = PostParams::default();
-                match tokio::time::timeout(REVIEW_TIMEOUT, reviews.create(&params, &review)).await {
-                    Ok(Ok(answer)) => Ok(token_identity(answer.status, &audience)),
-                    Ok(Err(error)) => Err(error.to_string()),
-                    Err(_) => Err(format!("timed out after {} s", REVIEW_TIMEOUT.as_secs())),
-                }
+                let status = review_token(client, token, Some(audience.clone())).await?;
+                Ok(token_identity(status, &audience))
             })
         };
         Self::new(Arc::new(review), fleets)

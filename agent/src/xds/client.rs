@@ -31,7 +31,7 @@ pub(super) fn table(lines: &[&str]) -> XdsResources {
 }
 
 fn kind_of(word: &str) -> ResourceType {
-    ResourceType::ALL.into_iter().find(|kind| kind.label().starts_with(word)).unwrap_or(Cluster)
+    ResourceType::ALL.into_iter().find(|kind| kind.label().starts_with(word)).unwrap()
 }
 
 /// A message of text fields.

@@ -20,7 +20,8 @@ pub struct NodeDelivery {
     pub connected_since: SystemTime,
     /// Whether its newest stream uses Delta xDS.
     pub delta: bool,
-    /// The version of the snapshot its streams work towards ([`super::cache::Snapshot::version`]); `None`: it waits for one.
+    /// The version of the snapshot its streams work towards ([`super::cache::Snapshot::version`]); `None`: it waits for
+    /// one.
     pub snapshot: Option<String>,
     /// The delivery state by type. A type it never requested is absent.
     pub types: BTreeMap<ResourceType, TypeDelivery>,
@@ -215,11 +216,6 @@ impl Ledger {
         self.nacked.notified().await;
     }
 
-    /// How many proxies of the fleet `ir_key` are connected.
-    pub fn connected(&self, ir_key: &str) -> usize {
-        self.read().iter().filter(|delivery| &*delivery.node.ir_key == ir_key).count()
-    }
-
     /// How many streams have an unresolved NACK.
     pub fn rejecting(&self) -> usize {
         let rejects = |delivery: &&NodeDelivery| delivery.types.values().any(|of_type| of_type.rejected.is_some());
@@ -324,6 +320,6 @@ mod tests {
         assert_eq!(read.iter().map(|it| &*it.node.id).collect::<Vec<_>>(), ["a", "b"]);
         assert_eq!(read.last().map(|it| it.types.len()), Some(2));
         drop((first, second));
-        assert_eq!(ledger.connected("infra/edge"), 1);
+        assert_eq!(ledger.read().len(), 1);
     }
 }

@@ -50,8 +50,8 @@ impl<T, E> TokenCache<T, E> {
         review
     }
 
-    /// Drops expired entries. A full cache drops a quarter: first the tokens that weren't accepted, which any client can
-    /// send, and then the oldest.
+    /// Drops expired entries. A full cache drops a quarter: first the tokens that weren't accepted, which any client
+    /// can send, and then the oldest.
     fn make_room(&mut self, now: Instant) {
         if self.swept_at.is_none_or(|at| now.duration_since(at) >= LONGEST_USE) {
             self.swept_at = Some(now);

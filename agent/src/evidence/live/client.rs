@@ -16,7 +16,7 @@ use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_rustls::rustls::{self, ClientConfig};
 
 use super::chain::ChainVerifier;
-use crate::evidence::proxy::Stream;
+use crate::program::sockets::ByteStream;
 use crate::tls::client::{ClientIdentity, Trust, client, root_cause};
 
 const HTTP2: &[u8] = b"h2";
@@ -47,7 +47,7 @@ impl<'r> ProbeClient<'r> {
     }
 
     /// Sends a header of version 1 of the PROXY protocol, and returns the source address in it.
-    pub(super) async fn send_proxy_header(&self, stream: &mut Box<dyn Stream>) -> Result<String, Reply> {
+    pub(super) async fn send_proxy_header(&self, stream: &mut Box<dyn ByteStream>) -> Result<String, Reply> {
         // The port identifies the request in the access log.
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
         let port = u16::try_from(0x8000 + now.subsec_micros() % 0x8000).unwrap_or(u16::MAX);
@@ -64,9 +64,9 @@ impl<'r> ProbeClient<'r> {
     /// Makes the TLS handshake, and verifies the server's chain.
     pub(super) async fn handshake(
         &self,
-        stream: Box<dyn Stream>,
+        stream: Box<dyn ByteStream>,
         probe: &LiveProbe,
-    ) -> Result<(Box<dyn Stream>, Option<ServedChain>), Reply> {
+    ) -> Result<(Box<dyn ByteStream>, Option<ServedChain>), Reply> {
         let request = self.request;
         let is_call = *probe == LiveProbe::Request && request.is_grpc();
         let protocols: &[&[u8]] = match probe {

@@ -10,7 +10,8 @@ use tokio::time::{Instant, timeout};
 
 use super::client::failure;
 use crate::evidence::admin::by_name;
-use crate::evidence::proxy::{ReachableProxy, Stream};
+use crate::evidence::proxy::ReachableProxy;
+use crate::program::sockets::ByteStream;
 
 /// How long to wait for data, or for the end of a connection.
 const DATA_TIMEOUT: Duration = Duration::from_secs(1);
@@ -60,7 +61,7 @@ impl<'p> Counter<'p> {
 
 /// Holds a connection open, without sending, until it is known whether the backend has accepted it.
 pub(super) async fn connection(
-    mut stream: Box<dyn Stream>,
+    mut stream: Box<dyn ByteStream>,
     established: Option<Counter<'_>>,
     deadline: Instant,
 ) -> Reply {
@@ -87,7 +88,7 @@ pub(super) async fn connection(
 }
 
 /// The result of a TLS handshake that the backend has completed.
-pub(super) async fn after_handshake(mut stream: Box<dyn Stream>) -> Reply {
+pub(super) async fn after_handshake(mut stream: Box<dyn ByteStream>) -> Reply {
     if let Ok(Err(error)) = timeout(ALERT_TIMEOUT, stream.read(&mut [0; 1024])).await
         && let alert @ Reply::Alert(_) = failure("TLS handshake failed", &error)
     {

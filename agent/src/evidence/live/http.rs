@@ -17,7 +17,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::client::failure;
-use crate::evidence::proxy::Stream;
+use crate::program::sockets::ByteStream;
 
 /// How long to keep reading the response body.
 const BODY_TIMEOUT: Duration = Duration::from_secs(1);
@@ -30,7 +30,7 @@ const CLOSE_FRAME: &[u8] = &[0x88, 0x82, 0, 0, 0, 0, 0x03, 0xe8];
 
 /// Sends `traced` with `mark` as its user agent, unless it has one. `None` if no response begins before `deadline`.
 pub(super) async fn exchange(
-    stream: Box<dyn Stream>,
+    stream: Box<dyn ByteStream>,
     traced: &Asked,
     mark: &str,
     deadline: Instant,

@@ -10,6 +10,7 @@ use tracing::info;
 
 use super::instance::{self, InstanceStatus};
 use super::launch::{InstanceDir, Launch};
+use crate::program::waiting::send_if_changed;
 
 /// The instances of a fleet, by digest.
 pub type FleetStatus = BTreeMap<String, InstanceStatus>;
@@ -63,11 +64,7 @@ pub(super) async fn run(
         }
         let now: FleetStatus =
             running.iter().map(|(digest, (_, status))| (digest.clone(), status.borrow().clone())).collect();
-        status.send_if_modified(|old| {
-            let differs = *old != now;
-            *old = now;
-            differs
-        });
+        send_if_changed(&status, now);
         if wanted_digest.is_none() && running.is_empty() {
             return;
         }

@@ -33,6 +33,7 @@ use self::launch::{InstanceDir, Launch};
 use self::lease::{GuardCommand, GuardConnection};
 pub use self::proxy::HostProxy;
 use crate::program::private_files::private_folder;
+use crate::program::waiting::send_if_changed;
 
 /// The hidden subcommand that runs this program as a guard.
 pub const GUARD_MODE: &str = "envoy-guard";
@@ -118,11 +119,7 @@ impl Host {
 
     /// Makes the host run these fleets and no others. Returns at once; the latest wins.
     pub fn apply(&self, desired: DesiredFleets) {
-        self.desired.send_if_modified(|old| {
-            let differs = old.as_ref() != Some(&desired);
-            *old = Some(desired);
-            differs
-        });
+        send_if_changed(&self.desired, Some(desired));
     }
 
     /// A watch of the running fleets.
@@ -274,11 +271,7 @@ impl HostReconciler {
         if let Some(fleet) = self.fleets.get(ir_key)
             && !fleet.desired.is_closed()
         {
-            fleet.desired.send_if_modified(|old| {
-                let differs = old.as_ref() != Some(&launch);
-                *old = Some(launch);
-                differs
-            });
+            send_if_changed(&fleet.desired, Some(launch));
             return;
         }
         let (desired, desired_seen) = watch::channel(Some(launch.clone()));
@@ -303,11 +296,7 @@ impl HostReconciler {
         let now = HostStatus {
             fleets: self.fleets.iter().map(|(key, fleet)| (key.clone(), fleet.status.borrow().clone())).collect(),
         };
-        self.status.send_if_modified(|old| {
-            let differs = *old != now;
-            *old = now;
-            differs
-        });
+        send_if_changed(&self.status, now);
     }
 }
 

@@ -6,8 +6,10 @@
 use gateway_shared::api::kubernetes::label_selector::LabelSelector;
 use kube::Client;
 use kube::api::Api;
-use kube::core::{ApiResource, DynamicObject, GroupVersionKind, Status};
+use kube::core::{ApiResource, DynamicObject, GroupVersionKind};
 use serde_json::Value;
+
+use crate::cluster::requests::names_object;
 
 /// Whether a fleet may be deleted, according to the API server.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -78,15 +80,11 @@ async fn get(api: &Api<DynamicObject>, name: &str) -> Result<Option<DynamicObjec
     match api.get(name).await {
         Ok(object) => Ok(Some(object)),
         // An unknown kind also returns 404, but without an object name in the details.
-        Err(kube::Error::Api(status)) if status.code == 404 && names_one(&status) => Ok(None),
+        Err(kube::Error::Api(status)) if status.code == 404 && names_object(&status) => Ok(None),
         Err(error) => {
             Err(format!("keeping unused proxies until {name} is confirmed deleted; the lookup failed: {error}"))
         }
     }
-}
-
-fn names_one(status: &Status) -> bool {
-    status.details.as_ref().is_some_and(|details| !details.name.is_empty())
 }
 
 fn text<'a>(object: &'a DynamicObject, pointer: &str) -> &'a str {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::pin::pin;
 
 use gateway_shared::infra::object::InfraKind;
+use gateway_shared::names::PROXY_SECRET;
 use gateway_shared::names::{FLEET_COMPONENT, FLEET_MANAGED_BY};
 use kube::Client;
 use kube::api::Api;
@@ -20,9 +21,6 @@ use super::existing::LiveObject;
 use super::kinds::{InfraObjectId, KINDS, kind_name, resource};
 use super::nodes::{NodeAddresses, ServiceNodes};
 use crate::cluster::watching;
-
-/// The Secret in our namespace with the proxies' xDS certificates, as created by `gateway-agent certgen`.
-const PROXY_SECRET: &str = "envoy";
 
 /// A watch event.
 #[derive(Clone, Debug, PartialEq)]

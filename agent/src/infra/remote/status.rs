@@ -20,8 +20,8 @@ pub type RemoteStatus = watch::Receiver<Option<Arc<RemoteResults>>>;
 
 type LiveFleetsWatch = watch::Receiver<Option<Arc<LiveFleets>>>;
 
-/// Adds the provider's results to the `observed` Services of fleets. The watch is `None` until both are known, so that a
-/// new leader doesn't revert the statuses that the previous one wrote.
+/// Adds the provider's results to the `observed` Services of fleets. The watch is `None` until both are known, so that
+/// a new leader doesn't revert the statuses that the previous one wrote.
 pub fn with_results(mut observed: LiveFleetsWatch, mut status: RemoteStatus, tasks: &Tasks) -> LiveFleetsWatch {
     let (publish, live) = watch::channel(None);
     tasks.spawn_endless("remote infrastructure status", async move {

@@ -8,6 +8,7 @@ use kube::runtime::watcher::Error as WatchError;
 use tracing::{info, warn};
 
 use super::source::WatchScope;
+use crate::tls::client::root_cause;
 
 /// Why a watch fails.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,7 +46,7 @@ impl WatchFailure {
     pub(super) fn of_request(error: &ClientError, streaming: bool) -> Self {
         match error {
             ClientError::Api(status) => Self::of_status(status.code, &status.message, streaming),
-            other => Self::Unreachable(cause(other)),
+            other => Self::Unreachable(root_cause(other)),
         }
     }
 
@@ -60,15 +61,6 @@ impl WatchFailure {
             _ => Self::Refused(format!("{message} ({code})")),
         }
     }
-}
-
-/// The root cause of an error; the outer errors only name the client layers it passed through.
-fn cause(error: &dyn std::error::Error) -> String {
-    let mut innermost = error;
-    while let Some(source) = innermost.source() {
-        innermost = source;
-    }
-    innermost.to_string()
 }
 
 /// The health of all watches. Clones share the same state.

@@ -75,8 +75,8 @@ fn presence(row: ObjectKind) -> KindPresence {
     }
 }
 
-/// A field selector that excludes Helm releases and bootstrap tokens, which hold nothing that an object can refer to. The
-/// data of other Secrets is fetched only when they are referenced.
+/// A field selector that excludes Helm releases and bootstrap tokens, which hold nothing that an object can refer to.
+/// The data of other Secrets is fetched only when they are referenced.
 const GATEWAY_SECRETS: &str = "type!=helm.sh/release.v1,type!=bootstrap.kubernetes.io/token";
 
 /// The kinds that a GatewayClass and the control plane's own services depend on. In their namespaces, they are read

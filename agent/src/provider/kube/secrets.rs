@@ -102,8 +102,8 @@ impl SecretTracker {
         keys
     }
 
-    /// Records the result of a fetch started at version `requested`: the `version` it returned, or `None`. Returns whether
-    /// to use the data.
+    /// Records the result of a fetch started at version `requested`: the `version` it returned, or `None`. Returns
+    /// whether to use the data.
     pub(super) fn finish_read(
         &mut self,
         key: &ObjectKey,

@@ -21,7 +21,7 @@ pub struct StatusCache(Arc<RwLock<Objects>>);
 
 #[derive(Debug, Default)]
 struct Objects {
-    by_kind: HashMap<&'static str, HashMap<ObjectKey, Entry>>,
+    by_kind: HashMap<&'static str, HashMap<ObjectKey, CachedStatus>>,
     /// The version each kind is watched in.
     versions: HashMap<&'static str, &'static str>,
     /// The version and plural of extension servers' kinds, by the prefix of their objects' keys.
@@ -60,12 +60,10 @@ impl StatusChanges {
 pub struct CachedStatus {
     /// Its `resourceVersion`.
     pub resource_version: Box<str>,
-    /// Its status as JSON text; empty where it has none. [`CachedStatus::status`] reads it.
+    /// Its status as JSON text, which takes a tenth of the memory of a parsed value;
+    /// empty where it has none. [`CachedStatus::status`] reads it.
     status: Box<[u8]>,
 }
-
-/// JSON text takes a tenth of the memory of a parsed value, and there are thousands of entries.
-type Entry = CachedStatus;
 
 impl CachedStatus {
     /// An object of this version and with this status.

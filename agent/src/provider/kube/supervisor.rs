@@ -219,8 +219,8 @@ impl Supervisor {
     }
 }
 
-/// Triggers discovery when one of our CRDs changes, or one whose name ends with one of `groups`. Sets `is_working` to whether
-/// this watch works, and sends the name of a CRD whose spec has changed to `redefine`.
+/// Triggers discovery when one of our CRDs changes, or one whose name ends with one of `groups`. Sets `is_working` to
+/// whether this watch works, and sends the name of a CRD whose spec has changed to `redefine`.
 async fn watch_crds(
     client: Client,
     groups: Vec<String>,

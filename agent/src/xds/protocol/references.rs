@@ -2,8 +2,8 @@
 //!
 //! A listener or route configuration refers to clusters in many places: route actions, weights, mirrors, and the
 //! configuration of any HTTP filter inside an `Any`. All of these are strings on the wire, so one walk over the length
-//! delimited fields finds them, whatever message they stand in. A string that only looks like a name makes a push wait a
-//! moment longer than it had to; none that is a reference is missed.
+//! delimited fields finds them, whatever message they stand in. A string that only looks like a name makes a push wait
+//! a moment longer than it had to; none that is a reference is missed.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -9,8 +9,8 @@ use gateway_shared::reports::layers::nack::taken_address;
 pub struct ParsedNack {
     /// The resources of the response that the text names as rejected. Empty: it names none.
     pub rejected_names: Vec<Arc<str>>,
-    /// Whether Envoy applied the rest of the response. It does so for clusters and listeners that it rejects one by one;
-    /// in every other case nothing after the first error was looked at.
+    /// Whether Envoy applied the rest of the response. It does so for clusters and listeners that it rejects one by
+    /// one; in every other case nothing after the first error was looked at.
     pub rest_applied: bool,
 }
 

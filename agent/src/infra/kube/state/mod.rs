@@ -290,7 +290,8 @@ impl ReconcilerState {
         self.dirty.extend(self.claims.get(id).cloned());
     }
 
-    /// The next actions, for up to `at_most` fleets. The caller must report each fleet's result to [`ReconcilerState::done`].
+    /// The next actions, for up to `at_most` fleets. The caller must report each fleet's result to
+    /// [`ReconcilerState::done`].
     pub(super) fn next(&mut self, now: Instant, at_most: usize) -> Vec<(Arc<str>, Vec<Action>)> {
         if self.translation.is_none() {
             return Vec::new();
