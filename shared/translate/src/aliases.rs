@@ -293,6 +293,10 @@ pub mod routes {
     pub mod rules {
         pub use crate::routes::rules::*;
 
+        #[deprecated]
+        #[doc(hidden)]
+        pub use crate::routes::rules::route_fault as outcome;
+
         pub mod shared_clusters {
             pub use crate::routes::rules::shared_clusters::*;
 

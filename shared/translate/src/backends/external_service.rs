@@ -94,10 +94,10 @@ mod tests {
 
     #[test]
     fn external_service_keeps_weights_and_fallback_and_drops_weight_0() {
-        let made = destination_for_refs(
+        let translated = destination_for_refs(
             r#"[{"name":"address"},{"name":"name","weight":0},{"name":"socket","weight":3,"fallback":true}]"#,
         );
-        let settings = made.unwrap().settings;
+        let settings = translated.unwrap().settings;
         let shown: Vec<_> = settings.iter().map(|it| (&*it.name, it.weight, it.priority, it.protocol)).collect();
         let grpc = Some(AppProtocol::Grpc);
         assert_eq!(

@@ -11,8 +11,8 @@ use gateway_ir::infra::{Infra, InfraMetadata, ProxyInfra, ProxyListener};
 use gateway_ir::metadata::ResourceMetadata;
 
 use super::FleetPlan;
+use super::fleet_gateway::FleetGateway;
 use super::labels::owner_labels;
-use super::member::FleetGateway;
 use crate::engine::view::TrackedResources;
 use crate::status::gateways;
 use crate::telemetry::FleetTelemetry;

@@ -3,10 +3,10 @@
 pub mod classes;
 pub mod envoy_proxy;
 pub mod fleet;
-mod ignored;
+pub(super) mod fleet_gateway;
 pub(super) mod infra;
+mod invalid_settings;
 mod labels;
-pub(super) mod member;
 pub(super) mod proxy_service;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use classes::ClassDecision;
 use fleet::{Fleet, GatewayContext, ListenerContext, MergedGatewayListener};
+use fleet_gateway::FleetGateway;
 use gateway_api::config::Config;
 use gateway_api::envoy_proxy::{EnvoyProxy, IpFamily};
 use gateway_api::gateway_api::gateway::Gateway;
@@ -22,7 +23,6 @@ use gateway_ir::listener::ReadyListener;
 use gateway_ir::route::extension_ref::UnstructuredRef;
 use gateway_ir::xds::{GlobalResources, Xds};
 use gateway_resources::Resources;
-use member::FleetGateway;
 
 use super::backends::client_certificate;
 use super::engine::view::TrackedResources;
@@ -92,8 +92,8 @@ pub fn fleet(view: &TrackedResources<'_>, plan: &FleetPlan) -> Fleet {
     let members: Vec<FleetGateway> = plan
         .gateways
         .iter()
-        .map(|gateway| member::evaluate(view, &plan.class, gateway))
-        .map(|member| ignored::without_invalid(view, member, merged))
+        .map(|gateway| fleet_gateway::evaluate(view, &plan.class, gateway))
+        .map(|member| invalid_settings::without_invalid(view, member, merged))
         .collect();
     let accepted: Vec<&FleetGateway> = members.iter().filter(|member| member.failed.is_none()).collect();
 

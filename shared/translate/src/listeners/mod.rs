@@ -4,8 +4,8 @@ mod allowed_routes;
 pub(super) mod candidate;
 mod conflicts;
 mod faults;
-pub(super) mod frame;
 mod hostnames;
+pub(super) mod ir_listener;
 mod overlaps;
 pub(super) mod parents;
 mod ports;
@@ -91,7 +91,7 @@ pub(super) fn translate(view: &TrackedResources<'_>, gateways: &[GatewayInput<'_
         let mut geo_ip = Err("the listener isn't ready");
         let port = validity.ready.then(|| ports.container(candidate.listener.port, input.envoy_proxy, view.config()));
         if let Some(port) = port
-            && let Some(mut frame) = frame::ir_listener(candidate, input, port, overlap.as_ref(), view.config())
+            && let Some(mut frame) = ir_listener::ir_listener(candidate, input, port, overlap.as_ref(), view.config())
         {
             let neighbours = plaintext_listeners_on_same_port(candidate, &candidates, &ready);
             fail_closed_cause = client_traffic.apply_to(
@@ -105,7 +105,7 @@ pub(super) fn translate(view: &TrackedResources<'_>, gateways: &[GatewayInput<'_
             geo_ip = frame.resolve_geo_ip_databases(input.envoy_proxy);
             let opened = ports.open(candidate.listener, candidate.ir_name(), port);
             listeners.infra.extend(opened.map(|opened| ProxyListener { http3: frame.http3(), ..opened }));
-            if let frame::IrListener::Http(http_listener) = &mut frame {
+            if let ir_listener::IrListener::Http(http_listener) = &mut frame {
                 http_listener.http1_for_clients_only = view.config().http1_for_clients_only;
                 http1 = http_listener.http1.clone().filter(|_| !http_listener.http1_for_clients_only);
             }
@@ -212,7 +212,7 @@ fn check(
     let namespaces = allowed_routes::namespaces(listener, &mut faults);
     let kinds = allowed_routes::kinds(listener, &mut faults);
     let tls = tls::check(view, parent.into(), listener, &mut faults);
-    faults.extend(frame::frontend_fault(listener, input.frontend));
+    faults.extend(ir_listener::frontend_fault(listener, input.frontend));
     faults.extend(hostnames::check(listener));
     faults.extend(ports::fault(listener, input.envoy_proxy, view.config()));
     ValidatedListener { namespaces, kinds, tls, faults, ..ValidatedListener::default() }

@@ -24,8 +24,8 @@ pub(super) fn string_match(name: &str, spec: &RawObject) -> Result<StringMatch, 
         Some(StringMatchType::Suffix) => StringMatch { suffix: text(), ..translated },
         Some(StringMatchType::RegularExpression) => {
             let expression = RegularExpression::new(value.as_str()).map_err(|fault| {
-                let meant = RegularExpression::suggest_correction(value).map(String::from);
-                Diagnostic::new(FieldPath::field("value"), INVALID, fault).with_suggestion(meant)
+                let suggestion = RegularExpression::suggest_correction(value).map(String::from);
+                Diagnostic::new(FieldPath::field("value"), INVALID, fault).with_suggestion(suggestion)
             })?;
             StringMatch { safe_regex: Some(expression), ..translated }
         }

@@ -157,8 +157,8 @@ pub(in crate::routes) fn expression(
 ) -> Result<RegularExpression, RouteFault> {
     RegularExpression::new(value).map_err(|fault| {
         let message = format!("{value:?} is not a valid RE2 regular expression: {fault}");
-        let meant = RegularExpression::suggest_correction(value).map(String::from);
-        RouteFault::accepted(path(), reason::UNSUPPORTED_VALUE, message).with_suggestion(meant)
+        let suggestion = RegularExpression::suggest_correction(value).map(String::from);
+        RouteFault::accepted(path(), reason::UNSUPPORTED_VALUE, message).with_suggestion(suggestion)
     })
 }
 

@@ -7,9 +7,9 @@ pub(super) mod frontend_validation;
 pub(super) mod gateway_tls;
 mod ocsp_response;
 pub(super) mod pem_blocks;
+pub(super) mod policy_refs;
 pub(super) mod private_key;
 pub mod redacted;
-pub(super) mod referenced;
 pub(super) mod sds;
 pub(super) mod upstream_ca;
 

@@ -22,7 +22,7 @@ use crate::backends::{self, BackendTarget, Referrer};
 use crate::decision::RouteFault;
 use crate::engine::view::TrackedResources;
 use crate::fleets::envoy_proxy::INVALID_PARAMETERS;
-use crate::fleets::member::FleetGateway;
+use crate::fleets::fleet_gateway::FleetGateway;
 use crate::metadata::resource_metadata;
 use crate::policies::cluster_settings;
 use crate::reference_grants::{ReferenceFrom, ReferenceTo, permitted};

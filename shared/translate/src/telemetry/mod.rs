@@ -19,7 +19,7 @@ use gateway_ir::values::{SubstitutionFormat, substitution_format};
 use self::collector::Collectors;
 use super::engine::view::TrackedResources;
 use super::fleets::envoy_proxy::INVALID_PARAMETERS;
-use super::fleets::member::FleetGateway;
+use super::fleets::fleet_gateway::FleetGateway;
 
 /// The translated telemetry. Translation stops at the first invalid part.
 #[derive(Clone, Debug, Default, PartialEq)]

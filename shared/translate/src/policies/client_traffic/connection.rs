@@ -11,7 +11,7 @@ use gateway_ir::listener::client_connection::{
 };
 use gateway_ir::listener::client_settings::ProxyProtocolSettings;
 
-use crate::listeners::frame::IrListener;
+use crate::listeners::ir_listener::IrListener;
 use crate::policies::attachment::spec::INVALID;
 use crate::policies::cluster_settings::{FaultCollector, bytes, keepalive};
 

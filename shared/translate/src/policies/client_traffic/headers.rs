@@ -130,8 +130,8 @@ fn changes(field: &'static str, settings: &EnvoyHttpHeaderFilter, faults: &mut V
         for (index, header) in headers.iter().enumerate() {
             match header_to_add(header, append) {
                 Err((part, message)) => {
-                    let meant = header_value::suggestion(&header.value).filter(|_| part == "value");
-                    let fault = Diagnostic::new(FieldPath::field(part), INVALID, message).with_suggestion(meant);
+                    let suggestion = header_value::suggestion(&header.value).filter(|_| part == "value");
+                    let fault = Diagnostic::new(FieldPath::field(part), INVALID, message).with_suggestion(suggestion);
                     refused(fault.within_item(list, index));
                 }
                 Ok(header) if translated.add.iter().any(|it| it.name.eq_ignore_ascii_case(&header.name)) => {}

@@ -16,7 +16,7 @@ use gateway_api::raw_object::RawKind;
 use super::enforcement::{FailClosedCause, FailClosedScope};
 use crate::engine::view::TrackedResources;
 use crate::listeners::candidate::GatewayInput;
-use crate::listeners::frame::IrListener;
+use crate::listeners::ir_listener::IrListener;
 use crate::listeners::parents::ListenerParent;
 use crate::parent::{Parent, ParentKind};
 use crate::policies::attachment::attached::{AttachedPolicy, attachment_fault};

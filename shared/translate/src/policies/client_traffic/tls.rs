@@ -14,7 +14,7 @@ use crate::engine::view::TrackedResources;
 use crate::policies::attachment::spec::INVALID;
 use crate::policies::string_match::{string_match, string_matches};
 use crate::reference_grants::ReferenceFrom;
-use crate::secrets::referenced::{self, CA_KEY};
+use crate::secrets::policy_refs::{self, CA_KEY};
 use crate::tls_parameters;
 
 /// The data key that holds a CRL.
@@ -117,11 +117,11 @@ fn ca_bundle(
     let mut certificates = Vec::new();
     for (index, reference) in references.iter().enumerate() {
         let at = |fault: Diagnostic| fault.within_item("caCertificateRefs", index);
-        let data = referenced::value(view, from, reference, CA_KEY).map_err(at)?;
-        referenced::add_ca_certificates(view, &data, &mut certificates)
+        let data = policy_refs::value(view, from, reference, CA_KEY).map_err(at)?;
+        policy_refs::add_ca_certificates(view, &data, &mut certificates)
             .map_err(|message| at(Diagnostic::new(FieldPath::root(), INVALID, message)))?;
     }
-    Ok(referenced::encode(&certificates))
+    Ok(policy_refs::encode(&certificates))
 }
 
 fn revocation_list(
@@ -134,8 +134,8 @@ fn revocation_list(
     let mut data = Vec::new();
     for (index, reference) in refs.iter().enumerate() {
         let at = |fault: Diagnostic| fault.within_item("refs", index).within("crl");
-        let list = referenced::value(view, from, reference, CRL_KEY).map_err(at)?;
-        referenced::check_crl(view, &list)
+        let list = policy_refs::value(view, from, reference, CRL_KEY).map_err(at)?;
+        policy_refs::check_crl(view, &list)
             .map_err(|message| at(Diagnostic::new(FieldPath::root(), INVALID, message)))?;
         data.extend(list);
     }

@@ -9,7 +9,7 @@ use gateway_ir::extensions::lua::Lua;
 use gateway_ir::values::lua_script::{self, LuaCheck};
 
 use super::{PolicyInput, invalid, name, reference_from};
-use crate::secrets::referenced;
+use crate::secrets::policy_refs;
 
 /// The ConfigMap key that holds a script.
 const ENTRY: &str = "lua";
@@ -30,7 +30,7 @@ pub(super) fn lua(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &Spec) ->
                 ..SecretObjectReference::default()
             };
             let fault = |fault: Diagnostic| fault.within("valueRef");
-            let code = referenced::value(input.view, reference_from(owner), &reference, ENTRY).map_err(fault)?;
+            let code = policy_refs::value(input.view, reference_from(owner), &reference, ENTRY).map_err(fault)?;
             ("valueRef", String::from_utf8(code).map_err(|_| fault(invalid("the script is not valid UTF-8")))?)
         }
         (None | Some(LuaValueType::Inline), Some(code), _) => ("inline", code.clone()),
@@ -52,9 +52,9 @@ pub(super) fn lua(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &Spec) ->
         // Even with validation disabled, a script that fails to load would break the listener for other routes.
         Some(LuaValidation::InsecureSyntax | LuaValidation::Disabled) => LuaCheck::Syntax,
     };
-    lua_script::check(&code, check).map_err(|wrong| {
-        let meant = lua_script::with_entry_points_corrected(&code).filter(|_| field == "inline");
-        invalid(wrong).with_suggestion(meant.filter(|code| lua_script::check(code, check).is_ok())).within(field)
+    lua_script::check(&code, check).map_err(|error| {
+        let suggestion = lua_script::with_entry_points_corrected(&code).filter(|_| field == "inline");
+        invalid(error).with_suggestion(suggestion.filter(|code| lua_script::check(code, check).is_ok())).within(field)
     })?;
     let name = name(owner, "lua", index);
     let shared_vm_id = conventions.lua_slots.then(|| name.clone());

@@ -20,7 +20,7 @@ use gateway_resources::fetch_requests::{ModuleSource, OCI_SCHEME, RegistryCreden
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{PolicyInput, invalid, name, reference_from};
-use crate::secrets::referenced::{self, CA_KEY};
+use crate::secrets::policy_refs::{self, CA_KEY};
 
 /// The module.
 pub(super) fn wasm(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &Spec) -> Result<Wasm, Diagnostic> {
@@ -161,10 +161,10 @@ fn trusted_cas(
 ) -> Result<Arc<str>, Diagnostic> {
     let Some(WasmCodeSourceTlsConfig { ca_certificate_ref }) = tls else { return Ok("".into()) };
     let within = |fault: Diagnostic| fault.within("caCertificateRef").within("tls");
-    let bundle = referenced::value(input.view, reference_from(owner), ca_certificate_ref, CA_KEY).map_err(within)?;
+    let bundle = policy_refs::value(input.view, reference_from(owner), ca_certificate_ref, CA_KEY).map_err(within)?;
     let mut usable = Vec::new();
-    referenced::add_ca_certificates(input.view, &bundle, &mut usable).map_err(|wrong| within(invalid(wrong)))?;
-    Ok(referenced::encode(&usable).into())
+    policy_refs::add_ca_certificates(input.view, &bundle, &mut usable).map_err(|error| within(invalid(error)))?;
+    Ok(policy_refs::encode(&usable).into())
 }
 
 /// The credentials for an image's registry.
@@ -173,6 +173,6 @@ fn pull_credentials(
     owner: &RawObject,
     reference: &SecretObjectReference,
 ) -> Result<RegistryCredentials, Diagnostic> {
-    referenced::entry(input.view, reference_from(owner), reference, ".dockerconfigjson")
+    policy_refs::entry(input.view, reference_from(owner), reference, ".dockerconfigjson")
         .map(|content| RegistryCredentials(content.into()))
 }

@@ -79,8 +79,8 @@ fn rule(owner: &RawObject, index: usize, spec: &RuleSpec) -> Result<Authorizatio
             let message = format!("{cidr:?} is not a valid CIDR, such as 10.0.0.0/8");
             // For a bare address, suggest the single-address CIDR.
             let address: Option<IpAddr> = cidr.parse().ok();
-            let meant = address.map(|address| format!("{address}/{}", if address.is_ipv4() { 32 } else { 128 }));
-            invalid(message).with_suggestion(meant).within_item("clientCIDRs", index).within("principal")
+            let suggestion = address.map(|address| format!("{address}/{}", if address.is_ipv4() { 32 } else { 128 }));
+            invalid(message).with_suggestion(suggestion).within_item("clientCIDRs", index).within("principal")
         })
     });
     for (index, header) in headers.iter().enumerate() {

@@ -149,10 +149,10 @@ fn local_keys(input: &PolicyInput<'_, '_, '_>, spec: &LocalJwks) -> Result<Strin
             (String::from_utf8_lossy(&keys).into_owned(), "valueRef")
         }
     };
-    let meant = || suggested_jwks(&keys).filter(|_| field == "inline");
+    let suggestion = || suggested_jwks(&keys).filter(|_| field == "inline");
     let checked =
         check_keys(&keys).and_then(|set| json_web_keys::check(&set)).and_then(|()| json_web_keys::check_text(&keys));
-    checked.map_err(|error| invalid(error).with_suggestion(meant()).within(field))?;
+    checked.map_err(|error| invalid(error).with_suggestion(suggestion()).within(field))?;
     Ok(keys)
 }
 

@@ -28,7 +28,7 @@ use crate::backends::external_service::destination;
 use crate::engine::view::TrackedResources;
 use crate::policies::attachment::source::{PolicyInput, PolicySource, destination_metadata, reference_from};
 use crate::policies::attachment::spec::{INVALID, ParsedSpec};
-use crate::secrets::referenced;
+use crate::secrets::policy_refs;
 
 /// The fields that apply only to HTTP routes.
 const HTTP_ONLY_FIELDS: [&str; 7] = ["apiKeyAuth", "basicAuth", "cors", "csrf", "extAuth", "jwt", "oidc"];
@@ -187,7 +187,7 @@ impl PolicyInput<'_, '_, '_> {
 
     /// The value under `key` of the object that `owner` refers to.
     fn secret(&self, owner: &RawObject, reference: &SecretObjectReference, key: &str) -> Result<Vec<u8>, Diagnostic> {
-        referenced::entry(self.view, reference_from(owner), reference, key)
+        policy_refs::entry(self.view, reference_from(owner), reference, key)
     }
 
     /// Like `secret`, falling back to the object's only value.
@@ -197,7 +197,7 @@ impl PolicyInput<'_, '_, '_> {
         reference: &SecretObjectReference,
         key: &str,
     ) -> Result<Vec<u8>, Diagnostic> {
-        referenced::value(self.view, reference_from(owner), reference, key)
+        policy_refs::value(self.view, reference_from(owner), reference, key)
     }
 
     /// All values of the object that `owner` refers to.
@@ -206,7 +206,7 @@ impl PolicyInput<'_, '_, '_> {
         owner: &RawObject,
         reference: &SecretObjectReference,
     ) -> Result<BTreeMap<String, Vec<u8>>, Diagnostic> {
-        referenced::entries(self.view, reference_from(owner), reference)
+        policy_refs::entries(self.view, reference_from(owner), reference)
     }
 
     /// The value under `key` of the Secret `name` in the controller namespace.

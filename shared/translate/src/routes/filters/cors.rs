@@ -86,10 +86,10 @@ mod tests {
             header_matches: vec![exact("a", "b"), exact(":method", "GET")],
             ..IrRoute::default()
         };
-        let made = preflight(&route).unwrap();
-        let names: Vec<_> = made.header_matches.iter().map(|header| header.name.as_str()).collect();
+        let translated = preflight(&route).unwrap();
+        let names: Vec<_> = translated.header_matches.iter().map(|header| header.name.as_str()).collect();
         assert_eq!(names, ["a", ":method", "origin", "access-control-request-method"]);
-        assert_eq!(&*made.name, "r/cors-preflight");
+        assert_eq!(&*translated.name, "r/cors-preflight");
         assert!(preflight(&IrRoute { header_matches: Vec::new(), ..route.clone() }).is_none());
         let with_cookie = IrRoute { cookie_matches: vec![exact("a", "b")], ..route };
         assert!(preflight(&with_cookie).is_none());

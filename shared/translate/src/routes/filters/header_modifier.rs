@@ -47,8 +47,8 @@ fn modify(filter: &HttpHeaderFilter, add: &mut Vec<AddHeader>, remove: &mut Vec<
         for (index, header) in headers.iter().enumerate() {
             match header_to_add(header, append) {
                 Err((field, message)) => {
-                    let meant = header_value::suggestion(&header.value).filter(|_| field == "value");
-                    let fault = unsupported(FieldPath::field(field), message).with_suggestion(meant);
+                    let suggestion = header_value::suggestion(&header.value).filter(|_| field == "value");
+                    let fault = unsupported(FieldPath::field(field), message).with_suggestion(suggestion);
                     faults.push(fault.within_item(list, index));
                 }
                 Ok(header) if add.iter().any(|existing| existing.name.eq_ignore_ascii_case(&header.name)) => {}

@@ -24,8 +24,8 @@ use crate::routes::rules::shared_clusters::SharedDestination;
 use crate::routes::scope::RouteScope;
 
 pub mod destination;
-pub mod outcome;
 pub mod retry;
+pub mod route_fault;
 pub mod session_persistence;
 pub mod shared_clusters;
 pub mod timeout;
@@ -356,8 +356,8 @@ spec: {type: DynamicResolver}
     }
 
     /// The status requests are answered with; none where they are forwarded.
-    fn direct_response_status(made: &TranslatedRules<Vec<IrRoute>>) -> Option<u32> {
-        let [route] = made.pieces.as_slice() else { panic!("one route: {:?}", made.pieces) };
+    fn direct_response_status(translated: &TranslatedRules<Vec<IrRoute>>) -> Option<u32> {
+        let [route] = translated.pieces.as_slice() else { panic!("one route: {:?}", translated.pieces) };
         assert_ne!(route.destination.is_some(), route.direct_response.is_some());
         route.direct_response.as_ref().and_then(|response| response.status_code)
     }
@@ -391,19 +391,19 @@ spec: {type: DynamicResolver}
                 "EndpointsNotFound spec.rules[0].backendRefs[1].name",
             ),
         ] {
-            let made = with_backends(refs);
-            assert_eq!(direct_response_status(&made), code, "{refs}");
+            let translated = with_backends(refs);
+            assert_eq!(direct_response_status(&translated), code, "{refs}");
             let shown: Vec<_> =
-                made.faults.iter().map(|f| format!("{} {}", f.diagnostic.reason, f.diagnostic.path)).collect();
+                translated.faults.iter().map(|f| format!("{} {}", f.diagnostic.reason, f.diagnostic.path)).collect();
             assert_eq!(shown.join(";"), found, "{refs}");
-            assert!(made.dropped.is_empty(), "{refs}");
+            assert!(translated.dropped.is_empty(), "{refs}");
         }
     }
 
     #[test]
     fn invalid_backend_ref_keeps_its_traffic_weight() {
-        let made = with_backends("{name: good, port: 80, weight: 3}, {name: gone, port: 80, weight: 1}");
-        let destination = made.pieces[0].destination.as_ref().unwrap();
+        let translated = with_backends("{name: good, port: 80, weight: 3}, {name: gone, port: 80, weight: 1}");
+        let destination = translated.pieces[0].destination.as_ref().unwrap();
         let shares: Vec<_> = destination.settings.iter().map(|s| (s.weight, s.invalid, s.endpoints.len())).collect();
         assert_eq!(shares, [(Some(3), false, 1), (Some(1), true, 0)]);
         let both = with_backends("{name: empty, port: 80}, {name: gone, port: 80}");
@@ -412,12 +412,12 @@ spec: {type: DynamicResolver}
 
     #[test]
     fn the_matches_of_a_rule_share_one_destination() {
-        let made = translate_rules(
+        let translated = translate_rules(
             "  - matches: [{path: {value: /a}}, {path: {value: /b}}]\n    backendRefs: [{name: good, port: 80}]\n",
         );
-        let names: Vec<_> = made.pieces.iter().map(|route| &*route.name).collect();
+        let names: Vec<_> = translated.pieces.iter().map(|route| &*route.name).collect();
         assert_eq!(names, ["httproute/shop/cart/rule/0/match/0", "httproute/shop/cart/rule/0/match/1"]);
-        let [a, b] = [0, 1].map(|index| made.pieces[index].destination.as_ref().unwrap());
+        let [a, b] = [0, 1].map(|index| translated.pieces[index].destination.as_ref().unwrap());
         assert!(Arc::ptr_eq(a, b));
         assert_eq!(
             (&*a.name, &*a.settings[0].name),
@@ -427,7 +427,7 @@ spec: {type: DynamicResolver}
 
     #[test]
     fn invalid_rule_is_dropped_without_affecting_other_rules() {
-        let made = translate_rules(
+        let translated = translate_rules(
             "  - matches: [{path: {type: RegularExpression, value: 'a('}}]
   - filters: [{type: Magic}]
     backendRefs: [{name: good, port: 80}]
@@ -435,10 +435,10 @@ spec: {type: DynamicResolver}
     backendRefs: [{name: good, port: 80}]
 ",
         );
-        assert_eq!(made.dropped, [0, 1]);
-        let answers: Vec<_> = made.pieces.iter().map(|route| route.direct_response.is_some()).collect();
+        assert_eq!(translated.dropped, [0, 1]);
+        let answers: Vec<_> = translated.pieces.iter().map(|route| route.direct_response.is_some()).collect();
         assert_eq!(answers, [true, false], "no route for the first rule, an answer for the second");
-        let paths: Vec<_> = made.faults.iter().map(|fault| fault.diagnostic.path.to_string()).collect();
+        let paths: Vec<_> = translated.faults.iter().map(|fault| fault.diagnostic.path.to_string()).collect();
         assert_eq!(
             paths,
             [
@@ -447,6 +447,6 @@ spec: {type: DynamicResolver}
                 "spec.rules[2].filters[0].requestMirror.backendRef.name"
             ]
         );
-        assert!(made.pieces[1].mirrors.is_empty());
+        assert!(translated.pieces[1].mirrors.is_empty());
     }
 }

@@ -88,7 +88,7 @@ mod tests {
             "httproute/default/route-1/rule/0",
             conventions,
         ) {
-            Ok(made) => json!(made),
+            Ok(translated) => json!(translated),
             Err(fault) => json!(format!("{} {}", fault.diagnostic.reason, fault.diagnostic.path)),
         }
     }
@@ -122,9 +122,9 @@ mod tests {
     fn only_permanent_cookie_gets_absolute_timeout_as_ttl() {
         for field in ["cookie", "cookieConfig"] {
             for (lifetime, has_ttl) in [("Session", false), ("Permanent", true)] {
-                let made =
+                let translated =
                     translate_json(Behavior::V1_9, json!({"absoluteTimeout": "1h", field: {"lifetimeType": lifetime}}));
-                assert_eq!(made["cookie"].get("ttl").is_some(), has_ttl, "{field} {made}");
+                assert_eq!(translated["cookie"].get("ttl").is_some(), has_ttl, "{field} {translated}");
             }
         }
     }

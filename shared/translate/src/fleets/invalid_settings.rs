@@ -7,7 +7,7 @@ use gateway_api::envoy_proxy::access_log::ProxyAccessLogSink;
 use gateway_api::envoy_proxy::{EnvoyProxySpec, ProxyTelemetry};
 
 use super::envoy_proxy;
-use super::member::FleetGateway;
+use super::fleet_gateway::FleetGateway;
 use crate::engine::view::TrackedResources;
 use crate::telemetry;
 
