@@ -1,4 +1,4 @@
-//! Faults of an EnvoyProxy that only rendering reveals: in bootstrap overrides and object patches.
+//! Errors of an EnvoyProxy that only rendering reveals: in bootstrap overrides and object patches.
 
 use gateway_api::config::Config;
 use gateway_api::diagnostic::Diagnostic;

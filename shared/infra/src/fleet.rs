@@ -11,7 +11,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta};
 
 use crate::settings::InfraSettings;
 
-/// The reason of every fault found here.
+/// The reason of every error found here.
 pub(super) const INVALID: &str = "Invalid";
 
 /// The label that names the Gateway of a generated object, as the Gateway API requires (GEP-1762).

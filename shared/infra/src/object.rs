@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-/// The kinds of objects a fleet is made of, in the order they are applied (design §6 rule 24).
+/// The kinds of objects a fleet is made of. They are applied in this order, so that what a pod needs exists before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum InfraKind {
     /// The identity of its pods.

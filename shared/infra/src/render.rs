@@ -21,7 +21,7 @@ use crate::settings::InfraSettings;
 /// The objects of one fleet, in the order they are applied.
 ///
 /// # Errors
-/// With every reason why the fleet can't be rendered; what runs is then left as it is (design §6 rule 25).
+/// Every reason why the fleet can't be rendered. The caller then leaves the running objects unchanged.
 pub fn render(infra: &Infra, settings: &InfraSettings) -> Result<Vec<InfraObject>, Vec<Diagnostic>> {
     let Infra { proxy } = infra;
     let Some(proxy) = proxy else {
@@ -113,7 +113,7 @@ mod tests {
         }
     }
 
-    /// The fleet of the Gateway `default/eg`, whose Kubernetes provider says `kubernetes`.
+    /// The objects of the Gateway `default/eg` with the Kubernetes provider settings `kubernetes`.
     fn rendered(kubernetes: Value, file: Value) -> Result<Vec<InfraObject>, Vec<String>> {
         let infra: Infra = serde_json::from_value(json!({ "proxy": {
             "name": "default/eg",

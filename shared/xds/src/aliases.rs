@@ -35,6 +35,20 @@ pub mod message {
     }
 }
 
+pub mod request_log {
+    pub use crate::request_log::*;
+
+    #[deprecated]
+    #[doc(hidden)]
+    pub use self::LogClass as Class;
+    #[deprecated]
+    #[doc(hidden)]
+    pub use self::LogStream as Log;
+    #[deprecated]
+    #[doc(hidden)]
+    pub type Line<'l> = RequestLogLine<'l>;
+}
+
 pub mod table {
     pub use crate::table::*;
 

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::{merge, to_yaml};
 
-/// The reason of every fault found here.
+/// The reason of every error found here.
 const INVALID: &str = "Invalid";
 
 /// The bootstrap text after applying the overrides `overrides` to `document`.

@@ -7,6 +7,7 @@ use k8s_openapi::api::core::v1::{Service, ServicePort, ServiceSpec};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use crate::fleet::{FleetSpec, non_empty_map};
+use crate::pod::non_empty_vec;
 
 /// The Service of the fleet.
 pub(crate) fn service(fleet: &FleetSpec<'_>, configured: &KubernetesServiceSpec) -> Service {
@@ -33,7 +34,7 @@ pub(crate) fn service(fleet: &FleetSpec<'_>, configured: &KubernetesServiceSpec)
     let mut spec = ServiceSpec {
         type_: Some(r#type.to_string()),
         session_affinity: Some("None".to_owned()),
-        ports: non_empty_list(fleet.proxy.listeners.iter().flat_map(ports).collect()),
+        ports: non_empty_vec(&fleet.proxy.listeners.iter().flat_map(ports).collect::<Vec<_>>()),
         selector: Some(pod_labels),
         ..ServiceSpec::default()
     };
@@ -41,7 +42,7 @@ pub(crate) fn service(fleet: &FleetSpec<'_>, configured: &KubernetesServiceSpec)
         ServiceType::LoadBalancer => {
             spec.load_balancer_class.clone_from(load_balancer_class);
             spec.allocate_load_balancer_node_ports = *allocate_load_balancer_node_ports;
-            spec.load_balancer_source_ranges = non_empty_list(load_balancer_source_ranges.clone());
+            spec.load_balancer_source_ranges = non_empty_vec(load_balancer_source_ranges);
             spec.load_balancer_ip.clone_from(load_balancer_ip);
             spec.external_traffic_policy = Some(policy.to_string());
         }
@@ -54,7 +55,7 @@ pub(crate) fn service(fleet: &FleetSpec<'_>, configured: &KubernetesServiceSpec)
         spec.cluster_ip = addresses.first().cloned();
         spec.cluster_ips = addresses.first().map(|address| vec![address.clone()]);
     } else {
-        spec.external_ips = non_empty_list(addresses.clone());
+        spec.external_ips = non_empty_vec(addresses);
     }
     // IPv4 only is the cluster's default.
     match fleet.spec.ip_family {
@@ -97,8 +98,4 @@ fn ports(listener: &ProxyListener) -> Vec<ServicePort> {
         [Some(first), quic.then(|| service(format!("{name}-h3"), "UDP"))]
     };
     ports.iter().flat_map(of).flatten().collect()
-}
-
-fn non_empty_list<T>(list: Vec<T>) -> Option<Vec<T>> {
-    (!list.is_empty()).then_some(list)
 }

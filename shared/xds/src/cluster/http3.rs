@@ -4,11 +4,11 @@ use gateway_api::backend::http3::BackendHttp3Mode;
 use prost::Message as _;
 
 use super::source::ClusterSource;
-use crate::message::encode::pack;
 use crate::message::pb::core::TransportSocket;
 use crate::message::pb::core::transport_socket::ConfigType;
 use crate::message::pb::extensions::transport_sockets::quic::v3::QuicUpstreamTransport;
 use crate::message::pb::tls::UpstreamTlsContext;
+use crate::message::values::packed_socket;
 
 /// The cluster's HTTP/3 mode; `None` unless all its backends can use HTTP/3.
 pub(super) fn mode(source: &ClusterSource<'_>) -> Option<BackendHttp3Mode> {
@@ -23,8 +23,5 @@ pub(super) fn quic_socket(tls: &TransportSocket) -> TransportSocket {
     if let Some(common) = context.as_mut().and_then(|context| context.common_tls_context.as_mut()) {
         common.alpn_protocols.clear();
     }
-    TransportSocket {
-        name: "envoy.transport_sockets.quic".to_owned(),
-        config_type: Some(ConfigType::TypedConfig(pack(&QuicUpstreamTransport { upstream_tls_context: context }))),
-    }
+    packed_socket("envoy.transport_sockets.quic", &QuicUpstreamTransport { upstream_tls_context: context })
 }

@@ -7,19 +7,18 @@ use gateway_ir::listener::client_settings::ProxyProtocolSettings;
 use gateway_ir::traffic::connection::ProxyProtocol;
 
 use crate::message::encode::pack;
-use crate::message::pb::core::{ProxyProtocolConfig, TransportSocket, proxy_protocol_config, transport_socket};
+use crate::message::pb::core::{ProxyProtocolConfig, TransportSocket, proxy_protocol_config};
 use crate::message::pb::extensions::filters::listener::proxy_protocol::v3::ProxyProtocol as ProxyProtocolFilter;
 use crate::message::pb::extensions::transport_sockets::proxy_protocol::v3::ProxyProtocolUpstreamTransport;
 use crate::message::pb::extensions::transport_sockets::raw_buffer::v3::RawBuffer;
 use crate::message::pb::listener::{Listener, ListenerFilter, listener_filter};
+use crate::message::values::packed_socket;
 use crate::tls::upstream::placeholder_socket;
 
 const LISTENER_FILTER: &str = "envoy.filters.listener.proxy_protocol";
 
-static RAW: LazyLock<TransportSocket> = LazyLock::new(|| TransportSocket {
-    name: "envoy.transport_sockets.raw_buffer".to_owned(),
-    config_type: Some(transport_socket::ConfigType::TypedConfig(pack(&RawBuffer {}))),
-});
+static RAW: LazyLock<TransportSocket> =
+    LazyLock::new(|| packed_socket("envoy.transport_sockets.raw_buffer", &RawBuffer {}));
 
 /// Makes `listener` expect the PROXY header, before any other filter looks at the connection.
 pub(crate) fn expect_proxy_protocol(listener: &mut Listener, settings: Option<&ProxyProtocolSettings>) {
@@ -53,12 +52,12 @@ pub(super) fn with_proxy_header(
         .into(),
         ..ProxyProtocolConfig::default()
     });
-    TransportSocket {
-        name: "envoy.transport_sockets.upstream_proxy_protocol".to_owned(),
-        config_type: Some(transport_socket::ConfigType::TypedConfig(pack(&ProxyProtocolUpstreamTransport {
+    packed_socket(
+        "envoy.transport_sockets.upstream_proxy_protocol",
+        &ProxyProtocolUpstreamTransport {
             config,
             transport_socket: Some(inner),
             ..ProxyProtocolUpstreamTransport::default()
-        }))),
-    }
+        },
+    )
 }

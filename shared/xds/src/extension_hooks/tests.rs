@@ -1,4 +1,4 @@
-//! What is asked about a fleet, and what becomes of answers.
+//! Tests of the hook requests for a fleet, and of how responses are applied.
 
 use std::sync::Arc;
 
@@ -42,7 +42,7 @@ fn server(name: &str, kind: &str, hooks: &[&str], fail_open: bool) -> serde_json
         "hooks": {"xdsTranslator": {"post": hooks}}})
 }
 
-/// Has everything answered that is asked. Returns what came of it, and what was asked in each round.
+/// Responds to every hook request. Returns the result, and the requests of each round.
 fn run_hooks_to_completion(
     options: &XdsBuildOptions,
     answer: impl Fn(&HookRequest) -> HookResponse,
@@ -61,7 +61,7 @@ fn run_hooks_to_completion(
     }
 }
 
-/// A route with one more header, which names whoever adds it and the kinds of the objects it got.
+/// Adds a header to the route, with the server's name and the kinds of the objects that it received.
 fn add_marker_header(request: &HookRequest) -> HookResponse {
     let api::PostRouteModifyRequest { route, post_route_context } =
         api::PostRouteModifyRequest::decode(request.request.clone()).unwrap();

@@ -9,17 +9,14 @@ use gateway_ir::route::url_rewrite::HttpHostModifier;
 use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::encode::pack;
-use crate::message::pb::cncf::core::v3::TypedExtensionConfig;
 use crate::message::pb::cncf::r#type::matcher::v3::matcher::matcher_list;
-use crate::message::pb::cncf::r#type::matcher::v3::{
-    Matcher, RegexMatcher, StringMatcher, matcher, regex_matcher, string_matcher,
-};
+use crate::message::pb::cncf::r#type::matcher::v3::{Matcher, matcher};
 use crate::message::pb::extensions::filters::http::rbac::v3::{Rbac, RbacPerRoute};
 use crate::message::pb::hcm::HttpFilter;
-use crate::message::pb::matcher::HttpRequestHeaderMatchInput;
 use crate::message::pb::rbac::{Action, rbac};
 use crate::message::pb::route::Route;
 use crate::message::pb::wkt::Any;
+use crate::message::predicate::{any, extension, header_matches_regex};
 use crate::problem::BuildError;
 
 const NAME: &str = "envoy.filters.http.rbac.dfp_loopback_deny";
@@ -64,24 +61,16 @@ fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
 }
 
 fn deny_loopback(header: &str) -> RbacPerRoute {
-    let input = pack(&HttpRequestHeaderMatchInput { header_name: header.to_owned() });
-    let predicates = LOOPBACK.iter().map(|pattern| header_matches(&input, pattern)).collect();
+    let predicates = LOOPBACK.iter().map(|pattern| header_matches_regex(header, (*pattern).to_owned())).collect();
     let action = |name: &str, action: &Action| matcher::OnMatch {
-        on_match: Some(matcher::on_match::OnMatch::Action(TypedExtensionConfig {
-            name: name.to_owned(),
-            typed_config: Some(pack(action)),
-        })),
+        on_match: Some(matcher::on_match::OnMatch::Action(extension(name, pack(action)))),
         ..matcher::OnMatch::default()
     };
     let deny = Action { name: "DENY".to_owned(), action: rbac::Action::Deny.into() };
     let allow = Action { name: "ALLOW".to_owned(), action: rbac::Action::Allow.into() };
     let list = matcher::MatcherList {
         matchers: vec![matcher_list::FieldMatcher {
-            predicate: Some(matcher_list::Predicate {
-                match_type: Some(matcher_list::predicate::MatchType::OrMatcher(
-                    matcher_list::predicate::PredicateList { predicate: predicates },
-                )),
-            }),
+            predicate: any(predicates),
             on_match: Some(action("deny-loopback-host", &deny)),
         }],
     };
@@ -93,22 +82,5 @@ fn deny_loopback(header: &str) -> RbacPerRoute {
             }),
             ..Rbac::default()
         }),
-    }
-}
-
-fn header_matches(input: &Any, pattern: &str) -> matcher_list::Predicate {
-    use matcher_list::predicate::{MatchType, SinglePredicate, single_predicate};
-    let value = StringMatcher {
-        match_pattern: Some(string_matcher::MatchPattern::SafeRegex(RegexMatcher {
-            regex: pattern.to_owned(),
-            engine_type: Some(regex_matcher::EngineType::GoogleRe2(regex_matcher::GoogleRe2 {})),
-        })),
-        ..StringMatcher::default()
-    };
-    matcher_list::Predicate {
-        match_type: Some(MatchType::SinglePredicate(SinglePredicate {
-            input: Some(TypedExtensionConfig { name: "http_header".to_owned(), typed_config: Some(input.clone()) }),
-            matcher: Some(single_predicate::Matcher::ValueMatch(value)),
-        })),
     }
 }

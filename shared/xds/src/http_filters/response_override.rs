@@ -20,7 +20,7 @@ use crate::message::pb::cel::{Constant, Expr, ParsedExpr};
 use crate::message::pb::cncf::r#type::matcher::v3::matcher::OnMatch;
 use crate::message::pb::cncf::r#type::matcher::v3::matcher::matcher_list::{FieldMatcher, Predicate, predicate};
 use crate::message::pb::cncf::r#type::matcher::v3::string_matcher::MatchPattern;
-use crate::message::pb::cncf::r#type::matcher::v3::{Matcher, RegexMatcher, StringMatcher, matcher, regex_matcher};
+use crate::message::pb::cncf::r#type::matcher::v3::{Matcher, StringMatcher, matcher};
 use crate::message::pb::cncf::r#type::v3::CelExpression;
 use crate::message::pb::core::header_value_option::HeaderAppendAction;
 use crate::message::pb::core::substitution_format_string::Format;
@@ -36,7 +36,7 @@ use crate::message::pb::matcher::{
 };
 use crate::message::pb::route::{RedirectAction, Route, redirect_action};
 use crate::message::pb::wkt::Any;
-use crate::message::predicate::{all, any, extension, single};
+use crate::message::predicate::{all, any, extension, regex_pattern, single};
 use crate::message::values::uint32;
 use crate::problem::BuildError;
 use crate::route::headers::added_headers;
@@ -174,14 +174,7 @@ fn request_header(source: &StringMatch) -> Result<Predicate, BuildError> {
 
 fn pattern(source: &StringMatch) -> Result<MatchPattern, BuildError> {
     let StringMatch { name, exact, prefix, suffix, safe_regex, distinct: _, invert: _ } = source;
-    let regex = || {
-        safe_regex.as_ref().map(|pattern| {
-            MatchPattern::SafeRegex(RegexMatcher {
-                regex: pattern.as_str().to_owned(),
-                engine_type: Some(regex_matcher::EngineType::GoogleRe2(regex_matcher::GoogleRe2 {})),
-            })
-        })
-    };
+    let regex = || safe_regex.as_ref().map(|pattern| regex_pattern(pattern.as_str().to_owned()));
     exact
         .clone()
         .map(MatchPattern::Exact)

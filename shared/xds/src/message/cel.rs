@@ -244,7 +244,7 @@ fn constant(value: &LiteralValue) -> ConstantKind {
 mod tests {
     use super::*;
 
-    /// The text at the place of each part, in the order of the parts' numbers.
+    /// The text at the position of each node, in the order of the node IDs.
     fn text_at_positions(expression: &str) -> Vec<String> {
         let Ok(ParsedExpr { source_info: Some(info), .. }) = parsed(expression) else { return Vec::new() };
         let mut places: Vec<_> = info.positions.into_iter().collect();

@@ -17,19 +17,17 @@ use super::descriptors::map_shapes::SHAPES;
 
 /// `message` in protobuf's wire format, with the entries of every map in order.
 pub fn encode<M: Message + Name>(message: &M) -> Vec<u8> {
-    let mut bytes = message.encode_to_vec();
-    let name = M::full_name();
-    if let Ok(index) = SHAPES.binary_search_by(|(shape, _)| (*shape).cmp(name.as_str())) {
-        sort_maps(&mut bytes, index);
-    }
-    bytes
+    with_sorted_maps(message.encode_to_vec(), &M::full_name())
 }
 
 /// Like `encode`, for a message whose type is only known at run time.
 pub fn encode_dynamic(message: &DynamicMessage) -> Vec<u8> {
-    let mut bytes = message.encode_to_vec();
-    let descriptor = message.descriptor();
-    if let Ok(index) = SHAPES.binary_search_by(|(shape, _)| (*shape).cmp(descriptor.full_name())) {
+    with_sorted_maps(message.encode_to_vec(), message.descriptor().full_name())
+}
+
+/// Sorts the maps of an encoded message of the type `name`.
+fn with_sorted_maps(mut bytes: Vec<u8>, name: &str) -> Vec<u8> {
+    if let Ok(index) = SHAPES.binary_search_by(|(shape, _)| (*shape).cmp(name)) {
         sort_maps(&mut bytes, index);
     }
     bytes

@@ -3,12 +3,12 @@
 use super::cel::{HttpAttributesCelMatchInput, cel_matcher};
 use super::encode::pack;
 use super::pb::cncf::core::v3::TypedExtensionConfig;
-use super::pb::cncf::r#type::matcher::v3::StringMatcher;
 use super::pb::cncf::r#type::matcher::v3::matcher::matcher_list::Predicate;
 use super::pb::cncf::r#type::matcher::v3::matcher::matcher_list::predicate::{
     MatchType, PredicateList, SinglePredicate, single_predicate,
 };
 use super::pb::cncf::r#type::matcher::v3::string_matcher::MatchPattern;
+use super::pb::cncf::r#type::matcher::v3::{RegexMatcher, StringMatcher, regex_matcher};
 use super::pb::matcher::HttpRequestHeaderMatchInput;
 use super::pb::wkt::Any;
 
@@ -54,4 +54,15 @@ pub(crate) fn single(input: &str, config: Any, matcher: single_predicate::Matche
 
 pub(crate) fn extension(name: &str, config: Any) -> TypedExtensionConfig {
     TypedExtensionConfig { name: name.to_owned(), typed_config: Some(config) }
+}
+
+/// The pattern that matches the RE2 expression `regex`.
+pub(crate) fn regex_pattern(regex: String) -> MatchPattern {
+    let engine_type = Some(regex_matcher::EngineType::GoogleRe2(regex_matcher::GoogleRe2 {}));
+    MatchPattern::SafeRegex(RegexMatcher { regex, engine_type })
+}
+
+/// Whether a header matches the RE2 expression `regex`.
+pub(crate) fn header_matches_regex(name: &str, regex: String) -> Predicate {
+    header_matches(name, StringMatcher { match_pattern: Some(regex_pattern(regex)), ignore_case: false })
 }

@@ -106,7 +106,7 @@ pub(crate) fn violation(message: &str, encoded: &[u8]) -> Option<String> {
     message_violation(TABLE.fields(*TABLE.indexes.get(message)?)?, encoded)
 }
 
-/// Like `fault`, for a message inside an `Any`.
+/// Like `violation`, for a message inside an `Any`.
 fn any_violation(any: &[u8]) -> Option<String> {
     let part = |wanted| match values(any).find(|(number, _)| *number == wanted) {
         Some((_, WireValue::Bytes(bytes))) => bytes,
@@ -116,7 +116,7 @@ fn any_violation(any: &[u8]) -> Option<String> {
     violation(url.rsplit('/').next()?, part(2))
 }
 
-/// Like `fault`, for a message with these fields. Nearly all messages are valid, so that case has to be fast.
+/// Like `violation`, for a message with these fields. Nearly all messages are valid, so that case has to be fast.
 fn message_violation(fields: &[FieldRules], encoded: &[u8]) -> Option<String> {
     let mut present = 0_u128;
     for (number, value) in values(encoded) {

@@ -42,3 +42,9 @@ pub(crate) fn trusted_regex(pattern: &str) -> matcher::RegexMatcher {
 pub(crate) fn substitution(pattern: matcher::RegexMatcher, substitution: &str) -> matcher::RegexMatchAndSubstitute {
     matcher::RegexMatchAndSubstitute { pattern: Some(pattern), substitution: substitution.to_owned() }
 }
+
+/// Matches the header `names`, ignoring case; `None` if there are none.
+pub(crate) fn header_names(names: &[String]) -> Option<matcher::ListStringMatcher> {
+    let patterns = names.iter().map(|name| matcher::StringMatcher { ignore_case: true, ..exact(name) }).collect();
+    (!names.is_empty()).then_some(matcher::ListStringMatcher { patterns })
+}

@@ -122,6 +122,20 @@ pub(crate) fn ads_with_default_wait() -> ConfigSource {
     }
 }
 
+/// A gRPC service that Envoy calls through `cluster`. An empty `authority` means the cluster's name.
+pub(crate) fn cluster_grpc_service(cluster: &str, authority: &str) -> core::GrpcService {
+    use core::grpc_service::{EnvoyGrpc, TargetSpecifier};
+    let target =
+        EnvoyGrpc { cluster_name: cluster.to_owned(), authority: authority.to_owned(), ..EnvoyGrpc::default() };
+    core::GrpcService { target_specifier: Some(TargetSpecifier::EnvoyGrpc(target)), ..core::GrpcService::default() }
+}
+
+/// A transport socket by name with its packed configuration.
+pub(crate) fn packed_socket<M: Message + Name>(name: &str, config: &M) -> core::TransportSocket {
+    let config_type = Some(core::transport_socket::ConfigType::TypedConfig(pack(config)));
+    core::TransportSocket { name: name.to_owned(), config_type }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

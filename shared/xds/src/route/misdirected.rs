@@ -12,10 +12,9 @@ use gateway_ir::listener::http::HttpListener;
 
 use crate::http_filters::kind;
 use crate::message::encode::pack;
+use crate::message::pb::cncf::r#type::matcher::v3::Matcher;
 use crate::message::pb::cncf::r#type::matcher::v3::matcher::matcher_list::{FieldMatcher, Predicate};
 use crate::message::pb::cncf::r#type::matcher::v3::matcher::{MatcherList, MatcherType, OnMatch, on_match};
-use crate::message::pb::cncf::r#type::matcher::v3::string_matcher::MatchPattern;
-use crate::message::pb::cncf::r#type::matcher::v3::{Matcher, RegexMatcher, StringMatcher, regex_matcher};
 use crate::message::pb::extensions::common::matching::v3::ExtensionWithMatcher;
 use crate::message::pb::extensions::filters::common::matcher::action::v3::SkipFilter;
 use crate::message::pb::extensions::filters::http::fault::v3::fault_abort::ErrorType;
@@ -23,7 +22,7 @@ use crate::message::pb::extensions::filters::http::fault::v3::{FaultAbort, HttpF
 use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::route::route_match::PathSpecifier;
 use crate::message::pb::route::{DirectResponseAction, Route, RouteMatch, VirtualHost, route};
-use crate::message::predicate::{all, any, cel_predicate, extension, header_matches, not};
+use crate::message::predicate::{all, any, cel_predicate, extension, header_matches_regex, not};
 use crate::message::values::{self, hundredths};
 
 /// The name of the route for other listeners' names. It can't collide: names of routes made from objects have slashes.
@@ -104,12 +103,7 @@ pub(crate) fn filter(listener: &HttpListener, port: &[&HttpListener]) -> Option<
 /// Whether the request's host, with any port, is one of these hostnames.
 fn host_is<'a>(names: impl Iterator<Item = &'a String>) -> Option<Predicate> {
     let names: Vec<String> = names.map(|name| name.replace('.', r"\.").replace('*', ".+")).collect();
-    let regex = RegexMatcher {
-        regex: format!(r"(?i)({})(:\d+)?", names.join("|")),
-        engine_type: Some(regex_matcher::EngineType::GoogleRe2(regex_matcher::GoogleRe2 {})),
-    };
-    let matcher = StringMatcher { match_pattern: Some(MatchPattern::SafeRegex(regex)), ignore_case: false };
-    (!names.is_empty()).then(|| header_matches(":authority", matcher))
+    (!names.is_empty()).then(|| header_matches_regex(":authority", format!(r"(?i)({})(:\d+)?", names.join("|"))))
 }
 
 #[cfg(test)]

@@ -250,7 +250,7 @@ mod tests {
             panic!("it is open")
         };
         assert_eq!((response.status, problems.len()), (500, 1));
-        // What names the cluster without being a route finds one without endpoints.
+        // Other references to the cluster resolve to one without endpoints.
         let there: Vec<_> = contributions.iter().map(|(kind, resource)| (*kind, &*resource.name)).collect();
         assert_eq!(there, [(ResourceType::Cluster, "r")]);
     }

@@ -23,7 +23,7 @@ pub(crate) struct ResourceRegistry {
 }
 
 impl ResourceRegistry {
-    /// The table as it stands.
+    /// The current table.
     pub(crate) const fn table(&self) -> &XdsResources {
         &self.table
     }

@@ -75,7 +75,7 @@ impl ResourceCollector {
         std::mem::take(&mut self.errors).into_iter().map(|(_, invalid)| invalid)
     }
 
-    /// Like `take_refused`, as problems attributed to the resources themselves.
+    /// Like `take_errors`, as problems attributed to the resources themselves.
     pub(crate) fn take_problems(&mut self) -> impl Iterator<Item = XdsProblem> + use<> {
         std::mem::take(&mut self.errors).into_iter().map(|(name, invalid)| invalid.into_problem(&name))
     }

@@ -20,7 +20,6 @@ use crate::message::pb::accesslog::{
 use crate::message::pb::core::substitution_format_string::Format;
 use crate::message::pb::core::{
     ApiVersion, DataSource, GrpcService, HeaderValue, SubstitutionFormatString, TypedExtensionConfig, data_source,
-    grpc_service,
 };
 use crate::message::pb::extensions::access_loggers::file::v3::{FileAccessLog, file_access_log};
 use crate::message::pb::extensions::access_loggers::filters::cel::v3::ExpressionFilter;
@@ -30,7 +29,7 @@ use crate::message::pb::extensions::access_loggers::grpc::v3::{
 use crate::message::pb::extensions::access_loggers::open_telemetry::v3::OpenTelemetryAccessLogConfig;
 use crate::message::pb::extensions::formatter::req_without_query::v3::ReqWithoutQuery;
 use crate::message::pb::{otlp, wkt};
-use crate::message::values::{extension, structure, text};
+use crate::message::values::{cluster_grpc_service, extension, structure, text};
 use crate::problem::BuildError;
 
 /// The default fields of JSON logs and OpenTelemetry attributes, sorted by name.
@@ -264,11 +263,6 @@ fn fields_or_default(entries: &[MapEntry]) -> Vec<(&str, &str)> {
 /// A gRPC service reached by a cluster.
 pub(super) fn envoy_grpc(cluster: &str, authority: &str, headers: &[HttpHeader]) -> GrpcService {
     GrpcService {
-        target_specifier: Some(grpc_service::TargetSpecifier::EnvoyGrpc(grpc_service::EnvoyGrpc {
-            cluster_name: cluster.to_owned(),
-            authority: authority.to_owned(),
-            ..grpc_service::EnvoyGrpc::default()
-        })),
         initial_metadata: headers
             .iter()
             .map(|header| HeaderValue {
@@ -277,7 +271,7 @@ pub(super) fn envoy_grpc(cluster: &str, authority: &str, headers: &[HttpHeader])
                 ..HeaderValue::default()
             })
             .collect(),
-        ..GrpcService::default()
+        ..cluster_grpc_service(cluster, authority)
     }
 }
 

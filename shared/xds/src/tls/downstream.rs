@@ -5,8 +5,7 @@ use gateway_ir::tls::TlsConfig;
 
 use super::parameters::parameters;
 use super::sds::secret_reference;
-use crate::message::encode::pack;
-use crate::message::pb::core::{TransportSocket, transport_socket};
+use crate::message::pb::core::TransportSocket;
 use crate::message::pb::extensions::transport_sockets::quic::v3::QuicDownstreamTransport;
 use crate::message::pb::tls::certificate_validation_context::TrustChainVerification;
 use crate::message::pb::tls::common_tls_context::ValidationContextType;
@@ -16,14 +15,11 @@ use crate::message::pb::tls::{
     CertificateValidationContext, CommonTlsContext, DownstreamTlsContext, SubjectAltNameMatcher, common_tls_context,
 };
 use crate::message::string_match::string_matcher;
-use crate::message::values::boolean;
+use crate::message::values::{boolean, packed_socket};
 
 /// The transport socket of a TCP filter chain that offers these protocols by ALPN.
 pub(crate) fn downstream_socket(source: &TlsConfig, alpn: Vec<String>) -> TransportSocket {
-    TransportSocket {
-        name: "envoy.transport_sockets.tls".to_owned(),
-        config_type: Some(transport_socket::ConfigType::TypedConfig(pack(&context(source, alpn)))),
-    }
+    packed_socket("envoy.transport_sockets.tls", &context(source, alpn))
 }
 
 /// The transport socket of a QUIC filter chain.
@@ -32,10 +28,7 @@ pub(crate) fn quic_socket(source: &TlsConfig) -> TransportSocket {
         downstream_tls_context: Some(context(source, vec!["h3".to_owned()])),
         ..QuicDownstreamTransport::default()
     };
-    TransportSocket {
-        name: "envoy.transport_sockets.quic".to_owned(),
-        config_type: Some(transport_socket::ConfigType::TypedConfig(pack(&config))),
-    }
+    packed_socket("envoy.transport_sockets.quic", &config)
 }
 
 /// The ALPN protocols. If the IR sets none, the default is h2 and HTTP/1.1.

@@ -8,11 +8,11 @@ use crate::message::address::pipe;
 use crate::message::pb::cluster::{Cluster, cluster};
 use crate::message::pb::core::api_config_source::ApiType;
 use crate::message::pb::core::config_source::ConfigSourceSpecifier;
-use crate::message::pb::core::{ApiConfigSource, ConfigSource, GrpcService, Http2ProtocolOptions, grpc_service};
+use crate::message::pb::core::{ApiConfigSource, ConfigSource, Http2ProtocolOptions};
 use crate::message::pb::endpoint::lb_endpoint::HostIdentifier;
 use crate::message::pb::endpoint::{ClusterLoadAssignment, Endpoint, LbEndpoint, LocalityLbEndpoints};
 use crate::message::pb::tls::SdsSecretConfig;
-use crate::message::values::{ads, seconds};
+use crate::message::values::{ads, cluster_grpc_service, seconds};
 
 /// How much of the address is kept readable in the cluster's name.
 const READABLE_LENGTH: usize = 48;
@@ -23,13 +23,7 @@ pub(crate) fn secret_reference(name: &str, external: Option<&SdsConfig>) -> SdsS
     let Some(external) = external else {
         return SdsSecretConfig { name: name.to_owned(), sds_config: Some(ads()) };
     };
-    let service = GrpcService {
-        target_specifier: Some(grpc_service::TargetSpecifier::EnvoyGrpc(grpc_service::EnvoyGrpc {
-            cluster_name: cluster_name(&external.url()),
-            ..grpc_service::EnvoyGrpc::default()
-        })),
-        ..GrpcService::default()
-    };
+    let service = cluster_grpc_service(&cluster_name(&external.url()), "");
     SdsSecretConfig {
         name: external.secret_name.clone(),
         sds_config: Some(ConfigSource {

@@ -9,23 +9,22 @@ use super::parameters::parameters;
 use super::sds::secret_reference;
 use super::secrets::system_trust;
 use crate::cluster::destination::EndpointType;
-use crate::message::encode::pack;
-use crate::message::pb::core::{DataSource, TransportSocket, data_source, transport_socket};
+use crate::message::pb::core::{DataSource, TransportSocket, data_source};
 use crate::message::pb::tls::subject_alt_name_matcher::SanType;
 use crate::message::pb::tls::{
     CertificateValidationContext, CommonTlsContext, SubjectAltNameMatcher, TlsParameters, UpstreamTlsContext,
     common_tls_context, tls_parameters,
 };
 use crate::message::string_match::exact;
+use crate::message::values::packed_socket;
 
 /// Envoy requires a transport socket on a cluster that negotiates the HTTP version; the endpoints' own sockets are the
 /// ones used.
-static PLACEHOLDER: LazyLock<TransportSocket> = LazyLock::new(|| TransportSocket {
-    name: "dummy.transport_socket".to_owned(),
-    config_type: Some(transport_socket::ConfigType::TypedConfig(pack(&UpstreamTlsContext {
-        common_tls_context: Some(CommonTlsContext::default()),
-        ..UpstreamTlsContext::default()
-    }))),
+static PLACEHOLDER: LazyLock<TransportSocket> = LazyLock::new(|| {
+    packed_socket(
+        "dummy.transport_socket",
+        &UpstreamTlsContext { common_tls_context: Some(CommonTlsContext::default()), ..UpstreamTlsContext::default() },
+    )
 });
 
 /// A placeholder for clusters on which Envoy requires a transport socket.
@@ -50,10 +49,7 @@ pub(crate) fn public_socket(server: &str) -> TransportSocket {
         }),
         ..UpstreamTlsContext::default()
     };
-    TransportSocket {
-        name: "envoy.transport_sockets.tls".to_owned(),
-        config_type: Some(transport_socket::ConfigType::TypedConfig(pack(&context))),
-    }
+    packed_socket("envoy.transport_sockets.tls", &context)
 }
 
 /// The transport socket for the control plane, whose CA certificate is a file in each proxy.
@@ -74,10 +70,7 @@ pub(crate) fn control_plane_socket(certificate: &TlsCertificate) -> TransportSoc
         }),
         ..UpstreamTlsContext::default()
     };
-    TransportSocket {
-        name: "envoy.transport_sockets.tls".to_owned(),
-        config_type: Some(transport_socket::ConfigType::TypedConfig(pack(&context))),
-    }
+    packed_socket("envoy.transport_sockets.tls", &context)
 }
 
 /// Allows TLS 1.3; Envoy's default maximum is 1.2.
@@ -137,10 +130,7 @@ pub(crate) fn upstream_socket(
         }),
         ..UpstreamTlsContext::default()
     };
-    TransportSocket {
-        name: "envoy.transport_sockets.tls".to_owned(),
-        config_type: Some(transport_socket::ConfigType::TypedConfig(pack(&context))),
-    }
+    packed_socket("envoy.transport_sockets.tls", &context)
 }
 
 fn validation(
@@ -170,6 +160,7 @@ fn name_matcher(kind: SanType, value: &str) -> SubjectAltNameMatcher {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::message::pb::core::transport_socket;
 
     #[test]
     fn public_server_certificate_must_match_its_hostname_or_ip() {

@@ -8,14 +8,14 @@ use gateway_ir::route::http::HttpRoute;
 use crate::cluster::external_service::ExternalService;
 use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
-use crate::message::pb::core::{GrpcService, grpc_service};
+use crate::message::pb::core::GrpcService;
 use crate::message::pb::extensions::filters::http::ext_proc::v3::metadata_options::MetadataNamespaces;
 use crate::message::pb::extensions::filters::http::ext_proc::v3::processing_mode::{BodySendMode, HeaderSendMode};
 use crate::message::pb::extensions::filters::http::ext_proc::v3::{ExternalProcessor, MetadataOptions, ProcessingMode};
 use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::route::Route;
 use crate::message::pb::types::HttpStatus;
-use crate::message::values::{duration, seconds};
+use crate::message::values::{cluster_grpc_service, duration, seconds};
 use crate::problem::BuildError;
 
 /// The timeout of the whole gRPC stream for one request.
@@ -84,11 +84,7 @@ fn filter(source: &ExtProc) -> Result<HttpFilter, BuildError> {
         status_on_error,
     } = source;
     let called = service(source);
-    let server = grpc_service::EnvoyGrpc {
-        cluster_name: called.cluster_name()?,
-        authority: authority.clone(),
-        ..grpc_service::EnvoyGrpc::default()
-    };
+    let server = cluster_grpc_service(&called.cluster_name()?, authority);
     let namespaces = |names: &[String]| {
         (!names.is_empty()).then(|| MetadataNamespaces { untyped: names.to_vec(), typed: Vec::new() })
     };
@@ -101,10 +97,9 @@ fn filter(source: &ExtProc) -> Result<HttpFilter, BuildError> {
     let (response_body, response_trailers) = body_send_modes(*response_body_processing_mode);
     let config = ExternalProcessor {
         grpc_service: Some(GrpcService {
-            target_specifier: Some(grpc_service::TargetSpecifier::EnvoyGrpc(server)),
             timeout: Some(seconds(TIMEOUT_SECONDS)),
             retry_policy: called.retry_policy()?,
-            ..GrpcService::default()
+            ..server
         }),
         processing_mode: Some(ProcessingMode {
             request_header_mode: header_send_mode(*request_header_processing).into(),

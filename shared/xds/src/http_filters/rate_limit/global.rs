@@ -11,7 +11,7 @@ use super::{AddressKeys, Condition, alternatives, generic, header_option};
 use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::encode::pack;
-use crate::message::pb::core::{ApiVersion, GrpcService, grpc_service};
+use crate::message::pb::core::ApiVersion;
 use crate::message::pb::extensions::filters::http::ratelimit::v3::rate_limit::XRateLimitHeadersRfcVersion;
 use crate::message::pb::extensions::filters::http::ratelimit::v3::{RateLimit as RateLimitFilter, RateLimitPerRoute};
 use crate::message::pb::hcm::HttpFilter;
@@ -20,7 +20,7 @@ use crate::message::pb::ratelimit::RateLimitServiceConfig;
 use crate::message::pb::route::rate_limit::{Action, HitsAddend, Override, r#override};
 use crate::message::pb::route::{RateLimit, Route, route};
 use crate::message::pb::wkt;
-use crate::message::values::duration;
+use crate::message::values::{cluster_grpc_service, duration};
 use crate::problem::BuildError;
 
 const NAME: &str = "envoy.filters.http.ratelimit";
@@ -159,13 +159,7 @@ fn filter(domain: &str, source: &HcmSource<'_>, listener: &HttpListener) -> Http
     let config = RateLimitFilter {
         domain: domain.to_owned(),
         rate_limit_service: Some(RateLimitServiceConfig {
-            grpc_service: Some(GrpcService {
-                target_specifier: Some(grpc_service::TargetSpecifier::EnvoyGrpc(grpc_service::EnvoyGrpc {
-                    cluster_name: CLUSTER.to_owned(),
-                    ..grpc_service::EnvoyGrpc::default()
-                })),
-                ..GrpcService::default()
-            }),
+            grpc_service: Some(cluster_grpc_service(CLUSTER, "")),
             transport_api_version: ApiVersion::V3.into(),
         }),
         timeout: service.timeout.filter(|timeout| !timeout.is_zero()).map(duration),

@@ -15,10 +15,10 @@ use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::http_filters::security::{geo_ip, jwt};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::encode::pack;
-use crate::message::pb::cncf::r#type::matcher::v3::matcher::matcher_list::predicate::{MatchType, single_predicate};
+use crate::message::pb::cncf::r#type::matcher::v3::matcher::matcher_list::predicate::single_predicate;
 use crate::message::pb::cncf::r#type::matcher::v3::matcher::matcher_list::{FieldMatcher, Predicate};
 use crate::message::pb::cncf::r#type::matcher::v3::string_matcher::MatchPattern;
-use crate::message::pb::cncf::r#type::matcher::v3::{Matcher, RegexMatcher, StringMatcher, matcher, regex_matcher};
+use crate::message::pb::cncf::r#type::matcher::v3::{Matcher, StringMatcher, matcher};
 use crate::message::pb::core::CidrRange;
 use crate::message::pb::extensions::filters::http::rbac::v3::{Rbac, RbacPerRoute};
 use crate::message::pb::extensions::matching::common_inputs::network::v3::dynamic_metadata_input::PathSegment;
@@ -30,7 +30,9 @@ use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::matcher::{ListMatcher, ValueMatcher, list_matcher, value_matcher};
 use crate::message::pb::rbac::{Action, rbac};
 use crate::message::pb::route::Route;
-use crate::message::predicate::{all, any, cel_predicate, extension, header_is, header_matches, not, single};
+use crate::message::predicate::{
+    all, any, cel_predicate, extension, header_is, header_matches, not, regex_pattern, single,
+};
 use crate::message::string_match::exact;
 use crate::message::values::uint32;
 use crate::problem::BuildError;
@@ -190,19 +192,13 @@ fn action(name: &str, source: AuthorizationAction) -> matcher::OnMatch {
 /// Matches the `:path` header, which may include a query string.
 fn path_is(source: &PathMatch) -> Result<Predicate, BuildError> {
     let PathMatch { r#type, value, invert } = source;
-    let regex = |regex: String| {
-        MatchPattern::SafeRegex(RegexMatcher {
-            regex,
-            engine_type: Some(regex_matcher::EngineType::GoogleRe2(regex_matcher::GoogleRe2 {})),
-        })
-    };
     let pattern = match r#type {
         None | Some(PathMatchType::PathPrefix) if value == "/" => MatchPattern::Prefix("/".to_owned()),
-        None | Some(PathMatchType::PathPrefix) => regex(of_path(value, true)),
-        Some(PathMatchType::Exact) => regex(of_path(value, false)),
+        None | Some(PathMatchType::PathPrefix) => regex_pattern(of_path(value, true)),
+        Some(PathMatchType::Exact) => regex_pattern(of_path(value, false)),
         Some(PathMatchType::RegularExpression) => {
             let fault = |fault| BuildError::new("security.authorization", format!("path {value:?}: {fault}"));
-            regex(RegularExpression::new(value.as_str()).map_err(fault)?.as_str().to_owned())
+            regex_pattern(RegularExpression::new(value.as_str()).map_err(fault)?.as_str().to_owned())
         }
         Some(PathMatchType::Other(kind)) => {
             return Err(BuildError::new(
@@ -212,11 +208,7 @@ fn path_is(source: &PathMatch) -> Result<Predicate, BuildError> {
         }
     };
     let predicate = header_matches(":path", StringMatcher { match_pattern: Some(pattern), ..StringMatcher::default() });
-    Ok(if invert.unwrap_or_default() {
-        Predicate { match_type: Some(MatchType::NotMatcher(Box::new(predicate))) }
-    } else {
-        predicate
-    })
+    Ok(if invert.unwrap_or_default() { not(predicate) } else { predicate })
 }
 
 /// Matches a client address in one of the ranges; `None` if there are no ranges.

@@ -11,17 +11,16 @@ use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::encode::pack;
 use crate::message::metadata::NAMESPACE;
-use crate::message::pb::core::{ApiVersion, GrpcService, HttpUri, grpc_service};
+use crate::message::pb::core::{ApiVersion, GrpcService, HttpUri};
 use crate::message::pb::extensions::filters::http::ext_authz::v3::ext_authz_per_route::Override;
 use crate::message::pb::extensions::filters::http::ext_authz::v3::{
     AuthorizationResponse, BufferSettings, CheckSettings, ExtAuthz, ExtAuthzPerRoute, HttpService, ext_authz,
 };
 use crate::message::pb::hcm::HttpFilter;
-use crate::message::pb::matcher::{ListStringMatcher, StringMatcher};
 use crate::message::pb::route::Route;
 use crate::message::pb::types::{HttpStatus, StatusCode};
-use crate::message::string_match::exact;
-use crate::message::values::duration;
+use crate::message::string_match::header_names;
+use crate::message::values::{cluster_grpc_service, duration};
 use crate::problem::BuildError;
 
 pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
@@ -101,7 +100,7 @@ fn filter(source: &ExtAuth) -> Result<HttpFilter, BuildError> {
             server_uri: Some(server_uri),
             path_prefix: absolute(&http.path),
             path_override: absolute(&http.path_override),
-            authorization_response: headers(&http.headers_to_backend).map(|allowed| AuthorizationResponse {
+            authorization_response: header_names(&http.headers_to_backend).map(|allowed| AuthorizationResponse {
                 allowed_upstream_headers: Some(allowed),
                 ..AuthorizationResponse::default()
             }),
@@ -110,16 +109,10 @@ fn filter(source: &ExtAuth) -> Result<HttpFilter, BuildError> {
         })
     } else {
         let GrpcExtAuthService { destination: _, authority } = grpc.as_ref().ok_or_else(missing)?;
-        let envoy = grpc_service::EnvoyGrpc {
-            cluster_name: cluster,
-            authority: authority.clone(),
-            ..grpc_service::EnvoyGrpc::default()
-        };
         ext_authz::Services::GrpcService(GrpcService {
-            target_specifier: Some(grpc_service::TargetSpecifier::EnvoyGrpc(envoy)),
             timeout: Some(timeout),
             retry_policy,
-            ..GrpcService::default()
+            ..cluster_grpc_service(&cluster, authority)
         })
     };
     let config = ExtAuthz {
@@ -138,7 +131,7 @@ fn filter(source: &ExtAuth) -> Result<HttpFilter, BuildError> {
                 ..BufferSettings::default()
             }
         }),
-        allowed_headers: headers(headers_to_ext_auth),
+        allowed_headers: header_names(headers_to_ext_auth),
         status_on_error: status_on_error.map(|code| HttpStatus { code }),
         services: Some(services),
         ..ExtAuthz::default()
@@ -157,9 +150,4 @@ fn uri(source: &HttpExtAuthService) -> String {
 fn absolute(path: &str) -> String {
     let slash = if path.is_empty() || path.starts_with('/') { "" } else { "/" };
     format!("{slash}{path}")
-}
-
-fn headers(names: &[String]) -> Option<ListStringMatcher> {
-    let patterns = names.iter().map(|name| StringMatcher { ignore_case: true, ..exact(name) }).collect();
-    (!names.is_empty()).then_some(ListStringMatcher { patterns })
 }

@@ -10,7 +10,7 @@ use gateway_ir::route::http::HttpRoute;
 use crate::cluster::external_service::{ExternalService, TIMEOUT};
 use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
-use crate::message::pb::core::{ApiVersion, GrpcService, HttpUri, grpc_service, http_uri};
+use crate::message::pb::core::{ApiVersion, GrpcService, HttpUri, http_uri};
 use crate::message::pb::extensions::filters::http::ext_authz::v3::{
     AuthorizationResponse, BufferSettings, ExtAuthz, HttpService, ext_authz,
 };
@@ -19,8 +19,8 @@ use crate::message::pb::matcher::string_matcher::MatchPattern;
 use crate::message::pb::matcher::{ListStringMatcher, StringMatcher};
 use crate::message::pb::mutation_rules::HeaderMutationRules;
 use crate::message::pb::route::Route;
-use crate::message::string_match::{exact, trusted_regex};
-use crate::message::values::{boolean, duration};
+use crate::message::string_match::{header_names, trusted_regex};
+use crate::message::values::{boolean, cluster_grpc_service, duration};
 use crate::problem::BuildError;
 
 pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
@@ -65,25 +65,19 @@ fn filter(source: &ExternalAuth) -> HttpFilter {
             }),
             path_prefix: path_prefix.clone(),
             authorization_response: Some(AuthorizationResponse {
-                allowed_upstream_headers: Some(named(response_headers).unwrap_or_else(any)),
+                allowed_upstream_headers: Some(header_names(response_headers).unwrap_or_else(any)),
                 ..AuthorizationResponse::default()
             }),
             ..HttpService::default()
         }),
-        None => ext_authz::Services::GrpcService(GrpcService {
-            target_specifier: Some(grpc_service::TargetSpecifier::EnvoyGrpc(grpc_service::EnvoyGrpc {
-                cluster_name,
-                authority: authority.clone(),
-                ..grpc_service::EnvoyGrpc::default()
-            })),
-            timeout,
-            ..GrpcService::default()
-        }),
+        None => {
+            ext_authz::Services::GrpcService(GrpcService { timeout, ..cluster_grpc_service(&cluster_name, authority) })
+        }
     };
     let copies_all = http.as_ref().is_some_and(|http| http.response_headers.is_empty());
     let config = ExtAuthz {
         transport_api_version: ApiVersion::V3.into(),
-        allowed_headers: named(request_headers),
+        allowed_headers: header_names(request_headers),
         with_request_body: max_body_bytes
             .map(|max_request_bytes| BufferSettings { max_request_bytes, ..BufferSettings::default() }),
         // These rules also keep `host` and Envoy's own headers as they are.
@@ -96,12 +90,6 @@ fn filter(source: &ExternalAuth) -> HttpFilter {
         ..ExtAuthz::default()
     };
     kind::disabled(&filter_name(source), &config)
-}
-
-/// Matches the headers `names`; `None` if there are none.
-fn named(names: &[String]) -> Option<ListStringMatcher> {
-    let patterns = names.iter().map(|name| StringMatcher { ignore_case: true, ..exact(name) }).collect();
-    (!names.is_empty()).then_some(ListStringMatcher { patterns })
 }
 
 /// Matches every header.

@@ -13,7 +13,8 @@ pub const TOKEN_BUCKET_TYPE_URL: &str = "type.googleapis.com/envoy.type.v3.Token
 /// The entries of one class that a proxy may send at once.
 const BURST: u32 = 2_000;
 
-/// The gRPC statuses of [`LogClass::Failure`]. Envoy takes a response without a status for UNKNOWN (2), so that is left out.
+/// The gRPC statuses of [`LogClass::Failure`]. Envoy takes a response without a status for UNKNOWN (2), so that
+/// is left out.
 pub(super) const GRPC_ERRORS: std::ops::RangeInclusive<u8> = 3..=16;
 
 /// The entries that share a bucket. A flood of one class doesn't displace the others.
