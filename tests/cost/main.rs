@@ -64,7 +64,7 @@ fn object(text: &str) -> Value {
     if text.starts_with('{') { serde_json::from_str(text).unwrap() } else { serde_yaml::from_str(text).unwrap() }
 }
 
-/// An object of the namespace in which things change.
+/// Moves an object to the namespace `team`, in which the changes happen.
 fn in_team_namespace(text: &str) -> Value {
     object(
         &text

@@ -1,4 +1,4 @@
-//! Proof that the types have every field of the CRDs they mirror: a manifest with all of them comes back complete.
+//! The types have every field of the CRDs that they mirror: a manifest with all fields survives a round trip.
 //!
 //! The tests that need upstream's CRDs are ignored; `make score` runs them.
 
@@ -78,7 +78,7 @@ const INVALID_CASES: &[&str] = &[
     "httproute-and-backendtrafficpolicy-with-timeout-error",
 ];
 
-/// The longest enumeration of these CRDs is shorter.
+/// The number of samples for each schema. No enum of these CRDs has more values.
 const ROUNDS: usize = 40;
 
 #[test]
@@ -101,6 +101,7 @@ fn every_field_of_the_crds_survives_decoding() {
                 for finding in decoded.errors.iter().chain(&decoded.warnings) {
                     faults.push(format!("{name}: {}: {}", finding.path, finding.message));
                 }
+                assert_eq!(decoded.objects.len(), 1, "{name}: {faults:?}");
                 for object in &decoded.objects {
                     let mut found = object.object.manifest().unwrap();
                     // Whatever version is read, one is written.
@@ -137,7 +138,7 @@ fn every_policy_field_survives_a_round_trip() {
     assert!(faults.is_empty(), "{} faults:\n{}", faults.len(), faults.join("\n"));
 }
 
-/// A value for every field of a schema. Of an enumeration, each round takes another member.
+/// A value for every field of a schema. Each round uses the next value of an enum.
 fn sample(schema: &Value, name: &str, round: usize) -> Value {
     let members = schema["allOf"].as_array().and_then(|all| all.iter().find_map(|part| part["enum"].as_array()));
     if let Some(members) = schema["enum"].as_array().or(members) {
@@ -167,7 +168,7 @@ fn sample(schema: &Value, name: &str, round: usize) -> Value {
         Some("string") if schema["pattern"].as_str().is_some_and(|pattern| pattern.contains("(h|m|s|ms)")) => {
             "3s".into()
         }
-        // The CRDs leave these open, but only these words mean anything.
+        // The CRDs allow any string here, but only these values are valid.
         Some("string") if name == "onInvalidMessage" => ["TerminateConnection", "TerminateStream"][round % 2].into(),
         Some("string") if name == "routingType" => ["Service", "Endpoint"][round % 2].into(),
         Some("string") if name == "mergeType" => ["StrategicMerge", "JSONMerge"][round % 2].into(),
@@ -177,7 +178,7 @@ fn sample(schema: &Value, name: &str, round: usize) -> Value {
     }
 }
 
-/// Notes what of `sample` is missing or different in `found`.
+/// Records the fields of `sample` that are missing or different in `found`.
 fn compare(source: &str, path: &str, sample: &Value, found: &Value, faults: &mut Vec<String>) {
     match (sample, found) {
         (Value::Object(sample), Value::Object(found)) => {
@@ -249,7 +250,7 @@ fn golden_inputs_decode_without_errors() {
 fn golden_policies_survive_a_round_trip() {
     let (corpus, crds) = (reference::folder("translate"), reference::folder("../reference/crds"));
     let policies: Vec<_> = POLICIES.iter().map(|policy| (policy, policy.schema(&crds))).collect();
-    let mut faults = Vec::new();
+    let (mut faults, mut compared) = (Vec::new(), 0);
     for case in std::fs::read_dir(corpus).unwrap() {
         let case = case.unwrap();
         let case_name = case.file_name().to_string_lossy().into_owned();
@@ -262,6 +263,7 @@ fn golden_policies_survive_a_round_trip() {
             let Some((policy, schema)) = policies.iter().find(|(policy, _)| object["kind"] == policy.kind) else {
                 continue;
             };
+            compared += 1;
             normalize_field_case(&mut object, schema);
             let source = format!("{case_name} {}", object["metadata"]["name"]);
             match (policy.round_trip)(object.clone()) {
@@ -270,13 +272,14 @@ fn golden_policies_survive_a_round_trip() {
             }
         }
     }
+    assert!(compared > 100, "only {compared} policies were found");
     // An empty list, null and false mean the same as an absent field.
     let harmless = [" was lost: []", " was lost: null", " was lost: false"];
     faults.retain(|fault| !harmless.iter().any(|text| fault.ends_with(text)));
     assert!(faults.is_empty(), "{} faults:\n{}", faults.len(), faults.join("\n"));
 }
 
-/// Gives fields the capitals they have in the schema: Go reads them whatever their capitals are, and so does decoding.
+/// Gives field names the case that they have in the schema. Go ignores the case, and so does our decoding.
 fn normalize_field_case(value: &mut Value, schema: &Value) {
     match value {
         Value::Object(fields) => {

@@ -1,14 +1,13 @@
 //! `docs/reference/cli.md` is the help of every command, with what an example of it prints;
 //! `BLESS=1 cargo test --workspace --test integration cli_page` writes it.
-#![expect(clippy::unwrap_used, reason = "a test that can't go on has failed")]
 
-use std::ffi::OsString;
 use std::fmt::Write as _;
 use std::path::Path;
 
 use kubectl_gateway::args::command;
 use kubectl_gateway::exit::Exit;
-use kubectl_gateway::render::style::Environment;
+
+use crate::plugin::run_plugin_utf8;
 
 /// How wide help is written.
 const WIDTH: usize = 120;
@@ -16,11 +15,11 @@ const WIDTH: usize = 120;
 /// The most lines that an example shows.
 const LINES: usize = 24;
 
-/// What stands for the archive, which is somewhere else in every run.
+/// The placeholder for the support bundle, whose path differs in every run.
 const BUNDLE: &str = "gateway-bundle.tar.gz";
 
-/// An example for each command that needs neither an agent nor a cluster, with how it ends; the archive is made first, and has
-/// what can be known without an agent. Other tests run the others: `tests/e2e/trace/commands.rs` and `tests/cluster`.
+/// An example, with its exit code, for each command that needs neither an agent nor a cluster. The first one writes the
+/// support bundle. `tests/e2e/trace/commands.rs` and `tests/cluster` run the other commands.
 const EXAMPLES: [(&str, Exit); 16] = [
     ("bundle -f examples/quickstart --agent 127.0.0.1:1 -o gateway-bundle.tar.gz", Exit::Success),
     ("explain httproute/returns -f examples/quickstart", Exit::Problem),
@@ -42,14 +41,10 @@ const EXAMPLES: [(&str, Exit); 16] = [
 
 /// What `line` prints when the archive is at `bundle`.
 fn printed(line: &str, wanted: Exit, bundle: &str) -> String {
-    let arguments = format!("kubectl-gateway {line}");
-    let arguments: Vec<OsString> = arguments.split(' ').map(|word| word.replace(BUNDLE, bundle).into()).collect();
-    let (mut out, mut err) = (Vec::new(), Vec::new());
-    let environment =
-        Environment { variables: [("LANG".to_owned(), "C.UTF-8".to_owned())].into(), ..Environment::default() };
-    let exit = kubectl_gateway::run(arguments, &environment, &mut std::io::empty(), &mut out, &mut err);
-    let text = String::from_utf8(out).unwrap().replace(bundle, BUNDLE);
-    assert_eq!(exit, wanted, "{line}\n{text}{}", String::from_utf8_lossy(&err));
+    let arguments: Vec<&str> = line.split(' ').map(|word| if word == BUNDLE { bundle } else { word }).collect();
+    let (exit, out, err) = run_plugin_utf8(&arguments, std::io::empty());
+    let text = out.replace(bundle, BUNDLE);
+    assert_eq!(exit, wanted, "{line}\n{text}{err}");
     let mut shown: String = text.lines().take(LINES).map(|line| format!("{line}\n")).collect();
     if text.lines().count() > LINES {
         shown.push_str("…\n");
@@ -57,7 +52,7 @@ fn printed(line: &str, wanted: Exit, bundle: &str) -> String {
     format!("\n```\n$ kubectl gateway {line}\n{shown}```\n")
 }
 
-/// The help of the commands below `command`, whose words are `path`, each with its examples.
+/// The help of the subcommands of `command`, whose full name is `path`, each with its examples.
 fn help(command: &mut clap::Command, path: &str, examples: &[(&str, String)], page: &mut String) {
     for verb in command.get_subcommands_mut().filter(|verb| !verb.is_hide_set()) {
         let path = format!("{path}{}", verb.get_name());

@@ -19,7 +19,7 @@ use serde_json::{Map, Value, json};
 
 use crate::reference;
 
-/// An API server keeps an object in one record of etcd, with what was applied last beside it.
+/// The API server stores an object, with its last applied configuration, in one etcd record.
 const MAX_CRD_BYTES: usize = 1 << 20;
 
 /// Changes that were reviewed by hand: a part of the changed rule, and why objects of v1.9.0 are unaffected.
@@ -69,7 +69,7 @@ fn crds_accept_every_object_that_envoy_gateway_crds_accept() {
     assert!(differences.is_empty(), "{} differences:\n{}", differences.len(), differences.join("\n"));
 }
 
-/// A definition without its schemas, and those.
+/// A CRD's spec without its schemas, and the schemas.
 fn split(crd: &Value) -> (Value, Vec<Value>) {
     let mut spec = normalized(&crd["spec"]);
     let versions = spec["versions"].as_array_mut().unwrap().iter_mut();
@@ -106,7 +106,7 @@ fn find_stricter_constraints(path: &str, ours: &Value, theirs: &Value, found: &m
                 true
             }
             "x-kubernetes-validations" => {
-                // A rule that is added for something new is taken to hold without it. One that replaces another isn't.
+                // An added rule about a new field or value is assumed to hold for old objects. A replaced rule is not.
                 let (news, only_adds) = (new_names(ours, theirs), is_within(their, our));
                 let is_about_news = |rule: &Value| {
                     let mut words = rule.as_str().unwrap().split(|sign: char| !sign.is_alphanumeric());
@@ -186,7 +186,7 @@ fn schema_comparison_flags_tightened_but_not_relaxed_constraints() {
     }
 }
 
-/// A definition, or a part of one, without words and without what makes no difference: order, repetition, absence.
+/// A CRD, or a part of one, without descriptions and empty lists, and with sorted lists.
 fn normalized(part: &Value) -> Value {
     match part {
         Value::Object(fields) => {
@@ -225,8 +225,8 @@ fn sort(list: Option<&mut Value>) {
     }
 }
 
-/// The reference says some enumerations at the type and again at the field: `allOf: [{enum: …}, {enum: …}]`. What both
-/// allow is allowed.
+/// Upstream declares some enums on the type and again on the field: `allOf: [{enum: …}, {enum: …}]`. This replaces them
+/// with their intersection.
 fn intersect_all_of_enums(fields: &mut Map<String, Value>) {
     let Some(Value::Array(parts)) = fields.get("allOf") else { return };
     let lists: Option<Vec<_>> = parts.iter().map(|part| part["enum"].as_array()).collect();
@@ -246,7 +246,7 @@ fn crd_schemas_are_structural_and_every_cel_rule_has_a_message() {
     }
 }
 
-/// What an API server demands of a structural schema.
+/// Checks the API server's requirements for a structural schema.
 fn check_structural(path: &str, schema: &Value, faults: &mut Vec<String>) {
     let open = schema["x-kubernetes-preserve-unknown-fields"] == true || schema["x-kubernetes-int-or-string"] == true;
     if !schema["type"].is_string() && !open {
@@ -295,7 +295,7 @@ fn packed(text: &str) -> Vec<u8> {
     packed.finish().unwrap()
 }
 
-/// What `shared/resources/src/schema` knows of Gateway API, packed.
+/// The compressed Gateway API schemas of `shared/resources/src/schema`.
 const PACKED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../shared/resources/src/schema/gateway_api/schemas.json.gz");
 
 /// `BLESS=1 GATEWAY_API=experimental-install.yaml cargo test --workspace --test integration -- --ignored of_gateway_api`
@@ -321,11 +321,11 @@ fn embedded_schemas_of_gateway_api_match_its_release() {
     assert!(packed == schemas, "{PACKED} is not current");
 }
 
-/// The schemas of all definitions of Gateway API's own group, by `Kind/version`, without words and statuses.
+/// The schemas of all CRDs in the Gateway API group, by `Kind/version`, without descriptions and status.
 fn schemas(text: &str) -> Map<String, Value> {
     let mut found = BTreeMap::new();
     for document in serde_yaml::Deserializer::from_str(text) {
-        let Ok(definition) = Value::deserialize(document) else { continue };
+        let definition = Value::deserialize(document).unwrap();
         let (spec, kind) = (&definition["spec"], &definition["spec"]["names"]["kind"]);
         if definition["kind"] != "CustomResourceDefinition" || spec["group"] != "gateway.networking.k8s.io" {
             continue;

@@ -1,15 +1,14 @@
-//! Every fault that `explain` has to tell apart: the layer that is the first broken, the code, and a fix that works
-//! when it is followed.
+//! The errors that `explain` distinguishes. Each test checks the first broken layer, the finding code, and that the
+//! suggested fix works.
 
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test may fail")]
 
-use std::ffi::OsString;
-
 use kubectl_gateway::exit::Exit;
-use kubectl_gateway::render::style::Environment;
 use serde_json::Value;
 
-/// Manifests in which everything is well.
+use crate::plugin::run_plugin_utf8;
+
+/// Valid manifests.
 const GOOD: &str = "\
 apiVersion: gateway.networking.k8s.io/v1
 kind: GatewayClass
@@ -63,16 +62,9 @@ kind: Namespace
 metadata: {name: infra, labels: {kubernetes.io/metadata.name: infra}}
 ";
 
-/// What the plugin answers on `manifests`.
+/// Runs the plugin with `manifests` on stdin.
 fn run(words: &[&str], manifests: &str) -> (Exit, String, String) {
-    let mut arguments: Vec<OsString> = vec!["kubectl-gateway".into()];
-    arguments.extend(words.iter().map(OsString::from));
-    arguments.extend(["-f".into(), "-".into()]);
-    let environment =
-        Environment { variables: [("LANG".to_owned(), "C.UTF-8".to_owned())].into(), terminal: false, columns: None };
-    let (mut out, mut err) = (Vec::new(), Vec::new());
-    let exit = kubectl_gateway::run(arguments, &environment, &mut manifests.as_bytes(), &mut out, &mut err);
-    (exit, String::from_utf8(out).unwrap(), String::from_utf8(err).unwrap())
+    run_plugin_utf8(&[words, &["-f", "-"]].concat(), manifests.as_bytes())
 }
 
 /// `GOOD` with `pairs` replaced in turn; each has to be there.
@@ -83,7 +75,7 @@ fn with_replacements(manifests: &str, pairs: &[(&str, &str)]) -> String {
     })
 }
 
-/// One fault: what it is made of, and what has to be said about it.
+/// One configuration error, and the expected report.
 struct BrokenCase {
     /// Replacements that break `GOOD`.
     broken: &'static [(&'static str, &'static str)],
@@ -91,16 +83,16 @@ struct BrokenCase {
     layer: &'static str,
     /// The finding's code.
     code: &'static str,
-    /// What the cause has to say.
+    /// Text that the cause must contain.
     cause: &'static str,
-    /// What the fix has to say.
+    /// Text that the fix must contain.
     fix: &'static str,
-    /// Replacements that follow the fix, where only a person can do it; without any, the first that can be run is.
+    /// Replacements that apply a manual fix. If there are none, the test runs `--fix=apply`.
     fixed: &'static [(&'static str, &'static str)],
 }
 
 impl BrokenCase {
-    /// Holds the answer about `object` to what it has to be, broken and fixed.
+    /// Checks the report on `object`, before and after the fix.
     fn check_on(&self, object: &[&str]) {
         let broken = with_replacements(GOOD, self.broken);
         let mut words = vec!["explain"];
@@ -479,7 +471,7 @@ fn status_lists_one_object_per_line_with_broken_ones_first() {
     assert_eq!((exit, text.as_str()), (Exit::Success, ""));
 }
 
-/// Routes below HTTP: each on a listener of its own of one Gateway, the last one on a Service that isn't there.
+/// A TLS, a TCP and a UDP route, each on its own listener. The Service of the last one doesn't exist.
 const L4_ROUTES: &str = "\
 ---
 apiVersion: gateway.networking.k8s.io/v1
@@ -538,7 +530,7 @@ fn explain_and_status_cover_tls_tcp_and_udp_routes() {
     }
 }
 
-/// Backends that can't share a cluster have one each, and it is those that are looked for.
+/// Backends that can't share a cluster have one each, and `explain` looks for those.
 #[test]
 fn explain_finds_per_backend_clusters_in_the_snapshot() {
     let backend = |name: &str, endpoint: &str| {

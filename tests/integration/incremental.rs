@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::api::raw_object::{PolicyTarget, TargetKind};
 use gateway_shared::config::Config;
-use gateway_shared::ir::served::XdsBuildReport;
+use gateway_shared::ir::build_report::XdsBuildReport;
 use gateway_shared::pipeline::{self, Cache, PipelineOutput};
 use gateway_shared::resources::{Resources, decode};
 use gateway_shared::translate::decision::ParentOutcome;
@@ -26,7 +26,7 @@ struct Change {
     remove: bool,
 }
 
-/// What is said of translations that are sent to nobody.
+/// The delivery state of a translation that no proxy receives.
 static NOTHING_SERVED: XdsBuildReport = XdsBuildReport { patched: Vec::new(), refused: Vec::new() };
 
 fn change() -> impl Strategy<Value = Change> {
@@ -43,7 +43,7 @@ const OBJECTS: u8 = 56;
 static PAIRS: LazyLock<[CertAndKey; 2]> =
     LazyLock::new(|| ["shop.example.com", "a.example.com"].map(|host| TestCa::new().certificate(host)));
 
-/// Settings under which everything in the universe is looked at.
+/// A configuration that enables every kind in the universe.
 fn config() -> Config {
     Config { backend_enabled: true, envoy_patch_policy_enabled: true, ..Config::default() }
 }
@@ -318,7 +318,12 @@ fn object(number: u8, variant: u8) -> AnyObject {
             pick(&["", "", "", r#",{"backendRefs":[{"name":"s0","port":80}]}"#], 5),
         ),
     };
-    let decoded = decode::manifests("universe", &text);
+    decoded(&text)
+}
+
+/// The only object in `text`.
+fn decoded(text: &str) -> AnyObject {
+    let decoded = decode::manifests("universe", text);
     assert!(decoded.errors.is_empty(), "{:?}", decoded.errors);
     decoded.objects.into_iter().next().map(|decoded| decoded.object).expect("one object")
 }
@@ -330,7 +335,7 @@ const UNRELATED: &str = "unrelated";
 fn visible(outcome: &PipelineOutput) -> String {
     let mut text = format!("{:#?}\n", outcome.translation);
     let mut statuses = object_statuses(&outcome.resources, &config(), &outcome.translation, None, &NOTHING_SERVED);
-    // What is said of such a policy itself is no change for others.
+    // The status of the unrelated policy itself is expected to appear.
     statuses.retain(|status| status.metadata.get("name").is_none_or(|name| &**name != UNRELATED));
     text.push_str(&format!("{statuses:#?}\n"));
     for (key, snapshot) in &outcome.snapshots {
@@ -377,7 +382,7 @@ proptest! {
             let changed = new.changed_since(&old);
             for subject in old.subjects().into_iter().chain(new.subjects()) {
                 let same = old.of(&subject) == new.of(&subject);
-                prop_assert!(same || changed.contains(&subject), "nobody would write the status of {}", subject);
+                prop_assert!(same || changed.contains(&subject), "the changed status of {} is not reported", subject);
             }
             before = incremental;
         }
@@ -389,7 +394,7 @@ proptest! {
         order in prop::collection::vec(any::<Index>(), usize::from(OBJECTS)),
     ) {
         let objects: Vec<AnyObject> = (0..OBJECTS).zip(variants).map(|(number, variant)| object(number, variant)).collect();
-        // Two variants of a route differ in namespace and may be two objects; each (kind, key) stands once here.
+        // Two variants of a route differ in namespace and may be two objects; each (kind, key) occurs once here.
         let mut shuffled = objects.clone();
         for (at, index) in order.iter().enumerate() {
             let other = index.index(shuffled.len());
@@ -408,7 +413,7 @@ proptest! {
         for snapshot in outcome.snapshots.values().filter(|snapshot| snapshot.held_back.is_none()) {
             prop_assert_eq!(invariants::violations(&snapshot.table), [] as [&str; 0]);
         }
-        // Whoever shares a cluster wants the same of it.
+        // All routes that share a cluster define it identically.
         let mut shared = BTreeMap::new();
         for parent in outcome.translation.routes.values().flat_map(|route| &route.parents) {
             let ParentOutcome::Ours { ir_key, listeners, .. } = &parent.outcome else { continue };
@@ -419,16 +424,18 @@ proptest! {
         }
     }
 
-    /// A policy on something that isn't there is nobody's business, and neither is what it says.
+    /// The policy's target doesn't exist.
     #[test]
     fn an_unrelated_policy_changes_nothing(
         variants in prop::collection::vec(any::<u8>(), usize::from(OBJECTS)),
-        (number, variant) in (39..OBJECTS, any::<u8>()),
+        (number, variant) in (prop_oneof![39..=45_u8, 50..=55_u8], any::<u8>()),
     ) {
         let resources: Resources = (0..OBJECTS).zip(variants).map(|(number, variant)| object(number, variant)).collect();
         let mut cache = Cache::default();
         let before = pipeline::run(&resources, &config(), &mut cache);
-        let AnyObject::Raw(policy) = object(number, variant) else { return Ok(()) };
+        let AnyObject::Raw(policy) = object(number, variant) else {
+            return Err(TestCaseError::fail(format!("object {number} is not a policy")));
+        };
         let mut policy = (*policy).clone();
         policy.id.key.name = UNRELATED.into();
         policy.metadata.name = UNRELATED.to_owned();
@@ -443,22 +450,22 @@ proptest! {
 #[test]
 fn one_invalid_route_leaves_fifty_valid_routes_serving() {
     let mut objects = initial_objects();
-    // Policies close what they cover, however good it is.
+    // The invalid policies of the universe would close the valid routes.
     objects.retain(|object| !matches!(object, AnyObject::Raw(_)));
     for number in 0..50 {
         let text = format!(
             r#"{{"apiVersion":"gateway.networking.k8s.io/v1","kind":"HTTPRoute","metadata":{{"name":"good{number}","namespace":"infra"}},"spec":{{"parentRefs":[{{"name":"gw1"}}],"hostnames":["good{number}.example.com"],"rules":[{{"backendRefs":[{{"name":"s0","port":80}}]}}]}}}}"#
         );
-        objects.extend(decode::manifests("good", &text).objects.into_iter().map(|decoded| decoded.object));
+        objects.push(decoded(&text));
     }
     let broken = [
         r#"{"apiVersion":"gateway.networking.k8s.io/v1","kind":"HTTPRoute","metadata":{"name":"broken","namespace":"infra"},"spec":{"parentRefs":[{"name":"gw1"}],"rules":[{"matches":[{"path":{"type":"RegularExpression","value":"a("}}],"backendRefs":[{"name":"s0","port":80}]}]}}"#,
         r#"{"apiVersion":"gateway.networking.k8s.io/v1","kind":"HTTPRoute","metadata":{"name":"broken","namespace":"infra"},"spec":{"parentRefs":[{"name":"gw1"}],"hostnames":["not a host name"],"rules":[{"filters":[{"type":"URLRewrite","urlRewrite":{"path":{"type":"ReplacePrefixMatch"}}}]}]}}"#,
-        r#"{"apiVersion":"gateway.networking.k8s.io/v1","kind":"HTTPRoute","metadata":{"name":"broken","namespace":"infra"},"spec":{"parentRefs":[{"name":"gw1"}],"rules":[{"timeouts":{"request":"forever"},"backendRefs":[{"name":"nowhere"}]}]}}"#,
+        r#"{"apiVersion":"gateway.networking.k8s.io/v1","kind":"HTTPRoute","metadata":{"name":"broken","namespace":"infra"},"spec":{"parentRefs":[{"name":"gw1"}],"rules":[{"timeouts":{"request":"1s","backendRequest":"5s"},"backendRefs":[{"name":"nowhere"}]}]}}"#,
     ];
     for text in broken {
         let mut with_broken = objects.clone();
-        with_broken.extend(decode::manifests("broken", text).objects.into_iter().map(|decoded| decoded.object));
+        with_broken.push(decoded(text));
         let resources: Resources = with_broken.into_iter().collect();
         let outcome = fresh(&resources);
         let snapshot = outcome.snapshots.get("infra/gw1").expect("the Gateway has a fleet");

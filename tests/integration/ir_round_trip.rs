@@ -1,6 +1,7 @@
 //! Every XdsIR and InfraIR of the corpus survives decoding and encoding.
+#![expect(clippy::expect_used, clippy::panic, reason = "an unreadable case fails the test")]
 
-use base64::Engine;
+use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use gateway_shared::api::duration::Duration;
 use gateway_shared::ir::infra::Infra;
@@ -9,28 +10,23 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_yaml::Value;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-/// The folder of golden cases.
-fn corpus() -> PathBuf {
-    let corpus = PathBuf::from(std::env::var_os("CORPUS").unwrap_or_default());
-    assert!(corpus.is_dir(), "there are no golden cases; run `make score CORPUS=DIR`");
-    corpus
-}
+use crate::reference;
 
-/// The documents named `file` in the cases of `kind`.
-fn documents(corpus: &Path, kind: &str, file: &str) -> Vec<(String, Value)> {
-    let cases = fs::read_dir(corpus.join(kind)).into_iter().flatten().flatten();
-    let mut documents: Vec<(String, Value)> = cases
-        .filter_map(|case| {
-            let text = fs::read_to_string(case.path().join(file)).ok()?;
-            if file == "in.yaml" && is_refused(&case.path().join("want.yaml")) {
-                return None;
-            }
-            let name = format!("{kind}/{}", case.file_name().to_string_lossy());
-            Some((name, serde_yaml::from_str(&text).ok()?))
-        })
-        .collect();
+/// The documents named `file` in the cases of `kind`, except inputs that their case expects to be rejected.
+fn documents(kind: &str, file: &str) -> Vec<(String, Value)> {
+    let mut documents = Vec::new();
+    for case in fs::read_dir(reference::folder(kind)).expect("the cases can be listed") {
+        let case = case.expect("the cases can be listed");
+        if file == "in.yaml" && is_refused(&case.path().join("want.yaml")) {
+            continue;
+        }
+        let name = format!("{kind}/{}", case.file_name().to_string_lossy());
+        let text = fs::read_to_string(case.path().join(file)).unwrap_or_else(|error| panic!("{name}/{file}: {error}"));
+        let document: Value = serde_yaml::from_str(&text).unwrap_or_else(|error| panic!("{name}/{file}: {error}"));
+        documents.push((name, document));
+    }
     documents.sort_by(|a, b| a.0.cmp(&b.0));
     documents
 }
@@ -72,7 +68,7 @@ fn bytes(items: &[Value]) -> Option<Vec<u8>> {
     items.iter().map(|item| u8::try_from(item.as_u64()?).ok()).collect()
 }
 
-/// Whether `got` says no more than an absent value: zeros, or the kind of an object whose kind is known.
+/// Whether `got` is equivalent to an absent value: a zero, or the implied kind of an object.
 fn is_implied(path: &str, got: &Value) -> bool {
     match got {
         Value::String(text) => text == "0" || path.ends_with(".config.apiversion") || path.ends_with(".config.kind"),
@@ -150,7 +146,7 @@ fn round_trip_error<T: Serialize + DeserializeOwned>(document: &Value) -> Option
     difference("", canonical(document).as_ref(), canonical(&again).as_ref())
 }
 
-/// Documents that hold what Envoy refuses, and what is said of them: such a value can't come into the IR.
+/// Documents with a value that Envoy rejects, each with its error. The IR types don't accept such a value.
 const REFUSED: &[(&str, &str)] = &[("xds/cors", "there is nothing to repeat before a repetition")];
 
 /// Decodes and encodes each document and fails with all that went wrong.
@@ -184,27 +180,23 @@ fn members(documents: Vec<(String, Value)>, field: &str) -> Vec<(String, Value)>
 #[test]
 #[ignore = "needs the golden cases: make score"]
 fn golden_xds_inputs_survive_a_round_trip() {
-    let corpus = corpus();
-    assert_round_trips::<Xds>(&documents(&corpus, "xds", "in.yaml"));
+    assert_round_trips::<Xds>(&documents("xds", "in.yaml"));
 }
 
 #[test]
 #[ignore = "needs the golden cases: make score"]
 fn golden_infra_inputs_survive_a_round_trip() {
-    let corpus = corpus();
-    assert_round_trips::<Infra>(&members(documents(&corpus, "infra", "in.yaml"), "infraIR"));
+    assert_round_trips::<Infra>(&members(documents("infra", "in.yaml"), "infraIR"));
 }
 
 #[test]
 #[ignore = "needs the golden cases: make score"]
 fn golden_xds_ir_outputs_survive_a_round_trip() {
-    let corpus = corpus();
-    assert_round_trips::<Xds>(&members(documents(&corpus, "translate", "want.yaml"), "xdsIR"));
+    assert_round_trips::<Xds>(&members(documents("translate", "want.yaml"), "xdsIR"));
 }
 
 #[test]
 #[ignore = "needs the golden cases: make score"]
 fn golden_infra_ir_outputs_survive_a_round_trip() {
-    let corpus = corpus();
-    assert_round_trips::<Infra>(&members(documents(&corpus, "translate", "want.yaml"), "infraIR"));
+    assert_round_trips::<Infra>(&members(documents("translate", "want.yaml"), "infraIR"));
 }

@@ -13,6 +13,7 @@ mod findings_page;
 mod incremental;
 mod ir_round_trip;
 mod ordinary_files;
+mod plugin;
 mod policy_fields;
 mod reference;
 mod xds_incremental;

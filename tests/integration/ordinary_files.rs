@@ -1,10 +1,9 @@
 //! Manifests as people have them: without EndpointSlices or namespaces, among other kinds, and in every form that kubectl
 //! reads.
 
-use std::ffi::OsString;
-
 use kubectl_gateway::exit::Exit;
-use kubectl_gateway::render::style::Environment;
+
+use crate::plugin::run_plugin_utf8;
 
 const SHOP: &str = "apiVersion: gateway.networking.k8s.io/v1
 kind: GatewayClass
@@ -31,12 +30,8 @@ spec:
 
 /// The exit code, and stdout followed by stderr with single spaces between the words.
 fn run(words: &[&str], stdin: impl AsRef<[u8]>) -> (Exit, String) {
-    let arguments = ["kubectl-gateway"].iter().chain(words).map(OsString::from).collect();
-    let environment =
-        Environment { variables: [("LANG".to_owned(), "C.UTF-8".to_owned())].into(), terminal: false, columns: None };
-    let (mut out, mut err) = (Vec::new(), Vec::new());
-    let exit = kubectl_gateway::run(arguments, &environment, &mut stdin.as_ref(), &mut out, &mut err);
-    (exit, String::from_utf8_lossy(&[out, err].concat()).split_whitespace().collect::<Vec<_>>().join(" "))
+    let (exit, out, err) = run_plugin_utf8(words, stdin.as_ref());
+    (exit, (out + &err).split_whitespace().collect::<Vec<_>>().join(" "))
 }
 
 #[track_caller]

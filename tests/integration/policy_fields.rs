@@ -1,5 +1,5 @@
-//! Every field of a policy that somebody sets is in the IR or named in the policy's status: whichever is taken out of a full policy,
-//! something changes. The full policies have every field there is.
+//! Every policy field affects the IR or the policy's status: removing any field from a full policy changes one of them.
+//! Together, the full policies have every field.
 #![expect(clippy::expect_used, clippy::indexing_slicing, reason = "a test that can't go on has failed")]
 
 use std::collections::BTreeSet;
@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use gateway_shared::config::Config;
 use gateway_shared::crds;
-use gateway_shared::ir::served::XdsBuildReport;
+use gateway_shared::ir::build_report::XdsBuildReport;
 use gateway_shared::pipeline::{self, Cache};
 use gateway_shared::resources::externals::Externals;
 use gateway_shared::resources::{Resources, decode};
@@ -22,7 +22,7 @@ struct FullPolicies {
     /// What they are attached to.
     target: &'static str,
     specs: &'static str,
-    /// Fields that change nothing, as `explain` says.
+    /// Fields without effect, which `explain` reports.
     without_effect: &'static [&'static str],
     /// Fields that can't be tried like this, with the reason.
     untestable: &'static [(&'static str, &'static str)],
@@ -66,14 +66,14 @@ const KINDS: [FullPolicies; 4] = [
         untestable: &[
             ("mergeType", "only with a policy above it"),
             ("extProc[].backendRef.", "it is refused, whatever it says"),
-            ("wasm[].code.http.sha256", "who fetches the module holds it against that"),
+            ("wasm[].code.http.sha256", "it is checked when the module is fetched"),
             ("wasm[].code.image.sha256", "the same"),
             ("wasm[].code.pullPolicy", "it says when to fetch it"),
         ],
     },
 ];
 
-/// What policies of routes are put on and refer to, beside what those of Gateways do.
+/// The targets and references of route policies, in addition to those of Gateway policies.
 const ROUTE_OBJECTS: &str = r#"
 apiVersion: gateway.networking.k8s.io/v1
 kind: HTTPRoute
@@ -165,7 +165,7 @@ wasm:
   oci://example.com/guard:v1: *module
 ";
 
-/// What a policy of `kind` with this spec is put on, and everything it refers to.
+/// The targets of the policies, and everything they refer to.
 struct Fixture {
     objects: String,
 }
@@ -234,7 +234,7 @@ spec:
     }
 }
 
-/// The fields at the ends of `value`, each as a JSON pointer and as people write it.
+/// The leaf fields of `value`, each as a JSON pointer and as a field path.
 fn leaf_fields(value: &Value, pointer: &str, path: &str, found: &mut Vec<(String, String)>) {
     match value {
         Value::Object(fields) if !fields.is_empty() => {
@@ -252,7 +252,7 @@ fn leaf_fields(value: &Value, pointer: &str, path: &str, found: &mut Vec<(String
     }
 }
 
-/// The same of a schema.
+/// The leaf fields of a schema.
 fn schema_fields(schema: &Value, path: &str, found: &mut BTreeSet<String>) {
     if let Some(items) = schema.get("items") {
         return schema_fields(items, &format!("{path}[]"), found);
@@ -278,8 +278,8 @@ fn without(spec: &Value, pointer: &str) -> Value {
     spec
 }
 
-/// Whether the fields beside one say the same: the group and kind of a reference are written out, and are what they are by default,
-/// a type is that of the field that is set, and settings without fields have nothing to say.
+/// Whether removing a field is expected to change nothing: the default group or kind of a reference, a `type` that its
+/// sibling field implies, or an empty object.
 fn is_redundant(spec: &Value, pointer: &str) -> bool {
     let is_empty = spec.pointer(pointer).and_then(Value::as_object).is_some_and(serde_json::Map::is_empty);
     is_empty || ["/group", "/kind", "/type"].iter().any(|name| pointer.ends_with(name))
@@ -288,7 +288,7 @@ fn is_redundant(spec: &Value, pointer: &str) -> bool {
 /// The settings of a service are those of a BackendTrafficPolicy, whose fields are tried one by one.
 const SETTINGS: &str = ".backendSettings";
 
-/// What a full policy has wrong.
+/// The fields of a kind that have no effect, or that no full policy sets.
 fn field_errors(fixture: &Fixture, full: &FullPolicies) -> Vec<String> {
     let FullPolicies { kind, target: _, specs, without_effect, untestable } = full;
     let (mut covered, mut idle, mut wrong) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
@@ -315,7 +315,7 @@ fn field_errors(fixture: &Fixture, full: &FullPolicies) -> Vec<String> {
         }
     }
     let expected: BTreeSet<String> = without_effect.iter().map(|path| (*path).to_owned()).collect();
-    wrong.extend(idle.difference(&expected).map(|path| format!("{kind}: {path} changes nothing, and nobody is told")));
+    wrong.extend(idle.difference(&expected).map(|path| format!("{kind}: {path} has no effect and is not reported")));
     wrong.extend(expected.difference(&idle).map(|path| format!("{kind}: {path} has an effect now")));
 
     let definitions = crds::all();
@@ -328,7 +328,7 @@ fn field_errors(fixture: &Fixture, full: &FullPolicies) -> Vec<String> {
         .map(|path| path.find(SETTINGS).map_or(path.as_str(), |at| path.split_at(at + SETTINGS.len()).0))
         .filter(|path| !path.starts_with("target") && !untestable.iter().any(|(other, _)| path.starts_with(other)))
         .collect();
-    // A field may hold whatever its author likes.
+    // A field may hold arbitrary subfields.
     let is_covered = |path: &&&str| {
         let inside = format!("{path}.");
         covered.iter().any(|covered| covered == **path || covered.starts_with(&inside))

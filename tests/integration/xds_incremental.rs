@@ -149,7 +149,7 @@ fn route(source: &Route) -> Arc<HttpRoute> {
                 ..CustomResponse::default()
             }));
         }
-        // Broken: nowhere to go.
+        // Invalid: no destination.
         4 => made.destination = None,
         5 => {
             made.destination = Some(Arc::new(RouteDestination {
@@ -306,7 +306,7 @@ fn apply(ir: &mut Xds, step: &Step) {
     }
 }
 
-/// What becomes of `ir` where nobody is asked about it.
+/// Translates `ir` without extension server responses.
 fn translate(ir: &Xds, options: &XdsBuildOptions, cache: &mut XdsBuildCache) -> Result<TranslatedXds, Vec<Diagnostic>> {
     let draft = xds::translate(&Arc::new(ir.clone()), options, cache)?;
     Ok(draft.finish(options, &HookResponses::new(), &mut ValidationCache::default()))

@@ -200,7 +200,7 @@ async fn route_is_held_for_an_unacked_cluster_until_the_hold_limit() {
     let entry = xds_server.proxy(|node| node.types.get(&Route).is_some_and(|it| !it.held.is_empty())).await;
     let held = entry.types.get(&Route).unwrap().held.first().unwrap().clone();
     assert_eq!((&*held.name, held.because.as_str()), ("r", "cluster b is not acknowledged yet"));
-    // The limit of this server is short; time alone lets the route go.
+    // This server's hold limit is short, so the route is sent without the ACK.
     assert_eq!(line(&proxy.next().await), "route configuration +r");
 }
 
@@ -235,7 +235,7 @@ async fn a_reconnecting_proxy_is_sent_the_endpoints_of_changed_clusters() {
     assert_eq!(line(&proxy.next().await), "endpoints +a");
 }
 
-/// A proxy is asked to connect again at a quiet moment; one that owes an answer has a little longer.
+/// An old stream ends when it is idle. One with an outstanding ACK gets a grace period.
 #[tokio::test]
 async fn xds_stream_ends_at_max_connection_age_with_grace_if_unacked() {
     let age = Duration::from_millis(300);

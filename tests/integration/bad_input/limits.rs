@@ -1,13 +1,12 @@
 //! Input that exceeds a limit is refused with the name of the limit, in every file that the plugin reads.
 
-use std::ffi::OsString;
 use std::io::{Read, Write as _};
 use std::process::Command;
 
 use kubectl_gateway::exit::Exit;
-use kubectl_gateway::render::style::Environment;
 
 use super::{PluginOutput, assert_bad_input, translate, valid_manifests};
+use crate::plugin::run_plugin;
 
 const EXPANDED: &str = "YAML aliases expand to more than the limit of 128 MiB";
 const TOO_LARGE: &str = "the file is larger than the limit of 128 MiB";
@@ -29,10 +28,8 @@ const READERS: [&str; 12] = [
 ];
 
 fn plugin(arguments: &str, stdin: &mut dyn Read) -> PluginOutput {
-    let arguments = format!("kubectl-gateway {arguments}").split(' ').map(OsString::from).collect();
-    let (mut out, mut err) = (Vec::new(), Vec::new());
-    let exit = kubectl_gateway::run(arguments, &Environment::default(), stdin, &mut out, &mut err);
-    PluginOutput { exit, out: String::from_utf8(out).unwrap(), err: String::from_utf8(err).unwrap() }
+    let (exit, out, err) = run_plugin(&arguments.split(' ').collect::<Vec<_>>(), stdin);
+    PluginOutput { exit, out, err }
 }
 
 /// A ConfigMap of about 1 MiB that expands to `mebibytes`.

@@ -1,40 +1,36 @@
-//! Input that is no manifest, or not quite: the plugin says what is wrong and where, ends with 65, and never panics.
+//! Invalid input: the plugin reports the error and its location, exits with 65, and never panics.
 #![expect(clippy::unwrap_used, reason = "a test that can't go on has failed")]
 
 mod limits;
 
-use std::ffi::OsString;
 use std::time::{Duration, Instant};
 
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use kubectl_gateway::exit::Exit;
-use kubectl_gateway::render::style::Environment;
 
-/// How a run of the plugin ended.
+use crate::plugin::run_plugin;
+
+/// The exit code and output of the plugin.
 struct PluginOutput {
     exit: Exit,
     out: String,
     err: String,
 }
 
-/// What `command` says about a file of this content, whose name is `FILE` in the texts.
+/// Runs `command` on a file with this content. The output has `FILE` in place of the file's name.
 fn run(command: &[&str], content: &[u8]) -> PluginOutput {
     let file = tempfile::Builder::new().suffix(".yaml").tempfile().unwrap();
     std::fs::write(file.path(), content).unwrap();
-    let words = std::iter::once("kubectl-gateway").chain(command.iter().copied()).chain(["-f"]).map(OsString::from);
-    let words = words.chain([file.path().as_os_str().to_owned()]).collect();
-    let (mut out, mut err) = (Vec::new(), Vec::new());
-    let exit = kubectl_gateway::run(words, &Environment::default(), &mut std::io::empty(), &mut out, &mut err);
     let name = file.path().display().to_string();
-    let text = |bytes: Vec<u8>| String::from_utf8(bytes).unwrap().replace(&name, "FILE");
-    PluginOutput { exit, out: text(out), err: text(err) }
+    let (exit, out, err) = run_plugin(&[command, &["-f", name.as_str()]].concat(), std::io::empty());
+    PluginOutput { exit, out: out.replace(&name, "FILE"), err: err.replace(&name, "FILE") }
 }
 
 fn translate(content: &[u8]) -> PluginOutput {
     run(&["translate", "--to", "ir"], content)
 }
 
-/// Holds that the input was refused with an error about this place.
+/// Asserts that the input was rejected with an error that contains `place`.
 #[track_caller]
 fn assert_bad_input(output: &PluginOutput, place: &str) {
     assert_eq!(output.exit, Exit::BadInput, "{}", output.err);
@@ -42,7 +38,7 @@ fn assert_bad_input(output: &PluginOutput, place: &str) {
     assert!(output.err.contains(place), "no `{place}` in: {}", output.err);
 }
 
-/// A Gateway and a Route that are all right.
+/// A valid Gateway, Service and HTTPRoute.
 fn valid_manifests() -> String {
     let route = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
     format!("{GATEWAY}\n---\n{}\n---\n{route}", service("shop", "cart", &[("10.0.0.1", 8080)]))
@@ -143,10 +139,7 @@ fn deep_nesting_and_alias_bombs_are_rejected() {
 
 #[test]
 fn missing_file_is_reported_with_its_path() {
-    let words = ["kubectl-gateway", "translate", "-f", "/nowhere/at-all.yaml"].map(OsString::from).to_vec();
-    let (mut out, mut err) = (Vec::new(), Vec::new());
-    let exit = kubectl_gateway::run(words, &Environment::default(), &mut std::io::empty(), &mut out, &mut err);
-    let err = String::from_utf8(err).unwrap();
+    let (exit, _, err) = run_plugin(&["translate", "-f", "/nowhere/at-all.yaml"], std::io::empty());
     assert_eq!(exit, Exit::BadInput, "{err}");
     assert!(err.starts_with("error: /nowhere/at-all.yaml"), "{err}");
 }

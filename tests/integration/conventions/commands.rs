@@ -1,4 +1,4 @@
-//! Commands of ours that are printed or written down: each can be typed as it stands.
+//! Every `kubectl gateway` command in messages and docs is a valid command line.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -36,14 +36,14 @@ fn every_plugin_command_in_sources_and_docs_parses() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-/// Whether `command` isn't there to be typed: a sentence, or a usage line, which has places instead of words.
+/// Whether `command` is a sentence or a usage line, and not a command to run.
 fn is_prose(command: &str) -> bool {
     let first = command.split(|c: char| !c.is_alphanumeric() && c != '-').next().unwrap_or_default();
     first.is_empty() || PROSE.contains(&first) || command.contains("[OPTIONS]")
 }
 
-/// Reads the command that `text` begins with. It ends where a sentence goes on: nobody can tell where, so the longest part
-/// that can be typed counts, if no flag follows it.
+/// Parses the command that `text` begins with. A sentence may continue after it, so the longest prefix that parses is
+/// accepted, unless a flag follows it.
 fn parse_command(text: &str) -> Result<(), String> {
     let text = text.split(['`', '"', '\'', '|', ';', '#', '<', ')', '…']).next().unwrap_or_default();
     let text = text.split(" && ").next().unwrap_or_default().trim_end().trim_end_matches('\\');
@@ -67,7 +67,7 @@ fn parse_command(text: &str) -> Result<(), String> {
     Err(why)
 }
 
-/// A word with something in the place of what is filled in.
+/// A word with `x` in place of each `{placeholder}`.
 fn fill_placeholders(word: &str) -> String {
     let mut parts = word.split('{');
     let first = parts.next().unwrap_or_default().to_owned();

@@ -1,7 +1,5 @@
 //! What the crates must not depend on. Cargo enforces the layers only as long as their manifests keep to this.
 
-#![expect(clippy::expect_used, reason = "a test that can't go on has failed")]
-
 use std::process::Command;
 
 use crate::conventions::root;

@@ -1,14 +1,14 @@
-//! Files form an order that reads top down: no two of them import each other, directly or round a corner.
+//! Source files have no import cycles, direct or indirect.
 //!
-//! A `mod.rs` that lists what is in its own files as `file::item`, as the table of HTTP filters does, is the frame around
-//! them and doesn't import them; one with a `use` line for it does.
+//! A `mod.rs` that refers to its own files as `file::item`, as the table of HTTP filters does, doesn't count as
+//! importing them. One with a `use` line does.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::Path;
 
 use crate::conventions::{product_folders, root, sources};
 
-/// The most source files of a folder that can be taken in at a glance.
+/// The maximum number of source files in a folder.
 const MAX_FILES_PER_FOLDER: usize = 16;
 
 /// A module by its names below the crate: `["xds", "cluster"]`.
@@ -17,7 +17,7 @@ type Module = Vec<String>;
 /// What each module imports.
 type Imports = BTreeMap<Module, BTreeSet<Module>>;
 
-/// The code of a file without comments and without its tests, which may look further and stand at its end.
+/// The code of a file without comments and without the unit tests at its end.
 fn code(text: &str) -> String {
     let mut lines = text.lines().map(|line| line.split("//").next().unwrap_or_default()).peekable();
     let mut code = String::new();
@@ -47,7 +47,7 @@ fn paths(code: &str) -> Vec<String> {
             let Some(more) = lines.next() else { break };
             tree.push_str(more);
         }
-        // What is only handed on is no import: the file itself doesn't need it.
+        // A re-export is not an import: the file itself doesn't use the item.
         if visible.is_none() {
             expand_use_tree("", tree.trim_end_matches(';'), &mut paths);
         }
@@ -111,7 +111,7 @@ fn target(path: &str, here: &Module, known: &BTreeSet<Module>) -> Option<Module>
         }
     }
     module.extend(names.map(str::to_owned));
-    // Behind the module stands what is in it.
+    // The rest of the path names an item in the module.
     while !module.is_empty() && !known.contains(&module) {
         module.pop();
     }
@@ -129,7 +129,7 @@ fn imports(folder: &str) -> Imports {
     files.iter().map(|(module, code)| (module.clone(), of(module, code))).collect()
 }
 
-/// The shortest way from `start` over imports back to it, if there is one.
+/// The shortest import cycle through `start`, if there is one.
 fn shortest_cycle(start: &Module, imports: &Imports) -> Option<Vec<Module>> {
     let mut ways = VecDeque::from([vec![start.clone()]]);
     let mut seen = BTreeSet::new();
@@ -146,7 +146,7 @@ fn shortest_cycle(start: &Module, imports: &Imports) -> Option<Vec<Module>> {
     None
 }
 
-/// The circles below `folder`, each once.
+/// The import cycles below `folder`, each once.
 fn cycles(folder: &str) -> Vec<Vec<Module>> {
     let imports = imports(folder);
     let mut seen = BTreeSet::new();
@@ -165,7 +165,7 @@ fn source_files_have_no_import_cycles() {
     }
     assert!(
         broken.is_empty(),
-        "move what closes the circle to where it belongs, a lower file or one of its own:\n{}",
+        "move the item that closes the cycle to a lower file, or to its own:\n{}",
         broken.join("\n")
     );
 }

@@ -1,4 +1,4 @@
-//! What the documents point to exists: links and anchors, files named in code, and targets of `make`.
+//! The links, anchors, file paths and `make` targets in the docs exist.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -8,13 +8,13 @@ use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 
 use super::root;
 
-/// Where a path in a document may begin: at the root, or in the core, of which most documents speak.
+/// The folders that a path in a document may be relative to.
 const BASES: &[&str] = &["", "shared"];
 
 /// What a file name in running text ends with; without such an end, `infra/edge` is the name of a Gateway.
 const ENDINGS: &[&str] = &[".rs", ".md", ".toml", ".sh", ".py", ".yaml", ".json", ".proto", "/"];
 
-/// What one document says.
+/// The links, code spans and anchors of one document.
 #[derive(Default)]
 struct Document {
     links: Vec<String>,
@@ -23,7 +23,7 @@ struct Document {
 }
 
 fn read(path: &Path) -> Document {
-    let text = fs::read_to_string(path).unwrap_or_default();
+    let text = fs::read_to_string(path).expect("a document is text");
     let mut document = Document::default();
     let mut heading: Option<String> = None;
     let mut in_block = false;
@@ -39,7 +39,7 @@ fn read(path: &Path) -> Document {
             Event::Start(Tag::CodeBlock(_)) => in_block = true,
             Event::End(TagEnd::CodeBlock) => in_block = false,
             Event::Text(text) if in_block => {
-                // Of a block only commands are looked at: the rest shows output and manifests.
+                // In a code block, only commands are checked: the rest is output and manifests.
                 document.code.extend(text.lines().filter(|line| line.starts_with("make ")).map(str::to_owned));
             }
             Event::Text(text) => heading.iter_mut().for_each(|heading| heading.push_str(&text)),

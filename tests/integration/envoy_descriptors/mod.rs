@@ -1,5 +1,5 @@
-//! What the xDS layer knows of Envoy's messages is what the `envoy-types` package says: three files of the tree, so that
-//! a build needs nothing but its sources. `BLESS=1 cargo test --workspace --test integration envoy_descriptors` writes them.
+//! The three checked-in descriptor files match the `envoy-types` package. They are checked in so that a build needs
+//! only its sources. `BLESS=1 cargo test --workspace --test integration envoy_descriptors` writes them.
 
 #![expect(clippy::panic, clippy::unwrap_used, reason = "a test that can't go on has failed")]
 
@@ -64,14 +64,14 @@ fn package() -> PathBuf {
     Path::new(found.get("manifest_path").and_then(serde_json::Value::as_str).unwrap()).parent().unwrap().to_path_buf()
 }
 
-/// The platform of this machine: packages of others need not be here.
+/// The host platform. Packages for other platforms may not be downloaded.
 fn host() -> String {
     let output = Command::new("rustc").arg("-vV").output().unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
     text.lines().find_map(|line| line.strip_prefix("host: ")).unwrap().to_owned()
 }
 
-/// The set without what nobody here reads: comments, and options other than which messages are a map's entries.
+/// The set without comments, and without options other than `map_entry`.
 fn stripped(set: Result<FileDescriptorSet, prost::DecodeError>) -> FileDescriptorSet {
     let mut set = set.unwrap();
     set.file.push(cel_matchers());
@@ -129,7 +129,7 @@ fn without_options(message: &mut DescriptorProto) {
 }
 
 fn plain_enum(kind: &mut EnumDescriptorProto) {
-    // Of an enumeration's options one decides what is valid: names for the same number.
+    // `allow_alias` is the only enum option that affects validity.
     let aliases = kind.options.as_ref().and_then(|options| options.allow_alias);
     kind.options = aliases.map(|allow| prost_reflect::prost_types::EnumOptions {
         allow_alias: Some(allow),

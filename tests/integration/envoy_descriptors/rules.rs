@@ -1,5 +1,4 @@
-//! What Envoy asks of each field of its messages (`validate.rules` in its definitions), as lines that
-//! `shared/xds/src/message/rules.rs` reads.
+//! Envoy's field rules (`validate.rules`), in the line format that `shared/xds/src/message/rules.rs` parses.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -8,7 +7,7 @@ use prost_reflect::{
     DescriptorPool, DynamicMessage, ExtensionDescriptor, FieldDescriptor, Kind, MessageDescriptor, Value,
 };
 
-/// What nobody is served: Envoy's own start, its answers, and what it tells others.
+/// Packages whose messages are never sent over xDS.
 const UNSERVED_PACKAGES: [&str; 8] = [
     "envoy.admin.",
     "envoy.config.bootstrap.",
@@ -22,7 +21,7 @@ const UNSERVED_PACKAGES: [&str; 8] = [
 
 const ANY: &str = "google.protobuf.Any";
 
-/// A message, as far as rules speak of it.
+/// The rules of one message.
 struct MessageRules {
     /// Lines about fields, each with the message that the field holds.
     fields: Vec<(String, Option<String>)>,
@@ -83,7 +82,7 @@ fn message_rules(
         let mut words =
             rules.as_ref().map(|rules| field_rules(&field, rules.as_message().unwrap())).unwrap_or_default();
         let skipped = words.iter().any(|word| word == "skipped");
-        // Of those of which there can be one, none is needed.
+        // No single field of a `oneof` is required.
         if field.containing_oneof().is_some() {
             words.retain(|word| word != "needed");
         }
@@ -113,7 +112,7 @@ fn message_rules(
     ruled
 }
 
-/// How a field stands on the wire.
+/// The name of a field's type in the table.
 fn kind(field: &FieldDescriptor) -> String {
     match field.kind() {
         Kind::String | Kind::Bytes => "text".to_owned(),
@@ -191,7 +190,7 @@ fn scalar_rules(field: &FieldDescriptor, rules: &DynamicMessage) -> Vec<String> 
     let set = rules.fields().filter(|(rule, value)| rule.name() == "const" || value.as_bool() != Some(false));
     for (rule, value) in set {
         words.push(match rule.name() {
-            // Nothing is shorter than nothing.
+            // A minimum length of 0 always holds.
             "min_len" if number(value) == "0" => continue,
             "ignore_empty" if flag("ignore_empty", false) => "or_empty".to_owned(),
             "ignore_empty" | "strict" => continue,

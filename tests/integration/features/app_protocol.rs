@@ -1,4 +1,4 @@
-//! `appProtocol` of a Service's port: what is spoken with the backend.
+//! `appProtocol` of a Service port: the upstream protocol.
 
 use gateway_tests::agent::proxy_config_for;
 use gateway_tests::manifests::{GATEWAY, http_route, service};

@@ -1,4 +1,4 @@
-//! Backends that can't be used: a client is told with 500 that the reference is wrong, with 503 that nobody is there.
+//! Unusable backends: an invalid reference returns 500, and a backend without endpoints 503.
 
 use gateway_shared::xds::table::ResourceType;
 use gateway_tests::agent::{Agent, proxy_config_for};

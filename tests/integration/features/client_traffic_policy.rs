@@ -1,4 +1,4 @@
-//! ClientTrafficPolicy: on one listener, on a whole Gateway, and what is said of the one that doesn't count.
+//! ClientTrafficPolicy: on one listener, on a whole Gateway, and the status of the overridden one.
 
 use gateway_shared::xds::table::ResourceType::Listener;
 

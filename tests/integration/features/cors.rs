@@ -1,4 +1,4 @@
-//! `CORS`: which pages of other origins may call, answered by Envoy itself.
+//! The `CORS` filter of a route rule.
 
 use gateway_tests::contains::assert_contains;
 

@@ -1,9 +1,9 @@
 //! Input that Envoy Gateway's users have, and the statuses and messages that they expect.
 
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
-use kubectl_gateway::render::style::Environment;
 
 use super::offline::translated;
+use crate::plugin::run_plugin;
 
 /// The Gateway with the EnvoyProxy `infra/edge` as its parameters.
 fn with_parameters() -> String {
@@ -102,12 +102,9 @@ n++odrnGZf1b3DAKBggqhkjOPQQDAgNHADBEAiB5kvb1MPZyILSv5OPRZirXOEmg
          clusters: [{name: c, cluster: {server: 'https://127.0.0.1:1', certificate-authority: tls.crt}}], \
          users: [{name: u, user: {client-certificate: tls.crt, client-key: tls.key}}]}",
     );
+    let kubeconfig = folder.path().join("config").display().to_string();
     let stderr_of = |more: &[&str]| {
-        let words = ["kubectl-gateway", "status"].iter().chain(more).chain(&["--kubeconfig"]).map(Into::into);
-        let words = words.chain([folder.path().join("config").into()]).collect();
-        let mut err = Vec::new();
-        kubectl_gateway::run(words, &Environment::default(), &mut &b""[..], &mut Vec::new(), &mut err);
-        String::from_utf8(err).unwrap()
+        run_plugin(&[&["status", "--kubeconfig", kubeconfig.as_str()], more].concat(), std::io::empty()).2
     };
     let refused = stderr_of(&[]);
     assert!(refused.contains("X.509 version 1") && refused.contains("--token"), "{refused}");

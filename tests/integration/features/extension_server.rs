@@ -1,6 +1,4 @@
-//! What extension servers are asked: once, about what concerns them, over every kind of connection.
-
-use std::ffi::OsString;
+//! Calls to extension servers: caching, reports, and each kind of connection.
 
 use gateway_tests::agent::{Agent, explain};
 use gateway_tests::certificates::{CertAndKey, TestCa, secret};
@@ -8,8 +6,9 @@ use gateway_tests::extension_server::{ExtensionServer, ServerMode};
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
 use gateway_tests::wait;
 use kubectl_gateway::exit::Exit;
-use kubectl_gateway::render::style::Environment;
 use serde_json::Value;
+
+use crate::plugin::run_plugin;
 
 fn configuration(service: &str, hooks: &str) -> String {
     format!(
@@ -54,7 +53,7 @@ async fn extension_server_is_called_only_for_changed_resources() {
     agent.write("more.yaml", &[&route_with_mark_filter("three")]);
     expect_header(&agent, "three.example.com", "mark/").await;
     assert_eq!(server.take_calls(), ["route mark/ three.example.com", "host"]);
-    // Endpoints come and go without a word to the server.
+    // An endpoint change causes no call.
     agent.write("service.yaml", &[&service("shop", "cart", &[("10.0.0.2", 8080)])]);
     wait::until("the endpoint", async || {
         let endpoints = agent.proxy("infra/edge").await.endpoints("httproute/shop/one/rule/0");
@@ -62,7 +61,7 @@ async fn extension_server_is_called_only_for_changed_resources() {
     })
     .await;
     assert_eq!(server.take_calls(), Vec::<String>::new());
-    // An object of the server's changes: its routes are asked about anew.
+    // A change of an extension resource causes calls for its routes.
     agent.write("things.yaml", &[&MARK.replace("a: 1", "a: 2")]);
     wait::until("questions", async || {
         let calls = server.take_calls().len();
@@ -120,7 +119,7 @@ async fn explain_finds_extension_resources_by_every_name_of_their_kind() {
     let unknown = explain(&agent.api(), "pod", "shop", "a").await.unwrap_err().to_string();
     assert!(unknown.contains("unknown resource type `pod`") && unknown.contains("mark"), "{unknown}");
 
-    // What it refuses is closed, and the object that it refuses says so.
+    // If the server returns an error, the route fails closed, and the extension resource reports it.
     server.set_mode(ServerMode::ReturnsError);
     agent.write("things.yaml", &[&MARK.replace("a: 1", "a: 2")]);
     wait::until("the refusal", async || {
@@ -159,27 +158,22 @@ fn offline_commands_report_that_extension_hooks_were_not_applied() {
         + &configuration("{unix: {path: /nonexistent}}", "Route");
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
     let manifests = file(&[&configuration, GATEWAY, MARK, &cart, &route_with_mark_filter("one")]);
-    let ask = |words: &[&str]| {
-        let words = ["kubectl-gateway"].iter().chain(words).map(OsString::from).collect();
-        let (mut out, mut err) = (Vec::new(), Vec::new());
-        let exit = kubectl_gateway::run(words, &Environment::default(), &mut manifests.as_bytes(), &mut out, &mut err);
-        (exit, String::from_utf8_lossy(&out).into_owned(), String::from_utf8_lossy(&err).into_owned())
-    };
-    let (exit, out, err) = ask(&["translate", "-f", "-", "--to", "xds"]);
+    let run = |arguments: &[&str]| run_plugin(arguments, manifests.as_bytes());
+    let (exit, out, err) = run(&["translate", "-f", "-", "--to", "xds"]);
     assert_eq!(exit, Exit::Success, "{err}");
     assert!(out.contains("one.example.com"), "{out}");
     let lacking =
         "route httproute/shop/one/rule/0/match/0/one_example_com is shown without the changes of extension server";
     assert!(err.contains(lacking) && !err.contains("Mark"), "{err}");
 
-    let (exit, out, err) = ask(&["explain", "marks/mark", "-n", "shop", "-f", "-"]);
+    let (exit, out, err) = run(&["explain", "marks/mark", "-n", "shop", "-f", "-"]);
     assert!(exit == Exit::Success && out.contains("rule 0 of HTTPRoute shop/one"), "{out}{err}");
     assert!(out.contains("IR           unknown, because only files were read"), "{out}");
-    let (exit, out, _) = ask(&["status", "marks.example.com", "-f", "-"]);
+    let (exit, out, _) = run(&["status", "marks.example.com", "-f", "-"]);
     assert!(exit == Exit::Success && out.contains("Mark") && !out.contains("HTTPRoute  "), "{out}");
-    let (exit, _, err) = ask(&["explain", "pod/mark", "-f", "-"]);
+    let (exit, _, err) = run(&["explain", "pod/mark", "-f", "-"]);
     assert!(exit == Exit::Usage && err.contains("unknown resource type `pod`"), "{err}");
-    let (exit, _, err) = ask(&["explain", "marks", "-f", "-"]);
+    let (exit, _, err) = run(&["explain", "marks", "-f", "-"]);
     assert!(exit == Exit::Usage && err.contains("missing name for marks: use marks/NAME"), "{err}");
 }
 

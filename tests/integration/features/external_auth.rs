@@ -1,4 +1,4 @@
-//! The ExternalAuth filter: its references, and what the plugin says about it.
+//! The ExternalAuth filter: its references, and the plugin's reports.
 
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
 use kubectl_gateway::exit::Exit;

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::fields_with_effect::{is_opaque, reported_backend_fields, reported_envoy_proxy_fields};
 
-/// What becomes of a field.
+/// How far a field is supported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Support {
     Done,
@@ -31,8 +31,8 @@ impl fmt::Display for Support {
     }
 }
 
-/// The fields that aren't done as in Envoy Gateway, or have no effect there either: kind, path below `spec`, state, and what
-/// happens. What is said of a field holds for those in it.
+/// The fields that differ from Envoy Gateway, or have no effect there either: kind, path below `spec`, state, and what
+/// happens. An entry also covers the field's subfields.
 const REMARKS: &[(&str, &str, Support, &str)] = &[
     ("Backend", "tls.fingerprints", Support::No, "has no effect: fingerprints apply only to clients"),
     ("BackendTrafficPolicy", "connection.socketBufferLimit", Support::No, "has no effect, as in Envoy Gateway"),
@@ -146,7 +146,7 @@ fn kinds() -> BTreeMap<String, Vec<Field>> {
     definitions.iter().map(of).collect()
 }
 
-/// The fields of a schema, each before its own.
+/// The fields of a schema, each before its subfields.
 fn fields(schema: &Value, within: &str, found: &mut Vec<Field>) {
     let inside = schema.get("items").unwrap_or(schema);
     for (name, schema) in inside.get("properties").and_then(Value::as_object).into_iter().flatten() {

@@ -1,5 +1,5 @@
-//! Every field of Backend, HTTPRouteFilter and EnvoyProxy does something: it is changed in an example, and a proxy is sent
-//! or started with something else. What does nothing is said to who sets it.
+//! Every field of Backend, HTTPRouteFilter and EnvoyProxy has an effect: changing it in an example changes the xDS
+//! resources or the rendered objects. A field without effect is reported to the user.
 
 #![expect(clippy::expect_used, clippy::indexing_slicing, clippy::panic, reason = "a test may fail")]
 
@@ -21,8 +21,8 @@ use gateway_tests::manifests::{GATEWAY, file, filter_ref, http_route, service};
 use gateway_tests::proto_descriptors::{GET, authorization, config_map};
 use serde_json::{Value, json};
 
-/// Fields that can't be set to something else: other values are refused with words, or other fields would have to change,
-/// too, or they say of a reference what is clear without them.
+/// Fields that can't be varied alone: other values are rejected, other fields would have to change too, or they are the
+/// implied group or kind of a reference.
 const FIXED_VALUE_FIELDS: &[(&str, &[&str])] = &[
     (
         "Backend",
@@ -103,7 +103,8 @@ const FILTERS: &[&str] = &[
         printOptions: {addWhitespace: true, alwaysPrintPrimitiveFields: true, preserveProtoFieldNames: true}}}",
 ];
 
-/// What goes into pods and Services as it is, and settings that policies have, too: it counts as one field.
+/// Fields that count as one with their subfields: those copied into pods and Services, and settings that policies
+/// share.
 const OPAQUE_FIELDS: &[&str] = &[
     "affinity",
     "backendRef",
@@ -221,9 +222,9 @@ fn envoy_proxies() -> Vec<String> {
     ENVOY_PROXIES.iter().map(|example| example.replace("$POD", POD)).collect()
 }
 
-/// The fields of an EnvoyProxy of which people are told that they have no effect.
+/// The fields of an EnvoyProxy that are reported as having no effect.
 pub(super) fn reported_envoy_proxy_fields() -> BTreeSet<&'static str> {
-    // Where Envoys run on a host there is nothing to render.
+    // Standalone mode renders no objects.
     let of_host = "{provider: {type: Host, host: {envoyVersion: 1.39.0}}}".to_owned();
     let specs = envoy_proxies().into_iter().chain([of_host]);
     let specs = specs.map(|text| serde_yaml::from_str(&text).expect("an EnvoyProxy"));
@@ -251,7 +252,7 @@ fn every_envoy_proxy_field_has_an_effect_or_is_reported() {
     let idle = without_effect("EnvoyProxy", "envoyproxies", &examples, &http_route("checkout", route));
     let is_reported = |field: &&String| reported.iter().any(|reported| field.starts_with(reported));
     let unreported: Vec<&String> = idle.iter().filter(|field| !is_reported(field)).collect();
-    assert!(unreported.is_empty(), "these do nothing, and nobody says so: {unreported:#?}");
+    assert!(unreported.is_empty(), "these fields have no effect and are not reported: {unreported:#?}");
     let is_without_effect = |reported: &&&str| idle.iter().any(|field| field.starts_with(**reported));
     assert_eq!(
         reported.iter().filter(is_without_effect).count(),
@@ -335,7 +336,7 @@ fn leaves(schema: &Value, within: &str, found: &mut Vec<(String, Value)>) {
     }
 }
 
-/// `value` with other values of the field at `path`, and without it. Of a list the first item counts.
+/// `value` with other values of the field at `path`, and without it. In a list, only the first item is varied.
 fn variations(value: &Value, path: &[&str], schema: &Value) -> Vec<Value> {
     match (value, path) {
         (Value::Array(items), _) => {
@@ -361,7 +362,7 @@ fn variations(value: &Value, path: &[&str], schema: &Value) -> Vec<Value> {
         (Value::Number(number), _) => vec![json!(number.as_i64().unwrap_or_default() + 1)],
         (Value::String(text), _) => match schema.get("enum").and_then(Value::as_array) {
             Some(values) => values.clone(),
-            // Addresses and checksums have to stay such.
+            // Addresses and checksums must stay valid.
             None => [format!("x{text}"), format!("{text}x"), text.replace(".1", ".2"), text.replace("7d", "8d")]
                 .map(Value::from)
                 .into(),
@@ -370,18 +371,18 @@ fn variations(value: &Value, path: &[&str], schema: &Value) -> Vec<Value> {
     }
 }
 
-/// What stands beside the example.
+/// The configuration and the other objects that an example is translated with.
 struct Fixture {
     config: Config,
     settings: InfraSettings,
     text: String,
 }
 
-/// How the class ends that has the EnvoyProxy.
+/// The end of the GatewayClass spec, with a reference to the EnvoyProxy.
 const CLASS: &str = "gatewayclass-controller,
   parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: example, namespace: infra}}";
 
-/// A backend that speaks TLS, what matters to a route's backends, and a filter that has a place in the chain.
+/// A TLS Backend, an HTTPRouteFilter that adds an HTTP filter, and a BackendTrafficPolicy.
 const SUPPORTING_OBJECTS: &str = "
 apiVersion: gateway.envoyproxy.io/v1alpha1
 kind: Backend
@@ -402,7 +403,7 @@ spec:
   loadBalancer: {type: RoundRobin, zoneAware: {weightedZones: [{zone: a, weight: 3}]}}
 ";
 
-/// A route with code in the way of its requests and a rule about where clients are, for which an EnvoyProxy has to provide.
+/// Routes with extensions and a geolocation rule, which depend on EnvoyProxy settings.
 const ROUTES_WITH_EXTENSIONS: &str = "
 apiVersion: gateway.networking.k8s.io/v1
 kind: HTTPRoute
@@ -466,7 +467,7 @@ impl Fixture {
         let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
         let collector = service("infra", "collector", &[("10.0.0.2", 4317)]);
         let of_fleet = certificates::secret("infra", "client", &ca.certificate("client.example.com"));
-        // Ports below 1024 are others in containers.
+        // Ports below 1024 are remapped in containers.
         let gateway = GATEWAY.replace("port: 8080", "port: 80");
         let controller = "gatewayclass-controller}";
         let gateway = if kind == "EnvoyProxy" { gateway.replace(controller, CLASS) } else { gateway };
@@ -486,7 +487,7 @@ impl Fixture {
         Self { config: Config::new(&configuration), settings, text: file(&objects) }
     }
 
-    /// What proxies are sent with an object of this specification, unless it is refused.
+    /// The xDS resources and rendered objects for an object with this spec, or why it is rejected.
     fn proxy_config(&self, kind: &str, spec: &Value) -> Result<String, String> {
         let namespace = if kind == "EnvoyProxy" { "infra" } else { "shop" };
         let object = json!({"apiVersion": "gateway.envoyproxy.io/v1alpha1", "kind": kind,

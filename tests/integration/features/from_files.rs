@@ -1,5 +1,4 @@
-//! What files stand for: what a cluster would store and refuse, the time certificates are judged by, and the configuration
-//! among them.
+//! Manifests from files: validation as in a cluster, the time for certificate expiry, and an EnvoyGateway among them.
 
 use gateway_shared::xds::table::ResourceType::{Cluster, Endpoints};
 use gateway_tests::agent::Agent;
@@ -84,7 +83,7 @@ async fn file_edit_that_fails_validation_keeps_the_previous_object() {
     let mut client = agent.client("infra/edge");
     client.until("the route", |received| received.get(Cluster, "httproute/shop/checkout/rule/0").is_some()).await;
     agent.write("objects.yaml", &[GATEWAY, &route, &backend(MIXED)]);
-    // A later change that is told shows that the first one has been seen.
+    // Once a later change arrives, the first one has been processed.
     agent.write("second.yaml", &[&http_route("second", TO_BACKEND)]);
     let second = "httproute/shop/second/rule/0";
     let after = client.until("the second route", |received| received.get(Endpoints, second).is_some()).await;

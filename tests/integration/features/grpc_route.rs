@@ -1,4 +1,4 @@
-//! GRPCRoutes: calls find their backend by service, method and header, beside HTTPRoutes of the same listener.
+//! GRPCRoute: matches on service, method and header, next to HTTPRoutes on the same listener.
 
 use gateway_tests::agent::proxy_config_for;
 use gateway_tests::manifests::{GATEWAY, http_route, service};

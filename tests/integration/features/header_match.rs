@@ -1,4 +1,4 @@
-//! `matches[].headers`: all of them have to agree, by value or by regular expression.
+//! `matches[].headers`: all must match, by value or by regular expression.
 
 use crate::features::serve_route;
 

@@ -1,4 +1,4 @@
-//! `RequestHeaderModifier` and `ResponseHeaderModifier`: set, add and remove headers on the way there and back.
+//! `RequestHeaderModifier` and `ResponseHeaderModifier`: set, add and remove headers.
 
 use crate::features::serve_route;
 

@@ -1,4 +1,4 @@
-//! `hostnames`: a Route serves the names it has in common with a listener, and listeners keep their names to themselves.
+//! `hostnames`: a route serves the intersection of its hostnames with the listener's.
 
 use gateway_tests::agent::proxy_config_for;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
@@ -70,7 +70,7 @@ async fn hostname_that_matches_two_listeners_gets_one_virtual_host() {
         &[("checkout", "[shop.example.com]")],
     )
     .await;
-    // The Route meets both listeners, but only the closer one answers for the name.
+    // The route matches both listeners, but only the more specific one serves the hostname.
     let hosts: Vec<_> = proxy.domains().into_iter().filter(|domain| domain.ends_with(" shop.example.com")).collect();
     assert_eq!(hosts.len(), 1, "{:?}", proxy.domains());
     proxy.expect_route("shop.example.com", "route: {cluster: httproute/shop/checkout/rule/0}");

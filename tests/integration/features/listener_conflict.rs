@@ -1,4 +1,4 @@
-//! Listeners that get into each other's way: neither serves, both say why, and the others are not touched.
+//! Conflicting listeners: neither serves, both report the conflict, and other listeners are unaffected.
 
 use gateway_tests::agent::Agent;
 use gateway_tests::manifests::{GATEWAY, http_route, service};

@@ -29,7 +29,7 @@ spec:
     )
 }
 
-/// A Gateway that takes ListenerSets of the namespaces `from` says.
+/// A Gateway that allows ListenerSets from the namespaces `from`.
 fn gateway(from: &str) -> String {
     GATEWAY.replace(
         "  gatewayClassName: eg\n",
@@ -51,7 +51,7 @@ async fn older_listener_set_wins_a_hostname_and_port_conflict() {
     agent.expect_status("Gateway", "infra/edge", "attachedListenerSets: 1").await;
     assert_eq!(agent.proxy("infra/edge").await.domains(), ["infra/edge/shop/a/web: shop.example.com"]);
 
-    // Were they made in another order, the other one had it.
+    // With the creation times swapped, the other one wins.
     let [a, b] = objects(2, 1);
     let swapped = Agent::start(&[&gateway("{from: All}"), &cart, &a, &b]).await;
     swapped.expect_status("ListenerSet", "shop/a", conflict).await;

@@ -1,4 +1,4 @@
-//! Objects that change while a proxy is connected: it is told of what changed, in an order that breaks nothing.
+//! Objects that change while a proxy is connected: it receives only what changed, in make-before-break order.
 
 use gateway_shared::xds::table::ResourceType::{Cluster, Endpoints, Listener, Route};
 use gateway_tests::agent::Agent;
@@ -42,7 +42,7 @@ async fn route_label_change_sends_no_cluster_update() {
     client.until("the first route", cluster("httproute/shop/checkout/rule/0")).await;
     let labelled = http_route("checkout", RULE).replace("{name: checkout, ", "{name: checkout, labels: {a: b}, ");
     agent.write("objects.yaml", &[GATEWAY, &cart, &labelled]);
-    // A later change that is told shows that the first one has been seen.
+    // Once a later change arrives, the first one has been processed.
     agent.write("second.yaml", &[&http_route("second", RULE)]);
     let after = client.until("the second route", cluster("httproute/shop/second/rule/0")).await;
     let sent: Vec<_> = after.responses.iter().filter(|response| response.kind == Cluster).collect();
@@ -78,7 +78,7 @@ spec:
     let start = client.until("the first routes", has("shop/second/")).await;
     agent.write("more.yaml", &[&http_route("third", sticky), &limited("third"), &limited("second")]);
     client.until("the third route", has("shop/third/")).await;
-    // Listeners are told before routes, so the next change shows that none came.
+    // Listeners are sent before routes, so the next change shows that none was sent.
     agent.write("last.yaml", &[&http_route("last", RULE)]);
     let end = client.until("the last route", has("shop/last/")).await;
     let later: Vec<_> = end.responses.iter().skip(start.responses.len()).map(|response| response.kind).collect();

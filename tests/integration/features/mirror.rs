@@ -1,4 +1,4 @@
-//! `RequestMirror`: a copy of all or some requests goes to another backend, whose answer nobody sees.
+//! `RequestMirror`: a copy of all or some requests goes to another backend.
 
 use gateway_tests::agent::Agent;
 use gateway_tests::manifests::{GATEWAY, http_route, service};

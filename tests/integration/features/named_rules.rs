@@ -1,4 +1,4 @@
-//! `rules[].name`: a name for people, seen in the metadata of what the rule became.
+//! `rules[].name` appears in the metadata of the Envoy route.
 
 use crate::features::serve_route;
 

@@ -2,21 +2,17 @@
 
 #![expect(clippy::indexing_slicing, clippy::panic, clippy::unwrap_used, reason = "unexpected output fails the test")]
 
-use std::ffi::OsString;
-
 use kubectl_gateway::exit::Exit;
-use kubectl_gateway::render::style::Environment;
 use serde_json::Value;
+
+use crate::plugin::run_plugin;
 
 /// The plugin's exit code, stdout and stderr for these arguments, with `manifests` on stdin.
 fn run(arguments: &[&str], manifests: &str) -> (Exit, String, String) {
-    let arguments = ["kubectl-gateway"].iter().chain(arguments).chain(&["-f", "-"]).map(OsString::from).collect();
-    let (mut out, mut err) = (Vec::new(), Vec::new());
-    let exit = kubectl_gateway::run(arguments, &Environment::default(), &mut manifests.as_bytes(), &mut out, &mut err);
-    (exit, String::from_utf8_lossy(&out).into_owned(), String::from_utf8_lossy(&err).into_owned())
+    run_plugin(&[arguments, &["-f", "-"]].concat(), manifests.as_bytes())
 }
 
-/// What the plugin says to these words about these manifests, on both of its streams.
+/// The plugin's exit code, and its stdout followed by its stderr.
 pub(crate) fn plugin_output(arguments: &[&str], manifests: &str) -> (Exit, String) {
     let (exit, out, err) = run(arguments, manifests);
     (exit, out + &err)

@@ -1,4 +1,4 @@
-//! OpenID Connect issuers behind TLS: they are asked where their endpoints are by whoever trusts their authority.
+//! OIDC discovery: unreachable issuers, and issuers with a private CA.
 
 use axum::Router;
 use axum::routing::get;
@@ -8,7 +8,7 @@ use gateway_tests::envoy::free_port;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use tokio::net::TcpListener;
 
-/// What the issuer says of itself.
+/// The issuer's discovery document.
 const ENDPOINTS: &str = r#"{"authorization_endpoint": "https://login.example.com/auth", "token_endpoint": "https://login.example.com/token"}"#;
 
 pub(crate) const SECRETS: &str = "apiVersion: v1
@@ -22,7 +22,7 @@ metadata: {name: envoy-oidc-hmac, namespace: envoy-gateway-system}
 stringData: {hmac-secret: a key of thirty-two octets, here}
 ";
 
-/// The HTTPRoute `name`, for which one has to log in at `provider`.
+/// The HTTPRoute `name`, with a SecurityPolicy for the OIDC `provider`.
 pub(crate) fn route_with_oidc(name: &str, provider: &str) -> String {
     let route = http_route(name, "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
     format!(

@@ -1,4 +1,4 @@
-//! Two rules with the same match: the older one is served, and the other is told that it is shadowed.
+//! Two rules with the same match: the first is served, and the other is reported as shadowed.
 
 use gateway_tests::agent::Agent;
 use gateway_tests::manifests::{GATEWAY, http_route, service};

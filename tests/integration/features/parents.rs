@@ -1,4 +1,4 @@
-//! Each parent of a route has its own verdict, which follows what becomes of that parent and of no other.
+//! Each parent of a route has its own status, which depends only on that parent.
 
 use gateway_tests::agent::Agent;
 use gateway_tests::manifests::{GATEWAY, http_route, service};

@@ -1,4 +1,4 @@
-//! EnvoyPatchPolicy: a patch that finds no place says why, holds up no other, and counts once its place is there.
+//! EnvoyPatchPolicy: a failed patch is reported, blocks no other policy, and applies once its resource exists.
 
 use gateway_shared::xds::table::ResourceType::Cluster;
 use gateway_tests::agent::Agent;

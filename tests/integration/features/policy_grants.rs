@@ -1,4 +1,5 @@
-//! What policies refer to in other namespaces: a grant is required, honoured and revoked, and without it nothing is given away.
+//! Policy references to other namespaces need a ReferenceGrant. Without one, the status doesn't reveal whether the
+//! target exists.
 
 use gateway_tests::agent::Agent;
 use gateway_tests::certificates::{TestCa, config_map, secret};
@@ -90,7 +91,7 @@ async fn policy_references_across_namespaces_work_only_while_granted() {
     assert!(without_targets.iter().all(|it| it.contains("ReferenceGrant")), "{without_targets:#?}");
     let target = service("other", "it", &[("10.0.0.2", 8080)]);
     agent.write("other.yaml", &[TARGETS, &target, GRANT]);
-    // The Secret has nothing for modules, which shows that it is read, and nothing is fetched.
+    // The Secret lacks the keys for Wasm. That error shows that it is read, and nothing is fetched.
     let is_read = |it: &String| !it.contains("False") || (it.contains("spec.wasm") && it.contains("other/it has no"));
     wait::until("the grant to count", async || if statuses().iter().all(is_read) { Ok(()) } else { Err(statuses()) })
         .await;

@@ -1,4 +1,4 @@
-//! Objects that only a proxy can refuse: it is found out which one it was, that one is held back, and all others are served.
+//! Objects that Envoy NACKs: the agent finds and quarantines them, and serves all others.
 
 use gateway_shared::xds::table::ResourceType::{Listener, Route};
 use gateway_tests::agent::Agent;
@@ -7,10 +7,10 @@ use gateway_tests::wait;
 use gateway_tests::xds_client::{ReceivedResources, XdsClient};
 use serde_json::Value;
 
-/// Words that stand in no object, so that these don't tell whose fault it is.
+/// A NACK message that names no object, so that the agent has to bisect.
 const NACK_MESSAGE: &str = "out of order";
 
-/// Whether `text` stands anywhere in a resource.
+/// Whether a resource contains `text`.
 fn contains_text(resource: &Value, text: &str) -> bool {
     resource.to_string().contains(text)
 }
@@ -53,7 +53,7 @@ async fn only_nacked_routes_are_quarantined_when_many_change_at_once() {
     }
     assert_eq!(agent.status("HTTPRoute", "shop/r0"), before);
 
-    // One that is put right is served again, and what was refused once is refused again.
+    // A fixed route is served again, and a route that breaks again is quarantined again.
     agent.write("routes.yaml", &[&routes(["new", "new", "new", "new", "new", "new", "odd", "new"])]);
     proxy.until("one more", |received| count(received, "new") == 7).await;
     agent.write("routes.yaml", &[&routes(["last", "last", "odd", "last", "last", "last", "last", "last"])]);
@@ -61,7 +61,7 @@ async fn only_nacked_routes_are_quarantined_when_many_change_at_once() {
     agent.expect_status("HTTPRoute", "shop/r2", refused).await;
 }
 
-/// What an agent finds when it starts: proxies refuse something, and of what they took before nobody knows.
+/// After a start, the agent doesn't know which configuration the proxies accepted before.
 #[tokio::test]
 async fn changed_routes_are_not_quarantined_before_a_first_ack() {
     let routes = |value| routes([value, value, "odd", value, value, value, value, value]);
@@ -146,7 +146,7 @@ async fn nacked_envoy_proxy_change_keeps_its_previous_version() {
         if report.contains(why) { Ok(()) } else { Err(report) }
     })
     .await;
-    // All else on the listener goes on changing.
+    // Other changes to the listener still apply.
     agent.write("routes.yaml", &[&routes(["new"; 8])]);
     let after = proxy.until("the routes", |received| count(received, "new") == 8).await;
     assert!(logs(&after));

@@ -1,5 +1,4 @@
-//! ReferenceGrant: what a namespace lets others refer to. Without it a backend elsewhere is an error for the client, and
-//! a certificate elsewhere is no certificate.
+//! ReferenceGrant. Without one, a backend in another namespace returns 500, and a certificate there isn't used.
 
 use gateway_shared::xds::table::ResourceType;
 use gateway_tests::agent::{Agent, proxy_config_for};

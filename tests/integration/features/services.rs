@@ -24,7 +24,7 @@ endpoints: [{addresses: [10.0.0.3], conditions: {ready: false}}]
     );
     let proxy = proxy_config_for(&[GATEWAY, &cart, &checkout()]).await;
     proxy.expect_cluster(CLUSTER, "{type: EDS, edsClusterConfig: {serviceName: httproute/shop/checkout/rule/0}}");
-    // One that isn't ready is drained: what is under way on it may end.
+    // An endpoint that isn't ready drains: its active requests may finish.
     gateway_tests::contains::assert_contains(
         proxy.resource(gateway_shared::xds::table::ResourceType::Endpoints, CLUSTER),
         "

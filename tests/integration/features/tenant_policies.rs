@@ -209,7 +209,9 @@ fn take_over_check_lists_policies_that_would_fail_closed() {
     ] {
         let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
         let manifests = file(&[GATEWAY, empty, &cart, &http_route("home", TO_CART), &policy("home", spec)]);
-        let resources = decode::manifests("f", &manifests).objects.into_iter().map(|found| found.object).collect();
+        let decoded = decode::manifests("f", &manifests);
+        assert_eq!(decoded.errors, []);
+        let resources = decoded.objects.into_iter().map(|found| found.object).collect();
         let found = takeover_differences(resources, &[(subject.clone(), accepted.clone())].into(), &config);
         assert_eq!(found.iter().any(|it| it.closes && it.object == subject), closes, "{spec}: {found:?}");
     }

@@ -1,4 +1,4 @@
-//! Policies that can't be enforced yet: what they protect is closed at once, and open again when they go.
+//! Policies that can't be enforced: their targets fail closed until the policy no longer covers them.
 
 use gateway_shared::xds::table::ResourceType::Route;
 use gateway_tests::agent::Agent;
