@@ -143,6 +143,7 @@ score: corpus $(PYTHON) ## Compare the output with the golden cases, except for 
 	CORPUS=$(abspath $(CORPUS)) cargo test --locked --workspace --test integration -- --ignored
 	$(SCORE) --corpus $(CORPUS) --min-translate 100 --min-xds 100 --min-infra 100
 	$(SCORE) --corpus $(PAIRS) --min-translate 100 --min-xds 100
+	$(PYTHON) hack/score_empty_output.py $(CORPUS)/score $(CORPUS) $(PAIRS)
 
 $(PYTHON):
 	python3 -m venv .venv

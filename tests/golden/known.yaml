@@ -1,235 +1,701 @@
 # Intended differences from Envoy Gateway v1.9.0 in the golden cases; `make score` passes this file to `score --known`.
 #
-# `differences` is searched in each line that `score --diff` prints, and `cases` in LAYER/NAME. `why` is one of
+# `cases` is searched in LAYER/NAME, and `differences` in each line that `score --diff` prints. Both are Python regular
+# expressions. After `(?x)`, each line is one alternative, and a space is written `\ `. `why` is one of
 #   compat: TEXT                    TEXT begins a row of the table of differences in docs/compat.md
 #   no cluster stores this input:   followed by what is wrong with the input
 # Any other difference is a bug.
+#
+# An entry names its cases, the path of each difference, and the value that we produce. It must not match a line that the loss
+# of another field would print, so cases that differ at other paths get their own entries.
 
 # Kubernetes objects
 
 - why: 'compat: the default proxy image'
   cases: ^infra/
-  differences: 'containers\[0\]\.image: want "(.*):distroless-v1\.39\.0", got "\1:distroless-v1\.40\.2"$'
+  differences: '^(Deployment|DaemonSet)/\S+\.containers\[0\]\.image: want "(?P<same>\S+):distroless-v1\.39\.0", got "(?P=same):distroless-v1\.40\.2"$'
 - why: 'compat: OIDC cookies'
-  cases: ^infra/
-  differences: 'static_layer\.envoy\.reloadable_features\.oauth2_use_gcm_encryption: not wanted, got true$'
+  cases: ^infra/(?!\w+-(component-level|with-concurrency)|deployment-bootstrap$)
+  differences: '^\S+\.containers\[0\]\.args\[5\]\.layered_runtime\.layers\[0\]\.static_layer\.envoy\.reloadable_features\.oauth2_use_gcm_encryption: not wanted, got true$'
 - why: 'compat: `securityContext` of the Envoy container'
-  cases: ^infra/
-  differences: 'containers\[[01]\]\.securityContext\.(capabilities|runAsGroup|runAsUser|runAsNonRoot|seccompProfile): not wanted, got (\{"drop": \["ALL"\]\}|65532|true|\{"type": "RuntimeDefault"\})$'
+  cases: |-
+    (?x)^infra/(
+      daemonset-custom
+    | daemonset-default-env
+    | daemonset-extension-env
+    | daemonset-volumes
+    | deployment-custom
+    | deployment-custom-with-initcontainers
+    | deployment-default-env
+    | deployment-extension-env
+    | deployment-volumes
+    | ir-disable-accesslog
+    | ir-envoyproxy-accesslog-als-json
+    | ir-envoyproxy-accesslog-backend
+    | ir-envoyproxy-accesslog-backend-invalid
+    | ir-envoyproxy-accesslog-cel
+    | ir-envoyproxy-accesslog-cel-with-invalid
+    | ir-envoyproxy-accesslog-file-json
+    | ir-envoyproxy-accesslog-file-json-no-format
+    | ir-envoyproxy-accesslog-types
+    | ir-envoyproxy-accesslog-with-traffic
+    | ir-envoyproxy-metric-backend-invalid
+    | ir-envoyproxy-metric-enabled-backend
+    | ir-envoyproxy-tracing-backend
+    | ir-envoyproxy-tracing-backend-invalid
+    | ir-envoyproxy-tracing-backend-uds
+    | ir-envoyproxy-valid
+    )$
+  differences: |-
+    (?x)
+      ^\S+\.containers\[[01]\]\.securityContext\.capabilities:\ not\ wanted,\ got\ \{"drop":\ \["ALL"\]\}$
+    | ^\S+\.containers\[[01]\]\.securityContext\.runAsGroup:\ not\ wanted,\ got\ 65532$
+    | ^\S+\.containers\[[01]\]\.securityContext\.runAsNonRoot:\ not\ wanted,\ got\ true$
+    | ^\S+\.containers\[[01]\]\.securityContext\.seccompProfile:\ not\ wanted,\ got\ \{"type":\ "RuntimeDefault"\}$
 
 # xDS
 
+# The subject alternative name is the host in the cluster's name.
 - why: 'compat: a JWKS server, token endpoint or dynamic module given only by an `https` URL'
-  differences: '^clusters \S+_\d+\.transportSocket\..*\.validationContext\.matchTypedSubjectAltNames: not wanted'
+  cases: |-
+    (?x)^xds/(
+      authorization-jwt-scope
+    | dynamicmodule
+    | jwt-allow-missing-or-failed
+    | jwt-custom-extractor
+    | jwt-from-multiple-listeners
+    | jwt-multi-route-multi-provider
+    | jwt-multi-route-single-provider
+    | jwt-optional
+    | jwt-ratelimit
+    | jwt-single-route-single-match
+    | mixed-tls-jwt-authn
+    | multiple-listeners-same-port-with-different-filters
+    | oidc
+    | oidc-provider-traffic-features
+    | securitypolicy-with-oidc-jwt-authz
+    | securitypolicy-.*-(0028|0044|0088|0116|0122|0134|0236|0262|0292|0304|0315|0326|0335|0337|0355|0405|0415|0418|0427|0482
+        |0529|0619|0629|0630|0670|0716|0728|0823|0882|0930|0942|0956|1062|1117|1152|1161|1195|1230|1236|1281|1458|1506|1529|1530
+        |1714)
+    )$
+  differences: '^clusters ([^\W_]+)(?:_([^\W_]+))?(?:_([^\W_]+))?(?:_([^\W_]+))?_\d+\.\S+\.validationContext\.matchTypedSubjectAltNames: not wanted, got \[\{"matcher": \{"exact": "\1(?(2)\.\2)(?(3)\.\3)(?(4)\.\4)"\}, "sanType": "(DNS|IP_ADDRESS)"\}\]$'
 - why: 'compat: the listener''s API key filter'
-  cases: ^xds/(api-key|securitypolicy-|.*-with-securitypolicy|custom-filter-order)
-  differences: '^listeners .*\.httpFilters\[\d+\]\.typedConfig\.(credentials|keySources|forwarding): missing'
+  cases: ^xds/securitypolicy-.*-(0044|0069|0122|0161|0169|0249|0335|0466|0654|1161|1506|1714)$
+  differences: |-
+    (?x)
+      ^listeners\ \S+\.httpFilters\[[012]\]\.typedConfig\.credentials:\ missing,\ want\ \[\{"client":
+    | ^listeners\ \S+\.httpFilters\[[012]\]\.typedConfig\.(forwarding|keySources):\ missing,
 - why: 'compat: a Wasm module that changes'
-  differences: '\.vmConfig\.vmId: want "(.*)", got "\1~'
+  cases: |-
+    (?x)^xds/(
+      jsonpatch-with-jsonpath
+    | wasm
+    | backendtrafficpolicy-.*-0553
+    | clienttrafficpolicy-.*-0217
+    | envoyextensionpolicy-.*-(0106|0344|0357|0394|0396)
+    | securitypolicy-.*-0890
+    )$
+  differences: '^listeners \S+\.vmConfig\.vmId: want "(?P<same>\S+)", got "(?P=same)~[0-9a-f]{64}"$'
 - why: 'compat: a Backend of type `DynamicResolver`'
-  differences: '\.dnsCacheConfig\.(name: want "(.*)", got "\2-protected"$|resolvedAddressFilter: not wanted)'
+  cases: |-
+    (?x)^xds/(
+      http-route-dynamic-resolver
+    | http-route-dynamic-resolver-with-host-rewriting
+    | tls-route-dynamic-resolver
+    | backend-.*-(0061|0063|0082|0090|0094|0107)
+    )$
+  differences: |-
+    (?x)
+      ^(clusters|listeners)\ \S+\.dnsCacheConfig\.name:\ want\ "(?P<name>\S+)",\ got\ "(?P=name)-protected"$
+    | ^(clusters|listeners)\ \S+\.dnsCacheConfig\.resolvedAddressFilter:\ not\ wanted,\ got\ \{"ranges":\ \[\{"addressPrefix":\ "127\.0\.0\.0",\ "prefixLen":\ 8\},
 - why: 'compat: HTTPS listeners of one port whose certificates overlap'
-  differences: '^listeners .*\.commonTlsContext\.alpnProtocols(: 1 items wanted, got 2|\[0\]: want "http/1\.1", got "h2")$|^routes \S+\.virtualHosts: not wanted, got .*/misdirected'
-- why: 'compat: HTTPS listeners of one port whose certificates overlap'
-  cases: ^xds/(http3|listener-overlapping-tls-config|listenerset-)
-  differences: '^routes \S+/https\S*\.virtualHosts: 1 items wanted, got 2$'
+  cases: ^xds/(http3|listener-overlapping-tls-config|sds-listener|listenerset-.*-(0039|0050|0115|0131))$
+  differences: |-
+    (?x)
+      ^listeners\ \S+\.commonTlsContext\.alpnProtocols:\ 1\ items\ wanted,\ got\ 2$
+    | ^listeners\ \S+\.commonTlsContext\.alpnProtocols\[0\]:\ want\ "http/1\.1",\ got\ "h2"$
+    | ^listeners\ \S+\.httpFilters:\ 1\ items\ wanted,\ got\ 2$
+    | ^listeners\ \S+\.httpFilters\[0\]\.name:\ want\ "envoy\.filters\.http\.router",\ got\ "envoy\.filters\.http\.misdirected"$
+    | ^listeners\ \S+\.httpFilters\[0\]\.typedConfig\.@type:\ want\ "\S+\.Router",\ got\ "\S+\.ExtensionWithMatcher"$
+    | ^listeners\ \S+\.httpFilters\[0\]\.typedConfig\.extensionConfig:\ not\ wanted,\ got\ \{"name":\ "envoy\.filters\.http\.misdirected",
+    | ^listeners\ \S+\.httpFilters\[0\]\.typedConfig\.xdsMatcher:\ not\ wanted,\ got\ \{"matcherList":
+    | ^listeners\ (envoy-gateway/gateway-1/https-1|envoy-gateway/gateway-1/https-wildcard|envoy-gateway/gateway-1/https-wildcard-quic|infra/gw/app/set-0/https-0|infra/gw/https)\.filterChains\[[012]\]\.\S+\.httpFilters\[0\]\.typedConfig\.suppressEnvoyHeaders:\ missing,
+    | ^routes\ \S+/https\S*\.virtualHosts:\ 1\ items\ wanted,\ got\ 2$
+    | ^routes\ (?P<same9>\S+)\.virtualHosts:\ not\ wanted,\ got\ \[\{"domains":\ \["\S+"\],\ "name":\ "(?P=same9)/misdirected",
 - why: 'compat: a secret that several filter chains use'
-  cases: ^xds/(backend-with-auto-san-sni|http3$|mutual-tls-forward-client-certificate|tls-route-termination)
-  differences: '^secrets: \d+ resources wanted, got \d+$'
+  cases: |-
+    (?x)^xds/(
+      backend-with-auto-san-sni
+    | http3
+    | mutual-tls-forward-client-certificate
+    | mutual-tls-forward-client-certificate-with-custom-data
+    | tls-route-termination
+    )$
+  differences: '^secrets: (2|3|4|15) resources wanted, got [13]$'
 - why: 'compat: backend weights with `consistentHash`, `backendUtilization` or `endpointOverride`'
-  differences: '\.loadBalancingPolicy\.policies\[0\]\..*\.(localityWeightedLbConfig: not wanted, got \{\}|localityLbConfig: not wanted, got \{"localityWeightedLbConfig": \{\}\})$'
-- why: 'compat: backend weights with `consistentHash`, `backendUtilization` or `endpointOverride`'
-  differences: '\.fallbackPolicy\.policies\[0\]\.typedExtensionConfig\.(name: want ".*client_side_weighted_round_robin", got ".*wrr_locality"|typedConfig\.(@type: want .*ClientSideWeightedRoundRobin", got .*WrrLocality"|(endpointPickingPolicy|tableSize): not wanted|(blackoutPeriod|enableOobLoadReport|errorUtilizationPenalty|metricNamesForComputingUtilization|oobReporting\w+|slowStartConfig|weight\w+Period): missing))'
+  cases: ^xds/(ext-auth-retry|backendtrafficpolicy-.*-(0048|0542)|envoyextensionpolicy-.*-(0291|0449)|securitypolicy-.*-(0409|1399))$
+  differences: |-
+    (?x)
+      ^clusters\ \S+\.typedConfig\.localityWeightedLbConfig:\ not\ wanted,\ got\ \{\}$
+    | ^clusters\ \S+\.typedConfig\.localityLbConfig:\ not\ wanted,\ got\ \{"localityWeightedLbConfig":\ \{\}\}$
+    | ^clusters\ \S+\.fallbackPolicy\.\S+\.tableSize:\ not\ wanted,\ got\ "(1021|65537)"$
+    | ^clusters\ \S+\.fallbackPolicy\.\S+\.name:\ want\ "\S+\.client_side_weighted_round_robin",\ got\ "\S+\.wrr_locality"$
+    | ^clusters\ \S+\.fallbackPolicy\.\S+\.@type:\ want\ "\S+\.ClientSideWeightedRoundRobin",\ got\ "\S+\.WrrLocality"$
+    | ^clusters\ \S+\.fallbackPolicy\.\S+\.endpointPickingPolicy:\ not\ wanted,\ got\ .*\.client_side_weighted_round_robin",
+    | ^clusters\ \S+\.fallbackPolicy\.\S+\.(enableOobLoadReport|errorUtilizationPenalty|metricNamesForComputingUtilization|oobReportingConfig|weightUpdatePeriod):\ missing,
 - why: 'compat: geolocation headers that a client sends'
-  cases: ^xds/(geoip|securitypolicy-|.*-with-securitypolicy)
-  differences: '\.earlyHeaderMutationExtensions: not wanted'
+  cases: ^xds/(geoip-authorization|securitypolicy-.*-(0018|0113|1152|1714))$
+  differences: '^listeners \S+\.earlyHeaderMutationExtensions: not wanted, got \[\{"name": "envoy\.http\.early_header_mutation\.header_mutation",'
 - why: 'compat: a local limit for each `Distinct` value'
-  differences: '\.maxDynamicDescriptors: not wanted, got 10000$'
+  cases: ^xds/(local-ratelimit-duplicate-cidr|backendtrafficpolicy-.*-(0284|0360|0544))$
+  differences: '^routes \S+\.local_ratelimit\.maxDynamicDescriptors: not wanted, got 10000$'
 - why: 'compat: health checks without a `hostname`'
-  differences: '\.httpHealthCheck\.host: want "\*[^"]*", got "[^*"]+"$'
+  cases: ^xds/backendtrafficpolicy-.*-(0058|0184|0270)$
+  differences: '^clusters \S+\.healthChecks\[0\]\.httpHealthCheck\.host: want "\*", got "(be-ip\.app|svc-1\.app|svc-2\.app)"$'
+- why: 'compat: an HTTP health check of an HTTP/2 backend'
+  cases: |-
+    (?x)^xds/(
+      backendtrafficpolicy-.*-0270
+    | envoyextensionpolicy-.*-(0020|0031|0220)
+    | envoyproxy-.*-(3019|3293)
+    | securitypolicy-.*-(0098|0409|1116|1475)
+    )$
+  differences: |-
+    (?x)
+      ^clusters\ \S+\.healthChecks\[0\]\.httpHealthCheck\.codecClientType:\ not\ wanted,\ got\ "HTTP2"$
+    | ^clusters\ \S+\.healthChecks\[0\]\.tlsOptions:\ not\ wanted,\ got\ \{"alpnProtocols":\ \["h2"\]\}$
+- why: 'compat: a gRPC health check'
+  cases: ^xds/(backendtrafficpolicy-.*-0058|envoyextensionpolicy-.*-(0094|0440)|securitypolicy-.*-(0371|1116|1475))$
+  differences: '^clusters \S+\.healthChecks\[0\]\.grpcHealthCheck\.authority: not wanted, got "(a\.example\.com|be-dns\.app|be-ip\.app|be-tls\.app|be-tls\.infra|svc-1\.app)"$'
 - why: 'compat: a path or prefix in `authorization`'
-  differences: '\.http\.rbac\..*\.safeRegex\.regex: want .*#\.\*\|;\.\*\|\$\)", got .*#\\\\C\*\|;\\\\C\*\|\$\)"$'
+  cases: ^xds/(securitypolicy-authorization-rivals-on-rule-1714|securitypolicy-ext-auth-below-gateway-on-grpcroute-1152)$
+  differences: |-
+    (?x)
+      ^routes\ \S+\.rbac\.\S+\.safeRegex\.regex:\ want\ "(?P<same>\S+)\(\\\\\?\.\*\|\#\.\*\|;\.\*\|\$\)",\ got\ "(?P=same)\(\\\\\?\\\\C\*\|\#\\\\C\*\|;\\\\C\*\|\$\)"$
+    | ^routes\ \S+\.rbac\.\S+\.safeRegex\.regex:\ want\ "(?P<path>\S+)\(/\.\*\|\\\\\?\.\*\|\#\.\*\|;\.\*\|\$\)",\ got\ "(?P=path)\(/\\\\C\*\|\\\\\?\\\\C\*\|\#\\\\C\*\|;\\\\C\*\|\$\)"$
 - why: 'compat: attributes of a cookie for consistent hashing'
-  differences: '\.hashPolicy\[0\]\.cookie\.attributes\[\d\]\.(name: want "\w+", got "\w+"|value: (missing|not wanted))'
-  cases: ^xds/.*-\d{4}$
+  cases: ^xds/securitypolicy-ext-auth-on-httproute-0646$
+  differences: |-
+    (?x)
+      ^clusters\ \S+\.cookie\.attributes\[0\]\.name:\ want\ "Path",\ got\ "HttpOnly"$
+    | ^clusters\ \S+\.cookie\.attributes\[1\]\.name:\ want\ "HttpOnly",\ got\ "Path"$
+    | ^clusters\ \S+\.cookie\.attributes\[0\]\.value:\ missing,
+    | ^clusters\ \S+\.cookie\.attributes\[1\]\.value:\ not\ wanted,\ got\ "/a"$
 - why: 'compat: an EnvoyPatchPolicy with a patch that fails'
-  cases: ^xds/jsonpatch-(add-op-without-value|move-op-with-value|system-truststore-enforcement)$
-  differences: '^listeners first-listener\.filterChains\[0\]\.filters\[0\]\.typedConfig\.httpFilters|^secrets(: 2 resources wanted, got 1| other-secret: missing)'
+  cases: ^xds/(jsonpatch-add-op-without-value|jsonpatch-move-op-with-value|jsonpatch-system-truststore-enforcement)$
+  differences: |-
+    (?x)
+      ^listeners\ \S+\.httpFilters:\ 2\ items\ wanted,\ got\ 1$
+    | ^listeners\ \S+\.httpFilters\[0\]\.name:\ want\ "envoy\.filters\.http\.ratelimit",\ got\ "envoy\.filters\.http\.router"$
+    | ^listeners\ \S+\.httpFilters\[0\]\.typedConfig\.@type:\ want\ "\S+\.RateLimit",\ got\ "\S+\.Router"$
+    | ^listeners\ \S+\.httpFilters\[0\]\.typedConfig\.(domain|failureModeDeny|rateLimitService|timeout):\ missing,
+    | ^listeners\ \S+\.httpFilters\[0\]\.typedConfig\.suppressEnvoyHeaders:\ not\ wanted,\ got\ true$
+    | ^secrets:\ 2\ resources\ wanted,\ got\ 1$
+    | ^secrets\ other-secret:\ missing,
 - why: 'compat: a value that fails Envoy''s proto validation'
   cases: ^xds/http-route-partial-invalid$
-  differences: '^routes first-listener\.virtualHosts\[0\]\.routes\[1\]\.|^clusters(: 1 resources wanted, got 2| invalid-route-dest: not wanted)'
-- why: 'compat: a value that fails Envoy''s proto validation'
-  differences: '^exit 1: .*(the rate limit is invalid|whose health_checks\[0\]\.interval isn''t above 0)'
-- why: 'compat: a regular expression that is valid in Go but too large for RE2'
-  cases: ^xds/cors$
-  differences: '^exit 65: .*allowOrigins\[0\]\.safeRegex: there is nothing to repeat'
-- why: 'no cluster stores this input: a number as the value of a header'
-  cases: ^xds/authorization-http-header$
-  differences: '^exit 65: .*invalid type: integer `123`, expected a string'
+  differences: |-
+    (?x)
+      ^routes\ \S+\.routes\[1\]\.directResponse:\ not\ wanted,\ got\ \{"status":\ 500\}$
+    | ^routes\ \S+\.routes\[1\]\.route:\ missing,
+    | ^clusters:\ 1\ resources\ wanted,\ got\ 2$
+    | ^clusters\ invalid-route-dest:\ not\ wanted,\ got\ \{"name":\ "invalid-route-dest",\ "type":\ "STATIC"\}$
+- why: 'compat: a rule without ready endpoints'
+  cases: |-
+    (?x)^xds/(
+      backendtrafficpolicy-.*-(0021|0107|0230|0250|0284|0357)
+    | clienttrafficpolicy-.*-(0015|0019|0095|0184|0282)
+    | envoyextensionpolicy-.*-(0020|0059|0070|0106|0220|0357|0415|0445|0449)
+    | envoypatchpolicy-.*-(0024|0053)
+    | envoyproxy-.*-(0308|0652|0794|2613)
+    | httproute-.*-(0051|0323|0367)
+    | listenerset-.*-(0013|0131)
+    | securitypolicy-.*-(0069|0236|0355|0529|0823|0882|0902|0942|1142|1331|1475)
+    )$
+  differences: |-
+    (?x)
+      ^routes\ \S+\.routes\[[01]\]\.directResponse:\ missing,\ want\ \{"status":\ 503\}$
+    | ^routes\ \S+\.routes\[[01]\]\.route:\ not\ wanted,\ got\ \{"cluster":\ "invalid-backend-cluster",\ "upgradeConfigs":\ \[\{"upgradeType":\ "websocket"\}\]\}$
+- why: 'compat: `retry` of an HTTPRoute rule'
+  cases: ^xds/(retry|httproute-.*-(0019|0054|0075|0327|0338))$
+  differences: '^routes \S+\.routes\[[01]\]\.requestHeadersToAdd: not wanted, got \[\{"header": \{"key": "x-envoy-retry-on", "value": "%CEL\(request\.method in'
+- why: 'compat: the port in a redirect'
+  cases: ^xds/httproute-rules-alone-0232$
+  differences: '^routes \S+\.routes\[0\]\.redirect\.portRedirect: not wanted, got 443$'
+- why: 'compat: the cookies of an OIDC login in progress'
+  cases: |-
+    (?x)^xds/(
+      multiple-listeners-same-port-with-different-filters
+    | oidc
+    | oidc-backend-cluster-provider
+    | oidc-provider-traffic-features
+    | securitypolicy-with-oidc-jwt-authz
+    | backendtrafficpolicy-.*-0357
+    | securitypolicy-.*-(0028|0088|0098|0116|0134|0161|0236|0262|0292|0304|0326|0335|0337|0355|0482|0484|0529|0619|0629|0630
+        |0670|0716|0728|0882|0930|0942|1062|1117|1152|1195|1236|1281|1331|1458|1506|1529|1530|1653|1682)
+    )$
+  differences: |-
+    (?x)
+      ^routes\ \S+\.oauth2\.config\.cookieConfigs:\ not\ wanted,\ got\ \{"codeVerifierCookieConfig":\ \{"path":\ "(?P<same>\S+)"\},\ "oauthNonceCookieConfig":\ \{"path":\ "(?P=same)"\}\}$
+    | ^routes\ \S+\.oauth2\.config\.cookieConfigs\.(codeVerifier|oauthNonce)CookieConfig\.path:\ not\ wanted,\ got\ "/oauth2/callback"$
+    | ^routes\ \S+\.oauth2\.config\.credentials\.cookieNames\.codeVerifier:\ not\ wanted,\ got\ "CodeVerifier-[0-9a-fA-F]{8}"$
+# The filter is inserted at index 1, and the others move by one.
+- why: 'compat: a denied client address with OIDC'
+  cases: ^xds/securitypolicy-oidc-on-gateway-0670$
+  differences: |-
+    (?x)
+      ^routes\ \S+\.typedPerFilterConfig\.envoy\.filters\.http\.pre_auth_rbac:\ not\ wanted,\ got\ \{"@type":\ "\S+\.RBACPerRoute",\ "rbac":
+    | ^listeners\ \S+\.httpFilters:\ 4\ items\ wanted,\ got\ 5$
+    | ^listeners\ \S+\.httpFilters\[1\]\.(name|typedConfig\.@type):\ want\ "\S+\.(OAuth2|oauth2)",\ got\ "\S+\.(RBAC|pre_auth_rbac)"$
+    | ^listeners\ \S+\.httpFilters\[2\]\.(name|typedConfig\.@type):\ want\ "\S+\.(RBAC|rbac)",\ got\ "\S+\.(OAuth2|oauth2)"$
+    | ^listeners\ \S+\.httpFilters\[3\]\.(name|typedConfig\.@type):\ want\ "\S+\.(Router|router)",\ got\ "\S+\.(RBAC|rbac)"$
+    | ^listeners\ \S+\.httpFilters\[3\]\.typedConfig\.suppressEnvoyHeaders:\ missing,
 - why: 'no cluster stores this input: two destinations with one name and different address types'
-  cases: ^xds/ext-auth-(backend|recomputation|body)$
-  differences: '^endpoints(: 3 resources wanted, got 4| securitypolicy/\S+/grpc-backend: not wanted)'
+  cases: ^xds/(ext-auth-backend|ext-auth-recomputation)$
+  differences: |-
+    (?x)
+      ^endpoints:\ 3\ resources\ wanted,\ got\ 4$
+    | ^endpoints\ securitypolicy/\S+/grpc-backend:\ not\ wanted,\ got\ \{"clusterName":
 
-# Statuses and IR: rules
+# Statuses and IR
 
 - why: 'compat: `extAuth` merged with the `extAuth` of a parent policy'
-  differences: '\.security\.extAuth\.name: want "(.*)", got "\1/with/'
+  cases: ^translate/securitypolicy-.*-(0032|0110|0188|0222|0371|0407|0424|0584|0589|0595|0691|0959|1133|1177|1570|1696|1704)$
+  differences: '^xdsIR \S+\.security\.extAuth\.name: want "(?P<same>\S+)", got "(?P=same)/with/infra/above"$'
+- why: 'compat: the cookie names of an OIDC policy from a file'
+  cases: |-
+    (?x)^translate/(
+      securitypolicy-with-oidc
+    | backendtrafficpolicy-.*-0357
+    | envoyextensionpolicy-.*-0075
+    | securitypolicy-.*-(0028|0088|0116|0134|0148|0214|0292|0298|0304|0309|0335|0337|0355|0417|0424|0462|0465|0509|0538|0566
+        |0595|0606|0629|0632|0636|0642|0728|0751|0754|0849|0872|0882|0889|0940|0942|1089|1152|1195|1236|1246|1255|1273|1327|1378
+        |1458|1520|1625|1653|1676|1736)
+    )$
+  differences: '^xdsIR \S+\.security\.oidc\.cookieSuffix: want "811c9dc5", got "(33ce0e40|353c0aba|77d9e9f3|92c8f156|a35b0e38|a43292d7|a5d4997)"$'
+- why: 'compat: JWT claims in `authorization` when the JWT provider is invalid'
+  cases: ^translate/securitypolicy-jwt-merged-on-rule-1017$
+  differences: '^xdsIR infra/gw\.http\[0\]\.routes\[0\]\.security\.authorization: missing,'
 - why: 'compat: paths in rate limit selectors'
-  differences: '\.rateLimit\..*\.pathMatch\.safeRegex: want .*#\.\*\|;\.\*\|\$\)", got .*#\\\\C\*\|;\\\\C\*\|\$\)"$'
+  cases: ^translate/backendtrafficpolicy-.*-(0528|0540|0544|0660|0665)$
+  differences: '^xdsIR \S+\.rateLimit\.\S+\.pathMatch\.safeRegex: want "(?P<same>\S+)\(/\.\*\|\\\\\?\.\*\|#\.\*\|;\.\*\|\$\)", got "(?P=same)\(/\\\\C\*\|\\\\\?\\\\C\*\|#\\\\C\*\|;\\\\C\*\|\$\)"$'
+- why: 'compat: several `sourceCIDR` or `path` selectors in a rate limit rule'
+  cases: ^translate/backendtrafficpolicy-.*-(0284|0528|0540)$
+  differences: |-
+    (?x)
+      ^xdsIR\ \S+\.rateLimit\.\w+\.rules\[0\]\.moreCidrMatches:\ not\ wanted,\ got\ \[\{"cidr":\ "10\.0\.0\.0/8",\ "maskLen":\ 8\}\]$
+    | ^xdsIR\ \S+\.rateLimit\.\w+\.rules\[0\]\.morePathMatches:\ not\ wanted,\ got\ \[\{("prefix":\ "/"|"invert":\ true,\ "safeRegex":\ "\S+")\}\]$
 - why: 'compat: TCP keepalive values'
-  differences: '\.tcpKeepalive(\.probes: want \d{3,}, got 127|\.(idleTime|interval): want \d{5,}, got 32767|\.\w+: missing, want 0|: missing, want \{("\w+": 0(, )?)+\})$'
+  cases: |-
+    (?x)^translate/(
+      backendtrafficpolicy-.*-(0049|0107|0665)
+    | clienttrafficpolicy-.*-(0140|0146|0177|0297)
+    | envoyproxy-.*-1272
+    | mergebackends-.*-0093
+    | securitypolicy-.*-(0602|0754|1393)
+    )$
+  differences: |-
+    (?x)
+      ^xdsIR\ \S+\.tcpKeepalive\.probes:\ want\ (200|1024|65536),\ got\ 127$
+    | ^xdsIR\ \S+\.tcpKeepalive\.\w+:\ missing,\ want\ 0$
+    | ^xdsIR\ \S+\.tcpKeepalive:\ missing,\ want\ \{("\w+":\ 0(,\ )?)+\}$
 - why: 'compat: a SecurityPolicy on a TCPRoute'
-  cases: ^translate/(securitypolicy-.*tcp|.*-with-securitypolicy-on-tcproute)
-  differences: '\.tcp\[\d\]\.routes\[0\]\.(destination\.settings: missing|authorization: not wanted)'
+  cases: |-
+    (?x)^translate/(
+      securitypolicy-with-merge-tcp-invalid
+    | securitypolicy-.*-(0022|0079|0121|0163|0253|0259|0263|0399|0404|0473|0491|0501|0512|0551|0639|0765|0794|0895|0926|0941
+        |1070|1099|1196|1232|1240|1387|1667)
+    )$
+  differences: |-
+    (?x)
+      ^status\ SecurityPolicy/envoy-gateway/policy-for-gateway:\ ancestors\[0\]\.conditions\[0\]\.(reason:\ want\ "Accepted",\ got\ "Invalid"|status:\ want\ "True",\ got\ "False")$
+    | ^xdsIR\ (envoy-gateway/gateway-1|infra/gw)\.tcp\[0\]\.routes\[0\]\.destination\.settings:\ missing,
+    | ^xdsIR\ (envoy-gateway/gateway-1|infra/gw)\.tcp\[0\]\.routes\[0\]\.authorization:\ not\ wanted,\ got\ \{"defaultAction":\ "Deny"
 - why: 'compat: `apiKeyAuth` whose Secrets hold no key'
-  cases: ^translate/securitypolicy-.*-\d{4}$
-  differences: '\.security(\.apiKeyAuth)?: missing, want (\{"apiKeyAuth": )?\{"extractFrom"'
+  cases: ^translate/(securitypolicy-authorization-on-rule-1058|securitypolicy-oidc-below-gateway-on-listenerset-1520)$
+  differences: |-
+    (?x)
+      ^status\ SecurityPolicy/app/policy:\ ancestors\[0\]\.conditions\[0\]\.(reason:\ want\ "Accepted",\ got\ "Invalid"|status:\ want\ "True",\ got\ "False")$
+    | ^xdsIR\ infra/gw\.http\[[01]\]\.routes\[[013]\]\.security\.apiKeyAuth:\ missing,\ want\ \{"extractFrom":
+    | ^xdsIR\ infra/gw\.http\[1\]\.routes\[0\]\.directResponse:\ not\ wanted,\ got\ \{"statusCode":\ 500\}$
+    | ^xdsIR\ infra/gw\.http\[1\]\.routes\[1\]\.directResponse\.statusCode:\ want\ 503,\ got\ 500$
+- why: 'compat: `apiKeyAuth` whose Secrets hold no key'
+  cases: ^translate/(securitypolicy-jwt-merged-on-httproute-0169|securitypolicy-oidc-on-httproute-0509)$
+  differences: |-
+    (?x)
+      ^status\ SecurityPolicy/app/policy:\ ancestors\[0\]\.conditions\[0\]\.(reason:\ want\ "Accepted",\ got\ "Invalid"|reason:\ want\ "Merged",\ got\ "Invalid"|status:\ want\ "True",\ got\ "False"|type:\ want\ "Merged",\ got\ "Accepted")$
+    | ^status\ SecurityPolicy/infra/above:\ ancestors\[0\]\.conditions\[1\]\.(reason:\ want\ "Merged",\ got\ "Overridden"|type:\ want\ "Merged",\ got\ "Overridden")$
+    | ^xdsIR\ infra/gw\.http\[0\]\.routes\[[01]\]\.security\.apiKeyAuth:\ missing,\ want\ \{"extractFrom":
+    | ^xdsIR\ infra/gw\.http\[0\]\.routes\[[01]\]\.directResponse:\ not\ wanted,\ got\ \{"statusCode":\ 500\}$
 - why: 'compat: `sessionPersistence` of a GRPCRoute'
-  cases: ^translate/grpcroute-rules-
-  differences: '\.sessionPersistence: not wanted'
+  cases: ^translate/grpcroute-.*-(0009|0022|0028|0074|0088|0150|0160)$
+  differences: '^xdsIR infra/gw\.http\[[01]\]\.routes\[[012345]\]\.sessionPersistence: not wanted, got \{"(cookie|header)": \{"name": "[\w-]+"(, "ttl": .*)?\}\}$'
 - why: 'compat: mirrors of a GRPCRoute'
-  cases: ^translate/grpcroute-rules-
-  differences: '\.mirrors(: not wanted|\[\d\]\.destination\.(settings\[0\]\.)?name: want "grpcroute/)|\.routes\[\d+\]\.(destination: not wanted|directResponse: missing)|^status GRPCRoute/app/rpc: parents\[0\]\.conditions(: 2 items wanted, got 3|\[1\]\.(reason: want "(BackendNotFound|RefNotPermitted)"|status: want "False"|type: want "ResolvedRefs", got "BackendsAvailable"))'
+  cases: ^translate/grpcroute-.*-(0009|0068|0146|0163)$
+  differences: |-
+    (?x)
+      ^status\ GRPCRoute/app/rpc:\ parents\[0\]\.conditions\[1\]\.(reason:\ want\ "BackendNotFound",\ got\ "ResolvedRefs"|reason:\ want\ "RefNotPermitted",\ got\ "ResolvedRefs"|status:\ want\ "False",\ got\ "True")$
+    | ^xdsIR\ infra/gw\.http\[[01]\]\.routes\[[0134]\]\.directResponse:\ missing,\ want\ \{"statusCode":\ 500\}$
+    | ^xdsIR\ infra/gw\.http\[[01]\]\.routes\[[0134]\]\.destination:\ not\ wanted,\ got\ \{"metadata":\ \{"kind":\ "GRPCRoute",
+    | ^xdsIR\ infra/gw\.http\[[01]\]\.routes\[[0134]\]\.mirrors:\ not\ wanted,\ got\ \[\{"destination":\ \{"name":\ "grpcroute/\S+-mirror-\d",\ "settings":
+- why: 'compat: mirrors of a GRPCRoute'
+  cases: ^translate/(grpcroute-rules-alone-0074|grpcroute-rules-beside-another-0092)$
+  differences: |-
+    (?x)
+      ^status\ GRPCRoute/app/rpc:\ parents\[0\]\.conditions:\ 2\ items\ wanted,\ got\ 3$
+    | ^status\ GRPCRoute/app/rpc:\ parents\[0\]\.conditions\[1\]\.(reason:\ want\ "BackendNotFound",\ got\ "EndpointsNotFound"|type:\ want\ "ResolvedRefs",\ got\ "BackendsAvailable")$
+    | ^xdsIR\ infra/gw\.http\[0\]\.routes\[[02]\]\.directResponse:\ missing,\ want\ \{"statusCode":\ 500\}$
+    | ^xdsIR\ infra/gw\.http\[0\]\.routes\[[02]\]\.destination:\ not\ wanted,\ got\ \{"metadata":\ \{"kind":\ "GRPCRoute",
+    | ^xdsIR\ infra/gw\.http\[0\]\.routes\[[13]\]\.mirrors\[0\]\.destination\.(settings\[0\]\.)?name:\ want\ "(?P<route>\S+)/rule/0-(?P<mirror>\S+)",\ got\ "(?P=route)/rule/[1-9]-(?P=mirror)"$
+- why: 'compat: mirrors of a GRPCRoute'
+  cases: ^translate/grpcroute-rules-beside-another-0101$
+  differences: '^xdsIR infra/gw\.http\[0\]\.routes\[[01]\]\.mirrors: not wanted, got \[\{"destination": \{"name": "grpcroute/\S+-mirror-\d", "settings":'
 - why: 'compat: a `DynamicResolver` with other backends in a GRPCRoute'
-  cases: ^translate/backend-.*-in-grpcroute-
-  differences: '^status GRPCRoute/app/rpc: parents\[0\]\.conditions\[1\]\.(reason: want "ResolvedRefs", got "InvalidBackendRef"|status: want "True")|\.routes\[0\]\.(destination: missing.*isDynamicResolver|directResponse: not wanted)'
+  cases: ^translate/backend-tls-in-grpcroute-0107$
+  differences: |-
+    (?x)
+      ^status\ GRPCRoute/app/rpc:\ parents\[0\]\.conditions\[1\]\.(reason:\ want\ "ResolvedRefs",\ got\ "InvalidBackendRef"|status:\ want\ "True",\ got\ "False")$
+    | ^xdsIR\ infra/gw\.http\[0\]\.routes\[0\]\.destination:\ missing,\ want\ .*"isDynamicResolver":\ true
+    | ^xdsIR\ infra/gw\.http\[0\]\.routes\[0\]\.directResponse:\ not\ wanted,\ got\ \{"statusCode":\ 500\}$
+- why: 'compat: the ExternalAuth filter of an HTTPRoute'
+  cases: ^translate/httproute-.*-(0013|0016|0032|0039|0071|0111|0116|0139|0158|0225)$
+  differences: |-
+    (?x)
+      ^status\ HTTPRoute/app/web:\ parents\[0\]\.conditions:\ 3\ items\ wanted,\ got\ 2$
+    | ^status\ HTTPRoute/app/web:\ parents\[0\]\.conditions\[[01]\]\.(reason:\ want\ "UnsupportedValue",\ got\ "Accepted"|reason:\ want\ "UnsupportedValue",\ got\ "ResolvedRefs"|status:\ want\ "False",\ got\ "True"|type:\ want\ "PartiallyInvalid",\ got\ "ResolvedRefs")$
+    | ^xdsIR\ infra/gw\.http\[[01]\]\.routes\[[01]\]\.directResponse:\ missing,\ want\ \{"statusCode":\ 500\}$
+    | ^xdsIR\ infra/gw\.http\[[01]\]\.routes\[[01]\]\.externalAuth:\ not\ wanted,\ got\ \[\{"authority":\ "\S+",\ "destination":\ \{"name":\ "httproute/\S+/external-auth/
+    | ^xdsIR\ infra/gw\.http\[[01]\]\.routes\[[01]\]\.destination:\ not\ wanted,\ got\ \{"metadata":\ \{"kind":\ "HTTPRoute",
+    | ^xdsIR\ infra/gw\.http\[[01]\]\.routes\[0\]\.(cors|redirect):\ not\ wanted,\ got\ \{"(allowCredentials|allowMethods|hostname)":
+- why: 'compat: the ExternalAuth filter of an HTTPRoute'
+  cases: ^translate/(httproute-rules-alone-0195|httproute-rules-beside-another-0313)$
+  differences: |-
+    (?x)
+      ^status\ HTTPRoute/app/web:\ parents\[0\]\.conditions:\ 4\ items\ wanted,\ got\ 3$
+    | ^status\ HTTPRoute/app/web:\ parents\[0\]\.conditions\[2\]\.(reason:\ want\ "UnsupportedValue",\ got\ "ResolvedRefs"|type:\ want\ "PartiallyInvalid",\ got\ "ResolvedRefs")$
+    | ^xdsIR\ infra/gw\.http\[0\]\.routes\[[13]\]\.directResponse\.statusCode:\ want\ 500,\ got\ 503$
+    | ^xdsIR\ infra/gw\.http\[0\]\.routes\[[13]\]\.externalAuth:\ not\ wanted,\ got\ \[\{"authority":\ "\S+",\ "destination":\ \{"name":\ "httproute/\S+/external-auth/
+- why: 'compat: the ExternalAuth filter of an HTTPRoute'
+  cases: ^translate/httproute-rules-alone-0197$
+  differences: '^xdsIR infra/gw\.http\[0\]\.routes\[[02]\]\.externalAuth: not wanted, got \[\{"authority": "\S+", "destination": \{"name": "httproute/\S+/external-auth/'
+- why: 'compat: the ExternalAuth filter of an HTTPRoute'
+  cases: ^translate/httproute-.*-(0077|0287|0323|0368)$
+  differences: |-
+    (?x)
+      ^status\ HTTPRoute/app/web:\ parents\[0\]\.conditions\[[01]\]\.(reason:\ want\ "ResolvedRefs",\ got\ "EndpointsNotFound"|reason:\ want\ "ResolvedRefs",\ got\ "RefNotPermitted"|reason:\ want\ "UnsupportedValue",\ got\ "Accepted"|status:\ want\ "False",\ got\ "True"|status:\ want\ "True",\ got\ "False")$
+    | ^xdsIR\ infra/gw\.http\[0\]\.routes\[0\]\.externalAuth:\ not\ wanted,\ got\ \[\{"authority":\ "\S+",\ "destination":\ \{"name":\ "httproute/\S+/external-auth/
+- why: 'compat: the ExternalAuth filter of an HTTPRoute'
+  cases: ^translate/httproute-rules-alone-0291$
+  differences: |-
+    (?x)
+      ^status\ HTTPRoute/app/web:\ parents\[0\]\.conditions\[[02]\]\.(reason:\ want\ "ResolvedRefs",\ got\ "EndpointsNotFound"|reason:\ want\ "UnsupportedValue",\ got\ "Accepted"|status:\ want\ "False",\ got\ "True"|status:\ want\ "True",\ got\ "False")$
+    | ^xdsIR\ infra/gw\.http\[0\]\.routes\[1\]\.directResponse:\ missing,\ want\ \{"statusCode":\ 500\}$
+    | ^xdsIR\ infra/gw\.http\[0\]\.routes\[1\]\.externalAuth:\ not\ wanted,\ got\ \[\{"authority":\ "\S+",\ "destination":\ \{"name":\ "httproute/\S+/external-auth/
+    | ^xdsIR\ infra/gw\.http\[0\]\.routes\[1\]\.destination:\ not\ wanted,\ got\ \{"metadata":\ \{"kind":\ "HTTPRoute",
 - why: 'compat: `backendUtilization` in a policy on a ListenerSet'
-  cases: ^translate/backendtrafficpolicy-.*set
-  differences: '\.removeResponseHeaders: not wanted, got \["endpoint-load-metrics", "endpoint-load-metrics-bin"\]$'
+  cases: |-
+    (?x)^translate/(
+      backendtrafficpolicy-load-balancer-below-gateway-on-listenerset-0259
+    | backendtrafficpolicy-load-balancer-on-set-section-0224
+    )$
+  differences: '^xdsIR infra/gw\.http\[[01]\]\.routes\[[01]\]\.removeResponseHeaders: not wanted, got \["endpoint-load-metrics", "endpoint-load-metrics-bin"\]$'
+- why: 'compat: a route on several listeners with different cluster settings'
+  cases: |-
+    (?x)^translate/(
+      backendtrafficpolicy-listenerset
+    | backendtrafficpolicy-route-listenerset
+    | backendtrafficpolicy-strategic-merge-section
+    | backendtrafficpolicy-.*-(0024|0134|0224|0259|0419|0473|0560|0620)
+    | clienttrafficpolicy-.*-(0028|0043|0099|0178|0195)
+    )$
+  differences: '^xdsIR \S+\.destination\.(settings\[\d\]\.)?name: want "(?P<same>\S+)", got "(?P=same)/listener/\S+"$'
+- why: 'compat: a rule without ready endpoints'
+  cases: ^translate/backend-tls-with-backendtlspolicy-in-grpcroute-0091$
+  differences: '^xdsIR infra/gw\.http\[0\]\.routes\[[01]\]\.destination\.settings: 2 items wanted, got 1$'
+- why: 'compat: shared TCP and UDP clusters of `mergeBackends`'
+  cases: ^translate/mergebackends-.*-(0008|0080|0131)$
+  differences: '^xdsIR infra/gw\.backendClusters\[0\]\.(traffic|useClientProtocol): missing,'
+- why: 'compat: shared TCP and UDP clusters of `mergeBackends`'
+  cases: ^translate/mergebackends-with-policy-on-gateway-0021$
+  differences: '^xdsIR infra/gw\.backendClusters\[0\]\.(traffic\.backendConnection|useClientProtocol): missing,'
 - why: 'compat: `http10.useDefaultHost` without a host to use'
-  cases: ^translate/clienttrafficpolicy-.*-(0043|0091|0234)$
-  differences: '\.routes\[\d\]\.directResponse(: missing, want \{"statusCode": 500\}|\.statusCode: want 500, got 503)$|\.http\[\d\]\.timeout: not wanted'
+  cases: ^translate/(clienttrafficpolicy-http-1-on-section-0091|clienttrafficpolicy-timeout-below-gateway-on-listenerset-0043)$
+  differences: |-
+    (?x)
+      ^xdsIR\ infra/gw\.http\[0\]\.routes\[[02]\]\.directResponse:\ missing,\ want\ \{"statusCode":\ 500\}$
+    | ^xdsIR\ infra/gw\.http\[0\]\.routes\[1\]\.directResponse\.statusCode:\ want\ 500,\ got\ 503$
+    | ^xdsIR\ infra/gw\.http\[0\]\.timeout:\ not\ wanted,\ got\ \{"tcp":\ \{"connectionInspectionTimeout":
+- why: 'compat: `http10.useDefaultHost` without a host to use'
+  cases: ^translate/clienttrafficpolicy-http-2-below-gateway-selects-listenerset-0234$
+  differences: '^xdsIR infra/gw\.http\[[01]\]\.routes\[[01]\]\.directResponse: missing, want \{"statusCode": 500\}$'
 - why: 'compat: a policy merged at a listener that is not served'
-  cases: ^translate/backendtrafficpolicy-.*-merged-on-tlsroute-
-  differences: '^status BackendTrafficPolicy/app/policy: ancestors(: 2 items wanted, got 1|\[0\]\.(ancestorRef\.sectionName: missing|conditions\[0\]\.\w+: want "Merged"))'
-- why: 'compat: a ListenerSet listener that loses a hostname conflict'
-  cases: ^translate/listenerset-.*-\d{4}$
-  differences: '\.attachedRoutes: want 0, got 1$|^status HTTPRoute/\S+ parents\[[01]\]\.conditions\[0\]\.(reason: want "NoMatchingListenerHostname"|status: want "False")|\.http\[\d\]\.routes: not wanted'
-- why: 'compat: objects sent to extension servers'
-  cases: ^translate/ext-
-  differences: '\.(extensionServerPolicies|extensionRefs)\[\d\]\.object\.status: missing'
-- why: 'compat: statuses inside the IR'
-  differences: '\.envoyPatchPolicies\[\d\]\.status\.ancestors\[0\]\.conditions\[0\]\.message: missing|^infraIR \S+\.proxy\.config\.status: missing.*"kind": "GatewayClass"'
-
-# Statuses and IR: single cases
-
-- why: 'compat: the order of objects in a file'
-  cases: ^translate/(mergebackends-.*|securitypolicy-with-extauth-path-override)$
-  differences: '\.endpoints\[\d\]\.host: want "(7\.7\.7\.[789]|8\.8\.8\.8)", got "(7\.7\.7\.[789]|8\.8\.8\.8)"$'
-- why: 'compat: the order of objects in a file'
-  cases: ^translate/httproute-(default-)?order-by-creation-date
-  differences: '\.http\[0\]\.routes\[\d\]\.(destination\.)?(name|pathMatch\.prefix|metadata\.name(space)?|settings\[0\]\.(name|metadata\.name(space)?|endpoints\[0\]\.host)): want'
-- why: 'compat: the order of objects in a file'
-  cases: ^translate/envoypatchpolicy-valid(-merge-gateways)?$
-  differences: '\.envoyPatchPolicies\[[01]\]\.(name|jsonPatches\[0\]\.operation\.(path|value)): want'
-- why: 'compat: the order of objects in a file'
-  cases: ^translate/\w+policy-status-conditions$
-  differences: '^status \w+/envoy-gateway/(also-)?target-httproute-in-gateway-1: |\.http\[0\]\.routes\[0\]\.(metadata\.policies\[0\]\.name: want|security: missing)'
+  cases: ^translate/backendtrafficpolicy-rate-limit-merged-on-tlsroute-0210$
+  differences: |-
+    (?x)
+      ^status\ BackendTrafficPolicy/app/policy:\ ancestors:\ 2\ items\ wanted,\ got\ 1$
+    | ^status\ BackendTrafficPolicy/app/policy:\ ancestors\[0\]\.ancestorRef\.sectionName:\ missing,
+    | ^status\ BackendTrafficPolicy/app/policy:\ ancestors\[0\]\.conditions\[0\]\.(reason|type):\ want\ "Merged",\ got\ "Accepted"$
+- why: 'compat: a policy whose merge fails at every listener'
+  cases: |-
+    (?x)^translate/(
+      backendtrafficpolicy-with-response-override-merged-invalid-valueref
+    | backendtrafficpolicy-.*-(0180|0296|0302|0390|0491|0537|0657)
+    | envoyextensionpolicy-.*-(0065|0140|0238|0273|0406|0408|0467)
+    | securitypolicy-.*-(0015|0032|0052|0169|0181|0212|0277|0367|0575|0584|0704|0760|0775|0862|0883|0929|0971|0986|0987|1016
+        |1017|1074|1135|1236|1500|1532|1601|1631|1696)
+    )$
+  differences: '^status (BackendTrafficPolicy/app/policy|BackendTrafficPolicy/default/my-app-rate-limit|EnvoyExtensionPolicy/app/policy|SecurityPolicy/app/policy): ancestors\[[12]\]\.conditions\[0\]\.(reason: want "Accepted", got "Invalid"|status: want "True", got "False")$'
+- why: 'compat: a policy whose merge fails at every listener'
+  cases: ^translate/securitypolicy-ext-auth-merged-on-tcproute-0721$
+  differences: '^status SecurityPolicy/infra/above: ancestors\[0\]\.conditions\[0\]\.(reason: want "Accepted", got "Invalid"|status: want "True", got "False")$'
 - why: 'compat: a policy on both a Gateway and its route'
-  cases: ^translate/\w+policy-status-conditions-truncated$
-  differences: 'override-truncated-ancestors: ancestors\[15\]\.conditions'
+  cases: |-
+    (?x)^translate/(
+      backendtrafficpolicy-status-conditions-truncated
+    | envoyextensionpolicy-status-conditions-truncated
+    | securitypolicy-status-conditions-truncated
+    )$
+  differences: |-
+    (?x)
+      ^status\ \w+Policy/\S+-route-level-override-truncated-ancestors:\ ancestors\[15\]\.conditions:\ 1\ items\ wanted,\ got\ 2$
+    | ^status\ \w+Policy/\S+-route-level-override-truncated-ancestors:\ ancestors\[15\]\.conditions\[0\]\.(reason|type):\ want\ "Overridden",\ got\ "Accepted"$
+- why: 'compat: a ListenerSet listener that loses a hostname conflict'
+  cases: ^translate/(listenerset-one-set-0066|listenerset-two-sets-0048)$
+  differences: |-
+    (?x)
+      ^status\ (Gateway/infra/gw|ListenerSet/app/set-0):\ listeners\[[01]\]\.attachedRoutes:\ want\ 0,\ got\ 1$
+    | ^status\ HTTPRoute/app/web:\ parents\[[01]\]\.conditions\[0\]\.(reason:\ want\ "NoMatchingListenerHostname",\ got\ "Accepted"|status:\ want\ "False",\ got\ "True")$
+    | ^xdsIR\ infra/gw\.http\[1\]\.routes:\ not\ wanted,\ got\ \[\{"destination":\ \{"metadata":\ \{"kind":\ "HTTPRoute",
+- why: 'compat: the listeners of a Gateway whose EnvoyProxy is missing'
+  cases: |-
+    (?x)^translate/(
+      gateway-with-invalid-infrastructure-parametersref-does-not-exist
+    | gateway-with-invalid-infrastructure-parametersref-fallback
+    )$
+  differences: '^status Gateway/envoy-gateway/gateway-1: listeners: missing,'
+- why: 'compat: objects sent to extension servers'
+  cases: |-
+    (?x)^translate/(
+      ext-extension-server-policy-cross-namespace-targetselector-valid-referencegrant-gateway-target
+    | ext-extension-server-policy-cross-namespace-targetselector-valid-referencegrant-route-target
+    | ext-extensionpolicy-tcp-listener
+    | ext-extensionpolicy-with-grpcroute-target
+    | ext-extensionpolicy-with-httproute-target
+    | ext-extensionpolicy-with-valid-target
+    | ext-extensionpolicy-with-valid-target-array
+    )$
+  differences: '^xdsIR \S+\.(extensionRefs|extensionServerPolicies)\[[012]\]\.object\.status: missing,'
+- why: 'compat: statuses inside the IR'
+  cases: |-
+    (?x)^translate/(
+      envoypatchpolicy-invalid-feature-disabled
+    | envoypatchpolicy-invalid-target-kind
+    | envoypatchpolicy-invalid-target-name
+    | envoypatchpolicy-valid
+    | envoypatchpolicy-valid-merge-gateways
+    | envoyproxy-accesslog-file-json-no-format
+    | securitypolicy-with-authorization-geoip
+    | securitypolicy-with-authorization-geoip-direct-source-ip
+    | securitypolicy-with-authorization-geoip-invalid-no-provider
+    | securitypolicy-with-authorization-geoip-invalid-trusted-cidrs
+    | securitypolicy-with-authorization-geoip-mixed-valid-invalid
+    | securitypolicy-with-authorization-geoip-mixed-valid-invalid-route-target
+    )$
+  differences: |-
+    (?x)
+      ^xdsIR\ \S+\.envoyPatchPolicies\[[01]\]\.status\.ancestors\[0\]\.conditions\[0\]\.message:\ missing,
+    | ^infraIR\ \S+\.proxy\.config\.status:\ missing,\ want\ .*"kind":\ "GatewayClass"
+- why: 'compat: the order of objects in a file'
+  cases: |-
+    (?x)^translate/(
+      mergebackends-grpc-shared-cluster
+    | mergebackends-http-shared-cluster
+    | mergebackends-tls-demerge-listener-btp-divergence-no-sectionname
+    | mergebackends-tls-shared-cluster
+    | mergebackends-udp-demerge-listener-btp-divergence-no-sectionname
+    | mergebackends-udp-shared-cluster
+    | securitypolicy-with-extauth-path-override
+    )$
+  differences: '^xdsIR (default/gateway-1|envoy-gateway/gateway-1)\.(backendClusters\[0\]\.setting|http\[0\]\.routes\[0\]\.destination\.settings\[0\]|tcp\[0\]\.routes\[0\]\.destination\.settings\[0\]|udp\[0\]\.route\.destination\.settings\[0\])\.endpoints\[[012]\]\.host: want "[\d.]+", got "(7\.7\.7\.7|7\.7\.7\.8|7\.7\.7\.9|8\.8\.8\.8)"$'
+# The same routes in another order.
+- why: 'compat: the order of objects in a file'
+  cases: ^translate/(httproute-default-order-by-creation-date-and-route-name|httproute-order-by-creation-date)$
+  differences: |-
+    (?x)
+      ^xdsIR\ \S+\.http\[0\]\.routes\[[0123467]\]\.(destination\.(settings\[0\]\.)?)?name:\ want\ "\S+",\ got\ "httproute/\S+/httproute-\d/rule/\d\S*"$
+    | ^xdsIR\ \S+\.http\[0\]\.routes\[[0123467]\]\.(destination\.(settings\[0\]\.)?)?metadata\.name(space)?:\ want\ "\S+",\ got\ "(default|httproute-1|httproute-2|httproute-3|httproute-4|httproute-5|service-1|service-2|service-3|test-ns|test-ns2|test-service)"$
+    | ^xdsIR\ \S+\.http\[0\]\.routes\[[0123467]\]\.pathMatch\.prefix:\ want\ "\S+",\ got\ "/(123|bar|foobar|route1|route2|route3|route4|route5)"$
+    | ^xdsIR\ \S+\.http\[0\]\.routes\[[03]\]\.destination\.settings\[0\]\.endpoints\[0\]\.host:\ want\ "\S+",\ got\ "(7\.7\.7\.7|8\.8\.8\.8)"$
+# The same two policies in the other order.
+- why: 'compat: the order of objects in a file'
+  cases: ^translate/(envoypatchpolicy-valid|envoypatchpolicy-valid-merge-gateways)$
+  differences: |-
+    (?x)
+      ^xdsIR\ \S+\.envoyPatchPolicies\[[01]\]\.name:\ want\ "\S+",\ got\ "(edit-conn-buffer-bytes|edit-ignore-global-limit)"$
+    | ^xdsIR\ \S+\.envoyPatchPolicies\[[01]\]\.jsonPatches\[0\]\.operation\.(path|value):\ want\ "\S+",\ got\ "(/ignore_global_conn_limit|/per_connection_buffer_limit_bytes|true|1024)"$
+- why: 'compat: the order of objects in a file'
+  cases: ^translate/(backendtrafficpolicy-status-conditions|envoyextensionpolicy-status-conditions|securitypolicy-status-conditions)$
+  differences: |-
+    (?x)
+      ^status\ \w+Policy/\S+/target-httproute-in-gateway-1:\ ancestors\[0\]\.conditions:\ 2\ items\ wanted,\ got\ 1$
+    | ^status\ \w+Policy/\S+/target-httproute-in-gateway-1:\ ancestors\[0\]\.conditions\[0\]\.(reason:\ want\ "Accepted",\ got\ "Conflicted"|status:\ want\ "True",\ got\ "False")$
+    | ^status\ \w+Policy/\S+/also-target-httproute-in-gateway-1:\ ancestors\[0\]\.conditions:\ 1\ items\ wanted,\ got\ 2$
+    | ^status\ \w+Policy/\S+/also-target-httproute-in-gateway-1:\ ancestors\[0\]\.conditions\[0\]\.(reason:\ want\ "Conflicted",\ got\ "Accepted"|status:\ want\ "False",\ got\ "True")$
+    | ^xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[0\]\.metadata\.policies\[0\]\.name:\ want\ "(?P<name>\S+)",\ got\ "also-(?P=name)"$
+    | ^xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[0\]\.security:\ missing,\ want\ \{"cors":
 - why: 'compat: a Namespace that is missing from the input'
-  cases: ^translate/tlsroute-invalid-reference-grant$
-  differences: 'attachedRoutes: want 0, got 1$|^status TLSRoute/\S+ parents\[0\]\.conditions\[0\]\.|\.tcp\[0\]\.routes: not wanted'
-- why: 'compat: a Namespace that is missing from the input'
-  cases: ^translate/\w+policy-status-conditions$
-  differences: '^status Gateway/another-namespace/\S+ listeners\[0\]\.attachedRoutes: want 0, got 1$|^status HTTPRoute/another-namespace/\S+ parents\[0\]\.conditions\[0\]\.|^xdsIR another-namespace/\S+\.http\[0\]\.routes: not wanted'
+  cases: ^translate/(backendtrafficpolicy-status-conditions|envoyextensionpolicy-status-conditions|tlsroute-invalid-reference-grant)$
+  differences: |-
+    (?x)
+      ^status\ Gateway/(another-namespace/not-same-namespace-gateway|gateway-conformance-infra/gateway-tlsroute-referencegrant):\ listeners\[0\]\.attachedRoutes:\ want\ 0,\ got\ 1$
+    | ^status\ (HTTPRoute/another-namespace/not-same-namespace-httproute|TLSRoute/gateway-conformance-infra/gateway-conformance-infra-test):\ parents\[0\]\.conditions\[0\]\.(reason:\ want\ "NotAllowedByListeners",\ got\ "Accepted"|status:\ want\ "False",\ got\ "True")$
+    | ^xdsIR\ (another-namespace/not-same-namespace-gateway|gateway-conformance-infra/gateway-tlsroute-referencegrant)\.(http|tcp)\[0\]\.routes:\ not\ wanted,\ got\ \[\{"destination":\ \{"metadata":\ \{"kind":\ "(HTTPRoute|TLSRoute)",
 - why: 'compat: the policies listed in a TLSRoute''s metadata'
   cases: ^translate/mergebackends-tls-demerge-listener-btp-divergence-no-sectionname$
-  differences: '\.tcp\[1\]\.routes\[0\]\.(destination\.)?metadata\.policies: missing'
-- why: 'compat: `apiKeyAuth` whose Secrets hold no key'
-  cases: ^translate/securitypolicy-.*-(0169|0509|1520)$
-  differences: '^status SecurityPolicy/(app/policy: ancestors\[0\]\.conditions\[0\]|infra/above: ancestors\[0\]\.conditions\[1\])\.|\.routes\[\d\]\.directResponse(: not wanted|\.statusCode: want 503, got 500)'
-- why: 'compat: ciphers, curves and signature algorithms that Envoy does not support'
-  cases: ^translate/clienttrafficpolicy-(for-tcp-listeners|tls-settings)$
-  differences: '^status ClientTrafficPolicy/envoy-gateway/target-gateway-1: |^xdsIR envoy-gateway/gateway-1\.(http|tcp)\[0\]\.'
-- why: 'compat: ciphers, curves and signature algorithms that Envoy does not support'
-  cases: ^translate/(backend-tls-settings|envoyproxy-tls-settings(-invalid-ns)?)$
-  differences: ': missing|^status (Gateway|GatewayClass|EnvoyProxy)/'
-- why: 'compat: certificates with a key that Envoy does not support'
-  cases: ^translate/gateway-with-listener-with-valid-tls-configuration$
-  differences: '^status Gateway/envoy-gateway/gateway-1: listeners\[0\]\.conditions|\.(http|listeners): missing'
-- why: 'compat: a certificate in the Secret `envoy` that does not match its key'
-  cases: ^translate/[a-z-]+$
-  differences: '\.globalResources\.envoyClientCertificate: missing'
-- why: 'compat: a certificate in the Secret `envoy` that does not match its key'
-  cases: ^translate/backendtrafficpolicy-(strategic-merge-(global-ratelimit|only-httproute-rl)|with-(ratelimit-(both-type|per-rule-headers)|shared-ratelimit))$
-  differences: '^status BackendTrafficPolicy/|\.routes\[\d\]\.(directResponse: not wanted|(traffic|metadata\.policies|useClientProtocol)\S*: missing)'
-- why: 'compat: a certificate in the Secret `envoy` that does not match its key'
-  cases: ^translate/backendtrafficpolicy-strategic-merge-only-httproute-rl$
-  differences: '\.http\[0\]\.routes\[0\]\.(metadata\.policies\[0\]|traffic)\.'
-- why: 'compat: a Lua script that cannot be loaded'
-  cases: ^translate/envoyextensionpolicy-with-invalid-lua-validation-disabled$
-  differences: '^status EnvoyExtensionPolicy/default/policy-for-http-route: |\.routes\[0\]\.(directResponse: not wanted|envoyExtensions: missing)'
-- why: 'compat: an unreadable `localJWKS`'
-  cases: ^translate/securitypolicy-with-jwt-local-jwks$
-  differences: '^status SecurityPolicy/|\.routes\[\d\]\.(directResponse: not wanted|security: missing)'
-- why: 'compat: a value that fails Envoy''s proto validation'
-  cases: ^translate/(backendtrafficpolicy-status-fault-injection|securitypolicy-ext-auth-on-listenerset-0990)$
-  differences: '^status \w+Policy/\S+/policy(-for-gateway)?: ancestors\[0\]\.conditions\[0\]\.|\.routes\[0\]\.(directResponse: not wanted|(traffic|security|metadata\.policies): missing)'
-- why: 'no cluster stores this input: `backoff` for `backOff`, or a `lookupFamily` that isn''t in the CRD'
-  cases: ^translate/(backendtrafficpolicy-(with-retries|dns-lookup-family)|httproute-retry)$
-  differences: '^status BackendTrafficPolicy/|\.routes\[\d\]\.(directResponse: not wanted|(traffic|metadata\.policies)\S*: )'
+  differences: '^xdsIR envoy-gateway/gateway-1\.tcp\[1\]\.routes\[0\]\.(destination\.)?metadata\.policies: missing,'
 - why: 'no cluster stores this input: two objects with one name'
   cases: ^translate/(clienttrafficpolicy-invalid-settings|httproute-with-urlrewrite-hostname-filter-invalid)$
-  differences: 'attachedRoutes: want (1, got 0|10, got 9)$|\.http\[0\]\.routes(: 10 items wanted, got 9|\[8\]\.)'
+  differences: |-
+    (?x)
+      ^status\ Gateway/(default/gateway-1|envoy-gateway/gateway-1):\ listeners\[[02]\]\.attachedRoutes:\ want\ (1|10),\ got\ [09]$
+    | ^xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes:\ 10\ items\ wanted,\ got\ 9$
+    | ^xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[8\]\.(metadata\.)?name:\ want\ "\S+",\ got\ "\S*httproute-multiple-host-rewrites-1\S*"$
+    | ^xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[8\]\.pathMatch\.prefix:\ want\ "\S+",\ got\ "/ext-first"$
 - why: 'no cluster stores this input: the class names another namespace than that of the EnvoyProxy it is said to use'
   cases: ^translate/envoyproxy-for-gatewayclass$
   differences: '^status EnvoyProxy/envoy-gateway/invalid: missing$'
 - why: 'no cluster stores this input: the wanted IR has an endpoint, 8.8.8.7, that is in no EndpointSlice of the input'
   cases: ^translate/securitypolicy-with-extauth-weighted-backendrefs$
-  differences: '\.extAuth\.grpc\.destination\.settings\[1\]\.endpoints: 2 items wanted, got 1$'
+  differences: '^xdsIR default/gateway-1\.http\[0\]\.routes\[[123]\]\.security\.extAuth\.grpc\.destination\.settings\[1\]\.endpoints: 2 items wanted, got 1$'
 - why: 'no cluster stores this input: `externals.yaml` gives the module another checksum than the wanted IR has'
   cases: ^translate/envoyextensionpolicy-with-wasm-env-vars$
-  differences: '\.wasms\[2\]\.httpWasmCode\.(servingURL|sha256): want'
+  differences: |-
+    (?x)
+      ^xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[1\]\.envoyExtensions\.wasms\[2\]\.httpWasmCode\.sha256:\ want\ "\w{64}",\ got\ "bcd4090e\w{56}"$
+    | ^xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[1\]\.envoyExtensions\.wasms\[2\]\.httpWasmCode\.servingURL:\ want\ "(?P<same1>\S+)/\w{64}\.wasm",\ got\ "(?P=same1)/8749a725\w{56}\.wasm"$
 
-# Traffic that Envoy Gateway's users reported as wrong
+# Rejected input. These cases do not compare the feature that they are about; tests/integration/features does.
 
-- why: 'compat: a route on several listeners with different cluster settings'
-  differences: '^xdsIR .*\.(name|destination\.name): want "(.*)", got "\2/listener/'
-- why: 'compat: a policy whose merge fails at every listener'
-  cases: ^translate/.*merged
-  differences: '^status \w+Policy/.*: ancestors\[\d\]\.conditions\[0\]\.(reason: want "Accepted", got "Invalid"|status: want "True", got "False")$'
-- why: 'compat: the listeners of a Gateway whose EnvoyProxy is missing'
-  cases: ^translate/gateway-with-invalid-infrastructure-parametersref
-  differences: '^status Gateway/\S+: listeners: missing'
-- why: 'compat: the cookie names of an OIDC policy from a file'
-  differences: '\.oidc\.cookieSuffix: want "811c9dc5"'
-- why: 'compat: the cookies of an OIDC login in progress'
-  differences: '\.oauth2\.config\.(cookieConfigs(\.(codeVerifier|oauthNonce)CookieConfig(\.path)?)?|credentials\.cookieNames\.codeVerifier): not wanted'
-- why: 'compat: a denied client address with OIDC'
-  cases: ^xds/.*securitypolicy
-  differences: 'pre_auth_rbac'
-- why: 'compat: a denied client address with OIDC'
-  cases: ^xds/securitypolicy-oidc-on-gateway-0670$
-  differences: '^listeners .*\.httpFilters'
-- why: 'compat: JWT claims in `authorization` when the JWT provider is invalid'
-  cases: ^translate/securitypolicy-jwt-
-  differences: '\.security\.authorization: missing'
-- why: 'compat: several `sourceCIDR` or `path` selectors in a rate limit rule'
-  differences: '\.rateLimit\..*\.more(Cidr|Path)Matches: not wanted'
-- why: 'compat: a rule without ready endpoints'
-  cases: ^translate/backend-tls-with-backendtlspolicy-in-grpcroute-0091$
-  differences: '\.destination\.settings: 2 items wanted, got 1$'
-- why: 'compat: shared TCP and UDP clusters of `mergeBackends`'
-  cases: ^translate/mergebackends-with-policy-on-gateway
-  differences: '\.backendClusters\[\d\]\.(traffic(\.\w+)?|useClientProtocol): missing'
-- why: 'compat: a rule without ready endpoints'
-  differences: '\.directResponse: missing, want \{"status": 503\}$|\.route: not wanted, got \{"cluster": "invalid-backend-cluster"'
-- why: 'compat: an HTTP health check of an HTTP/2 backend'
-  differences: '\.healthChecks\[0\]\.(httpHealthCheck\.codecClientType: not wanted, got "HTTP2"|tlsOptions: not wanted, got \{"alpnProtocols": \["h2"\]\})$'
-- why: 'compat: the ExternalAuth filter of an HTTPRoute'
-  cases: ^translate/httproute-rules-(alone-(0013|0016|0039|0071|0111|0139|0158|0195|0197|0225|0287|0291)|beside-another-(0032|0077|0116|0313|0323|0368))$
-  differences: '^status HTTPRoute/app/web: parents\[\d\]\.conditions|^xdsIR infra/gw\.http\[\d\]\.routes\[\d+\]\.'
-- why: 'compat: a SecurityPolicy on a TCPRoute with HTTP-only settings'
-  cases: ^translate/securitypolicy-with-merge-tcp-invalid$
-  differences: '^status SecurityPolicy/envoy-gateway/policy-for-gateway: ancestors\[0\]\.conditions\[0\]\.(reason|status): '
-- why: 'compat: a gRPC health check'
-  differences: '\.healthChecks\[0\]\.grpcHealthCheck(\.authority: not wanted|: not wanted, got \{"authority")'
-- why: 'compat: `retry` of an HTTPRoute rule'
-  differences: '\.requestHeadersToAdd: not wanted, got \[\{"header": \{"key": "x-envoy-retry-on"'
-- why: 'compat: the port in a redirect'
-  differences: '\.redirect\.portRedirect: not wanted, got (80|443)$'
-- why: 'compat: HTTPS listeners of one port whose certificates overlap'
-  cases: ^xds/(http3|listener-overlapping-tls-config|listenerset-)
-  differences: '^listeners \S+/https\S*\.filterChains\[\d\]\.filters\[0\]\.typedConfig\.httpFilters(: 1 items wanted, got 2|\[0\]\.)'
+- why: 'compat: a value that fails Envoy''s proto validation'
+  cases: ^xds/(local-ratelimit-distinct|securitypolicy-oidc-merged-on-httproute-1464)$
+  differences: |-
+    (?x)
+      ^exit\ 1:\ error:\ \S+:\ traffic\.rateLimit\.local:\ the\ rate\ limit\ is\ invalid:\ set\ a\ unit\ and\ at\ least\ 1\ request;
+    | ^exit\ 1:\ error:\ \S+:\ value:\ Envoy\ does\ not\ accept\ cluster\ \S+,\ whose\ health_checks\[0\]\.interval\ isn't\ above\ 0;
+- why: 'compat: a regular expression that is valid in Go but too large for RE2'
+  cases: ^xds/cors$
+  differences: '^exit 65: error: .*: http\[0\]\.routes\[0\]\.security\.cors\.allowOrigins\[0\]\.safeRegex: there is nothing to repeat before a repetition$'
+- why: 'no cluster stores this input: a number as the value of a header'
+  cases: ^xds/authorization-http-header$
+  differences: '^exit 65: error: .*\.principal\.headers\[1\]\.values\[0\]: invalid type: integer `123`, expected a string$'
+- why: 'compat: ciphers, curves and signature algorithms that Envoy does not support'
+  cases: ^translate/(clienttrafficpolicy-for-tcp-listeners|clienttrafficpolicy-tls-settings)$
+  differences: |-
+    (?x)
+      ^status\ ClientTrafficPolicy/envoy-gateway/target-gateway-1:\ ancestors\[0\]\.conditions\[0\]\.(reason:\ want\ "Accepted",\ got\ "Invalid"|status:\ want\ "True",\ got\ "False")$
+    | ^xdsIR\ envoy-gateway/gateway-1\.(http|tcp)\[0\]\.tls\.(ciphers|ecdhCurves|signatureAlgorithms|statefulSessionResumption|statelessSessionResumption):\ missing,
+    | ^xdsIR\ envoy-gateway/gateway-1\.tcp\[0\]\.(connection|routes|tcpKeepalive|timeout):\ missing,
+# The class's EnvoyProxy is invalid, so its Gateways have no listeners, and nothing is translated for them.
+- why: 'compat: ciphers, curves and signature algorithms that Envoy does not support'
+  cases: ^translate/backend-tls-settings$
+  differences: |-
+    (?x)
+      ^status\ BackendTLSPolicy/\S+:\ ancestors:\ missing,
+    | ^status\ Gateway/envoy-gateway/(gateway-1|gateway-2-with-backend-tls):\ (conditions|listeners):\ missing,
+    | ^status\ HTTPRoute/\S+/httproute-[1-9](-\S+)?:\ missing$
+    | ^xdsIR\ envoy-gateway/(gateway-1|gateway-2-with-backend-tls):\ missing,
+    | ^infraIR\ envoy-gateway/(gateway-1|gateway-2-with-backend-tls)\.proxy\.(config|listeners):\ missing,
+- why: 'compat: ciphers, curves and signature algorithms that Envoy does not support'
+  cases: ^translate/(envoyproxy-tls-settings|envoyproxy-tls-settings-invalid-ns)$
+  differences: |-
+    (?x)
+      ^status\ BackendTLSPolicy/\S+:\ ancestors:\ missing,
+    | ^status\ Gateway/envoy-gateway/gateway-tls:\ listeners:\ missing,
+    | ^status\ (HTTPRoute/envoy-gateway/httproute-tls|TCPRoute/envoy-gateway/envoy-gateway):\ missing$
+    | ^xdsIR\ envoy-gateway/gateway-tls:\ missing,
+    | ^infraIR\ envoy-gateway/gateway-tls\.proxy\.(config|listeners):\ missing,
+- why: 'compat: certificates with a key that Envoy does not support'
+  cases: ^translate/gateway-with-listener-with-valid-tls-configuration$
+  differences: |-
+    (?x)
+      ^status\ Gateway/envoy-gateway/gateway-1:\ listeners\[0\]\.conditions\[[12]\]\.(reason:\ want\ "Programmed",\ got\ "Invalid"|reason:\ want\ "ResolvedRefs",\ got\ "InvalidCertificateRef"|status:\ want\ "True",\ got\ "False")$
+    | ^xdsIR\ envoy-gateway/gateway-1\.http:\ missing,
+    | ^infraIR\ envoy-gateway/gateway-1\.proxy\.listeners:\ missing,
+- why: 'compat: a certificate in the Secret `envoy` that does not match its key'
+  cases: |-
+    (?x)^translate/(
+      backendtrafficpolicy-strategic-merge-global-ratelimit
+    | backendtrafficpolicy-strategic-merge-only-httproute-rl
+    | backendtrafficpolicy-with-ratelimit-both-type
+    | backendtrafficpolicy-with-ratelimit-per-rule-headers
+    | backendtrafficpolicy-with-shared-ratelimit
+    | custom-filter-order
+    | envoyextensionpolicy-with-merge-needs-fieldowner
+    | envoyextensionpolicy-with-wasm-env-vars
+    )$
+  differences: '^xdsIR envoy-gateway/gateway-[123]\.globalResources\.envoyClientCertificate: missing,'
+- why: 'compat: a certificate in the Secret `envoy` that does not match its key'
+  cases: |-
+    (?x)^translate/(
+      backendtrafficpolicy-strategic-merge-global-ratelimit
+    | backendtrafficpolicy-with-ratelimit-both-type
+    | backendtrafficpolicy-with-ratelimit-per-rule-headers
+    | backendtrafficpolicy-with-shared-ratelimit
+    )$
+  differences: |-
+    (?x)
+      ^status\ BackendTrafficPolicy/default/policy-for-route:\ ancestors\[0\]\.conditions:\ 3\ items\ wanted,\ got\ 2$
+    | ^status\ BackendTrafficPolicy/(default/policy-for-grcp-route|default/policy-for-route|envoy-gateway/policy-for-gateway|envoy-gateway/policy-for-gateway1|envoy-gateway/policy-for-gateway3):\ ancestors\[[01]\]\.conditions\[0\]\.(reason:\ want\ "Accepted",\ got\ "Invalid"|status:\ want\ "True",\ got\ "False")$
+    | ^status\ BackendTrafficPolicy/(default/policy-for-route|envoy-gateway/policy-for-gateway1):\ ancestors\[0\]\.conditions\[1\]\.(reason|type):\ want\ "Merged",\ got\ "(DeprecatedField|Overridden|Warning)"$
+    | ^xdsIR\ envoy-gateway/gateway-[123]\.http\[0\]\.routes\[0\]\.directResponse:\ not\ wanted,\ got\ \{"statusCode":\ 500\}$
+    | ^xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[0\]\.(metadata\.policies|traffic):\ missing,
+    | ^xdsIR\ envoy-gateway/gateway-[23]\.http\[0\]\.routes\[0\]\.(metadata\.policies|traffic):\ missing,
+- why: 'compat: a certificate in the Secret `envoy` that does not match its key'
+  cases: ^translate/backendtrafficpolicy-strategic-merge-only-httproute-rl$
+  differences: |-
+    (?x)
+      ^status\ BackendTrafficPolicy/default/policy-for-route:\ ancestors\[0\]\.conditions:\ 3\ items\ wanted,\ got\ 2$
+    | ^status\ BackendTrafficPolicy/default/policy-for-route:\ ancestors\[[01]\]\.conditions\[0\]\.(reason:\ want\ "Accepted",\ got\ "Invalid"|status:\ want\ "True",\ got\ "False")$
+    | ^status\ BackendTrafficPolicy/(default/policy-for-route|envoy-gateway/policy-for-gateway1):\ ancestors\[0\]\.conditions\[1\]\.(reason|type):\ want\ "Merged",\ got\ "(DeprecatedField|Overridden|Warning)"$
+    | ^xdsIR\ envoy-gateway/gateway-[12]\.http\[0\]\.routes\[0\]\.directResponse:\ not\ wanted,\ got\ \{"statusCode":\ 500\}$
+    | ^xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[0\]\.(traffic\.backendConnection|traffic\.rateLimit):\ missing,
+    | ^xdsIR\ envoy-gateway/gateway-2\.http\[0\]\.routes\[0\]\.(metadata\.policies|traffic):\ missing,
+    | ^xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[0\]\.metadata\.policies\[0\]\.(name|namespace):\ want\ "\S+",\ got\ "(envoy-gateway|policy-for-gateway1)"$
+    | ^xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[0\]\.traffic\.httpUpgrade:\ 2\ items\ wanted,\ got\ 1$
+    | ^xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[0\]\.traffic\.httpUpgrade\[0\]\.type:\ want\ "\S+",\ got\ "websocket"$
+    | ^xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[0\]\.traffic\.timeout\.tcp\.connectTimeout:\ want\ \["duration",\ 10\.0\],\ got\ \["duration",\ 15\.0\]$
+- why: 'compat: a Lua script that cannot be loaded'
+  cases: ^translate/envoyextensionpolicy-with-invalid-lua-validation-disabled$
+  differences: |-
+    (?x)
+      ^status\ EnvoyExtensionPolicy/default/policy-for-http-route:\ ancestors\[0\]\.conditions\[0\]\.(reason:\ want\ "Accepted",\ got\ "Invalid"|status:\ want\ "True",\ got\ "False")$
+    | ^xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[0\]\.directResponse:\ not\ wanted,\ got\ \{"statusCode":\ 500\}$
+    | ^xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[0\]\.envoyExtensions:\ missing,
+- why: 'compat: an unreadable `localJWKS`'
+  cases: ^translate/securitypolicy-with-jwt-local-jwks$
+  differences: |-
+    (?x)
+      ^status\ SecurityPolicy/default/(securitypolicy-with-jwt-local-jwks-inline|securitypolicy-with-jwt-local-jwks-valueref|securitypolicy-with-jwt-local-jwks-valueref-missing-key):\ ancestors\[0\]\.conditions\[0\]\.(reason:\ want\ "Accepted",\ got\ "Invalid"|status:\ want\ "True",\ got\ "False")$
+    | ^xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[[012]\]\.directResponse:\ not\ wanted,\ got\ \{"statusCode":\ 500\}$
+    | ^xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[[012]\]\.security:\ missing,
+- why: 'compat: a value that fails Envoy''s proto validation'
+  cases: ^translate/(backendtrafficpolicy-status-fault-injection|securitypolicy-ext-auth-on-listenerset-0990)$
+  differences: |-
+    (?x)
+      ^status\ (BackendTrafficPolicy/envoy-gateway/policy-for-gateway|SecurityPolicy/app/policy):\ ancestors\[0\]\.conditions\[0\]\.(reason:\ want\ "Accepted",\ got\ "Invalid"|status:\ want\ "True",\ got\ "False")$
+    | ^xdsIR\ envoy-gateway/gateway-2\.http\[0\]\.routes\[0\]\.directResponse:\ not\ wanted,\ got\ \{"statusCode":\ 500\}$
+    | ^xdsIR\ (envoy-gateway/gateway-2|infra/gw)\.http\[[01]\]\.routes\[0\]\.(metadata\.policies|security|traffic):\ missing,
+- why: 'no cluster stores this input: `backoff` for `backOff`, or a `lookupFamily` that isn''t in the CRD'
+  cases: ^translate/(backendtrafficpolicy-dns-lookup-family|backendtrafficpolicy-with-retries)$
+  differences: |-
+    (?x)
+      ^status\ BackendTrafficPolicy/(default/backend-traffic-policy|default/policy-for-route-1|envoy-gateway/policy-for-gateway):\ ancestors\[0\]\.conditions\[0\]\.(reason:\ want\ "Accepted",\ got\ "Invalid"|status:\ want\ "True",\ got\ "False")$
+    | ^xdsIR\ envoy-gateway/gateway-[12]\.http\[0\]\.routes\[[02]\]\.directResponse:\ not\ wanted,\ got\ \{"statusCode":\ 500\}$
+    | ^xdsIR\ envoy-gateway/gateway-[12]\.http\[0\]\.routes\[[012]\]\.(metadata\.policies|traffic):\ missing,
+- why: 'no cluster stores this input: `backoff` for `backOff`, or a `lookupFamily` that isn''t in the CRD'
+  cases: ^translate/httproute-retry$
+  differences: |-
+    (?x)
+      ^status\ BackendTrafficPolicy/(default/policy-for-route|envoy-gateway/policy-for-gateway):\ ancestors\[0\]\.conditions\[0\]\.(reason:\ want\ "Accepted",\ got\ "Invalid"|status:\ want\ "True",\ got\ "False")$
+    | ^xdsIR\ envoy-gateway/gateway-2\.http\[0\]\.routes\[[01]\]\.directResponse:\ not\ wanted,\ got\ \{"statusCode":\ 500\}$
+    | ^xdsIR\ envoy-gateway/gateway-2\.http\[0\]\.routes\[[01]\]\.(metadata\.policies|traffic):\ missing,
