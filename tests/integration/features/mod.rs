@@ -1,14 +1,16 @@
-//! One file for each feature: add objects, ask over gRPC as Envoy does, look at what it is told.
+//! One file for each feature.
 //!
-//! Each test runs a whole agent: it writes manifests into a watched folder and compares the messages a proxy is sent, in
-//! their JSON form, with the part the feature is about.
+//! Most tests run a whole agent: they write manifests into a watched folder, subscribe over xDS as Envoy does, and
+//! compare the resources as JSON. The others run the plugin on manifests.
 
 mod allowed_routes;
 mod app_protocol;
 mod backend_filters;
 mod backend_resource;
 mod backend_tls;
+mod backend_traffic_policy;
 mod broken_backends;
+mod checkout;
 mod client_limits;
 mod client_traffic_policy;
 mod cluster_settings;
@@ -21,6 +23,7 @@ mod extension_server;
 mod external_auth;
 mod fields_page;
 mod fields_with_effect;
+mod filter_configs;
 mod from_files;
 mod grpc_route;
 mod header_match;
@@ -56,6 +59,7 @@ mod session_persistence;
 mod tenant_envoy_proxy;
 mod tenant_policies;
 mod timeouts;
+mod tls_parameters;
 mod tls_termination;
 mod unenforced_policies;
 mod unknown_fields;
