@@ -1,4 +1,4 @@
-//! Backends that speak TLS: who is trusted, for which name, and what they are shown.
+//! TLS to backends: CA and hostname validation, and the Gateway's client certificate.
 
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::{TestCa, config_map, secret};
@@ -9,7 +9,7 @@ use gateway_tests::{invariants, wait};
 
 use crate::{GatewayFixture, below_http};
 
-/// A BackendTLSPolicy on the Service `shop/vault`: the certificate is for `hostname`, signed by the authority in `config_map`.
+/// A BackendTLSPolicy on the Service `shop/vault` that requires a certificate for `hostname` from the CA in `config_map`.
 fn backend_tls_policy(hostname: &str, config_map: &str) -> String {
     format!(
         "
@@ -39,7 +39,7 @@ async fn backend_tls_needs_a_matching_hostname_and_ca_and_fails_closed_without_c
     let accepted =
         "ancestors: [{conditions: [{type: ResolvedRefs, status: 'True'}, {type: Accepted, status: 'True'}]}]";
 
-    // Connections that are open stay so when the authority changes, so those that are refused come first.
+    // Open connections survive a change of the CA, so the cases that must fail come first.
     for (hostname, authority) in [("vault.internal", "theirs"), ("other.internal", "ours")] {
         fixture.agent.write("policy.yaml", &[&backend_tls_policy(hostname, authority), &route]);
         fixture.wait_for_response(&request, |response| response.status == 503).await;
@@ -52,7 +52,7 @@ async fn backend_tls_needs_a_matching_hostname_and_ca_and_fails_closed_without_c
     assert_eq!((response.status, response.backend().as_str()), (200, "vault"));
     fixture.agent.expect_status("BackendTLSPolicy", "shop/vault", accepted).await;
 
-    // Without its authority nothing is tried at all, and the policy says why.
+    // Without its CA the policy fails closed, and its status gives the reason.
     fixture.agent.write("policy.yaml", &[&backend_tls_policy("vault.internal", "gone"), &route]);
     fixture.wait_for_response(&request, |response| response.status == 500).await;
     let refused = "ancestors: [{conditions: [{type: Accepted, status: 'False', reason: NoValidCACertificate}, \
@@ -99,7 +99,7 @@ async fn subject_alt_names_replace_the_hostname_in_backend_validation() {
     }
 }
 
-/// A Gateway with this listener more, which shows backends a certificate of `authority`; `shop/vault` is spoken to by TLS.
+/// Starts a Gateway with this extra listener and a client certificate from `authority`. `shop/vault` requires TLS.
 async fn start_with_client_certificate(
     authority: &TestCa,
     listener: &str,

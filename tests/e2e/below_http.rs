@@ -40,7 +40,7 @@ pub(crate) async fn start_udp_backend(name: &'static str) -> u16 {
     port
 }
 
-/// Who answers a datagram from a client of its own.
+/// Sends a datagram from a new socket, and returns the response.
 pub(crate) async fn udp_response(port: u16) -> Result<String, String> {
     let socket = UdpSocket::bind("127.0.0.1:0").await.map_err(|error| error.to_string())?;
     socket.send_to(b"?", loopback(port)).await.map_err(|error| error.to_string())?;

@@ -8,7 +8,7 @@ use gateway_tests::manifests::{GATEWAY, service};
 use gateway_tests::wait;
 
 use crate::client_headers::client_policy;
-use crate::{GatewayFixture, policy, route_with_policy};
+use crate::{GatewayFixture, policy, route_with_policy, route_with_traffic_policy};
 
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 
@@ -16,10 +16,6 @@ const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 const READS_BODY: &str = "  lua: [{type: Inline, inline: 'function envoy_on_request(handle) handle:body() end'}]";
 /// More than the 32Ki that a connection buffers.
 const LARGE: usize = 100_000;
-
-fn route_with_traffic_policy(name: &str, spec: &str) -> String {
-    route_with_policy("BackendTrafficPolicy", name, spec)
-}
 
 #[tokio::test]
 async fn traffic_policy_limits_compresses_and_overrides_bodies() {

@@ -1,4 +1,4 @@
-//! ClientTrafficPolicies: Envoy takes every field, and does what it says where a client can see it.
+//! ClientTrafficPolicy: Envoy accepts every field, and clients see its effect.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -26,7 +26,7 @@ pub(crate) const URL: &str = "shop.example.com/";
 const CLIENT: &str = "203.0.113.7";
 
 /// For each of these specs a listener with a port of its own and a policy of the same name, `l0`, `l1` and so on, beside the plain one
-/// without a policy. The backend `cart` gets all requests, and is told in `x-client` who Envoy takes for the client.
+/// without a policy. The backend `cart` gets all requests, with the detected client address in `x-client`.
 pub(crate) async fn start_with_client_policies<const N: usize>(
     listener: &str,
     specs: [&str; N],

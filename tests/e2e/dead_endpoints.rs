@@ -1,4 +1,4 @@
-//! Endpoints that discovery calls ready and that take no connection: requests fail, and the explanation says so.
+//! Ready endpoints that refuse connections: requests fail, and `explain` names the endpoint.
 
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;

@@ -1,4 +1,4 @@
-//! BackendTrafficPolicies: which endpoint gets a request, and what it is told with it.
+//! BackendTrafficPolicy: load balancing, health checks, zones and the PROXY protocol.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -117,7 +117,7 @@ spec: {{endpoints: [{{fqdn: {{hostname: {name}.localhost, port: {port}}}}}]{more
         )
     };
     let by_backend = |name: &str| format!("{{group: gateway.envoyproxy.io, kind: Backend, name: {name}}}");
-    // Only the backend that says so of itself is well.
+    // Only the backend with this name passes the health check.
     let health_check_for = |name: &str| {
         format!(
             "  healthCheck: {{panicThreshold: 0, active: {{type: HTTP, interval: 1s, unhealthyThreshold: 1, \
@@ -207,9 +207,10 @@ spec:
     fixture.wait_for_response(&eased, |response| response.backend() == "stock").await;
     let came = Instant::now();
     let early = shares(port, &eased, 50).await;
-    // A machine that was busy meanwhile has seen its share grow.
-    let is_early = came.elapsed() < WINDOW / 4;
-    assert!(!is_early || early.get("stock").is_none_or(|stock| *stock <= 18), "{early:?}");
+    // Its weight grows with time, so a slow machine sees a larger share. The margin is 8 requests.
+    let age = came.elapsed().clamp(WINDOW / 4, WINDOW).as_millis();
+    let most = usize::try_from(8 + 50 * age / (age + WINDOW.as_millis())).unwrap();
+    assert!(early.get("stock").is_none_or(|stock| *stock <= most), "more than {most}: {early:?}");
     tokio::time::sleep(WINDOW.saturating_sub(came.elapsed())).await;
     let late = shares(port, &eased, 50).await;
     assert!((20..=30).contains(&late["stock"]), "{late:?}");

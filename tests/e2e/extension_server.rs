@@ -108,7 +108,7 @@ async fn route_that_needs_an_unreachable_extension_server_fails_closed_until_it_
 
     let server = ExtensionServer::start(([127, 0, 0, 1], port).into(), ServerMode::Modifies).await;
     assert_eq!(fixture.wait_for_success(&request).await.seen_header("x-route").as_deref(), Some("mark/"));
-    // What it said holds, and what is new is closed.
+    // Cached hook results still apply, and a new route fails closed.
     server.set_mode(ServerMode::ReturnsError);
     fixture.agent.write("more.yaml", &[&route_with_extension_filter("late")]);
     assert_eq!(

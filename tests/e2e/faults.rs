@@ -1,4 +1,4 @@
-//! What a client is told when a backend can't be used.
+//! The responses for a missing Service and for one without endpoints.
 
 use gateway_tests::client::get;
 use gateway_tests::manifests::service;

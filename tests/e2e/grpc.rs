@@ -52,7 +52,7 @@ async fn grpc_route_forwards_calls_streams_and_trailers_and_mirrors_calls() {
     ];
     let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
     let mut client = AuthorizationClient::new(channel(fixture.port));
-    // The answer is good only with the trailer that says so.
+    // The call succeeds only if its `grpc-status` trailer arrives.
     wait::until("a call", async || client.check(CheckRequest::default()).await).await;
     let before = (calls.call_count(), copies.call_count());
     for _ in 0..5 {
@@ -118,7 +118,7 @@ async fn grpc_ext_auth_and_ext_proc_apply_and_follow_fail_open_when_down() {
         assert_eq!(get(url).header("x-stop", "1").send(fixture.port).await.unwrap().status, 418);
     }
 
-    // Nobody decides any more: what may fail open does, and nothing else.
+    // With the services down, only the routes with `failOpen` forward requests.
     drop(services);
     for (request, status) in [
         (pass("decided.example.com/"), 403),

@@ -1,5 +1,4 @@
-//! Envoys on this host: held, handed over, drained, and never left behind. Most of it with a stand-in for Envoy; with
-//! `ENVOY_BINARY` set, with the real one too.
+//! Envoy processes in standalone mode: start, adoption, restart and cleanup. Most tests use a fake Envoy.
 
 #![expect(clippy::unwrap_used, reason = "a test ends where something is not as it has to be")]
 
@@ -92,7 +91,7 @@ async fn exits_within(pid: u32, within: Duration) -> bool {
     false
 }
 
-/// What a killed agent looks like to its guards: the runtime that held the leases is gone, with no word said.
+/// Drops the runtime without a shutdown. To the guard processes, this looks like a killed agent.
 fn kill_agent(runtime: tokio::runtime::Runtime) {
     runtime.shutdown_timeout(Duration::from_secs(1));
 }

@@ -1,4 +1,4 @@
-//! SecurityPolicies with real requests: for each way to know a client, who is refused and who is let in.
+//! SecurityPolicy with real requests: each authentication and authorization method admits and denies the right clients.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::atomic::Ordering;
@@ -15,20 +15,16 @@ use gateway_tests::wait::WAIT_TIMEOUT;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-use crate::{GatewayFixture, policy, route_with_policy};
+use crate::{GatewayFixture, policy, route_with_security_policy};
 
 const LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
 /// Bob is of another team.
 const BOB: &str = "eyJhbGciOiJIUzI1NiIsImtpZCI6ImsiLCJ0eXAiOiJKV1QifQ.eyJpc3MiOiJodHRwczovL2lzc3Vlci5leGFtcGxlLmNvbSIsInN1YiI6ImJvYiIsInRlYW0iOiJvdGhlciJ9.tDw8SY3G-YxehhU08AUzWtbJfEQ8R7pEVe0XZ_k98sA";
 
-fn route_with_security_policy(name: &str, spec: &str) -> String {
-    route_with_policy("SecurityPolicy", name, spec)
-}
-
 async fn expect_statuses(fixture: &GatewayFixture, requests: &[(TestRequest, u16)]) {
     for (request, wanted) in requests {
-        // Only the first answer waits for the configuration: a refusal must not become one after a while.
+        // The first response after the route exists must already have the expected status.
         let response =
             fixture.wait_for_response(request, |response| response.status != 404 && response.status != 503).await;
         assert_eq!(response.status, *wanted, "{request:?}\n{:?}", fixture.nacks());
@@ -236,7 +232,7 @@ async fn oidc_login_refresh_and_logout_work_with_discovered_endpoints() {
         .await;
 
     let page = get("page.example.com/cart?x=1");
-    // Until the provider was asked nobody gets in.
+    // The route returns 500 until OIDC discovery has finished.
     let redirect = fixture.wait_for_response(&page, |response| response.status != 500 && response.status != 404).await;
     let location = redirect.header("location").unwrap_or_default();
     assert!(location.starts_with(&format!("http://127.0.0.1:{provider}/auth?")), "{redirect:?}");
@@ -250,11 +246,11 @@ async fn oidc_login_refresh_and_logout_work_with_discovered_endpoints() {
     assert_eq!(page.clone().header("cookie", &session).send(fixture.port).await.unwrap().status, 200, "{session}");
     let signature = format!("OauthHMAC-{}=", cookie_suffix(&redirect));
     let forged = session.replacen(&signature, &format!("{signature}A"), 1);
-    // The provider is asked about whoever has a token of it to get new ones with.
+    // With a refresh token, Envoy would get new tokens instead of redirecting.
     let forged: Vec<&str> = forged.split("; ").filter(|cookie| !cookie.starts_with("RefreshToken")).collect();
     assert_eq!(page.clone().header("cookie", &forged.join("; ")).send(fixture.port).await.unwrap().status, 302);
 
-    // When the tokens are too old, the proxy gets new ones, and nobody has to log in again.
+    // Envoy refreshes expired tokens without a new login.
     tokio::time::sleep(Duration::from_millis(2500)).await;
     let before = refreshed.load(Ordering::SeqCst);
     let later = page.clone().header("cookie", &session).send(fixture.port).await.unwrap();
@@ -415,14 +411,14 @@ async fn path_deny_rule_matches_a_query_with_invalid_utf8() {
     }
 }
 
-/// Tokens of this issuer are asked for.
+/// JWT authentication for this issuer.
 fn jwt_spec(issuer: &str) -> String {
     format!(
         "  jwt: {{providers: [{{name: issuer, issuer: '{issuer}', localJWKS: {{type: Inline, inline: '{JWKS}'}}}}]}}"
     )
 }
 
-/// A login at an issuer that needn't be asked for its endpoints.
+/// OIDC with explicit endpoints, so that it needs no discovery.
 fn oidc_spec(issuer: &str) -> String {
     format!(
         "  oidc:

@@ -1,4 +1,4 @@
-//! HTTPS: one port, two certificates, the right one by the name the client asks for.
+//! HTTPS: SNI selects one of two certificates on a port.
 
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::get;
@@ -39,14 +39,14 @@ spec:
     let [first, second] = secrets(&authority);
     fixture.agent.write("secrets.yaml", &[&first, &second]);
 
-    // The client takes no certificate that isn't good for the name it asks for.
+    // The client verifies the certificate against the server name.
     for (url, backend) in [("shop.example.com/", "cart"), ("help.example.com/", "stock")] {
         let response = wait::until(url, async || get(url).over_tls(port, authority.client_config()).await).await;
         assert_eq!((response.status, response.backend().as_str()), (200, backend), "{url}");
     }
     assert!(get("other.example.com/").over_tls(port, authority.client_config()).await.is_err());
 
-    // Certificates of another authority take their place; nobody has to restart anything.
+    // Certificates from another CA replace them without a restart.
     let next = TestCa::new();
     let [first, second] = secrets(&next);
     fixture.agent.write("secrets.yaml", &[&first, &second]);

@@ -36,9 +36,9 @@ fn redis(folder: &Path, words: &[&str]) -> Child {
     redis.spawn().expect("redis-server runs; hack/get-ratelimit.sh installs it")
 }
 
-/// What the configuration file says of a Redis, and whoever has to run for it.
+/// The `redis` settings of the configuration file, and the processes that they refer to.
 struct RedisSetup {
-    said: String,
+    config: String,
     _running: Vec<Child>,
 }
 
@@ -67,10 +67,10 @@ async fn forms(folder: &Path) -> (String, Vec<RedisSetup>) {
     let of_cluster = redis(folder, &[&["--port", &port(member)], &alone[..]].concat());
     let slots = ["-p", &port(member), "-a", "secret", "cluster", "addslotsrange", "0", "16383"];
     wait::until("a cluster", async || {
-        let said = Command::new("redis-cli").args(slots).output().await.expect("redis-cli runs");
-        // It has them already when it says that a slot is busy.
-        let said = String::from_utf8_lossy(&said.stdout).into_owned();
-        if said.contains("OK") || said.contains("busy") { Ok(()) } else { Err(said) }
+        let output = Command::new("redis-cli").args(slots).output().await.expect("redis-cli runs");
+        // A busy slot means that an earlier attempt has assigned the slots.
+        let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
+        if stdout.contains("OK") || stdout.contains("busy") { Ok(()) } else { Err(stdout) }
     })
     .await;
 
@@ -82,7 +82,7 @@ async fn forms(folder: &Path) -> (String, Vec<RedisSetup>) {
         redis(folder, &["--port", &port(master), "--requirepass", "secret"]),
         redis(folder, &["sentinel.conf", "--sentinel"]),
     ];
-    let form = |said: String, running| RedisSetup { said, _running: running };
+    let form = |config: String, running| RedisSetup { config, _running: running };
     let forms = vec![
         form(
             "urlRef: {secretKeyRef: {name: redis, key: url}}, tls: {certificateRef: {name: redis}}".to_owned(),
@@ -154,7 +154,7 @@ spec:
     let host = StandaloneAgent::start(AGENT, &program, &documents.each_ref().map(String::as_str));
     let each = |user: &str| get("each.example.com/").header("x-user", user);
 
-    // Nobody gets in while nobody counts.
+    // The route fails closed until a rate limit service is configured.
     each("ann").send_until(port, |response| response.status == 500, || host.log()).await;
 
     let mut redis = redis(folder.path(), &["--port", &redis_port.to_string()]);
@@ -203,23 +203,23 @@ spec:
     configure(&plain, "");
     each("ann").send_until(port, |response| response.status == 429, || host.log()).await;
 
-    // Without Redis nobody knows: requests pass, unless that is forbidden.
+    // Without Redis, requests pass unless `failClosed` is set.
     redis.kill().await.unwrap();
     each("ann").send_until(port, |response| response.status == 200, || host.log()).await;
 
-    for (index, RedisSetup { said, .. }) in forms.iter().enumerate() {
+    for (index, RedisSetup { config, .. }) in forms.iter().enumerate() {
         let before = accepted_configs();
-        configure(said, ", failClosed: true");
+        configure(config, ", failClosed: true");
         has_its_limits(before).await;
         let user = each(&format!("user-{index}"));
         user.send_until(port, |response| response.status == 200, || host.log()).await;
-        assert_eq!(response_statuses(port, &user, 2).await, [200, 429], "{said}\n{}", host.log());
+        assert_eq!(response_statuses(port, &user, 2).await, [200, 429], "{config}\n{}", host.log());
     }
 
-    // A service that finds no Redis doesn't start, and the explanation says what that means.
+    // The rate limit service doesn't start without Redis, and `explain` reports the consequence.
     for (more, status, verdict) in [("", 200, "yes"), (", failClosed: true", 500, "no")] {
         configure(&plain, more);
-        wait::until("what is said of a service that is gone", async || {
+        wait::until("the finding for the stopped service", async || {
             each("ann").send_until(port, |response| response.status == status, || host.log()).await;
             let report = host.explain("HTTPRoute", "shop", "each").await.map_err(|error| format!("{error:#}"))?;
             let warming = report.pointer("/layers/4").cloned().unwrap_or_default();

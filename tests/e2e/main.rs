@@ -109,7 +109,7 @@ impl GatewayFixture {
         Self::start(&[&http_route("checkout", spec)]).await
     }
 
-    /// Asks until Envoy answers and `is_expected` says so of the answer.
+    /// Repeats the request until `is_expected` accepts the response.
     async fn wait_for_response(
         &self,
         request: &TestRequest,
@@ -118,7 +118,7 @@ impl GatewayFixture {
         request.send_until(self.port, is_expected, || self.envoy.log()).await
     }
 
-    /// Asks once Envoy serves: until then there is nobody, or 503 and 404 from a configuration that is not whole yet.
+    /// Repeats the request until its status is below 400. A starting Envoy refuses connections, or returns 404 or 503.
     async fn wait_for_success(&self, request: &TestRequest) -> TestResponse {
         self.wait_for_response(request, |response| response.status < 400).await
     }
@@ -174,4 +174,14 @@ spec:
 {spec}
 "
     )
+}
+
+/// [`route_with_policy`] for a SecurityPolicy.
+fn route_with_security_policy(name: &str, spec: &str) -> String {
+    route_with_policy("SecurityPolicy", name, spec)
+}
+
+/// [`route_with_policy`] for a BackendTrafficPolicy.
+fn route_with_traffic_policy(name: &str, spec: &str) -> String {
+    route_with_policy("BackendTrafficPolicy", name, spec)
 }

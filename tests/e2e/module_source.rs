@@ -21,7 +21,7 @@ use tokio::task::JoinHandle;
 /// The only login the registry knows.
 pub(crate) const LOGIN: &str = "shop:hush";
 
-/// What is given to whoever asks for a path: a status, one header, and a body.
+/// The response for a path: a status, one header, and a body.
 type File = (StatusCode, (&'static str, String), Vec<u8>);
 
 #[derive(Debug, Default)]

@@ -1,4 +1,4 @@
-//! Values that Envoy would refuse, each beside a good neighbour: whoever wrote one is told, nobody else notices.
+//! Values that Envoy would reject fail only their own rule, and the route's status reports them.
 
 use gateway_tests::client::get;
 use gateway_tests::dice::SeededRng;

@@ -1,4 +1,4 @@
-//! What a standalone agent and its Envoy know, private keys included, is for the user who runs them and nobody else.
+//! Only the user who runs a standalone agent can reach its sockets and its Envoy's files, which include private keys.
 
 use std::os::unix::fs::{FileTypeExt as _, PermissionsExt as _};
 use std::os::unix::process::CommandExt as _;
@@ -23,18 +23,19 @@ fn mode(path: &Path) -> Option<u32> {
     Some(path.metadata().ok()?.permissions().mode() & 0o777)
 }
 
-/// Whether `nobody` reads that file or connects to that socket; `None` where we can't be somebody else.
-fn open_to_others(path: &Path) -> Option<bool> {
+/// Whether the user `nobody` can read that file or connect to that socket.
+fn open_to_others(path: &Path) -> bool {
     let open = "import socket, sys; p = sys.argv[1]; s = socket.socket(socket.AF_UNIX)\n\
                 s.connect(p) if p.endswith('.sock') else open(p)";
-    let nobody = Command::new("python3").args(["-c", open]).arg(path).uid(65534).gid(65534).output().ok()?;
+    let nobody = Command::new("python3").args(["-c", open]).arg(path).uid(65534).gid(65534).output();
+    let nobody = nobody.expect("python3 starts as another user; run this test as root");
     let stderr = String::from_utf8_lossy(&nobody.stderr).into_owned();
     assert!(nobody.status.success() || stderr.contains("PermissionError"), "{}: {stderr}", path.display());
-    Some(nobody.status.success())
+    nobody.status.success()
 }
 
-#[tokio::test]
-async fn other_users_cannot_reach_the_xds_api_or_admin_sockets() {
+/// An agent whose Envoy has served a request, and its folders that must be private.
+async fn start_agent() -> (StandaloneAgent, [PathBuf; 2]) {
     let program = envoy::binary();
     let cart = EchoBackend::start("cart").await;
     let port = free_port();
@@ -46,22 +47,32 @@ async fn other_users_cannot_reach_the_xds_api_or_admin_sockets() {
         &[&gateway, &service("shop", "cart", &[("127.0.0.1", cart.port)]), &checkout],
     );
     get("x/").send_until(port, |response| response.status == 200, || host.log()).await;
-    host.explain("HTTPRoute", "shop", "checkout").await.unwrap();
-
-    // Everybody may enter the folder of the test, so that what is in it has to look after itself.
-    for folder in host.state().ancestors().take(2) {
-        std::fs::set_permissions(folder, std::fs::Permissions::from_mode(0o755)).unwrap();
-    }
+    host.explain("HTTPRoute", "shop", "checkout").await.expect("the agent responds");
     let folders = ["fleets", "sockets"].map(|name| host.state().join(name));
+    (host, folders)
+}
+
+#[tokio::test]
+async fn all_sockets_are_in_folders_that_only_their_owner_can_enter() {
+    let (_host, folders) = start_agent().await;
     let private_files: Vec<PathBuf> = folders.iter().flat_map(|folder| files(folder)).collect();
     let sockets = private_files.iter().filter(|path| path.metadata().unwrap().file_type().is_socket());
     let mut names: Vec<&str> = sockets.filter_map(|path| path.file_name()?.to_str()).collect();
     names.sort_unstable();
     assert_eq!(names, ["admin.sock", "api.sock", "guard.sock", "xds.sock"]);
     assert_eq!(folders.map(|folder| mode(&folder)), [Some(0o700); 2]);
-    match open_to_others(&host.configuration()) {
-        // Envoy's log is open to whoever reaches it; nobody does.
-        Some(true) => assert_eq!(private_files.iter().find(|path| open_to_others(path) != Some(false)), None),
-        _ => eprintln!("not tried as another user: that takes root and python3"),
+}
+
+#[tokio::test]
+#[ignore = "needs root and python3"]
+async fn another_user_cannot_open_any_socket_or_file_of_a_fleet() {
+    let (host, folders) = start_agent().await;
+    // The test's own folders must not be what keeps the other user out.
+    for folder in host.state().ancestors().take(2) {
+        std::fs::set_permissions(folder, std::fs::Permissions::from_mode(0o755)).unwrap();
     }
+    assert!(open_to_others(&host.configuration()), "the other user can't enter the test's folder");
+    let private_files: Vec<PathBuf> = folders.iter().flat_map(|folder| files(folder)).collect();
+    assert!(!private_files.is_empty());
+    assert_eq!(private_files.iter().find(|path| open_to_others(path)), None);
 }

@@ -1,4 +1,4 @@
-//! Ports that somebody else has: said by name, and taken over when they come free.
+//! Ports that are in use: `explain` names them, and the listener binds when they are free.
 
 use gateway_shared::xds::table::ResourceType;
 use gateway_tests::backend::EchoBackend;

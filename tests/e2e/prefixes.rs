@@ -8,11 +8,11 @@ use crate::GatewayFixture;
 const PREFIXES: [&str; 3] = ["/foo", "/foo/", "/"];
 const REPLACEMENTS: [&str; 4] = ["/xyz", "/xyz/", "/", ""];
 
-/// What is asked for, below the prefix, and what becomes of it: with `/xyz` in the prefix's place, and with nothing.
+/// A path below the prefix, and the result of replacing the prefix with `/xyz` and with nothing.
 const PATHS: [(&str, &str, &str); 4] =
     [("/bar", "/xyz/bar", "/bar"), ("/bar/?a=b", "/xyz/bar/?a=b", "/bar/?a=b"), ("", "/xyz", "/"), ("/", "/xyz/", "/")];
 
-/// For each prefix and replacement a name, which a header of the request says.
+/// Each prefix and replacement, with the value of the `x-case` header that selects its rule.
 fn combinations() -> impl Iterator<Item = (&'static str, &'static str, String)> {
     PREFIXES.into_iter().enumerate().flat_map(|(p, prefix)| {
         REPLACEMENTS.into_iter().enumerate().map(move |(r, replacement)| (prefix, replacement, format!("{p}{r}")))
@@ -42,7 +42,7 @@ async fn replace_prefix_match_ignores_trailing_slashes_in_rewrites_and_redirects
     for (prefix, replacement, name) in combinations() {
         for (below, replaced, dropped) in PATHS {
             let request_path = format!("{}{below}", prefix.trim_end_matches('/'));
-            // Nothing stands behind `/`, so it is replaced as a whole.
+            // The path `/` is only the prefix, so all of it is replaced.
             let is_root = prefix == "/" && below == "/";
             if request_path.is_empty() {
                 continue;

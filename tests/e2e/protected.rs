@@ -8,7 +8,7 @@ use crate::GatewayFixture;
 
 const KEYS: &str = "apiKeyAuth: {credentialRefs: [{name: keys}], extractFrom: [{headers: [x-api-key]}]}";
 
-/// A policy of the namespace `shop`, but for one on the Gateway, and where its status says that it is there.
+/// A policy that can't be enforced. It is in the namespace of its target.
 struct InvalidPolicy {
     kind: &'static str,
     target: &'static str,

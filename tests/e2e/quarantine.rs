@@ -1,4 +1,4 @@
-//! An object that only Envoy can refuse is held back, and everything else on its port goes on changing.
+//! An object that causes a NACK is quarantined, and the other routes on its port still get updates.
 
 use std::time::{Duration, Instant};
 
@@ -57,7 +57,7 @@ async fn nacked_patch_is_quarantined_and_other_routes_keep_updating() {
     fixture.wait_for_success(&request).await;
     let before = fixture.agent.status("HTTPRoute", "shop/r7");
 
-    // Envoy refuses a whole configuration in which a domain stands twice.
+    // Envoy rejects a route configuration that has a domain twice.
     fixture.agent.write("patch.yaml", &[&virtual_host_patch("r7.example.com")]);
     let refused = "ancestors: [{conditions: [{type: Accepted, status: 'False', reason: Invalid}]}]";
     fixture.agent.expect_status("EnvoyPatchPolicy", "infra/by-hand", refused).await;
@@ -96,7 +96,7 @@ async fn nacked_patch_is_quarantined_and_other_routes_keep_updating() {
     fixture.agent.expect_status("EnvoyPatchPolicy", "infra/by-hand", refused).await;
     fixture.agent.remove("together.yaml");
 
-    // It is tried again once somebody changes it.
+    // A change of the object ends its quarantine.
     fixture.agent.write("patch.yaml", &[&virtual_host_patch("by-hand.example.com")]);
     assert_eq!(
         fixture.wait_for_response(&get("by-hand.example.com/"), |response| response.status != 404).await.status,
@@ -104,7 +104,7 @@ async fn nacked_patch_is_quarantined_and_other_routes_keep_updating() {
     );
 }
 
-/// Until somebody changes it, whoever restarts the agent gets the port as it was, and everything else goes on changing.
+/// A restarted agent keeps the object in quarantine until it changes, and updates the other routes.
 #[tokio::test]
 async fn quarantine_survives_an_agent_restart() {
     let program = envoy::binary();
@@ -140,7 +140,7 @@ async fn quarantine_survives_an_agent_restart() {
     host.write("patch.yaml", &[&virtual_host_patch("by-hand.example.com")]);
     get("by-hand.example.com/").send_until(port, |response| response.status == 418, || host.log()).await;
 
-    // What was written while no agent ran is told from what was there before.
+    // The agent also finds a rejected object that was written while it was down.
     host.kill_agent();
     host.write("routes.yaml", &[&routes("c")]);
     host.write("patch.yaml", &[&virtual_host_patch("r8.example.com")]);

@@ -1,4 +1,4 @@
-//! A resource that Envoy rejects: its words are kept and explained, the traffic goes on, and the next good one ends it.
+//! A NACK: the agent records and explains its message, Envoy keeps serving, and the next valid snapshot clears it.
 
 use std::sync::Arc;
 use std::time::SystemTime;

@@ -42,7 +42,7 @@ async fn killing_and_restarting_the_agent_loses_no_request() {
     for backend in ["stock", "cart", "stock"] {
         host.kill_agent();
         more(200).await;
-        // What changed while nobody watched is there when the agent is back.
+        // The restarted agent applies a change that was made while it was down.
         host.write("checkout.yaml", &[&route_to(backend)]);
         host.start_agent();
         answered_by(&host, backend).await;
@@ -88,8 +88,7 @@ async fn restarted_agent_never_reports_a_serving_route_as_broken() {
     }
 }
 
-/// What protects a route is enforced on, and what a broken file says of a route is served on, though the agent that read them
-/// is gone.
+/// The restarted agent keeps the last valid route and SecurityPolicy, although it has never read them from the files.
 #[tokio::test]
 async fn files_broken_while_the_agent_is_down_keep_their_last_valid_objects() {
     let program = envoy::binary();

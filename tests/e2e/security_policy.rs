@@ -15,16 +15,12 @@ use tokio::net::{TcpListener, UdpSocket};
 
 use crate::below_http::{route, start_udp_backend};
 use crate::guards::LOGIN_SECRETS;
-use crate::{GatewayFixture, policy, route_with_policy};
+use crate::{GatewayFixture, policy, route_with_security_policy};
 
 /// A token with the claim `"https://example.com/org": {"a.b": "shop"}`.
 const DOTTED: &str = "eyJhbGciOiJIUzI1NiIsImtpZCI6ImsifQ.eyJzdWIiOiJhbm4iLCJodHRwczovL2V4YW1wbGUuY29tL29yZyI6eyJhLmIiOiJzaG9wIn19.Zhk5FpKSoNuc-Jke1dpxIc2U4s_z9hCdvXI1qfbFTpU";
 
 const V1_10: &str = "behavior: v1.10\n";
-
-fn route_with_security_policy(name: &str, spec: &str) -> String {
-    route_with_policy("SecurityPolicy", name, spec)
-}
 
 fn gateway() -> String {
     GATEWAY.replace("port: 8080", "port: PORT")

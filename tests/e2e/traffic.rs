@@ -8,13 +8,9 @@ use gateway_tests::manifests::{GATEWAY, http_route, service};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::{GatewayFixture, policy, route_with_policy};
+use crate::{GatewayFixture, policy, route_with_policy, route_with_traffic_policy};
 
 const READY: &str = "ready.example.com/";
-
-fn route_with_traffic_policy(name: &str, spec: &str) -> String {
-    route_with_policy("BackendTrafficPolicy", name, spec)
-}
 
 async fn statuses<const N: usize>(port: u16, request: &TestRequest) -> [u16; N] {
     let mut all = [0; N];
@@ -81,7 +77,7 @@ spec:
 
 #[tokio::test]
 async fn local_rate_limits_follow_their_client_selectors_and_shadow_mode() {
-    // One more listener: what is said of a Gateway counts on each of them.
+    // The Gateway's policy applies to each of its two listeners.
     let second = free_port();
     let gateway = GATEWAY.replace("port: 8080", "port: PORT").replace(
         "  listeners:\n",
@@ -174,7 +170,7 @@ async fn fault_injection_retries_circuit_breaker_and_admission_control_take_effe
             "ill",
             "  admissionControl: {samplingWindow: 30s, minSuccessRate: 95, maxRejectionPercent: 90}",
         ),
-        // The route says one thing, its policy another: both hold.
+        // The route's timeout and the policy's retries both apply.
         http_route(
             "both",
             "  hostnames: [both.example.com]\n  rules: [{timeouts: {request: 300ms}, backendRefs: [{name: cart, port: 80}]}]",
@@ -244,7 +240,7 @@ async fn compression_response_override_buffer_and_bandwidth_limits_take_effect()
   - match: {responseHeaders: [{name: content-type, value: {type: Prefix, value: image/}}]}
     response: {}",
         ),
-        // Whoever is sent somewhere else arrives there, whatever is said about other answers.
+        // An override of error responses doesn't affect the redirect from external authorization.
         route_with_policy("SecurityPolicy", "sent", &ext_auth(302)),
         policy(
             "BackendTrafficPolicy",
@@ -281,7 +277,7 @@ async fn compression_response_override_buffer_and_bandwidth_limits_take_effect()
     assert!(response.starts_with("HTTP/1.1 413 "), "{response}");
 
     let started = Instant::now();
-    // The backend repeats what it was told, so these are 3 KiB each way.
+    // The backend echoes the request headers, so both directions carry 3 KiB.
     let long = "x".repeat(3 * 1024);
     let slow = get("slow.example.com/").header("x-long", &long);
     let (response, sent) =

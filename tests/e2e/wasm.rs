@@ -42,7 +42,7 @@ async fn wasm_route_fails_closed_until_the_download_and_then_survives_a_server_o
         "closed, not open"
     );
     fixture.agent.expect_status("EnvoyExtensionPolicy", "shop/home", REFUSED).await;
-    // Nobody changes an object: it is asked again by itself.
+    // The agent retries the download without a change of any object.
     source.set_down(false);
     fixture.wait_for_response(&request, has_module_header("first")).await;
     fixture

@@ -1,4 +1,4 @@
-//! The agent's pages, through the way that `kubectl gateway dashboard` opens: what they say, who gets them, and how a real
+//! The agent's dashboard through `kubectl gateway dashboard`: the content of its pages, access control, and how a real
 //! browser shows them.
 
 #![expect(clippy::expect_used, reason = "a test that can't go on has failed")]
@@ -15,12 +15,12 @@ use gateway_tests::client::{TestResponse, get, raw};
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use kubectl_gateway::render::style::Environment;
 
-/// What a command prints first is told to whoever waits for it.
+/// Sends a command's output to a channel.
 struct FirstLine(Sender<String>);
 
 impl Write for FirstLine {
     fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
-        // Later lines may find nobody.
+        // The receiver may be gone after the first line.
         let _ = self.0.send(String::from_utf8_lossy(bytes).trim().to_owned());
         Ok(bytes.len())
     }
@@ -130,7 +130,7 @@ async fn dashboard_rejects_requests_without_its_secret_path_or_from_other_sites(
     assert_eq!(status(request_for("evil.example", &pages.path)).await, 403, "a name that points here");
     assert_eq!(status(request_for("127.0.0.1", &pages.path).header("sec-fetch-site", "cross-site")).await, 403);
     assert_eq!(status(request_for("127.0.0.1", &pages.path).method("DELETE")).await, 405);
-    // Whatever the path says, it leads to a page and to no question of the API.
+    // A path with `..` must not reach the agent's gRPC API.
     let climbing = format!("{}../gateway.agent.v1.Agent/Dump", pages.path);
     let request =
         format!("POST {climbing} HTTP/1.1\r\nhost: 127.0.0.1\r\ncontent-length: 0\r\nconnection: close\r\n\r\n");

@@ -17,7 +17,7 @@ use super::start_dashboard;
 
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 
-/// Finds what keeps somebody from using a page: text that is hard to see, an unnamed field, a heading or a table without its parts.
+/// Finds accessibility problems: low contrast, unlabeled fields, and missing landmarks or table scopes.
 const ACCESSIBILITY_CHECK: &str = r#"(async () => {
   await new Promise((done) => setTimeout(done, 50));
   const wrong = [];
@@ -147,7 +147,7 @@ async fn dashboard_pages_are_accessible_at_two_widths_in_light_and_dark_mode() {
     let answer = answer.as_str().unwrap_or_default();
     assert!(answer.contains("HTTPRoute shop/search") && answer.contains("90 % to Service shop/search:80"), "{answer}");
     assert_accessible(&mut browser, "trace, answered");
-    // What is wrong is said where it was typed.
+    // The form shows the error.
     browser.follow(&ask("gopher://x"));
     let wrong = browser.evaluate("document.querySelector('[role=alert]').innerText");
     assert!(wrong.as_str().is_some_and(|wrong| wrong.contains("use http, https")), "{wrong}");

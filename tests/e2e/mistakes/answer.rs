@@ -8,7 +8,7 @@ use gateway_tests::mistakes::MistakeCase;
 use kubectl_gateway::exit::Exit;
 use kubectl_gateway::render::style::Environment;
 
-/// What the plugin says to these words: how it ends, stdout and stderr.
+/// Runs the plugin, and returns its exit code, stdout and stderr.
 pub(crate) fn plugin(args: &[&str], stdin: &str) -> (Exit, String, String) {
     let arguments: Vec<OsString> =
         std::iter::once("kubectl-gateway").chain(args.iter().copied()).map(OsString::from).collect();
@@ -20,14 +20,14 @@ pub(crate) fn plugin(args: &[&str], stdin: &str) -> (Exit, String, String) {
     (exit, text(out), text(err))
 }
 
-/// The explanation of what `case` asks about; `source` says whom to ask.
+/// The report for the object of `case`. The flags in `source` select the files or the agent.
 pub(crate) fn explain(case: &MistakeCase, source: &[&str], stdin: &str) -> Result<(Exit, Report), String> {
     let (exit, out, err) = run_explain(case, &[source, &["-o", "json"]].concat(), stdin);
     let report = serde_json::from_str(&out).map_err(|error| format!("explain gives no report: {error}\n{out}{err}"))?;
     Ok((exit, report))
 }
 
-/// The manifests on `stdin` after the fix that `explain` has for what `case` asks about.
+/// The manifests on `stdin` after `explain --fix=apply` for the object of `case`.
 pub(crate) fn fix(case: &MistakeCase, source: &[&str], stdin: &str) -> Result<String, String> {
     match run_explain(case, &[source, &["--fix=apply"]].concat(), stdin) {
         (Exit::Success, fixed, _) if !fixed.is_empty() => Ok(fixed),
@@ -35,7 +35,7 @@ pub(crate) fn fix(case: &MistakeCase, source: &[&str], stdin: &str) -> Result<St
     }
 }
 
-/// Has the agent's own files changed by the fix that `explain` has for what `case` asks about.
+/// Runs `explain --fix=apply` for the object of `case`, which changes the agent's files.
 pub(crate) fn apply_fix(case: &MistakeCase, agent: &[&str]) -> Result<(), String> {
     match run_explain(case, &[agent, &["--fix=apply"]].concat(), "") {
         (Exit::Success, ..) => Ok(()),
@@ -59,7 +59,7 @@ pub(crate) fn status_rows(source: &[&str], stdin: &str) -> Result<Vec<StatusRow>
     Ok(list.items)
 }
 
-/// An error if any object, be it asked about or not, has anything to complain about.
+/// An error if any object is broken or has a warning.
 pub(crate) fn ensure_no_problems(states: &[StatusRow]) -> Result<(), String> {
     match states.iter().find(|row| matches!(row.state, ObjectState::Broken | ObjectState::Warning)) {
         Some(StatusRow { object, parent, state, why, .. }) => Err(format!("{object} at {parent} is {state:?}: {why}")),

@@ -24,12 +24,12 @@ const PATIENCE: Duration = Duration::from_secs(15);
 /// How many requests are sent before a query about traffic.
 const REQUESTS: usize = 6;
 
-/// An agent, its Envoy, and what stands behind it.
+/// An agent, its Envoy and the backends.
 pub(crate) struct LiveAgent<'a> {
     host: StandaloneAgent,
     runtime: Runtime,
     _backends: CatalogueBackends,
-    /// Who signed the certificates of the cases.
+    /// The CA of the cases' certificates.
     authority: &'a TestCa,
     /// What the ports and addresses of the cases are here.
     substitutions: Vec<(String, String)>,
@@ -162,8 +162,8 @@ impl<'a> LiveAgent<'a> {
         lines.get(lines.len().saturating_sub(20)..).unwrap_or_default().join("\n")
     }
 
-    /// Writes `manifests` and waits until the agent has read them: what answers may still be what was there before. A Route of
-    /// nobody's tells one edit from another.
+    /// Writes `manifests` and waits until the agent has read them. A Route without parents, with a new name each time,
+    /// identifies the edit.
     fn write_and_wait(&mut self, manifests: &str) -> Result<(), String> {
         self.written += 1;
         let name = format!("edit-{}", self.written);
@@ -256,7 +256,7 @@ async fn udp_round_trip(port: u16) -> std::io::Result<()> {
     Ok(())
 }
 
-/// Asks again and again until the answer is right; the last one that isn't when time is up.
+/// Repeats `attempt` until it succeeds. After [`PATIENCE`], returns its last error.
 fn retry_until_ok(mut attempt: impl FnMut() -> Result<(), String>) -> Result<(), String> {
     let start = Instant::now();
     loop {

@@ -1,4 +1,4 @@
-//! Every mistake of `tests/mistakes` is made, asked about and repaired: in files, and live where there is an Envoy.
+//! Makes, explains and fixes every mistake of `tests/mistakes`: in files, and with a running agent and Envoy.
 //!
 //! `make mistakes` shows the table; `MISTAKE=port` takes only the cases with `port` in their name.
 
@@ -58,7 +58,7 @@ const WITHOUT_A_MISTAKE: &[(&str, &str)] = &[
 /// How many agents run at once.
 const AGENTS: usize = 3;
 
-/// What came of one case: each `Err` says what is wrong.
+/// The result of one case. Each `Err` describes a failure.
 struct CaseResult<'a> {
     case: &'a MistakeCase,
     offline: Result<(), String>,

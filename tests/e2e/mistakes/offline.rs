@@ -48,7 +48,7 @@ fn repaired(case: &MistakeCase) -> Result<String, String> {
     }
 }
 
-/// An error if any object in `manifests`, be it asked about or not, has anything to complain about.
+/// An error if any object in `manifests` is broken or has a warning.
 fn ensure_healthy(case: &MistakeCase, manifests: &str) -> Result<(), String> {
     let (exit, report) = explain(case, manifests)?;
     if exit != Exit::Success {
@@ -61,7 +61,7 @@ fn explain(case: &MistakeCase, manifests: &str) -> Result<(Exit, Report), String
     with_file_args(manifests, |files, stdin| answer::explain(case, files, stdin))
 }
 
-/// Asks with the flags and the stdin that stand for `manifests`.
+/// Calls `run` with the flags and the stdin that pass `manifests` to the plugin.
 fn with_file_args<T>(manifests: &str, run: impl FnOnce(&[&str], &str) -> Result<T, String>) -> Result<T, String> {
     let (configuration, objects) = split_configuration(manifests);
     let file = tempfile::NamedTempFile::new().map_err(|error| error.to_string())?;

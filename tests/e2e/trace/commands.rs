@@ -14,7 +14,7 @@ use kubectl_gateway::render::style::Environment;
 
 use super::{AGENT, base_manifests, base_manifests_with_services};
 
-/// What the plugin says to these words when it asks the agent at `api`, on both of its streams.
+/// Runs the plugin against the agent at `api`, and returns its exit code and both output streams.
 pub(super) async fn run_plugin(api: String, args: &str) -> (Exit, String) {
     let args = format!("kubectl-gateway {args} --agent {api}").split(' ').map(OsString::from).collect();
     let task = tokio::task::spawn_blocking(move || {
@@ -60,7 +60,7 @@ async fn wait_proxies_and_trace_follow_work_against_a_standalone_agent() {
 
     let following = tokio::spawn(run_plugin(host.api(), "trace httproute/home -n n --follow -o wide"));
     let mut version = 0;
-    // Nobody can tell when it has begun to look.
+    // The test can't see when the command starts to watch, so it repeats the change.
     while !following.is_finished() {
         version += 1;
         host.write("home.yaml", &[&home(version, "echo")]);

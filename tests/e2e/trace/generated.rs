@@ -112,7 +112,7 @@ fn random_traffic_policy(rng: &mut SeededRng) -> String {
     )
 }
 
-/// Who may use one of the Routes.
+/// A SecurityPolicy on one of the Routes.
 fn random_security_policy(rng: &mut SeededRng) -> String {
     let name = rng.pick(&["r0", "r1", "r2", "r3", "r4"]);
     let jwt = |more: &str| {
@@ -164,7 +164,7 @@ fn rule(rng: &mut SeededRng, route: usize, rule: usize) -> String {
     };
     let mut matches = format!("path: {{type: {kind}, value: \"{path}\"}}");
     if rng.one_in(8) {
-        // What Envoy itself says of the client.
+        // Headers that Envoy itself sets.
         let client = rng.pick(&[
             "x-forwarded-for, value: 127.0.0.2",
             "x-forwarded-for, type: RegularExpression, value: \".*,127.0.0.3\"",
@@ -194,7 +194,7 @@ fn rule(rng: &mut SeededRng, route: usize, rule: usize) -> String {
         _ => "path: {type: ReplacePrefixMatch, replacePrefixMatch: /}, hostname: other.test".to_owned(),
     };
     let mark = if rng.one_in(6) {
-        // Only for those who have a cookie.
+        // The rule also requires a cookie.
         let beta = "{group: gateway.envoyproxy.io, kind: HTTPRouteFilter, name: beta}";
         format!("{{type: ExtensionRef, extensionRef: {beta}}}, {mark}")
     } else {
@@ -236,7 +236,7 @@ fn rule(rng: &mut SeededRng, route: usize, rule: usize) -> String {
     format!("  - matches: [{{{matches}}}]\n    {action}\n")
 }
 
-/// What a client may ask: method, host, path and headers.
+/// The method, host, path and headers of a request.
 pub(super) struct GeneratedRequest {
     pub(super) method: String,
     pub(super) host: String,
@@ -244,7 +244,7 @@ pub(super) struct GeneratedRequest {
     pub(super) headers: Vec<(String, String)>,
 }
 
-/// What a client may ask on `port`.
+/// A random request for `port`.
 pub(super) fn random_request(rng: &mut SeededRng, port: u16) -> GeneratedRequest {
     let host =
         rng.pick(&["a.example.com", "A.Example.com", "b.example.com", "x.b.example.com", "example.com", "c.org"]);

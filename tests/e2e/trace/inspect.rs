@@ -17,7 +17,7 @@ use super::commands::run_plugin;
 use super::live::route;
 use super::{AGENT, base_manifests_with_services};
 
-/// The document that the plugin prints to these words.
+/// The JSON document that the plugin prints for these arguments.
 async fn run_plugin_json(host: &StandaloneAgent, args: &str) -> Value {
     let (exit, text) = run_plugin(host.api(), &format!("{args} -o json")).await;
     assert_eq!(exit, Exit::Success, "{args}: {text}");
@@ -52,7 +52,7 @@ async fn stats_config_logs_and_log_level_report_on_a_real_proxy() {
     let host = StandaloneAgent::start(AGENT, &program, &[&manifests]);
     get("good.test/").send_until(port, |answer| answer.status == 200, || host.log()).await;
 
-    // Requests while they are counted: one in three finds nobody, and one in six of the third Route.
+    // Traffic for `stats`: all requests to `dead` fail, and half of those to `both`.
     let traffic_task = tokio::spawn(async move {
         loop {
             for name in ["good", "dead", "both"] {

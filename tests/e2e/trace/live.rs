@@ -1,4 +1,4 @@
-//! Requests that the agent really sends through its Envoy, and what it says of them.
+//! Live traces: the agent sends a request through its Envoy, and reports the result.
 
 use anyhow::Context as _;
 use gateway_shared::proto::v1::agent_client::AgentClient;
@@ -13,7 +13,7 @@ use gateway_tests::host::StandaloneAgent;
 
 use super::{AGENT, base_manifests_with_services};
 
-/// What the agent says of `request` after it has sent it.
+/// The agent's trace of `request` after it has sent it.
 async fn live_trace(host: &StandaloneAgent, request: &Request) -> anyhow::Result<Trace> {
     let trace = Some(TraceRequest { request: serde_json::to_vec(request)?, gateway: String::new() });
     let mut client = AgentClient::new(gateway_tests::agent::channel(&host.api()).await?);

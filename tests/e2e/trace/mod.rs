@@ -189,7 +189,7 @@ async fn trace_predicts_what_envoy_does_for_generated_routes_and_requests() {
             let name = rng.pick(&["", "", "", "", "a.example.com", "b.example.com"]);
             let (scheme, port) = if name.is_empty() { ("http", ports.plain) } else { ("https", ports.secure) };
             let GeneratedRequest { method, host, path, headers } = random_request(&mut rng, port);
-            // Clients mostly ask for the host whose name they gave.
+            // Over TLS, the host equals the server name in half of the requests.
             let authority_of = if name.is_empty() { host } else { rng.pick(&[name, &host]).to_owned() };
             let lines: Vec<String> = headers.iter().map(|(name, value)| format!("{name}: {value}")).collect();
             let lines = [vec![format!("Host: {authority_of}")], lines].concat();
@@ -261,7 +261,7 @@ spec:
     }
 }
 
-/// Which of two Gateways on one port is meant says the address, or who asks; else the choice is shown.
+/// With two Gateways on one port, the address or an explicit name selects one. Otherwise the error lists both.
 #[test]
 fn trace_selects_a_gateway_by_address_port_or_name_or_reports_ambiguity() {
     let manifests = base_manifests(8080, 1)
@@ -288,7 +288,7 @@ spec:
     assert_eq!(selected("http://a.test:8080/", None), Err(AmbiguousGateway(vec![edge, second])));
 }
 
-/// The route is there, and nobody to take the request: that isn't an answer, and it is told what ends it.
+/// The route matches, but no proxy is ready. The trace has the cause and a fix.
 #[test]
 fn trace_predicts_no_connection_without_a_ready_proxy() {
     let manifests = base_manifests(8080, 1) + &live::route("a", "echo");
@@ -390,7 +390,7 @@ spec: {parentRefs: [{name: edge}], hostnames: [a.example.com], rules: [{backendR
     }
 }
 
-/// Which of three listeners on one port a connection comes to says its server name, and which route takes a request its host.
+/// The server name selects the listener, and the Host header selects the route.
 #[tokio::test]
 async fn trace_predicts_the_listener_that_sni_selects() {
     let program = envoy::binary();
