@@ -166,9 +166,7 @@ pub fn failure_from_kube_error(what: &str, error: &kube::Error) -> Failure {
             Failure::new(Exit::Undetermined, format!("the API server can't authenticate you: {}", status.message))
                 .hint("log in again, or choose another user: --context, --user")
         }
-        kube::Error::Api(status) if status.code == 403 => {
-            Failure::new(Exit::Undetermined, format!("you may not {what}: {}", status.message))
-        }
+        kube::Error::Api(status) if status.code == 403 => Failure::forbidden(what, &status.message),
         kube::Error::Api(status) => Failure::new(Exit::Undetermined, format!("can't {what}: {}", status.message)),
         other => Failure::new(Exit::Undetermined, format!("the API server can't be reached: {}", error_chain(other)))
             .hint("check the cluster with `kubectl config get-contexts`, or choose another one with --context"),
@@ -302,7 +300,7 @@ fn no_kubeconfig_error(places: &KubeconfigLocations) -> Failure {
         Some(list) => format!("KUBECONFIG is set to {}, which doesn't exist", list.to_string_lossy()),
         None => "~/.kube/config doesn't exist, and KUBECONFIG is not set".to_owned(),
     };
-    Failure::new(Exit::Usage, format!("no kubeconfig: {looked}"))
+    Failure::usage(format!("no kubeconfig: {looked}"))
         .hint("pass one: --kubeconfig FILE")
         .hint("or read manifests without a cluster: -f manifests/")
 }
@@ -313,14 +311,14 @@ fn kubeconfig_error(error: &KubeconfigError, known: &[String]) -> Failure {
         known => format!("available contexts: {}", known.join(", ")),
     };
     match error {
-        KubeconfigError::CurrentContextNotSet => Failure::new(Exit::Usage, "the kubeconfig has no current context")
-            .hint(contexts())
-            .hint("choose: --context"),
+        KubeconfigError::CurrentContextNotSet => {
+            Failure::usage("the kubeconfig has no current context").hint(contexts()).hint("choose: --context")
+        }
         KubeconfigError::LoadContext(name) => {
-            Failure::new(Exit::Usage, format!("the kubeconfig has no context `{name}`")).hint(contexts())
+            Failure::usage(format!("the kubeconfig has no context `{name}`")).hint(contexts())
         }
         KubeconfigError::LoadClusterOfContext(name) => {
-            Failure::new(Exit::Usage, format!("the kubeconfig has no cluster `{name}`"))
+            Failure::usage(format!("the kubeconfig has no cluster `{name}`"))
         }
         other => unusable(&error_chain(other)),
     }
@@ -379,5 +377,19 @@ contexts:
         assert!(message.contains("no context `three`") && message.contains("one, two"), "{message}");
         let nowhere = configuration(&ConnectionFlags::default(), &KubeconfigLocations::default()).await.unwrap_err();
         assert!(nowhere.to_string().contains("no kubeconfig"), "{nowhere}");
+    }
+
+    #[test]
+    fn only_status_403_is_forbidden_whatever_the_message() {
+        let failure = |code: u16| {
+            let status = serde_json::json!({"metadata": {}, "status": "Failure", "message": "no: never", "code": code});
+            failure_from_kube_error("list pods", &kube::Error::Api(serde_json::from_value(status).unwrap()))
+        };
+        let forbidden = failure(403).hint("ask an administrator");
+        assert!(forbidden.is_forbidden());
+        assert_eq!(forbidden.to_string(), "you may not list pods: no: never");
+        assert_eq!(forbidden.short_reason(), "you may not list pods");
+        assert!(!failure(500).is_forbidden() && !Failure::usage("you may not do that").is_forbidden());
+        assert_eq!(failure(500).short_reason(), "can't list pods: no: never");
     }
 }

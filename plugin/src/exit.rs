@@ -77,6 +77,8 @@ pub enum Failure {
         message: String,
         /// What to do next, one line each.
         hints: Vec<String>,
+        /// The request that the API server denied with 403, such as `list pods`, if that is the cause.
+        forbidden: Option<String>,
     },
     /// The output was closed (broken pipe), so nothing more is printed.
     BrokenPipe,
@@ -85,7 +87,31 @@ pub enum Failure {
 impl Failure {
     /// A failure without hints.
     pub fn new(exit: Exit, message: impl Into<String>) -> Self {
-        Self::Message { exit, message: message.into(), hints: Vec::new() }
+        Self::Message { exit, message: message.into(), hints: Vec::new(), forbidden: None }
+    }
+
+    /// An error in the command line.
+    pub fn usage(message: impl Into<String>) -> Self {
+        Self::new(Exit::Usage, message)
+    }
+
+    /// The API server denied `request` for lack of an RBAC permission. `reason` is its message.
+    pub fn forbidden(request: &str, reason: &str) -> Self {
+        let message = format!("you may not {request}: {reason}");
+        Self::Message { exit: Exit::Undetermined, message, hints: Vec::new(), forbidden: Some(request.to_owned()) }
+    }
+
+    /// Whether a request failed for lack of an RBAC permission.
+    pub const fn is_forbidden(&self) -> bool {
+        matches!(self, Self::Message { forbidden: Some(_), .. })
+    }
+
+    /// The message, without the API server's reason for a missing permission, which only repeats the request.
+    pub fn short_reason(&self) -> String {
+        match self {
+            Self::Message { forbidden: Some(request), .. } => format!("you may not {request}"),
+            Self::Message { .. } | Self::BrokenPipe => self.to_string(),
+        }
     }
 
     /// Adds a hint on what to do.

@@ -91,7 +91,7 @@ impl<'a> Reader<'a> {
 
     fn stdin(&mut self) -> Result<SourceFile, Failure> {
         if std::mem::replace(&mut self.stdin_used, true) {
-            return Err(Failure::new(Exit::Usage, "stdin can be read only once, but `-` is given twice"));
+            return Err(Failure::usage("stdin can be read only once, but `-` is given twice"));
         }
         read("stdin".to_owned(), &mut *self.stdin)
     }

@@ -49,7 +49,7 @@ pub fn run(
     match commands::dispatch(cli, program, &mut input::Reader::new(stdin), &mut printer) {
         Ok(exit) => exit,
         Err(Failure::BrokenPipe) => Exit::Success,
-        Err(Failure::Message { exit, message, hints }) => {
+        Err(Failure::Message { exit, message, hints, forbidden: _ }) => {
             printer.error(&message, &hints);
             exit
         }

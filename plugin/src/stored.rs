@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
 use crate::exit::{Exit, Failure};
-use crate::installation::live::{self, MAX_CONCURRENT_REQUESTS, is_forbidden};
+use crate::installation::live::{self, MAX_CONCURRENT_REQUESTS};
 use crate::installation::objects::detect_behavior;
 use crate::offline::{self, Configuration};
 
@@ -87,7 +87,7 @@ impl ClusterObjects {
             match answer {
                 Ok(objects) => stored.add(*kind, objects),
                 Err(failure) => {
-                    forbidden.extend(is_forbidden(&failure).then_some(*kind));
+                    forbidden.extend(failure.is_forbidden().then_some(*kind));
                     let unlisted = UnlistedKind { why: stored.record_failure(failure), except: BTreeSet::new() };
                     stored.unread.lists.insert(*kind, unlisted);
                 }
@@ -148,16 +148,10 @@ impl ClusterObjects {
 
     /// Records `failure`, and returns it in a few words.
     fn record_failure(&mut self, failure: Failure) -> String {
-        let why = short_reason(&failure);
-        self.failure = self.failure.take().or(Some(failure).filter(|failure| !is_forbidden(failure)));
+        let why = failure.short_reason();
+        self.failure = self.failure.take().or(Some(failure).filter(|failure| !failure.is_forbidden()));
         why
     }
-}
-
-/// `failure` without the API server's message for a missing permission, which only repeats the request.
-pub(crate) fn short_reason(failure: &Failure) -> String {
-    let text = failure.to_string();
-    text.split_once(": ").filter(|_| is_forbidden(failure)).map_or_else(|| text.clone(), |(brief, _)| brief.to_owned())
 }
 
 /// Each of `inputs` with its answer.

@@ -34,6 +34,7 @@ use tower::{Layer as _, ServiceExt as _};
 use crate::cluster::{Cluster, error_chain, failure_from_kube_error};
 use crate::exit::{Exit, Failure};
 use crate::installation::live::list_typed;
+use crate::installation::objects::CONTROL_PLANE_SELECTOR;
 
 /// The agent's Service, its port, and the name in its certificate.
 const SERVICE: &str = "envoy-gateway";
@@ -41,8 +42,6 @@ const SERVICE: &str = "envoy-gateway";
 pub(crate) const PORT: (&str, u16) = ("api", 19010);
 /// The protocol the agent upgrades an HTTP connection to.
 const PROTOCOL: &str = "gateway-agent";
-/// The pods of the agent.
-const PODS: &str = "control-plane=envoy-gateway";
 /// The ConfigMap with the agent's CA certificate, and the data key it is under.
 const CA_CONFIG_MAP: (&str, &str) = (AUTHORITY_CONFIG_MAP, AUTHORITY_KEY);
 
@@ -168,7 +167,8 @@ async fn by_proxy(cluster: &Cluster, namespace: &str) -> Result<Box<dyn Bidirect
 
 /// A tunnel through a forwarded port of a pod.
 async fn by_port_forward(cluster: &Cluster, namespace: &str) -> Result<Box<dyn Bidirectional>, String> {
-    let found: Vec<Pod> = list_typed(&cluster.client, namespace, PODS).await.map_err(|error| error_chain(&error))?;
+    let found: Vec<Pod> =
+        list_typed(&cluster.client, namespace, CONTROL_PLANE_SELECTOR).await.map_err(|error| error_chain(&error))?;
     let ready = found.iter().find(|pod| is_ready(pod));
     let Some(name) = ready.and_then(|pod| pod.metadata.name.as_deref()) else {
         return Err(match found.len() {
@@ -196,7 +196,7 @@ fn unreachable(namespace: &str, by_proxy: &str, by_port_forward: &str) -> Failur
     if by_proxy.contains("forbidden") {
         return with_rbac_hint(failure, namespace);
     }
-    failure.hint(format!("check its pods: kubectl get pods -n {namespace} -l {PODS}"))
+    failure.hint(format!("check its pods: kubectl get pods -n {namespace} -l {CONTROL_PLANE_SELECTOR}"))
 }
 
 /// The client certificate of the kubeconfig, if it has one (or its exec plugin gives one).

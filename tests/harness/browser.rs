@@ -67,9 +67,9 @@ impl Browser {
         let mut process =
             command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("the browser can be started");
         let commands = process.stdin.take().expect("a pipe to it");
-        let said = process.stdout.take().expect("a pipe from it");
+        let stdout = process.stdout.take().expect("a pipe from it");
         let (sender, messages) = channel();
-        std::thread::spawn(move || listen(said, &sender));
+        std::thread::spawn(move || listen(stdout, &sender));
         let session = String::new();
         let mut browser = Self {
             process,
@@ -104,10 +104,10 @@ impl Browser {
         bytes.push(0);
         self.commands.write_all(&bytes).expect("the browser listens");
         loop {
-            let said = self.next();
-            if said["id"] == self.last_id {
-                assert!(said["error"].is_null(), "{method}: {}", said["error"]);
-                return said["result"].clone();
+            let received = self.next();
+            if received["id"] == self.last_id {
+                assert!(received["error"].is_null(), "{method}: {}", received["error"]);
+                return received["result"].clone();
             }
         }
     }
@@ -162,25 +162,27 @@ impl Browser {
     }
 
     fn next(&mut self) -> Value {
-        let said = self.messages.recv_timeout(TIMEOUT).expect("the browser answers");
-        match said["method"].as_str() {
+        let received = self.messages.recv_timeout(TIMEOUT).expect("the browser answers");
+        match received["method"].as_str() {
             Some("Page.loadEventFired") => self.loaded += 1,
-            Some("Runtime.exceptionThrown") => self.console_errors.push(said["params"]["exceptionDetails"].to_string()),
-            Some("Log.entryAdded") if said["params"]["entry"]["level"] == "error" => {
-                self.console_errors.push(said["params"]["entry"]["text"].to_string());
+            Some("Runtime.exceptionThrown") => {
+                self.console_errors.push(received["params"]["exceptionDetails"].to_string())
+            }
+            Some("Log.entryAdded") if received["params"]["entry"]["level"] == "error" => {
+                self.console_errors.push(received["params"]["entry"]["text"].to_string());
             }
             _ => {}
         }
-        said
+        received
     }
 }
 
 /// Reads messages, which end with a zero byte, and passes them on.
-fn listen(said: ChildStdout, sender: &std::sync::mpsc::Sender<Value>) {
-    let mut said = BufReader::new(said);
+fn listen(stdout: ChildStdout, sender: &std::sync::mpsc::Sender<Value>) {
+    let mut reader = BufReader::new(stdout);
     loop {
         let mut message = Vec::new();
-        if !said.read_until(0, &mut message).is_ok_and(|length| length > 0) {
+        if !reader.read_until(0, &mut message).is_ok_and(|length| length > 0) {
             return;
         }
         message.pop();

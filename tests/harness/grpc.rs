@@ -11,8 +11,8 @@ use envoy_types::pb::envoy::service::auth::v3::{CheckRequest, CheckResponse, Den
 use envoy_types::pb::envoy::service::ext_proc::v3::external_processor_server::{
     ExternalProcessor, ExternalProcessorServer,
 };
-use envoy_types::pb::envoy::service::ext_proc::v3::processing_request::Request as Shown;
-use envoy_types::pb::envoy::service::ext_proc::v3::processing_response::Response as Said;
+use envoy_types::pb::envoy::service::ext_proc::v3::processing_request::Request as RequestPhase;
+use envoy_types::pb::envoy::service::ext_proc::v3::processing_response::Response as ResponsePhase;
 use envoy_types::pb::envoy::service::ext_proc::v3::{
     BodyResponse, CommonResponse, HeaderMutation, HeadersResponse, HttpHeaders, ImmediateResponse, ProcessingRequest,
     ProcessingResponse, TrailersResponse,
@@ -77,7 +77,7 @@ impl Authorization for Service {
         self.called.fetch_add(1, Ordering::SeqCst);
         let attributes = request.into_inner().attributes.unwrap_or_default();
         let http = attributes.request.and_then(|request| request.http).unwrap_or_default();
-        let passes = http.headers.get("x-pass").is_some_and(|said| said == "yes");
+        let passes = http.headers.get("x-pass").is_some_and(|value| value == "yes");
         let place = attributes.context_extensions.get("place").cloned().unwrap_or_default();
         let (code, response) = if passes {
             let headers = vec![header("x-decided", &place), header("x-raw-bytes", &http.raw_body.len().to_string())];
@@ -120,20 +120,24 @@ fn processed(ProcessingRequest { request, .. }: ProcessingRequest) -> Result<Pro
         let header_mutation = Some(HeaderMutation { set_headers, ..HeaderMutation::default() });
         Some(CommonResponse { header_mutation, ..CommonResponse::default() })
     };
-    let said = match request.ok_or_else(|| Status::invalid_argument("nothing is shown"))? {
-        Shown::RequestHeaders(headers) if has(&headers, "x-stop") => Said::ImmediateResponse(ImmediateResponse {
-            status: Some(HttpStatus { code: 418 }),
-            ..ImmediateResponse::default()
-        }),
-        Shown::RequestHeaders(headers) if has(&headers, "x-end") => return Err(Status::aborted("that is the end")),
-        Shown::RequestHeaders(_) => Said::RequestHeaders(HeadersResponse { response: marked() }),
-        Shown::ResponseHeaders(_) => Said::ResponseHeaders(HeadersResponse { response: marked() }),
-        Shown::RequestBody(_) => Said::RequestBody(BodyResponse::default()),
-        Shown::ResponseBody(_) => Said::ResponseBody(BodyResponse::default()),
-        Shown::RequestTrailers(_) => Said::RequestTrailers(TrailersResponse::default()),
-        Shown::ResponseTrailers(_) => Said::ResponseTrailers(TrailersResponse::default()),
+    let response = match request.ok_or_else(|| Status::invalid_argument("nothing is shown"))? {
+        RequestPhase::RequestHeaders(headers) if has(&headers, "x-stop") => {
+            ResponsePhase::ImmediateResponse(ImmediateResponse {
+                status: Some(HttpStatus { code: 418 }),
+                ..ImmediateResponse::default()
+            })
+        }
+        RequestPhase::RequestHeaders(headers) if has(&headers, "x-end") => {
+            return Err(Status::aborted("that is the end"));
+        }
+        RequestPhase::RequestHeaders(_) => ResponsePhase::RequestHeaders(HeadersResponse { response: marked() }),
+        RequestPhase::ResponseHeaders(_) => ResponsePhase::ResponseHeaders(HeadersResponse { response: marked() }),
+        RequestPhase::RequestBody(_) => ResponsePhase::RequestBody(BodyResponse::default()),
+        RequestPhase::ResponseBody(_) => ResponsePhase::ResponseBody(BodyResponse::default()),
+        RequestPhase::RequestTrailers(_) => ResponsePhase::RequestTrailers(TrailersResponse::default()),
+        RequestPhase::ResponseTrailers(_) => ResponsePhase::ResponseTrailers(TrailersResponse::default()),
     };
-    Ok(ProcessingResponse { response: Some(said), ..ProcessingResponse::default() })
+    Ok(ProcessingResponse { response: Some(response), ..ProcessingResponse::default() })
 }
 
 fn has(HttpHeaders { headers, .. }: &HttpHeaders, name: &str) -> bool {

@@ -137,9 +137,9 @@ impl Drop for StandaloneAgent {
     fn drop(&mut self) {
         let Some(mut agent) = self.agent.take() else { return };
         // A plain `kill` is SIGTERM: the agent stops its Envoys and ends.
-        let told = Command::new("kill").arg(agent.id().to_string()).status();
+        let signaled = Command::new("kill").arg(agent.id().to_string()).status();
         let patience = std::time::Instant::now() + std::time::Duration::from_secs(15);
-        while told.is_ok() && std::time::Instant::now() < patience {
+        while signaled.is_ok() && std::time::Instant::now() < patience {
             if matches!(agent.try_wait(), Ok(Some(_))) {
                 return;
             }

@@ -192,9 +192,9 @@ impl MistakeCase {
     /// Each difference from the right answer.
     pub fn check_report(&self, report: &Report) -> Result<(), String> {
         let expected = &self.head.answer;
-        let said = || serde_json::to_string_pretty(&report.layers).unwrap_or_default();
+        let layers = || serde_json::to_string_pretty(&report.layers).unwrap_or_default();
         let Some((layer, finding)) = worst(report) else {
-            return Err(format!("says that nothing is wrong, and expected is {}\n{}", expected.code, said()));
+            return Err(format!("says that nothing is wrong, and expected is {}\n{}", expected.code, layers()));
         };
         let severity = match (layer.verdict, finding.severity) {
             (Verdict::No, Severity::Error) => "error",

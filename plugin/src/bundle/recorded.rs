@@ -147,7 +147,7 @@ impl SupportBundle {
         if !selector.is_empty() {
             self.require_objects()?;
         }
-        GatewaySelector::read(gateway, selector).map_err(|message| Failure::new(Exit::Usage, message))
+        GatewaySelector::read(gateway, selector).map_err(Failure::usage)
     }
 
     /// The fleets of `gateways`. Without objects they are taken from `keys`, the keys of Gateways that aren't merged.

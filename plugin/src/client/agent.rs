@@ -394,8 +394,8 @@ fn check_traced_request(request: &Traced, trace: Trace) -> Result<Trace, Failure
 
 /// Builds the API request to trace `request`.
 fn trace_request(request: &Traced, gateway: Option<&ObjectKey>) -> Result<TraceRequest, Failure> {
-    let request = serde_json::to_vec(request)
-        .map_err(|error| Failure::new(Exit::Usage, format!("the request can't be sent: {error}")))?;
+    let request =
+        serde_json::to_vec(request).map_err(|error| Failure::usage(format!("the request can't be sent: {error}")))?;
     Ok(TraceRequest { request, gateway: gateway.map(ToString::to_string).unwrap_or_default() })
 }
 
@@ -410,7 +410,7 @@ async fn plaintext_channel(addresses: &[String]) -> Result<Channel, Failure> {
     let mut silent = Vec::new();
     for address in addresses {
         let endpoint = Endpoint::from_shared(url(address)).map_err(|_| {
-            Failure::new(Exit::Usage, format!("`{address}` is not a valid address; use HOST:PORT or a socket path"))
+            Failure::usage(format!("`{address}` is not a valid address; use HOST:PORT or a socket path"))
         })?;
         match endpoint.connect().await {
             Ok(channel) => return Ok(channel),
@@ -439,7 +439,7 @@ async fn tunnel_channel(tunnel: tunnel::Tunnel) -> Result<Channel, Failure> {
 fn refused(location: &AgentLocation, status: &Status) -> Failure {
     let message = status.message();
     match status.code() {
-        Code::InvalidArgument => Failure::new(Exit::Usage, message),
+        Code::InvalidArgument => Failure::usage(message),
         Code::DeadlineExceeded => Failure::new(Exit::TimedOut, format!("{location}: {message}")),
         Code::PermissionDenied => Failure::new(Exit::Undetermined, format!("{location} denied the request: {message}"))
             .hint("the agent only shows objects that your RBAC permissions let you read: check with kubectl auth can-i"),

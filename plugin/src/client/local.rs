@@ -12,11 +12,7 @@ use gateway_shared::trace::report::Trace;
 use gateway_shared::trace::request::Request;
 use gateway_shared::trace::{self, AmbiguousGateway};
 
-use crate::exit::{Exit, Failure};
-
-fn usage(message: String) -> Failure {
-    Failure::new(Exit::Usage, message)
-}
+use crate::exit::Failure;
 
 /// The filter of a list request, for a control plane with `config`.
 pub(crate) fn filter(
@@ -26,16 +22,16 @@ pub(crate) fn filter(
     config: &Config,
 ) -> Result<Filter, Failure> {
     let objects = targets.iter().map(|target| parse_type_and_name(&target.kind, target.name.as_deref())).collect();
-    let labels = LabelTerm::parse_all(selector).map_err(usage)?;
+    let labels = LabelTerm::parse_all(selector).map_err(Failure::usage)?;
     Filter { objects, namespace: namespace.cloned(), labels }
         .resolve_extension_kinds(&config.extension_kinds())
-        .map_err(usage)
+        .map_err(Failure::usage)
 }
 
 /// `questions`, with their types resolved among those of the extension servers in `config`.
 pub(crate) fn questions(questions: &[ExplainQuery], config: &Config) -> Result<Vec<ExplainQuery>, Failure> {
     let kinds = config.extension_kinds();
-    questions.iter().map(|question| question.clone().resolve_extension_kind(&kinds).map_err(usage)).collect()
+    questions.iter().map(|question| question.clone().resolve_extension_kind(&kinds).map_err(Failure::usage)).collect()
 }
 
 /// The graph of the objects that match `filter`, with at most `limit` nodes in a tier unless that is 0.
@@ -52,7 +48,7 @@ pub(crate) fn trace(
 ) -> Result<Trace, Failure> {
     trace::trace(context, request, gateway).map_err(|AmbiguousGateway(gateways)| {
         let names: Vec<String> = gateways.iter().map(ToString::to_string).collect();
-        usage(format!("the request matches several Gateways: {}", names.join(", ")))
+        Failure::usage(format!("the request matches several Gateways: {}", names.join(", ")))
             .hint("choose one: --gateway NAMESPACE/NAME")
     })
 }

@@ -94,16 +94,16 @@ mod tests {
 
     #[test]
     fn agent_flag_takes_precedence_over_cluster_and_cluster_over_local() {
-        let asked = |agent: Option<&str>| AgentFlags {
+        let flags = |agent: Option<&str>| AgentFlags {
             agent: agent.map(str::to_owned),
             control_plane_namespace: "eg".to_owned(),
             ..AgentFlags::default()
         };
         let there = AgentLocation::Address("10.0.0.1:1".to_owned());
-        assert_eq!(locate(&asked(Some("10.0.0.1:1")), true), there);
-        assert_eq!(locate(&asked(None), true), AgentLocation::Cluster { namespace: "eg".to_owned() });
-        assert_eq!(locate(&asked(None), false), AgentLocation::Local);
-        assert_eq!(locate(&asked(Some("local")), true), AgentLocation::Local);
+        assert_eq!(locate(&flags(Some("10.0.0.1:1")), true), there);
+        assert_eq!(locate(&flags(None), true), AgentLocation::Cluster { namespace: "eg".to_owned() });
+        assert_eq!(locate(&flags(None), false), AgentLocation::Local);
+        assert_eq!(locate(&flags(Some("local")), true), AgentLocation::Local);
     }
 
     #[cfg(unix)]

@@ -85,7 +85,7 @@ impl<'a> QueryClient<'a> {
         match (files.is_empty(), &flags.from) {
             (true, _) => Self::new(flags).map(Some),
             (false, None) => Ok(None),
-            (false, Some(_)) => Err(Failure::new(Exit::Usage, "-f and --from can't be used together")),
+            (false, Some(_)) => Err(Failure::usage("-f and --from can't be used together")),
         }
     }
 

@@ -21,7 +21,7 @@ use gateway_shared::trace::report::Trace;
 use gateway_shared::trace::request::Request as Traced;
 use serde_json::Value;
 
-use crate::exit::{Exit, Failure};
+use crate::exit::Failure;
 
 /// A source of reports. A query fails when the agent is unreachable, times out, refuses or responds in an unknown
 /// version, or when the bundle is damaged or lacks the data.
@@ -75,6 +75,5 @@ pub trait Queries {
 
 /// The failure of a query that the bundle `name` can't answer.
 pub(crate) fn needs_agent(name: impl std::fmt::Display) -> Failure {
-    Failure::new(Exit::Usage, format!("{name} is a support bundle, and this query needs a running agent"))
-        .hint("remove --from")
+    Failure::usage(format!("{name} is a support bundle, and this query needs a running agent")).hint("remove --from")
 }

@@ -39,6 +39,7 @@ use crate::cluster::{self, Cluster};
 use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
 use crate::installation::live;
+use crate::installation::objects::CONTROL_PLANE_SELECTOR;
 use crate::offline::{self, ParsedInput};
 use crate::render::printer::Printer;
 use crate::stored::{self, ClusterObjects, ReadScope};
@@ -59,11 +60,10 @@ const LOG_LINES: i64 = 5_000;
 pub fn run(args: &Bundle, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
     let Bundle { output, with_proxies, files, agent } = args;
     if agent.from.is_some() {
-        return Err(Failure::new(Exit::Usage, "`bundle` creates a support bundle and can't read one: remove --from"));
+        return Err(Failure::usage("`bundle` creates a support bundle and can't read one: remove --from"));
     }
     if let Some(path) = output.as_ref().filter(|path| path.exists()) {
-        return Err(Failure::new(Exit::Usage, format!("{} already exists", path.display()))
-            .hint("choose another file: -o FILE"));
+        return Err(Failure::usage(format!("{} already exists", path.display())).hint("choose another file: -o FILE"));
     }
     let at = offline::now().ok_or_else(|| Failure::new(Exit::Undetermined, "can't read the system clock"))?;
     let client = QueryClient::new(agent)?;
@@ -201,22 +201,22 @@ fn collect_from_agent(client: &QueryClient<'_>, contents: &mut BundleContents) {
         }
         contents.add_document(REPORTS, Ok(&reports));
     }
-    contents.add_document(STATUS, status.as_ref().map_err(copy_failure));
+    contents.add_document(STATUS, status.as_ref().map_err(Failure::clone));
     let graph = client.graph(GraphRequest::default());
-    contents.add_document(GRAPH, graph.as_ref().map_err(copy_failure));
+    contents.add_document(GRAPH, graph.as_ref().map_err(Failure::clone));
     if client.direct().is_some() {
         return;
     }
     let proxies = client.proxies(ProxiesRequest::default());
-    contents.add_document(PROXIES, proxies.as_ref().map_err(copy_failure));
+    contents.add_document(PROXIES, proxies.as_ref().map_err(Failure::clone));
     for (file, held) in [(SERVED_RESOURCES, false), (LOADED_RESOURCES, true)] {
         let list = client.resources(ResourcesRequest { held, ..ResourcesRequest::default() }).map(without_values);
-        contents.add_document(file, list.as_ref().map_err(copy_failure));
+        contents.add_document(file, list.as_ref().map_err(Failure::clone));
     }
     let levels = client.log_levels(LogLevelsRequest::default());
-    contents.add_document(LEVELS, levels.as_ref().map_err(copy_failure));
+    contents.add_document(LEVELS, levels.as_ref().map_err(Failure::clone));
     let traffic = sample_traffic(client);
-    contents.add_document(TRAFFIC, traffic.as_ref().map_err(copy_failure));
+    contents.add_document(TRAFFIC, traffic.as_ref().map_err(Failure::clone));
 }
 
 /// Records the bootstraps and logs of the proxies.
@@ -275,11 +275,6 @@ fn sample_traffic(client: &QueryClient<'_>) -> Result<Traffic, Failure> {
     })
 }
 
-/// Copies a failure's message, so that it can be recorded.
-fn copy_failure(failure: &Failure) -> Failure {
-    Failure::new(Exit::Undetermined, failure.to_string())
-}
-
 /// Records data from the API server: objects, the configuration, and the state of the control plane.
 async fn collect_from_cluster(cluster: &Cluster, namespace: &str, contents: &mut BundleContents) {
     // Stop early if the API server is unreachable, or every request would wait for its timeout.
@@ -313,7 +308,7 @@ async fn collect_from_control_plane(cluster: &Cluster, namespace: &str, contents
         }
         Err(failure) => contents.record_missing("control plane events", failure.to_string()),
     }
-    let pods = live::list_typed::<Pod>(&cluster.client, namespace, "control-plane=envoy-gateway");
+    let pods = live::list_typed::<Pod>(&cluster.client, namespace, CONTROL_PLANE_SELECTOR);
     let pods = match cluster.request("list pods", pods).await {
         Ok(pods) => pods,
         Err(failure) => return contents.record_missing("control plane pods and their logs", failure.to_string()),

@@ -37,8 +37,7 @@ pub fn run(args: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
     {
         return explain_xds::run(name, files, agent, *output, reader, printer);
     }
-    let usage = |message: String| Failure::new(Exit::Usage, message);
-    let targets = targets_with_extension_kinds(object).map_err(usage)?;
+    let targets = targets_with_extension_kinds(object).map_err(Failure::usage)?;
     let client = QueryClient::or_cluster_unless_files(files, agent, scope.namespace.as_deref(), printer)?;
     let default = client.as_ref().map_or("", QueryClient::namespace);
     // With -A or -l the objects have to be found first.
@@ -87,7 +86,8 @@ pub fn run(args: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
     let questions = match named {
         Some(named) => named,
         None => {
-            let filter = status::filter(object, scope, None)?.resolve_extension_kinds(&kinds).map_err(usage)?;
+            let filter =
+                status::filter(object, scope, None)?.resolve_extension_kinds(&kinds).map_err(Failure::usage)?;
             questions_for_matches(&reports::status::status(&context, &filter).items, &filter, *all)?
         }
     };
@@ -116,7 +116,7 @@ pub(super) fn questions(
         let (word, typed) = as_typed(kind, name.as_deref());
         let (Some(name), Some(_)) = (&name, typed) else {
             let kind = word.to_lowercase();
-            return Err(Failure::new(Exit::Usage, format!("missing name for {kind}: use {kind}/NAME"))
+            return Err(Failure::usage(format!("missing name for {kind}: use {kind}/NAME"))
                 .hint(format!("list every {kind}: kubectl gateway status {kind}")));
         };
         Ok(ExplainQuery { kind, key: kind.key(namespace, name), all })

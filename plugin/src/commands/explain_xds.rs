@@ -1,6 +1,7 @@
 //! `explain xds NAME`: which object an Envoy resource was generated for.
 
 use gateway_shared::inspect::resources::{ResourceItem, ResourceList};
+use gateway_shared::xds::table::ResourceType;
 
 use super::inspect::snapshot::resources;
 use crate::args::output::{DocumentFormat, Format};
@@ -46,7 +47,7 @@ fn filter_by_name(mut item: ResourceItem, name: &str) -> Option<ResourceItem> {
     // A virtual host's name is its listener's name plus its domain, and the names of its routes end with that domain.
     let domain = name
         .strip_prefix(&item.name)
-        .filter(|rest| rest.starts_with('/') && item.resource_type == "route configuration");
+        .filter(|rest| rest.starts_with('/') && item.resource_type == ResourceType::Route.label());
     item.parts.retain(|part| part.name == name || domain.is_some_and(|domain| part.name.ends_with(domain)));
     let object = item.parts.first()?.object.clone();
     Some(ResourceItem { object: object.or(item.object), ..item })
@@ -63,7 +64,10 @@ fn describe_origins(list: &ResourceList, name: &str) -> String {
                     object.as_arguments()
                 )
             }
-            None if resource_type == "secret" && of.matches('/').count() == 1 && !of.ends_with("-ca") => {
+            None if resource_type == ResourceType::Secret.label()
+                && of.matches('/').count() == 1
+                && !of.ends_with("-ca") =>
+            {
                 format!("{what}: the certificate of Secret {of}\n")
             }
             None => format!("{what}: not generated from a single object\n"),

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use gateway_shared::reports::question::ExplainKind;
-use gateway_shared::trace::journey::{Journey, Propagation};
+use gateway_shared::trace::journey::{Journey, Propagation, Step};
 
 use crate::args::output::{DocumentFormat, Format};
 use crate::args::selection::NamespaceFlag;
@@ -93,7 +93,7 @@ impl Baseline {
 
 /// When the agent saw the change.
 fn seen(change: &Propagation) -> Option<u64> {
-    change.steps.iter().find(|step| step.name == "seen")?.at
+    change.steps.iter().find(|step| step.name == Step::SEEN)?.at
 }
 
 /// Describes the first step that a change hasn't completed.
@@ -122,7 +122,6 @@ fn print(journey: &Journey, followed: bool, format: Format, printer: &mut Printe
 #[cfg(test)]
 mod tests {
     use gateway_shared::reports::report::ReportedObject;
-    use gateway_shared::trace::journey::Step;
 
     use super::*;
 

@@ -65,14 +65,13 @@ fn run_preview(
     printer: &mut Printer<'_>,
 ) -> CommandResult {
     let PreviewFlags { files, namespace, suppress, fail_on, agent, output } = manifests;
-    let usage = |message: String| Failure::new(Exit::Usage, message);
-    let no_manifests = || usage("no manifests given. Pass files, directories or `-`: -f manifests/".to_owned());
+    let no_manifests = || Failure::usage("no manifests given. Pass files, directories or `-`: -f manifests/");
     if files.is_empty() && !(is_analysis && cluster::is_configured(&agent.connection)) {
         return Err(no_manifests());
     }
     let is_known = |code: &&String| CATALOGUE.iter().any(|it| it.code().eq_ignore_ascii_case(code));
     if let Some(code) = suppress.iter().find(|code| !is_known(code)) {
-        return Err(usage(format!("unknown finding code {code}: see docs/findings.md")));
+        return Err(Failure::usage(format!("unknown finding code {code}: see docs/findings.md")));
     }
     let read = (!files.is_empty()).then(|| offline::read(files, reader, printer)).transpose()?;
     let agent = against.map(|place| comparison_source(place, agent));

@@ -48,7 +48,9 @@ pub fn run(args: &Status, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
     } else {
         let offline = offline::as_applied(files, scope.namespace.as_deref(), reader, printer)?;
         let context = ExplainContext::new(&offline.outcome, &offline.sources, None);
-        filter = filter.resolve_extension_kinds(&offline.configuration.settings.extension_kinds()).map_err(usage)?;
+        filter = filter
+            .resolve_extension_kinds(&offline.configuration.settings.extension_kinds())
+            .map_err(Failure::usage)?;
         (status::status(&context, &filter), Some(offline))
     };
     let at_least = report_gaps(list.source.as_ref(), printer);
@@ -88,10 +90,6 @@ pub(super) fn not_found_message(what: &str, is_unread: bool) -> String {
     if is_unread { format!("it is unknown whether there is a {what}") } else { format!("there is no {what}") }
 }
 
-pub(super) fn usage(message: String) -> Failure {
-    Failure::new(Exit::Usage, message)
-}
-
 /// The filter that the arguments and flags describe.
 pub(super) fn filter(
     words: &[String],
@@ -100,10 +98,10 @@ pub(super) fn filter(
 ) -> Result<Filter, Failure> {
     let mut filter = Filter {
         namespace: scope.namespace_or(client.map(QueryClient::namespace)),
-        labels: LabelTerm::parse_all(&scope.selector).map_err(usage)?,
+        labels: LabelTerm::parse_all(&scope.selector).map_err(Failure::usage)?,
         ..Filter::default()
     };
-    for ObjectArgument { kind, name } in targets_with_extension_kinds(words).map_err(usage)? {
+    for ObjectArgument { kind, name } in targets_with_extension_kinds(words).map_err(Failure::usage)? {
         filter.objects.push((kind, name));
     }
     Ok(filter)

@@ -52,25 +52,24 @@ pub fn run(args: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
         agent,
         output,
     } = args;
-    let usage = |message: String| Failure::new(Exit::Usage, message);
     if let [word] = request.as_slice()
         && let Some((kind, name)) = object(word)
     {
         if name.is_empty() {
-            return Err(usage(format!("missing name for {}: use TYPE/NAME", kind.kind().to_lowercase())));
+            return Err(Failure::usage(format!("missing name for {}: use TYPE/NAME", kind.kind().to_lowercase())));
         }
         if !files.is_empty() {
-            return Err(usage("tracing an object's changes needs a running agent: remove -f".to_owned()));
+            return Err(Failure::usage("tracing an object's changes needs a running agent: remove -f"));
         }
         if *live {
-            return Err(usage("--live needs a URL, not an object".to_owned()));
+            return Err(Failure::usage("--live needs a URL, not an object"));
         }
         return journey::run(kind, name, namespace, *follow, agent, *output, printer);
     }
     if *follow {
-        return Err(usage("--follow needs an object: trace httproute/NAME --follow".to_owned()));
+        return Err(Failure::usage("--follow needs an object: trace httproute/NAME --follow"));
     }
-    let gateway = gateway.as_deref().map(key).transpose().map_err(usage)?;
+    let gateway = gateway.as_deref().map(key).transpose().map_err(Failure::usage)?;
     let cases = cases.as_ref().map(|path| reader.file(path)).transpose()?;
     let source = match QueryClient::or_cluster_unless_files(files, agent, namespace.namespace.as_deref(), printer)? {
         Some(live) => TraceSource::Agent(live),
@@ -112,14 +111,14 @@ pub fn run(args: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
     let (method, url) = match request.as_slice() {
         [method, url] => (method.as_str(), url.as_str()),
         [url] => ("GET", url.as_str()),
-        _ => return Err(usage("no request given: pass a URL".to_owned())),
+        _ => return Err(Failure::usage("no request given: pass a URL")),
     };
-    let mut request = Request::parse(method, url, headers, server_name.as_deref()).map_err(usage)?;
+    let mut request = Request::parse(method, url, headers, server_name.as_deref()).map_err(Failure::usage)?;
     request.from = client.or(connection.haproxy_clientip);
     request.proxy_header = connection.haproxy_protocol || connection.haproxy_clientip.is_some();
     request.client_certificate = connection.cert.is_some();
     if !request.secure && (connection.cert.is_some() || connection.cacert.is_some()) {
-        return Err(usage("--cert and --cacert need a URL with TLS, such as https://".to_owned()));
+        return Err(Failure::usage("--cert and --cacert need a URL with TLS, such as https://"));
     }
     let tls = client_tls(connection, reader)?;
     let found = match &source {

@@ -33,7 +33,7 @@ use crate::render::printer::Printer;
 pub fn run(args: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
     let is_file = !matches!(args.from, TranslateInput::Bundle(_));
     if args.files.is_empty() && is_file {
-        return Err(Failure::new(Exit::Usage, "there is nothing to translate")
+        return Err(Failure::usage("there is nothing to translate")
             .hint("pass files, directories or `-`: kubectl gateway translate -f manifests/"));
     }
     match &args.from {
@@ -42,7 +42,7 @@ pub fn run(args: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
             print_translation(args, &offline, printer)
         }
         TranslateInput::Bundle(_) if !args.files.is_empty() => {
-            Err(Failure::new(Exit::Usage, "-f can't be used with --from BUNDLE"))
+            Err(Failure::usage("-f can't be used with --from BUNDLE"))
         }
         TranslateInput::Bundle(path) => {
             let recorded = SupportBundle::open(path)?;
@@ -126,10 +126,7 @@ fn print_translation(args: &Translate, offline: &OfflineTranslation, printer: &m
 fn from_ir(args: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
     let Translate { files, from: _, to, only, output } = args;
     if to.iter().any(|to| matches!(to, TranslateOutput::Status | TranslateOutput::Ir)) {
-        return Err(Failure::new(
-            Exit::Usage,
-            "IR input can't be translated to status or IR: use --to xds or --to infra",
-        ));
+        return Err(Failure::usage("IR input can't be translated to status or IR: use --to xds or --to infra"));
     }
     let configuration = match &files.config {
         Some(path) => offline::named_configuration(path, reader, printer)?,

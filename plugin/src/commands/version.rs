@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use crate::args::output::Format;
 use crate::args::source::AgentFlags;
-use crate::args::version::Version as Asked;
+use crate::args::version::Version;
 use crate::client::{AgentLocation, QueryClient, local_agent_is_running};
 use crate::cluster::{self, Cluster};
 use crate::exit::{CommandResult, Exit, Failure};
@@ -38,8 +38,8 @@ struct Versions {
 ///
 /// # Errors
 /// When stdout can't be written.
-pub fn run(args: &Asked, printer: &mut Printer<'_>) -> CommandResult {
-    let Asked { client, agent, output } = args;
+pub fn run(args: &Version, printer: &mut Printer<'_>) -> CommandResult {
+    let Version { client, agent, output } = args;
     let mut found = ComponentVersions::default();
     // If no agent or cluster is configured, their absence isn't an error.
     let is_meant = || {
@@ -147,7 +147,7 @@ fn lines(versions: &Versions, style: &Style) -> String {
     lines.push_str(&format!(
         "compatible with  Envoy Gateway v{envoy_gateway}, Envoy v{envoy}, Gateway API v{gateway_api}\n"
     ));
-    for VersionSkew { works, message } in problems {
+    for VersionSkew { works, message, .. } in problems {
         let mark = if *works { Mark::Warning } else { Mark::No };
         lines.push_str(&format!("{} {message}\n", style.painted_sign(mark)));
     }

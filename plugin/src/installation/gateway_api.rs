@@ -80,10 +80,7 @@ impl GatewayApiCrds {
 
     /// The address of a release.
     pub fn release_url(channel: Channel) -> String {
-        let channel = match channel {
-            Channel::Standard => "standard",
-            Channel::Experimental => "experimental",
-        };
+        let channel = channel.name();
         format!("https://github.com/kubernetes-sigs/gateway-api/releases/download/{VERSION}/{channel}-install.yaml")
     }
 
@@ -119,13 +116,7 @@ impl GatewayApiCrds {
     pub fn description(&self) -> String {
         match &self.source {
             CrdSource::None => "nothing".to_owned(),
-            CrdSource::Release(channel) => {
-                let channel = match channel {
-                    Channel::Standard => "standard",
-                    Channel::Experimental => "experimental",
-                };
-                format!("{} {channel}", VERSION.trim_start_matches('v'))
-            }
+            CrdSource::Release(channel) => format!("{} {}", VERSION.trim_start_matches('v'), channel.name()),
             CrdSource::Url(from) | CrdSource::File(from) => match self.version_text() {
                 Some(version) => format!("{} from {from}", version.trim_start_matches('v')),
                 None => from.clone(),

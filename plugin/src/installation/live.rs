@@ -109,14 +109,9 @@ fn resource(kind: ObjectKind, version: &str) -> ApiResource {
 pub fn none_if_forbidden<T>(result: Result<T, Failure>) -> Result<Option<T>, Failure> {
     match result {
         Ok(result) => Ok(Some(result)),
-        Err(failure) if is_forbidden(&failure) => Ok(None),
+        Err(failure) if failure.is_forbidden() => Ok(None),
         Err(failure) => Err(failure),
     }
-}
-
-/// Whether a request failed for lack of an RBAC permission.
-pub fn is_forbidden(failure: &Failure) -> bool {
-    matches!(failure, Failure::Message { message, .. } if message.starts_with("you may not"))
 }
 
 /// Turns a 404 into `None`: either the object doesn't exist or, if the body isn't a Status, the kind doesn't.

@@ -6,6 +6,9 @@ use serde_json::Value;
 
 use super::version::{Version, version};
 
+/// The label selector of the control plane's Deployment and pods.
+pub const CONTROL_PLANE_SELECTOR: &str = "control-plane=envoy-gateway";
+
 /// The Lease of the leader.
 pub const LEASE: &str = "5b9825d2.gateway.envoyproxy.io";
 

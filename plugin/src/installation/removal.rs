@@ -7,6 +7,7 @@ use gateway_shared::install::{AUTHORITY_CONFIG_MAP, InstallKind, REFUSED_CONFIG_
 
 use super::backup;
 use super::objects::{GATEWAY_API_EXPERIMENTAL, Key, LEASE};
+use crate::render::text::object_count;
 
 /// The finalizer that blocks deleting a GatewayClass while a Gateway uses it.
 pub const FINALIZER: &str = "gateway-exists-finalizer.gateway.networking.k8s.io";
@@ -82,7 +83,7 @@ impl Removal {
             removal.kept.push(format!(
                 "{} of running proxies, which keep serving their last configuration without updates (--fleets \
                  removes them)",
-                objects(fleets.len())
+                object_count(fleets.len())
             ));
             removal.kept.push("the certificates, which proxies use".to_owned());
         } else {
@@ -143,11 +144,6 @@ impl Removal {
         }
         gateway_shared::install::format_counts(counts.into_iter())
     }
-}
-
-/// `1 object`, `3 objects`.
-fn objects(count: usize) -> String {
-    if count == 1 { "1 object".to_owned() } else { format!("{count} objects") }
 }
 
 /// Whether `name` is that of a CRD that an installation creates, or of one of their admission policies.

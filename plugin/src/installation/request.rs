@@ -78,7 +78,7 @@ pub fn in_namespace(settings: &InstallFlags, input: &InstallInput) -> Result<Ins
     let namespace = input.values.chart.text("namespaceOverride").unwrap_or(flag);
     if flag != namespace && flag != DEFAULT_CONTROLLER_NAMESPACE {
         let message = format!("--namespace is {flag}, but namespaceOverride in the values is {namespace}");
-        return Err(Failure::new(Exit::Usage, message).hint("remove one of them"));
+        return Err(Failure::usage(message).hint("remove one of them"));
     }
     Ok(InstallFlags { namespace: namespace.to_owned(), ..settings.clone() })
 }
@@ -247,7 +247,7 @@ pub fn options(namespace: &str, input: InstallInput, earlier: PreviousInstall) -
         return Ok(options);
     }
     let lines: Vec<String> = faults.iter().map(ToString::to_string).collect();
-    Err(Failure::new(Exit::Usage, format!("invalid installation settings:\n  {}", lines.join("\n  "))))
+    Err(Failure::usage(format!("invalid installation settings:\n  {}", lines.join("\n  "))))
 }
 
 /// The version that is installed: this program's own.

@@ -19,11 +19,17 @@ pub struct VersionSkew {
     pub works: bool,
     /// What it is, and what to do.
     pub message: String,
+    /// The first part of `message`: what it is.
+    #[serde(skip)]
+    pub cause: String,
+    /// The second part: what to do.
+    #[serde(skip)]
+    pub fix: String,
 }
 
 impl VersionSkew {
-    fn new(message: impl Into<String>) -> Self {
-        Self { works: false, message: message.into() }
+    fn new(cause: &str, fix: &str) -> Self {
+        Self { works: false, message: format!("{cause}: {fix}"), cause: cause.to_owned(), fix: fix.to_owned() }
     }
 }
 
@@ -55,46 +61,42 @@ pub struct ComponentVersions {
 pub fn problems(client: &str, found: &ComponentVersions) -> Vec<VersionSkew> {
     let ComponentVersions { agent, agent_api, proxies, kubernetes, installed_gateway_api, definitions } = found;
     let mut problems = Vec::new();
+    let upgrade = "run `kubectl gateway upgrade`";
     if let Some(agent) = agent {
         if release(agent) < release(client) {
-            problems.push(VersionSkew::new("the agent is older than the plugin: run `kubectl gateway upgrade`"));
+            problems.push(VersionSkew::new("the agent is older than the plugin", upgrade));
         } else if release(agent) > release(client) {
-            problems
-                .push(VersionSkew::new("the agent is newer than the plugin: use the kubectl-gateway of its version"));
+            let fix = "use the kubectl-gateway of its version";
+            problems.push(VersionSkew::new("the agent is newer than the plugin", fix));
         }
     }
     if let Some(api) = agent_api.as_ref().filter(|api| *api != API_VERSION) {
-        let message =
-            format!("the agent uses API {api}, but the plugin uses {API_VERSION}: use the same version of both");
-        problems.push(VersionSkew::new(message));
+        let cause = format!("the agent uses API {api}, but the plugin uses {API_VERSION}");
+        problems.push(VersionSkew::new(&cause, "use the same version of both"));
     }
     for envoy in proxies.iter().flatten().filter(|envoy| !is_supported_envoy(envoy)) {
-        problems.push(VersionSkew::new(format!(
-            "proxies run Envoy {envoy}, but their configuration is generated for {ENVOY_VERSION}: set an image of \
-             that version in their EnvoyProxy, or use the default image"
-        )));
+        let cause = format!("proxies run Envoy {envoy}, but their configuration is generated for {ENVOY_VERSION}");
+        let fix = "set an image of that version in their EnvoyProxy, or use the default image";
+        problems.push(VersionSkew::new(&cause, fix));
     }
     if let Some(kubernetes) = kubernetes.as_ref().filter(|it| version(it).is_some_and(|it| it < OLDEST_KUBERNETES)) {
         let Version(major, minor, ..) = OLDEST_KUBERNETES;
-        let message = format!("Kubernetes {kubernetes} is too old: {major}.{minor} or newer is needed");
-        problems.push(VersionSkew::new(message));
+        let cause = format!("Kubernetes {kubernetes} is too old");
+        problems.push(VersionSkew::new(&cause, &format!("{major}.{minor} or newer is needed")));
     }
     if installed_gateway_api.as_ref().is_some_and(BTreeSet::is_empty) {
-        problems.push(VersionSkew::new("the Gateway API isn't installed: run `kubectl gateway install`"));
+        problems.push(VersionSkew::new("the Gateway API isn't installed", "run `kubectl gateway install`"));
     }
     for older in
         installed_gateway_api.iter().flatten().filter(|it| release(it) < release(gateway_api::OLDEST_COMPLETE_VERSION))
     {
-        let message = format!(
-            "the Gateway API CRDs have version {older}, so kinds and fields may be missing: upgrade them with \
-             `kubectl gateway upgrade --gateway-api-crds=URL`"
-        );
-        problems.push(VersionSkew { works: true, message });
+        let cause = format!("the Gateway API CRDs have version {older}, so kinds and fields may be missing");
+        let fix = "upgrade them with `kubectl gateway upgrade --gateway-api-crds=URL`";
+        problems.push(VersionSkew { works: true, ..VersionSkew::new(&cause, fix) });
     }
     for older in definitions.iter().flatten().filter(|it| release(it) < release(client)) {
-        problems.push(VersionSkew::new(format!(
-            "the {ENVOY_GATEWAY} CRDs have version {older}, older than the plugin: run `kubectl gateway upgrade`"
-        )));
+        let cause = format!("the {ENVOY_GATEWAY} CRDs have version {older}, older than the plugin");
+        problems.push(VersionSkew::new(&cause, upgrade));
     }
     problems
 }
@@ -137,7 +139,7 @@ mod tests {
             installed_gateway_api: set(&["1.4.0", "1.6.1"]),
             ..compatible_versions()
         };
-        let told = problems("1.5.0", &lagging);
+        let skews = problems("1.5.0", &lagging);
         let begins = [
             "the agent is older than the plugin: run `kubectl gateway upgrade`",
             "proxies run Envoy 1.37.2, but their configuration is generated for",
@@ -145,11 +147,11 @@ mod tests {
             "the Gateway API CRDs have version 1.4.0, so kinds and fields may be missing",
             "the gateway.envoyproxy.io CRDs have version 1.4.0, older than the plugin",
         ];
-        assert_eq!(told.len(), begins.len(), "{told:#?}");
-        for (told, begin) in told.iter().zip(begins) {
-            assert!(told.message.starts_with(begin), "{told:?}");
+        assert_eq!(skews.len(), begins.len(), "{skews:#?}");
+        for (skew, begin) in skews.iter().zip(begins) {
+            assert!(skew.message.starts_with(begin), "{skew:?}");
         }
-        assert_eq!(told.iter().filter(|problem| problem.works).count(), 1, "{told:#?}");
+        assert_eq!(skews.iter().filter(|problem| problem.works).count(), 1, "{skews:#?}");
         assert!(problems("1.3.9", &compatible_versions())[0].message.starts_with("the agent is newer than the plugin"));
         let without = ComponentVersions { installed_gateway_api: set(&[]), ..compatible_versions() };
         assert!(problems("1.4.0", &without)[0].message.starts_with("the Gateway API isn't installed"));

@@ -53,7 +53,7 @@ pub fn change_timeline(change: &Propagation, style: &Style, wide: bool) -> Strin
         text.push('\n');
     }
     if wide {
-        let published = steps.iter().find(|step| step.name == "snapshot").and_then(|step| step.at);
+        let published = steps.iter().find(|step| step.name == Step::SNAPSHOT).and_then(|step| step.at);
         proxies.iter().for_each(|proxy| text.push_str(&proxy_line(proxy, published)));
     }
     text
@@ -77,7 +77,7 @@ fn time(milliseconds: u64) -> String {
 }
 
 /// `76 ms`, `1.2 s`.
-fn duration(milliseconds: u64) -> String {
+pub(super) fn duration(milliseconds: u64) -> String {
     match milliseconds {
         0..=999 => format!("{milliseconds} ms"),
         _ => format!("{}.{} s", milliseconds / 1000, milliseconds % 1000 / 100),

@@ -12,7 +12,7 @@ use gateway_shared::reports::report::{ReportedObject, Severity};
 
 use super::style::{Mark, Style, Tone};
 use super::table::{state as state_cell, table as rows};
-use super::text::wrap;
+use super::text::{object_count, wrap};
 
 /// Every unsuppressed finding with its location and fix, and a summary line; with `wide` as a table. Findings are only
 /// labelled as new when the manifests are `compared` with existing objects, and unchanged ones are only listed in the
@@ -113,7 +113,7 @@ fn summary_line(preview: &Preview, compared: bool, style: &Style) -> String {
         counts.iter().map(|((state, severity), number)| plural(*number, sign(*state, *severity, compared).1)).collect();
     let mut text = match counts.values().sum::<usize>() {
         0 if preview.objects.is_empty() && preview.source.is_some() => "no findings".to_owned(),
-        0 => format!("no findings in {}", objects(preview.objects.len())),
+        0 => format!("no findings in {}", object_count(preview.objects.len())),
         1 => format!("1 finding: {}", parts.join(", ")),
         total => format!("{total} findings: {}", parts.join(", ")),
     };
@@ -122,10 +122,6 @@ fn summary_line(preview: &Preview, compared: bool, style: &Style) -> String {
         text.push_str(&format!("; suppressed: {}", of_codes.join(", ")));
     }
     style.paint(Tone::Strong, &text) + "\n"
-}
-
-fn objects(number: usize) -> String {
-    if number == 1 { "1 object".to_owned() } else { format!("{number} objects") }
 }
 
 /// How many changes of one kind are shown on a terminal; `-o wide` shows all.
@@ -152,8 +148,8 @@ pub fn changes(preview: &Preview, style: &Style, wide: bool) -> String {
     let unchanged = objects.len().saturating_sub(differing.len());
     let rest = match (differing.len(), unchanged) {
         (0, _) => "nothing would change".to_owned(),
-        (some, 0) => format!("{} would change", self::objects(some)),
-        (some, others) => format!("{} would change, {others} would not", self::objects(some)),
+        (some, 0) => format!("{} would change", object_count(some)),
+        (some, others) => format!("{} would change, {others} would not", object_count(some)),
     };
     let suppressed = findings.iter().filter(|judged| judged.suppressed.is_some()).count();
     let suppressed = if suppressed > 0 { format!("; suppressed findings: {suppressed}") } else { String::new() };
@@ -197,18 +193,7 @@ impl Page<'_> {
     fn fields(&mut self, fields: &[FieldChange]) {
         let shown = if self.wide { fields.len() } else { SHOWN };
         for FieldChange { path, before, after } in fields.iter().take(shown) {
-            let text = match (before, after) {
-                (None, Some(after)) => format!("{path}: {}", self.style.paint(Tone::Good, after)),
-                (Some(before), None) => format!("{path}: {} (removed)", self.style.paint(Tone::Bad, before)),
-                (before, after) => {
-                    let before = self.style.paint(Tone::Bad, before.as_deref().unwrap_or("nothing"));
-                    format!(
-                        "{path}: {before} → {}",
-                        self.style.paint(Tone::Good, after.as_deref().unwrap_or("nothing"))
-                    )
-                }
-            };
-            self.line(6, &text);
+            self.line(6, &self.style.field_change(path, before.as_deref(), after.as_deref()));
         }
         if let Some(more) = fields.len().checked_sub(shown).filter(|more| *more > 0) {
             self.line(6, &format!("and {more} more"));

@@ -95,7 +95,7 @@ fn mark(layer: &Layer) -> Mark {
 
 /// One layer: its summary line, followed by any evidence and findings.
 fn layer(text: &mut String, layer: &Layer, report: &Report, style: &Style, wide: bool) {
-    let Layer { name, verdict: _, summary, evidence, findings, stages } = layer;
+    let Layer { name, verdict: _, summary, evidence, findings, stages, code: _ } = layer;
     let mark = mark(layer);
     let head = format!("{} {:<width$}", style.painted_sign(mark), name.label(), width = TEXT - 2);
     let columns = if wide { usize::MAX } else { style.width.saturating_sub(TEXT) };

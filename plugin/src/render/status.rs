@@ -8,6 +8,7 @@ use gateway_shared::reports::status::{ObjectState, StatusList, StatusRow};
 
 use super::style::{Mark, Style, Tone};
 use super::table::{state as state_cell, table as rows};
+use super::text::object_count;
 
 /// The rows as a table, and the summary line.
 pub fn table(list: &StatusList, style: &Style, wide: bool) -> String {
@@ -110,7 +111,7 @@ fn summary_line(items: &[StatusRow], style: &Style) -> String {
         .filter(|(number, _)| *number > 0)
         .map(|(number, word)| format!("{number} {word}"))
         .collect();
-    let objects = if worst.len() == 1 { "1 object".to_owned() } else { format!("{} objects", worst.len()) };
+    let objects = object_count(worst.len());
     style.paint(Tone::Strong, &format!("{objects}: {}", parts.join(", "))) + "\n"
 }
 

@@ -79,6 +79,17 @@ impl Style {
         if self.color { format!("\u{1b}[{}m{text}\u{1b}[0m", tone.code()) } else { text.to_owned() }
     }
 
+    /// `path: before → after`, with the old value in red and the new one in green.
+    pub fn field_change(&self, path: &str, before: Option<&str>, after: Option<&str>) -> String {
+        let old = self.paint(Tone::Bad, before.unwrap_or("nothing"));
+        let new = self.paint(Tone::Good, after.unwrap_or("nothing"));
+        match (before, after) {
+            (None, Some(_)) => format!("{path}: {new}"),
+            (Some(_), None) => format!("{path}: {old} (removed)"),
+            _ => format!("{path}: {old} → {new}"),
+        }
+    }
+
     /// The symbol for `mark`, which is always shown with a word.
     pub const fn sign(&self, mark: Mark) -> &'static str {
         match (mark, self.unicode) {

@@ -1,4 +1,9 @@
-//! Text wrapping, with a hanging indent.
+//! Plain text: its width, wrapping and counts.
+
+/// `1 object`, `3 objects`.
+pub fn object_count(count: usize) -> String {
+    if count == 1 { "1 object".to_owned() } else { format!("{count} objects") }
+}
 
 /// How many columns `text` takes; its colours take none.
 pub fn width(text: &str) -> usize {

@@ -43,10 +43,10 @@ fn main() -> anyhow::Result<ExitCode> {
         Tool::BenchPlugin => bench_plugin::run().map(|()| true)?,
         Tool::BenchProxies(args) => runtime()?.block_on(bench_proxies::run(&args)).map(|()| true)?,
         Tool::BenchRequests(args) => runtime()?.block_on(bench_requests::run(&args)).map(|()| true)?,
-        Tool::EnvoyAccepts(asked) => runtime()?.block_on(envoy_accepts::run(&asked))? == 0,
-        Tool::Fuzz(asked) => return fuzz::run(&asked),
+        Tool::EnvoyAccepts(args) => runtime()?.block_on(envoy_accepts::run(&args))? == 0,
+        Tool::Fuzz(args) => return fuzz::run(&args),
         Tool::Soak(args) => runtime()?.block_on(soak::run(&args))?,
-        Tool::Values(asked) => runtime()?.block_on(values::run(&asked))?,
+        Tool::Values(args) => runtime()?.block_on(values::run(&args))?,
     };
     Ok(if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

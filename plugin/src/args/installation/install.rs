@@ -173,6 +173,16 @@ pub enum Channel {
     Experimental,
 }
 
+impl Channel {
+    /// Its name in a release.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Standard => "standard",
+            Self::Experimental => "experimental",
+        }
+    }
+}
+
 /// The mode of `--dry-run`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum DryRun {

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::cluster::Cluster;
 use crate::exit::{Exit, Failure};
-use crate::installation::live::{is_forbidden, object};
+use crate::installation::live::object;
 use crate::tunnel::PORT;
 
 /// Why no agent answers.
@@ -40,10 +40,10 @@ pub(in crate::client) async fn check_agent_installed(
     let is_theirs = service.is_ok_and(|service| service.as_ref().is_some_and(lacks_our_port));
     let message = match authority {
         // An installation lets its users read that ConfigMap.
-        Err(failure) if is_forbidden(&failure) && !is_theirs => {
+        Err(failure) if failure.is_forbidden() && !is_theirs => {
             format!("no agent was found in namespace {namespace}: {failure}")
         }
-        Err(failure) if !is_forbidden(&failure) => return Err(failure),
+        Err(failure) if !failure.is_forbidden() => return Err(failure),
         Ok(Some(_)) if !is_theirs => return Ok(None),
         Ok(_) | Err(_) => format!("no agent is installed in namespace {namespace}"),
     };

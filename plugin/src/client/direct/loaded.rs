@@ -35,7 +35,7 @@ impl TranslatedCluster {
             Ok(found) => {
                 found.ok_or_else(|| format!("there is no configuration in ConfigMap {namespace}/{CONFIG_MAP}"))
             }
-            Err(failure) => Err(stored::short_reason(&failure)),
+            Err(failure) => Err(failure.short_reason()),
         };
         let unread = read.as_ref().err().cloned();
         let mut configuration = read.unwrap_or_default();

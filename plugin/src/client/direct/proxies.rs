@@ -26,7 +26,6 @@ use serde_json::Value;
 use super::loaded::TranslatedCluster;
 use crate::cluster::{Cluster, error_chain};
 use crate::installation::live::list_typed;
-use crate::stored::short_reason;
 use crate::tunnel::{Bidirectional, is_ready};
 
 /// The port of Envoy's admin interface in its pod, as the default bootstrap says.
@@ -132,7 +131,7 @@ async fn pods(
                         return Ok(pods);
                     }
                 }
-                Err(failure) => failed = failed.or_else(|| Some(short_reason(&failure))),
+                Err(failure) => failed = failed.or_else(|| Some(failure.short_reason())),
             }
         }
     }

@@ -34,11 +34,8 @@ pub fn run(args: &Config, printer: &mut Printer<'_>) -> CommandResult {
     let (client, named) = (QueryClient::new(agent)?, named.as_deref());
     if *resource == ConfigResourceType::Bootstrap {
         if *diff {
-            return Err(Failure::new(
-                Exit::Usage,
-                "--diff doesn't apply to the bootstrap, which is not served over xDS",
-            )
-            .hint("use --diff with another resource type"));
+            return Err(Failure::usage("--diff doesn't apply to the bootstrap, which is not served over xDS")
+                .hint("use --diff with another resource type"));
         }
         let ask =
             |gateway, proxy| client.bootstraps(BootstrapRequest { gateway, proxy, selector: scope.selector.clone() });

@@ -26,7 +26,7 @@ pub fn run(args: &LogLevel, printer: &mut Printer<'_>) -> CommandResult {
             "`{}` is a log level, but the first argument must be a Gateway",
             gateway.as_deref().unwrap_or_default()
         );
-        return Err(Failure::new(Exit::Usage, message).hint("put the Gateway first: log-level GATEWAY http=debug"));
+        return Err(Failure::usage(message).hint("put the Gateway first: log-level GATEWAY http=debug"));
     }
     let client = QueryClient::new(agent)?;
     let scope = ScopeFlags { namespace: namespace.namespace.clone(), ..ScopeFlags::default() };
@@ -61,6 +61,6 @@ fn level(word: &str) -> Result<(String, String), Failure> {
     if LEVELS.contains(&level) {
         return Ok((name.to_owned(), level.to_owned()));
     }
-    Err(Failure::new(Exit::Usage, format!("`{word}` is not a valid log level; use LOGGER=LEVEL, such as http=debug"))
+    Err(Failure::usage(format!("`{word}` is not a valid log level; use LOGGER=LEVEL, such as http=debug"))
         .hint(format!("valid levels: {}", LEVELS.join(", "))))
 }

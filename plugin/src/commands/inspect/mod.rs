@@ -20,24 +20,24 @@ use crate::exit::{Exit, Failure};
 
 /// The one object that `words` name, in `namespace`; `None` where there are no words.
 fn target(words: &[String], namespace: &str) -> Result<Option<Target>, Failure> {
-    let targets = targets(words).map_err(|why| Failure::new(Exit::Usage, why))?;
+    let targets = targets(words).map_err(Failure::usage)?;
     match targets.as_slice() {
         [] => Ok(None),
         [one] => {
             let Some(name) = &one.name else {
-                return Err(Failure::new(Exit::Usage, format!("missing name for {}: use TYPE/NAME", one.kind.kind())));
+                return Err(Failure::usage(format!("missing name for {}: use TYPE/NAME", one.kind.kind())));
             };
             let namespace = if one.kind.is_namespaced() { namespace } else { "" };
             let kind = one.kind.kind().to_owned();
             Ok(Some(Target { kind, namespace: namespace.to_owned(), name: Some(name.clone()) }))
         }
-        _ => Err(Failure::new(Exit::Usage, "this command accepts only one object")),
+        _ => Err(Failure::usage("this command accepts only one object")),
     }
 }
 
 /// The fleets translated from files: that of the Gateway `named`, or all in `scope`.
 fn fleets_of(context: &ExplainContext<'_>, named: Option<&str>, scope: &ScopeFlags) -> Result<Vec<Arc<str>>, Failure> {
-    let gateways = GatewaySelector::read(&scope.gateways(named, ""), &scope.selector).map_err(super::status::usage)?;
+    let gateways = GatewaySelector::read(&scope.gateways(named, ""), &scope.selector).map_err(Failure::usage)?;
     let found: Vec<Arc<str>> = gateways.fleets(context).into_iter().map(|(ir_key, _)| ir_key).collect();
     match gateways.named() {
         Some(key) if found.is_empty() => {

@@ -37,7 +37,7 @@ pub fn run(args: &Stats, printer: &mut Printer<'_>) -> CommandResult {
     let Stats { object, scope, period, watch, agent, output } = args;
     let client = QueryClient::new(agent)?;
     if scope.all_namespaces && !object.is_empty() {
-        let failure = Failure::new(Exit::Usage, "-A can't be used with an object name");
+        let failure = Failure::usage("-A can't be used with an object name");
         return Err(failure.hint("set its namespace with -n, or omit the object"));
     }
     let within = scope.namespace.as_deref();

@@ -4,7 +4,7 @@ use gateway_shared::proto::v1::{ProxiesRequest, StatusRequest, VersionResponse};
 use gateway_shared::reports::proxies::ProxyList;
 
 use super::install::{InstallMode, PreparedInstall};
-use crate::args::installation::check::Check as Asked;
+use crate::args::installation::check::Check;
 use crate::args::installation::install::{Channel, InstallFlags};
 use crate::args::output::Format;
 use crate::args::source::AgentFlags;
@@ -27,8 +27,8 @@ use crate::render::style::Mark;
 ///
 /// # Errors
 /// When an argument is invalid, there is no kubeconfig, or the target version isn't this program's.
-pub fn run(args: &Asked, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
-    let Asked { pre, upgrade_to, agent, output } = args;
+pub fn run(args: &Check, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
+    let Check { pre, upgrade_to, agent, output } = args;
     if let Some(wanted) = upgrade_to.as_ref().filter(|wanted| version(wanted) != version(VERSION)) {
         return Err(Failure::new(
             Exit::Undetermined,
@@ -38,7 +38,7 @@ pub fn run(args: &Asked, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
     }
     let is_running = !*pre && upgrade_to.is_none();
     if agent.from.is_some() && !is_running {
-        return Err(Failure::new(Exit::Usage, "this check needs a cluster: remove --from"));
+        return Err(Failure::usage("this check needs a cluster: remove --from"));
     }
     if is_running && !matches!(QueryClient::new(agent)?.location(), AgentLocation::Cluster { .. }) {
         let (version, proxies) = query_agent(agent);

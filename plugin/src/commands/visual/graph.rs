@@ -9,7 +9,7 @@ use gateway_shared::reports::status::ObjectState;
 use crate::args::output::DocumentFormat;
 use crate::args::visual::graph::{Graph, GraphFormat};
 use crate::client::{QueryClient, local, report_gaps};
-use crate::commands::status::{api_targets, filter, missing, not_found_message, usage};
+use crate::commands::status::{api_targets, filter, missing, not_found_message};
 use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
 use crate::offline;
@@ -44,7 +44,9 @@ pub fn run(args: &Graph, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
     } else {
         let offline = offline::as_applied(files, scope.namespace.as_deref(), reader, printer)?;
         let context = ExplainContext::new(&offline.outcome, &offline.sources, None);
-        filter = filter.resolve_extension_kinds(&offline.configuration.settings.extension_kinds()).map_err(usage)?;
+        filter = filter
+            .resolve_extension_kinds(&offline.configuration.settings.extension_kinds())
+            .map_err(Failure::usage)?;
         (local::graph(&context, &filter, limit), Some(offline))
     };
     let at_least = report_gaps(drawn.source.as_ref(), printer);

@@ -43,7 +43,7 @@ pub fn run(args: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> C
     let client = QueryClient::new(agent)?;
     let namespace = namespace.namespace.as_deref().unwrap_or_else(|| client.namespace());
     let questions = if filename.is_empty() {
-        questions(targets(object).map_err(|message| Failure::new(Exit::Usage, message))?, namespace, false)?
+        questions(targets(object).map_err(Failure::usage)?, namespace, false)?
     } else {
         objects_in_files(&reader.all(filename)?, namespace)?
     };
@@ -58,10 +58,7 @@ pub fn run(args: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> C
             targets = cluster::block_on(with_current_generations(&agent.connection, targets, printer))?
         }
         AgentLocation::Bundle(name) => {
-            return Err(Failure::new(
-                Exit::Usage,
-                format!("{name} is a support bundle, so there is nothing to wait for"),
-            ));
+            return Err(Failure::usage(format!("{name} is a support bundle, so there is nothing to wait for")));
         }
         AgentLocation::Address(_) | AgentLocation::Local => {}
     }

@@ -4,6 +4,7 @@ use gateway_shared::reports::findings::{self, FindingType};
 use gateway_shared::reports::question::ExplainQuery;
 use gateway_shared::reports::report::{Finding, Layer, LayerName, Report, Severity};
 use gateway_shared::reports::status::{ObjectState, state_of};
+use gateway_shared::reports::words::without_ages;
 
 use crate::args::output::FailOn;
 use crate::args::wait::Goal;
@@ -55,14 +56,6 @@ impl PartialEq for WaitProgress {
             _ => false,
         }
     }
-}
-
-/// The words of a text without ages such as `14 s`, which grow while nothing else happens.
-fn without_ages(text: &str) -> Vec<&str> {
-    const UNITS: [&str; 4] = ["s", "min", "h", "d"];
-    let words: Vec<&str> = text.split([' ', ',', ':', ';']).collect();
-    let is_age = |index: usize| words.get(index + 1).is_some_and(|next| UNITS.contains(next));
-    words.iter().enumerate().filter(|(index, _)| !is_age(*index)).map(|(_, word)| *word).collect()
 }
 
 /// Derives the progress of `target` from its `report`.

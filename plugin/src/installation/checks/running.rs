@@ -227,9 +227,8 @@ fn check_versions(found: &ComponentVersions) -> Vec<InstallCheck> {
     if problems.is_empty() {
         return vec![InstallCheck::passed("the plugin, agent and proxy versions are compatible")];
     }
-    let check = |VersionSkew { works, message }: VersionSkew| {
-        let (text, fix) = message.split_once(": ").unwrap_or((&message, ""));
-        if works { InstallCheck::warning(text, fix) } else { InstallCheck::failed(text, fix) }
+    let check = |VersionSkew { works, message: _, cause, fix }: VersionSkew| {
+        if works { InstallCheck::warning(cause, fix) } else { InstallCheck::failed(cause, fix) }
     };
     problems.into_iter().map(check).collect()
 }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use gateway_shared::api::envoy_gateway::defaults::CONTROLLER_NAME;
 use gateway_shared::api::kinds::{ENVOY_GATEWAY, GATEWAY_API};
 use gateway_shared::install::{
     AUTHORITY_CONFIG_MAP, AUTHORITY_KEY, CONFIG_KEY, CONFIG_MAP, InstallKind, InstallObject, InstallOptions,
@@ -245,11 +246,8 @@ impl ControlPlane {
 fn controller_name(config_map: &Value) -> Option<String> {
     let file: serde_yaml::Value = gateway_shared::yaml::embedded(&text(config_map, &["data", CONFIG_KEY])?).ok()?;
     let configured = file.get("gateway").and_then(|gateway| gateway.get("controllerName"));
-    Some(configured.and_then(serde_yaml::Value::as_str).unwrap_or(DEFAULT_CONTROLLER).to_owned())
+    Some(configured.and_then(serde_yaml::Value::as_str).unwrap_or(CONTROLLER_NAME).to_owned())
 }
-
-/// Envoy Gateway's default controller name.
-const DEFAULT_CONTROLLER: &str = "gateway.envoyproxy.io/gatewayclass-controller";
 
 async fn classes(cluster: &Cluster) -> Result<Vec<InstalledClass>, Failure> {
     let found = none_if_forbidden(live::list(cluster, InstallKind::GatewayClass, "").await)?.unwrap_or_default();

@@ -12,7 +12,7 @@ use serde_json::Value;
 use crate::cluster::Cluster;
 use crate::exit::Failure;
 use crate::installation::live;
-use crate::installation::objects::{KINDS, Key, is_from_helm_chart, key_of};
+use crate::installation::objects::{CONTROL_PLANE_SELECTOR, KINDS, Key, is_from_helm_chart, key_of};
 use crate::installation::request::PreviousInstall;
 
 /// Everything that carries our label, of the kinds an installation has.
@@ -53,7 +53,7 @@ async fn managed_by(cluster: &Cluster, tool: &str) -> Result<Vec<(InstallKind, V
 /// # Errors
 /// When the API server doesn't answer or refuses.
 pub async fn control_planes(cluster: &Cluster) -> Result<Vec<Value>, Failure> {
-    let mut found = live::list(cluster, InstallKind::Deployment, "control-plane=envoy-gateway").await?;
+    let mut found = live::list(cluster, InstallKind::Deployment, CONTROL_PLANE_SELECTOR).await?;
     found.retain(|deployment| key_of(InstallKind::Deployment, deployment).2 == NAME);
     Ok(found)
 }

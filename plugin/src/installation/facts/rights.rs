@@ -58,8 +58,8 @@ pub(super) async fn denied(
 ) -> Result<Vec<RequiredPermission>, Failure> {
     let mut denied = Vec::new();
     for some in Vec::from_iter(rights).chunks(MAX_CONCURRENT_REQUESTS) {
-        let asked = some.iter().map(|right| check_denied(cluster, right));
-        for answer in futures::future::join_all(asked).await {
+        let reviews = some.iter().map(|right| check_denied(cluster, right));
+        for answer in futures::future::join_all(reviews).await {
             denied.extend(answer?);
         }
     }
@@ -102,8 +102,8 @@ mod tests {
     #[test]
     fn required_permissions_cover_apply_job_deletion_and_backup() {
         let objects = install::render(&options(NamespaceMode::ControllerNamespace, &[]));
-        let asked = required_permissions(&objects, false);
-        let has = |verb, kind| asked.contains(&permission(verb, kind, Some("gw")));
+        let required = required_permissions(&objects, false);
+        let has = |verb, kind| required.contains(&permission(verb, kind, Some("gw")));
         assert!(has("delete", InstallKind::Job) && has("patch", InstallKind::Job));
         assert!(has("patch", InstallKind::Deployment) && !has("delete", InstallKind::Deployment));
         assert!(has("get", InstallKind::Secret) && !has("create", InstallKind::Secret));

@@ -14,7 +14,7 @@ use serde_json::Value;
 use crate::cluster::Cluster;
 use crate::exit::Failure;
 use crate::installation::live;
-use crate::installation::objects::LEASE;
+use crate::installation::objects::{CONTROL_PLANE_SELECTOR, LEASE};
 use crate::installation::skew::ComponentVersions;
 use crate::installation::waiting::rollout::{RolloutProgress, progress};
 
@@ -77,7 +77,7 @@ async fn agents(cluster: &Cluster, namespace: &str) -> Result<Option<RolloutProg
         return Ok(None);
     };
     let deployment: Deployment = read(&found).unwrap_or_default();
-    let pods = live::list_typed::<Pod>(&cluster.client, namespace, "control-plane=envoy-gateway");
+    let pods = live::list_typed::<Pod>(&cluster.client, namespace, CONTROL_PLANE_SELECTOR);
     let pods = cluster.request("list pods", pods).await.unwrap_or_default();
     Ok(Some(progress(&deployment, &pods)))
 }

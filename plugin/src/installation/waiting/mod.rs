@@ -15,6 +15,7 @@ use tokio::time::Instant;
 use super::live;
 use crate::cluster::Cluster;
 use crate::exit::{Exit, Failure};
+use crate::installation::objects::CONTROL_PLANE_SELECTOR;
 use crate::installation::waiting::progress::StepProgress;
 use crate::installation::waiting::rollout::RolloutProgress;
 use crate::render::printer::Printer;
@@ -141,7 +142,7 @@ pub async fn agent(
     let outcome = until(deadline, step, printer, || async {
         let deployment = live::get_typed::<Deployment>(&cluster.client, namespace, NAME);
         let deployment = cluster.request("get the agent's Deployment", deployment).await?;
-        let pods = newest(pods(cluster, namespace, "control-plane=envoy-gateway").await?);
+        let pods = newest(pods(cluster, namespace, CONTROL_PLANE_SELECTOR).await?);
         Ok(match rollout::progress(&deployment, &pods) {
             RolloutProgress::Ready(message) => PollState::Done(message),
             RolloutProgress::Waiting(message) => PollState::NotYet(message),
@@ -151,7 +152,7 @@ pub async fn agent(
         Ok(message) => return Ok(message),
         Err(why) => why,
     };
-    let pods = newest(pods(cluster, namespace, "control-plane=envoy-gateway").await?);
+    let pods = newest(pods(cluster, namespace, CONTROL_PLANE_SELECTOR).await?);
     let mut failure = timed_out(format!("timed out waiting for the agent: {why}"), &pods);
     if let Some(line) = last_log_line(cluster, namespace, &pods).await {
         failure = failure.hint(format!("last log line: {line}"));

@@ -78,9 +78,7 @@ fn cells(
                 (day, fingerprint.unwrap_or(&certificate.fingerprint).to_owned())
             };
             let (until, fingerprint) = certificate.as_ref().map(shown).unwrap_or_default();
-            // Most secrets are certificates, so that prefix is dropped.
-            let names = what.strip_prefix("certificate for ").unwrap_or(what);
-            vec![name, Cell::new(until), Cell::new(fingerprint), state, Cell::new(names)]
+            vec![name, Cell::new(until), Cell::new(fingerprint), state, Cell::new(part.short_description())]
         }
     }
 }

@@ -6,6 +6,7 @@ use comfy_table::Cell;
 use gateway_shared::inspect::traffic::{Flow, Latency, Traffic, TrafficPoint, Unit, share};
 
 use super::resources::unresponsive_lines;
+use crate::render::journey::duration;
 use crate::render::status::mark;
 use crate::render::style::Style;
 use crate::render::table::{state, table as rows};
@@ -101,11 +102,7 @@ fn decimal(value: f64) -> String {
 
 /// `76 ms`, `1.2 s`.
 fn milliseconds(time: u64) -> String {
-    match time {
-        0 => "< 1 ms".to_owned(),
-        1..=999 => format!("{time} ms"),
-        _ => format!("{}.{} s", time / 1000, time % 1000 / 100),
-    }
+    if time == 0 { "< 1 ms".to_owned() } else { duration(time) }
 }
 
 /// A sparkline: one bar per count, scaled to the highest.

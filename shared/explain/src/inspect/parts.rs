@@ -44,6 +44,19 @@ pub struct ResourcePart {
     pub certificate: Option<Certificate>,
 }
 
+/// The start of a leaf certificate's description.
+const LEAF_CERTIFICATE: &str = "certificate";
+/// What precedes the names in a certificate's description.
+const BEFORE_NAMES: &str = " for ";
+
+impl ResourcePart {
+    /// The description; for a leaf certificate only its names.
+    pub fn short_description(&self) -> &str {
+        let names = self.what.strip_prefix(LEAF_CERTIFICATE).and_then(|rest| rest.strip_prefix(BEFORE_NAMES));
+        names.unwrap_or(&self.what)
+    }
+}
+
 /// The parts of `resource`; empty if it can't be decoded.
 pub fn parts(context: &ExplainContext<'_>, kind: ResourceType, resource: &Resource) -> Vec<ResourcePart> {
     let body = resource.body.as_ref();
@@ -165,20 +178,20 @@ fn of_endpoints(assignment: &ClusterLoadAssignment) -> Vec<ResourcePart> {
 
 fn of_secret(secret: &Secret) -> Vec<ResourcePart> {
     let (what, source) = match &secret.r#type {
-        Some(Type::TlsCertificate(certificate)) => ("certificate", certificate.certificate_chain.as_ref()),
+        Some(Type::TlsCertificate(certificate)) => (LEAF_CERTIFICATE, certificate.certificate_chain.as_ref()),
         Some(Type::ValidationContext(validation)) => ("authority", validation.trusted_ca.as_ref()),
         Some(Type::SessionTicketKeys(_)) => ("session ticket keys", None),
         Some(Type::GenericSecret(_)) | None => ("a secret", None),
     };
     // List only the leaf of a certificate chain, but every CA certificate.
-    let shown = if what == "certificate" { 1 } else { usize::MAX };
+    let shown = if what == LEAF_CERTIFICATE { 1 } else { usize::MAX };
     let certificates: Vec<Certificate> = source.into_iter().flat_map(certificates).take(shown).collect();
     if certificates.is_empty() {
         return vec![ResourcePart { what: what.to_owned(), ..ResourcePart::default() }];
     }
     let part = |certificate: Certificate| {
         let names = certificate.names.join(",");
-        let what = if names.is_empty() { what.to_owned() } else { format!("{what} for {names}") };
+        let what = if names.is_empty() { what.to_owned() } else { format!("{what}{BEFORE_NAMES}{names}") };
         ResourcePart { what, certificate: Some(certificate), ..ResourcePart::default() }
     };
     certificates.into_iter().map(part).collect()

@@ -37,6 +37,14 @@ pub fn age(seconds: u64) -> String {
     }
 }
 
+/// The words of `text` without the numbers that [`age`] wrote, which grow while nothing else changes.
+pub fn without_ages(text: &str) -> Vec<&str> {
+    const UNITS: [&str; 4] = ["s", "min", "h", "d"];
+    let words: Vec<&str> = text.split([' ', ',', ':', ';']).collect();
+    let is_age = |index: usize| words.get(index + 1).is_some_and(|next| UNITS.contains(next));
+    words.iter().enumerate().filter(|(index, _)| !is_age(*index)).map(|(_, word)| *word).collect()
+}
+
 /// `infra/edge:https:443`.
 pub(crate) fn parent(parent: &ParentReference, namespace: &str) -> String {
     let mut words = format!("{}/{}", parent.namespace.as_deref().unwrap_or(namespace), parent.name);

@@ -72,6 +72,13 @@ pub struct Step {
     pub slowest: bool,
 }
 
+impl Step {
+    /// The name of the step in which the agent received the change.
+    pub const SEEN: &'static str = "seen";
+    /// The name of the step in which the agent published the snapshot.
+    pub const SNAPSHOT: &'static str = "snapshot";
+}
+
 /// When a change reached one proxy.
 #[apply(output_struct!)]
 #[cfg_attr(test, schemars(rename = "Reached"))]
@@ -139,16 +146,16 @@ fn propagation_of(
     // Object timestamps have only whole seconds, so the write may appear later than the agent saw it.
     let written = written.map(|at| step("written", Some(at.min(*seen)), String::new()));
     let mut steps: Vec<Step> = written.into_iter().collect();
-    steps.push(step("seen", Some(*seen), "by the agent".to_owned()));
+    steps.push(step(Step::SEEN, Some(*seen), "by the agent".to_owned()));
     steps.push(step("translated", Some(*translated), String::new()));
     let (mut arrived, mut rejected) = (true, false);
     let mut reached = Vec::new();
     if publications.is_empty() {
         let why = if is_served { "nothing changed for any proxy" } else { "no proxy has configuration from it" };
-        steps.push(step("snapshot", None, why.to_owned()));
+        steps.push(step(Step::SNAPSHOT, None, why.to_owned()));
     } else {
         let versions: Vec<&str> = publications.values().map(|it| it.version.as_str()).collect();
-        steps.push(step("snapshot", publications.values().map(|it| it.at).max(), versions.join(", ")));
+        steps.push(step(Step::SNAPSHOT, publications.values().map(|it| it.at).max(), versions.join(", ")));
         reached = publications.iter().flat_map(|(ir_key, publication)| deliveries(ir_key, publication, live)).collect();
         let (sent, note) = slowest_proxy(&reached, |proxy| proxy.sent);
         steps.push(step("sent", sent, note));
