@@ -72,8 +72,8 @@ spec: {{selector: {{app: theirs}}, ports: [{{port: 80}}]}}"
         ensure!(condition(&gateway, "Accepted") == "True", "not accepted: {}", gateway["status"]);
         ensure!(condition(&gateway, "Programmed") == "False", "programmed is {}", condition(&gateway, "Programmed"));
         let events = cluster.kubectl.list(&["events", "-n", namespace]).await?;
-        let told = [gateway["status"].to_string(), Value::from(events).to_string()].concat();
-        ensure!(told.contains(name), "nothing names {name}: {told}");
+        let reported = [gateway["status"].to_string(), Value::from(events).to_string()].concat();
+        ensure!(reported.contains(name), "nothing names {name}: {reported}");
         Ok(())
     })
     .await?;

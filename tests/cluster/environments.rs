@@ -15,7 +15,7 @@ use crate::cluster::{
     CLASS, CONTROL_PLANE, Cluster, WAIT_TIMEOUT, class, echo, eventually, gateway, home_request, route, wait_for_200,
 };
 
-/// A namespace like that of [`Cluster::serving`], whose Gateways have an EnvoyProxy with `spec`.
+/// A namespace like that of [`Cluster::deploy_serving_route`], whose Gateways have an EnvoyProxy with `spec`.
 async fn with_settings(cluster: &Cluster, namespace: &str, gateways: &[&str], spec: &Value) -> anyhow::Result<()> {
     cluster.create_namespace(namespace).await?;
     let metadata = json!({"name": "own", "namespace": namespace});

@@ -1,8 +1,8 @@
 //! The agent and the plugin in a real cluster, with real pods and traffic.
 //!
-//! `make test-cluster` brings a cluster up, gives it the images and runs this inside of it; by itself this program says
-//! in one line that nothing was run. Tests run one after the other, in the order of [`TESTS`], and share one
-//! installation. Words on the command line choose some by name.
+//! `make test-cluster` starts a cluster, loads the images and runs this program in it. Plain `cargo test` lists the tests
+//! as ignored. They run one after the other, in the order of [`TESTS`], and share one installation. Arguments select
+//! tests by name.
 
 #![expect(clippy::indexing_slicing, reason = "a field that isn't there fails the test")]
 
@@ -39,7 +39,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use cluster::Cluster;
-use suite::Test;
+use suite::{NeedsLocalCluster, Test};
 use tokio::task::LocalSet;
 
 /// All tests, in order: installation first, and the disruptive ones last.
@@ -117,10 +117,15 @@ async fn main() -> ExitCode {
     let cluster = match Cluster::of_environment() {
         Ok(cluster) => Arc::new(cluster),
         Err(why) => {
-            println!("not run: {} tests in a cluster: {why}", TESTS.len());
-            // Only `cargo test` starts this program without the suite.
-            let was_asked_for = std::env::var_os("GATEWAY_TEST_SUITE").is_some();
-            return if was_asked_for { ExitCode::FAILURE } else { ExitCode::SUCCESS };
+            // `make test-cluster` sets the variable. The flags are those that run `#[ignore]` tests.
+            if std::env::var_os("GATEWAY_TEST_SUITE").is_some()
+                || std::env::args().any(|flag| flag == "--ignored" || flag == "--include-ignored")
+            {
+                println!("error: the cluster tests can't run: {why}");
+                return ExitCode::FAILURE;
+            }
+            println!("0 passed; {} ignored: `make test-cluster` runs the cluster tests", TESTS.len());
+            return ExitCode::SUCCESS;
         }
     };
     let chosen: Vec<&Test> =
@@ -131,7 +136,7 @@ async fn main() -> ExitCode {
         return ExitCode::from(64);
     }
     let running = LocalSet::new();
-    let mut failed = Vec::new();
+    let (mut failed, mut skipped) = (Vec::new(), Vec::new());
     for (number, test) in chosen.iter().enumerate() {
         println!("[{}/{}] {} …", number + 1, chosen.len(), test.name);
         let started = Instant::now();
@@ -139,6 +144,11 @@ async fn main() -> ExitCode {
         let took = started.elapsed().as_secs_f32();
         match result {
             Ok(Ok(())) => println!("[{}/{}] {} ok, {took:.1} s", number + 1, chosen.len(), test.name),
+            // A test that was selected by name fails instead.
+            Ok(Err(error)) if error.is::<NeedsLocalCluster>() && words.is_empty() => {
+                println!("[{}/{}] {} SKIPPED, {took:.1} s: {error}", number + 1, chosen.len(), test.name);
+                skipped.push(test.name);
+            }
             Ok(Err(error)) => {
                 println!("[{}/{}] {} FAILED, {took:.1} s: {error:#}", number + 1, chosen.len(), test.name);
                 cluster.print_diagnostics().await;
@@ -150,7 +160,10 @@ async fn main() -> ExitCode {
             }
         }
     }
-    println!("{} of {} passed", chosen.len() - failed.len(), chosen.len());
+    println!("{} of {} passed", chosen.len() - failed.len() - skipped.len(), chosen.len());
+    if !skipped.is_empty() {
+        println!("skipped: {}", skipped.join(", "));
+    }
     if failed.is_empty() {
         return ExitCode::SUCCESS;
     }

@@ -56,7 +56,7 @@ fn steps(page: &str) -> Vec<Step<'_>> {
     steps
 }
 
-/// Whether `printed` is what `expected` says, however many spaces columns are apart.
+/// Whether `printed` matches `expected`, ignoring the number of spaces.
 fn line_matches(expected: &str, printed: &str) -> bool {
     let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
     let (printed, parts) = (words(printed), expected.split(WILDCARD).map(words).collect::<Vec<_>>());

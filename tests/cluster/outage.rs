@@ -8,6 +8,7 @@ use gateway_tests::load::Load;
 use serde_json::Value;
 
 use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, eventually, home_request, route, wait_for_version};
+use crate::suite::NeedsLocalCluster;
 
 /// How often the agent is killed.
 const KILLS: usize = 20;
@@ -93,10 +94,7 @@ pub(crate) async fn second_replica_takes_over_when_leader_is_killed(cluster: Arc
 
 /// The API server is stopped for a while. Traffic continues, and a later change is served within seconds.
 pub(crate) async fn api_server_outage_fails_no_request(cluster: Arc<Cluster>) -> anyhow::Result<()> {
-    let Some(processes) = &cluster.processes else {
-        println!("  not run: the API server of a cluster that isn't ours is not stopped");
-        return Ok(());
-    };
+    let processes = cluster.processes.as_ref().ok_or(NeedsLocalCluster("stopping the API server"))?;
     let namespace = "outage";
     let address = cluster.deploy_serving_route(namespace).await?;
     let pid = std::fs::read_to_string(processes.join("kube-apiserver.pid")).context("the API server's process")?;

@@ -11,7 +11,7 @@ use gateway_shared::pipeline::{self, Cache};
 use gateway_shared::resources::{Resources, decode};
 use gateway_shared::xds::message::json::to_json;
 use gateway_shared::xds::table::{ResourceType, XdsResources};
-use gateway_tests::certificates::{CertAndKey, TestCa};
+use gateway_tests::certificates::{TestCa, secret};
 use kube::Client;
 use tokio_util::sync::CancellationToken;
 
@@ -45,7 +45,10 @@ pub(crate) async fn xds_from_cluster_equals_xds_from_files(cluster: Arc<Cluster>
     for name in ["shop", "shop", "other"] {
         let text = include_str!("served.yaml")
             .replace("certificateRefs: [{name: shop}]", &format!("certificateRefs: [{{name: {name}}}]"));
-        let text = format!("{text}---\n{bundle}\n---\n{}", secret(name, &authority.certificate("shop.example.com")));
+        let text = format!(
+            "{text}---\n{bundle}\n---\n{}",
+            secret(NAMESPACE, name, &authority.certificate("shop.example.com"))
+        );
         cluster.kubectl.apply(&[&text]).await?;
         let decoded = decode::applied("served.yaml", &text);
         ensure!(decoded.errors.is_empty() && decoded.warnings.is_empty(), "{decoded:?}");
@@ -117,22 +120,4 @@ fn same(ours: &XdsResources, theirs: &XdsResources) -> anyhow::Result<()> {
     }
     ensure!(ours == theirs, "the tables differ in nothing that they hold");
     Ok(())
-}
-
-fn secret(name: &str, CertAndKey { certificate, key }: &CertAndKey) -> String {
-    let indented = |pem: &str| pem.trim_end().replace('\n', "\n    ");
-    format!(
-        "apiVersion: v1
-kind: Secret
-metadata: {{name: {name}, namespace: {NAMESPACE}}}
-type: kubernetes.io/tls
-stringData:
-  tls.crt: |
-    {}
-  tls.key: |
-    {}
-",
-        indented(certificate),
-        indented(key)
-    )
 }

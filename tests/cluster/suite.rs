@@ -1,4 +1,4 @@
-//! What a test is: a name and something to await.
+//! A cluster test, and the error with which it reports that it was skipped.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -23,3 +23,15 @@ impl Test {
         Self { name, run }
     }
 }
+
+/// The test, or a step of it, can't run in an external cluster. It then doesn't count as passed.
+#[derive(Debug)]
+pub(crate) struct NeedsLocalCluster(pub(crate) &'static str);
+
+impl std::fmt::Display for NeedsLocalCluster {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} needs the local cluster", self.0)
+    }
+}
+
+impl std::error::Error for NeedsLocalCluster {}

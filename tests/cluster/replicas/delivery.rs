@@ -1,5 +1,6 @@
 //! When `wait` exits with 0, the next request to any proxy sees the change.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -8,6 +9,7 @@ use serde_json::{Value, json};
 
 use super::{TwoReplicas, check, gateway, scale_agents};
 use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, echo, eventually, home_request, route, wait_for_200};
+use crate::suite::NeedsLocalCluster;
 
 const NAMESPACE: &str = "every-proxy";
 const HTTP: &str = "{name: http, protocol: HTTP, port: 80}";
@@ -30,8 +32,12 @@ pub(crate) async fn wait_returns_only_when_every_proxy_has_the_change(cluster: A
         step("changes", changes_are_served_at_once(scene).await)?;
         step("no address", a_missing_address_is_a_warning(scene).await)?;
         step("a pod that isn't connected", a_ready_pod_that_is_not_connected_is_named(scene).await)?;
-        step("a frozen replica", a_frozen_replica_is_waited_for(scene).await)?;
-        step("no agent", changes_without_an_agent_are_not_confirmed(scene).await)
+        if let Some(processes) = &cluster.processes {
+            step("a frozen replica", a_frozen_replica_is_waited_for(scene, processes).await)?;
+        }
+        step("no agent", changes_without_an_agent_are_not_confirmed(scene).await)?;
+        ensure!(cluster.processes.is_some(), NeedsLocalCluster("the step that freezes a replica"));
+        Ok(())
     })
     .await
 }
@@ -119,11 +125,7 @@ async fn a_ready_pod_that_is_not_connected_is_named(scene: &TwoReplicas<'_>) -> 
     scene.expect(0, "wait httproute/home", "1 of 1").await
 }
 
-async fn a_frozen_replica_is_waited_for(scene: &TwoReplicas<'_>) -> anyhow::Result<()> {
-    let Some(processes) = &scene.cluster.processes else {
-        println!("  not run: only the containers of the local cluster are paused");
-        return Ok(());
-    };
+async fn a_frozen_replica_is_waited_for(scene: &TwoReplicas<'_>, processes: &Path) -> anyhow::Result<()> {
     let proxies: Value = serde_json::from_str(&scene.run_plugin("proxies edge -o json", "").await?.out)?;
     let replica = proxies["items"][0]["agent"].as_str().context("the proxy has no agent")?;
     let pod = scene.cluster.kubectl.get(&["pod", replica, "-n", CONTROL_PLANE]).await?;
