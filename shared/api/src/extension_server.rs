@@ -96,6 +96,11 @@ pub struct HookRequest {
 pub struct HookRequestId(u128);
 
 impl HookRequest {
+    /// How every message about a failure of this request with `error` begins.
+    pub fn failure_message(&self, error: &str) -> String {
+        format!("extension server {} failed at {}: {error}", self.server, self.about)
+    }
+
     /// Its ID.
     pub fn id(&self) -> HookRequestId {
         let Self { server, hook, about: _, request } = self;

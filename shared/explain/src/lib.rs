@@ -18,6 +18,8 @@ macro_rules! output_struct {
 
 pub mod aliases;
 pub mod assumed;
+#[cfg(test)]
+mod fixtures;
 mod grpc_status;
 pub mod inspect;
 pub mod preview;

@@ -130,8 +130,8 @@ pub fn backends(table: &XdsResources, clusters: &[Arc<str>]) -> BTreeMap<(Arc<st
 
 /// The Gateways, with their client-facing port, whose stat prefix is `name`. Merged Gateways share their ports, and so
 /// their statistics.
-fn gateway_ports(facts: &ExplainContext<'_>, ir_key: &str, name: &str) -> BTreeSet<TrafficPoint> {
-    let translation = &facts.outcome.translation;
+fn gateway_ports(context: &ExplainContext<'_>, ir_key: &str, name: &str) -> BTreeSet<TrafficPoint> {
+    let translation = &context.outcome.translation;
     let (Some(fleet), Some(ir)) = (translation.fleets.get(ir_key), translation.xds.get(ir_key)) else {
         return BTreeSet::new();
     };
@@ -148,7 +148,7 @@ fn gateway_ports(facts: &ExplainContext<'_>, ir_key: &str, name: &str) -> BTreeS
                 object: ReportedObject {
                     generation: None,
                     origin: None,
-                    ..facts.subject("Gateway", &gateway_context.gateway.key())
+                    ..context.subject("Gateway", &gateway_context.gateway.key())
                 },
                 port: Some(listener.listener.port.to_string()),
             }
@@ -158,19 +158,13 @@ fn gateway_ports(facts: &ExplainContext<'_>, ir_key: &str, name: &str) -> BTreeS
 
 #[cfg(test)]
 mod tests {
-    use gateway_api::config::Config;
     use gateway_resources::decode;
 
     use super::*;
+    use crate::fixtures::{translate, with_class};
     use crate::reports::facts::sources::Sources;
-    use gateway_pipeline as pipeline;
 
     const MANIFESTS: &str = "\
-apiVersion: gateway.networking.k8s.io/v1
-kind: GatewayClass
-metadata: {name: eg}
-spec: {controllerName: gateway.envoyproxy.io/gatewayclass-controller}
----
 apiVersion: gateway.networking.k8s.io/v1
 kind: Gateway
 metadata: {name: edge, namespace: shop}
@@ -210,20 +204,19 @@ endpoints: [{{addresses: [{address}], conditions: {{ready: true}}}}]
     #[test]
     fn envoy_stats_are_attributed_to_gateways_routes_and_backends() {
         let manifests = MANIFESTS.to_owned() + &service("cart", "10.1.0.1") + &service("stock", "10.1.0.2");
-        let resources = decode::applied("test", &manifests).objects.into_iter().map(|found| found.object).collect();
-        let outcome = pipeline::run(&resources, &Config::default(), &mut pipeline::Cache::default());
+        let outcome = translate(decode::applied("test", &with_class(&manifests)));
         let table = &outcome.snapshots["shop/edge"].table;
         let (both, one) = ("httproute/shop/checkout/rule/0", "httproute/shop/checkout/rule/1");
         let mut stats = EnvoyStats {
             requests: [(both.to_owned(), counts(10)), (one.to_owned(), counts(5))].into(),
-            // The connections of these requests count for nobody.
+            // The connections that carry these requests are ignored.
             connections: [(both.to_owned(), counts(4))].into(),
             listeners: [("http-10080".to_owned(), counts(17)), ("https-10080".to_owned(), counts(99))].into(),
             ..EnvoyStats::default()
         };
         let names = ClusterStatNames::of(table);
         assert!(!names.chosen);
-        // Of a cluster with two backends its endpoints have to be asked about.
+        // A cluster with two backends needs the statistics of its endpoints.
         assert_eq!(names.shared(table, &stats), [both.to_owned()].into());
         let regions = [(format!("{both}/backend/0"), counts(7)), (format!("{both}/backend/1"), counts(3))];
         stats.regions = [(both.to_owned(), regions.into())].into();

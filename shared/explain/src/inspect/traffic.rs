@@ -364,7 +364,7 @@ mod tests {
         ]);
         let later = sample(vec![
             proxy_sample("a", 6_000, vec![series(190, 0, &[(5, 190)])]),
-            // This one has begun anew.
+            // This one has restarted.
             proxy_sample("b", 6_000, vec![series(10, 5, &[(5, 9), (120, 1)])]),
         ]);
         let traffic = Traffic::between(&earlier, &later);

@@ -2,8 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use gateway_api::kubernetes::metadata::ObjectKey;
-
 use super::report::{FindingState, PreviewFinding, RequestChange, SUPPRESS, Suppression, sort};
 use crate::reports::facts::{ExplainContext, concern};
 use crate::reports::filter::Filter;
@@ -67,7 +65,7 @@ fn finding_key(finding: &Finding) -> FindingKey {
 
 /// Whether the object's annotation suppresses the finding.
 fn annotation_suppression(context: &ExplainContext<'_>, finding: &Finding) -> Option<Suppression> {
-    let key = ObjectKey::new(&finding.object.namespace, &finding.object.name);
+    let key = finding.object.object_key();
     let codes = context.outcome.resources.metadata(&finding.object.kind, &key)?.annotations.get(SUPPRESS)?;
     let mut codes = codes.split(',').map(str::trim);
     codes.any(|code| code.eq_ignore_ascii_case(&finding.code)).then_some(Suppression::Annotation)

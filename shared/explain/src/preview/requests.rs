@@ -120,12 +120,12 @@ struct TestRequests {
 }
 
 impl TestRequests {
-    /// Adds one request for each match of `route`, as translated in `facts`.
-    fn add_route(&mut self, facts: &ExplainContext<'_>, route: &RouteFragment) {
-        let subject = facts.subject(route.kind.kind(), &route.key);
+    /// Adds one request for each match of `route`, as translated in `context`.
+    fn add_route(&mut self, context: &ExplainContext<'_>, route: &RouteFragment) {
+        let subject = context.subject(route.kind.kind(), &route.key);
         for parent in &route.parents {
             let ParentOutcome::Ours { gateway, .. } = &parent.outcome else { continue };
-            let Some(gateway_context) = facts.outcome.translation.gateway(gateway) else { continue };
+            let Some(gateway_context) = context.outcome.translation.gateway(gateway) else { continue };
             for (listener, _, routes) in parent.attachments() {
                 let protocol = gateway_context
                     .listener(&listener.ir_name)

@@ -1,4 +1,4 @@
-//! What manifests would do to a small shop.
+//! Previews of manifests on top of a small cluster.
 
 use gateway_resources::decode;
 
@@ -53,7 +53,7 @@ fn preview_of(manifests: &str) -> Preview {
     before.set_now("2026-02-01T00:00:00Z".parse().unwrap());
     let (applied, config) = (objects(manifests), Config::default());
     let cold = preview(&before, &applied, &config, &VisibleObjects::Everything);
-    // An agent's cache may be ahead of what is asked about.
+    // An agent's cache may be newer than the previewed objects.
     let mut cache = pipeline::Cache::default();
     pipeline::run(&overlay::apply_manifests(&before, &applied).resources, &config, &mut cache);
     assert_eq!(preview_with(cache, &before, &applied, &config, &VisibleObjects::Everything), cold);

@@ -70,7 +70,7 @@ fn redact_sentences(value: &mut Value, is_fix: bool, placeholders: &Placeholders
                 redact_sentences(part, is_fix || name == "fix", placeholders);
             }
         }
-        // A fix quotes what to write, and has the user's values only where `values` has seen them.
+        // A fix quotes what to write, and has the user's values only where `redact_embedded_objects` has seen them.
         Value::String(sentence) if is_fix && sentence.contains(' ') => {
             *sentence = text(&placeholders.replace_in(sentence))
         }

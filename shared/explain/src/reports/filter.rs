@@ -47,7 +47,7 @@ impl Filter {
         self.matches_named(kind, &metadata.name, metadata)
     }
 
-    /// Like `wants`, but matches on `called` instead of `metadata.name`.
+    /// Like `matches`, but matches on `called` instead of `metadata.name`.
     pub(in crate::reports) fn matches_named(&self, kind: ExplainKind, called: &str, metadata: &ObjectMeta) -> bool {
         let named = |(of, name): &(ExplainKind, Option<String>)| {
             *of == kind && name.as_ref().is_none_or(|name| name_matches(name, called))

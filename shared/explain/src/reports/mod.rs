@@ -14,6 +14,7 @@ pub mod filter;
 pub mod findings;
 pub mod fix;
 pub mod graph;
+mod layer_code;
 pub mod layers;
 pub(crate) mod narrowed;
 pub mod proxies;

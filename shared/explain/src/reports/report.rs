@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::distribution::Distribution;
 use super::fix::Fix;
+pub use super::layer_code::LayerCode;
 pub use super::subject::ReportedObject;
 
 /// The version of the documents in this file.
@@ -153,10 +154,15 @@ pub struct Layer {
     pub findings: Vec<Finding>,
     /// In the traffic layer: the stages at which recent connections and requests stopped.
     pub stages: Vec<Distribution>,
+    /// The result as a code, if no finding describes it.
+    pub code: Option<LayerCode>,
 }
 
-/// The summary for an object that nothing refers to.
-pub(super) const UNUSED: &str = "no served object refers to it";
+/// How the summary of an unknown layer begins.
+const UNKNOWN_PREFIX: &str = "unknown, because ";
+
+/// The label of the evidence that names the object that a finding's field refers to.
+pub(super) const REFERS_TO: &str = "refers to";
 
 impl Layer {
     /// The reason of the layers of an object that has no effect. No evidence could decide them.
@@ -164,13 +170,24 @@ impl Layer {
 
     /// Whether it says that nothing refers to its object.
     pub fn is_unused(&self) -> bool {
-        self.summary == UNUSED
+        self.has_code(LayerCode::Unused)
+    }
+
+    /// Whether its code is `code`. A layer of an older release has none, so its text decides.
+    pub fn has_code(&self, code: LayerCode) -> bool {
+        let labels = self.evidence.iter().map(|fact| fact.label.as_str());
+        self.code.or_else(|| LayerCode::of_older_release(&self.summary, labels)) == Some(code)
+    }
+
+    /// The attachment layer of an object that nothing refers to.
+    pub(super) fn unused() -> Self {
+        Self { code: Some(LayerCode::Unused), ..Self::yes(LayerName::Attachment, "no served object refers to it") }
     }
 
     /// A layer where all is well.
     pub fn yes(name: LayerName, summary: impl Into<String>) -> Self {
         let (evidence, findings, stages) = Default::default();
-        Self { name, verdict: Verdict::Yes, summary: summary.into(), evidence, findings, stages }
+        Self { name, verdict: Verdict::Yes, summary: summary.into(), evidence, findings, stages, code: None }
     }
 
     /// A layer that is broken.
@@ -180,13 +197,15 @@ impl Layer {
 
     /// A layer whose verdict is unknown because of `reason`.
     pub fn unknown(name: LayerName, reason: &str) -> Self {
-        let summary = format!("unknown, because {reason}");
+        let summary = format!("{UNKNOWN_PREFIX}{reason}");
         Self { verdict: Verdict::Unknown, ..Self::yes(name, summary) }
     }
 
     /// The layers after the attachment, for an object that has no effect.
     pub(crate) fn without_configuration() -> impl Iterator<Item = Self> {
-        LayerName::ALL.into_iter().skip(1).map(|name| Self::unknown(name, Self::NO_CONFIGURATION))
+        let layer =
+            |name| Self { code: Some(LayerCode::NoConfiguration), ..Self::unknown(name, Self::NO_CONFIGURATION) };
+        LayerName::ALL.into_iter().skip(1).map(layer)
     }
 
     /// Five layers that are unknown because of `reason`.
@@ -196,7 +215,7 @@ impl Layer {
 
     /// The summary, without the words that begin an unknown one.
     pub fn reason(&self) -> &str {
-        self.summary.strip_prefix("unknown, because ").unwrap_or(&self.summary)
+        self.summary.strip_prefix(UNKNOWN_PREFIX).unwrap_or(&self.summary)
     }
 
     /// A layer that follows a broken one.
@@ -383,6 +402,26 @@ mod tests {
         };
         assert_eq!(verdicts(false), [Verdict::Yes, Verdict::No, Verdict::NotReached, Verdict::NotReached]);
         assert_eq!(verdicts(true), [Verdict::Yes, Verdict::No, Verdict::Yes, Verdict::Unknown]);
+    }
+
+    #[test]
+    fn layer_code_does_not_depend_on_the_summary() {
+        let reworded = Layer { summary: "other words".to_owned(), ..Layer::unused() };
+        let received: Layer = serde_json::from_value(serde_json::to_value(reworded).unwrap()).unwrap();
+        assert!(received.is_unused());
+    }
+
+    #[test]
+    fn layer_of_an_older_or_newer_agent_is_understood() {
+        let layer = |summary: &str, more: &str| -> Layer {
+            serde_json::from_str(&format!(r#"{{"name": "IR", "verdict": "unknown", "summary": "{summary}"{more}}}"#))
+                .unwrap()
+        };
+        assert!(layer("unknown, because only files were read", "").has_code(LayerCode::FilesOnly));
+        assert!(layer("unknown, because it produced no configuration", "").has_code(LayerCode::NoConfiguration));
+        assert!(layer("no served object refers to it", "").is_unused());
+        assert!(layer("", r#", "evidence": [{"label": "attached", "text": "a"}]"#).has_code(LayerCode::PartlyAttached));
+        assert_eq!(layer("", r#", "code": "ofNextYear""#).code, Some(LayerCode::Other));
     }
 
     #[test]

@@ -9,13 +9,14 @@ use gateway_resources::decode::ManifestFinding as Remark;
 use serde::{Deserialize, Serialize};
 
 use super::extension_kind::{EXTENSION, query_matches};
+use super::facts::ExplainContext;
 use super::facts::sources::{broken_file_finding, subject_of_remark};
-use super::facts::{ExplainContext, NO_AGENT};
 use super::filter::Filter;
 use super::findings as catalogue;
-use super::layers::attachment::ATTACHED;
 use super::question::ExplainKind;
-use super::report::{API_VERSION, Finding, Layer, LayerName, ReportSource, ReportedObject, Severity, Verdict};
+use super::report::{
+    API_VERSION, Finding, Layer, LayerCode, LayerName, ReportSource, ReportedObject, Severity, Verdict,
+};
 use super::subjects::{gateway, gateway_class, listener_set, policy, route, used, with_source_findings};
 use super::words;
 
@@ -257,7 +258,7 @@ fn is_foreign(layer: &Layer) -> bool {
     let mut errors = layer.findings.iter().filter(|finding| finding.severity == Severity::Error).peekable();
     errors.peek().is_some()
         && errors.all(|finding| finding.code == catalogue::FOREIGN_CLASS.code())
-        && layer.evidence.iter().all(|fact| fact.label != ATTACHED)
+        && !layer.has_code(LayerCode::PartlyAttached)
 }
 
 /// The state of an object with these `layers`, and the layer to look at. Every command takes its result from here.
@@ -270,11 +271,11 @@ pub fn state_of(layers: &[Layer], is_live: bool) -> (ObjectState, Option<&Layer>
     match (first(Verdict::No), first(Verdict::Unknown).filter(|_| unused.is_none()), warned) {
         (Some(layer), ..) => (if is_foreign(layer) { ObjectState::Foreign } else { ObjectState::Broken }, Some(layer)),
         // No evidence could decide the layers of an object that has no effect.
-        (None, Some(layer), _) if is_live && layer.reason() != Layer::NO_CONFIGURATION => {
+        (None, Some(layer), _) if is_live && !layer.has_code(LayerCode::NoConfiguration) => {
             (ObjectState::Unknown, Some(layer))
         }
         (None, _, Some(layer)) => (ObjectState::Warning, Some(layer)),
-        (None, Some(layer), None) if layer.reason() == NO_AGENT => (ObjectState::Valid, Some(layer)),
+        (None, Some(layer), None) if layer.has_code(LayerCode::FilesOnly) => (ObjectState::Valid, Some(layer)),
         (None, Some(layer), None) => (ObjectState::Unknown, Some(layer)),
         (None, None, None) => (if unused.is_some() { ObjectState::Unused } else { ObjectState::Serving }, unused),
     }
@@ -303,6 +304,7 @@ fn first_problem(layer: &Layer) -> Option<&Finding> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::reports::facts::files_only_layer;
 
     #[test]
     fn status_row_takes_its_state_from_the_worst_layer() {
@@ -327,7 +329,7 @@ mod tests {
         assert!(ObjectState::Serving < ObjectState::Foreign, "an object that serves at one parent serves");
         let unknown = row(subject, String::new(), &layers[..1], true);
         assert_eq!((unknown.state, unknown.why.as_str()), (ObjectState::Unknown, "nobody answers"));
-        let valid = row(unknown.object, String::new(), &[Layer::unknown(LayerName::Delivery, NO_AGENT)], false);
+        let valid = row(unknown.object, String::new(), &[files_only_layer(LayerName::Delivery)], false);
         assert_eq!(valid.state, ObjectState::Valid);
     }
 

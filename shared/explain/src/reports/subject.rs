@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use gateway_api::kubernetes::metadata::ObjectKey;
+
 /// An object's identity and source location.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,6 +27,11 @@ impl ReportedObject {
     /// `namespace/name`, or the bare name of a cluster-scoped object.
     pub fn key(&self) -> String {
         if self.namespace.is_empty() { self.name.clone() } else { format!("{}/{}", self.namespace, self.name) }
+    }
+
+    /// The key under which it is stored.
+    pub fn object_key(&self) -> ObjectKey {
+        ObjectKey::new(&self.namespace, &self.name)
     }
 
     /// `kind/name -n namespace`, as commands take it.

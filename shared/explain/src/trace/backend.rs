@@ -224,7 +224,7 @@ mod tests {
     use crate::reports::facts::sources::Sources;
     use gateway_pipeline::PipelineOutput;
 
-    /// Three endpoints, as far as they are asked for.
+    /// The addresses of the cluster's endpoints.
     const ADDRESSES: [&str; 3] = ["10.1.0.1", "10.1.0.2", "fd00::3"];
 
     fn endpoint(address: &str) -> LbEndpoint {
@@ -238,7 +238,7 @@ mod tests {
         LbEndpoint { host_identifier: Some(HostIdentifier::Endpoint(endpoint)), ..LbEndpoint::default() }
     }
 
-    /// The backend `cart` as it is told when a proxy says this.
+    /// The backend `cart` when a proxy reports `healthy` endpoints and the `ailing` ones.
     fn traced_backend(healthy: usize, ailing: &[(&str, EndpointFailure)]) -> TracedBackend {
         let localities = LocalityLbEndpoints {
             lb_endpoints: ADDRESSES.into_iter().map(endpoint).collect(),

@@ -24,8 +24,7 @@ pub(super) fn with_cause(finding: &Finding, trace: Trace) -> Trace {
 fn is_about_rule(finding: &Finding, route: &str, index: usize) -> bool {
     let own = format!("spec.rules[{index}]");
     let field = finding.path.as_deref().filter(|path| finding.object.kind == route && path.starts_with("spec.rules["));
-    let closed = finding.evidence.iter().find(|fact| fact.label == "closed").map(|fact| fact.text.as_str());
-    field.or(closed).is_none_or(|rules| rules.contains(&own))
+    field.is_none_or(|path| path.starts_with(&own))
 }
 
 /// Whether `finding` says that Envoy has no endpoint, while it uses the unready ones in panic mode.
@@ -36,7 +35,7 @@ fn is_overruled(finding: &Finding, trace: &Trace) -> bool {
 }
 
 fn key(object: &ReportedObject) -> ObjectKey {
-    ObjectKey::new(&object.namespace, &object.name)
+    object.object_key()
 }
 
 /// The Gateway of `trace`, and the IR name of its listener.

@@ -1,7 +1,6 @@
 //! Says how far a trace through a locally translated cluster describes the running proxies.
 
 use gateway_api::kinds::ObjectKind;
-use gateway_api::kubernetes::metadata::ObjectKey;
 
 use super::report::{ExpectedResponse, Trace};
 use crate::reports::explain;
@@ -16,7 +15,7 @@ use crate::reports::status::status;
 /// and the reason why the proxies don't confirm it.
 pub fn with_uncertainty(context: &ExplainContext<'_>, trace: Trace) -> (Trace, Option<String>) {
     let Some(reading) = context.cluster_read() else { return (trace, None) };
-    let key = |object: &ReportedObject| ObjectKey::new(&object.namespace, &object.name);
+    let key = |object: &ReportedObject| object.object_key();
     if let Some(why) = trace.gateway.as_ref().and_then(|gateway| context.why_unread(ObjectKind::Gateway, &key(gateway)))
     {
         return unknown(Trace::new(&trace.request), why);

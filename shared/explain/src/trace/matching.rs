@@ -277,6 +277,32 @@ mod tests {
         }
     }
 
+    /// Redaction finds the values in a description by the words around them.
+    #[test]
+    fn values_in_a_match_description_are_redacted_in_a_support_bundle() {
+        let route = RouteMatch {
+            path_specifier: Some(PathSpecifier::Path("/a".to_owned())),
+            headers: vec![HeaderMatcher {
+                name: "x-a".to_owned(),
+                header_match_specifier: Some(HeaderMatchSpecifier::StringMatch(exact("hush-h"))),
+                ..HeaderMatcher::default()
+            }],
+            query_parameters: vec![QueryParameterMatcher {
+                name: "q".to_owned(),
+                query_parameter_match_specifier: Some(QueryParameterMatchSpecifier::StringMatch(exact("hush-q"))),
+            }],
+            cookies: vec![CookieMatcher {
+                name: "c".to_owned(),
+                string_match: Some(exact("hush-c")),
+                invert_match: false,
+            }],
+            ..RouteMatch::default()
+        };
+        let mut part = serde_json::json!({"what": describe_match(&route)});
+        crate::redaction::messages::redact(&mut part, &mut crate::redaction::placeholders::Placeholders::default());
+        assert_eq!(part["what"], "Exact /a, header x-a redacted-1, query q redacted-2, cookie c redacted-3");
+    }
+
     #[test]
     fn route_mismatch_is_the_first_condition_that_fails() {
         let route = RouteMatch {

@@ -263,7 +263,7 @@ fn with_proxy_readiness(infra: &InfraFacts, mut trace: Trace) -> Trace {
     trace
 }
 
-/// A fleet's xDS resources and the facts about it.
+/// The fleet that a request is traced through.
 struct TracedFleet<'a> {
     context: &'a ExplainContext<'a>,
     ir_key: &'a Arc<str>,

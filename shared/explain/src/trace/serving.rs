@@ -169,7 +169,7 @@ mod tests {
         });
         assert_eq!(warmed, Progress::NotYet("cluster cart is warming on edge-1".to_owned()));
         assert_eq!(served, Progress::NotYet("no request yet".to_owned()));
-        // Another's cluster is another's business, and what was said before says nothing.
+        // A cluster of another object doesn't count, nor does admin data from before the ACK.
         let others = ["other".to_owned()].into();
         let other = AdminFacts { asked_at: 130, warming_clusters: others, ..AdminFacts::default() };
         assert!(matches!(progress_of(other).0, Progress::Done(_)));

@@ -130,7 +130,7 @@ impl<'a> HookRunner<'a> {
         self.cache.0.insert(id, (Arc::clone(response), validation.clone()));
         let error = match validation {
             Ok(changed) => return Ok(changed),
-            Err(error) => format!("extension server {} failed at {description}: {error}", server.name),
+            Err(error) => hook_request.failure_message(&error),
         };
         if !server.fail_open {
             return Err(HookError::Failed(error));

@@ -16,7 +16,10 @@ const MAX_SOURCE_RANGES: usize = 64;
 const MAX_WASM_NAME_LENGTH: usize = 253;
 
 /// The findings for the effective EnvoyProxy of a Gateway.
-pub(in crate::reports) fn of_envoy_proxy(facts: &ExplainContext<'_>, gateway_context: &GatewayContext) -> Vec<Finding> {
+pub(in crate::reports) fn of_envoy_proxy(
+    context: &ExplainContext<'_>,
+    gateway_context: &GatewayContext,
+) -> Vec<Finding> {
     let Some(proxy) = &gateway_context.envoy_proxy else { return Vec::new() };
     let ignored = gateway_context.envoy_proxy_warnings.iter().filter(|warning| warning.reason == INVALID_FIELD);
     let ignored = ignored.map(|it| (PROXY_SETTING_IGNORED, it.path.to_string(), it.message.clone()));
@@ -27,9 +30,9 @@ pub(in crate::reports) fn of_envoy_proxy(facts: &ExplainContext<'_>, gateway_con
     let all = ignored.chain(deprecated).chain(outdated);
     all.map(|(definition, path, cause)| {
         let finding = match &gateway_context.own_envoy_proxy {
-            Some(key) => definition.found(facts.subject("EnvoyProxy", key), format!("{path}: {cause}")).at(path),
+            Some(key) => definition.found(context.subject("EnvoyProxy", key), format!("{path}: {cause}")).at(path),
             None => definition.found(
-                facts.subject("Gateway", &gateway_context.gateway.key()),
+                context.subject("Gateway", &gateway_context.gateway.key()),
                 format!("{path} of its EnvoyProxy: {cause}"),
             ),
         };

@@ -58,7 +58,7 @@ pub(super) fn why_unconfirmed(
     table: &XdsResources,
     proxy: &DetachedProxy,
 ) -> Option<String> {
-    let (kind, key) = (ExplainKind::parse(&subject.kind)?, ObjectKey::new(&subject.namespace, &subject.name));
+    let (kind, key) = (ExplainKind::parse(&subject.kind)?, subject.object_key());
     let content = match kind {
         // Their endpoints are compared.
         ExplainKind::Used(kind) if kind.has(Capability::Backend) => None,

@@ -3,12 +3,14 @@
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_resources::references::referenced_by_value;
+use gateway_translate::decision::RouteKind;
 use serde_json::Value;
 
+use super::dependencies::{depends_on_configuration, depends_on_envoy_proxy};
 use super::reading::UnreadObjects;
 use crate::reports::facts::{ExplainContext, reference_at, value_at};
-use crate::reports::findings::{self as catalogue, FindingType};
-use crate::reports::report::{Finding, ReportedObject};
+use crate::reports::findings::{self as catalogue, FindingType, has_code};
+use crate::reports::report::{Finding, ReportedObject, Severity};
 
 /// The findings that depend on the listeners of a Gateway, or on its other Routes.
 const DEPEND_ON_GATEWAY: [FindingType; 14] = [
@@ -42,27 +44,22 @@ pub(super) struct UnreadAncestors {
 }
 
 impl UnreadAncestors {
-    pub(super) fn of<'k>(facts: &ExplainContext<'_>, gateways: impl Iterator<Item = &'k ObjectKey>) -> Self {
+    pub(super) fn of<'k>(context: &ExplainContext<'_>, gateways: impl Iterator<Item = &'k ObjectKey>) -> Self {
         let mut ancestors = Self::default();
-        let translation = &facts.outcome.translation;
+        let translation = &context.outcome.translation;
         for key in gateways {
-            ancestors.gateway = ancestors.gateway.or_else(|| facts.why_unread(ObjectKind::Gateway, key));
+            ancestors.gateway = ancestors.gateway.or_else(|| context.why_unread(ObjectKind::Gateway, key));
             let Some(gateway_context) = translation.gateway(key) else { continue };
             let class = gateway_context.gateway.spec.gateway_class_name.as_str();
             let of_class = translation.classes.get(class).and_then(|it| it.envoy_proxy.as_ref()).map(|it| it.key());
             let mut proxies = of_class.iter().chain(&gateway_context.own_envoy_proxy);
             ancestors.settings = ancestors
                 .settings
-                .or_else(|| facts.why_unread(ObjectKind::GatewayClass, &ObjectKey::cluster(class)))
-                .or_else(|| proxies.find_map(|key| facts.why_unread(ObjectKind::EnvoyProxy, key)));
+                .or_else(|| context.why_unread(ObjectKind::GatewayClass, &ObjectKey::cluster(class)))
+                .or_else(|| proxies.find_map(|key| context.why_unread(ObjectKind::EnvoyProxy, key)));
         }
         ancestors
     }
-}
-
-/// Whether `finding` is one of `definitions`.
-pub(super) fn has_code(finding: &Finding, definitions: &[FindingType]) -> bool {
-    definitions.iter().any(|definition| definition.code() == finding.code)
 }
 
 /// Why `finding`, in the answer about `subject`, may be untrue.
@@ -74,22 +71,16 @@ pub(super) fn why_uncertain(
     finding: &Finding,
 ) -> Option<String> {
     let Finding { object, path, cause, .. } = finding;
-    let key = ObjectKey::new(&object.namespace, &object.name);
+    let key = object.object_key();
     let manifest = context.outcome.resources.get(&object.kind, &key).and_then(|it| it.manifest().ok());
     let manifest = manifest.unwrap_or_default();
     let of_object = || context.why_unread(ObjectKind::named(&object.kind)?, &key);
-    // These objects change what a policy may set.
-    let of_gateway = || match (&ancestors.gateway, &ancestors.settings) {
-        (Some(why), _) if has_code(finding, &DEPEND_ON_GATEWAY) || cause.contains("ClientTrafficPolicy") => {
-            Some(why.clone())
-        }
-        (Some(why), _) | (_, Some(why)) if cause.contains("EnvoyProxy") => Some(why.clone()),
-        _ => None,
+    let of_gateway = || ancestors.gateway.clone().filter(|_| has_code(finding, &DEPEND_ON_GATEWAY));
+    let of_envoy_proxy = || {
+        let why = ancestors.gateway.clone().or_else(|| ancestors.settings.clone());
+        why.filter(|_| depends_on_envoy_proxy(context, finding))
     };
-    let of_configuration = || {
-        let names_a_setting = ["EnvoyGateway configuration", "extensionManager"].iter().any(|it| cause.contains(it));
-        unread.configuration.clone().filter(|_| names_a_setting || has_code(finding, &[catalogue::FOREIGN_CLASS]))
-    };
+    let of_configuration = || unread.configuration.clone().filter(|_| depends_on_configuration(context, finding));
     let of_labels = || {
         let selects =
             has_code(finding, &[catalogue::NAMESPACE_NOT_ALLOWED]) && manifest.to_string().contains("Selector");
@@ -99,7 +90,7 @@ pub(super) fn why_uncertain(
         let selects_nothing = has_code(finding, &[catalogue::ATTACHED_TO_NOTHING]) && path.is_none();
         unread.of_routing().filter(|_| selects_nothing || has_code(finding, &DEPEND_ON_ALL_ROUTES))
     };
-    // The reference may be in an object between this one and the unread one.
+    // The reference may be in an object between this one and the unread one. Only the cause then names the latter.
     let of_named = || {
         let mut named =
             unread.failed().filter(|((kind, key), _)| cause.contains(&format!("{} {key}", kind.names().kind)));
@@ -107,6 +98,7 @@ pub(super) fn why_uncertain(
     };
     of_object()
         .or_else(of_gateway)
+        .or_else(of_envoy_proxy)
         .or_else(of_configuration)
         .or_else(of_labels)
         .or_else(of_other_routes)
@@ -134,7 +126,14 @@ fn unread_reference(
         let is_of_a_server = context.outcome.config.extension_kinds().iter().any(|it| it.kind == kind);
         return if is_of_a_server { unread.list(ObjectKind::Extension, "") } else { unread.configuration.clone() };
     }
-    let needs_endpoints = has_code(finding, &[catalogue::NO_READY_ENDPOINTS]) || finding.cause.contains("endpoint");
+    // A Route has its own code for a Service without endpoints. Any other referrer is just invalid.
+    let is_route = ObjectKind::named(&finding.object.kind).and_then(RouteKind::of).is_some();
+    let needs_endpoints =
+        !is_route && finding.severity == Severity::Error && finding.path.is_some() && !path.starts_with("spec.target");
+    let may_lack_endpoints = |kind: ObjectKind, key: &ObjectKey| {
+        let exists = context.outcome.resources.metadata(kind.names().kind, key).is_some();
+        has_code(finding, &[catalogue::NO_READY_ENDPOINTS]) || (needs_endpoints && exists)
+    };
     let doubt = |kind: ObjectKind, key: ObjectKey| {
         let key = if kind.names().namespaced { key } else { ObjectKey::cluster(&key.name) };
         let is_parent = matches!(kind, ObjectKind::Gateway | ObjectKind::ListenerSet);
@@ -145,7 +144,9 @@ fn unread_reference(
             .filter(|_| !is_missing_grant(finding))
             .or_else(|| unread.list(ObjectKind::ReferenceGrant, &key.namespace).filter(|_| needs_a_grant))
             .or_else(|| {
-                unread.list(ObjectKind::EndpointSlice, &key.namespace).filter(|_| has_slices && needs_endpoints)
+                unread
+                    .list(ObjectKind::EndpointSlice, &key.namespace)
+                    .filter(|_| has_slices && may_lack_endpoints(kind, &key))
             })
     };
     ObjectKind::ALL

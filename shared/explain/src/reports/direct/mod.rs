@@ -4,6 +4,7 @@
 //! (`doubts`). The statuses that the running controller wrote take precedence over ours (`verdicts`). And proxies are
 //! judged by the names of what they have, because their versions are another controller's (`presence`).
 
+mod dependencies;
 mod detached;
 mod doubts;
 pub mod presence;

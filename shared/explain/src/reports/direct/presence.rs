@@ -47,7 +47,7 @@ pub(in crate::reports) fn layer(
         let proxies = match context.fleet(ir_key).map(|fleet| &fleet.proxies) {
             Ok(MaybeKnown::Is(proxies)) => proxies,
             Ok(MaybeKnown::Unknown(why)) => return Layer::unknown(LayerName::Delivery, why),
-            Err(why) => return Layer::unknown(LayerName::Delivery, &why),
+            Err(why) => return context.undecided_layer(LayerName::Delivery, &why),
         };
         if proxies.is_empty() {
             let finding = NO_PROXY.found(subject.clone(), format!("no proxy of {ir_key} is running"));

@@ -5,13 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use gateway_api::any_object::AnyObject;
 use gateway_api::kinds::ObjectKind;
 
-use super::doubts::has_code;
 use super::reading::ClusterRead;
 use crate::preview::preview_from;
 use crate::preview::report::{ChangeKind, FindingState, Preview, PreviewFinding};
 use crate::reports::facts::nameable::VisibleObjects;
 use crate::reports::facts::sources::Sources;
-use crate::reports::findings::NOT_READ;
+use crate::reports::findings::{NOT_READ, has_code};
 use crate::reports::report::ReportedObject;
 use gateway_pipeline::{Cache, PipelineOutput};
 

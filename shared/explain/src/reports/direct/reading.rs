@@ -16,7 +16,7 @@ pub type ObjectId = (ObjectKind, ObjectKey);
 pub struct ClusterRead {
     /// What couldn't be read.
     pub unread: UnreadObjects,
-    /// The objects that were made up in the place of unread ones, so that others can be translated. No answer shows
+    /// The placeholders for unread objects, so that others can be translated. No answer shows
     /// their content.
     pub stand_ins: BTreeSet<ObjectId>,
     /// The stored statuses that describe the current generation of their objects.
@@ -82,7 +82,7 @@ impl UnreadObjects {
         self.objects.get(&(kind, key.clone())).cloned().unwrap_or_else(|| self.list(kind, &key.namespace))
     }
 
-    /// The objects that were requested by name in vain, each with the reason.
+    /// The objects whose request by name failed, each with the reason.
     pub fn failed(&self) -> impl Iterator<Item = (&ObjectId, &String)> {
         self.objects.iter().filter_map(|(id, why)| Some((id, why.as_ref()?)))
     }

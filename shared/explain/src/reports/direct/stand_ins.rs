@@ -1,5 +1,5 @@
-//! Makes up the Gateways, GatewayClasses and EnvoyProxies that couldn't be read. Without them no Route below them would
-//! be translated, and the owner of a Route would not learn of a mistake in the Route itself.
+//! Placeholders for the Gateways, GatewayClasses and EnvoyProxies that couldn't be read. Without them no Route below
+//! them would be translated, and the owner of a Route would not learn of a mistake in the Route itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::reading::ObjectId;
 
-/// The class of made-up Gateways. No real name has a space.
+/// The class of placeholder Gateways. No real name has a space.
 const CLASS: &str = "unknown class";
 
 /// The first port for listeners whose port no Route names.

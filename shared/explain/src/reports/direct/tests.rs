@@ -259,3 +259,56 @@ fn a_proxy_without_a_control_plane_is_outdated_if_its_endpoints_differ() {
     let report = with("10.1.0.9:80").check(&[Yes, Yes, Yes, No], &["EGX-4107"]);
     assert!(report.layers[3].summary.ends_with("the agent is stopped"), "{report:#?}");
 }
+
+/// A cluster whose Route has a policy of `kind` with the field `name`.
+fn with_policy(kind: ObjectKind, name: &str, value: Value) -> Cluster {
+    let mut cluster = Cluster::new("cart");
+    let mut spec = json!({"targetRefs": [{"group": "gateway.networking.k8s.io", "kind": "HTTPRoute", "name": "cart"}]});
+    spec[name] = value;
+    cluster.objects.push((kind, object("shop", "guard", spec)));
+    cluster
+}
+
+/// The verdicts of an object's IR layer if the configuration is the default, and if it couldn't be read.
+fn with_and_without_configuration(mut cluster: Cluster, kind: &str, name: &str) -> [Verdict; 2] {
+    let known = cluster.report(kind, "shop", name).layers[1].verdict;
+    cluster.unread.configuration = Some("forbidden".to_owned());
+    [known, cluster.report(kind, "shop", name).layers[1].verdict]
+}
+
+#[test]
+fn disabled_feature_is_unknown_if_the_configuration_is_unreadable() {
+    let mut to_backend = Cluster::new("cart");
+    to_backend.manifest_mut(ObjectKind::HttpRoute)["spec"]["rules"][0]["backendRefs"][0] =
+        json!({"group": "gateway.envoyproxy.io", "kind": "Backend", "name": "cart", "port": 80});
+    assert_eq!(with_and_without_configuration(to_backend, "httproute", "cart"), [No, Unknown]);
+
+    let limit = json!({"global": {"rules": [{"limit": {"requests": 1, "unit": "Second"}}]}});
+    let limited = with_policy(ObjectKind::BackendTrafficPolicy, "rateLimit", limit);
+    assert_eq!(with_and_without_configuration(limited, "backendtrafficpolicy", "guard"), [No, Unknown]);
+
+    assert_eq!(with_and_without_configuration(Cluster::new("crat"), "httproute", "cart"), [No, No]);
+}
+
+#[test]
+fn undeclared_dynamic_module_is_unknown_if_the_gateway_class_is_unreadable() {
+    let verdict = |cluster: Cluster| cluster.report("envoyextensionpolicy", "shop", "guard").layers[1].verdict;
+    let with_module = || with_policy(ObjectKind::EnvoyExtensionPolicy, "dynamicModule", json!([{"name": "m"}]));
+    assert_eq!(verdict(with_module()), No);
+    assert_eq!(verdict(with_module().without_access(ObjectKind::GatewayClass)), Unknown);
+}
+
+#[test]
+fn trace_blames_the_invalid_policy_for_every_rule_that_fails_closed() {
+    let mut cluster = with_policy(ObjectKind::SecurityPolicy, "basicAuth", json!({"users": {"name": "gone"}}));
+    let rule = |index: usize| {
+        let path = json!({"type": "Exact", "value": format!("/{index}")});
+        json!({"matches": [{"path": path}], "backendRefs": [{"kind": "Service", "name": "cart", "port": 80}]})
+    };
+    cluster.manifest_mut(ObjectKind::HttpRoute)["spec"]["rules"] = (0..6).map(rule).collect();
+    for index in [0, 5] {
+        let request = Request::parse("GET", &format!("http://shop.example.com:8080/{index}"), &[], None).unwrap();
+        let traced = cluster.with_context(|context| trace(context, &request, None).ok().unwrap());
+        assert!(traced.cause.as_ref().is_some_and(|cause| cause.ends_with("(EGX-2211)")), "{traced:#?}");
+    }
+}

@@ -100,7 +100,7 @@ fn compare_statuses(
     stored.iter().filter_map(one).collect()
 }
 
-/// The places that a status speaks of, each with its error of the earliest layer. Controllers may report one mistake in
+/// The places that a status covers, each with its error of the earliest layer. Controllers may report one mistake in
 /// different conditions, so only whether there is an error is compared.
 fn error_conditions(
     subject: &StatusSubject,

@@ -6,11 +6,12 @@ use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::RawKind;
 use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment};
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
+use gateway_translate::status::differences::listener_place;
 
-use super::doubts::{self, UnreadAncestors, has_code};
+use super::doubts::{self, UnreadAncestors};
 use super::reading::{ClusterRead, ErrorCondition, ObjectId, StoredStatus};
 use crate::reports::facts::{ExplainContext, concern, value_at};
-use crate::reports::findings::{self as catalogue, CONTROLLER_REFUSES, NOT_READ, STATUS_DIFFERS};
+use crate::reports::findings::{self as catalogue, CONTROLLER_REFUSES, NOT_READ, STATUS_DIFFERS, has_code};
 use crate::reports::question::ExplainKind;
 use crate::reports::report::{Finding, Layer, LayerName, ReportedObject, Severity, Verdict};
 use crate::reports::words;
@@ -56,7 +57,7 @@ pub(in crate::reports) fn of_listener(
 ) -> Vec<Layer> {
     let Some(reading) = context.cluster_read() else { return layers };
     let subject = context.subject(listener.parent.kind.kind(), &listener.parent.key);
-    let own_status = SelectedStatus::of(reading, &subject, &[format!("listener {}", listener.listener.name)]);
+    let own_status = SelectedStatus::of(reading, &subject, &[listener_place(&listener.listener.name)]);
     let ancestors = UnreadAncestors::of(context, [gateway.gateway.key()].iter());
     LayerReconciler { context, reading, subject, own_status, ancestors, policies: Vec::new() }.reconcile(layers, None)
 }
@@ -95,7 +96,7 @@ struct SelectedStatus<'f> {
 impl<'f> SelectedStatus<'f> {
     /// The parts at `places`, or all if none is given. `None` for an object that gets no status, or wasn't read.
     fn of(reading: &'f ClusterRead, object: &ReportedObject, places: &[String]) -> Option<Self> {
-        let id = (ObjectKind::named(&object.kind)?, ObjectKey::new(&object.namespace, &object.name));
+        let id = (ObjectKind::named(&object.kind)?, object.object_key());
         let all = reading.statuses.get(&id).into_iter().flatten();
         let parts: Vec<&StoredStatus> = all.filter(|part| places.is_empty() || places.contains(&part.place)).collect();
         let is_current = !parts.is_empty() && places.iter().all(|place| parts.iter().any(|it| it.place == *place));
@@ -157,7 +158,7 @@ impl<'f> LayerReconciler<'f> {
         layers.into_iter().map(one).collect()
     }
 
-    /// A layer that statuses speak of. `open` is why it can't be judged as a whole, even if it has no finding.
+    /// A layer that statuses cover. `open` is why it can't be judged as a whole, even if it has no finding.
     fn reconcile_with_status(&self, layer: Layer, open: Option<String>, incomplete: &mut Option<String>) -> Layer {
         let (mut findings, mut answers) = (Vec::new(), Vec::new());
         let mut is_judged = false;
@@ -183,9 +184,9 @@ impl<'f> LayerReconciler<'f> {
             answers.extend(self.controller_only_errors(layer.name));
         }
         let is_made_up = self.ancestors.gateway.is_some();
-        let evidence = if is_made_up { Vec::new() } else { layer.evidence.clone() };
+        let (evidence, code) = if is_made_up { (Vec::new(), None) } else { (layer.evidence.clone(), layer.code) };
         if !is_judged && answers.is_empty() {
-            return Layer { evidence, ..layer };
+            return Layer { evidence, code, ..layer };
         }
         for answer in answers {
             if !findings.iter().any(|it| (&it.code, &it.cause) == (&answer.code, &answer.cause)) {
@@ -195,7 +196,7 @@ impl<'f> LayerReconciler<'f> {
         findings.sort_by_key(|finding| (finding.severity, !has_code(finding, &[NOT_READ])));
         let unknown = findings.iter().find(|finding| has_code(finding, &[NOT_READ]));
         let judged = match (findings.first().filter(|it| is_error(it)), unknown) {
-            (Some(worst), _) => Layer { evidence, ..Layer::no(layer.name, worst.cause.clone(), Vec::new()) },
+            (Some(worst), _) => Layer { evidence, code, ..Layer::no(layer.name, worst.cause.clone(), Vec::new()) },
             (None, Some(unknown)) => Layer::unknown(layer.name, &unknown.cause),
             (None, None) if !is_judged && layer.verdict != Verdict::No => layer,
             (None, None) if layer.verdict == Verdict::Yes && incomplete.is_none() => layer,
@@ -218,9 +219,9 @@ impl<'f> LayerReconciler<'f> {
     fn statuses(&self, object: &ReportedObject, path: Option<&str>) -> Vec<SelectedStatus<'f>> {
         let listener = path.and_then(|path| {
             let (listener, _) = path.split_once(']').filter(|_| path.starts_with("spec.listeners["))?;
-            let key = ObjectKey::new(&object.namespace, &object.name);
+            let key = object.object_key();
             let manifest = self.context.outcome.resources.get(&object.kind, &key)?.manifest().ok()?;
-            Some(format!("listener {}", value_at(&manifest, &format!("{listener}].name"))?.as_str()?))
+            Some(listener_place(value_at(&manifest, &format!("{listener}].name"))?.as_str()?))
         });
         let is_own = (&object.kind, object.key()) == (&self.subject.kind, self.subject.key());
         let own = self.own_status.clone().filter(|_| !is_own || listener.is_none());

@@ -60,10 +60,10 @@ pub fn of_questions(context: &ExplainContext<'_>, questions: &[ExplainQuery]) ->
 
 /// The fleets and clusters needed to explain `objects`.
 pub fn of_objects(
-    facts: &ExplainContext<'_>,
+    context: &ExplainContext<'_>,
     objects: impl IntoIterator<Item = (ExplainKind, ObjectKey)>,
 ) -> EvidenceScope {
-    let translation = &facts.outcome.translation;
+    let translation = &context.outcome.translation;
     let mut scope = EvidenceScope::new();
     let mut add = |ir_key: &Arc<str>, clusters: ClusterSelection| match scope.get_mut(ir_key) {
         Some(known) => known.add(clusters),
@@ -76,7 +76,7 @@ pub fn of_objects(
                 fleets.for_each(|fleet| add(&fleet.ir_key, ClusterSelection::All));
             }
             ExplainKind::Gateway | ExplainKind::ListenerSet => {
-                let gateway = match facts.outcome.resources.listener_sets().get(&key) {
+                let gateway = match context.outcome.resources.listener_sets().get(&key) {
                     Some(set) if kind == ExplainKind::ListenerSet => set.gateway(),
                     _ => Some(key),
                 };
@@ -94,24 +94,24 @@ pub fn of_objects(
             }
             // It applies to listeners and routes, and has no backends.
             ExplainKind::Raw(kind) => {
-                let object = facts.outcome.resources.raw_objects().get(kind.names().kind, &key);
-                let fleets = object.map(|object| fleets_of(facts, object)).unwrap_or_default();
+                let object = context.outcome.resources.raw_objects().get(kind.names().kind, &key);
+                let fleets = object.map(|object| fleets_of(context, object)).unwrap_or_default();
                 let limiter = object.filter(|object| configures_global_rate_limit(object)).map(|_| CLUSTER.to_owned());
                 fleets
                     .iter()
                     .for_each(|ir_key| add(ir_key, ClusterSelection::Named(limiter.iter().cloned().collect())));
-                let of_policy = services::of_policies(facts).get(&facts.subject_of(ExplainKind::Raw(kind), &key));
+                let of_policy = services::of_policies(context).get(&context.subject_of(ExplainKind::Raw(kind), &key));
                 for (ir_key, cluster) in of_policy.into_iter().flatten() {
                     add(ir_key, ClusterSelection::Named([cluster.clone()].into()));
                 }
             }
             ExplainKind::Used(kind) => {
-                let usages = facts.usages(kind);
+                let usages = context.usages(kind);
                 let Some(Usage { users, clusters, .. }) = usages.get(&key) else { continue };
                 clusters.iter().for_each(|(ir_key, names)| add(ir_key, ClusterSelection::Named(names.clone())));
                 let users: Vec<(ExplainKind, ObjectKey)> =
                     users.iter().filter_map(|(kind, key)| Some((ExplainKind::of(*kind)?, key.clone()))).collect();
-                let fleets = of_objects(facts, users).into_keys();
+                let fleets = of_objects(context, users).into_keys();
                 fleets.for_each(|ir_key| add(&ir_key, ClusterSelection::Named(BTreeSet::new())));
             }
         }

@@ -39,7 +39,7 @@ use usage::Usage;
 use super::direct::reading::ClusterRead;
 use super::fix::pointer;
 use super::question::ExplainKind;
-use super::report::{Finding, ReportedObject};
+use super::report::{Finding, Layer, LayerCode, LayerName, ReportedObject};
 use gateway_pipeline::PipelineOutput;
 
 type RoutesByHost = BTreeMap<Arc<str>, Vec<usize>>;
@@ -78,7 +78,7 @@ pub struct ExplainContext<'a> {
 pub const NO_AGENT: &str = "only files were read";
 
 impl<'a> ExplainContext<'a> {
-    /// Facts from a translation and its files, and optionally from a running agent.
+    /// The context of a translation and its files, and optionally of a running agent.
     pub const fn new(outcome: &'a PipelineOutput, sources: &'a Sources, live: Option<&'a LiveEvidence>) -> Self {
         Self {
             outcome,
@@ -108,7 +108,7 @@ impl<'a> ExplainContext<'a> {
         self.sources.cluster.as_ref()
     }
 
-    /// Whether an object was made up in the place of one that couldn't be read.
+    /// Whether an object is a placeholder for one that couldn't be read.
     pub(crate) fn is_stand_in(&self, kind: ObjectKind, key: &ObjectKey) -> bool {
         self.cluster_read().is_some_and(|reading| reading.stand_ins.contains(&(kind, key.clone())))
     }
@@ -130,6 +130,11 @@ impl<'a> ExplainContext<'a> {
     /// Whether an answer may name an object.
     pub(crate) fn may_name(&self, kind: ObjectKind, key: &ObjectKey) -> bool {
         self.visible.allows(kind.names().plural, &key.namespace)
+    }
+
+    /// Whether a report may name `object`. It may name none of an unknown kind.
+    pub(crate) fn may_name_object(&self, object: &ReportedObject) -> bool {
+        ObjectKind::named(&object.kind).is_some_and(|kind| self.may_name(kind, &object.object_key()))
     }
 
     /// The object whose name is most similar to the missing `key`, among those of the same kind and namespace that
@@ -196,6 +201,11 @@ impl<'a> ExplainContext<'a> {
         })
     }
 
+    /// The layer `name` when live state can't decide it: because of `reason`, or because only files were read.
+    pub(super) fn undecided_layer(&self, name: LayerName, reason: &str) -> Layer {
+        if self.live.is_some() { Layer::unknown(name, reason) } else { files_only_layer(name) }
+    }
+
     /// The live state of one fleet.
     ///
     /// # Errors
@@ -240,7 +250,7 @@ impl<'a> ExplainContext<'a> {
     pub fn table(&self, ir_key: &str) -> Result<&'a XdsResources, String> {
         if let Ok(fleet) = self.fleet(ir_key) {
             return match &fleet.snapshot {
-                MaybeKnown::Is(context) => Ok(&context.table),
+                MaybeKnown::Is(snapshot) => Ok(&snapshot.table),
                 MaybeKnown::Unknown(reason) => Err(reason.clone()),
             };
         }
@@ -274,6 +284,11 @@ impl<'a> ExplainContext<'a> {
         self.indexes.borrow_mut().insert(Arc::clone(ir_key), Rc::clone(&index));
         index
     }
+}
+
+/// The layer `name` when only live state could decide it, and there is none.
+pub(super) fn files_only_layer(name: LayerName) -> Layer {
+    Layer { code: Some(LayerCode::FilesOnly), ..Layer::unknown(name, NO_AGENT) }
 }
 
 /// The manifest of `object`, for following field paths in it.

@@ -26,24 +26,18 @@ impl VisibleObjects {
 
 #[cfg(test)]
 mod tests {
-    use gateway_api::config::Config;
     use gateway_api::kubernetes::metadata::ObjectKey;
-    use gateway_resources::{Resources, decode};
+    use gateway_resources::decode;
     use gateway_translate::decision::RouteKind;
 
     use super::*;
+    use crate::fixtures::{translate, with_class};
     use crate::reports::explain;
     use crate::reports::facts::ExplainContext;
     use crate::reports::facts::sources::Sources;
     use crate::reports::question::{ExplainKind, ExplainQuery};
-    use gateway_pipeline as pipeline;
 
     const MANIFESTS: &str = "\
-apiVersion: gateway.networking.k8s.io/v1
-kind: GatewayClass
-metadata: {name: eg}
-spec: {controllerName: gateway.envoyproxy.io/gatewayclass-controller}
----
 apiVersion: gateway.networking.k8s.io/v1
 kind: Gateway
 metadata: {name: vault-edge, namespace: bank}
@@ -77,11 +71,7 @@ spec: {parentRefs: [{name: vault-edge, namespace: bank}], rules: [{backendRefs: 
 
     /// What the answer about an HTTPRoute of `mine` says, as JSON.
     fn explanation_json(name: &str, visible: VisibleObjects) -> String {
-        let mut resources = Resources::default();
-        let decoded = decode::manifests("f", MANIFESTS);
-        assert!(decoded.errors.is_empty(), "{:?}", decoded.errors);
-        decoded.objects.into_iter().for_each(|decoded| resources.insert(decoded.object));
-        let outcome = pipeline::run(&resources, &Config::default(), &mut pipeline::Cache::default());
+        let outcome = translate(decode::manifests("f", &with_class(MANIFESTS)));
         let sources = Sources::default();
         let context = ExplainContext::new(&outcome, &sources, None).with_visibility(visible);
         let question =

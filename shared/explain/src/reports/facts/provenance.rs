@@ -195,10 +195,10 @@ pub(in crate::reports) fn routes_of(parent: &ParentDecision, rule: usize) -> imp
 /// By fleet: the IR names of the listeners that share a port with a policy's targets; `None` if it targets a whole
 /// GatewayClass.
 fn listeners_on_target_ports(
-    facts: &ExplainContext<'_>,
+    context: &ExplainContext<'_>,
     policy: &RawObject,
 ) -> BTreeMap<Arc<str>, Option<BTreeSet<Arc<str>>>> {
-    let (resources, translation) = (&facts.outcome.resources, &facts.outcome.translation);
+    let (resources, translation) = (&context.outcome.resources, &context.outcome.translation);
     let mut found: BTreeMap<Arc<str>, Option<BTreeSet<Arc<str>>>> = BTreeMap::new();
     for place in (PolicyAncestors { resources, translation }).of(policy) {
         let key = ObjectKey::new(place.namespace.as_deref().unwrap_or_default(), &place.name);
@@ -228,7 +228,7 @@ fn listeners_on_target_ports(
         }
     }
     if policy.id.kind == RawKind::Extension {
-        for RouteReference { ir_key, listener, route: _ } in facts.extension_uses(policy).references {
+        for RouteReference { ir_key, listener, route: _ } in context.extension_uses(policy).references {
             if let Some(names) = found.entry(ir_key).or_insert_with(|| Some(BTreeSet::new())) {
                 names.insert(listener);
             }

@@ -27,7 +27,7 @@ pub(in crate::reports) fn with_file_findings(
     subject: &ReportedObject,
     mut layers: Vec<Layer>,
 ) -> Vec<Layer> {
-    let key = ObjectKey::new(&subject.namespace, &subject.name);
+    let key = subject.object_key();
     let Some(attachment) = layers.first_mut().filter(|layer| layer.name == LayerName::Attachment) else {
         return layers;
     };
@@ -76,7 +76,7 @@ pub(in crate::reports) fn suggested_fixes(
     subject: &ReportedObject,
     path: &str,
 ) -> Option<Vec<Fix>> {
-    let key = ObjectKey::new(&subject.namespace, &subject.name);
+    let key = subject.object_key();
     let remarks = context.sources.warnings.iter().filter(|it| it.instead.is_some() && it.field() == path);
     let remark = remarks.into_iter().find(|it| it.is_about(&subject.kind, &key))?;
     Some(remark_finding(catalogue::FIELD_NOT_READ, remark, subject).fix)
@@ -90,7 +90,7 @@ pub(in crate::reports) fn with_dependency_file_findings(
     mut layers: Vec<Layer>,
 ) -> Vec<Layer> {
     let Some(attachment) = layers.first_mut().filter(|_| !context.sources.faults.is_empty()) else { return layers };
-    let own = (subject.kind.clone(), ObjectKey::new(&subject.namespace, &subject.name));
+    let own = (subject.kind.clone(), subject.object_key());
     let needed = dependencies(context, vec![own.clone()]);
     let of_policies = policies_on(context, needed.iter().chain([&own]));
     for (kind, key) in needed.into_iter().chain(of_policies) {
@@ -104,7 +104,7 @@ pub(in crate::reports) fn with_dependency_file_findings(
                 continue;
             }
             attachment.findings.insert(0, finding);
-            attachment.verdict = Verdict::No;
+            (attachment.verdict, attachment.code) = (Verdict::No, None);
             attachment.summary = format!("it depends on {other}, which can't be parsed");
         }
     }

@@ -1,6 +1,5 @@
 //! Detects statuses in a cluster that are missing or older than their object's generation, and so are out of date.
 
-use gateway_api::kubernetes::metadata::ObjectKey;
 use serde::Deserialize;
 
 use super::ExplainContext;
@@ -30,7 +29,7 @@ impl ObservedGenerations {
 /// The finding for an object whose status is stale.
 pub(in crate::reports) fn finding(context: &ExplainContext<'_>, subject: &ReportedObject) -> Option<Finding> {
     let stale = context.live.map(|live| &live.stale).filter(|stale| !stale.is_empty())?;
-    let cause = match stale.get(&(subject.kind.clone(), ObjectKey::new(&subject.namespace, &subject.name)))? {
+    let cause = match stale.get(&(subject.kind.clone(), subject.object_key()))? {
         Some(observed) => format!("its status describes generation {observed}, not {}", subject.generation?),
         None => "it has no status".to_owned(),
     };

@@ -56,7 +56,7 @@ pub(super) fn of_all<'t>(
         for cluster in table.of(ResourceType::Cluster).iter() {
             let mut endpoints: BTreeMap<(String, ObjectKey), usize> = BTreeMap::new();
             for Locality { object, endpoints: more, .. } in localities(table, &cluster.name) {
-                let key = ObjectKey::new(&object.namespace, &object.name);
+                let key = object.object_key();
                 // A Backend of type KubernetesService stands for its Service.
                 let backend = resources.backends().get(&key).filter(|_| object.kind == Backend::KIND);
                 let service = backend.and_then(|it| it.spec.kubernetes_service.as_ref());

@@ -51,7 +51,9 @@ impl<'f> StateResolver<'f> {
             GraphPart::Rule(id, place) => {
                 let subject = self.context.subject(id.kind.kind(), &id.key);
                 let report = self.report(ExplainKind::Route(id.kind), &id.key);
-                let layers = self.fragment(id).map(|route| rule::layers(self.context, route, &report.layers, *place));
+                let layers = self
+                    .fragment(id)
+                    .map(|route| rule::layers(self.context, route, &route.parents, &report.layers, *place));
                 row(subject, String::new(), &layers.unwrap_or_default(), self.context.live.is_some())
             }
             GraphPart::Backend(BackendTarget { kind, key, port: _ }) => {

@@ -148,8 +148,8 @@ impl Selection {
         }
     }
 
-    fn listeners(&mut self, facts: &ExplainContext<'_>, gateway: &ObjectKey, parent: &Parent) {
-        let Some(gateway_context) = facts.outcome.translation.gateway(gateway) else { return };
+    fn listeners(&mut self, context: &ExplainContext<'_>, gateway: &ObjectKey, parent: &Parent) {
+        let Some(gateway_context) = context.outcome.translation.gateway(gateway) else { return };
         for listener in gateway_context.listeners_of(parent) {
             let listener = GraphPart::Listener(parent.clone(), listener.listener.name.clone());
             self.links.link(&GraphPart::parent(parent), &listener);
@@ -183,7 +183,7 @@ impl Selection {
             let routes = references.iter().filter_map(|it| provenance::source_object(context, &it.route));
             for (route, _) in routes {
                 let Some(kind) = ExplainKind::parse(&route.kind) else { continue };
-                self.links.link(&GraphPart::Object(kind, ObjectKey::new(&route.namespace, &route.name)), part);
+                self.links.link(&GraphPart::Object(kind, route.object_key()), part);
             }
         }
         for target in &policy.targets {

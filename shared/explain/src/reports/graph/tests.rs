@@ -1,24 +1,18 @@
-//! What graphs of manifests say.
+//! The graphs of manifests.
 
-use gateway_api::config::Config;
 use gateway_api::kubernetes::metadata::ObjectKey;
-use gateway_resources::{Resources, decode};
+use gateway_resources::decode;
 use gateway_translate::decision::RouteKind;
 
 use super::picture::{file, inline};
 use super::*;
+use crate::fixtures::{translate, with_class};
 use crate::reports::facts::sources::Sources;
 use crate::reports::filter::Filter;
 use crate::reports::question::ExplainKind;
 use crate::reports::status::ObjectState;
-use gateway_pipeline as pipeline;
 
 const GATEWAY: &str = "\
-apiVersion: gateway.networking.k8s.io/v1
-kind: GatewayClass
-metadata: {name: eg}
-spec: {controllerName: gateway.envoyproxy.io/gatewayclass-controller}
----
 apiVersion: gateway.networking.k8s.io/v1
 kind: Gateway
 metadata: {name: edge, namespace: infra}
@@ -60,11 +54,7 @@ fn rule_to(path: &str, backend: &str) -> String {
 }
 
 fn graph_of(routes: &[String], filter: &Filter, readable: ReadableObjects, limit: usize) -> Graph {
-    let mut resources = Resources::default();
-    let decoded = decode::manifests("f", &(GATEWAY.to_owned() + &routes.concat()));
-    assert!(decoded.errors.is_empty(), "{:?}", decoded.errors);
-    decoded.objects.into_iter().for_each(|decoded| resources.insert(decoded.object));
-    let outcome = pipeline::run(&resources, &Config::default(), &mut pipeline::Cache::default());
+    let outcome = translate(decode::manifests("f", &(with_class(GATEWAY) + &routes.concat())));
     let sources = Sources::default();
     let context = ExplainContext::new(&outcome, &sources, None);
     graph(&context, &Selection::new(&context, filter, readable), limit)

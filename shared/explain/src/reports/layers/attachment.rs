@@ -7,15 +7,12 @@ use gateway_translate::fleets::fleet::ListenerContext;
 
 use super::listener_refusal::{AttachmentRefusal, free_port, no_listener, refused_elsewhere};
 use super::parent_fault::{attach_to_gateway_fixes, failed_gateway, foreign_class, no_such_gateway, unattached_set};
-use super::reference_fault::not_permitted;
+use super::reference_fault::{first_not_permitted, not_permitted};
 use crate::reports::facts::ExplainContext;
 use crate::reports::findings as catalogue;
 use crate::reports::fix::Fix;
-use crate::reports::report::{Fact, Finding, Layer, LayerName, ReportedObject, Severity};
+use crate::reports::report::{Fact, Finding, Layer, LayerCode, LayerName, ReportedObject, Severity};
 use crate::reports::words::{count, list};
-
-/// The label of the evidence that names a parent which does accept a Route.
-pub(in crate::reports) const ATTACHED: &str = "attached";
 
 /// The attachment layer for `parents` of `route`.
 pub(in crate::reports) fn layer(
@@ -49,9 +46,9 @@ pub(in crate::reports) fn layer(
     }
     findings.dedup();
     findings.sort_by_key(|finding| finding.severity);
-    let Some(worst) = findings.first().filter(|finding| finding.severity == Severity::Error) else {
+    if findings.iter().all(|finding| finding.severity != Severity::Error) {
         return Layer { findings, ..Layer::yes(LayerName::Attachment, attached.join("; ")) };
-    };
+    }
     let summary = match summary {
         Some(summary) if attached.is_empty() => summary,
         Some(summary) => {
@@ -59,13 +56,13 @@ pub(in crate::reports) fn layer(
         }
         // The only errors left are references that no ReferenceGrant permits.
         None => {
-            let refers = worst.evidence.iter().find(|fact| fact.label == "refers to");
-            let what = refers.map_or("a referenced object", |fact| fact.text.split(',').next().unwrap_or_default());
-            format!("attached, but not permitted to use {what}")
+            let target = parents.iter().find_map(|parent| first_not_permitted(context, route, parent));
+            format!("attached, but not permitted to use {}", target.as_deref().unwrap_or("a referenced object"))
         }
     };
     let mut layer = Layer::no(LayerName::Attachment, summary, findings);
-    layer.evidence.extend(attached.into_iter().map(|place| Fact::new(ATTACHED, place)));
+    layer.code = (!attached.is_empty()).then_some(LayerCode::PartlyAttached);
+    layer.evidence.extend(attached.into_iter().map(|place| Fact::new("attached", place)));
     layer
 }
 
@@ -155,11 +152,11 @@ fn attachment_refusal(
 
 /// The listeners a Route is attached to that are in conflict with others, each with its finding.
 fn listener_conflicts(
-    facts: &ExplainContext<'_>,
+    context: &ExplainContext<'_>,
     gateway: &ObjectKey,
     listeners: &[ListenerDecision],
 ) -> Vec<(String, Finding)> {
-    let Some(gateway_context) = facts.outcome.translation.gateway(gateway) else { return Vec::new() };
+    let Some(gateway_context) = context.outcome.translation.gateway(gateway) else { return Vec::new() };
     let attached = |ir_name: &str| {
         listeners.iter().any(|other| {
             &*other.ir_name == ir_name
@@ -167,31 +164,31 @@ fn listener_conflicts(
         })
     };
     let conflicted = gateway_context.listeners.iter().filter(|listener| attached(&listener.ir_name));
-    conflicted.flat_map(|listener| conflict_finding(facts, gateway, listener)).collect()
+    conflicted.flat_map(|listener| conflict_finding(context, gateway, listener)).collect()
 }
 
 /// The finding on a listener that is in conflict with another one.
 pub(in crate::reports) fn conflict_finding(
-    facts: &ExplainContext<'_>,
+    context: &ExplainContext<'_>,
     gateway: &ObjectKey,
     listener: &ListenerContext,
 ) -> Option<(String, Finding)> {
     let fault = listener.faults.iter().find(|fault| is_conflict(fault.reason))?;
     let (name, port) = (&listener.listener.name, listener.listener.port);
-    let gateway_context = facts.outcome.translation.gateway(gateway)?;
+    let gateway_context = context.outcome.translation.gateway(gateway)?;
     let own = gateway_context.listeners_of(&listener.parent);
     let shares = |other: &ListenerContext| {
         other.listener.port == port && other.faults.iter().any(|fault| is_conflict(fault.reason))
     };
     // Suggest moving the last listener, since the others came first.
     let last = own.iter().rposition(shares)?;
-    let (subject, place) = (listener_owner(facts, listener), format!("spec.listeners[{last}]"));
+    let (subject, place) = (listener_owner(context, listener), format!("spec.listeners[{last}]"));
     let of_hostnames = fault.reason == "HostnameConflict";
     let finding = catalogue::LISTENER_CONFLICT
         .found(subject.clone(), format!("listener {name}: {}", fault.message))
         .at(format!("{place}.{}", if of_hostnames { "hostname" } else { "port" }))
         .fact("reason", fault.reason)
-        .fixes(free_port(facts, port).map(|free| Fix::set(&subject, &format!("{place}.port"), free)));
+        .fixes(free_port(context, port).map(|free| Fix::set(&subject, &format!("{place}.port"), free)));
     let own_hostname = of_hostnames.then(|| Fix::from(format!("give listener {name} a unique hostname")));
     Some((name.clone(), finding.fixes(own_hostname)))
 }

@@ -41,7 +41,7 @@ pub(in crate::reports) fn layer(
     for (ir_key, generated) in provenance {
         let (proxies, table) = match (proxies(context, ir_key), context.table(ir_key)) {
             (Ok(proxies), Ok(table)) => (proxies, table),
-            (Err(reason), _) | (_, Err(reason)) => return Layer::unknown(LayerName::Delivery, &reason),
+            (Err(reason), _) | (_, Err(reason)) => return context.undecided_layer(LayerName::Delivery, &reason),
         };
         let (connected, absent): (Vec<&ProxyFacts>, Vec<_>) = proxies.iter().partition(|proxy| proxy.connected);
         if connected.is_empty() {

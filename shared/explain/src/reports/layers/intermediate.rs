@@ -25,7 +25,7 @@ use crate::reports::facts::provenance::destinations;
 use crate::reports::facts::{ExplainContext, value_at};
 use crate::reports::findings as catalogue;
 use crate::reports::fix::Fix;
-use crate::reports::report::{Fact, Finding, Layer, LayerName, ReportedObject, Severity};
+use crate::reports::report::{Fact, Finding, Layer, LayerName, REFERS_TO, ReportedObject, Severity};
 use crate::reports::subjects::policy;
 use crate::reports::words::{count, list};
 
@@ -142,7 +142,7 @@ fn without_ready_endpoints(
                 .found(subject(), format!("none of the {} of {name} is ready", count(total, "endpoint")));
             let finding =
                 Finding { path: setting.metadata.as_ref().and_then(|it| reference_to(&manifest, it)), ..finding }
-                    .fact("refers to", name.clone())
+                    .fact(REFERS_TO, name.clone())
                     .fix(format!("check why no pod of {name} is ready"));
             let finding = if is_partly_served { Finding { severity: Severity::Warning, ..finding } } else { finding };
             if !findings.contains(&finding) {
@@ -222,7 +222,7 @@ fn describe_counts(ir_key: &str, tally: &IrCounts<'_>) -> String {
 /// The first finding in a few words.
 fn summary(findings: &[Finding]) -> String {
     let Some(first) = findings.first() else { return String::new() };
-    let refers = first.evidence.iter().find(|fact| fact.label == "refers to");
+    let refers = first.evidence.iter().find(|fact| fact.label == REFERS_TO);
     let what = catalogue::CATALOGUE.iter().find(|definition| definition.code() == first.code);
     let title = what.map_or("unknown error", |definition| definition.title);
     let more = match findings.len() {
@@ -239,11 +239,11 @@ fn summary(findings: &[Finding]) -> String {
 
 /// The findings that keep a listener from being served, except conflicts, which layer 1 reports.
 pub(in crate::reports) fn listener_findings(
-    facts: &ExplainContext<'_>,
+    context: &ExplainContext<'_>,
     gateway: &ObjectKey,
     ir_name: &str,
 ) -> Vec<Finding> {
-    let gateway_context = facts.outcome.translation.gateway(gateway);
+    let gateway_context = context.outcome.translation.gateway(gateway);
     let Some(listener) =
         gateway_context.and_then(|gateway_context| gateway_context.listeners.iter().find(|l| &*l.ir_name == ir_name))
     else {
@@ -252,16 +252,16 @@ pub(in crate::reports) fn listener_findings(
     let name = &listener.listener.name;
     let faults: Vec<&Diagnostic> = listener.faults.iter().filter(|fault| !is_conflict(fault.reason)).collect();
     if faults.is_empty() && !listener.ready {
-        return vec![super::attachment::conflict_finding(facts, gateway, listener).map_or_else(
+        return vec![super::attachment::conflict_finding(context, gateway, listener).map_or_else(
             || {
                 catalogue::LISTENER_NOT_READY
-                    .found(listener_owner(facts, listener), format!("listener {name} isn't ready"))
+                    .found(listener_owner(context, listener), format!("listener {name} isn't ready"))
                     .fix(format!("kubectl gateway explain gateway/{} -n {}", gateway.name, gateway.namespace))
             },
             |(_, finding)| finding,
         )];
     }
-    faults.into_iter().map(|fault| listener_fault(facts, gateway, listener, fault)).collect()
+    faults.into_iter().map(|fault| listener_fault(context, gateway, listener, fault)).collect()
 }
 
 /// The finding on one fault of a listener.
@@ -319,7 +319,7 @@ fn listener_fault(
                 .fix(format!("kubectl create secret tls {name} -n {namespace} --cert=FILE --key=FILE"))
         }
     };
-    finding.fact("refers to", format!("Secret {secret}"))
+    finding.fact(REFERS_TO, format!("Secret {secret}"))
 }
 
 /// The Secret that the certificate reference at `path` of a Gateway or ListenerSet names.
@@ -327,7 +327,7 @@ fn certificate_secret(context: &ExplainContext<'_>, parent: &ReportedObject, pat
     if !path.contains("tls") {
         return None;
     }
-    let key = ObjectKey::new(&parent.namespace, &parent.name);
+    let key = parent.object_key();
     let manifest = context.outcome.resources.get(&parent.kind, &key)?.manifest().ok()?;
     let (_, reference) = crate::reports::facts::reference_at(&manifest, path)?;
     let text = |field: &str| reference.get(field).and_then(Value::as_str);

@@ -230,21 +230,15 @@ fn contains_word(error: &str, text: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use gateway_api::config::Config;
     use gateway_resources::decode;
 
     use super::*;
+    use crate::fixtures::{translate, with_class};
     use crate::reports::facts::sources::Sources;
-    use gateway_pipeline as pipeline;
 
     #[test]
     fn nack_is_traced_to_a_security_policy_or_a_patch_policy() {
         const MANIFESTS: &str = r#"
-apiVersion: gateway.networking.k8s.io/v1
-kind: GatewayClass
-metadata: {name: eg}
-spec: {controllerName: gateway.envoyproxy.io/gatewayclass-controller}
----
 apiVersion: gateway.networking.k8s.io/v1
 kind: Gateway
 metadata: {name: edge, namespace: shop}
@@ -273,8 +267,7 @@ spec:
     name: shop/edge/http
     operation: {op: add, path: /per_connection_buffer_limit_bytes, value: 7}
 "#;
-        let resources = decode::manifests("f", MANIFESTS).objects.into_iter().map(|found| found.object).collect();
-        let outcome = pipeline::run(&resources, &Config::default(), &mut pipeline::Cache::default());
+        let outcome = translate(decode::manifests("f", &with_class(MANIFESTS)));
         let sources = Sources::default();
         let context = ExplainContext::new(&outcome, &sources, None);
         let blamed = |error: &str| {

@@ -99,28 +99,28 @@ fn gateway_hints(
 }
 
 /// Why the ListenerSet `key` isn't attached to a Gateway; `None` if it is.
-pub(in crate::reports) fn unattached_set(facts: &ExplainContext<'_>, key: &ObjectKey) -> Option<(String, Finding)> {
-    let set = facts.outcome.resources.listener_sets().get(key)?;
-    let subject = facts.subject(ListenerSet::KIND, key);
+pub(in crate::reports) fn unattached_set(context: &ExplainContext<'_>, key: &ObjectKey) -> Option<(String, Finding)> {
+    let set = context.outcome.resources.listener_sets().get(key)?;
+    let subject = context.subject(ListenerSet::KIND, key);
     let Some(gateway) = set.gateway() else {
         let words = format!("the parent kind of ListenerSet {key} isn't supported");
         let finding = catalogue::PARENT_KIND_NOT_SERVED.found(subject, words.clone()).at("spec.parentRef.kind");
         return Some((words, finding.fix("refer to a Gateway in `spec.parentRef`")));
     };
-    let Some(gateway_context) = facts.outcome.translation.gateway(&gateway) else {
-        return Some(match facts.outcome.resources.gateways().get(&gateway) {
-            Some(other) => foreign_class(facts, &gateway, &other.spec.gateway_class_name),
-            None => no_such_gateway(facts, &subject, "spec.parentRef", &set.spec.parent_ref, &gateway),
+    let Some(gateway_context) = context.outcome.translation.gateway(&gateway) else {
+        return Some(match context.outcome.resources.gateways().get(&gateway) {
+            Some(other) => foreign_class(context, &gateway, &other.spec.gateway_class_name),
+            None => no_such_gateway(context, &subject, "spec.parentRef", &set.spec.parent_ref, &gateway),
         });
     };
     if gateway_context.failed.is_some() {
-        return Some((format!("Gateway {gateway} can't be used"), failed_gateway(facts, &gateway)));
+        return Some((format!("Gateway {gateway} can't be used"), failed_gateway(context, &gateway)));
     }
     if gateway_context.has(&Parent::listener_set(key.clone())) {
         return None;
     }
     let words = format!("Gateway {gateway} doesn't allow ListenerSets from namespace {}", key.namespace);
-    let on_gateway = facts.subject(Gateway::KIND, &gateway);
+    let on_gateway = context.subject(Gateway::KIND, &gateway);
     let path = "spec.allowedListeners.namespaces";
     let from = if key.namespace == gateway.namespace { "Same" } else { "All" };
     let allow = Fix::set(&on_gateway, path, json!({"from": from}));
@@ -275,26 +275,26 @@ pub(in crate::reports) fn refused_class(context: &ExplainContext<'_>, class: &st
 }
 
 /// The finding on a Gateway of ours that can't be used.
-pub(in crate::reports) fn failed_gateway(facts: &ExplainContext<'_>, gateway: &ObjectKey) -> Finding {
-    let gateway_context = facts.outcome.translation.gateway(gateway);
+pub(in crate::reports) fn failed_gateway(context: &ExplainContext<'_>, gateway: &ObjectKey) -> Finding {
+    let gateway_context = context.outcome.translation.gateway(gateway);
     let fault = gateway_context
         .and_then(|gateway_context| gateway_context.failed.as_ref().or(gateway_context.rejected.as_ref()));
     let faults =
         gateway_context.map(|gateway_context| gateway_context.own_envoy_proxy_faults.as_slice()).unwrap_or_default();
     let proxy = gateway_context.and_then(|gateway_context| gateway_context.own_envoy_proxy.clone());
-    if let Some(finding) = invalid_envoy_proxy(facts, catalogue::GATEWAY_NOT_USABLE, proxy, faults) {
+    if let Some(finding) = invalid_envoy_proxy(context, catalogue::GATEWAY_NOT_USABLE, proxy, faults) {
         return finding;
     }
     let class = gateway_context
         .map(|gateway_context| gateway_context.gateway.spec.gateway_class_name.as_str())
         .unwrap_or_default();
-    let refused = facts.outcome.translation.classes.get(class).is_some_and(|class| class.fault.is_some());
+    let refused = context.outcome.translation.classes.get(class).is_some_and(|class| class.fault.is_some());
     if refused && fault.is_some_and(|fault| fault.path.to_string() == "spec.gatewayClassName") {
-        return refused_class(facts, class);
+        return refused_class(context, class);
     }
     let cause =
         fault.map_or_else(|| "it can't be used; see its status conditions".to_owned(), |fault| fault.message.clone());
-    let subject = facts.subject("Gateway", gateway);
+    let subject = context.subject("Gateway", gateway);
     let finding = catalogue::GATEWAY_NOT_USABLE.found(subject.clone(), cause);
     let Some(path) = fault.filter(|fault| !fault.path.is_root()).map(|fault| fault.path.to_string()) else {
         return finding.fix("correct the Gateway, or the EnvoyProxy it refers to");

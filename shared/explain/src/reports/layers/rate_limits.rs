@@ -93,7 +93,7 @@ mod tests {
     use crate::reports::report::checkout_route;
     use gateway_pipeline::PipelineOutput;
 
-    /// The severity and first words of what is found when so many services are connected and the proxy says this.
+    /// The severity and cause of each finding, for `connected` services and a proxy with this `admin` data.
     fn causes_for(
         connected: MaybeKnown<usize>,
         fail_closed: bool,

@@ -7,16 +7,14 @@ use gateway_api::diagnostic::{Diagnostic, FieldPath, Origin};
 use gateway_api::http_route_filter::HttpRouteFilterResource;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_translate::decision::{FaultCondition, ParentDecision, RouteFault, RouteFragment};
+use gateway_translate::routes::reason::REF_NOT_PERMITTED;
 use serde_json::{Value, json};
 
 use super::remedy::{self, create_grant};
 use crate::reports::facts::{ExplainContext, manifest_of, reference_at, value_at};
 use crate::reports::findings::{self as catalogue, FindingType};
 use crate::reports::fix::{self, Fix};
-use crate::reports::report::Finding;
-
-/// The reason of a reference that no ReferenceGrant permits.
-const REF_NOT_PERMITTED: &str = "RefNotPermitted";
+use crate::reports::report::{Finding, REFERS_TO};
 
 /// What a fault refers to.
 struct FaultyReference {
@@ -39,7 +37,7 @@ pub(super) fn not_permitted(
         let (finding, reference) =
             (fault_finding(context, route, fault, catalogue::REFERENCE_NOT_PERMITTED), reference?);
         let FaultyReference { group, kind, key, port: _, path: _ } = reference;
-        Some(finding.fact("refers to", format!("{kind} {key}, from namespace {}", route.key.namespace)).fix(
+        Some(finding.fact(REFERS_TO, format!("{kind} {key}, from namespace {}", route.key.namespace)).fix(
             create_grant(
                 &key.namespace,
                 ("gateway.networking.k8s.io", route.kind.kind(), &route.key.namespace),
@@ -47,6 +45,19 @@ pub(super) fn not_permitted(
             ),
         ))
     })
+}
+
+/// The kind and key of the first object that the Route lacks a ReferenceGrant for.
+pub(super) fn first_not_permitted(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    parent: &ParentDecision,
+) -> Option<String> {
+    let manifest = context.route_manifest(route.kind, &route.key);
+    let mut faults = parent.faults.iter().filter(|fault| fault.diagnostic.reason == REF_NOT_PERMITTED);
+    let target =
+        faults.find_map(|fault| reference(&manifest, &fault.diagnostic.path.to_string(), &route.key.namespace))?;
+    Some(format!("{} {}", target.kind, target.key))
 }
 
 /// Every other fault of the Route's rules under `parent` (layer 2).
@@ -61,9 +72,9 @@ pub(in crate::reports) fn others(
         let finding = fault_finding(context, route, fault, definition);
         let finding = match &reference {
             Some(FaultyReference { kind, key, port: Some(port), .. }) => {
-                finding.fact("refers to", format!("{kind} {key}, port {port}"))
+                finding.fact(REFERS_TO, format!("{kind} {key}, port {port}"))
             }
-            Some(FaultyReference { kind, key, port: None, .. }) => finding.fact("refers to", format!("{kind} {key}")),
+            Some(FaultyReference { kind, key, port: None, .. }) => finding.fact(REFERS_TO, format!("{kind} {key}")),
             None => finding,
         };
         let advice = match (&fault.diagnostic.origin, &reference) {

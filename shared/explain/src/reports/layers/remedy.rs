@@ -20,7 +20,7 @@ pub(in crate::reports) fn fixes(
     let Diagnostic { path, reason, message: _, origin, remedy } = fault;
     let elsewhere = origin.as_deref().map(|Origin { kind, key, path }| (context.subject(kind, key), path));
     let (subject, path) = elsewhere.unwrap_or_else(|| (subject.clone(), path));
-    let key = ObjectKey::new(&subject.namespace, &subject.name);
+    let key = subject.object_key();
     let object = context.outcome.resources.get(&subject.kind, &key);
     let manifest = object.and_then(|object| object.manifest().ok()).unwrap_or(Value::Null);
     let place = FaultSite { context, subject, manifest, path: path.to_string() };

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_translate::decision::RouteKind;
 use gateway_translate::engine::assembly::RouteId;
 
@@ -23,10 +22,7 @@ use crate::reports::words::count;
 
 /// The Route that `subject` is.
 fn route(subject: &ReportedObject) -> Option<RouteId> {
-    Some(RouteId {
-        kind: ExplainKind::parse(&subject.kind)?.route()?,
-        key: ObjectKey::new(&subject.namespace, &subject.name),
-    })
+    Some(RouteId { kind: ExplainKind::parse(&subject.kind)?.route()?, key: subject.object_key() })
 }
 
 fn is_same(one: &ReportedObject, other: &ReportedObject) -> bool {
@@ -84,7 +80,7 @@ pub(super) fn findings(
     if is_parent {
         let is_own = |route: &RouteId| {
             let fragment = context.outcome.translation.routes.get(route);
-            let key = ObjectKey::new(&subject.namespace, &subject.name);
+            let key = subject.object_key();
             subject.kind != "Gateway" || fragment.is_some_and(|it| it.gateways().any(|gateway| *gateway == key))
         };
         let failing = here.filter(|(route, it)| it.finding.severity != Severity::Info && is_own(route));

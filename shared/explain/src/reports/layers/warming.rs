@@ -32,7 +32,7 @@ pub(in crate::reports) fn layer(
     for (ir_key, generated) in provenance {
         let proxies = match proxies(context, ir_key) {
             Ok(proxies) => proxies,
-            Err(reason) => return Layer::unknown(LayerName::Warming, &reason),
+            Err(reason) => return context.undecided_layer(LayerName::Warming, &reason),
         };
         let has_log = context.has_request_log(ir_key);
         let has_connection_log = context.outcome.envoy_version(ir_key) >= EnvoyVersion::OLDEST;
@@ -337,7 +337,7 @@ mod tests {
         };
         let (error, warning) = (Some(Severity::Error), Some(Severity::Warning));
         assert_eq!([found(true, 0), found(true, 1), found(true, 2)], [error, warning, None]);
-        assert_eq!(found(false, 0), warning, "on this host nobody stands before them");
+        assert_eq!(found(false, 0), warning, "in standalone mode no Service selects ready proxies");
     }
 
     #[test]

@@ -1,12 +1,10 @@
 //! Explains an extension resource: which routes refer to it, and how extension servers responded.
 
 use gateway_api::extension_server::{HookRequest, HookResponse};
-use gateway_api::kinds::ObjectKind;
-use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::RawObject;
 
 use crate::reports::facts::mentions::HookCall;
-use crate::reports::facts::{ExplainContext, NO_AGENT, provenance};
+use crate::reports::facts::{ExplainContext, provenance};
 use crate::reports::findings as catalogue;
 use crate::reports::layers::snapshot::not_built;
 use crate::reports::report::{Finding, Layer, LayerName, ReportedObject, Severity};
@@ -15,16 +13,11 @@ use crate::reports::words::{count, list};
 /// The placeholder for a Route when the caller may see the object but not the Routes that refer to it.
 const UNNAMED: &str = "a Route that you may not list";
 
-fn may_be_named(context: &ExplainContext<'_>, route: &ReportedObject) -> bool {
-    let key = ObjectKey::new(&route.namespace, &route.name);
-    ObjectKind::named(&route.kind).is_some_and(|kind| context.may_name(kind, &key))
-}
-
 /// The subject of an extension server request, such as `route httproute/shop/checkout/rule/0`; `None` if the caller may
 /// not see it.
 fn visible_subject<'q>(context: &ExplainContext<'_>, question: &'q HookRequest) -> Option<&'q str> {
-    let route = question.about.split_once(' ').and_then(|(_, name)| provenance::source_object(context, name));
-    route.is_none_or(|(route, _)| may_be_named(context, &route)).then_some(&*question.about)
+    let route = question.about.rsplit(' ').next().and_then(|name| provenance::source_object(context, name));
+    route.is_none_or(|(route, _)| context.may_name_object(&route)).then_some(&*question.about)
 }
 
 /// The rules that refer to it: `rule 0 of HTTPRoute shop/checkout`.
@@ -33,7 +26,7 @@ pub(super) fn referring_rules(context: &ExplainContext<'_>, object: &RawObject) 
     for reference in context.extension_uses(object).references {
         let Some((route, rule)) = provenance::source_object(context, &reference.route) else { continue };
         let place = match rule {
-            _ if !may_be_named(context, &route) => UNNAMED.to_owned(),
+            _ if !context.may_name_object(&route) => UNNAMED.to_owned(),
             Some(rule) => format!("rule {rule} of {route}"),
             None => route.to_string(),
         };
@@ -80,8 +73,7 @@ pub(super) fn ir_layer(context: &ExplainContext<'_>, object: &RawObject, subject
             .map(|it| pending_message(context, it))
     });
     if let Some(waits) = waits {
-        let reason = if context.live.is_some() { waits } else { NO_AGENT.to_owned() };
-        return Layer { findings, ..Layer::unknown(LayerName::Ir, &reason) };
+        return Layer { findings, ..context.undecided_layer(LayerName::Ir, &waits) };
     }
     if hook_calls.is_empty() {
         findings.push(never_sent_finding(subject));
@@ -98,9 +90,9 @@ pub(super) fn ir_layer(context: &ExplainContext<'_>, object: &RawObject, subject
             let mut servers: Vec<&str> = taken.iter().map(|request| &*request.server).collect();
             servers.sort_unstable();
             servers.dedup();
-            let generated = count(taken.len(), "resource");
+            let resources = count(taken.len(), "resource");
             format!(
-                "extension server {} received it with {generated}, such as {}",
+                "extension server {} received it with {resources}, such as {}",
                 list(servers.iter().map(|it| (*it).to_owned()), "and"),
                 visible_subject(context, first).unwrap_or(UNNAMED)
             )
@@ -123,7 +115,7 @@ fn hook_failure_finding(
     error: &str,
 ) -> Finding {
     let server = &question.server;
-    let failure = format!("extension server {server} failed at {}: {error}", question.about);
+    let failure = question.failure_message(error);
     let snapshot = context.outcome.snapshots.get(ir_key);
     let problem = snapshot.and_then(|it| it.problems.iter().find(|problem| problem.message.starts_with(&failure)));
     let finding = problem.map(|problem| not_built(subject, problem)).unwrap_or_else(|| {
@@ -151,9 +143,10 @@ mod tests {
     use gateway_api::envoy_gateway::EnvoyGateway;
     use gateway_api::kubernetes::metadata::ObjectKey;
     use gateway_api::raw_object::RawObject;
-    use gateway_resources::{Resources, decode};
+    use gateway_resources::decode;
     use serde_json::json;
 
+    use crate::fixtures::{resources_of, with_class};
     use crate::reports::explain;
     use crate::reports::extension_kind::parse_type_and_name;
     use crate::reports::facts::ExplainContext;
@@ -163,11 +156,6 @@ mod tests {
     use gateway_pipeline::{self as pipeline, Cache};
 
     const MANIFESTS: &str = "\
-apiVersion: gateway.networking.k8s.io/v1
-kind: GatewayClass
-metadata: {name: eg}
-spec: {controllerName: gateway.envoyproxy.io/gatewayclass-controller}
----
 apiVersion: gateway.networking.k8s.io/v1
 kind: Gateway
 metadata: {name: edge, namespace: bank}
@@ -188,8 +176,7 @@ spec:
 
     #[test]
     fn referring_route_is_named_only_if_the_caller_may_list_it() {
-        let mut resources: Resources =
-            decode::manifests("f", MANIFESTS).objects.into_iter().map(|decoded| decoded.object).collect();
+        let mut resources = resources_of(decode::manifests("f", &with_class(MANIFESTS)));
         let function = json!({"apiVersion": "example.com/v1", "kind": "Function", "metadata": {"name": "sum", "namespace": "shop"}});
         resources.insert(RawObject::for_extension(function).unwrap().into());
         let kind = json!([{"group": "example.com", "version": "v1", "kind": "Function"}]);

@@ -21,38 +21,38 @@ use crate::reports::report::{Finding, Layer, LayerName, Severity};
 use crate::reports::words::{count, list};
 
 /// The five layers of `gateway`.
-pub(in crate::reports) fn layers(facts: &ExplainContext<'_>, gateway: &Gateway) -> Vec<Layer> {
+pub(in crate::reports) fn layers(context: &ExplainContext<'_>, gateway: &Gateway) -> Vec<Layer> {
     let key = gateway.key();
-    let subject = facts.subject("Gateway", &key);
-    let gateway_context = facts.outcome.translation.gateway(&key);
+    let subject = context.subject("Gateway", &key);
+    let gateway_context = context.outcome.translation.gateway(&key);
     let keys: Vec<Arc<str>> =
         gateway_context.map(|gateway_context| Arc::clone(&gateway_context.ir_key)).into_iter().collect();
-    let provenance = provenance::of_fleets(facts, &keys);
+    let provenance = provenance::of_fleets(context, &keys);
     vec![
-        attachment(facts, gateway, gateway_context.map(|gateway_context| &**gateway_context)),
+        attachment(context, gateway, gateway_context.map(|gateway_context| &**gateway_context)),
         match gateway_context {
-            Some(gateway_context) => ir_layer(facts, gateway_context, &gateway_context.parent(), &keys),
+            Some(gateway_context) => ir_layer(context, gateway_context, &gateway_context.parent(), &keys),
             None => Layer::unknown(LayerName::Ir, "this controller doesn't manage it"),
         },
-        snapshot::layer(facts, &subject, &provenance),
-        delivery::layer(facts, &subject, &provenance),
-        warming::layer(facts, &subject, &provenance),
+        snapshot::layer(context, &subject, &provenance),
+        delivery::layer(context, &subject, &provenance),
+        warming::layer(context, &subject, &provenance),
     ]
 }
 
 /// Layer 1: is it ours, usable, and are its listeners without conflict?
-fn attachment(facts: &ExplainContext<'_>, gateway: &Gateway, gateway_context: Option<&GatewayContext>) -> Layer {
+fn attachment(context: &ExplainContext<'_>, gateway: &Gateway, gateway_context: Option<&GatewayContext>) -> Layer {
     let key = gateway.key();
     let Some(gateway_context) = gateway_context else {
-        let (summary, finding) = foreign_class(facts, &key, &gateway.spec.gateway_class_name);
+        let (summary, finding) = foreign_class(context, &key, &gateway.spec.gateway_class_name);
         return Layer::no(LayerName::Attachment, summary, vec![finding]);
     };
     if gateway_context.failed.is_some() {
-        let finding = failed_gateway(facts, &key);
+        let finding = failed_gateway(context, &key);
         return Layer::no(LayerName::Attachment, format!("Gateway {key} can't be used"), vec![finding]);
     }
     let own = gateway_context.listeners_of(&gateway_context.parent());
-    if let Some(layer) = conflict_layer(facts, &key, own) {
+    if let Some(layer) = conflict_layer(context, &key, own) {
         return layer;
     }
     let listeners = count(own.len(), "listener");
@@ -60,7 +60,7 @@ fn attachment(facts: &ExplainContext<'_>, gateway: &Gateway, gateway_context: Op
         Layer::yes(LayerName::Attachment, format!("class {}, {listeners}", gateway.spec.gateway_class_name));
     if gateway_context.rejected.is_some() {
         // It is served nevertheless, without the part that is at fault.
-        layer.findings.push(Finding { severity: Severity::Warning, ..failed_gateway(facts, &key) });
+        layer.findings.push(Finding { severity: Severity::Warning, ..failed_gateway(context, &key) });
     }
     layer
 }
@@ -80,10 +80,10 @@ pub(super) fn conflict_layer(
 }
 
 /// Findings for settings of its EnvoyProxy that this version doesn't implement yet.
-fn without_effect(facts: &ExplainContext<'_>, gateway_context: &GatewayContext) -> Vec<Finding> {
+fn without_effect(context: &ExplainContext<'_>, gateway_context: &GatewayContext) -> Vec<Finding> {
     let object = match &gateway_context.own_envoy_proxy {
-        Some(key) => facts.subject("EnvoyProxy", key),
-        None => facts.subject("Gateway", &gateway_context.gateway.key()),
+        Some(key) => context.subject("EnvoyProxy", key),
+        None => context.subject("Gateway", &gateway_context.gateway.key()),
     };
     let fields = gateway_context.envoy_proxy.iter().flat_map(|proxy| envoy_proxy::without_effect(&proxy.spec));
     let found = |field| {
@@ -99,8 +99,8 @@ fn without_effect(facts: &ExplainContext<'_>, gateway_context: &GatewayContext) 
 }
 
 /// Findings for EnvoyProxy settings that keep the proxies from being created as configured.
-fn infra_faults(facts: &ExplainContext<'_>, gateway_context: &GatewayContext) -> Vec<Finding> {
-    let outcome = facts.outcome;
+fn infra_faults(context: &ExplainContext<'_>, gateway_context: &GatewayContext) -> Vec<Finding> {
+    let outcome = context.outcome;
     let (Some(fleet), Some(proxy)) =
         (outcome.translation.fleets.get(&gateway_context.ir_key), &gateway_context.envoy_proxy)
     else {
@@ -118,11 +118,11 @@ fn infra_faults(facts: &ExplainContext<'_>, gateway_context: &GatewayContext) ->
         let path = path.trim_start_matches("proxy.config.");
         let cause = format!("{path}: {}; {meanwhile}", fault.message);
         if value_at(&written, path).is_none() {
-            let finding =
-                catalogue::PROXIES_NOT_AS_ASKED.found(facts.subject("Gateway", &gateway_context.gateway.key()), cause);
+            let finding = catalogue::PROXIES_NOT_AS_ASKED
+                .found(context.subject("Gateway", &gateway_context.gateway.key()), cause);
             return finding.fix(format!("correct `{path}` of the EnvoyProxy of the Gateway or its class"));
         }
-        let subject = facts.subject("EnvoyProxy", &proxy.key());
+        let subject = context.subject("EnvoyProxy", &proxy.key());
         let finding = catalogue::PROXIES_NOT_AS_ASKED.found(subject.clone(), cause).at(path);
         finding.fix(format!("correct `{path}` of {subject}"))
     };
@@ -130,13 +130,13 @@ fn infra_faults(facts: &ExplainContext<'_>, gateway_context: &GatewayContext) ->
 }
 
 /// The finding for a bootstrap that leaves the cookies of the fleet's OIDC routes on AES-CBC.
-fn weak_oidc_cookies(facts: &ExplainContext<'_>, gateway_context: &GatewayContext) -> Option<Finding> {
+fn weak_oidc_cookies(context: &ExplainContext<'_>, gateway_context: &GatewayContext) -> Option<Finding> {
     let proxy = gateway_context.envoy_proxy.as_ref()?;
-    let fleet = facts.outcome.translation.fleets.get(&gateway_context.ir_key)?;
+    let fleet = context.outcome.translation.fleets.get(&gateway_context.ir_key)?;
     let mut routes =
-        facts.outcome.translation.xds.get(&gateway_context.ir_key)?.http.iter().flat_map(|it| it.routes.iter());
+        context.outcome.translation.xds.get(&gateway_context.ir_key)?.http.iter().flat_map(|it| it.routes.iter());
     routes.find(|route| route.security.as_ref().is_some_and(|security| security.oidc.is_some()))?;
-    let missing = infra::faults::unsafe_oidc_keys(&fleet.infra, &facts.outcome.config);
+    let missing = infra::faults::unsafe_oidc_keys(&fleet.infra, &context.outcome.config);
     if missing.is_empty() {
         return None;
     }
@@ -145,11 +145,11 @@ fn weak_oidc_cookies(facts: &ExplainContext<'_>, gateway_context: &GatewayContex
         "routes use OIDC, and the bootstrap from the EnvoyProxy lacks {keys}, so cookies use AES-CBC (CVE-2026-47775)"
     );
     // The defaults for all proxies in the configuration file aren't an object.
-    let written = facts.outcome.resources.envoy_proxies().get(&proxy.key());
+    let written = context.outcome.resources.envoy_proxies().get(&proxy.key());
     let finding = if written.is_some_and(|it| it.spec.bootstrap.is_some()) {
-        catalogue::WEAK_OIDC_COOKIES.found(facts.subject("EnvoyProxy", &proxy.key()), cause).at("spec.bootstrap")
+        catalogue::WEAK_OIDC_COOKIES.found(context.subject("EnvoyProxy", &proxy.key()), cause).at("spec.bootstrap")
     } else {
-        catalogue::WEAK_OIDC_COOKIES.found(facts.subject("Gateway", &gateway_context.gateway.key()), cause)
+        catalogue::WEAK_OIDC_COOKIES.found(context.subject("Gateway", &gateway_context.gateway.key()), cause)
     };
     Some(finding.fix(format!("add {keys} to a `static_layer` of `layered_runtime` in the bootstrap")))
 }
@@ -184,7 +184,7 @@ fn faults(context: &ExplainContext<'_>, gateway: &ObjectKey, listener: &Listener
 
 /// Layer 2: are the listeners of `parent` valid, and how many Routes do they have?
 pub(super) fn ir_layer(
-    facts: &ExplainContext<'_>,
+    context: &ExplainContext<'_>,
     gateway_context: &GatewayContext,
     parent: &Parent,
     keys: &[Arc<str>],
@@ -192,17 +192,17 @@ pub(super) fn ir_layer(
     let key = gateway_context.gateway.key();
     let listeners = gateway_context.listeners_of(parent);
     let mut findings: Vec<Finding> =
-        listeners.iter().flat_map(|listener| listener_problems(facts, &key, listener)).collect();
+        listeners.iter().flat_map(|listener| listener_problems(context, &key, listener)).collect();
     if parent.kind == ParentKind::Gateway {
-        findings.extend(without_effect(facts, gateway_context));
-        findings.extend(infra_faults(facts, gateway_context));
-        findings.extend(extensions::of_envoy_proxy(facts, gateway_context));
-        findings.extend(weak_oidc_cookies(facts, gateway_context));
+        findings.extend(without_effect(context, gateway_context));
+        findings.extend(infra_faults(context, gateway_context));
+        findings.extend(extensions::of_envoy_proxy(context, gateway_context));
+        findings.extend(weak_oidc_cookies(context, gateway_context));
     }
     // A field of the Gateway as a whole is reported by each of its listeners.
     findings.dedup();
     findings.sort_by_key(|finding| finding.severity);
-    let words = describe_fleets(facts, keys);
+    let words = describe_fleets(context, keys);
     match findings.iter().find(|finding| finding.severity == Severity::Error) {
         Some(finding) => Layer::no(LayerName::Ir, finding.cause.clone(), findings),
         None if gateway_context.listeners.is_empty() && gateway_context.failed.is_some() => {
@@ -210,7 +210,7 @@ pub(super) fn ir_layer(
         }
         None if gateway_context.listeners.is_empty() => {
             let finding = catalogue::LISTENER_NOT_READY
-                .found(facts.subject(parent.kind.kind(), &parent.key), "it has no listener, so it serves no traffic")
+                .found(context.subject(parent.kind.kind(), &parent.key), "it has no listener, so it serves no traffic")
                 .at("spec.listeners")
                 .fix("add a listener to `spec.listeners`");
             Layer::no(LayerName::Ir, "no listener", vec![finding])

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use gateway_api::gateway_api::gateway_class::GatewayClass;
 use gateway_api::kubernetes::metadata::Object as _;
 
-use crate::reports::facts::{ExplainContext, NO_AGENT, provenance};
+use crate::reports::facts::{ExplainContext, files_only_layer, provenance};
 use crate::reports::findings as catalogue;
 use crate::reports::layers::intermediate::describe_fleets;
 use crate::reports::layers::parent_fault::refused_class;
@@ -41,7 +41,7 @@ pub(in crate::reports) fn layers(context: &ExplainContext<'_>, class: &GatewayCl
     };
     if keys.is_empty() {
         let idle = |name| match name {
-            LayerName::Delivery | LayerName::Warming if context.live.is_none() => Layer::unknown(name, NO_AGENT),
+            LayerName::Delivery | LayerName::Warming if context.live.is_none() => files_only_layer(name),
             _ => Layer::yes(name, "no Gateway uses the class"),
         };
         let rest = LayerName::ALL.into_iter().filter(|name| *name != LayerName::Attachment).map(idle);

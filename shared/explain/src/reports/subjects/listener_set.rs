@@ -15,10 +15,10 @@ use crate::reports::report::{Layer, LayerName};
 use crate::reports::words::count;
 
 /// The five layers of `set`.
-pub(in crate::reports) fn layers(facts: &ExplainContext<'_>, set: &ListenerSet) -> Vec<Layer> {
+pub(in crate::reports) fn layers(context: &ExplainContext<'_>, set: &ListenerSet) -> Vec<Layer> {
     let key = set.key();
-    let gateway_context = set.gateway().and_then(|gateway| facts.outcome.translation.gateway(&gateway));
-    let fault = unattached_set(facts, &key);
+    let gateway_context = set.gateway().and_then(|gateway| context.outcome.translation.gateway(&gateway));
+    let fault = unattached_set(context, &key);
     let (Some(gateway_context), None) = (gateway_context, &fault) else {
         let (summary, finding) = fault.unzip();
         let finding = finding.into_iter().collect();
@@ -27,18 +27,18 @@ pub(in crate::reports) fn layers(facts: &ExplainContext<'_>, set: &ListenerSet) 
         layers.extend(rest.map(|name| Layer::unknown(name, "it isn't attached to a Gateway")));
         return layers;
     };
-    let (subject, parent) = (facts.subject(ListenerSet::KIND, &key), Parent::listener_set(key));
+    let (subject, parent) = (context.subject(ListenerSet::KIND, &key), Parent::listener_set(key));
     let (gateway, listeners) = (gateway_context.gateway.key(), gateway_context.listeners_of(&parent));
-    let attachment = conflict_layer(facts, &gateway, listeners).unwrap_or_else(|| {
+    let attachment = conflict_layer(context, &gateway, listeners).unwrap_or_else(|| {
         Layer::yes(LayerName::Attachment, format!("{gateway}, {}", count(listeners.len(), "listener")))
     });
     let keys = [Arc::clone(&gateway_context.ir_key)];
-    let provenance = provenance::of_fleets(facts, &keys);
+    let provenance = provenance::of_fleets(context, &keys);
     vec![
         attachment,
-        ir_layer(facts, gateway_context, &parent, &keys),
-        snapshot::layer(facts, &subject, &provenance),
-        delivery::layer(facts, &subject, &provenance),
-        warming::layer(facts, &subject, &provenance),
+        ir_layer(context, gateway_context, &parent, &keys),
+        snapshot::layer(context, &subject, &provenance),
+        delivery::layer(context, &subject, &provenance),
+        warming::layer(context, &subject, &provenance),
     ]
 }

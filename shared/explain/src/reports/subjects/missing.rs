@@ -19,7 +19,7 @@ pub(in crate::reports) fn layers(
     kind: ExplainKind,
     subject: &ReportedObject,
 ) -> Vec<Layer> {
-    let broken = context.sources.faults_of(&subject.kind, &ObjectKey::new(&subject.namespace, &subject.name));
+    let broken = context.sources.faults_of(&subject.kind, &subject.object_key());
     let (summary, findings) = if broken.is_empty() {
         (format!("there is no {subject}"), vec![not_found(context, kind, subject)])
     } else {
@@ -37,7 +37,7 @@ fn not_found(context: &ExplainContext<'_>, kind: ExplainKind, subject: &Reported
     let finding = catalogue::NO_SUCH_OBJECT.found(subject.clone(), format!("{subject} was not found"));
     let keys = context.visible(kind.plural(), context.outcome.resources.keys(kind.kind()).into_iter());
     let keys: Vec<ObjectKey> = keys.into_iter().filter_map(|key| as_named(kind, subject, key)).collect();
-    let wanted = ObjectKey::new(&subject.namespace, &subject.name);
+    let wanted = subject.object_key();
     let elsewhere: Vec<&ObjectKey> = keys.iter().filter(|key| key.name == wanted.name).collect();
     if let Some(key) = elsewhere.first() {
         let suggestions = elsewhere.iter().map(|key| explain_instead(&subject.kind, key));

@@ -11,22 +11,23 @@ use serde_json::Value;
 
 use crate::reports::facts::evidence::MaybeKnown;
 use crate::reports::facts::provenance::{self, Provenance};
-use crate::reports::facts::{ExplainContext, NO_AGENT};
+use crate::reports::facts::{ExplainContext, files_only_layer};
 use crate::reports::layers::warming;
 use crate::reports::report::{Finding, Layer, LayerName, ReportedObject, Severity, Verdict};
 
-/// The layers of the rule at index `place`, given its Route's layers `whole`.
+/// The layers of the rule at index `place`, given its Route's layers `whole` at `parents`.
 pub(in crate::reports) fn layers(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
+    parents: &[ParentDecision],
     whole: &[Layer],
     place: usize,
 ) -> Vec<Layer> {
     let subject = context.subject(route.kind.kind(), &route.key);
-    let own = FindingScope::new(route, place, &format!("spec.rules[{place}]"));
-    let others: Vec<FindingScope<'_>> = rules(route)
+    let own = FindingScope::new(parents, place, &format!("spec.rules[{place}]"));
+    let others: Vec<FindingScope<'_>> = rules(parents)
         .filter(|other| *other != place)
-        .map(|other| FindingScope::new(route, other, &format!("spec.rules[{other}]")))
+        .map(|other| FindingScope::new(parents, other, &format!("spec.rules[{other}]")))
         .collect();
     let is_ours = |it: &Finding| own.covers(it, &subject) || !others.iter().any(|other| other.covers(it, &subject));
     let of = |layer: &Layer| match layer.name {
@@ -92,7 +93,7 @@ pub(in crate::reports) fn of_backend(
     backend: &RuleBackendRef,
 ) -> Vec<Layer> {
     let subject = context.subject(route.kind.kind(), &route.key);
-    let own = FindingScope::new(route, backend.rule, &backend.path);
+    let own = FindingScope::new(&route.parents, backend.rule, &backend.path);
     let references = whole.iter().filter(|layer| matches!(layer.name, LayerName::Attachment | LayerName::Ir));
     let mut layers: Vec<Layer> =
         references.map(|layer| narrowed(layer, |it| own.matches_path_or_cause(it, &subject))).collect();
@@ -125,7 +126,7 @@ fn clusters_layer(context: &ExplainContext<'_>, subject: &ReportedObject, cluste
     let none = clusters.values().all(|generated| generated.clusters.is_empty());
     match context.live {
         Some(_) if none => Layer::yes(LayerName::Warming, "Envoy responds directly"),
-        None => Layer::unknown(LayerName::Warming, NO_AGENT),
+        None => files_only_layer(LayerName::Warming),
         Some(_) => warming::layer(context, subject, clusters),
     }
 }
@@ -139,9 +140,9 @@ struct FindingScope<'r> {
 }
 
 impl<'r> FindingScope<'r> {
-    fn new(route: &'r RouteFragment, place: usize, path: &str) -> Self {
-        let faults = route.parents.iter().flat_map(|parent| &parent.faults).map(|fault| &fault.diagnostic);
-        let closed = route.parents.iter().flat_map(ParentDecision::listeners).flat_map(|listener| &listener.closed);
+    fn new(parents: &'r [ParentDecision], place: usize, path: &str) -> Self {
+        let faults = parents.iter().flat_map(|parent| &parent.faults).map(|fault| &fault.diagnostic);
+        let closed = parents.iter().flat_map(ParentDecision::listeners).flat_map(|listener| &listener.closed);
         Self {
             causes: faults.filter(|it| it.path.to_string().starts_with(path)).map(|it| it.message.as_str()).collect(),
             fail_closed_causes: closed.filter(|it| it.rule == place).map(|it| it.because.to_string()).collect(),
@@ -161,8 +162,8 @@ impl<'r> FindingScope<'r> {
     }
 }
 
-fn rules(route: &RouteFragment) -> impl Iterator<Item = usize> {
-    0..route.parents.iter().map(|parent| parent.rules).max().unwrap_or_default()
+fn rules(parents: &[ParentDecision]) -> impl Iterator<Item = usize> {
+    0..parents.iter().map(|parent| parent.rules).max().unwrap_or_default()
 }
 
 /// A Route's layer, narrowed to the findings that match `is_ours`.

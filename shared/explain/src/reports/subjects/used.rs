@@ -19,7 +19,7 @@ use crate::reports::facts::{ExplainContext, concern, provenance, reference_at};
 use crate::reports::findings::BACKEND_INVALID;
 use crate::reports::layers::{delivery, snapshot, warming};
 use crate::reports::question::ExplainKind;
-use crate::reports::report::{Finding, Layer, LayerName, ReportedObject, Severity, UNUSED};
+use crate::reports::report::{Finding, Layer, LayerName, ReportedObject, Severity};
 use crate::reports::words::{age, count, list};
 
 /// The layers of the object `key` of `kind`; `None` if it doesn't exist.
@@ -79,7 +79,7 @@ fn unused_layers(fault: Option<Finding>) -> Vec<Layer> {
     let later = Layer::without_configuration();
     let unfit = fault.map(|fault| Layer::no(LayerName::Ir, fault.cause.clone(), vec![fault]));
     let later = later.skip(usize::from(unfit.is_some()));
-    std::iter::once(Layer::yes(LayerName::Attachment, UNUSED)).chain(unfit).chain(later).collect()
+    std::iter::once(Layer::unused()).chain(unfit).chain(later).collect()
 }
 
 /// The fault in an object's own status, whether or not it is used.
@@ -105,7 +105,7 @@ fn reference_findings(
     wanted: ObjectKind,
     subject: &ReportedObject,
 ) -> Vec<Finding> {
-    let key = ObjectKey::new(&subject.namespace, &subject.name);
+    let key = subject.object_key();
     let mut found: Vec<Finding> = Vec::new();
     for (kind, user) in users {
         let Some(user_kind) = ExplainKind::of(*kind) else { continue };
@@ -148,23 +148,17 @@ fn describe_certificate(object: &AnyObject, now: Option<Timestamp>) -> Option<St
 
 #[cfg(test)]
 mod tests {
-    use gateway_api::config::Config;
     use gateway_resources::decode;
 
     use super::*;
+    use crate::fixtures::{translate, with_class};
     use crate::reports::explain;
     use crate::reports::facts::nameable::VisibleObjects;
     use crate::reports::facts::sources::Sources;
     use crate::reports::question::ExplainQuery;
     use crate::reports::report::Verdict;
-    use gateway_pipeline as pipeline;
 
     const MANIFESTS: &str = "\
-apiVersion: gateway.networking.k8s.io/v1
-kind: GatewayClass
-metadata: {name: eg}
-spec: {controllerName: gateway.envoyproxy.io/gatewayclass-controller}
----
 apiVersion: gateway.networking.k8s.io/v1
 kind: Gateway
 metadata: {name: edge, namespace: shop}
@@ -210,10 +204,9 @@ type: kubernetes.io/tls
 stringData: {tls.crt: x, tls.key: y}
 ";
 
-    /// What is said of an object of `shop`: attachment and IR.
+    /// The IR verdict of an object of `shop`, and the summaries of its attachment and IR layers.
     fn explain_object(kind: ObjectKind, name: &str, visible: VisibleObjects) -> (Verdict, String, String) {
-        let resources = decode::applied("f", MANIFESTS).objects.into_iter().map(|found| found.object).collect();
-        let outcome = pipeline::run(&resources, &Config::default(), &mut pipeline::Cache::default());
+        let outcome = translate(decode::applied("f", &with_class(MANIFESTS)));
         let sources = Sources::default();
         let context = ExplainContext::new(&outcome, &sources, None).with_visibility(visible);
         let question = ExplainQuery { kind: ExplainKind::Used(kind), key: ObjectKey::new("shop", name), all: true };

@@ -9,7 +9,7 @@ use x509_parser::pem::Pem;
 use super::rule::{RuleBackend, ServedRule};
 use crate::reports::certificate::Certificate;
 use crate::reports::facts::ExplainContext;
-use crate::reports::facts::requests::{EndpointProbe, OutcomeGroup, RequestOutcome};
+use crate::reports::facts::requests::{EndpointProbe, OutcomeGroup};
 use crate::reports::findings::BACKEND_TLS_FAILS;
 use crate::reports::fix::Fix;
 use crate::reports::question::ExplainKind;
@@ -89,8 +89,16 @@ pub(super) fn lacks_certificate(
     probe: &EndpointProbe,
 ) -> Option<Finding> {
     backend.setting.tls.as_deref().filter(|tls| probe.wants_certificate && tls.tls.client_certificates.is_empty())?;
-    let outcome = RequestOutcome { reason: "certificate required".to_owned(), ..RequestOutcome::default() };
-    Some(handshake_failure(rule, Some(backend), &OutcomeGroup { outcome, ..OutcomeGroup::default() }, None))
+    let owner = policy(rule, &backend.object).unwrap_or_else(|| backend.object.clone());
+    Some(requires_client_certificate(owner, &backend.object.to_string()))
+}
+
+/// The finding on `owner` that the backend `name` rejects Envoy as a client.
+fn requires_client_certificate(owner: ReportedObject, name: &str) -> Finding {
+    BACKEND_TLS_FAILS.found(owner, format!("{name} requires a client certificate that it trusts")).fix(
+        "set `spec.tls.backend.clientCertificateRef` of the Gateway, or `spec.backendTLS.clientCertificateRef` of its \
+         EnvoyProxy",
+    )
 }
 
 /// The finding for a handshake that fails. `certificate` is the one that the backend presents, if the agent saw it.
@@ -144,8 +152,7 @@ pub(super) fn handshake_failure(
             ))
             .at(path)
     } else if says(&["certificate required", "alert bad certificate", "alert unknown ca"]) {
-        found(format!("{name} requires a client certificate that it trusts"))
-            .fix("set `spec.tls.backend.clientCertificateRef` of the Gateway, or `spec.backendTLS.clientCertificateRef` of its EnvoyProxy")
+        requires_client_certificate(owner.clone(), &name)
     } else if says(&["protocol version", "unsupported protocol", "handshake failure", "no shared cipher"]) {
         found(format!("{name} and Envoy have no TLS version or cipher in common, or it requires a client certificate"))
             .fix("set `spec.backendTLS.maxVersion: \"1.3\"` or `ciphers` in the Gateway's EnvoyProxy")

@@ -1,6 +1,5 @@
 //! Findings for requests that fail at a backend: its own errors, connections, protocols and health.
 
-use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::RawKind;
 use gateway_ir::destination::{AppProtocol, DestinationSetting};
 use gateway_resources::ServiceOwner;
@@ -40,7 +39,7 @@ pub(super) fn probe<'f>(
 
 /// The pods of the Service `backend` that have one of these addresses.
 pub(super) fn pods(context: &ExplainContext<'_>, backend: &ReportedObject, endpoints: &[String]) -> Vec<String> {
-    let key = ObjectKey::new(&backend.namespace, &backend.name);
+    let key = backend.object_key();
     let slices = context.outcome.resources.slices_of(ServiceOwner::Service, &key);
     let hosts: Vec<&str> =
         endpoints.iter().filter_map(|it| Some(it.rsplit_once(':')?.0.trim_matches(['[', ']']))).collect();

@@ -61,7 +61,7 @@ impl<'f> RuleBackend<'f> {
 
     /// The object's key.
     pub(super) fn key(&self) -> ObjectKey {
-        ObjectKey::new(&self.object.namespace, &self.object.name)
+        self.object.object_key()
     }
 
     /// The path of the field that decides the addresses and ports of its endpoints.

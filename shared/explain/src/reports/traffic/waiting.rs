@@ -8,8 +8,7 @@ use envoy_types::pb::envoy::config::core::v3::{TransportSocket, transport_socket
 use envoy_types::pb::envoy::config::listener::v3::Listener;
 use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::common_tls_context::ValidationContextType;
 use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::{DownstreamTlsContext, UpstreamTlsContext};
-use gateway_api::kinds::ObjectKind;
-use gateway_api::kubernetes::metadata::ObjectKey;
+
 use gateway_xds::table::{ResourceType, XdsResources};
 use gateway_xds::{dns_names, plain_name};
 use prost::Message as _;
@@ -20,7 +19,7 @@ use crate::reports::facts::index::route_configurations;
 use crate::reports::facts::localities::object_in_metadata;
 use crate::reports::facts::provenance::GeneratedResources;
 use crate::reports::findings::{self as catalogue, FindingType};
-use crate::reports::report::{Finding, ReportedObject, Severity};
+use crate::reports::report::{Finding, Severity};
 use crate::reports::words::list;
 
 /// What Envoy waits for, and the fix.
@@ -163,16 +162,11 @@ fn cluster(table: &XdsResources, name: &str) -> Option<Cluster> {
 /// The DNS names of `clusters`, each with its backend.
 fn hostnames<'c>(context: &ExplainContext<'_>, clusters: impl Iterator<Item = &'c Cluster>) -> String {
     let names = clusters.flat_map(dns_names).map(|(name, metadata)| match metadata.and_then(object_in_metadata) {
-        Some((object, _)) if may_name(context, &object) => format!("{name} ({object})"),
+        Some((object, _)) if context.may_name_object(&object) => format!("{name} ({object})"),
         Some(_) => "the name of a backend in another namespace".to_owned(),
         None => name.to_owned(),
     });
     list(names.collect::<BTreeSet<_>>(), "and")
-}
-
-fn may_name(context: &ExplainContext<'_>, object: &ReportedObject) -> bool {
-    let key = ObjectKey::new(&object.namespace, &object.name);
-    ObjectKind::named(&object.kind).is_some_and(|kind| context.may_name(kind, &key))
 }
 
 fn of_listener(

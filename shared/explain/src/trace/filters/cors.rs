@@ -7,7 +7,7 @@ use crate::reports::words::list;
 use crate::trace::request::Request;
 use crate::trace::text::string_matches;
 
-/// The methods and headers that browsers allow without being told (Fetch, "CORS-safelisted").
+/// The methods and headers that browsers allow without a CORS header (Fetch, "CORS-safelisted").
 const SAFE_METHODS: [&str; 3] = ["GET", "HEAD", "POST"];
 const SAFE_HEADERS: [&str; 3] = ["accept", "accept-language", "content-language"];
 

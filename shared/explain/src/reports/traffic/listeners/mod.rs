@@ -95,7 +95,7 @@ fn ir_listeners<'f>(xds: &'f Xds, id: ListenerId<'_>) -> Vec<&'f CoreListenerDet
     http.map(|it| &it.core).chain(tcp.map(|it| &it.core)).collect()
 }
 
-/// Judges `counts`. `near` are all arrivals that may be meant for one of its listeners, including itself.
+/// Judges `counts`. `near` are all counts that may be meant for one of its listeners, including itself.
 fn evaluate(
     context: &ExplainContext<'_>,
     ir_key: &Arc<str>,
@@ -164,7 +164,8 @@ fn main_causes(requests: &RuleRequests) -> impl Iterator<Item = &OutcomeGroup> {
         .map(|(_, it)| it)
 }
 
-/// `connections`, with those that lacked a required PROXY header told from those that sent nothing. Envoy logs both alike.
+/// `connections`, with those that lacked a required PROXY header separated from those that sent nothing. Envoy logs
+/// both alike.
 fn with_proxy_headers(
     context: &ExplainContext<'_>,
     ir_key: &str,

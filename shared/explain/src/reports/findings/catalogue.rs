@@ -1,11 +1,7 @@
-//! The catalogue of findings: one stable code for each thing that can be wrong, and what to do about it.
-//!
-//! `docs/findings.md` is generated from this (a test keeps them in sync). A code is never reused or renumbered.
+//! One stable code for each thing that can be wrong, and what to do about it. A code is never reused or renumbered.
 
-use std::fmt::Write as _;
-
-use super::fix::Fix;
-use super::report::{Fact, Finding, ReportedObject, Severity};
+use crate::reports::fix::Fix;
+use crate::reports::report::{Fact, Finding, ReportedObject, Severity};
 
 /// One entry of the catalogue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,6 +72,11 @@ impl Finding {
         self.fix.extend(ways);
         self
     }
+}
+
+/// Whether `finding` is of one of `types`.
+pub(crate) fn has_code(finding: &Finding, types: &[FindingType]) -> bool {
+    types.iter().any(|it| it.code() == finding.code)
 }
 
 /// Whether the finding with this code may be transient: startup, warming and certificate issuance take time.
@@ -217,9 +218,9 @@ catalogue! {
          access, so the object fails closed: the affected routes return 500, and their backends get no traffic.",
         "Upgrade the agent with `kubectl gateway upgrade`. Or remove the field, if the routes may be served without it.";
     NO_EFFECT_YET = 2208, Warning, "A setting has no effect yet",
-        "A policy, EnvoyProxy or Backend has a setting that this version doesn't implement. Ignoring it does not \
+        "An object has a setting that this version doesn't implement. Ignoring it does not \
          weaken security.",
-        "No action is needed unless you rely on the setting. The policy's status shows when it takes effect.";
+        "No action is needed unless you rely on the setting.";
     SHADOWED = 2210, Warning, "Another Route has the same match",
         "If several Routes on a listener have the same match, the oldest takes precedence, then the first by \
          namespace and name. A TCP or UDP port has no hostnames, so it serves only one Route.",
@@ -480,32 +481,6 @@ catalogue! {
         "Only reported without an agent. The plugin couldn't read an object or the controller's configuration, and no \
          current status answers the question. The layer is unknown.",
         "Request the RBAC permission that the finding names, or have a user who has it run the command.";
-}
-
-/// Renders `docs/findings.md`; `mistakes` returns the mistakes that lead to a code, one sentence each.
-pub fn page(mistakes: impl Fn(&str) -> Vec<String>) -> String {
-    let mut page =
-        "# Findings\n\nThis page lists every finding of `explain` and `status` by code. Codes are stable. The first \
-         digit is the layer:\n1 attachment, 2 IR, 3 snapshot, 4 delivery, 5 traffic (`warming` in JSON), 6 \
-         infrastructure, 9 client.\n"
-            .to_owned();
-    for definition in CATALOGUE {
-        let severity = match definition.severity {
-            Severity::Error => "error",
-            Severity::Warning => "warning",
-            Severity::Info => "info",
-        };
-        let FindingType { number: _, severity: _, title, cause, fix } = definition;
-        let code = definition.code();
-        // Writing to a String never fails.
-        let _ = write!(page, "\n## {code}\n\n**{title}** ({severity})\n\n{cause}\n\n*Fix:* {fix}\n");
-        let mistakes = mistakes(&code);
-        if !mistakes.is_empty() {
-            page.push_str("\n*Common causes:*\n\n");
-            mistakes.iter().for_each(|mistake| page.push_str(&format!("- {mistake}\n")));
-        }
-    }
-    page
 }
 
 #[cfg(test)]
