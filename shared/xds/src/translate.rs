@@ -13,6 +13,7 @@ use gateway_ir::xds::Xds;
 use rustc_hash::FxHashMap;
 
 use super::extension_hooks::{self, HookResults, ValidationCache};
+use super::filter_hash::{ListenerAdditions, add_filter_hashes};
 use super::global::{add_global, add_shared_cluster};
 use super::listener::sockets::{PortKey, PortListeners, build_port_listeners, listeners_by_port};
 use super::listener::source::ChainListener;
@@ -33,7 +34,6 @@ use super::table::slots::{common_ends, update_slots};
 use super::table::virtual_hosts::{VIRTUAL_HOSTS, VirtualHosts};
 use super::table::{Resource, ResourceType, XdsResources};
 use super::telemetry::log_cluster;
-use super::tied_routes::{ListenerAdditions, add_filter_hashes};
 use super::tls::{sds, secrets};
 use crate::http_filters::compression::{compressions, first_of_each_type};
 use crate::http_filters::security::geo_ip;

@@ -5,9 +5,9 @@ mod commands;
 mod decoded_fields;
 mod dependencies;
 mod import_cycles;
-mod judged;
-mod known;
+mod known_differences;
 mod links;
+mod validated_resources;
 
 use std::fs;
 use std::path::{Path, PathBuf};

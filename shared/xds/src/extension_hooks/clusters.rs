@@ -10,9 +10,9 @@ use gateway_ir::xds::Xds;
 use gateway_proto::extension as api;
 use prost::Message as _;
 
-use super::answers::named_resource;
-use super::asking::{HookError, HookRunner, HookTarget};
 use super::objects::resources_of_kinds;
+use super::responses::named_resource;
+use super::runner::{HookError, HookRunner, HookTarget};
 use crate::table::{ResourceType, XdsResources};
 
 /// Clusters whose hook failed, with the error.

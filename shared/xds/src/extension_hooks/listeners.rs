@@ -8,9 +8,9 @@ use gateway_ir::xds::Xds;
 use gateway_proto::extension as api;
 use prost::Message as _;
 
-use super::answers::named_resource;
-use super::asking::{HookError, HookRunner, HookTarget};
 use super::objects::resources_of_kinds;
+use super::responses::named_resource;
+use super::runner::{HookError, HookRunner, HookTarget};
 use crate::message::pb::core::{address, socket_address};
 use crate::message::pb::listener::Listener;
 use crate::table::{Resource, ResourceType, XdsResources};

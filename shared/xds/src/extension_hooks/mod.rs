@@ -3,20 +3,20 @@
 //!
 //! A failure that affects one route closes that route. A failure that affects a shared resource holds the fleet back.
 
-mod answers;
-mod asking;
 mod clusters;
-mod everything;
 mod listeners;
 mod objects;
+mod responses;
 mod routes;
+mod runner;
+mod translation;
 
-pub use answers::hook_response_error;
-use asking::HookRunner;
-pub use asking::{FAILED_CLOSED, FAILED_OPEN, HookResults, ValidationCache};
 use gateway_api::extension_server::HookResponses;
 use gateway_ir::xds::Xds;
 pub use objects::objects_in;
+pub use responses::hook_response_error;
+use runner::HookRunner;
+pub use runner::{FAILED_CLOSED, FAILED_OPEN, HookResults, ValidationCache};
 
 use super::options::XdsBuildOptions;
 use super::table::XdsResources;
@@ -40,7 +40,7 @@ pub(super) fn apply(
     listeners::apply(ir, &mut runner, table);
     patch(table);
     if runner.is_complete() {
-        everything::apply(&ir.extension_server_policies, &mut runner, table);
+        translation::apply(&ir.extension_server_policies, &mut runner, table);
     }
     let (results, new_cache) = runner.finish();
     *cache = new_cache;

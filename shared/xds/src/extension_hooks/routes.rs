@@ -12,9 +12,9 @@ use gateway_proto::extension as api;
 use prost::Message as _;
 use rustc_hash::FxHashMap;
 
-use super::asking::{HookError, HookRunner, HookTarget};
 use super::clusters::{FailedClusters, cluster_names, http_routes};
 use super::objects::resources_of_kinds;
+use super::runner::{HookError, HookRunner, HookTarget};
 use crate::listener::sockets::listeners_by_port;
 use crate::message::encode::{encode, fields, put_field};
 use crate::message::pb::route::{Route, VirtualHost};

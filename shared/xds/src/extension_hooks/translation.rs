@@ -8,9 +8,9 @@ use gateway_ir::route::extension_ref::UnstructuredRef;
 use gateway_proto::extension as api;
 use prost::Message as _;
 
-use super::answers::HookChange;
-use super::asking::{HookRunner, HookTarget};
 use super::objects::resources_of_kinds;
+use super::responses::HookChange;
+use super::runner::{HookRunner, HookTarget};
 use crate::table::{ResourceType, ResourcesOfType, XdsResources};
 
 /// Applies the translation hook to the whole table. `policies` are the extension policies on the fleet's Gateways.

@@ -10,10 +10,13 @@ const VALIDATING_FILES: &[(&str, &str)] = &[
     ("shared/xds/src/table/resources.rs", "each resource is validated when it is added"),
     ("shared/xds/src/translate.rs", "a route configuration consists of routes that were validated in their fragments"),
     ("shared/xds/src/message/json.rs", "patches are validated when they are applied, and bootstraps by Envoy"),
-    ("shared/xds/src/extension_hooks/answers.rs", "extension server responses are validated first"),
+    ("shared/xds/src/extension_hooks/responses.rs", "extension server responses are validated first"),
     ("shared/xds/src/extension_hooks/routes.rs", "each part of the route configuration was validated"),
-    ("shared/xds/src/tied_routes.rs", "a validated listener only gets another route configuration name"),
-    ("shared/explain/src/preview/served.rs", "parts of two route configurations are compared, and never served"),
+    ("shared/xds/src/filter_hash.rs", "a validated listener only gets another route configuration name"),
+    (
+        "shared/explain/src/preview/resource_changes.rs",
+        "parts of two route configurations are compared, and never served",
+    ),
 ];
 
 #[test]

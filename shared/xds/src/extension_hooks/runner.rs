@@ -10,7 +10,7 @@ use gateway_api::extension_server::{
 };
 use rustc_hash::FxHashMap;
 
-use super::answers::{HookChange, validate_response};
+use super::responses::{HookChange, validate_response};
 use crate::problem::XdsProblem;
 
 /// The fault reason of a fleet that is held back because a server failed.
