@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use gateway_shared::api::kinds::{Capability, ObjectKind};
 use gateway_shared::reports::extension_kind::EXTENSION;
-use gateway_shared::reports::facts::nameable::VisibleObjects;
+use gateway_shared::reports::facts::visibility::VisibleObjects;
 use gateway_shared::reports::question::{ExplainKind, ExplainQuery};
 use gateway_shared::translate::decision::RouteKind;
 use tonic::Status;

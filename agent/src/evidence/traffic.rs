@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use futures::future::join_all;
-use gateway_shared::inspect::behind::{ClusterStatNames, EnvoyStats};
+use gateway_shared::inspect::stat_names::{ClusterStatNames, EnvoyStats};
 use gateway_shared::inspect::traffic::{Counts, ProxySample, Sample, Series, TrafficPoint};
 use gateway_shared::pipeline::PipelineOutput;
 use gateway_shared::reports::facts::ExplainContext;

@@ -7,7 +7,7 @@ use gateway_shared::preview::report::{
     AppliedObject, ChangeKind, FieldChange, FindingState, Migration, Preview, PreviewFinding, PreviewOutcome,
     RequestChange, ResourceChange, StatusChange,
 };
-use gateway_shared::reports::checked::MigrationDifference;
+use gateway_shared::reports::installation_check::MigrationDifference;
 use gateway_shared::reports::report::{ReportedObject, Severity};
 
 use super::style::{Mark, Style, Tone};

@@ -46,8 +46,10 @@ pub mod inspect {
         }
     }
 
+    #[deprecated]
+    #[doc(hidden)]
     pub mod behind {
-        pub use crate::inspect::behind::*;
+        pub use crate::inspect::stat_names::*;
 
         #[deprecated]
         #[doc(hidden)]
@@ -140,8 +142,10 @@ pub mod redaction {
 pub mod reports {
     pub use crate::reports::*;
 
+    #[deprecated]
+    #[doc(hidden)]
     pub mod checked {
-        pub use crate::reports::checked::*;
+        pub use crate::reports::installation_check::*;
 
         #[deprecated]
         #[doc(hidden)]
@@ -254,8 +258,10 @@ pub mod reports {
             pub type Requests = ClusterRequestCount;
         }
 
+        #[deprecated]
+        #[doc(hidden)]
         pub mod nameable {
-            pub use crate::reports::facts::nameable::*;
+            pub use crate::reports::facts::visibility::*;
 
             #[deprecated]
             #[doc(hidden)]
@@ -538,7 +544,7 @@ impl reports::question::ExplainQuery {
 #[doc(hidden)]
 impl<'a> reports::facts::ExplainContext<'a> {
     #[deprecated]
-    pub fn naming(self, nameable: reports::facts::nameable::VisibleObjects) -> Self {
+    pub fn naming(self, nameable: reports::facts::visibility::VisibleObjects) -> Self {
         self.with_visibility(nameable)
     }
 

@@ -2,9 +2,9 @@
 //! to.
 
 pub mod admin;
-pub mod behind;
 pub mod levels;
 pub mod parts;
 pub mod representation;
 pub mod resources;
+pub mod stat_names;
 pub mod traffic;

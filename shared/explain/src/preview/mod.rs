@@ -5,7 +5,7 @@ mod findings;
 mod overlay;
 pub mod report;
 mod requests;
-mod served;
+mod resource_changes;
 mod statuses;
 
 use std::sync::Arc;
@@ -17,8 +17,8 @@ use overlay::Overlay;
 use report::Preview;
 
 use crate::reports::facts::ExplainContext;
-use crate::reports::facts::nameable::VisibleObjects;
 use crate::reports::facts::sources::Sources;
+use crate::reports::facts::visibility::VisibleObjects;
 use gateway_pipeline::{self as pipeline, PipelineOutput};
 
 /// Previews applying `objects` on top of `before`. Suggestions only name `nameable` objects.
@@ -73,7 +73,7 @@ pub(crate) fn preview_from(
         objects: applied,
         findings: findings::compare_findings(&current, &proposed, &requests),
         statuses: statuses::changes(&current, &proposed, config),
-        resources: served::changes(current.outcome, proposed.outcome),
+        resources: resource_changes::changes(current.outcome, proposed.outcome),
         requests,
         untried,
         assumed,

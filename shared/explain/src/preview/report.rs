@@ -1,6 +1,6 @@
 //! The effect of applying manifests, as data: what `-o json` prints, and what the tables render.
 
-use crate::reports::checked::MigrationDifference;
+use crate::reports::installation_check::MigrationDifference;
 use crate::reports::report::{API_VERSION, Finding, ReportSource, ReportedObject, Severity};
 use crate::trace::request::Request;
 

@@ -4,7 +4,6 @@
 //! a fix.
 
 pub mod certificate;
-pub mod checked;
 pub(crate) mod checks;
 pub mod direct;
 pub mod distribution;
@@ -14,15 +13,16 @@ pub mod filter;
 pub mod findings;
 pub mod fix;
 pub mod graph;
+pub mod installation_check;
 mod layer_code;
 pub mod layers;
-pub(crate) mod narrowed;
 pub mod proxies;
 pub mod question;
 pub mod report;
 pub mod status;
 pub mod subject;
 mod subjects;
+pub(crate) mod traced_layers;
 pub mod traffic;
 pub mod words;
 
@@ -51,7 +51,7 @@ pub fn layers(context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKey) 
     }
     let subject = context.subject_of(kind, key);
     let layers = match kind {
-        ExplainKind::Used(kind) => subjects::used::layers(context, kind, key),
+        ExplainKind::Used(kind) => subjects::referenced::layers(context, kind, key),
         kind => subjects::layers(context, kind, key),
     };
     match layers {
@@ -93,8 +93,8 @@ mod tests {
 
     use schemars::{JsonSchema, schema_for};
 
-    use super::checked::InstallationCheck;
     use super::graph::Graph;
+    use super::installation_check::InstallationCheck;
     use super::proxies::ProxyList;
     use super::report::{Recording, Report};
     use super::status::StatusList;

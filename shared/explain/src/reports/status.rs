@@ -17,7 +17,7 @@ use super::question::ExplainKind;
 use super::report::{
     API_VERSION, Finding, Layer, LayerCode, LayerName, ReportSource, ReportedObject, Severity, Verdict,
 };
-use super::subjects::{gateway, gateway_class, listener_set, policy, route, used, with_source_findings};
+use super::subjects::{gateway, gateway_class, listener_set, policy, referenced, route, with_source_findings};
 use super::words;
 
 /// The status of every requested object.
@@ -209,7 +209,7 @@ pub fn status(context: &ExplainContext<'_>, filter: &Filter) -> StatusList {
         for key in resources.keys(name) {
             let is_wanted =
                 resources.metadata(name, &key).is_some_and(|it| filter.matches(ExplainKind::Used(kind), it));
-            let layers = is_wanted.then(|| used::layers(context, kind, &key)).flatten();
+            let layers = is_wanted.then(|| referenced::layers(context, kind, &key)).flatten();
             items.extend(layers.map(|layers| row(context.subject(name, &key), String::new(), layers)));
         }
     }

@@ -14,7 +14,7 @@ use envoy_types::pb::envoy::config::route::v3::{RedirectAction, Route, RouteActi
 use gateway_xds::{MISSING_CLUSTER, RETRY_ON_HEADER};
 
 use super::request::Request;
-use super::text::regex_replace;
+use super::string_match::regex_replace;
 
 /// What happens to a request that matched a route.
 #[derive(Clone, Debug, PartialEq)]

@@ -9,9 +9,9 @@ use super::report::{ExpectedResponse, Trace};
 use crate::reports::facts::ExplainContext;
 use crate::reports::facts::traffic::RuleFinding;
 use crate::reports::findings::{LISTENER_WARMING, NO_HEALTHY_ENDPOINT, NOT_RECOVERED, USELESS_REDIRECT};
-use crate::reports::narrowed;
 use crate::reports::question::ExplainKind;
 use crate::reports::report::{Finding, Layer, LayerName, ReportedObject, Severity, Verdict};
+use crate::reports::traced_layers;
 use crate::reports::traffic::findings::rule_findings;
 use crate::reports::traffic::rule::ServedRule;
 
@@ -51,7 +51,7 @@ fn rule_layers(context: &ExplainContext<'_>, trace: &Trace) -> Option<Vec<Layer>
     let (object, index) = (winner.object.as_ref()?, winner.rule.unwrap_or_default());
     let id = RouteId { kind: ExplainKind::parse(&object.kind)?.route()?, key: key(object) };
     let route = context.outcome.translation.routes.get(&id)?;
-    let mut layers = narrowed::of_rule(context, route, index, &trace.fleet, &listener(trace)?.1);
+    let mut layers = traced_layers::of_rule(context, route, index, &trace.fleet, &listener(trace)?.1);
     layers.iter_mut().for_each(|layer| {
         layer.findings.retain(|it| is_about_rule(it, &object.kind, index) && !is_overruled(it, trace))
     });
@@ -117,7 +117,7 @@ pub(super) fn after_success(context: &ExplainContext<'_>, trace: Trace) -> Trace
 
 /// `trace` with its findings, and the layers that decide its verdict: those of the rule, or else of the listener.
 fn with_findings(context: &ExplainContext<'_>, mut trace: Trace) -> (Trace, Vec<Layer>) {
-    let of_listener = listener(&trace).map(|(gateway, name)| narrowed::of_listener(context, &gateway, &name));
+    let of_listener = listener(&trace).map(|(gateway, name)| traced_layers::of_listener(context, &gateway, &name));
     let (of_rule, of_listener) = (rule_layers(context, &trace), of_listener.unwrap_or_default());
     let mut seen = Vec::new();
     for finding in of_rule.iter().flatten().flat_map(|layer| &layer.findings) {

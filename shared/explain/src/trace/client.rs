@@ -14,7 +14,7 @@ use envoy_types::pb::envoy::extensions::http::original_ip_detection::xff::v3::Xf
 use prost::Message as _;
 
 use super::request::Request;
-use super::text::string_matches;
+use super::string_match::string_matches;
 use crate::reports::traffic::request_headers::DEFAULT_HEADER_LIMIT_KIB;
 
 const FORWARDED_FOR: &str = "x-forwarded-for";

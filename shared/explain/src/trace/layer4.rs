@@ -3,7 +3,7 @@
 use gateway_ir::security::authorization::Authorization;
 use gateway_xds::table::XdsResources;
 
-use super::entry::EntryPoint;
+use super::entry_point::EntryPoint;
 use super::report::{RouteCandidate, Trace};
 use super::request::Protocol;
 use super::{backend, cause, filters};

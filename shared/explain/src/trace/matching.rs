@@ -13,7 +13,7 @@ use envoy_types::pb::envoy::r#type::matcher::v3::string_matcher::MatchPattern;
 
 use super::client::depends_on_client_address;
 use super::request::{Request, without_port};
-use super::text::{regex_matches, string_matches};
+use super::string_match::{regex_matches, string_matches};
 use crate::redaction::placeholders::is_placeholder;
 
 /// Why a route doesn't match a request: the first condition that fails.

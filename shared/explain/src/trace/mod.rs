@@ -9,7 +9,7 @@ mod cause;
 mod client;
 mod connection;
 pub mod direct;
-mod entry;
+mod entry_point;
 pub(crate) mod filters;
 pub mod journey;
 mod layer4;
@@ -19,7 +19,7 @@ mod path;
 pub mod report;
 pub mod request;
 pub mod serving;
-mod text;
+mod string_match;
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -27,8 +27,8 @@ use std::sync::Arc;
 use action::{ActionOutcome, Forward};
 use client::{LocalRejection, PreparedRequest};
 use connection::{ConnectionFailure, Handler};
-pub use entry::AmbiguousGateway;
-use entry::{EntryPoint, ListenerLookup};
+pub use entry_point::AmbiguousGateway;
+use entry_point::{EntryPoint, ListenerLookup};
 use envoy_types::pb::envoy::config::route::v3::{Route, RouteConfiguration, VirtualHost};
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::HttpConnectionManager;
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::http_connection_manager::RouteSpecifier;
@@ -128,12 +128,16 @@ fn trace_one_hop(
     traffic: RecentTraffic,
 ) -> Result<Trace, AmbiguousGateway> {
     let trace = Trace::new(request);
-    let entry = match entry::find_entry_point(context, request, gateway)? {
+    let entry = match entry_point::find_entry_point(context, request, gateway)? {
         ListenerLookup::Found(entry) => entry,
-        ListenerLookup::NoListener(_) if let Some(invalid) = entry::invalid_listener(context, request, gateway) => {
+        ListenerLookup::NoListener(_)
+            if let Some(invalid) = entry_point::invalid_listener(context, request, gateway) =>
+        {
             return Ok(ConnectionFailure::NoListener.end_trace(with_entry_point(context, &invalid, trace)));
         }
-        ListenerLookup::NoListener(_) if let Some(idle) = entry::unserved_gateway(context, request.port, gateway) => {
+        ListenerLookup::NoListener(_)
+            if let Some(idle) = entry_point::unserved_gateway(context, request.port, gateway) =>
+        {
             let cause = format!(
                 "Gateway {idle} has port {} but can't be served as written; its existing proxies keep their previous \
                  configuration",
@@ -185,7 +189,7 @@ fn trace_from_listener(
     let matched = match connection::match_listener(table, entry.port, request) {
         Ok(matched) => matched,
         Err(ConnectionFailure::NoFilterChain)
-            if let Some(invalid) = entry::invalid_listener(context, request, Some(&entry.gateway)) =>
+            if let Some(invalid) = entry_point::invalid_listener(context, request, Some(&entry.gateway)) =>
         {
             return ConnectionFailure::NoFilterChain.end_trace(with_entry_point(context, &invalid, trace));
         }

@@ -1,17 +1,17 @@
 //! Answers without an agent, from the objects that the caller may read in a cluster.
 //!
 //! The objects are translated as files are. Three things differ. What couldn't be read makes findings unknown
-//! (`doubts`). The statuses that the running controller wrote take precedence over ours (`verdicts`). And proxies are
-//! judged by the names of what they have, because their versions are another controller's (`presence`).
+//! (`uncertainty`). The statuses that the running controller wrote take precedence over ours (`reconcile`). And proxies
+//! are judged by the names of what they have, because their versions are another controller's (`presence`).
 
 mod dependencies;
 mod detached;
-mod doubts;
 pub mod presence;
 pub mod preview;
 pub mod reading;
+pub(super) mod reconcile;
 mod stand_ins;
 #[cfg(test)]
 mod tests;
 pub mod translation;
-pub(super) mod verdicts;
+mod uncertainty;

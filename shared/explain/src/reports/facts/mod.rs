@@ -3,10 +3,9 @@
 pub mod concern;
 pub mod counters;
 pub mod evidence;
+pub(in crate::reports) mod extension_uses;
 pub(crate) mod index;
 pub mod localities;
-pub(in crate::reports) mod mentions;
-pub mod nameable;
 mod origins;
 pub mod provenance;
 pub mod requests;
@@ -14,6 +13,7 @@ pub mod sources;
 pub mod stale;
 pub(crate) mod traffic;
 pub(super) mod usage;
+pub mod visibility;
 
 use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeMap;
@@ -21,6 +21,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use evidence::{AdminFacts, FleetEvidence, InfraFacts, LiveEvidence, MaybeKnown};
+use extension_uses::{ExtensionUseIndex, ExtensionUses};
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::{Object, ObjectKey, ObjectMeta, manifest};
 use gateway_api::raw_object::{RawObject, of_extension_key};
@@ -29,12 +30,11 @@ use gateway_translate::decision::RouteKind;
 use gateway_translate::fleets::fleet::ListenerContext;
 use gateway_xds::table::XdsResources;
 use index::XdsIndex;
-use mentions::{ExtensionUseIndex, ExtensionUses};
-use nameable::VisibleObjects;
 use origins::Sources;
 use serde::Serialize;
 use serde_json::Value;
 use usage::Usage;
+use visibility::VisibleObjects;
 
 use super::direct::reading::ClusterRead;
 use super::fix::pointer;

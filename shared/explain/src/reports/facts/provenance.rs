@@ -19,7 +19,7 @@ use gateway_xds::{EMPTY_CLUSTER, LOG_CLUSTER, plain_name, rate_limit_service};
 
 use super::ExplainContext;
 use super::evidence::MaybeKnown;
-use super::mentions::RouteReference;
+use super::extension_uses::RouteReference;
 use crate::reports::question::ExplainKind;
 use crate::reports::report::{GeneratedNames, ReportedObject};
 

@@ -1,22 +1,22 @@
 //! The graph of GatewayClasses, Gateways, ListenerSets, listeners, Routes, rules, backends and their policies, each
 //! with the state that `status` and `explain` report for it.
 
-mod judge;
+mod collapsing;
 mod layout;
 mod links;
 mod node;
 mod part;
 pub mod picture;
 mod selection;
-mod surplus;
+mod state_resolver;
 #[cfg(test)]
 mod tests;
 
-use self::judge::StateResolver;
 use self::links::Links;
 pub use self::node::{Edge, Graph, Node, Tier};
 use self::part::GraphPart;
 pub use self::selection::{ReadableObjects, Selection};
+use self::state_resolver::StateResolver;
 use super::facts::ExplainContext;
 use super::report::API_VERSION;
 use super::status::StatusRow;
@@ -25,8 +25,8 @@ use super::status::StatusRow;
 /// count.
 pub fn graph(context: &ExplainContext<'_>, selection: &Selection, limit: usize) -> Graph {
     let resolver = StateResolver::new(context, selection.readable());
-    let objects = surplus::collapse(selection.links().clone(), limit, &resolver);
-    let whole = surplus::collapse(with_rules(&resolver, selection, objects), limit, &resolver);
+    let objects = collapsing::collapse(selection.links().clone(), limit, &resolver);
+    let whole = collapsing::collapse(with_rules(&resolver, selection, objects), limit, &resolver);
     to_graph(&whole, &resolver)
 }
 

@@ -3,7 +3,7 @@
 use gateway_api::extension_server::{HookRequest, HookResponse};
 use gateway_api::raw_object::RawObject;
 
-use crate::reports::facts::mentions::HookCall;
+use crate::reports::facts::extension_uses::HookCall;
 use crate::reports::facts::{ExplainContext, provenance};
 use crate::reports::findings as catalogue;
 use crate::reports::layers::snapshot::not_built;
@@ -150,8 +150,8 @@ mod tests {
     use crate::reports::explain;
     use crate::reports::extension_kind::parse_type_and_name;
     use crate::reports::facts::ExplainContext;
-    use crate::reports::facts::nameable::VisibleObjects;
     use crate::reports::facts::sources::Sources;
+    use crate::reports::facts::visibility::VisibleObjects;
     use crate::reports::question::ExplainQuery;
     use gateway_pipeline::{self as pipeline, Cache};
 

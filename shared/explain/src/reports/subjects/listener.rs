@@ -4,7 +4,7 @@ use gateway_api::kubernetes::metadata::Object as _;
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 
 use super::gateway::listener_problems;
-use crate::reports::direct::verdicts;
+use crate::reports::direct::reconcile;
 use crate::reports::facts::{ExplainContext, provenance};
 use crate::reports::layers::attachment::conflict_finding;
 use crate::reports::layers::{delivery, snapshot, warming};
@@ -35,5 +35,5 @@ pub(in crate::reports) fn layers(
         delivery::layer(context, &subject, &provenance),
         warming::layer(context, &subject, &provenance),
     ];
-    verdicts::of_listener(context, gateway, listener, layers)
+    reconcile::of_listener(context, gateway, listener, layers)
 }

@@ -8,16 +8,16 @@ pub(super) mod listener;
 pub(super) mod listener_set;
 pub(super) mod missing;
 pub(super) mod policy;
+pub(super) mod referenced;
 pub(super) mod route;
 pub(super) mod rule;
 mod target;
-pub(super) mod used;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_translate::engine::assembly::RouteId;
 use gateway_translate::ignored_fields::{self, IgnoredField};
 
-use super::direct::verdicts;
+use super::direct::reconcile;
 use super::facts::{ExplainContext, sources, stale};
 use super::findings::NO_EFFECT_YET;
 use super::question::ExplainKind;
@@ -50,7 +50,7 @@ pub(super) fn with_source_findings(
     subject: &ReportedObject,
     layers: Vec<Layer>,
 ) -> Vec<Layer> {
-    let layers = verdicts::of_object(context, subject, layers);
+    let layers = reconcile::of_object(context, subject, layers);
     let mut layers =
         sources::with_dependency_file_findings(context, subject, sources::with_file_findings(context, subject, layers));
     if let Some(attachment) = layers.first_mut() {

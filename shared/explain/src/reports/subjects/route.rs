@@ -2,7 +2,7 @@
 
 use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment};
 
-use crate::reports::direct::verdicts;
+use crate::reports::direct::reconcile;
 use crate::reports::facts::{ExplainContext, provenance};
 use crate::reports::layers::parent_fault::other_controller;
 use crate::reports::layers::{attachment, delivery, intermediate, snapshot, warming};
@@ -66,5 +66,5 @@ pub(in crate::reports) fn layers(
         delivery::layer(context, &subject, &provenance),
         warming::layer(context, &subject, &provenance),
     ];
-    verdicts::of_route(context, route, parents, layers)
+    reconcile::of_route(context, route, parents, layers)
 }

@@ -16,7 +16,7 @@ use crate::reports::words::list;
 use crate::trace::client::cidr_contains;
 use crate::trace::report::FilterStep;
 use crate::trace::request::Request;
-use crate::trace::text::regex_matches;
+use crate::trace::string_match::regex_matches;
 
 /// How many differences from rules that allow are listed.
 const MAX_DIFFERENCES: usize = 5;

@@ -5,7 +5,7 @@ use envoy_types::pb::envoy::extensions::filters::http::cors::v3::CorsPolicy;
 use crate::reports::findings::PREFLIGHT_REFUSED;
 use crate::reports::words::list;
 use crate::trace::request::Request;
-use crate::trace::text::string_matches;
+use crate::trace::string_match::string_matches;
 
 /// The methods and headers that browsers allow without a CORS header (Fetch, "CORS-safelisted").
 const SAFE_METHODS: [&str; 3] = ["GET", "HEAD", "POST"];

@@ -10,7 +10,7 @@ use super::access_log::AccessLog;
 use crate::reports::facts::ExplainContext;
 use crate::reports::facts::counters::stat_name;
 use crate::trace::connection::{self, ConnectionFailure, Handler};
-use crate::trace::entry::{self, ListenerLookup};
+use crate::trace::entry_point::{self, ListenerLookup};
 use crate::trace::report::RequirementKind;
 use crate::trace::request::{Protocol, Request};
 
@@ -57,7 +57,7 @@ pub fn target(
     gateway: Option<&ObjectKey>,
 ) -> Result<LiveTarget, String> {
     check_sendable(request)?;
-    let entry = match entry::find_entry_point(context, request, gateway) {
+    let entry = match entry_point::find_entry_point(context, request, gateway) {
         Ok(ListenerLookup::Found(entry)) => entry,
         Ok(ListenerLookup::NoListener(_)) => return Err(format!("no Gateway listens on port {}", request.port)),
         Err(_) => return Err("several Gateways match the request".to_owned()),

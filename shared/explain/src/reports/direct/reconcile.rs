@@ -8,8 +8,8 @@ use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment};
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 use gateway_translate::status::differences::listener_place;
 
-use super::doubts::{self, UnreadAncestors};
 use super::reading::{ClusterRead, ErrorCondition, ObjectId, StoredStatus};
+use super::uncertainty::{self, UnreadAncestors};
 use crate::reports::facts::{ExplainContext, concern, value_at};
 use crate::reports::findings::{self as catalogue, CONTROLLER_REFUSES, NOT_READ, STATUS_DIFFERS, has_code};
 use crate::reports::question::ExplainKind;
@@ -211,7 +211,7 @@ impl<'f> LayerReconciler<'f> {
             // A patch applies to the resources of all objects.
             LayerName::Snapshot => unread.any(),
             LayerName::Ir if open.is_some() && has_code(finding, &[catalogue::NO_ROUTES]) => open.cloned(),
-            _ => doubts::why_uncertain(self.context, unread, &self.ancestors, &self.subject, finding),
+            _ => uncertainty::why_uncertain(self.context, unread, &self.ancestors, &self.subject, finding),
         }
     }
 

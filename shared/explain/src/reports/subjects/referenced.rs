@@ -153,8 +153,8 @@ mod tests {
     use super::*;
     use crate::fixtures::{translate, with_class};
     use crate::reports::explain;
-    use crate::reports::facts::nameable::VisibleObjects;
     use crate::reports::facts::sources::Sources;
+    use crate::reports::facts::visibility::VisibleObjects;
     use crate::reports::question::ExplainQuery;
     use crate::reports::report::Verdict;
 

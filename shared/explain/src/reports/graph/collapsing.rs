@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use super::judge::StateResolver;
 use super::links::Links;
 use super::node::Tier;
 use super::part::GraphPart;
+use super::state_resolver::StateResolver;
 use crate::reports::status::ObjectState;
 
 /// Keeps the worst `limit` parts of each tier. The rest are collapsed into a count below their parent, and their
