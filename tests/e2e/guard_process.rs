@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use gateway_agent::infra::host::envoy_binary::EnvoyBinary;
-use gateway_agent::infra::host::lease::Phase;
+use gateway_agent::infra::host::guard_protocol::Phase;
 use gateway_agent::infra::host::{DesiredFleets, Host, HostConfig, HostProxy, HostStatus};
 use gateway_shared::infra::bootstrap::BootstrapOptions;
 use tokio::sync::watch;

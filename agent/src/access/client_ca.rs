@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use crate::program::waiting::send_if_changed;
-use crate::tls::material::{ClientCertPolicy, certificates};
+use crate::tls::server_config::{ClientCertPolicy, certificates};
 
 /// The namespace and name of the ConfigMap with the CA.
 const CONFIG_MAP: (&str, &str) = ("kube-system", "extension-apiserver-authentication");

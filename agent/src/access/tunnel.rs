@@ -23,7 +23,7 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::program::sockets::ByteStream;
 use crate::tls::connection::TlsConnection;
 use crate::tls::incoming::handshake;
-use crate::tls::material::ServerConfigWatch;
+use crate::tls::server_config::ServerConfigWatch;
 
 /// The protocol an HTTP connection is upgraded to.
 pub const PROTOCOL: &str = "gateway-agent";

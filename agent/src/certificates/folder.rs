@@ -2,10 +2,10 @@
 
 use std::path::PathBuf;
 
-use super::authority::{CertificateOwner, random_secret};
+use super::generate::{CertificateOwner, random_secret};
 use super::plan::ExistingCertificates;
 use crate::program::private_files::replace;
-use crate::tls::material::TlsFiles;
+use crate::tls::server_config::TlsFiles;
 
 /// The folder of the secret for OIDC, and its file.
 const OIDC: (&str, &str) = ("envoy-oidc-hmac", "hmac-secret");
@@ -59,7 +59,7 @@ mod tests {
     use std::time::SystemTime;
 
     use super::*;
-    use crate::certificates::authority::{ControlPlaneLocation, GeneratedCertificates};
+    use crate::certificates::generate::{ControlPlaneLocation, GeneratedCertificates};
     use crate::certificates::plan::plan;
 
     #[test]

@@ -10,8 +10,8 @@ use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::sign::CertifiedKey;
 use x509_parser::prelude::{FromDer as _, GeneralName, X509Certificate};
 
-use super::authority::{CertificateOwner, SERVICE};
-use crate::tls::material::{TlsFiles, certificates};
+use super::generate::{CertificateOwner, SERVICE};
+use crate::tls::server_config::{TlsFiles, certificates};
 
 /// A certificate that expires within this time counts as expiring soon.
 pub const EXPIRY_WARNING: Duration = Duration::from_hours(24 * 30);

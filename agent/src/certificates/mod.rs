@@ -1,11 +1,11 @@
 //! `gateway-agent certgen`: generates, validates and rotates the control plane's certificates without dropping a
 //! stream.
 //!
-//! [`authority`] generates them, [`inspect`] validates the existing ones, [`plan`] decides what to write in which
+//! [`generate`] generates them, [`inspect`] validates the existing ones, [`plan`] decides what to write in which
 //! order, and [`secrets`] and [`folder`] write it.
 
-pub mod authority;
 pub mod folder;
+pub mod generate;
 pub mod inspect;
 pub mod plan;
 pub mod secrets;
@@ -15,8 +15,8 @@ use std::time::SystemTime;
 
 use anyhow::{Context as _, ensure};
 
-use self::authority::{CertificateOwner, ControlPlaneLocation, GeneratedCertificates};
 use self::folder::CertificateFolder;
+use self::generate::{CertificateOwner, ControlPlaneLocation, GeneratedCertificates};
 use self::plan::{CertgenPlan, CertgenStep, CertificateFinding, CertificateState, ExistingCertificates};
 use self::secrets::{CertificateSecrets, WebhookPatch};
 use crate::cluster::ClusterSettings;
@@ -114,7 +114,11 @@ impl CertificateStore {
         }
     }
 
-    async fn write(&self, holder: CertificateOwner, material: &crate::tls::material::TlsFiles) -> anyhow::Result<()> {
+    async fn write(
+        &self,
+        holder: CertificateOwner,
+        material: &crate::tls::server_config::TlsFiles,
+    ) -> anyhow::Result<()> {
         match self {
             Self::Cluster(cluster) => cluster.write(holder, material).await,
             Self::Folder(folder) => folder.write(holder, material),

@@ -7,9 +7,9 @@
 use std::collections::BTreeMap;
 use std::time::SystemTime;
 
-use super::authority::{CertificateOwner, CertificatePair, GeneratedCertificates};
+use super::generate::{CertificateOwner, CertificatePair, GeneratedCertificates};
 use super::inspect::{EXPIRY_WARNING, ValidCertificate, days, inspect};
-use crate::tls::material::TlsFiles;
+use crate::tls::server_config::TlsFiles;
 
 /// The certificates and secret that already exist.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -172,7 +172,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::certificates::authority::ControlPlaneLocation;
+    use crate::certificates::generate::ControlPlaneLocation;
 
     /// The current time in whole seconds, the resolution of certificates.
     fn now() -> SystemTime {

@@ -11,9 +11,9 @@ use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use kube::api::{ObjectMeta, PostParams};
 use kube::{Api, Client, ResourceExt as _};
 
-use super::authority::{CertificateOwner, random_secret};
+use super::generate::{CertificateOwner, random_secret};
 use super::plan::ExistingCertificates;
-use crate::tls::material::TlsFiles;
+use crate::tls::server_config::TlsFiles;
 
 /// The Secret that signs OIDC's cookies.
 const OIDC_SECRET: &str = OIDC_HMAC_SECRET;

@@ -11,7 +11,7 @@ use serde::de::DeserializeOwned;
 use tonic::metadata::MetadataMap;
 use tonic::{Code, Extensions, Request, Status};
 
-use super::frame::{Tab, layout};
+use super::layout::{Tab, layout};
 use crate::access::Requester;
 use crate::query_service::explain_service::ExplainService;
 

@@ -8,7 +8,7 @@ use serde::Deserialize;
 use tonic::Status;
 
 use super::api_client::ErrorPage;
-use super::frame::{Tab, layout};
+use super::layout::{Tab, layout};
 use super::object::with_code;
 
 /// Which entry.

@@ -7,10 +7,10 @@
 
 mod api_client;
 mod finding;
-mod frame;
+mod graph;
+mod layout;
 mod object;
 mod objects;
-mod picture;
 mod proxies;
 mod recorder;
 mod stages;
@@ -48,7 +48,7 @@ pub fn pages(service: ExplainService) -> Router {
     let pages = Router::new()
         .route("/", get(objects::page))
         .route("/object", get(object::page))
-        .route("/picture", get(picture::page))
+        .route("/picture", get(graph::page))
         .route("/proxies", get(proxies::page))
         .route("/traffic", get(traffic::page))
         .route("/trace", get(trace::empty).post(trace::page))

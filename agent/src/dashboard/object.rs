@@ -13,8 +13,8 @@ use serde::Deserialize;
 use tonic::Status;
 
 use super::api_client::{ErrorPage, PageClient, read};
-use super::frame::{Tab, badge, code, layout, object_link, object_url};
-use super::picture::{NODES_PER_TIER, figure};
+use super::graph::{NODES_PER_TIER, figure};
+use super::layout::{Tab, badge, code, layout, object_link, object_url};
 
 /// Which object.
 #[derive(Debug, Deserialize)]

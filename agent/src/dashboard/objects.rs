@@ -12,7 +12,7 @@ use maud::{Markup, html};
 use serde::Deserialize;
 
 use super::api_client::{ErrorPage, PageClient, read};
-use super::frame::{Tab, code, hidden_note, layout, link, object_url, state};
+use super::layout::{Tab, code, hidden_note, layout, link, object_url, state};
 
 /// The maximum number of rows shown. The filter finds the others.
 const MAX_ROWS: usize = 200;

@@ -8,7 +8,7 @@ use gateway_shared::reports::words::age;
 use maud::{Markup, html};
 
 use super::api_client::{ErrorPage, PageClient, read};
-use super::frame::{Tab, badge, hidden_note, layout, object_link};
+use super::layout::{Tab, badge, hidden_note, layout, object_link};
 
 pub(super) async fn page(client: PageClient) -> Result<Html<String>, ErrorPage> {
     let answer = client.service.proxies(client.request(ProxiesRequest::default())).await?.into_inner();

@@ -10,7 +10,7 @@ use maud::{Markup, html};
 use tonic::Status;
 
 use super::api_client::{ErrorPage, PageClient, read};
-use super::frame::{Tab, badge, code, layout, object_link};
+use super::layout::{Tab, badge, code, layout, object_link};
 use super::object::with_code;
 
 const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];

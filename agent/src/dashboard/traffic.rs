@@ -15,7 +15,7 @@ use gateway_shared::reports::words::age;
 use maud::{Markup, PreEscaped, html};
 
 use super::api_client::{ErrorPage, PageClient, read};
-use super::frame::{Tab, badge, hidden_note, layout, object_link, state};
+use super::layout::{Tab, badge, hidden_note, layout, object_link, state};
 use super::recorder::TrafficRecorder;
 use crate::access::{inspection, listing};
 use crate::evidence::traffic::traffic_filter;

@@ -1,7 +1,7 @@
 //! Emits Events, as shown by `kubectl describe`, on objects whose configuration a proxy rejects or that can't be
 //! served. Each replica reports on the proxies connected to it.
 
-mod complaint;
+mod causes;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use tracing::{info, warn};
 use crate::evidence::rate_limits::RateLimitStatus;
 use crate::translation::{LatestTranslation, PublishedTranslation};
 use crate::xds::ledger::Ledger;
-use complaint::{EventCause, EventThrottle, PendingEvent, delivery_problems};
+use causes::{EventCause, EventThrottle, PendingEvent, delivery_problems};
 
 /// How often to check for new problems.
 const PERIOD: Duration = Duration::from_secs(2);
@@ -60,7 +60,7 @@ impl EventWriter {
             if is_leader {
                 if of_objects.as_ref().is_none_or(|(seen, _)| !Arc::ptr_eq(seen, &translated)) {
                     let looked_at = Arc::clone(&translated);
-                    let found = tokio::task::spawn_blocking(move || complaint::of_objects(&looked_at.outcome)).await;
+                    let found = tokio::task::spawn_blocking(move || causes::of_objects(&looked_at.outcome)).await;
                     of_objects = Some((Arc::clone(&translated), found.unwrap_or_default()));
                 }
                 complaints.extend(of_objects.iter().flat_map(|(_, found)| found.iter().cloned()));
@@ -69,7 +69,7 @@ impl EventWriter {
                     last_checked = Instant::now();
                 }
                 let uncounted =
-                    uncounted.iter().flat_map(|facts| complaint::unenforced_rate_limits(&translated.outcome, facts));
+                    uncounted.iter().flat_map(|facts| causes::unenforced_rate_limits(&translated.outcome, facts));
                 complaints.extend(uncounted);
             }
             for complaint in throttle.take_due(complaints, Instant::now()) {

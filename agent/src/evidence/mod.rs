@@ -36,7 +36,7 @@ use self::envoy::{AdminQuery, MAX_CONCURRENT_QUERIES};
 use self::peers::{FleetProxy, PeerResponses, Peers};
 use self::pods::{ProxyPods, ReadyPods};
 use self::rate_limits::RateLimitStatus;
-use crate::infra::host::lease::Phase;
+use crate::infra::host::guard_protocol::Phase;
 use crate::infra::host::{FleetStatus, HostStatus};
 use crate::infra::remote::status::{RemoteResults, RemoteStatus, UNCONFIRMED};
 use crate::request_log::store::RequestLog;

@@ -23,9 +23,9 @@ use tonic::Request;
 use tonic::transport::Endpoint;
 
 use crate::access::authentication::SERVICE_ACCOUNT_TOKEN_PATH;
-use crate::certificates::authority::SERVICE;
+use crate::certificates::generate::SERVICE;
 use crate::tls::client::{Trust, authorities, client};
-use crate::tls::material::TlsFiles;
+use crate::tls::server_config::TlsFiles;
 
 /// The timeout for another agent. It is short because a user is waiting.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(2);

@@ -8,8 +8,8 @@ use gateway_shared::resources::externals::{Externals, FetchRequests, FetchResult
 use gateway_shared::resources::fetch_requests::Issuer;
 use hyper::{HeaderMap, Uri};
 
+use super::allowed_addresses::FetchLimits;
 use super::http::{CustomCas, FetchClient, document, expect_ok};
-use super::reach::FetchLimits;
 use super::{FetchError, FetchRequest};
 
 /// The timeout of a discovery request.
@@ -75,7 +75,7 @@ mod tests {
     use tokio::net::TcpListener;
 
     use super::*;
-    use crate::externals::reach::AllowedAddresses;
+    use crate::externals::allowed_addresses::AllowedAddresses;
 
     static LIMITS: FetchLimits = FetchLimits {
         named: AllowedAddresses::Anywhere,

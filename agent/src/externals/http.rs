@@ -19,8 +19,8 @@ use tokio::io::AsyncWriteExt as _;
 use tokio_rustls::rustls::{self, ClientConfig, RootCertStore};
 
 use super::FetchError;
+use super::allowed_addresses::{AllowedAddresses, FetchLimits, Resolver, check};
 use super::proxy::{self, CONNECT_TIMEOUT, secured};
-use super::reach::{AllowedAddresses, FetchLimits, Resolver, check};
 use crate::tls::client::{Trust, authorities, client, root_cause};
 
 /// Our `User-Agent`. Some firewalls block requests without one.

@@ -9,9 +9,9 @@ use ring::digest::{SHA256, digest};
 use serde::Deserialize;
 
 use super::FetchError;
+use super::allowed_addresses::{AllowedAddresses, FetchLimits};
 use super::credentials::{self, Credentials, DOCKER_HUB};
 use super::http::{CustomCas, FetchClient, RegistryRules, document, expect_ok, hexadecimal, speaks_plain_text};
-use super::reach::{AllowedAddresses, FetchLimits};
 
 const DOCKER_MANIFEST: &str = "application/vnd.docker.distribution.manifest.v2+json";
 /// The accepted manifest media types, including multi-platform indexes.

@@ -1,6 +1,7 @@
 //! Fetches the external data that translation requests but may not fetch itself: OIDC discovery documents and Wasm
 //! modules. The results are input to the next translation. The last good result is kept while its source is down.
 
+mod allowed_addresses;
 mod archive;
 mod credentials;
 pub mod discovery;
@@ -9,7 +10,6 @@ pub mod images;
 pub mod metrics;
 pub mod modules;
 mod proxy;
-mod reach;
 pub mod server;
 pub mod start;
 mod store;

@@ -10,10 +10,10 @@ use hyper::{HeaderMap, Uri};
 use ring::digest::{Context, SHA256};
 use tempfile::NamedTempFile;
 
+use super::allowed_addresses::FetchLimits;
 use super::archive::{self, ArchiveMember};
 use super::http::{CustomCas, FetchClient, expect_ok, hexadecimal, save};
 use super::metrics::ExternalsMetrics;
-use super::reach::FetchLimits;
 use super::store::{CachedModule, ModuleStore};
 use super::{FetchError, FetchRequest, images};
 

@@ -18,7 +18,7 @@ use tracing::{error, warn};
 use super::store::ModuleStore;
 use crate::program::tasks::Tasks;
 use crate::tls::http::TlsListener;
-use crate::tls::material::{ClientCertPolicy, TlsFilesError, load_and_watch};
+use crate::tls::server_config::{ClientCertPolicy, TlsFilesError, load_and_watch};
 
 /// The server's name in error messages.
 const SERVER: &str = "the Wasm module server";

@@ -13,9 +13,9 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+use super::allowed_addresses::{AllowedAddresses, FetchLimits};
 use super::metrics::ExternalsMetrics;
 use super::modules::ModuleFetcher;
-use super::reach::{AllowedAddresses, FetchLimits};
 use super::store::ModuleStore;
 use super::{FetchError, discovery, run, server};
 use crate::metrics::Metrics;

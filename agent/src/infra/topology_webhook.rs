@@ -30,7 +30,7 @@ use tokio_util::task::TaskTracker;
 use crate::metrics::Metrics;
 use crate::program::sockets;
 use crate::tls::http::TlsListener;
-use crate::tls::material::{ClientCertPolicy, load_and_watch};
+use crate::tls::server_config::{ClientCertPolicy, load_and_watch};
 
 /// The port it listens on, as in the webhook configuration.
 const PORT: u16 = 9443;

@@ -23,7 +23,7 @@ use crate::access::{client_ca, tunnel};
 use crate::dashboard::pages;
 use crate::evidence::levels::LogLevelOverrides;
 use crate::tls::incoming::incoming;
-use crate::tls::material::{ClientCertPolicy, TlsFilesError, load_and_watch};
+use crate::tls::server_config::{ClientCertPolicy, TlsFilesError, load_and_watch};
 use explain_service::ExplainService;
 use inspect_service::InspectService;
 

@@ -3,7 +3,7 @@
 
 pub mod configuration;
 pub mod connections;
-pub mod program;
+pub mod process;
 mod secrets;
 pub mod server;
 pub mod start;

@@ -26,7 +26,7 @@ use super::connections::{RateLimitConnection, RateLimitConnections};
 use crate::program::tasks::Tasks;
 use crate::program::waiting::changed;
 use crate::tls::incoming::{incoming, open};
-use crate::tls::material::{ClientCertPolicy, TlsFilesError, load_and_watch};
+use crate::tls::server_config::{ClientCertPolicy, TlsFilesError, load_and_watch};
 
 /// The server's name in error messages.
 const SERVER: &str = "the rate limit configuration server";

@@ -7,7 +7,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::connections::RateLimitConnections;
-use super::program::{self, RateLimitProcess};
+use super::process::{self, RateLimitProcess};
 use super::{RateLimitSettings, configuration, server};
 use crate::program::settings::Settings;
 use crate::program::tasks::Tasks;
@@ -34,7 +34,7 @@ pub fn start(
     server::serve(current, connections.clone(), listener, settings.certificates.clone(), tasks, stop)?;
     if let Some(host) = &settings.host {
         let running = RateLimitProcess {
-            path: program::find(program.as_deref(), std::env::var_os("PATH").as_deref())?,
+            path: process::find(program.as_deref(), std::env::var_os("PATH").as_deref())?,
             agent_binary: agent_binary.to_owned(),
             service: service.clone(),
             control_plane,

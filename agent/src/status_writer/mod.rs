@@ -4,11 +4,11 @@
 //! The queue holds objects, not statuses. An object's status is computed from the latest translation when it is
 //! dequeued, so the latest wins and nothing is written twice.
 
+mod client;
 mod inputs;
 mod metrics;
 mod queue;
-mod settle;
-mod store;
+mod updater;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -27,11 +27,11 @@ use crate::metrics::Metrics;
 use crate::program::waiting::{changed, sleep_until};
 use crate::provider::kube::StatusCache;
 use crate::translation::LatestTranslation;
+use client::StatusClient;
 use inputs::StatusInputs;
 use metrics::StatusMetrics;
 use queue::{QueueStats, StatusQueue, WriteResult};
-use settle::StatusUpdater;
-use store::StatusClient;
+use updater::StatusUpdater;
 
 /// How many objects are worked on at once.
 const MAX_CONCURRENT_WRITES: usize = 16;

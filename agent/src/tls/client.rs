@@ -10,7 +10,7 @@ use tokio_rustls::rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
 };
 
-use super::material::certificates;
+use super::server_config::certificates;
 
 /// Which server certificates are accepted.
 #[derive(Clone, Debug)]

@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::connection::TlsConnection;
 use super::incoming::{incoming, open};
-use super::material::ServerConfigWatch;
+use super::server_config::ServerConfigWatch;
 
 /// A listener that yields established TLS connections.
 pub struct TlsListener {

@@ -17,7 +17,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 
 use super::connection::TlsConnection;
-use super::material::ServerConfigWatch;
+use super::server_config::ServerConfigWatch;
 
 /// How long opening a connection may take, its handshake included.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);

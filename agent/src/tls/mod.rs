@@ -5,8 +5,8 @@ pub mod client;
 pub mod connection;
 pub mod http;
 pub mod incoming;
-pub mod material;
 pub(crate) mod metrics;
+pub mod server_config;
 
 #[cfg(test)]
 mod tests;

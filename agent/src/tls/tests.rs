@@ -17,8 +17,8 @@ use tonic::transport::server::Connected as _;
 
 use super::client::{ClientIdentity, Trust, authorities, client};
 use super::incoming::{MAX_PENDING_HANDSHAKES, incoming, open};
-use super::material::{ClientCertPolicy, certificates, load_and_watch};
-use crate::certificates::authority::{CertificateOwner, CertificatePair, ControlPlaneLocation, GeneratedCertificates};
+use super::server_config::{ClientCertPolicy, certificates, load_and_watch};
+use crate::certificates::generate::{CertificateOwner, CertificatePair, ControlPlaneLocation, GeneratedCertificates};
 
 fn fresh() -> GeneratedCertificates {
     let place = ControlPlaneLocation { namespace: "eg".into(), dns_domain: "cluster.local".into(), local: false };

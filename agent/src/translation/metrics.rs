@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use super::LatestTranslation;
 use crate::metrics::{GaugeSample, Metrics};
 use crate::provider::LoadedObjects;
-use crate::tls::material::first_expiry;
+use crate::tls::server_config::first_expiry;
 
 /// The reasons of a listener's `ResolvedRefs` condition for a certificate that is expired, missing or malformed.
 const INVALID_CERTIFICATE: [&str; 2] = ["InvalidCertificateRef", "PartiallyInvalidCertificateRef"];

@@ -18,7 +18,7 @@ use tonic::metadata::MetadataMap;
 
 use super::node::NodeIdentity;
 use super::token_cache::{LONGEST_USE, Pending, TokenCache};
-use crate::certificates::authority::SERVICE;
+use crate::certificates::generate::SERVICE;
 use crate::cluster::requests::{SERVICE_ACCOUNT_PREFIX, review_token};
 
 /// How long a TokenReview result is used.

@@ -19,6 +19,6 @@ mod token_buckets;
 mod token_cache;
 
 #[cfg(test)]
-mod client;
+mod fake_envoy;
 #[cfg(test)]
 mod tests;

@@ -11,7 +11,7 @@ use super::metrics::XdsMetrics;
 use super::service::XdsServer;
 use crate::program::tasks::Tasks;
 use crate::tls::incoming::{incoming, open};
-use crate::tls::material::{ClientCertPolicy, TlsFiles, TlsFilesError, load_and_watch_observed};
+use crate::tls::server_config::{ClientCertPolicy, TlsFiles, TlsFilesError, load_and_watch_observed};
 
 /// The task's name, for the message when it ends early.
 const SERVER: &str = "the xDS server";

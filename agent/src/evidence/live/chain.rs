@@ -15,7 +15,7 @@ use tokio_rustls::rustls::{CertificateError, Error, RootCertStore};
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
 use crate::tls::client::authorities;
-use crate::tls::material::certificates;
+use crate::tls::server_config::certificates;
 
 /// The CAs that the agent's system trusts.
 static SYSTEM_CAS: LazyLock<RootCertStore> = LazyLock::new(|| {

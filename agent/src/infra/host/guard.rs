@@ -19,8 +19,8 @@ use tokio::process::{Child, ChildStderr, ChildStdout};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::{broadcast, mpsc, watch};
 
+use super::guard_protocol::{EnvoyState, GuardCommand, GuardEvent, Phase, receive, send};
 use super::launch::{InstanceDir, Launch};
-use super::lease::{EnvoyState, GuardCommand, GuardEvent, Phase, receive, send};
 use super::log_file::LogFile;
 use crate::infra::admin_client::{AdminAddress, AdminClient};
 use crate::program::waiting::Backoff;

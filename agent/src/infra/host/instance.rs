@@ -12,8 +12,8 @@ use tokio_util::sync::CancellationToken;
 use tracing::{debug, info, warn};
 
 use super::envoy_log::EnvoyLog;
+use super::guard_protocol::{EnvoyState, GuardCommand, GuardConnection, GuardEvent, Phase};
 use super::launch::{InstanceDir, Launch};
-use super::lease::{EnvoyState, GuardCommand, GuardConnection, GuardEvent, Phase};
 use crate::infra::admin_client::AdminClient;
 use crate::program::waiting::Backoff;
 

@@ -11,8 +11,8 @@ use gateway_shared::translate::fleets::fleet::Fleet;
 use serde_json::{Value, json};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::existing::fleet_of_content;
 use super::kinds::InfraObjectId;
+use super::live_objects::fleet_of_content;
 use super::replicas;
 
 /// The desired state of one fleet.

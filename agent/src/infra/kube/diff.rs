@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 use gateway_shared::infra::object::InfraKind;
 use serde_json::Value;
 
-use super::covers::{self, Mismatches};
 use super::desired::{DesiredState, RenderedObject};
-use super::existing::{LiveObject, LiveObjects, StatusFields};
+use super::drift::{self, Mismatches};
 use super::kinds::InfraObjectId;
+use super::live_objects::{LiveObject, LiveObjects, StatusFields};
 use super::replicas;
 
 /// How long a replaced workload is kept while its replacement has no available pod.
@@ -204,7 +204,7 @@ fn apply_reason(
     if applied.hash != object.hash {
         return Some(ApplyReason::Changed);
     }
-    let mut drift = covers::mismatches(&object.content, &existing.document());
+    let mut drift = drift::mismatches(&object.content, &existing.document());
     let scaled = |path: &str| object.id.kind == InfraKind::Deployment && path == replicas::FIELD;
     drift.retain(|path, live| applied.rewritten.get(path) != Some(live) && !scaled(path));
     if drift.is_empty() {
@@ -268,7 +268,7 @@ fn with_selector(
         return same();
     }
     let labels = content.pointer("/spec/template/metadata/labels").unwrap_or(&Value::Null);
-    if !covers::selector_matches(live_selector, labels) {
+    if !drift::selector_matches(live_selector, labels) {
         return (Arc::clone(content), Some(existing.uid.clone()));
     }
     let mut content = Value::clone(content);

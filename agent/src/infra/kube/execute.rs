@@ -12,8 +12,8 @@ use tokio::sync::watch;
 use tracing::info;
 
 use super::diff::{self, Action, Apply, ApplyReason};
-use super::existing::{FIELD_MANAGER, LiveObject, is_owned_by_fleet};
 use super::kinds::{InfraObjectId, resource};
+use super::live_objects::{FIELD_MANAGER, LiveObject, is_owned_by_fleet};
 use super::metrics::InfraMetrics;
 use super::owner::{self, DeletionVerdict};
 use super::{api_errors, replicas};

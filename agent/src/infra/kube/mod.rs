@@ -4,13 +4,13 @@
 //! results feed a state machine without IO ([`state`]), which returns the next actions.
 
 mod api_errors;
-mod covers;
 mod desired;
 mod diff;
+mod drift;
 mod execute;
-mod existing;
+mod fleet_status;
 mod kinds;
-mod live;
+mod live_objects;
 mod metrics;
 mod nodes;
 mod owner;

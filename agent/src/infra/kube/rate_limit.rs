@@ -13,8 +13,8 @@ use tokio::sync::watch;
 use tracing::{info, warn};
 
 use super::execute::{api, delete, server_side_apply};
-use super::existing::FIELD_MANAGER;
 use super::kinds::{InfraObjectId, KINDS, resource};
+use super::live_objects::FIELD_MANAGER;
 use super::{api_errors, replicas};
 use crate::program::waiting::Backoff;
 

@@ -7,7 +7,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ManagedFieldsEntry;
 use kube::core::DynamicObject;
 use serde_json::{Map, Value};
 
-use super::existing::FIELD_MANAGER;
+use super::live_objects::FIELD_MANAGER;
 
 /// The annotation that records the replica count we last rendered for a Deployment.
 pub(super) const REPLICAS_ANNOTATION: &str = "gateway.envoyproxy.io/asked-replicas";

@@ -10,8 +10,8 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::desired::{DesiredState, RenderedObject};
 use super::diff::{self, Action, ApplyReason, DiffInput, FleetActions, LastApplied, REPLACEMENT_TIMEOUT};
-use super::existing::{LiveObject, LiveObjects};
 use super::kinds::{InfraObjectId, KINDS};
+use super::live_objects::{LiveObject, LiveObjects};
 
 const FLEET: &str = "n/g";
 

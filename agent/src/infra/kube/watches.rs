@@ -17,8 +17,8 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::api_errors;
-use super::existing::LiveObject;
 use super::kinds::{InfraObjectId, KINDS, kind_name, resource};
+use super::live_objects::LiveObject;
 use super::nodes::{NodeAddresses, ServiceNodes};
 use crate::cluster::watching;
 

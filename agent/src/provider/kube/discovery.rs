@@ -8,9 +8,9 @@ use gateway_shared::resources::decode::ManifestFinding;
 use kube::api::ListParams;
 use kube::{Client, Error};
 
-use super::raw::UntypedObject;
 use super::registry::{INFRASTRUCTURE, KindPresence, WATCHED, WatchedKind, for_extension};
 use super::source::WatchScope;
+use super::untyped::UntypedObject;
 
 /// The kinds an API server has: plurals, by group and version.
 pub(super) type ServedKinds = BTreeMap<(&'static str, &'static str), BTreeSet<String>>;

@@ -8,7 +8,6 @@ mod decode;
 mod discovery;
 mod health;
 mod publish;
-mod raw;
 mod reader;
 mod registry;
 mod secrets;
@@ -17,6 +16,7 @@ mod source;
 mod status_cache;
 mod store;
 mod supervisor;
+mod untyped;
 mod watch;
 
 use std::collections::BTreeSet;

@@ -16,12 +16,12 @@ use tokio::sync::{Semaphore, mpsc};
 
 use super::decode::{WatchedObject, decode};
 use super::health::{WatchFailure, WatchHealth};
-use super::raw::UntypedObject;
 use super::registry::{WATCHED, WatchedKind};
 use super::secrets::ResourceVersion;
 use super::source::WatchScope;
 use super::status_cache::StatusCache;
 use super::store::StoreEvent;
+use super::untyped::UntypedObject;
 
 /// How many are read at once.
 const MAX_CONCURRENT_READS: usize = 16;

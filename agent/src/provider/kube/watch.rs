@@ -13,10 +13,10 @@ use tracing::{debug, warn};
 
 use super::decode::{decode, key_of};
 use super::health::{WatchFailure, WatchHealth};
-use super::raw::UntypedObject;
 use super::registry::{KindPresence, WatchedKind};
 use super::source::WatchScope;
 use super::store::StoreEvent;
+use super::untyped::UntypedObject;
 use crate::cluster::watching::{self, RetryBackoff, follow};
 
 /// How many consecutive authorization errors (more than ten seconds' worth) mean that a namespace can't be read, rather

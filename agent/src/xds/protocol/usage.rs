@@ -55,7 +55,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::xds::client::{Cluster, FakeEnvoy, Route};
+    use crate::xds::fake_envoy::{Cluster, FakeEnvoy, Route};
     use crate::xds::protocol::stream::XdsVariant;
 
     /// While a route configuration stays rejected, it is scanned once, and again only when there is a new cluster that

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::super::client::{Cluster, Endpoints, FakeEnvoy, Listener, Route, Secret};
+use super::super::fake_envoy::{Cluster, Endpoints, FakeEnvoy, Listener, Route, Secret};
 use crate::xds::protocol::stream::{ProxyReply, XdsVariant};
 
 fn client() -> FakeEnvoy {
@@ -68,12 +68,12 @@ fn change_reverted_before_it_is_sent_causes_no_response() {
     client.publish(&["endpoints a 1"]);
     client.subscribe(Endpoints, &["a"]);
     client.ack(Endpoints);
-    let back = super::super::client::table(&["endpoints a 1"]);
+    let back = super::super::fake_envoy::table(&["endpoints a 1"]);
     let snapshot = |table| {
         let (key, at) = (std::sync::Arc::from("k"), std::time::SystemTime::UNIX_EPOCH);
         std::sync::Arc::new(super::super::cache::Snapshot::new(key, std::sync::Arc::new(table), at))
     };
-    client.stream.on_snapshot(snapshot(super::super::client::table(&["endpoints a 2"])));
+    client.stream.on_snapshot(snapshot(super::super::fake_envoy::table(&["endpoints a 2"])));
     client.stream.on_snapshot(snapshot(back));
     assert_eq!(client.sent(), NONE);
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use gateway_shared::xds::table::{ResourceType, XdsResources};
 use proptest::prelude::*;
 
-use super::super::client::{Cluster, Endpoints, FakeEnvoy, HOLD_LIMIT, Listener, Route, table};
+use super::super::fake_envoy::{Cluster, Endpoints, FakeEnvoy, HOLD_LIMIT, Listener, Route, table};
 use crate::xds::protocol::stream::XdsVariant;
 
 #[derive(Clone, Debug)]

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::super::client::{Cluster, Endpoints, FakeEnvoy, HOLD_LIMIT, Listener, Route, Secret};
+use super::super::fake_envoy::{Cluster, Endpoints, FakeEnvoy, HOLD_LIMIT, Listener, Route, Secret};
 use crate::xds::protocol::stream::XdsVariant;
 
 const NONE: [&str; 0] = [];

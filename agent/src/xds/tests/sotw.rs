@@ -1,6 +1,6 @@
 //! The rules of the state-of-the-world variant.
 
-use super::super::client::{Cluster, Endpoints, FakeEnvoy, Listener, Route};
+use super::super::fake_envoy::{Cluster, Endpoints, FakeEnvoy, Listener, Route};
 use crate::xds::protocol::stream::{ProxyReply, XdsVariant};
 
 fn client() -> FakeEnvoy {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use gateway_shared::xds::message::json::from_json;
 use serde_json::json;
 
-use super::super::client::{Cluster, FakeEnvoy, Listener, table};
+use super::super::fake_envoy::{Cluster, FakeEnvoy, Listener, table};
 use crate::xds::protocol::startup::DNS_WAIT;
 use crate::xds::protocol::stream::XdsVariant;
 

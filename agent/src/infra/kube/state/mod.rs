@@ -11,13 +11,13 @@ use gateway_shared::status::live::LiveFleets;
 use gateway_shared::translate::fleets::fleet::Fleet;
 use gateway_shared::translate::translate::Translation;
 
-use super::covers;
 use super::desired::{DesiredState, RenderContext, desired_state};
 use super::diff::{self, Action, ApplyReason, DiffInput, FleetActions, LastApplied};
+use super::drift;
 use super::execute::{CompletedStep, ReconcileResult};
-use super::existing::LiveObjects;
+use super::fleet_status::{self, Nodes};
 use super::kinds::InfraObjectId;
-use super::live::{self, Nodes};
+use super::live_objects::LiveObjects;
 use super::watches::{WatchChange, WatchEvent, WatchId};
 use crate::program::waiting::Backoff;
 
@@ -125,7 +125,7 @@ impl ReconcilerState {
 
     /// Whether any Service is a NodePort Service, which needs node addresses.
     pub(super) fn needs_nodes(&self) -> bool {
-        live::needs_nodes(&self.store)
+        fleet_status::needs_nodes(&self.store)
     }
 
     /// Applies a watch event.
@@ -157,7 +157,7 @@ impl ReconcilerState {
     fn on_object_change(
         &mut self,
         source: WatchId,
-        change: WatchChange<InfraObjectId, super::existing::LiveObject>,
+        change: WatchChange<InfraObjectId, super::live_objects::LiveObject>,
     ) -> Vec<Arc<str>> {
         match change {
             WatchChange::Set(id, existing) => {
@@ -421,7 +421,7 @@ impl ReconcilerState {
                     let rewritten = match &state.wanted {
                         DesiredState::Objects(objects) => {
                             let rendered = objects.iter().find(|object| object.id == id && object.hash == hash);
-                            rendered.map(|object| covers::mismatches(&object.content, &existing.document()))
+                            rendered.map(|object| drift::mismatches(&object.content, &existing.document()))
                         }
                         DesiredState::Keep(_) => None,
                     };
@@ -496,7 +496,7 @@ impl ReconcilerState {
             }
             let state = self.fleets.get(&key);
             let names = |id: &InfraObjectId| self.claims.get(id).is_some_and(|claimed| *claimed == key);
-            let mut live = live::fleet(&key, names, &self.store, &self.nodes);
+            let mut live = fleet_status::fleet(&key, names, &self.store, &self.nodes);
             let own = state.and_then(|state| state.failure.clone().or_else(|| state.problem.clone()));
             let blind = || self.failing_watches.iter().find(|(source, _)| self.concerns(source, &key));
             live.problem = own.or_else(|| blind().map(|(_, words)| words.clone()));

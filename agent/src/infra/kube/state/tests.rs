@@ -19,8 +19,8 @@ use serde_json::json;
 use crate::infra::kube::desired::RenderContext;
 use crate::infra::kube::diff::Action;
 use crate::infra::kube::execute::{CompletedStep, ReconcileResult};
-use crate::infra::kube::existing::LiveObject;
 use crate::infra::kube::kinds::InfraObjectId;
+use crate::infra::kube::live_objects::LiveObject;
 use crate::infra::kube::state::ReconcilerState;
 use crate::infra::kube::watches::{WatchChange, WatchEvent, WatchId};
 

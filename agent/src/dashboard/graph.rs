@@ -12,7 +12,7 @@ use maud::{Markup, PreEscaped, html};
 use serde::Deserialize;
 
 use super::api_client::{ErrorPage, PageClient, read};
-use super::frame::{Tab, code, hidden_note, layout, object_url, state};
+use super::layout::{Tab, code, hidden_note, layout, object_url, state};
 
 /// How many nodes of each tier are shown individually.
 pub(super) const NODES_PER_TIER: u32 = 30;

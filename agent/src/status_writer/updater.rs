@@ -10,10 +10,10 @@ use gateway_shared::translate::fleets::classes::FINALIZER;
 use gateway_shared::translate::status::subjects::{StatusSubject, StatusSubjectKind};
 use tracing::{debug, warn};
 
+use super::client::{StatusClient, StatusError, StoredObject};
 use super::inputs::StatusInputs;
 use super::metrics::{StatusMetrics, UpdateResult};
 use super::queue::WriteResult;
-use super::store::{StatusClient, StatusError, StoredObject};
 use crate::provider::kube::StatusCache;
 use crate::telemetry::trace::Trace;
 

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use gateway_shared::infra::object::InfraKind;
 use gateway_shared::status::live::{LiveAddress, LiveFleet, LiveService};
 
-use super::existing::{LiveObjects, ServiceFacts, StatusFields};
 use super::kinds::InfraObjectId;
+use super::live_objects::{LiveObjects, ServiceFacts, StatusFields};
 use super::nodes::{NodeAddresses, ServiceNodes};
 
 /// Nodes, and the EndpointSlices of fleets' Services.
