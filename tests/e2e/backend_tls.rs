@@ -7,7 +7,7 @@ use gateway_tests::envoy::free_port;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::{invariants, wait};
 
-use crate::{GatewayFixture, below_http};
+use crate::{GatewayFixture, l4_routes};
 
 /// A BackendTLSPolicy on the Service `shop/vault` that requires a certificate for `hostname` from the CA in `config_map`.
 fn backend_tls_policy(hostname: &str, config_map: &str) -> String {
@@ -144,7 +144,7 @@ async fn terminating_tls_route_presents_the_client_certificate_to_its_backend() 
     let (authority, port) = (TestCa::new(), free_port());
     let backend = EchoBackend::start_tls("vault", &authority.certificate("vault.internal"), Some(&authority)).await;
     let [service, _] = vault_service_and_route(&backend);
-    let route = below_http::route("TLSRoute", "more", "  hostnames: [shop.example.com]", "{name: vault, port: 80}");
+    let route = l4_routes::route("TLSRoute", "more", "  hostnames: [shop.example.com]", "{name: vault, port: 80}");
     let listener = format!("protocol: TLS, port: {port}, tls: {{mode: Terminate, certificateRefs: [{{name: web}}]}}");
     let _fixture = start_with_client_certificate(&authority, &listener, &service, &route).await;
     let request = async || get("shop.example.com/").over_tls(port, authority.client_config()).await;
@@ -153,12 +153,12 @@ async fn terminating_tls_route_presents_the_client_certificate_to_its_backend() 
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn udp_route_with_backend_tls_serves_unencrypted_and_explain_says_so() {
-    let (port, backend_port) = (free_port(), below_http::start_udp_backend("vault").await);
+    let (port, backend_port) = (free_port(), l4_routes::start_udp_backend("vault").await);
     let service = service("shop", "vault", &[("127.0.0.1", backend_port)]).replace("protocol: TCP", "protocol: UDP");
-    let route = below_http::route("UDPRoute", "more", "", "{name: vault, port: 80}");
+    let route = l4_routes::route("UDPRoute", "more", "", "{name: vault, port: 80}");
     let listener = format!("protocol: UDP, port: {port}");
     let fixture = start_with_client_certificate(&TestCa::new(), &listener, &service, &route).await;
-    assert_eq!(wait::until("an answer", async || below_http::udp_response(port).await).await, "vault");
+    assert_eq!(wait::until("an answer", async || l4_routes::udp_response(port).await).await, "vault");
     let report = fixture.agent.explain("UDPRoute", "shop", "more").await.to_string();
     assert!(report.contains("UDP traffic to Service shop/vault is unencrypted"), "{report}");
 }

@@ -16,7 +16,7 @@ use gateway_tests::policies::referenced_objects;
 use gateway_tests::wait;
 use tokio::task::JoinSet;
 
-use crate::clients::{HTTP, HTTPS, URL, require_200, start_with_client_policies};
+use crate::client_traffic_policy::{HTTP, HTTPS, URL, require_200, start_with_client_policies};
 use crate::{GatewayFixture, route_with_policy};
 
 const MUTATIONS: &str = "

@@ -7,12 +7,12 @@ use gateway_shared::xds::LOG_CLUSTER;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::get;
-use gateway_tests::dice::SeededRng;
 use gateway_tests::envoy::{self, free_port};
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::host_admin::{process_id, stat};
 use gateway_tests::load::Load;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
+use gateway_tests::rng::SeededRng;
 use gateway_tests::wait;
 use rustix::process::{Pid, Signal, kill_process};
 
@@ -119,7 +119,7 @@ async fn survives_listener_churn(program: &Path, seed: u64) {
     let fixed = [
         service("shop", "cart", &[("127.0.0.1", cart.port)]),
         http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]"),
-        crate::below_http::route("TCPRoute", "tcp", "", "{name: cart, port: 80}"),
+        crate::l4_routes::route("TCPRoute", "tcp", "", "{name: cart, port: 80}"),
         secret("infra", "a", &authority.certificate("a.test")),
         secret("infra", "b", &authority.certificate("b.test")),
     ];

@@ -18,7 +18,7 @@ use serde_json::json;
 use tokio::net::TcpListener;
 use tokio::process::{Child, Command};
 
-use crate::module_source::{LOGIN, header_module, layer, pull_secret, sha256};
+use crate::wasm_server::{LOGIN, header_module, layer, pull_secret, sha256};
 use crate::{GatewayFixture, route_with_policy};
 
 /// [`LOGIN`] in an htpasswd file.

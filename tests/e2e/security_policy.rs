@@ -13,8 +13,8 @@ use gateway_tests::oidc::{ANN_TOKEN, JWKS, cookies};
 use gateway_tests::wait;
 use tokio::net::{TcpListener, UdpSocket};
 
-use crate::below_http::{route, start_udp_backend};
-use crate::guards::LOGIN_SECRETS;
+use crate::authentication::LOGIN_SECRETS;
+use crate::l4_routes::{route, start_udp_backend};
 use crate::{GatewayFixture, policy, route_with_security_policy};
 
 /// A token with the claim `"https://example.com/org": {"a.b": "shop"}`.

@@ -14,7 +14,7 @@ use gateway_tests::manifests::{http_route, service};
 use gateway_tests::wait;
 use tokio::net::UdpSocket;
 
-use crate::{below_http, gateway_with_envoy_proxy, policy};
+use crate::{gateway_with_envoy_proxy, l4_routes, policy};
 
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 
@@ -103,7 +103,7 @@ const CAUSE: [&str; 3] = ["DNS", "cart.corp.test", "Backend shop/app"];
 
 #[tokio::test]
 async fn a_silent_dns_server_breaks_only_the_route_that_needs_it() {
-    let tcp = below_http::route("TCPRoute", "tcp", "", "{group: gateway.envoyproxy.io, kind: Backend, name: app}");
+    let tcp = l4_routes::route("TCPRoute", "tcp", "", "{group: gateway.envoyproxy.io, kind: Backend, name: app}");
     let setup = DnsFixture::start(&[&tcp]).await;
     setup.wait_until_serving("other").await;
     setup.wait_for_verdict("other", Verdict::Yes, &[]).await;

@@ -4,7 +4,7 @@ use axum::http::StatusCode;
 use gateway_tests::certificates::{TestCa, config_map, tls_terminator};
 use gateway_tests::client::{TestResponse, get};
 
-use crate::module_source::{LOGIN, WasmServer, header_module, layer, pull_secret, sha256};
+use crate::wasm_server::{LOGIN, WasmServer, header_module, layer, pull_secret, sha256};
 use crate::{GatewayFixture, route_with_policy};
 
 /// The HTTPRoute `name` for `name.example.com`, with a module whose code is at this place.

@@ -3,7 +3,7 @@
 
 #![expect(clippy::expect_used, reason = "a test that can't go on has failed")]
 
-mod shown;
+mod browser_checks;
 
 use std::ffi::OsString;
 use std::io::Write;

@@ -3,7 +3,7 @@
 use std::cell::OnceCell;
 use std::time::{Duration, Instant};
 
-use gateway_tests::behind::CatalogueBackends;
+use gateway_tests::catalogue_backends::CatalogueBackends;
 use gateway_tests::certificates::TestCa;
 use gateway_tests::client::get;
 use gateway_tests::envoy::{self, free_port};
@@ -14,7 +14,7 @@ use tokio::net::UdpSocket;
 use tokio::runtime::Runtime;
 
 use crate::dashboard::start_dashboard;
-use crate::mistakes::answer::{self, explain, plugin};
+use crate::mistakes::commands::{self, explain, plugin};
 
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 
@@ -75,7 +75,7 @@ impl<'a> LiveAgent<'a> {
         .map_err(|why| format!("live, {why}"))?;
         match case.head.repair {
             Repair::ByHand => self.write(&case.good),
-            Repair::AsPrinted => answer::apply_fix(&case, &agent)?,
+            Repair::AsPrinted => commands::apply_fix(&case, &agent)?,
         }
         self.wait_until_request_succeeds(&case).map_err(|why| format!("live, after the fix, {why}"))?;
         retry_until_ok(|| {
@@ -83,7 +83,7 @@ impl<'a> LiveAgent<'a> {
             self.send(&case, if case.needs_traffic() { REQUESTS } else { 0 });
             match explain(&case, &agent, "")? {
                 (Exit::Success, report) if worst(&report).is_none() => {
-                    answer::ensure_no_problems(&answer::status_rows(&agent, "")?)
+                    commands::ensure_no_problems(&commands::status_rows(&agent, "")?)
                 }
                 (exit, report) => {
                     // Only successes end a warning about the requests that failed before the fix.

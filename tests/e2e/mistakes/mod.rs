@@ -4,7 +4,7 @@
 
 #![expect(clippy::expect_used, reason = "a test may fail")]
 
-pub(crate) mod answer;
+pub(crate) mod commands;
 mod live;
 mod offline;
 

@@ -4,7 +4,7 @@ use gateway_shared::reports::report::Report;
 use gateway_tests::mistakes::{MistakeCase, Repair, split_configuration, worst};
 use kubectl_gateway::exit::Exit;
 
-use crate::mistakes::answer::{self};
+use crate::mistakes::commands;
 
 /// The configuration of cases that have none of their own.
 const CONFIGURATION: &str = "\
@@ -44,7 +44,7 @@ pub(crate) fn check(case: &MistakeCase) -> Result<(), String> {
 fn repaired(case: &MistakeCase) -> Result<String, String> {
     match case.head.repair {
         Repair::ByHand => Ok(case.good.clone()),
-        Repair::AsPrinted => with_file_args(&case.broken, |files, stdin| answer::fix(case, files, stdin)),
+        Repair::AsPrinted => with_file_args(&case.broken, |files, stdin| commands::fix(case, files, stdin)),
     }
 }
 
@@ -54,11 +54,11 @@ fn ensure_healthy(case: &MistakeCase, manifests: &str) -> Result<(), String> {
     if exit != Exit::Success {
         return Err(format!("explain ends with {exit:?}: {:#?}", worst(&report)));
     }
-    answer::ensure_no_problems(&with_file_args(manifests, answer::status_rows)?)
+    commands::ensure_no_problems(&with_file_args(manifests, commands::status_rows)?)
 }
 
 fn explain(case: &MistakeCase, manifests: &str) -> Result<(Exit, Report), String> {
-    with_file_args(manifests, |files, stdin| answer::explain(case, files, stdin))
+    with_file_args(manifests, |files, stdin| commands::explain(case, files, stdin))
 }
 
 /// Calls `run` with the flags and the stdin that pass `manifests` to the plugin.

@@ -4,7 +4,7 @@ use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::traffic::server::{Behavior, Reply, Server};
 use kubectl_gateway::exit::Exit::{Problem, Success, Undetermined};
 
-use super::scene::{HTTP, HTTPS, TO_APP, TraceFixture, app, policy, route};
+use super::fixture::{HTTP, HTTPS, TO_APP, TraceFixture, app, policy, route};
 
 #[tokio::test]
 async fn live_grpc_call_is_valid_and_shows_its_status() {

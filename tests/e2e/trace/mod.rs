@@ -5,12 +5,12 @@
 mod bundle;
 mod commands;
 mod connections;
+mod fixture;
 mod generated;
 mod inspect;
-mod kinds;
+mod listing;
 mod live;
 mod policies;
-mod scene;
 mod tls;
 mod verdicts;
 

@@ -7,7 +7,7 @@ use kubectl_gateway::exit::Exit::{Problem, Success};
 use ring::hmac;
 use serde_json::{Value, json};
 
-use super::scene::{HTTP, TO_APP, TraceFixture, app, policy, route};
+use super::fixture::{HTTP, TO_APP, TraceFixture, app, policy, route};
 
 const URL: &str = "http://shop.test:PORT/cart";
 const SECRET: &[u8] = b"a key of thirty-two bytes or more";

@@ -7,7 +7,7 @@ use gateway_tests::certificates::{CertAndKey, TestCa, config_map, secret};
 use gateway_tests::traffic::server::{Behavior, Reply, Server};
 use kubectl_gateway::exit::Exit::{Problem, Success, Usage};
 
-use super::scene::{HTTPS, TO_APP, TraceFixture, app, policy, route};
+use super::fixture::{HTTPS, TO_APP, TraceFixture, app, policy, route};
 
 const URL: &str = "https://shop.test:PORT/";
 

@@ -13,7 +13,7 @@ use gateway_tests::traffic::server::{Behavior, Reply, Server};
 use kubectl_gateway::exit::Exit::{Problem, Success};
 use tokio::net::UdpSocket;
 
-use super::scene::{HTTP, TO_APP, TraceFixture, app, policy, route};
+use super::fixture::{HTTP, TO_APP, TraceFixture, app, policy, route};
 use super::{base_manifests, live, run_pipeline};
 
 const URL: &str = "http://shop.test:PORT/cart";

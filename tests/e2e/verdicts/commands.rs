@@ -11,7 +11,7 @@ use gateway_tests::host::StandaloneAgent;
 use kubectl_gateway::exit::Exit;
 use serde_json::Value;
 
-use crate::mistakes::answer::plugin;
+use crate::mistakes::commands::plugin;
 
 /// Reports by object, as `KIND/NAME`.
 pub(super) type Reports = BTreeMap<String, Report>;

@@ -11,7 +11,7 @@ use gateway_tests::traffic::dns::DnsServer;
 use gateway_tests::traffic::server::Behavior;
 use gateway_tests::traffic::server::Reply::{Close, Status, Success};
 
-use super::lab::{BACKEND, CaseFixture, ExpectedFinding, GATEWAY, ROUTE, Setup, block_on};
+use super::fixture::{BACKEND, CaseFixture, ExpectedFinding, GATEWAY, ROUTE, Setup, block_on};
 use crate::verdicts::commands::eventually;
 use crate::verdicts::manifests::{ERROR_PAGE, endpoint, policy};
 

@@ -12,7 +12,7 @@ use gateway_tests::traffic::client::Client;
 use gateway_tests::traffic::client::Protocol::{Http1, Junk};
 use gateway_tests::traffic::server::{Behavior, Reply};
 
-use super::lab::{CaseFixture, ExpectedFinding, GATEWAY, ROUTE, Setup};
+use super::fixture::{CaseFixture, ExpectedFinding, GATEWAY, ROUTE, Setup};
 use crate::verdicts::commands::{eventually, findings, state};
 use crate::verdicts::manifests::{CLIENT_VALIDATION, HOST, HTTPS, jwt, object};
 

@@ -3,7 +3,7 @@
 //! `CASE=tls` runs only the cases with `tls` in their name.
 
 mod backends;
-mod lab;
+mod fixture;
 mod listeners;
 mod policies;
 mod protocols;
@@ -71,7 +71,7 @@ fn every_known_failure_is_diagnosed_and_its_fix_works() {
     let runtime = Runtime::new().unwrap();
     let results = in_parallel(&cases, AGENTS, |(name, case)| {
         let (_entered, start) = (runtime.enter(), Instant::now());
-        let wrong = lab::run(*case);
+        let wrong = fixture::run(*case);
         println!("{} {name} ({} s)", if wrong.is_empty() { "✓" } else { "✗" }, start.elapsed().as_secs());
         wrong.iter().map(|wrong| format!("── {name}: {wrong}\n")).collect::<String>()
     });

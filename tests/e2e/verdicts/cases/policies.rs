@@ -10,7 +10,7 @@ use gateway_tests::traffic::client::Client;
 use gateway_tests::traffic::client::Protocol::{Http1, Preflight};
 use gateway_tests::traffic::server::{Behavior, Reply, Server};
 
-use super::lab::{CaseFixture, ExpectedFinding, GATEWAY, ROUTE, Setup, block_on};
+use super::fixture::{CaseFixture, ExpectedFinding, GATEWAY, ROUTE, Setup, block_on};
 use crate::verdicts::commands::eventually;
 use crate::verdicts::manifests::{backend, backend_refs, jwt, lua, policy};
 

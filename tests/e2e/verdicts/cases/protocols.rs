@@ -10,7 +10,7 @@ use gateway_tests::traffic::client::Client;
 use gateway_tests::traffic::client::Protocol::{Http1, Http2, Tcp, WebSocket};
 use gateway_tests::traffic::server::{Behavior, Reply};
 
-use super::lab::{BACKEND, CaseFixture, ExpectedFinding, GATEWAY, ROUTE, Setup};
+use super::fixture::{BACKEND, CaseFixture, ExpectedFinding, GATEWAY, ROUTE, Setup};
 use crate::verdicts::manifests::policy;
 
 fn http() -> Setup {

@@ -9,7 +9,7 @@ use gateway_tests::traffic::client::Client;
 use gateway_tests::traffic::client::Protocol::{Grpc, Http1, Tcp, Udp, WebSocket};
 use gateway_tests::traffic::server::{Behavior, Reply, Server};
 
-use super::lab::{BACKEND, CaseFixture, ExpectedFinding, GATEWAY, ROUTE, Setup, block_on};
+use super::fixture::{BACKEND, CaseFixture, ExpectedFinding, GATEWAY, ROUTE, Setup, block_on};
 use crate::verdicts::manifests::{HOST, endpoint, policy};
 
 const GRPC_ROUTE: &str = "GRPCRoute/shop";

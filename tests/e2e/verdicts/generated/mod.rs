@@ -3,7 +3,7 @@
 //! `SEEDS` and `FIRST_SEED` choose the seeds.
 
 mod plan;
-mod scene;
+mod scenario;
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -15,7 +15,7 @@ use gateway_tests::traffic::client::{AttemptResult, summary};
 use tokio::runtime::Runtime;
 use tokio::task::JoinHandle;
 
-use self::scene::{Scenario, SharedObjects};
+use self::scenario::{Scenario, SharedObjects};
 use super::commands::{Commands, Disagreement, Reports, findings, state};
 use super::{in_parallel, variable};
 

@@ -1,6 +1,6 @@
 //! What a seed combines: a listener, a Route, policies, a backend and clients.
 
-use gateway_tests::dice::SeededRng;
+use gateway_tests::rng::SeededRng;
 use gateway_tests::traffic::client::Protocol;
 
 /// The kind of listener.

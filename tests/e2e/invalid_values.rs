@@ -1,9 +1,9 @@
 //! Values that Envoy would reject fail only their own rule, and the route's status reports them.
 
 use gateway_tests::client::get;
-use gateway_tests::dice::SeededRng;
 use gateway_tests::manifests::http_route;
-use gateway_tests::pieces::{EXPRESSIONS, FORMATS as FORMAT_PIECES};
+use gateway_tests::rng::SeededRng;
+use gateway_tests::value_fragments::{EXPRESSIONS, FORMATS as FORMAT_PIECES};
 
 use crate::GatewayFixture;
 
