@@ -53,9 +53,9 @@ pub(super) struct FakeEnvoy {
 
 impl FakeEnvoy {
     pub(super) fn new(variant: XdsVariant) -> Self {
-        let behaviour = StreamOptions { variant, ordered: true, hold_limit: HOLD_LIMIT };
+        let options = StreamOptions { variant, ordered: true, hold_limit: HOLD_LIMIT };
         Self {
-            stream: XdsStream::new(behaviour),
+            stream: XdsStream::new(options),
             now: Instant::now(),
             dialect: variant,
             loaded: BTreeMap::new(),

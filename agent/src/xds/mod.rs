@@ -1,9 +1,10 @@
 //! The xDS server: each fleet's snapshot, the protocol, and each proxy's ACKs and NACKs.
 //!
-//! [`cache`] holds one snapshot for each IR key. [`stream`] is the protocol as a state machine without IO: it receives
-//! requests and snapshots and is polled for the next response; [`delta`] and [`sotw`] adapt it to the two protocol
-//! variants, and [`push`] decides what can be sent now and what has to wait. [`session`] drives one state machine from
-//! one gRPC stream, [`service`] is the gRPC server, and [`ledger`] records what every proxy acknowledged or rejected.
+//! [`cache`] holds one snapshot for each IR key. [`protocol::stream`] is the protocol as a state machine without IO: it
+//! receives requests and snapshots and is polled for the next response; [`protocol::delta`] and [`protocol::sotw`]
+//! adapt it to the two protocol variants, and [`protocol::push`] decides what can be sent now and what has to wait.
+//! [`session`] drives one state machine from one gRPC stream, [`service`] is the gRPC server, and [`ledger`] records
+//! what every proxy acknowledged or rejected.
 
 pub mod authentication;
 pub mod cache;

@@ -3,7 +3,7 @@
 //! On an ordered stream (ADS) clusters and endpoints are never held. A listener or route configuration that mentions a
 //! cluster which was sent and is not acknowledged waits for the acknowledgement: Envoy gives it once the cluster is
 //! warm. Removals of clusters wait until everything that could still use them has been replaced and acknowledged. Every
-//! wait on the proxy ends after [`StreamOptions::hold_limit`](crate::xds::protocol::stream::Behaviour::hold_limit).
+//! wait on the proxy ends after [`StreamOptions::hold_limit`](crate::xds::protocol::stream::StreamOptions::hold_limit).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
