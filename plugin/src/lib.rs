@@ -4,6 +4,7 @@ pub mod args;
 pub mod bundle;
 pub mod client;
 pub mod cluster;
+mod cluster_objects;
 pub mod commands;
 mod credentials;
 pub mod dashboard_proxy;
@@ -13,7 +14,6 @@ pub mod input;
 pub mod installation;
 pub mod offline;
 pub mod render;
-mod stored;
 pub mod tunnel;
 
 use std::ffi::OsString;

@@ -7,12 +7,12 @@
 #![expect(clippy::indexing_slicing, reason = "a field that isn't there fails the test")]
 
 mod access;
-mod applied;
+mod admission;
 mod certificates;
-mod client;
 mod cluster;
+mod commands;
 mod conformance;
-mod definitions;
+mod crds;
 mod drift;
 mod environments;
 mod extension_server;
@@ -20,19 +20,19 @@ mod fleet;
 mod helm;
 mod install;
 mod kubectl;
-mod limits;
 mod malformed;
 mod mistakes;
 mod monitoring;
 mod namespace_mode;
-mod night;
 mod outage;
+mod rate_limit;
 mod replicas;
 mod security;
-mod served;
 mod suite;
 mod take_over;
+mod transcript;
 mod without_agent;
+mod xds_equality;
 
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -46,15 +46,17 @@ use tokio::task::LocalSet;
 const TESTS: &[Test] = &[
     Test::new("install", |cluster| Box::pin(install::install_returns_when_the_agent_is_ready(cluster))),
     Test::new("applied", |cluster| {
-        Box::pin(applied::offline_admission_matches_api_server_defaults_and_validation(cluster))
+        Box::pin(admission::offline_admission_matches_api_server_defaults_and_validation(cluster))
     }),
-    Test::new("served", |cluster| Box::pin(served::xds_from_cluster_equals_xds_from_files(cluster))),
+    Test::new("served", |cluster| Box::pin(xds_equality::xds_from_cluster_equals_xds_from_files(cluster))),
     Test::new("quickstart", |cluster| Box::pin(install::quickstart_route_serves_and_is_reported_healthy(cluster))),
     Test::new("install_again", |cluster| Box::pin(install::repeated_install_replaces_no_pod(cluster))),
     Test::new("namespace_user", |cluster| {
         Box::pin(access::namespace_user_sees_only_own_objects_and_cannot_install(cluster))
     }),
-    Test::new("every_command", |cluster| Box::pin(client::query_commands_respect_rbac_and_work_from_a_bundle(cluster))),
+    Test::new("every_command", |cluster| {
+        Box::pin(commands::query_commands_respect_rbac_and_work_from_a_bundle(cluster))
+    }),
     Test::new("ip_families", |cluster| Box::pin(environments::every_ip_family_of_the_node_is_served(cluster))),
     Test::new("kubeconfigs", |cluster| {
         Box::pin(environments::plugin_works_with_http_proxy_exec_credentials_and_port_forward(cluster))
@@ -63,7 +65,7 @@ const TESTS: &[Test] = &[
         Box::pin(environments::existing_service_account_and_kube_root_ca_can_be_referenced(cluster))
     }),
     Test::new("monitoring", |cluster| Box::pin(monitoring::dashboards_have_data(cluster))),
-    Test::new("night", |cluster| Box::pin(night::troubleshooting_transcript_matches_real_output(cluster))),
+    Test::new("night", |cluster| Box::pin(transcript::troubleshooting_transcript_matches_real_output(cluster))),
     Test::new("mistakes", |cluster| Box::pin(mistakes::traffic_mistakes_are_diagnosed_and_fixed(cluster))),
     Test::new("deployment_edited", |cluster| {
         Box::pin(drift::edited_proxy_deployment_is_reconciled_without_failed_requests(cluster))
@@ -74,7 +76,7 @@ const TESTS: &[Test] = &[
     Test::new("merge_gateways", |cluster| Box::pin(fleet::merged_gateways_share_one_fleet(cluster))),
     Test::new("scaling", |cluster| Box::pin(fleet::replica_count_is_left_to_the_hpa(cluster))),
     Test::new("limits", |cluster| {
-        Box::pin(limits::rate_limit_service_is_deployed_enforces_limit_and_is_removed(cluster))
+        Box::pin(rate_limit::rate_limit_service_is_deployed_enforces_limit_and_is_removed(cluster))
     }),
     Test::new("security", |cluster| Box::pin(security::authentication_and_tenant_isolation_are_enforced(cluster))),
     Test::new("extension_server", |cluster| {
@@ -101,10 +103,10 @@ const TESTS: &[Test] = &[
         Box::pin(namespace_mode::xds_accepts_only_the_proxys_own_token_in_gateway_namespace_mode(cluster))
     }),
     Test::new("definitions", |cluster| {
-        Box::pin(definitions::agent_starts_without_crds_and_serves_once_they_are_installed(cluster))
+        Box::pin(crds::agent_starts_without_crds_and_serves_once_they_are_installed(cluster))
     }),
     Test::new("older_definitions", |cluster| {
-        Box::pin(definitions::statuses_are_accepted_by_every_supported_crd_version(cluster))
+        Box::pin(crds::statuses_are_accepted_by_every_supported_crd_version(cluster))
     }),
     Test::new("helm", |cluster| Box::pin(helm::helm_install_upgrade_handover_and_uninstall_fail_no_request(cluster))),
     Test::new("take_over", |cluster| Box::pin(take_over::take_over_and_restore_fail_no_request(cluster))),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, anyhow, ensure};
 use gateway_shared::reports::report::Report;
-use gateway_tests::behind::CatalogueBackends;
+use gateway_tests::catalogue_backends::CatalogueBackends;
 use gateway_tests::certificates::TestCa;
 use gateway_tests::client::loopback;
 use gateway_tests::envoy::free_port;

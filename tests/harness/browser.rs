@@ -28,7 +28,7 @@ pub fn binary() -> PathBuf {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let places = std::env::split_paths(&path).flat_map(|folder| NAMES.map(|name| folder.join(name)));
     let found = places.into_iter().find(|place| place.is_file());
-    found.expect("Chromium is on PATH; run hack/get-browser.sh or set CHROMIUM_BINARY")
+    found.expect("Chromium is on PATH; run `sudo hack/get-debian.sh chromium` or set CHROMIUM_BINARY")
 }
 
 /// A browser with one page. It is killed when this is dropped.

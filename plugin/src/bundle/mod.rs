@@ -2,7 +2,7 @@
 
 pub mod archive;
 pub(crate) mod contents;
-pub mod recorded;
+pub mod support_bundle;
 
 /// The archive's metadata: a [`Recording`](gateway_shared::reports::report::Recording).
 pub const METADATA: &str = "bundle.json";

@@ -19,7 +19,7 @@ pub use self::location::AgentLocation;
 pub(crate) use self::location::local_agent_is_running;
 pub use self::queries::Queries;
 use crate::args::source::{AgentFlags, FileFlags};
-use crate::bundle::recorded::SupportBundle;
+use crate::bundle::support_bundle::SupportBundle;
 use crate::cluster::{self, Cluster};
 use crate::exit::{Exit, Failure};
 use crate::render::printer::Printer;

@@ -36,13 +36,13 @@ use crate::bundle::{
 };
 use crate::client::{AgentLocation, QueryClient, RunningAgent};
 use crate::cluster::{self, Cluster};
+use crate::cluster_objects::{self, ClusterObjects, ReadScope};
 use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
 use crate::installation::live;
 use crate::installation::objects::CONTROL_PLANE_SELECTOR;
 use crate::offline::{self, ParsedInput};
 use crate::render::printer::Printer;
-use crate::stored::{self, ClusterObjects, ReadScope};
 
 /// How long traffic is sampled. Envoy merges its latency histograms every five seconds.
 const TRAFFIC_SAMPLE_PERIOD: Duration = Duration::from_secs(6);
@@ -282,7 +282,7 @@ async fn collect_from_cluster(cluster: &Cluster, namespace: &str, contents: &mut
         Ok(info) => contents.add_document("kubernetes.json", Ok(&json!({"version": info.git_version}))),
         Err(failure) => return contents.record_missing("the cluster's objects", failure.to_string()),
     }
-    let configuration = stored::configuration(cluster, namespace).await;
+    let configuration = cluster_objects::configuration(cluster, namespace).await;
     let configuration =
         configuration.map_err(|why| contents.record_missing("the configuration", why.to_string())).ok().flatten();
     contents.configuration = configuration.as_ref().map(|it| it.settings.with_extras(&it.file));

@@ -12,7 +12,7 @@ use crate::args::output::{DocumentFormat, Format};
 use crate::cluster::{self, Cluster};
 use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::SourceFile;
-use crate::installation::terminal;
+use crate::installation::prompt;
 use crate::render::printer::Printer;
 
 /// Prints the fixes as a script, with their descriptions as comments. `kubectl patch` can't reach the objects of a
@@ -152,7 +152,7 @@ pub(super) fn apply_to_cluster(
             exit = Exit::Problem;
             continue;
         };
-        if !terminal::confirm("Apply this fix?", yes, false)? {
+        if !prompt::confirm("Apply this fix?", yes, false)? {
             exit = Exit::Problem;
             continue;
         }

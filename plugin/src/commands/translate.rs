@@ -20,7 +20,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
 use crate::args::translate::{Translate, TranslateInput, TranslateOutput, XdsTypeFilter};
-use crate::bundle::recorded::SupportBundle;
+use crate::bundle::support_bundle::SupportBundle;
 use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::{Reader, SourceFile};
 use crate::offline::{self, Configuration, OfflineTranslation};

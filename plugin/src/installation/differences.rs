@@ -18,9 +18,9 @@ use super::downgrades;
 use super::facts::behavior::{BehaviorNotice, notices};
 use super::live::{list, none_if_forbidden};
 use crate::cluster::Cluster;
+use crate::cluster_objects::{ClusterObjects, ReadScope};
 use crate::exit::Failure;
 use crate::offline::{self, Configuration};
-use crate::stored::{ClusterObjects, ReadScope};
 
 /// What was found.
 #[derive(Clone, Debug, Default)]

@@ -7,7 +7,7 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 use crate::cases::TranslationCase;
-use crate::dice::SeededRng;
+use crate::rng::SeededRng;
 
 /// Kinds whose errors must not affect the status of other routes.
 const ISOLATED_KINDS: [&str; 8] = [

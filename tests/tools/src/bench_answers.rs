@@ -14,9 +14,9 @@ use gateway_shared::proto::v1::{
 };
 use gateway_shared::trace::request::Request;
 use gateway_tests::agent::{self, Agent};
+use gateway_tests::benchmark::{BASE_OBJECTS, endpoint_slice, median, millis, route, service};
 use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
-use gateway_tests::measuring::{BASE_OBJECTS, endpoint_slice, median, millis, route, service};
 use kubectl_gateway::exit::Exit;
 use kubectl_gateway::render::style::Environment;
 

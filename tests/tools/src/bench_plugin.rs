@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::ensure;
 use gateway_tests::agent::write;
-use gateway_tests::measuring::{BASE_OBJECTS, endpoint_slice, route, service};
+use gateway_tests::benchmark::{BASE_OBJECTS, endpoint_slice, route, service};
 
 use crate::process::{Process, binary};
 

@@ -7,8 +7,8 @@ use anyhow::{Context as _, ensure};
 use futures::future::try_join_all;
 use gateway_shared::xds::table::ResourceType;
 use gateway_tests::agent::{configuration, write};
+use gateway_tests::benchmark::endpoint_slice;
 use gateway_tests::envoy::free_port;
-use gateway_tests::measuring::endpoint_slice;
 use tempfile::TempDir;
 use tokio::time::sleep;
 

@@ -7,12 +7,12 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
+use gateway_tests::benchmark::{BASE_OBJECTS, route, service};
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::{get, loopback};
 use gateway_tests::envoy::{self, free_port};
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::host_admin;
-use gateway_tests::measuring::{BASE_OBJECTS, route, service};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 

@@ -10,8 +10,8 @@ use gateway_agent::infra::host::envoy_binary;
 use gateway_shared::api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_shared::pipeline::{self, PipelineOutput};
 use gateway_tests::cases::{self, mutants};
-use gateway_tests::dice::SeededRng;
-use gateway_tests::judge::{EnvoyRejection, EnvoyValidator};
+use gateway_tests::envoy_validator::{EnvoyRejection, EnvoyValidator};
+use gateway_tests::rng::SeededRng;
 use gateway_tests::{envoy, invariants};
 
 /// NACK messages for errors that translation can't detect: files that only a proxy has, and a gRPC health check for a

@@ -9,10 +9,10 @@ use gateway_shared::values::{RegularExpression, SubstitutionFormat, cel, tls_par
 use gateway_shared::xds::message::json::from_json;
 use gateway_shared::xds::table::{ResourceType, XdsResources};
 use gateway_tests::certificates::TestCa;
-use gateway_tests::dice::SeededRng;
 use gateway_tests::envoy;
-use gateway_tests::judge::EnvoyValidator;
-use gateway_tests::pieces::{CONDITIONS, EXPRESSIONS, FORMATS};
+use gateway_tests::envoy_validator::EnvoyValidator;
+use gateway_tests::rng::SeededRng;
+use gateway_tests::value_fragments::{CONDITIONS, EXPRESSIONS, FORMATS};
 use serde_json::{Value, json};
 
 /// How many values are served at once. Envoy accepts or rejects each one separately.

@@ -1,8 +1,8 @@
 //! Answers queries without an agent: reads a cluster's objects with the user's permissions, and translates them.
 
 pub(super) mod absence;
-mod loaded;
 mod proxies;
+mod translated_cluster;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -42,15 +42,15 @@ use gateway_shared::trace::request::Request;
 use serde_json::Value;
 
 use self::absence::AgentAbsence;
-use self::loaded::TranslatedCluster;
+use self::translated_cluster::TranslatedCluster;
 use super::local;
 use super::queries::Queries;
 use crate::args::source::AgentFlags;
 use crate::cluster::{self, Cluster};
+use crate::cluster_objects::{ReadScope, concurrently};
 use crate::exit::{Exit, Failure};
 use crate::installation::differences::{self, Differences};
 use crate::offline;
-use crate::stored::{ReadScope, concurrently};
 
 /// A cluster in which no agent answers.
 pub(crate) struct DirectClient<'a> {

@@ -23,7 +23,7 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
 use serde_json::Value;
 
-use super::loaded::TranslatedCluster;
+use super::translated_cluster::TranslatedCluster;
 use crate::cluster::{Cluster, error_chain};
 use crate::installation::live::list_typed;
 use crate::tunnel::{Bidirectional, is_ready};

@@ -14,9 +14,9 @@ use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
 use crate::installation::checks::running::{check_objects, check_standalone};
 use crate::installation::checks::{self, InstallCheck};
-use crate::installation::facts::running::{InstallationHealth, ValueOrReason};
+use crate::installation::facts::health::{InstallationHealth, ValueOrReason};
 use crate::installation::gateway_api::{CrdSource, GatewayApiCrds};
-use crate::installation::request::{self, VERSION};
+use crate::installation::settings::{self, VERSION};
 use crate::installation::skew::ComponentVersions;
 use crate::installation::version::version;
 use crate::offline;
@@ -47,7 +47,7 @@ pub fn run(args: &Check, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
         return print_checks(&checks, &checks::Differences::default(), *output, printer);
     }
     let settings = InstallFlags { namespace: agent.control_plane_namespace.clone(), ..InstallFlags::default() };
-    let input = request::read(&settings, reader, printer)?;
+    let input = settings::read(&settings, reader, printer)?;
     // Checking a running installation needs no CRDs to be downloaded.
     let source = if is_running { CrdSource::None } else { CrdSource::Release(Channel::default()) };
     let bundle = GatewayApiCrds::new(source, reader)?;

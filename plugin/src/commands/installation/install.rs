@@ -14,8 +14,8 @@ use crate::installation::facts::ClusterState;
 use crate::installation::gateway_api::{CrdSource, GatewayApiCrds};
 use crate::installation::objects::{is_from_helm_chart, is_ours, key};
 use crate::installation::platform::Platform;
-use crate::installation::request::{self, InstallInput, PreviousInstall};
-use crate::installation::{backup, differences, documents, live, terminal};
+use crate::installation::settings::{self, InstallInput, PreviousInstall};
+use crate::installation::{backup, differences, documents, live, prompt};
 use crate::render::printer::Printer;
 
 /// Installs the agent, or prints what would be installed.
@@ -24,11 +24,11 @@ use crate::render::printer::Printer;
 /// When the arguments are invalid, the cluster can't be queried, or a step fails.
 pub fn run(args: &Install, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
     let Install { settings, take_over, output, doing } = args;
-    let input = request::read(settings, reader, printer)?;
-    let settings = &request::in_namespace(settings, &input)?;
+    let input = settings::read(settings, reader, printer)?;
+    let settings = &settings::in_namespace(settings, &input)?;
     let bundle = GatewayApiCrds::new(CrdSource::of(settings.gateway_api_crds.as_deref(), settings.channel), reader)?;
     if let (Some(format), None) = (output, doing.dry_run) {
-        let options = request::options(&settings.namespace, input, PreviousInstall::default())?;
+        let options = settings::options(&settings.namespace, input, PreviousInstall::default())?;
         let bundle = without_disabled_crds(bundle, &options);
         let mut objects = bundle.objects.clone();
         objects.extend(install::render(&options));
@@ -68,7 +68,7 @@ pub fn run(args: &Install, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
         for stale in prepared.stale() {
             printer.note(&format!("Will remove (no longer needed): {stale}"));
         }
-        if !terminal::confirm("Continue?", doing.yes, true)? {
+        if !prompt::confirm("Continue?", doing.yes, true)? {
             printer.note("Nothing was done.");
             return Ok(Exit::Problem);
         }
@@ -122,7 +122,7 @@ impl PreparedInstall {
         let platform = Platform::detect(cluster).await;
         earlier.values = platform.values().overlaid(earlier.values);
         let kept_image = (earlier.values.pins_image() && !input.values.pins_image()).then(|| earlier.values.image());
-        let options = request::options(namespace, input, earlier)?;
+        let options = settings::options(namespace, input, earlier)?;
         let mut objects = install::render(&options);
         let mut facts = ClusterState::gather(cluster, &options, &objects, mode.take_over, platform).await?;
         if mode.compares {

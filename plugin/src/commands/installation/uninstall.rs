@@ -21,7 +21,7 @@ use crate::installation::facts::{ControlPlane, foreign_objects};
 use crate::installation::objects::{self, FLEET_KINDS, Key, key_of};
 use crate::installation::removal::{self, FINALIZER, InstalledObjects, Removal, RemovalScope};
 use crate::installation::waiting::progress::StepProgress;
-use crate::installation::{backup, live, terminal, waiting};
+use crate::installation::{backup, live, prompt, waiting};
 use crate::render::printer::Printer;
 use crate::render::style::Mark;
 
@@ -70,7 +70,7 @@ async fn uninstall(cluster: &Cluster, args: &Uninstall, printer: &mut Printer<'_
     if *dry_run {
         return Ok(Exit::Success);
     }
-    if !terminal::confirm("Continue?", *yes, false)? {
+    if !prompt::confirm("Continue?", *yes, false)? {
         printer.note("Nothing was done.");
         return Ok(Exit::Problem);
     }
@@ -314,7 +314,7 @@ async fn restore_envoy_gateway(
     if args.dry_run {
         return Ok(Exit::Success);
     }
-    if !terminal::confirm("Continue?", args.yes, false)? {
+    if !prompt::confirm("Continue?", args.yes, false)? {
         printer.note("Nothing was done.");
         return Ok(Exit::Problem);
     }

@@ -9,7 +9,7 @@ use crate::cluster::{self, Cluster};
 use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
 use crate::installation::gateway_api::{CrdSource, GatewayApiCrds};
-use crate::installation::{documents, live, objects, request, terminal};
+use crate::installation::{documents, live, objects, prompt, settings};
 use crate::render::printer::Printer;
 
 /// Upgrades the agent.
@@ -18,8 +18,8 @@ use crate::render::printer::Printer;
 /// When no agent is installed, or a step fails.
 pub fn run(args: &Upgrade, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
     let Upgrade { settings, doing } = args;
-    let input = request::read(settings, reader, printer)?;
-    let settings = &request::in_namespace(settings, &input)?;
+    let input = settings::read(settings, reader, printer)?;
+    let settings = &settings::in_namespace(settings, &input)?;
     let bundle = GatewayApiCrds::new(CrdSource::of(settings.gateway_api_crds.as_deref(), settings.channel), reader)?;
     cluster::block_on(async {
         let cluster = Cluster::connect(&doing.connection).await?;
@@ -42,7 +42,7 @@ pub fn run(args: &Upgrade, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
         if doing.dry_run.is_some() {
             return Ok(Exit::Success);
         }
-        if differs && !terminal::confirm("Continue?", doing.yes, true)? {
+        if differs && !prompt::confirm("Continue?", doing.yes, true)? {
             printer.note("Nothing was done.");
             return Ok(Exit::Problem);
         }

@@ -2,7 +2,7 @@
 
 use crate::installation::checks::control_planes::may_change;
 use crate::installation::checks::{InstallCheck, InstallPlan};
-use crate::installation::facts::rights::RequiredPermission;
+use crate::installation::facts::permissions::RequiredPermission;
 use crate::installation::facts::{ClusterState, NamespaceProblem};
 use crate::installation::objects::{is_from_helm_chart, key};
 use gateway_shared::install::{InstallKind, InstallObject, MANAGED_BY};

@@ -97,7 +97,7 @@ fn check_replaced(installed_crds: &[(&str, &InstalledCrd)], bundle: &GatewayApiC
         else {
             continue;
         };
-        let lost = super::definitions::lost_versions(definition.1, object);
+        let lost = super::crds::lost_versions(definition.1, object);
         if !lost.is_empty() {
             checks.push(InstallCheck::failed(
                 format!(

@@ -2,7 +2,7 @@
 
 mod cluster;
 mod control_planes;
-mod definitions;
+mod crds;
 mod gateway_api;
 pub mod managers;
 mod platform;
@@ -12,7 +12,9 @@ mod upgrade;
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::install::{InstallObject, InstallOptions};
-use gateway_shared::reports::checked::{CheckResult, CheckResultState, InstallationCheck, MigrationDifference};
+use gateway_shared::reports::installation_check::{
+    CheckResult, CheckResultState, InstallationCheck, MigrationDifference,
+};
 use gateway_shared::reports::report::{API_VERSION, ReportedObject};
 use gateway_shared::translate::status::differences::Difference;
 
@@ -83,7 +85,7 @@ const PREFLIGHT: &[Checker] = &[
     cluster::permissions,
     cluster::namespaces,
     gateway_api::check,
-    definitions::check,
+    crds::check,
     control_planes::check,
     managers::check,
     upgrade::image,
@@ -97,7 +99,7 @@ const PREFLIGHT: &[Checker] = &[
 const HEALTH: &[Checker] = &[
     server::check,
     running::gateway_api,
-    definitions::check,
+    crds::check,
     running::roles,
     running::agents,
     running::leader,

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::{InstallCheck, InstallPlan};
 use crate::installation::facts::ClusterState;
-use crate::installation::facts::running::{InstallationHealth, Leader, ValueOrReason};
+use crate::installation::facts::health::{InstallationHealth, Leader, ValueOrReason};
 use crate::installation::objects::key;
 use crate::installation::skew::{ComponentVersions, VersionSkew, problems};
 use crate::installation::waiting::rollout::RolloutProgress;

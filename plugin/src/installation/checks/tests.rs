@@ -10,8 +10,8 @@ use serde_json::json;
 
 use super::*;
 use crate::args::installation::install::Channel;
-use crate::installation::facts::rights::RequiredPermission;
-use crate::installation::facts::running::{InstallationHealth, Leader};
+use crate::installation::facts::health::{InstallationHealth, Leader};
+use crate::installation::facts::permissions::RequiredPermission;
 use crate::installation::facts::{ControlPlane, InstalledClass, InstalledCrd, NamespaceProblem};
 use crate::installation::gateway_api::CrdSource;
 use crate::installation::objects::key;

@@ -3,7 +3,7 @@
 use crate::installation::checks::{InstallCheck, InstallPlan};
 use crate::installation::facts::behavior::BehaviorNotice;
 use crate::installation::facts::{ClusterState, ControlPlane};
-use crate::installation::request::PreviousInstall;
+use crate::installation::settings::PreviousInstall;
 use gateway_shared::install::{CONFIG_MAP, InstallKind, NAME};
 use gateway_shared::names::FLEET_MANAGED_BY;
 

@@ -19,15 +19,15 @@ use super::objects::{Key, key};
 use super::platform::Platform;
 use crate::cluster::Cluster;
 use crate::exit::Failure;
-use crate::installation::facts::rights::{
+use crate::installation::facts::permissions::{
     RequiredPermission, check_denied, denied, permission, permissions_to_apply, required_permissions,
 };
 
 pub mod behavior;
 pub mod foreign_objects;
+pub mod health;
 pub mod ownership;
-pub mod rights;
-pub mod running;
+pub mod permissions;
 
 /// The gathered cluster state.
 #[derive(Clone, Debug, Default)]
@@ -61,7 +61,7 @@ pub struct ClusterState {
     /// The objects that would not be served as they are now.
     pub differences: Differences,
     /// The health of the installation. Only gathered when a running installation is checked.
-    pub running: Option<running::InstallationHealth>,
+    pub running: Option<health::InstallationHealth>,
 }
 
 /// Why no objects can be created in a namespace.

@@ -13,7 +13,7 @@ use crate::cluster::Cluster;
 use crate::exit::Failure;
 use crate::installation::live;
 use crate::installation::objects::{CONTROL_PLANE_SELECTOR, KINDS, Key, is_from_helm_chart, key_of};
-use crate::installation::request::PreviousInstall;
+use crate::installation::settings::PreviousInstall;
 
 /// Everything that carries our label, of the kinds an installation has.
 ///

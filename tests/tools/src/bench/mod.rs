@@ -17,7 +17,7 @@ use gateway_shared::config::Config;
 use gateway_shared::pipeline::{self, Cache, PipelineOutput};
 use gateway_shared::resources::{Resources, decode};
 use gateway_shared::xds::table::{ResourceType, XdsResourceChange};
-use gateway_tests::measuring::{BASE_OBJECTS, endpoint_slice, median, millis, route, service};
+use gateway_tests::benchmark::{BASE_OBJECTS, endpoint_slice, median, millis, route, service};
 use rustix::time::{ClockId, clock_gettime};
 
 const SIZES: &[usize] = &[1_000, 5_000, 20_000];

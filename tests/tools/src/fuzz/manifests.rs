@@ -15,8 +15,8 @@ use gateway_shared::trace::trace;
 use gateway_shared::xds::table::{ResourceType, XdsResourceChange};
 use gateway_tests::cases::TranslationCase;
 use gateway_tests::cases::mutants::mutant;
-use gateway_tests::dice::SeededRng;
 use gateway_tests::invariants;
+use gateway_tests::rng::SeededRng;
 
 /// The most changes to one case.
 const CHANGES: usize = 6;

@@ -11,8 +11,8 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
 use anyhow::Context as _;
-use gateway_tests::dice::SeededRng;
-use gateway_tests::judge::EnvoyValidator;
+use gateway_tests::envoy_validator::EnvoyValidator;
+use gateway_tests::rng::SeededRng;
 use gateway_tests::{cases, envoy};
 use rustix::time::{ClockId, clock_gettime};
 

@@ -13,9 +13,9 @@ use gateway_shared::resources::{Resources, decode};
 use gateway_shared::translate::status::object::object_statuses;
 use gateway_shared::xds::table::XdsResources;
 use gateway_tests::certificates::{CertAndKey, TestCa};
-use gateway_tests::dice::SeededRng;
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
-use gateway_tests::pieces::CONDITIONS;
+use gateway_tests::rng::SeededRng;
+use gateway_tests::value_fragments::CONDITIONS;
 use serde_json::{Value, json};
 
 /// So many inputs that passed are kept to be broken further, if they are no longer than this.

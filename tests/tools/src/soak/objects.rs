@@ -7,8 +7,8 @@ use anyhow::{Context as _, ensure};
 use gateway_tests::agent::write;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::{Connection, get, loopback};
-use gateway_tests::dice::SeededRng;
 use gateway_tests::manifests::{GATEWAY, service};
+use gateway_tests::rng::SeededRng;
 
 const ROUTES: usize = 200;
 /// The routes with a lower index are never removed.

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use gateway_tests::client::{Connection, TestResponse, get, loopback};
-use gateway_tests::dice::SeededRng;
+use gateway_tests::rng::SeededRng;
 use tokio::task::JoinSet;
 
 use super::objects::{PATHS, PERMANENT, services_of};

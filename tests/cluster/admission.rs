@@ -1,6 +1,6 @@
 //! Offline admission of manifests, compared with a real API server.
 //!
-//! Each manifest of `applied.yaml`, and each of its [`variations`], is created in a dry run, and the result is compared
+//! Each manifest of `admission.yaml`, and each of its [`variations`], is created in a dry run, and the result is compared
 //! with offline admission. `GATEWAY_TEST_MANIFESTS` names a folder with more manifests.
 
 use std::sync::Arc;
@@ -76,7 +76,7 @@ pub(crate) fn read(manifest: &Value) -> Option<Value> {
 
 /// Every manifest there is, right and wrong, as an object of [`NAMESPACE`].
 pub(crate) fn manifests() -> anyhow::Result<Vec<Value>> {
-    let mut texts = vec![include_str!("applied.yaml").to_owned()];
+    let mut texts = vec![include_str!("admission.yaml").to_owned()];
     if let Some(folder) = std::env::var_os("GATEWAY_TEST_MANIFESTS") {
         for file in std::fs::read_dir(folder)? {
             texts.push(std::fs::read_to_string(file?.path())?);

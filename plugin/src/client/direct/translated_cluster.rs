@@ -11,8 +11,8 @@ use gateway_shared::reports::facts::sources::Sources;
 use serde_json::Value;
 
 use crate::cluster::Cluster;
+use crate::cluster_objects::{self, ClusterObjects, ReadScope};
 use crate::offline::{self, Configuration};
-use crate::stored::{self, ClusterObjects, ReadScope};
 
 /// A cluster as the user may read it.
 pub(super) struct TranslatedCluster {
@@ -31,7 +31,7 @@ impl TranslatedCluster {
         mut wanted: ReadScope,
         manifests: &[(ObjectKind, Value)],
     ) -> Self {
-        let read = match stored::configuration(cluster, namespace).await {
+        let read = match cluster_objects::configuration(cluster, namespace).await {
             Ok(found) => {
                 found.ok_or_else(|| format!("there is no configuration in ConfigMap {namespace}/{CONFIG_MAP}"))
             }

@@ -28,7 +28,7 @@ provider: {type: Kubernetes, kubernetes: {watch: {type: Namespaces, namespaces: 
 extensionApis: {enableBackend: true}
 ";
 
-/// The manifests of `served.yaml` are applied and watched as the agent does, and read as files. Then the certificate of a
+/// The manifests of `xds_equality.yaml` are applied and watched as the agent does, and read as files. Then the certificate of a
 /// listener changes, and the listener names another one: it never looks as if its Secret were empty.
 pub(crate) async fn xds_from_cluster_equals_xds_from_files(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     let file = decode::config("config", CONFIG).map_err(|faults| anyhow!("{faults:?}"))?.config;
@@ -43,14 +43,14 @@ pub(crate) async fn xds_from_cluster_equals_xds_from_files(cluster: Arc<Cluster>
     let authority = TestCa::new();
     let bundle = trust_bundle(&cluster, &authority).await?;
     for name in ["shop", "shop", "other"] {
-        let text = include_str!("served.yaml")
+        let text = include_str!("xds_equality.yaml")
             .replace("certificateRefs: [{name: shop}]", &format!("certificateRefs: [{{name: {name}}}]"));
         let text = format!(
             "{text}---\n{bundle}\n---\n{}",
             secret(NAMESPACE, name, &authority.certificate("shop.example.com"))
         );
         cluster.kubectl.apply(&[&text]).await?;
-        let decoded = decode::applied("served.yaml", &text);
+        let decoded = decode::applied("xds_equality.yaml", &text);
         ensure!(decoded.errors.is_empty() && decoded.warnings.is_empty(), "{decoded:?}");
         let from_files = table(&decoded.objects.into_iter().map(|it| it.object).collect(), &config)?;
         ensure!(

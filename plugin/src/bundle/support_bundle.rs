@@ -22,8 +22,8 @@ use gateway_shared::proto::v1::{
 };
 use gateway_shared::redaction::objects::align;
 use gateway_shared::reports::extension_kind::{EXTENSION, parse_type_and_name};
-use gateway_shared::reports::facts::nameable::VisibleObjects;
 use gateway_shared::reports::facts::sources::Sources;
+use gateway_shared::reports::facts::visibility::VisibleObjects;
 use gateway_shared::reports::facts::{ExplainContext, concern};
 use gateway_shared::reports::filter::Filter;
 use gateway_shared::reports::graph::{Graph, Node};
