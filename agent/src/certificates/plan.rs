@@ -297,9 +297,9 @@ mod tests {
             "{finding:?}"
         );
         assert!(wrong.steps.is_empty());
-        let told = plan(&existing, &fresh(now), true, now);
+        let overwritten = plan(&existing, &fresh(now), true, now);
         assert!(
-            told.steps[0].writes[&CertificateOwner::Proxy].certificate
+            overwritten.steps[0].writes[&CertificateOwner::Proxy].certificate
                 != existing.certificates[&CertificateOwner::Proxy].certificate
         );
         let expired = plan(&existing, &fresh(now), false, now + Duration::from_hours(24 * 365 * 6));

@@ -31,7 +31,7 @@ fn fleet_table(proxies: &[ProxyRow]) -> Markup {
             types.push(&served.name);
         }
     }
-    let told: Vec<(&ProxyRow, &ServedType)> = proxies
+    let problems: Vec<(&ProxyRow, &ServedType)> = proxies
         .iter()
         .flat_map(|proxy| proxy.types.iter().map(move |served| (proxy, served)))
         .filter(|(_, served)| !served.why.is_empty())
@@ -48,7 +48,7 @@ fn fleet_table(proxies: &[ProxyRow]) -> Markup {
                 } }
                 tbody role="rowgroup" { @for proxy in proxies { (line(proxy, &types)) } }
             }
-            @for (proxy, served) in told { (problem_details(proxy, served)) }
+            @for (proxy, served) in problems { (problem_details(proxy, served)) }
         }
     }
 }

@@ -288,33 +288,33 @@ spec:
 
     #[test]
     fn lasting_problem_is_repeated_every_50_minutes() {
-        let (mut said, start) = (EventThrottle::default(), Instant::now());
-        assert_eq!(said.take_due(all(&["a"]), start), [held_back("a")]);
+        let (mut throttle, start) = (EventThrottle::default(), Instant::now());
+        assert_eq!(throttle.take_due(all(&["a"]), start), [held_back("a")]);
         let mut times = 0;
         for minute in 1..=100 {
-            times += said.take_due(all(&["a"]), start + Duration::from_mins(minute)).len();
+            times += throttle.take_due(all(&["a"]), start + Duration::from_mins(minute)).len();
         }
         assert_eq!(times, 2);
     }
 
     #[test]
     fn recurring_problem_is_reported_again_only_after_ten_minutes_away() {
-        let (mut said, start) = (EventThrottle::default(), Instant::now());
-        said.take_due(all(&["a"]), start);
-        said.take_due(all(&[]), start + Duration::from_mins(1));
-        assert!(said.take_due(all(&["a"]), start + Duration::from_mins(2)).is_empty());
-        said.take_due(all(&[]), start + Duration::from_mins(13));
-        assert_eq!(said.take_due(all(&["a"]), start + Duration::from_mins(14)).len(), 1);
+        let (mut throttle, start) = (EventThrottle::default(), Instant::now());
+        throttle.take_due(all(&["a"]), start);
+        throttle.take_due(all(&[]), start + Duration::from_mins(1));
+        assert!(throttle.take_due(all(&["a"]), start + Duration::from_mins(2)).is_empty());
+        throttle.take_due(all(&[]), start + Duration::from_mins(13));
+        assert_eq!(throttle.take_due(all(&["a"]), start + Duration::from_mins(14)).len(), 1);
     }
 
     #[test]
     fn events_over_the_rate_limit_wait_for_the_next_window() {
-        let (mut said, start) = (EventThrottle::default(), Instant::now());
+        let (mut throttle, start) = (EventThrottle::default(), Instant::now());
         let many: Vec<String> = (0..30).map(|n| n.to_string()).collect();
         let many: BTreeSet<EventCause> = many.iter().map(|text| held_back(text)).collect();
-        assert_eq!(said.take_due(many.clone(), start).len(), EVENTS_PER_WINDOW);
-        assert_eq!(said.take_due(many.clone(), start + WINDOW / 2).len(), 0);
-        assert_eq!(said.take_due(many, start + WINDOW).len(), 10);
+        assert_eq!(throttle.take_due(many.clone(), start).len(), EVENTS_PER_WINDOW);
+        assert_eq!(throttle.take_due(many.clone(), start + WINDOW / 2).len(), 0);
+        assert_eq!(throttle.take_due(many, start + WINDOW).len(), 10);
     }
 
     #[test]

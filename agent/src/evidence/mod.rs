@@ -455,8 +455,8 @@ mod tests {
         let after = |seconds, here, infra| {
             reconnect_explanation(here, &infra, Duration::from_secs(seconds), Duration::from_secs(32))
         };
-        let said = after(3, 0, infra(1, None)).unwrap();
-        assert!(said.contains("started 3 s ago") && said.contains("within 29 s"), "{said}");
+        let message = after(3, 0, infra(1, None)).unwrap();
+        assert!(message.contains("started 3 s ago") && message.contains("within 29 s"), "{message}");
         assert!(after(3, 0, MaybeKnown::unknown("?")).is_some());
         assert_eq!(after(3, 1, infra(1, None)), None);
         assert_eq!(after(40, 0, infra(1, None)), None);

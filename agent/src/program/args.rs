@@ -165,7 +165,7 @@ pub struct Args {
     pub drain_timeout: Option<Duration>,
 }
 
-/// What `certgen` is told.
+/// The arguments of `certgen`.
 #[derive(Clone, Debug, ClapArgs)]
 pub struct Certgen {
     /// Write local files instead of Secrets.

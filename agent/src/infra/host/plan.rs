@@ -24,12 +24,12 @@ pub fn plan(
     let options = BootstrapOptions::for_standalone_agent(xds);
     let options = BootstrapOptions { claim_headers_guard: conventions.claim_headers_guard, ..options };
     let options = telemetry::with_standalone_settings(options, fleet, spec);
-    let customized = spec.bootstrap.as_ref().map(|said| customize::customized(bootstrap(&options), Some(said)));
+    let customized = spec.bootstrap.as_ref().map(|change| customize::customized(bootstrap(&options), Some(change)));
     let (bootstrap_override, left_out) = match customized.transpose() {
         Ok(document) => (document, Vec::new()),
         Err(faults) => {
-            let said = |fault| format!("spec.{fault}; Envoy runs with the default bootstrap");
-            (None, faults.iter().map(said).collect())
+            let message = |fault| format!("spec.{fault}; Envoy runs with the default bootstrap");
+            (None, faults.iter().map(message).collect())
         }
     };
     let LogLevels { default, components } = log_levels(spec);
@@ -87,7 +87,7 @@ mod tests {
     fn invalid_bootstrap_override_is_reported_and_default_is_used() {
         let (proxy, left_out) = planned(json!({ "bootstrap": { "type": "Merge", "value": "admin: 1" } }));
         assert_eq!(proxy.bootstrap_override, None);
-        assert!(left_out.iter().all(|said| said.starts_with("spec.bootstrap.value: invalid bootstrap: ")));
+        assert!(left_out.iter().all(|message| message.starts_with("spec.bootstrap.value: invalid bootstrap: ")));
         assert_eq!(left_out.len(), 1);
     }
 }

@@ -296,7 +296,7 @@ fn deployment_without_replicas_is_marked_for_handover() {
     world.execute();
     world.wanted = DesiredState::Objects([object(InfraKind::Deployment, "a", json!({"spec": {}}))].into());
     let Some(Action::Apply(apply)) = world.decide().actions.pop() else { panic!("nothing to apply") };
-    assert!(apply.leaves_replicas_open, "so it is looked who said how many there are");
+    assert!(apply.leaves_replicas_open, "so the owner of spec.replicas is looked up");
     world.wanted = DesiredState::Objects([object(InfraKind::Deployment, "a", json!({"spec": {"replicas": 6}}))].into());
     let Some(Action::Apply(apply)) = world.decide().actions.pop() else { panic!("nothing to apply") };
     assert!(!apply.leaves_replicas_open);
