@@ -259,4 +259,14 @@ mod tests {
         assert_eq!((&*needed[0].resource, needed[0].namespace.as_str()), ("serviceaccounts", "shop"));
         assert!(impersonation(&metadata(&[("impersonate-group", "system:masters")])).is_err());
     }
+
+    #[test]
+    fn only_a_non_empty_bearer_token_is_read_from_the_authorization_header() {
+        for (header, expected) in
+            [("Bearer abc", Some("abc")), ("bearer  abc ", Some("abc")), ("Bearer  ", None), ("Basic abc", None)]
+        {
+            assert_eq!(token(&metadata(&[("authorization", header)])), expected, "{header:?}");
+        }
+        assert_eq!(token(&metadata(&[])), None);
+    }
 }

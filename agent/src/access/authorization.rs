@@ -275,4 +275,16 @@ mod tests {
             .unwrap_err();
         assert_eq!(unknown.code(), tonic::Code::Unavailable);
     }
+
+    #[tokio::test]
+    async fn full_review_cache_drops_expired_results() {
+        let authorizer =
+            Authorizer::new(Arc::new(|_: Caller, _: RbacPermission| -> PendingReview { Box::pin(async { Ok(true) }) }));
+        let expired = Instant::now().checked_sub(CACHE_TTL).unwrap();
+        let entry =
+            |index: usize| ((eve(), RbacPermission::list(ExplainKind::Gateway, &index.to_string())), (expired, true));
+        authorizer.cached.lock().unwrap().extend((0..CACHE_CAPACITY).map(entry));
+        assert!(authorizer.is_allowed(&eve(), &RbacPermission::list(ExplainKind::Gateway, "shop")).await.unwrap());
+        assert_eq!(authorizer.cached.lock().unwrap().len(), 1);
+    }
 }

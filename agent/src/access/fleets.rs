@@ -103,4 +103,14 @@ mod tests {
         assert!(own.contains("route configuration: rejected; details require"), "{own}");
         assert!(!own.contains("vault") && !own.contains("secret("), "{own}");
     }
+
+    #[tokio::test]
+    async fn omission_note_appears_only_without_gateway_name_and_list_permission() {
+        for (named, may_list, notes) in [(false, false, 1), (false, true, 0), (true, false, 0), (true, true, 0)] {
+            let requester = Requester::allowed_if(move |_| may_list);
+            let list = json!({"apiVersion": API_VERSION, "kind": "ProxyList", "items": []});
+            let list = redact(serde_json::from_value(list).unwrap(), named, &requester).await.unwrap();
+            assert_eq!(list.hidden.len(), notes, "named: {named}, may list: {may_list}");
+        }
+    }
 }

@@ -154,4 +154,20 @@ mod tests {
             visible_traffic(&["get httproutes.gateway.networking.k8s.io vault in namespace bank"], Some(&vault)).await;
         assert_eq!(named, ["Service bank/vault", "HTTPRoute bank/vault"]);
     }
+
+    #[tokio::test]
+    async fn field_diffs_require_permission_to_list_all_secrets() {
+        for may_list_secrets in [false, true] {
+            let requester = Requester::allowed_if(move |permission| {
+                may_list_secrets || *permission != RbacPermission::list_all_secrets()
+            });
+            let list = serde_json::json!({"apiVersion": "v1", "kind": "ResourceList", "items": [{
+                "fleet": "infra/edge", "type": "listener", "name": "http",
+                "differences": [{"path": "apiKey", "intended": "new-key", "actual": "old-key"}],
+            }]});
+            let list = redact_resources(serde_json::from_value(list).unwrap(), &requester).await.unwrap();
+            let diffs: Vec<usize> = list.items.iter().map(|item| item.differences.len()).collect();
+            assert_eq!(diffs, [usize::from(may_list_secrets)]);
+        }
+    }
 }

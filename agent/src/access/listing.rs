@@ -248,4 +248,11 @@ mod tests {
         assert_eq!(visible_rows(&["get marks shop/red"], of_extension()).await, "red | ");
         assert_eq!(visible_rows(&["get marks shop/blue"], of_extension()).await, " | ");
     }
+
+    #[tokio::test]
+    async fn omission_note_for_a_cluster_scoped_kind_names_no_namespace() {
+        let filter = Filter { objects: vec![(ExplainKind::GatewayClass, None)], ..Filter::default() };
+        let notes = omission_notes(&filter, &[], &requester_with(&[])).await.unwrap();
+        assert_eq!(notes, ["gatewayclasses: you are not allowed to list them"]);
+    }
 }

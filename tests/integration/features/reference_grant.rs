@@ -76,3 +76,29 @@ async fn certificate_in_another_namespace_needs_a_reference_grant() {
     assert_eq!(with.listeners(), ["infra/edge/https"]);
     assert_eq!(with.names(ResourceType::Secret), ["secrets/shop"]);
 }
+
+#[tokio::test]
+async fn gateway_client_certificate_in_another_namespace_needs_a_reference_grant() {
+    let reference = "  tls: {backend: {clientCertificateRef: {name: client, namespace: secrets}}}";
+    let gateway = GATEWAY.replace("  listeners:", &format!("{reference}\n  listeners:"));
+    let certificate = secret("secrets", "client", &TestCa::new().certificate("edge.example.com"));
+    let route = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
+    let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
+    let backend_tls = "
+apiVersion: gateway.networking.k8s.io/v1
+kind: BackendTLSPolicy
+metadata: {name: cart, namespace: shop}
+spec:
+  targetRefs: [{group: '', kind: Service, name: cart}]
+  validation: {hostname: cart.example.com, wellKnownCACertificates: System}";
+    let grant = GRANT
+        .replace("namespace: stores", "namespace: secrets")
+        .replace("kind: HTTPRoute, namespace: shop", "kind: Gateway, namespace: infra")
+        .replace("kind: Service, name: cart", "kind: Secret");
+
+    for (grant, is_sent) in [("", false), (grant.as_str(), true)] {
+        let proxy = proxy_config_for(&[&gateway, &certificate, &route, &cart, backend_tls, grant]).await;
+        let secrets = proxy.names(ResourceType::Secret);
+        assert_eq!(secrets.iter().any(|name| name.contains("secrets/client")), is_sent, "{secrets:?}");
+    }
+}

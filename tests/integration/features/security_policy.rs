@@ -194,3 +194,38 @@ fn http_authentication_on_one_tcp_or_udp_listener_fails_closed() {
         assert!(!forwards && problems.contains("applies only to HTTP requests"), "{protocol}: {problems}");
     }
 }
+
+#[test]
+fn oidc_requests_the_openid_scope_exactly_once() {
+    for (scopes, expected) in [("[email]", r#"["email","openid"]"#), ("[openid, email]", r#"["openid","email"]"#)] {
+        let xds = translate_policies(V1_9, OPEN, &oidc(&format!("scopes: {scopes}"))).document["xds"].to_string();
+        assert!(xds.contains(&format!("\"authScopes\":{expected}")), "{scopes}: {xds}");
+    }
+}
+
+#[test]
+fn an_authorization_rule_keeps_its_name_in_xds() {
+    let own = "authorization: {rules: [{name: office, action: Allow, principal: {clientCIDRs: [10.0.0.0/8]}}]}";
+    let xds = translate_policies(V1_9, OPEN, own).document["xds"].to_string();
+    assert!(xds.contains(r#""name":"office""#), "{xds}");
+}
+
+#[test]
+fn a_merged_policy_keeps_its_parents_config_map_context_extension() {
+    let ext_auth = |service: &str, more: &str| {
+        format!("extAuth: {{grpc: {{backendRefs: [{{name: {service}, port: 80}}]}}, {more}}}")
+    };
+    let extension = "contextExtensions: [{name: zone, type: ValueRef, valueRef: {group: '', kind: ConfigMap, name: site, key: zone}}]";
+    let own = format!("mergeType: StrategicMerge, {}", ext_auth("cart", ""));
+    let translated = translated(
+        &[],
+        &file(&[
+            &manifests(V1_9, "1.40.2", &ext_auth("auth", extension), &own),
+            &service("infra", "auth", &[("10.0.0.2", 8080)]),
+            "{apiVersion: v1, kind: ConfigMap, metadata: {name: site, namespace: infra}, data: {zone: north}}",
+        ]),
+    );
+    assert_eq!((translated.problems("SecurityPolicy", "own"), translated.responses()), (String::new(), vec![None]));
+    let xds = translated.document["xds"].to_string();
+    assert!(xds.contains(r#""zone":"north""#), "{xds}");
+}
