@@ -83,8 +83,7 @@ impl<'a> Reader<'a> {
             return self.stdin();
         }
         let name = path.display().to_string();
-        let file =
-            std::fs::File::open(path).map_err(|error| bad_input(format!("{name}: {}", describe_io_error(&error))))?;
+        let file = std::fs::File::open(path).map_err(|error| unreadable(path, &error))?;
         within_limit(&name, file.metadata().map_or(0, |metadata| metadata.len()))?;
         Ok(SourceFile { path: Some(path.to_path_buf()), ..read(name, file)? })
     }
@@ -98,7 +97,7 @@ impl<'a> Reader<'a> {
 }
 
 /// The output of `kubectl kustomize`, or of `kustomize build` where there is no kubectl.
-fn kustomized(folder: &Path) -> Result<SourceFile, Failure> {
+pub(crate) fn kustomized(folder: &Path) -> Result<SourceFile, Failure> {
     let name = format!("kustomize {}", folder.display());
     let run = |program, verb| Command::new(program).args([verb, "--"]).arg(folder).stdin(Stdio::null()).output();
     let output = run("kubectl", "kustomize").or_else(|_| run("kustomize", "build"));
@@ -135,7 +134,7 @@ fn manifests_below(folder: &Path) -> Result<Vec<PathBuf>, Failure> {
     let mut found = Vec::new();
     let mut open = vec![folder.to_path_buf()];
     while let Some(folder) = open.pop() {
-        let fault = |error: &std::io::Error| bad_input(format!("{}: {}", folder.display(), describe_io_error(error)));
+        let fault = |error: &std::io::Error| unreadable(&folder, error);
         for entry in std::fs::read_dir(&folder).map_err(|error| fault(&error))? {
             let entry = entry.map_err(|error| fault(&error))?;
             let path = entry.path();
@@ -144,13 +143,31 @@ fn manifests_below(folder: &Path) -> Result<Vec<PathBuf>, Failure> {
             }
             if entry.file_type().map_err(|error| fault(&error))?.is_dir() {
                 open.push(path);
-            } else if path.extension().and_then(|e| e.to_str()).is_some_and(|e| EXTENSIONS.contains(&e)) {
+            } else if has_manifest_extension(&path) {
                 found.push(path);
             }
         }
     }
     found.sort();
     Ok(found)
+}
+
+/// Whether `path` is named like a manifest.
+pub(crate) fn has_manifest_extension(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| EXTENSIONS.iter().any(|it| extension == *it))
+}
+
+/// The bytes of the file `path`, or why they can't be read.
+pub(crate) fn bytes_of(path: &Path) -> Result<Vec<u8>, String> {
+    match path.metadata() {
+        Ok(metadata) if metadata.len() > FILE_BYTES => Err(Limit::FileBytes.to_string()),
+        _ => std::fs::read(path).map_err(|error| describe_io_error(&error)),
+    }
+}
+
+/// The failure for a file or directory that can't be read.
+pub(crate) fn unreadable(path: &Path, error: &std::io::Error) -> Failure {
+    bad_input(format!("{}: {}", path.display(), describe_io_error(error)))
 }
 
 /// Why a file can't be read, without the OS error number.

@@ -14,6 +14,7 @@ pub mod input;
 pub mod installation;
 pub mod offline;
 pub mod render;
+mod tree;
 pub mod tunnel;
 
 use std::ffi::OsString;

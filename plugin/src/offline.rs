@@ -1,6 +1,6 @@
-//! Offline mode: decodes and translates files without an agent, and reports what could not be read.
+//! Offline mode: decodes and translates files exactly as they are, with nothing rendered or assumed.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -9,13 +9,10 @@ use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::api::envoy_gateway::EnvoyGateway;
 use gateway_shared::api::envoy_gateway::defaults::SHUTDOWN_MANAGER_IMAGE;
 use gateway_shared::api::kubernetes::metadata::{ObjectKey, Timestamp};
-use gateway_shared::assumed;
 use gateway_shared::config::Config;
 use gateway_shared::infra;
 use gateway_shared::pipeline::{self, PipelineOutput};
-use gateway_shared::reports::facts::sources::{KindAndKey, Sources};
-use gateway_shared::reports::fix::Action;
-use gateway_shared::reports::report::Report;
+use gateway_shared::reports::facts::sources::Sources;
 use gateway_shared::resources::Resources;
 use gateway_shared::resources::decode::{
     self, DecodedConfig, DecodedFile, DecodedObject, FoundConfig, ManifestFinding,
@@ -36,25 +33,9 @@ pub struct OfflineTranslation {
     pub outcome: PipelineOutput,
     /// The file locations of objects, and what could not be read.
     pub sources: Sources,
-    /// The files themselves.
-    pub files: Vec<SourceFile>,
-    /// The objects that have their namespace from `-n`.
-    pub moved: BTreeSet<KindAndKey>,
 }
 
 impl OfflineTranslation {
-    /// Makes the patches in `reports` name objects as the files do.
-    pub fn restore_file_namespaces(&self, reports: &mut [Report]) {
-        let findings = reports.iter_mut().flat_map(|report| &mut report.layers).flat_map(|layer| &mut layer.findings);
-        for action in findings.flat_map(|finding| &mut finding.fix).filter_map(|fix| fix.action.as_mut()) {
-            if let Action::Patch(patch) = action
-                && self.moved.contains(&(patch.kind.clone(), ObjectKey::new(&patch.namespace, &patch.name)))
-            {
-                "default".clone_into(&mut patch.namespace);
-            }
-        }
-    }
-
     /// The final exit code: `exit`, or `BadInput` if part of a file was invalid. That was reported on stderr, and the
     /// result may be incomplete.
     pub fn exit(&self, exit: Exit) -> Exit {
@@ -71,35 +52,25 @@ pub fn translate(
     reader: &mut Reader<'_>,
     printer: &mut Printer<'_>,
 ) -> Result<OfflineTranslation, Failure> {
-    let read = read(files, reader, printer)?;
-    translated(files, read, false, reader, printer)
+    let ParsedInput { files: _, objects: ParsedObjects { found, sources }, configuration } =
+        read(files, reader, printer)?;
+    sources.warnings.iter().for_each(|warning| printer.warning(&warning.to_string()));
+    sources.faults.iter().for_each(|error| printer.error(&error.to_string(), &[]));
+    let mut resources: Resources = found.into_iter().map(|found| found.object).collect();
+    if let Some(time) = files.at.or_else(now) {
+        resources.set_now(time);
+    }
+    if let Some(path) = &files.externals {
+        resources.set_externals(externals(path, reader)?);
+    }
+    let outcome = pipeline::run(&resources, &configuration.settings, &mut pipeline::Cache::default());
+    Ok(OfflineTranslation { configuration, outcome, sources })
 }
 
-/// Like [`translate`], for what the files would do in a cluster: objects without a namespace are in `namespace`, and
-/// Services have ready pods unless the files have EndpointSlices.
-///
-/// # Errors
-/// As for [`translate`].
-pub fn as_applied(
-    files: &FileFlags,
-    namespace: Option<&str>,
-    reader: &mut Reader<'_>,
-    printer: &mut Printer<'_>,
-) -> Result<OfflineTranslation, Failure> {
-    let mut read = read(files, reader, printer)?;
-    let ParsedObjects { found, sources } = &mut read.objects;
-    let mut moved = BTreeSet::new();
-    for decoded in found {
-        let Some(object) = namespace.and_then(|namespace| with_default_namespace(&decoded.object, namespace)) else {
-            continue;
-        };
-        let [before, after] = [&decoded.object, &object].map(|it| (it.kind().to_owned(), it.key()));
-        let origin = sources.origins.get(&before).cloned();
-        sources.origins.extend(origin.map(|origin| (after.clone(), origin)));
-        moved.insert(after);
-        decoded.object = object;
-    }
-    Ok(OfflineTranslation { moved, ..translated(files, read, true, reader, printer)? })
+/// Reads the file of `--externals`.
+pub(crate) fn externals(path: &Path, reader: &mut Reader<'_>) -> Result<Arc<Externals>, Failure> {
+    let SourceFile { name, path: _, text } = reader.file(path)?;
+    Externals::read(&text).map(Arc::new).map_err(|wrong| Failure::new(Exit::BadInput, format!("{name}: {wrong}")))
 }
 
 /// `object` moved to `namespace`, if it is namespaced and has no namespace.
@@ -117,42 +88,6 @@ pub fn with_default_namespace(object: &AnyObject, namespace: &str) -> Option<Any
         }
         (moved, _) => moved.with_unknown_fields(object.metadata().unknown_fields.all().map(str::to_owned).collect()),
     })
-}
-
-fn translated(
-    files: &FileFlags,
-    read: ParsedInput,
-    is_applied: bool,
-    reader: &mut Reader<'_>,
-    printer: &mut Printer<'_>,
-) -> Result<OfflineTranslation, Failure> {
-    let FileFlags { filename: _, kustomize: _, recursive: _, config: _, externals, as_stored: _, at } = files;
-    let ParsedInput { files, objects, configuration } = read;
-    let ParsedObjects { found, sources } = objects;
-    sources.warnings.iter().for_each(|warning| printer.warning(&warning.to_string()));
-    sources.faults.iter().for_each(|error| printer.error(&error.to_string(), &[]));
-    let mut resources: Resources = found.iter().map(|found| found.object.clone()).collect();
-    if is_applied {
-        assumed::assume_oidc_hmac_secret(
-            &mut resources,
-            found.iter().map(|it| &it.object),
-            &configuration.settings.controller_namespace,
-        );
-    }
-    if is_applied && assumed::assume_ready_endpoints(&mut resources) > 0 {
-        printer.note("assumed: every Service has ready pods, since the files have no EndpointSlices");
-    }
-    if let Some(time) = at.or_else(now) {
-        resources.set_now(time);
-    }
-    if let Some(path) = externals {
-        let SourceFile { name, path: _, text } = reader.file(path)?;
-        let externals =
-            Externals::read(&text).map_err(|wrong| Failure::new(Exit::BadInput, format!("{name}: {wrong}")))?;
-        resources.set_externals(Arc::new(externals));
-    }
-    let outcome = pipeline::run(&resources, &configuration.settings, &mut pipeline::Cache::default());
-    Ok(OfflineTranslation { configuration, outcome, sources, files, moved: BTreeSet::new() })
 }
 
 /// Files that were read but not yet translated.
@@ -199,7 +134,7 @@ pub struct Configuration {
 }
 
 impl Configuration {
-    fn of(DecodedConfig { config, extras, warnings: _ }: DecodedConfig) -> Self {
+    pub(crate) fn of(DecodedConfig { config, extras, warnings: _ }: DecodedConfig) -> Self {
         let mut settings = Config::new(&config);
         if let Some(namespace) = extras.namespace {
             settings.controller_namespace = namespace;
@@ -339,7 +274,7 @@ fn objects(
 }
 
 /// A failure that lists the first few errors in the files.
-fn input_error(findings: &[ManifestFinding]) -> Failure {
+pub(crate) fn input_error(findings: &[ManifestFinding]) -> Failure {
     const SHOWN: usize = 5;
     let Some((first, rest)) = findings.split_first() else {
         return Failure::new(Exit::BadInput, "the files contain no objects");

@@ -496,7 +496,7 @@ fn sources(loaded: &LoadedObjects) -> Sources {
         kept: origins.iter().filter(|(_, origin)| origin.is_kept).map(|(id, _)| named(id)).collect(),
         faults: errors.to_vec(),
         warnings: warnings.to_vec(),
-        cluster: None,
+        ..Sources::default()
     }
 }
 

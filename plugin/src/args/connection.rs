@@ -18,7 +18,7 @@ pub struct ConnectionFlags {
     #[arg(long, value_name = "NAME")]
     pub context: Option<String>,
 
-    /// Kubeconfig cluster to use
+    /// Kubeconfig cluster to use. With files, the cluster or overlay in them
     #[arg(long, value_name = "NAME")]
     pub cluster: Option<String>,
 

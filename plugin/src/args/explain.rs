@@ -4,7 +4,7 @@ use clap::{Args, ValueEnum};
 
 use super::output::{FailOn, Format};
 use super::selection::ScopeFlags;
-use super::source::{AgentFlags, FileFlags};
+use super::source::{AgentFlags, FileFlags, TreeFlags};
 
 /// The arguments of `explain`.
 #[derive(Debug, Args)]
@@ -75,6 +75,10 @@ pub struct Explain {
     /// Output format
     #[arg(short, long, value_enum, default_value_t = Format::Table, value_name = "FORMAT")]
     pub output: Format,
+
+    /// How directories are rendered.
+    #[command(flatten)]
+    pub tree: TreeFlags,
 }
 
 /// What is done with a fix.

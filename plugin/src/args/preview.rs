@@ -1,16 +1,21 @@
 //! The arguments of `analyze` and `diff`.
 
+use std::path::PathBuf;
+
 use clap::{Args, ValueEnum};
 
 use super::output::FailOn;
 use super::selection::NamespaceFlag;
-use super::source::{AgentFlags, FileFlags};
+use super::source::{AgentFlags, FileFlags, TreeFlags};
 
 /// The arguments of `analyze`.
 #[derive(Debug, Args)]
 #[command(before_help = "\
 Examples:
-  # Check manifests for errors, without a cluster or an agent:
+  # Check a repository as Flux, Argo CD or kustomize would deploy it, without a cluster or an agent:
+  {name} analyze .
+
+  # Check manifests for errors:
   {name} analyze -f manifests/
 
   # Show what they would break or fix in the cluster:
@@ -26,8 +31,9 @@ Exits with 1 if the manifests introduce an error. You can suppress a finding wit
 explain.kubectl-gateway.io/suppress on its object. Suppressed findings are counted but do not affect the exit code.
 ")]
 pub struct Analyze {
-    /// What to compare the manifests with: `cluster` for the cluster's objects, or a support bundle
-    #[arg(long, value_name = "cluster|BUNDLE")]
+    /// What to compare the manifests with: `cluster` for the cluster's objects, a Git revision, a directory with another
+    /// revision, or a support bundle
+    #[arg(long, value_name = "cluster|REF|DIR|BUNDLE")]
     pub against: Option<String>,
 
     /// The manifests.
@@ -42,6 +48,9 @@ Examples:
   # Preview how manifests would change routing, statuses and Envoy configuration:
   {name} diff -f manifests/
 
+  # Show which requests a branch changes:
+  {name} diff . --against origin/main
+
   # Compare with a support bundle, and show the changed fields of Envoy resources:
   {name} diff -f manifests/ --against bundle.tar.gz -o wide
 
@@ -49,8 +58,9 @@ This command changes nothing. The agent requires the RBAC permission to update t
 Exits with 1 if the manifests introduce an error, or if a request that succeeds today would fail.
 ")]
 pub struct Diff {
-    /// What to compare the manifests with: `cluster` for the cluster's objects, or a support bundle
-    #[arg(long, value_name = "cluster|BUNDLE", default_value = CLUSTER)]
+    /// What to compare the manifests with: `cluster` for the cluster's objects, a Git revision, a directory with another
+    /// revision, or a support bundle
+    #[arg(long, value_name = "cluster|REF|DIR|BUNDLE", default_value = CLUSTER)]
     pub against: String,
 
     /// The manifests.
@@ -64,6 +74,10 @@ pub const CLUSTER: &str = "cluster";
 /// The flags that `analyze` and `diff` share.
 #[derive(Debug, Args)]
 pub struct PreviewFlags {
+    /// Directories or files to check, as with -f
+    #[arg(value_name = "PATH", group = "input")]
+    pub paths: Vec<PathBuf>,
+
     /// The manifests.
     #[command(flatten)]
     pub files: FileFlags,
@@ -87,6 +101,10 @@ pub struct PreviewFlags {
     /// Output format
     #[arg(short, long, value_enum, default_value_t = PreviewFormat::Table, value_name = "FORMAT")]
     pub output: PreviewFormat,
+
+    /// How directories are rendered.
+    #[command(flatten)]
+    pub tree: TreeFlags,
 }
 
 /// The formats of findings.

@@ -41,6 +41,36 @@ pub struct FileFlags {
     pub at: Option<Timestamp>,
 }
 
+/// How the directories of `-f` and `-k` are rendered.
+#[derive(Clone, Debug, Default, Args)]
+#[command(next_help_heading = "Repository options")]
+pub struct TreeFlags {
+    /// Value of a variable, such as `${DOMAIN}` of Flux. It takes precedence over the files. Can be repeated
+    #[arg(long, value_name = "NAME=VALUE", value_parser = variable)]
+    pub var: Vec<(String, String)>,
+
+    /// Paths to skip, as a pattern of .gitignore. Can be repeated
+    #[arg(long, value_name = "PATTERN")]
+    pub exclude: Vec<String>,
+
+    /// Directory with copies of remote charts, as `helm pull` writes them. Can be repeated
+    #[arg(long, value_name = "DIR", value_parser = directory)]
+    pub chart_dir: Vec<PathBuf>,
+
+    /// Download remote charts and remote bases of kustomizations
+    #[arg(long)]
+    pub download: bool,
+}
+
+fn variable(text: &str) -> Result<(String, String), String> {
+    let (name, value) = text.split_once('=').filter(|(name, _)| !name.is_empty()).ok_or("use NAME=VALUE")?;
+    Ok((name.to_owned(), value.to_owned()))
+}
+
+fn directory(text: &str) -> Result<PathBuf, &'static str> {
+    Some(PathBuf::from(text)).filter(|path| path.is_dir()).ok_or("it is no directory")
+}
+
 impl FileFlags {
     /// Whether no manifests are named.
     pub const fn is_empty(&self) -> bool {

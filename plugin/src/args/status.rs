@@ -5,7 +5,7 @@ use clap::Args;
 use super::output::FailOn;
 use super::output::Format;
 use super::selection::ScopeFlags;
-use super::source::{AgentFlags, FileFlags};
+use super::source::{AgentFlags, FileFlags, TreeFlags};
 
 /// The arguments of `status`.
 #[derive(Debug, Args)]
@@ -51,4 +51,8 @@ pub struct Status {
     /// Output format
     #[arg(short, long, value_enum, default_value_t = Format::Table, value_name = "FORMAT")]
     pub output: Format,
+
+    /// How directories are rendered.
+    #[command(flatten)]
+    pub tree: TreeFlags,
 }

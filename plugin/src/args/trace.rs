@@ -7,7 +7,7 @@ use clap::Args;
 
 use super::output::Format;
 use super::selection::NamespaceFlag;
-use super::source::{AgentFlags, FileFlags};
+use super::source::{AgentFlags, FileFlags, TreeFlags};
 
 /// The arguments of `trace`.
 #[derive(Debug, Args)]
@@ -116,6 +116,10 @@ pub struct Trace {
     /// Output format
     #[arg(short, long, value_enum, default_value_t = Format::Table, value_name = "FORMAT")]
     pub output: Format,
+
+    /// How directories are rendered.
+    #[command(flatten)]
+    pub tree: TreeFlags,
 }
 
 /// The client's TLS settings and PROXY header. The flags have the names that curl gives them.

@@ -5,11 +5,9 @@ use std::path::PathBuf;
 
 use gateway_shared::reports;
 use gateway_shared::reports::extension_kind::{as_typed, parse_type_and_name};
-use gateway_shared::reports::facts::ExplainContext;
 use gateway_shared::reports::filter::Filter;
-use gateway_shared::reports::fix::edit;
 use gateway_shared::reports::question::ExplainQuery;
-use gateway_shared::reports::report::{Finding, Report, Verdict};
+use gateway_shared::reports::report::{Report, Verdict};
 use gateway_shared::reports::status::{ObjectState, StatusRow, state_of};
 
 use crate::args::explain::{Explain, FixMode};
@@ -18,10 +16,11 @@ use crate::args::selection::{ObjectArgument, targets_with_extension_kinds};
 use crate::client::{QueryClient, local, report_gaps};
 use crate::commands::{explain_xds, fix, status};
 use crate::exit::{CommandResult, Exit, Failure};
-use crate::input::{Reader, SourceFile};
-use crate::offline;
+use crate::input::Reader;
 use crate::render::printer::Printer;
 use crate::render::report::report as as_text;
+use crate::tree::fixes;
+use crate::tree::translation::{TranslatedCluster, TreeInput};
 
 /// The word used instead of a type before the name of an Envoy resource.
 const XDS: &str = "xds";
@@ -31,7 +30,7 @@ const XDS: &str = "xds";
 /// # Errors
 /// When an argument is invalid, files can't be read, or the agent doesn't respond.
 pub fn run(args: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
-    let Explain { object, scope, all, fix, yes, files, fail_on, agent, output } = args;
+    let Explain { object, scope, all, fix, yes, files, fail_on, agent, output, tree } = args;
     if let [word, name] = object.as_slice()
         && word == XDS
     {
@@ -80,30 +79,52 @@ pub fn run(args: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
         }
         return Ok(reports.iter().map(|report| exit(report, true, *fail_on)).fold(at_least, Exit::and));
     }
-    let offline = offline::as_applied(files, scope.namespace.as_deref(), reader, printer)?;
-    let context = ExplainContext::new(&offline.outcome, &offline.sources, None);
-    let kinds = offline.configuration.settings.extension_kinds();
-    let questions = match named {
-        Some(named) => named,
-        None => {
+    let input = TreeInput::new(files, tree, scope.namespace.as_deref(), reader, printer)?;
+    let tree = input.read(reader)?.select(agent.connection.cluster.as_deref())?;
+    let questions = |cluster: &TranslatedCluster| {
+        let searched = || {
+            let filter = status::filter(object, scope, None)?;
             let filter =
-                status::filter(object, scope, None)?.resolve_extension_kinds(&kinds).map_err(Failure::usage)?;
-            questions_for_matches(&reports::status::status(&context, &filter).items, &filter, *all)?
-        }
+                filter.resolve_extension_kinds(&cluster.outcome.config.extension_kinds()).map_err(Failure::usage)?;
+            questions_for_matches(&reports::status::status(&cluster.context(), &filter).items, &filter, *all)
+        };
+        local::questions(&named.clone().map_or_else(searched, Ok)?, &cluster.outcome.config)
     };
-    let questions = local::questions(&questions, &offline.configuration.settings)?;
-    let mut reports: Vec<Report> = questions.iter().map(|question| reports::explain(question, &context)).collect();
-    let findings = reports.iter_mut().flat_map(|report| &mut report.layers).flat_map(|layer| &mut layer.findings);
-    findings.for_each(|finding| locate_field_line(finding, &offline.files));
-    match fix {
-        Some(FixMode::Apply) => {
-            offline.restore_file_namespaces(&mut reports);
-            return fix::apply_to_files(&reports, offline.files, printer);
+    let has_object = |cluster: &TranslatedCluster| {
+        let exists = |it: &ExplainQuery| {
+            cluster
+                .outcome
+                .resources
+                .get(it.kind.kind(), &reports::resolve(&cluster.context(), it.kind, &it.key))
+                .is_some()
+        };
+        questions(cluster).is_ok_and(|all| all.iter().any(exists))
+    };
+    let is_text = matches!(output, Format::Table | Format::Wide) && fix.is_none();
+    let mut of_fixes = None;
+    let exit = input.for_each(&tree, is_text, has_object, printer, |cluster, printer| {
+        let context = cluster.context();
+        let mut reports: Vec<Report> =
+            questions(cluster)?.iter().map(|question| reports::explain(question, &context)).collect();
+        let findings = reports.iter_mut().flat_map(|report| &mut report.layers).flat_map(|layer| &mut layer.findings);
+        findings.for_each(|finding| cluster.cluster.locate(finding));
+        match fix {
+            Some(FixMode::Apply) => {
+                let applied = fixes::apply(
+                    &fix::fixes(&reports, printer),
+                    &input,
+                    &cluster.cluster,
+                    tree.piped.as_deref(),
+                    printer,
+                )?;
+                of_fixes = Some(applied.and(fix::exit_for_unfixed(&reports)));
+            }
+            Some(FixMode::Print) => fix::print(&reports, *output, None, printer)?,
+            None => print(&reports, *output, printer)?,
         }
-        Some(FixMode::Print) => fix::print(&reports, *output, None, printer)?,
-        None => print(&reports, *output, printer)?,
-    }
-    Ok(offline.exit(reports.iter().map(|report| exit(report, false, *fail_on)).fold(Exit::Success, Exit::and)))
+        Ok(reports.iter().map(|report| exit(report, false, *fail_on)).fold(Exit::Success, Exit::and))
+    })?;
+    Ok(of_fixes.unwrap_or(exit))
 }
 
 /// The questions for `targets`, each of which has to name one object. `namespace` is the default namespace.
@@ -150,16 +171,6 @@ fn files_of(reports: &[Report]) -> Vec<PathBuf> {
     let objects = reports.iter().map(|report| &report.object).chain(findings.map(|finding| &finding.object));
     let files = objects.filter_map(|object| Some(PathBuf::from(object.origin.as_ref()?.rsplit_once(':')?.0)));
     files.collect::<BTreeSet<_>>().into_iter().collect()
-}
-
-/// Points a finding at the line of the faulty field instead of the line of its object.
-pub(super) fn locate_field_line(finding: &mut Finding, files: &[SourceFile]) {
-    let (Some(path), Some(origin)) = (&finding.path, &finding.object.origin) else { return };
-    let is_in = |file: &&SourceFile| origin.rsplit_once(':').is_some_and(|(name, _)| name == file.name);
-    let Some(file) = files.iter().find(is_in) else { return };
-    if let Some(line) = edit::line_of(&file.text, &finding.object, path) {
-        finding.object.origin = Some(format!("{}:{line}", file.name));
-    }
 }
 
 /// The exit code for a report: that of its row in `status`. An object of another controller, or a policy without a

@@ -47,7 +47,7 @@ pub(super) fn print(
 }
 
 /// The first fix of each report. Prints a note for a report that has none.
-fn fixes<'r>(reports: &'r [Report], printer: &mut Printer<'_>) -> Vec<(&'r Report, &'r Fix)> {
+pub(super) fn fixes<'r>(reports: &'r [Report], printer: &mut Printer<'_>) -> Vec<(&'r Report, &'r Fix)> {
     let mut fixes = Vec::new();
     for report in reports {
         match report.fix() {
@@ -68,13 +68,12 @@ fn fixes<'r>(reports: &'r [Report], printer: &mut Printer<'_>) -> Vec<(&'r Repor
 }
 
 /// The exit code: a problem if something is broken and has no fix.
-fn exit_for_unfixed(reports: &[Report]) -> Exit {
+pub(super) fn exit_for_unfixed(reports: &[Report]) -> Exit {
     let is_left = |report: &Report| report.fix().is_none() && report.first_broken().is_some();
     if reports.iter().any(is_left) { Exit::Problem } else { Exit::Success }
 }
 
-/// Applies the fixes to the files that define the objects, leaving the rest of each file alone. Input from stdin goes
-/// to stdout.
+/// Applies the fixes to the files of a standalone agent, leaving the rest of each file alone.
 ///
 /// # Errors
 /// When a file can't be changed or written. Earlier files stay changed.
@@ -109,9 +108,6 @@ pub(super) fn apply_to_files(
         }
         printer.note(&format!("{}: {}", file.name, fix.text));
         file.text = text;
-    }
-    for piped in files.iter().filter(|file| file.path.is_none()) {
-        printer.data(&piped.text)?;
     }
     Ok(exit)
 }

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use gateway_shared::proto::v1::{self as proto, StatusRequest};
 use gateway_shared::reports::extension_kind::{EXTENSION, as_typed, query_matches};
-use gateway_shared::reports::facts::ExplainContext;
 use gateway_shared::reports::filter::{Filter, LabelTerm};
 use gateway_shared::reports::question::ExplainKind;
 use gateway_shared::reports::report::ReportedObject;
@@ -18,51 +17,53 @@ use crate::args::status::Status;
 use crate::client::{QueryClient, report_gaps, target};
 use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
-use crate::offline;
 use crate::render::printer::Printer;
 use crate::render::status::{changed_rows, early_rows, remaining_rows, table};
+use crate::tree::translation::{TranslatedCluster, TreeInput};
 
 /// Lists the requested objects.
 ///
 /// # Errors
 /// When an argument is invalid, files can't be read, or the agent doesn't respond.
 pub fn run(args: &Status, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
-    let Status { object, scope, watch: is_watching, files, fail_on, agent, output } = args;
-    let client = QueryClient::or_cluster_unless_files(files, agent, scope.namespace.as_deref(), printer)?;
-    let live = client.is_some();
-    let mut filter = filter(object, scope, client.as_ref())?;
-    let (namespace, request) = (filter.namespace.clone(), request(&filter, scope));
-    let (style, wide) = (printer.style, *output == Format::Wide);
+    let Status { object, scope, watch: is_watching, files, fail_on, agent, output, tree } = args;
+    let Some(client) = QueryClient::or_cluster_unless_files(files, agent, scope.namespace.as_deref(), printer)? else {
+        let filter = filter(object, scope, None)?;
+        let input = TreeInput::new(files, tree, scope.namespace.as_deref(), reader, printer)?;
+        let tree = input.read(reader)?.select(agent.connection.cluster.as_deref())?;
+        let list = |cluster: &TranslatedCluster| {
+            let filter = filter.clone().resolve_extension_kinds(&cluster.outcome.config.extension_kinds());
+            filter.map(|filter| (status::status(&cluster.context(), &filter), filter)).map_err(Failure::usage)
+        };
+        let has_rows = |cluster: &TranslatedCluster| list(cluster).is_ok_and(|(list, _)| !list.items.is_empty());
+        return input.for_each(
+            &tree,
+            matches!(output, Format::Table | Format::Wide),
+            has_rows,
+            printer,
+            |cluster, printer| {
+                let (list, filter) = list(cluster)?;
+                show(None, &list, &filter, *output, printer)?;
+                Ok(exit_of_list(&list, &filter, false, *fail_on, printer))
+            },
+        );
+    };
+    let filter = filter(object, scope, Some(&client))?;
+    let (request, style, wide) = (request(&filter, scope), printer.style, *output == Format::Wide);
     // The rows already printed from the partial response.
     let mut shown: Option<Vec<StatusRow>> = None;
-    let (list, offline) = if let Some(client) = &client {
-        let mut meanwhile = |early: StatusList| {
-            if !early.items.is_empty() && printer.data(&early_rows(&early, &style, wide)).is_ok() {
-                shown = Some(early.items.into_iter().filter(StatusRow::is_final).collect());
-            }
-        };
-        match output {
-            Format::Table | Format::Wide => (client.status_with_partial(request.clone(), &mut meanwhile)?, None),
-            Format::Json | Format::Yaml | Format::Name => (client.status(request.clone())?, None),
+    let mut meanwhile = |early: StatusList| {
+        if !early.items.is_empty() && printer.data(&early_rows(&early, &style, wide)).is_ok() {
+            shown = Some(early.items.into_iter().filter(StatusRow::is_final).collect());
         }
-    } else {
-        let offline = offline::as_applied(files, scope.namespace.as_deref(), reader, printer)?;
-        let context = ExplainContext::new(&offline.outcome, &offline.sources, None);
-        filter = filter
-            .resolve_extension_kinds(&offline.configuration.settings.extension_kinds())
-            .map_err(Failure::usage)?;
-        (status::status(&context, &filter), Some(offline))
+    };
+    let list = match output {
+        Format::Table | Format::Wide => client.status_with_partial(request.clone(), &mut meanwhile)?,
+        Format::Json | Format::Yaml | Format::Name => client.status(request.clone())?,
     };
     let at_least = report_gaps(list.source.as_ref(), printer);
-    for what in &list.hidden {
-        printer.note(&format!("not shown: {what}"));
-    }
-    if list.items.is_empty() && (list.source.is_none() || list.hidden.is_empty()) {
-        let place = namespace.map_or_else(|| "anywhere".to_owned(), |namespace| format!("in namespace {namespace}"));
-        printer.note(&format!("nothing found {place}"));
-    }
-    print(shown.as_deref(), &list, *output, printer)?;
-    if let Some(client) = client.filter(|_| *is_watching) {
+    show(shown.as_deref(), &list, &filter, *output, printer)?;
+    if *is_watching {
         let show = |before: &_, now: &_, printer: &mut Printer<'_>| print_changes(before, now, *output, printer);
         let ask = || {
             client.refresh();
@@ -70,7 +71,30 @@ pub fn run(args: &Status, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
         };
         return watch(list, ask, show, printer);
     }
-    let missing = missing(&filter, list.items.iter().map(|row| &row.object));
+    Ok(exit_of_list(&list, &filter, true, *fail_on, printer).and(at_least))
+}
+
+/// Prints `list`, and says on stderr what it lacks.
+fn show(
+    shown: Option<&[StatusRow]>,
+    list: &StatusList,
+    filter: &Filter,
+    format: Format,
+    printer: &mut Printer<'_>,
+) -> Result<(), Failure> {
+    for what in &list.hidden {
+        printer.note(&format!("not shown: {what}"));
+    }
+    if list.items.is_empty() && (list.source.is_none() || list.hidden.is_empty()) {
+        let place = filter.namespace.as_ref().map(|namespace| format!("in namespace {namespace}"));
+        printer.note(&format!("nothing found {}", place.as_deref().unwrap_or("anywhere")));
+    }
+    print(shown, list, format, printer)
+}
+
+/// The exit code for `list`. Names on stderr the objects of `filter` that it lacks.
+fn exit_of_list(list: &StatusList, filter: &Filter, live: bool, fail_on: FailOn, printer: &mut Printer<'_>) -> Exit {
+    let missing = missing(filter, list.items.iter().map(|row| &row.object));
     for missing in &missing {
         printer.note(&not_found_message(missing, list.source.is_some() && !list.hidden.is_empty()));
     }
@@ -81,8 +105,7 @@ pub fn run(args: &Status, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
         (false, true) => Exit::Problem,
         (true, true) => Exit::Success,
     };
-    let exit = list.items.iter().map(|row| exit(row.state, live, *fail_on)).fold(nothing.and(at_least), Exit::and);
-    Ok(offline.map_or(exit, |offline| offline.exit(exit)))
+    list.items.iter().map(|row| exit(row.state, live, fail_on)).fold(nothing, Exit::and)
 }
 
 /// Says that the object `what` isn't in an answer, which it may be missing from only because it `is_unread`.

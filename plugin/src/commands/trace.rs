@@ -4,7 +4,6 @@ use std::path::PathBuf;
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::proto::v1::ClientTls;
-use gateway_shared::reports::facts::ExplainContext;
 use gateway_shared::reports::question::ExplainKind;
 use gateway_shared::trace::report::{LiveResult, Rating, Trace as Report};
 use gateway_shared::trace::request::Request;
@@ -16,14 +15,14 @@ use crate::commands::cases::{Expectation, TraceCase, TraceCaseResult};
 use crate::commands::journey;
 use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
-use crate::offline::{self, OfflineTranslation};
 use crate::render::junit::junit;
 use crate::render::printer::Printer;
 use crate::render::trace::{case as of_case, trace as as_text};
+use crate::tree::translation::{TranslatedCluster, TreeInput};
 
 /// Where traces come from.
 enum TraceSource<'a> {
-    Files(Box<OfflineTranslation>),
+    Files(&'a TranslatedCluster),
     Agent(QueryClient<'a>),
 }
 
@@ -32,26 +31,7 @@ enum TraceSource<'a> {
 /// # Errors
 /// When an argument is invalid, files can't be read, or the agent doesn't respond.
 pub fn run(args: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
-    let Trace {
-        request,
-        headers,
-        gateway,
-        server_name,
-        client,
-        connection,
-        live,
-        all_proxies,
-        namespace,
-        follow,
-        all,
-        expect,
-        expect_route,
-        cases,
-        junit: report,
-        files,
-        agent,
-        output,
-    } = args;
+    let Trace { request, gateway, live, namespace, follow, cases, junit, files, agent, output, tree, .. } = args;
     if let [word] = request.as_slice()
         && let Some((kind, name)) = object(word)
     {
@@ -71,43 +51,60 @@ pub fn run(args: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
     }
     let gateway = gateway.as_deref().map(key).transpose().map_err(Failure::usage)?;
     let cases = cases.as_ref().map(|path| reader.file(path)).transpose()?;
-    let source = match QueryClient::or_cluster_unless_files(files, agent, namespace.namespace.as_deref(), printer)? {
-        Some(live) => TraceSource::Agent(live),
-        None => {
-            TraceSource::Files(Box::new(offline::as_applied(files, namespace.namespace.as_deref(), reader, printer)?))
-        }
+    let cases = cases.map(|file| {
+        gateway_shared::yaml::file::<Vec<TraceCase>>(&file.text)
+            .map_err(|error| Failure::new(Exit::BadInput, format!("{}: {error}", file.name)))
+    });
+    let (cases, gateway) = (cases.transpose()?, gateway.as_ref());
+    let request = cases.is_none().then(|| request_of(args)).transpose()?;
+    let tls = client_tls(&args.connection, reader)?;
+    let answer = |source: &TraceSource<'_>, printer: &mut Printer<'_>| match &request {
+        Some(request) => trace_request(args, source, request, gateway, tls.clone(), printer),
+        None => trace_cases(args, source, cases.as_deref().unwrap_or_default(), gateway, printer),
     };
-    let exit = |exit| match &source {
-        TraceSource::Files(offline) => offline.exit(exit),
-        TraceSource::Agent(_) => exit,
-    };
-    if let Some(file) = cases {
-        let cases: Vec<TraceCase> = gateway_shared::yaml::file(&file.text)
-            .map_err(|error| Failure::new(Exit::BadInput, format!("{}: {error}", file.name)))?;
-        let results = run_cases(&cases, &source, gateway.as_ref(), *output, printer)?;
-        if let Some(path) = report {
-            let results = results.iter().map(|it| (it.name.as_str(), it.differences.as_slice()));
-            std::fs::write(path, junit("routes", results)).map_err(|error| {
-                Failure::new(Exit::BadInput, format!("{} can't be written: {error}", path.display()))
-            })?;
-        }
-        let doubts = |it: &TraceCaseResult| {
-            let without_agent = it.trace.source.iter().flat_map(|source| &source.unknown);
-            it.trace
-                .redacted
-                .iter()
-                .chain(&it.trace.unknown)
-                .chain(without_agent)
-                .cloned()
-                .collect::<Vec<_>>()
-                .join("; ")
-        };
-        let (unknown, known): (Vec<_>, Vec<_>) = results.iter().partition(|it| !doubts(it).is_empty());
-        unknown.iter().for_each(|it| printer.warning(&format!("{}: {}", it.name, doubts(it))));
-        let failed = known.iter().any(|it| !it.differences.is_empty());
-        let passed = if unknown.is_empty() { Exit::Success } else { Exit::Undetermined };
-        return Ok(exit(if failed { Exit::Problem } else { passed }));
+    let namespace = namespace.namespace.as_deref();
+    if let Some(client) = QueryClient::or_cluster_unless_files(files, agent, namespace, printer)? {
+        return answer(&TraceSource::Agent(client), printer);
     }
+    let input = TreeInput::new(files, tree, namespace, reader, printer)?;
+    let tree = input.read(reader)?.select(agent.connection.cluster.as_deref())?;
+    let has_route = |cluster: &TranslatedCluster| {
+        request.as_ref().is_none_or(|request| {
+            TraceSource::Files(cluster).trace(request, gateway).is_ok_and(|it| it.winner().is_some())
+        })
+    };
+    let is_text = matches!(output, Format::Table | Format::Wide) && junit.is_none();
+    input.for_each(&tree, is_text, has_route, printer, |cluster, printer| answer(&TraceSource::Files(cluster), printer))
+}
+
+/// Traces the requests of `--cases`.
+fn trace_cases(
+    args: &Trace,
+    source: &TraceSource<'_>,
+    cases: &[TraceCase],
+    gateway: Option<&ObjectKey>,
+    printer: &mut Printer<'_>,
+) -> CommandResult {
+    let results = run_cases(cases, source, gateway, args.output, printer)?;
+    if let Some(path) = &args.junit {
+        let results = results.iter().map(|it| (it.name.as_str(), it.differences.as_slice()));
+        std::fs::write(path, junit("routes", results))
+            .map_err(|error| Failure::new(Exit::BadInput, format!("{} can't be written: {error}", path.display())))?;
+    }
+    let doubts = |it: &TraceCaseResult| {
+        let without_agent = it.trace.source.iter().flat_map(|source| &source.unknown);
+        it.trace.redacted.iter().chain(&it.trace.unknown).chain(without_agent).cloned().collect::<Vec<_>>().join("; ")
+    };
+    let (unknown, known): (Vec<_>, Vec<_>) = results.iter().partition(|it| !doubts(it).is_empty());
+    unknown.iter().for_each(|it| printer.warning(&format!("{}: {}", it.name, doubts(it))));
+    let failed = known.iter().any(|it| !it.differences.is_empty());
+    let passed = if unknown.is_empty() { Exit::Success } else { Exit::Undetermined };
+    Ok(if failed { Exit::Problem } else { passed })
+}
+
+/// The request that the arguments describe.
+fn request_of(args: &Trace) -> Result<Request, Failure> {
+    let Trace { request, headers, server_name, client, connection, .. } = args;
     let (method, url) = match request.as_slice() {
         [method, url] => (method.as_str(), url.as_str()),
         [url] => ("GET", url.as_str()),
@@ -120,10 +117,22 @@ pub fn run(args: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
     if !request.secure && (connection.cert.is_some() || connection.cacert.is_some()) {
         return Err(Failure::usage("--cert and --cacert need a URL with TLS, such as https://"));
     }
-    let tls = client_tls(connection, reader)?;
-    let found = match &source {
-        TraceSource::Agent(client) if *live => client.agent()?.send(&request, gateway.as_ref(), tls, *all_proxies)?,
-        _ => source.trace(&request, gateway.as_ref())?,
+    Ok(request)
+}
+
+/// Traces one request, and sends it with `--live`.
+fn trace_request(
+    args: &Trace,
+    source: &TraceSource<'_>,
+    request: &Request,
+    gateway: Option<&ObjectKey>,
+    tls: ClientTls,
+    printer: &mut Printer<'_>,
+) -> CommandResult {
+    let Trace { connection, live, all_proxies, all, expect, expect_route, output, .. } = args;
+    let found = match source {
+        TraceSource::Agent(client) if *live => client.agent()?.send(request, gateway, tls, *all_proxies)?,
+        _ => source.trace(request, gateway)?,
     };
     print(&found, *output, *all, printer)?;
     if connection.cacert.is_some() && found.live.iter().any(|it| it.response.is_some() && it.chain.is_none()) {
@@ -138,10 +147,10 @@ pub fn run(args: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
     if expected.is_set() {
         let wrong = expected.differences(&found);
         wrong.iter().for_each(|wrong| printer.error(wrong, &[]));
-        return Ok(exit(if wrong.is_empty() { Exit::Success } else { Exit::Problem }));
+        return Ok(if wrong.is_empty() { Exit::Success } else { Exit::Problem });
     }
     let is_well = found.succeeds() && found.live.iter().all(LiveResult::is_as_predicted);
-    Ok(exit(if is_well { Exit::Success } else { Exit::Problem }))
+    Ok(if is_well { Exit::Success } else { Exit::Problem })
 }
 
 /// Whether the trace shows neither a success nor a failure.
@@ -181,9 +190,7 @@ impl TraceSource<'_> {
     fn trace(&self, request: &Request, gateway: Option<&ObjectKey>) -> Result<Report, Failure> {
         match self {
             Self::Agent(live) => live.trace(request, gateway),
-            Self::Files(offline) => {
-                local::trace(&ExplainContext::new(&offline.outcome, &offline.sources, None), request, gateway)
-            }
+            Self::Files(cluster) => local::trace(&cluster.context(), request, gateway),
         }
     }
 }

@@ -50,13 +50,7 @@ pub fn run(args: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
                 printer.warning(&format!("redaction changes the status of {object}; `explain` has the recorded one"));
             }
             let (configuration, outcome) = recorded.translated();
-            let offline = OfflineTranslation {
-                moved: std::collections::BTreeSet::new(),
-                configuration,
-                outcome,
-                sources: Sources::default(),
-                files: Vec::new(),
-            };
+            let offline = OfflineTranslation { configuration, outcome, sources: Sources::default() };
             print_translation(args, &offline, printer)
         }
         TranslateInput::Ir => from_ir(args, reader, printer),

@@ -23,6 +23,19 @@ pub fn assume_ready_endpoints(resources: &mut Resources) -> usize {
     count
 }
 
+/// The assumption of [`assume_ready_endpoints`], in words.
+pub const READY_PODS: &str = "every Service has ready pods, since the files have no EndpointSlices";
+
+/// Adds objects that stand in for expected ones. A Service among them gets a ready endpoint.
+pub fn add_stand_ins(resources: &mut Resources, stand_ins: &[AnyObject]) {
+    for object in stand_ins {
+        if let AnyObject::Service(service) = object {
+            placeholder_endpoint_slice(service, &service.key()).into_iter().for_each(|slice| resources.insert(slice));
+        }
+        resources.insert(object.clone());
+    }
+}
+
 /// Adds the Secret that signs OIDC cookies to `namespace`, the control plane's, unless it is there or nothing uses OIDC.
 pub fn assume_oidc_hmac_secret<'o>(
     resources: &mut Resources,

@@ -3,7 +3,7 @@
 use clap::{Args, ValueEnum};
 
 use crate::args::selection::ScopeFlags;
-use crate::args::source::{AgentFlags, FileFlags};
+use crate::args::source::{AgentFlags, FileFlags, TreeFlags};
 
 /// The arguments of `graph`.
 #[derive(Debug, Args)]
@@ -42,6 +42,10 @@ pub struct Graph {
     /// Output format
     #[arg(short, long, value_enum, default_value_t = GraphFormat::Tree, value_name = "FORMAT")]
     pub output: GraphFormat,
+
+    /// How directories are rendered.
+    #[command(flatten)]
+    pub tree: TreeFlags,
 }
 
 /// The forms of a graph.

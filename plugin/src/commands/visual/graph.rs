@@ -1,7 +1,7 @@
 //! `graph`: the dependencies between objects, as a tree, an SVG picture, Mermaid or DOT.
 
 use gateway_shared::proto::v1::GraphRequest;
-use gateway_shared::reports::facts::ExplainContext;
+use gateway_shared::reports::filter::Filter;
 use gateway_shared::reports::graph::{Graph as Drawn, Node, picture};
 use gateway_shared::reports::report::LayerName;
 use gateway_shared::reports::status::ObjectState;
@@ -12,9 +12,9 @@ use crate::client::{QueryClient, local, report_gaps};
 use crate::commands::status::{api_targets, filter, missing, not_found_message};
 use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
-use crate::offline;
 use crate::render::graph::{dot, mermaid, tree};
 use crate::render::printer::Printer;
+use crate::tree::translation::TreeInput;
 
 /// How many objects per tier are shown individually without `--all`, so that the picture fits on a page.
 const MAX_NODES_PER_TIER: u32 = 30;
@@ -24,31 +24,37 @@ const MAX_NODES_PER_TIER: u32 = 30;
 /// # Errors
 /// When an argument is invalid, files can't be read, or the agent doesn't respond.
 pub fn run(args: &Graph, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
-    let Graph { object, scope, all, files, agent, output } = args;
+    let Graph { object, scope, all, files, agent, output, tree } = args;
     let client = QueryClient::or_cluster_unless_files(files, agent, scope.namespace.as_deref(), printer)?;
-    let live = client.is_some();
-    let mut filter = filter(object, scope, client.as_ref())?;
+    let filter = filter(object, scope, client.as_ref())?;
     let limit = if *all || matches!(output, GraphFormat::Json | GraphFormat::Yaml | GraphFormat::Name) {
         0
     } else {
         MAX_NODES_PER_TIER
     };
-    let (drawn, offline) = if let Some(client) = client {
-        let request = GraphRequest {
-            targets: api_targets(&filter),
-            namespace: filter.namespace.clone(),
-            limit,
-            selector: scope.selector.clone(),
-        };
-        (client.graph(request)?, None)
-    } else {
-        let offline = offline::as_applied(files, scope.namespace.as_deref(), reader, printer)?;
-        let context = ExplainContext::new(&offline.outcome, &offline.sources, None);
-        filter = filter
-            .resolve_extension_kinds(&offline.configuration.settings.extension_kinds())
-            .map_err(Failure::usage)?;
-        (local::graph(&context, &filter, limit), Some(offline))
+    let Some(client) = client else {
+        let input = TreeInput::new(files, tree, scope.namespace.as_deref(), reader, printer)?;
+        let tree = input.read(reader)?.select(agent.connection.cluster.as_deref())?;
+        return input.for_each(
+            &tree,
+            *output == GraphFormat::Tree,
+            |_| true,
+            printer,
+            |cluster, printer| {
+                let filter = filter
+                    .clone()
+                    .resolve_extension_kinds(&cluster.outcome.config.extension_kinds())
+                    .map_err(Failure::usage)?;
+                show(&local::graph(&cluster.context(), &filter, limit), &filter, false, *output, printer)
+            },
+        );
     };
+    let (targets, namespace, selector) = (api_targets(&filter), filter.namespace.clone(), scope.selector.clone());
+    show(&client.graph(GraphRequest { targets, namespace, limit, selector })?, &filter, true, *output, printer)
+}
+
+/// Prints `drawn`, and says on stderr what it lacks.
+fn show(drawn: &Drawn, filter: &Filter, live: bool, output: GraphFormat, printer: &mut Printer<'_>) -> CommandResult {
     let at_least = report_gaps(drawn.source.as_ref(), printer);
     let is_partial = drawn.source.is_some() && !drawn.hidden.is_empty();
     for what in &drawn.hidden {
@@ -58,8 +64,8 @@ pub fn run(args: &Graph, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
         let place = filter.namespace.as_ref().map(|namespace| format!(" in namespace {namespace}"));
         printer.note(&format!("nothing found{}", place.unwrap_or_default()));
     }
-    print(&drawn, *output, printer)?;
-    let missing = missing(&filter, drawn.nodes.iter().filter_map(|node| node.object.as_ref()));
+    print(drawn, output, printer)?;
+    let missing = missing(filter, drawn.nodes.iter().filter_map(|node| node.object.as_ref()));
     missing.iter().for_each(|missing| printer.note(&not_found_message(missing, is_partial)));
     let absent = match (missing.is_empty(), drawn.hidden.is_empty()) {
         (true, _) => Exit::Success,
@@ -75,8 +81,7 @@ pub fn run(args: &Graph, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
             && node.layer == Some(LayerName::Attachment)
     };
     let readable = drawn.nodes.iter().filter(|node| !is_unread(node));
-    let worst = readable.map(|node| Exit::of(node.state, live)).fold(absent.and(at_least), Exit::and);
-    Ok(offline.map_or(worst, |offline| offline.exit(worst)))
+    Ok(readable.map(|node| Exit::of(node.state, live)).fold(absent.and(at_least), Exit::and))
 }
 
 fn print(drawn: &Drawn, output: GraphFormat, printer: &mut Printer<'_>) -> Result<(), Failure> {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::report::{FindingState, PreviewFinding, RequestChange, SUPPRESS, Suppression, sort};
 use crate::reports::facts::{ExplainContext, concern};
 use crate::reports::filter::Filter;
-use crate::reports::findings::LOSES_AUTHENTICATION;
+use crate::reports::findings::{FOREIGN_CLASS, LOSES_AUTHENTICATION};
 use crate::reports::layers;
 use crate::reports::question::ExplainKind;
 use crate::reports::report::{Finding, Severity};
@@ -46,6 +46,8 @@ fn all_findings(context: &ExplainContext<'_>) -> BTreeMap<FindingKey, Finding> {
     let objects = objects.filter(|(kind, _)| !matches!(kind, ExplainKind::Used(_)));
     let findings = objects.flat_map(|(kind, key)| layers(context, kind, &key)).flat_map(|layer| layer.findings);
     let of_interest = findings.filter(|finding| finding.severity != Severity::Info);
+    // As in `status`, an object of another controller is no error.
+    let of_interest = of_interest.filter(|finding| finding.code != FOREIGN_CLASS.code());
     let mut all: BTreeMap<FindingKey, Finding> = of_interest.map(|finding| (finding_key(&finding), finding)).collect();
     // A Route reports the fault of its policy with a prefix.
     let is_repeated = |(code, kind, key, path, cause): &&FindingKey| {

@@ -6,6 +6,7 @@ mod overlay;
 pub mod report;
 mod requests;
 mod resource_changes;
+pub mod revisions;
 mod statuses;
 
 use std::sync::Arc;
@@ -20,6 +21,10 @@ use crate::reports::facts::ExplainContext;
 use crate::reports::facts::sources::Sources;
 use crate::reports::facts::visibility::VisibleObjects;
 use gateway_pipeline::{self as pipeline, PipelineOutput};
+
+/// What a preview assumes if there are extension servers.
+const WITHOUT_EXTENSION_SERVERS: &str =
+    "extension servers don't modify new resources (they aren't called for a preview)";
 
 /// Previews applying `objects` on top of `before`. Suggestions only name `nameable` objects.
 ///
@@ -53,7 +58,7 @@ pub(crate) fn preview_from(
     let Overlay { resources, applied, mut assumed } = overlay::apply_manifests(before, objects);
     let has_servers = !config.extension_servers.is_empty();
     if has_servers {
-        assumed.push("extension servers don't modify new resources (they aren't called for a preview)".to_owned());
+        assumed.push(WITHOUT_EXTENSION_SERVERS.to_owned());
     }
     // The cache reuses unchanged output, which shows what didn't change. It is reset with extension servers, since
     // output that waits for a server would stay stale.

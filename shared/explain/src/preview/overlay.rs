@@ -106,7 +106,7 @@ fn merge_keeping_omitted(existing: &Value, written: &Value) -> Value {
 }
 
 /// Describes the change to one object.
-fn describe_change(
+pub(super) fn describe_change(
     existing: Option<&AnyObject>,
     updated: &AnyObject,
     kind: ObjectKind,

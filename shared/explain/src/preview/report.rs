@@ -1,7 +1,9 @@
 //! The effect of applying manifests, as data: what `-o json` prints, and what the tables render.
 
+use std::collections::BTreeMap;
+
 use crate::reports::installation_check::MigrationDifference;
-use crate::reports::report::{API_VERSION, Finding, ReportSource, ReportedObject, Severity};
+use crate::reports::report::{API_VERSION, Fact, Finding, ReportSource, ReportedObject, Severity};
 use crate::trace::request::Request;
 
 /// The effect that applying manifests would have.
@@ -34,7 +36,30 @@ pub struct Preview {
     pub source: Option<ReportSource>,
     /// What replacing the running controller would change. Only `analyze` reports it, and only without an agent.
     pub migration: Option<Migration>,
+    /// The clusters of the files, if they were checked without a running one.
+    pub checked: Vec<CheckedCluster>,
+    /// What is in the files but wasn't checked, and why, one sentence each.
+    pub not_checked: Vec<String>,
+    /// The files in directories that are no Kubernetes manifests, or can't be read.
+    pub skipped: Vec<String>,
 }
+
+/// What was checked of one cluster in the files.
+#[apply(output_struct!)]
+pub struct CheckedCluster {
+    /// Its name; absent if the files have only one.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub name: String,
+    /// The number of Gateways.
+    pub gateways: usize,
+    /// The number of Routes.
+    pub routes: usize,
+    /// The number of Gateways that belong to another controller, and weren't checked.
+    pub foreign_gateways: usize,
+}
+
+/// The label of the evidence that names a cluster that has the finding.
+pub const IN_CLUSTER: &str = "cluster";
 
 /// What replacing the running controller with the agent would change.
 #[apply(output_struct!)]
@@ -184,6 +209,9 @@ pub struct RequestChange {
     pub made_from: Option<ReportedObject>,
     /// The Gateway it is sent to.
     pub gateway: ReportedObject,
+    /// The cluster of that Gateway, if the files have several.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub cluster: String,
     /// Its outcome now.
     pub before: PreviewOutcome,
     /// Its outcome afterwards.
@@ -233,7 +261,41 @@ impl Preview {
             hidden: Vec::new(),
             source: None,
             migration: None,
+            checked: Vec::new(),
+            not_checked: Vec::new(),
+            skipped: Vec::new(),
         }
+    }
+
+    /// The previews of the clusters in one tree, each with its name, as one. What several have is listed once.
+    pub fn of_clusters(previews: Vec<(&str, Self)>) -> Self {
+        fn add<T: PartialEq>(all: &mut Vec<T>, more: Vec<T>) {
+            let new: Vec<T> = more.into_iter().filter(|it| !all.contains(it)).collect();
+            all.extend(new);
+        }
+        let (mut all, is_several) = (Self::new(), previews.len() > 1);
+        let mut places = BTreeMap::new();
+        for (name, preview) in previews {
+            for found in preview.findings {
+                let Finding { code, object, path, cause, .. } = &found.finding;
+                let key = (found.state, code.clone(), object.clone(), path.clone(), cause.clone());
+                let place = *places.entry(key).or_insert(all.findings.len());
+                all.findings.extend((place == all.findings.len()).then_some(found));
+                if let Some(PreviewFinding { finding, .. }) = all.findings.get_mut(place).filter(|_| is_several) {
+                    add(&mut finding.evidence, vec![Fact::new(IN_CLUSTER, name)]);
+                }
+            }
+            add(&mut all.objects, preview.objects);
+            add(&mut all.statuses, preview.statuses);
+            add(&mut all.resources, preview.resources);
+            add(&mut all.assumed, preview.assumed);
+            add(&mut all.not_checked, preview.not_checked);
+            all.requests.extend(preview.requests);
+            all.checked.extend(preview.checked);
+            all.untried += preview.untried;
+        }
+        sort(&mut all.findings);
+        all
     }
 
     /// Adds findings on the manifests themselves.

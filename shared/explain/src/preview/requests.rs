@@ -82,7 +82,8 @@ fn trace_before_and_after(
         has(&older) && !has(&newer)
     };
     let opens = newer.sent.is_some() && (loses(&AUTHENTICATION_FILTERS) || loses(&["rbac"]));
-    (before != after).then_some(RequestChange { request, made_from: Some(route), gateway, before, after, opens })
+    let (made_from, cluster) = (Some(route), String::new());
+    (before != after).then_some(RequestChange { request, made_from, gateway, cluster, before, after, opens })
 }
 
 impl PreviewOutcome {

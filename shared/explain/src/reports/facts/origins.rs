@@ -23,6 +23,19 @@ pub struct Sources {
     pub warnings: Vec<Remark>,
     /// Set if the plugin read the objects from an API server, with its user's permissions.
     pub cluster: Option<ClusterRead>,
+    /// What the files don't show.
+    pub unknowns: Unknowns,
+}
+
+/// What files don't show about the cluster that they are applied to. Reasons are worded to follow `unknown, because`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Unknowns {
+    /// By object: the fields whose value or whose referenced object is unknown, each with the reason.
+    pub fields: BTreeMap<KindAndKey, Vec<(String, String)>>,
+    /// The texts that stand for variables without a value.
+    pub placeholders: BTreeSet<String>,
+    /// Why the cluster may have more Routes than the files.
+    pub routes: Option<String>,
 }
 
 impl Sources {

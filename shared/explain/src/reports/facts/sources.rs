@@ -11,7 +11,7 @@ use gateway_resources::schema::Suggestion;
 use serde_json::Value;
 
 use super::ExplainContext;
-pub use super::origins::{KindAndKey, Sources};
+pub use super::origins::{KindAndKey, Sources, Unknowns};
 use crate::reports::findings as catalogue;
 use crate::reports::fix::{self, Fix};
 use crate::reports::report::{Fact, Finding, Layer, LayerName, ReportedObject, Severity, Verdict};

@@ -271,6 +271,10 @@ catalogue! {
         "Browsers send OPTIONS before most cross-origin requests. A SecurityPolicy answers it only on a route that matches it, and the \
          rule matches other methods only.",
         "Add a match with `method: OPTIONS` to the rule, or use the HTTPRoute's CORS filter.";
+    BACKEND_NOT_IN_FILES = 2223, Warning, "Only an unrendered chart could create the Service",
+        "Only reported for files. The Service isn't in them. Its namespace has a Helm release whose chart wasn't \
+         rendered, and nothing in the release's name or values suggests this Service.",
+        "Check the Service's name. To render the chart, pass --download or --chart-dir.";
     CERTIFICATE_NOT_OPTIONAL = 2262, Warning, "An optional client certificate is required",
         "With `subjectAltNames`, `certificateHashes` or `spkiHashes`, Envoy rejects clients without a certificate, even in mode \
          `VerifyIfGiven`. The CRDs of Envoy Gateway 1.10 reject this combination.",
@@ -481,6 +485,14 @@ catalogue! {
         "Only reported without an agent. The plugin couldn't read an object or the controller's configuration, and no \
          current status answers the question. The layer is unknown.",
         "Request the RBAC permission that the finding names, or have a user who has it run the command.";
+    BUILD_FAILS = 9105, Error, "A kustomization can't be built",
+        "Only reported for files. Kustomize fails, or a kustomization, Flux Kustomization or Application names a path \
+         that doesn't exist. It is a warning if the cause may be a file that Git ignores, or a remote base.",
+        "Correct the file. `kubectl kustomize` with its directory shows the whole error.";
+    UNDEFINED_VARIABLE = 9106, Warning, "A Flux variable has no value",
+        "Only reported for files. An object uses a variable that neither `postBuild.substitute` nor the ConfigMaps and \
+         Secrets of `postBuild.substituteFrom` define. The object is checked with a placeholder.",
+        "Define the variable, or give it a default: `${NAME:=VALUE}`.";
 }
 
 #[cfg(test)]

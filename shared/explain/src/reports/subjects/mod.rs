@@ -12,6 +12,7 @@ pub(super) mod referenced;
 pub(super) mod route;
 pub(super) mod rule;
 mod target;
+mod unknowns;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_translate::engine::assembly::RouteId;
@@ -50,7 +51,7 @@ pub(super) fn with_source_findings(
     subject: &ReportedObject,
     layers: Vec<Layer>,
 ) -> Vec<Layer> {
-    let layers = reconcile::of_object(context, subject, layers);
+    let layers = unknowns::apply(&context.sources.unknowns, reconcile::of_object(context, subject, layers));
     let mut layers =
         sources::with_dependency_file_findings(context, subject, sources::with_file_findings(context, subject, layers));
     if let Some(attachment) = layers.first_mut() {

@@ -1,36 +1,31 @@
 //! `analyze` and `diff`: preview the effect of applying manifests.
 
+mod files;
+
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::assumed;
-use gateway_shared::preview::preview;
 use gateway_shared::preview::report::{ChangeKind, FindingState, Migration, Preview, PreviewFinding};
-use gateway_shared::reports::facts::sources::{KindAndKey, Sources, file_findings};
-use gateway_shared::reports::facts::visibility::VisibleObjects;
-use gateway_shared::reports::findings::CATALOGUE;
-use gateway_shared::reports::report::{ReportedObject, Severity};
+use gateway_shared::reports::findings::{CATALOGUE, FILE_BROKEN};
+use gateway_shared::reports::report::Severity;
 use gateway_shared::reports::words::list;
-use gateway_shared::resources::{Resources, decode};
 
-use crate::args::output::DocumentFormat;
-use crate::args::output::FailOn;
+use crate::args::output::{DocumentFormat, FailOn};
 use crate::args::preview::{Analyze, CLUSTER, Diff, PreviewFlags, PreviewFormat};
-use crate::args::source::AgentFlags;
+use crate::args::source::{AgentFlags, FileFlags};
 use crate::client::{QueryClient, report_gaps};
 use crate::cluster;
-use crate::commands::explain::locate_field_line;
 use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
 use crate::installation::checks::{self, Differences};
-use crate::offline::{self, ParsedInput, ParsedObjects};
 use crate::render::junit::junit;
+use crate::render::preview::coverage::coverage;
 use crate::render::preview::{changes, findings};
 use crate::render::printer::Printer;
 use crate::render::sarif::sarif;
 use crate::render::style::Style;
+use crate::tree::cluster::TreeCluster;
+use crate::tree::translation::TreeInput;
 
 /// Reports what is wrong with manifests, or what they would break and fix. In a cluster without an agent it also
 /// reports what a migration would change, and needs no manifests.
@@ -39,9 +34,10 @@ use crate::render::style::Style;
 /// When no files are given, they contain no object, or the agent doesn't respond.
 pub fn analyze(args: &Analyze, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
     let Analyze { against, manifests } = args;
-    let PreviewFlags { files, agent, .. } = manifests;
-    let is_compared = (against.is_some() || agent.from.is_some()) && !files.is_empty();
-    let against = against.as_deref().or_else(|| (is_compared || files.is_empty()).then_some(CLUSTER));
+    let PreviewFlags { paths, files, agent, .. } = manifests;
+    let has_files = !files.is_empty() || !paths.is_empty();
+    let is_compared = (against.is_some() || agent.from.is_some()) && has_files;
+    let against = against.as_deref().or_else(|| (is_compared || !has_files).then_some(CLUSTER));
     let draw = |preview: &Preview, style: &Style, wide| findings(preview, is_compared, style, wide);
     run_preview(manifests, against, true, draw, reader, printer)
 }
@@ -64,8 +60,8 @@ fn run_preview(
     reader: &mut Reader<'_>,
     printer: &mut Printer<'_>,
 ) -> CommandResult {
-    let PreviewFlags { files, namespace, suppress, fail_on, agent, output } = manifests;
-    let no_manifests = || Failure::usage("no manifests given. Pass files, directories or `-`: -f manifests/");
+    let PreviewFlags { paths, files, namespace, suppress, fail_on, agent, output, tree } = manifests;
+    let files = &FileFlags { filename: [&**paths, &files.filename].concat(), ..files.clone() };
     if files.is_empty() && !(is_analysis && cluster::is_configured(&agent.connection)) {
         return Err(no_manifests());
     }
@@ -73,45 +69,41 @@ fn run_preview(
     if let Some(code) = suppress.iter().find(|code| !is_known(code)) {
         return Err(Failure::usage(format!("unknown finding code {code}: see docs/findings.md")));
     }
-    let read = (!files.is_empty()).then(|| offline::read(files, reader, printer)).transpose()?;
-    let agent = against.map(|place| comparison_source(place, agent));
-    let client =
-        agent.as_ref().map(|agent| QueryClient::new(agent)?.or_cluster(agent, namespace.namespace.as_deref(), printer));
-    let client = client.transpose()?;
-    let direct = client.as_ref().and_then(QueryClient::direct);
-    let ParsedInput { files, objects, configuration } = match read {
-        Some(read) => read,
-        None if direct.is_some() => ParsedInput::default(),
-        None => return Err(no_manifests().hint("or list the problems of what is applied: kubectl gateway status -A")),
-    };
-    let namespace = namespace.namespace.as_deref().or_else(|| client.as_ref().map(QueryClient::namespace));
-    let AdmittedObjects { objects, origins, sources } = admit(objects, namespace);
-    let mut preview = match &client {
-        Some(client) => client.preview(&objects)?,
+    let mut input = TreeInput::new(files, tree, namespace.namespace.as_deref(), reader, printer)?;
+    let earlier = against
+        .filter(|place| *place != CLUSTER)
+        .map(|place| files::earlier_tree(place, &input))
+        .transpose()?
+        .flatten();
+    let mut preview = match against.filter(|_| earlier.is_none()) {
+        Some(place) => {
+            let agent = comparison_source(place, agent);
+            let client = QueryClient::new(&agent)?.or_cluster(&agent, input.namespace, printer)?;
+            input.namespace = input.namespace.or(Some(client.namespace()));
+            against_agent(&input, &client, is_analysis, reader, printer)?
+        }
         None => {
-            let mut nothing = Resources::default();
-            offline::now().into_iter().for_each(|now| nothing.set_now(now));
-            assumed::assume_oidc_hmac_secret(
-                &mut nothing,
-                objects.iter(),
-                &configuration.settings.controller_namespace,
-            );
-            preview(&nothing, &objects, &configuration.settings, &VisibleObjects::Everything)
+            let (tree, name) = (input.read(reader)?, agent.connection.cluster.as_deref());
+            let (tree, earlier) = (tree.select(name)?, earlier.and_then(|it| it.select(name).ok()));
+            tree.clusters.iter().for_each(|cluster| warn_of_configuration(cluster, printer));
+            files::preview(&tree, earlier.as_ref(), files)
         }
     };
-    preview.migration = direct.filter(|_| is_analysis).and_then(|direct| direct.migration().transpose()).map(migration);
-    add_file_locations(&mut preview, &origins);
-    preview.add(file_findings(&sources));
-    preview.findings.iter_mut().for_each(|judged| locate_field_line(&mut judged.finding, &files));
     preview.suppress(suppress);
 
     let at_least = report_gaps(preview.source.as_ref(), printer);
     preview.hidden.iter().for_each(|what| printer.note(&format!("not shown: {what}")));
-    preview.assumed.iter().for_each(|what| printer.note(&format!("assumed: {what}")));
-    let style = printer.style;
+    let (style, is_text) = (printer.style, matches!(output, PreviewFormat::Table | PreviewFormat::Wide));
+    // A result from files alone ends with what it covers.
+    let (mut ending, mut notes) = (coverage(&preview), Vec::new());
+    if !is_text || preview.checked.is_empty() {
+        std::mem::swap(&mut ending, &mut notes);
+    }
+    notes.iter().for_each(|line| printer.note(line));
     match output {
         PreviewFormat::Table | PreviewFormat::Wide => {
-            printer.data(&draw(&preview, &style, *output == PreviewFormat::Wide))?
+            printer.data(&draw(&preview, &style, *output == PreviewFormat::Wide))?;
+            ending.iter().try_for_each(|line| printer.data(&format!("{line}\n")))?;
         }
         PreviewFormat::Json => printer.document(DocumentFormat::Json, &preview)?,
         PreviewFormat::Yaml => printer.document(DocumentFormat::Yaml, &preview)?,
@@ -129,13 +121,58 @@ fn run_preview(
     let differs = preview.migration.as_ref().is_some_and(|migration| !migration.differences.is_empty());
     let warns = *fail_on == FailOn::Warning && (differs || preview.findings.iter().any(is_new_warning));
     // Without manifests, the migration is what was asked for.
-    let is_open = objects.is_empty() && preview.migration.as_ref().is_some_and(|it| it.unknown.is_some());
+    let is_open = files.is_empty() && preview.migration.as_ref().is_some_and(|it| it.unknown.is_some());
     let at_least = if is_open { Exit::Undetermined } else { at_least };
-    Ok(at_least.max(match (sources.faults.is_empty(), preview.is_worse() || warns) {
-        (false, _) => Exit::BadInput,
-        (true, true) => Exit::Problem,
-        (true, false) => Exit::Success,
+    let is_invalid = |it: &PreviewFinding| {
+        it.state == FindingState::New && it.suppressed.is_none() && it.finding.code == FILE_BROKEN.code()
+    };
+    Ok(at_least.max(match (preview.findings.iter().any(is_invalid), preview.is_worse() || warns) {
+        (true, _) => Exit::BadInput,
+        (false, true) => Exit::Problem,
+        (false, false) => Exit::Success,
     }))
+}
+
+fn no_manifests() -> Failure {
+    Failure::usage("no manifests given. Pass files, directories or `-`: -f manifests/")
+}
+
+fn warn_of_configuration(cluster: &TreeCluster, printer: &mut Printer<'_>) {
+    cluster.configuration_warnings.iter().for_each(|warning| printer.warning(&warning.to_string()));
+}
+
+/// The preview of the files of `input` on top of the objects that `client` has.
+fn against_agent(
+    input: &TreeInput<'_>,
+    client: &QueryClient<'_>,
+    is_analysis: bool,
+    reader: &mut Reader<'_>,
+    printer: &mut Printer<'_>,
+) -> Result<Preview, Failure> {
+    let (mut clusters, skipped) = match (input.files.is_empty(), client.direct()) {
+        (false, _) => input.read(reader).map(|tree| (tree.clusters, tree.skipped))?,
+        (true, Some(_)) => Default::default(),
+        (true, None) => {
+            return Err(no_manifests().hint("or list the problems of what is applied: kubectl gateway status -A"));
+        }
+    };
+    if clusters.len() > 1 {
+        let names = list(clusters.iter().map(|it| &it.name), "and");
+        return Err(
+            Failure::usage(format!("the files have several clusters: {names}")).hint("pass the directory of one")
+        );
+    }
+    let mut cluster = clusters.pop().unwrap_or_default();
+    // The running cluster has what the files only lead one to expect, and its own configuration.
+    cluster.findings.retain(|it| cluster.expected.findings.iter().all(|of_expected| of_expected != it));
+    cluster.assumed.retain(|it| cluster.assumed_variables.contains(it));
+    warn_of_configuration(&cluster, printer);
+    let (objects, findings) = files::admit(&cluster);
+    let mut preview = Preview { skipped, ..client.preview(&objects)? };
+    preview.migration =
+        client.direct().filter(|_| is_analysis).and_then(|direct| direct.migration().transpose()).map(migration);
+    files::complete(&mut preview, &cluster, findings);
+    Ok(preview)
 }
 
 /// The result of the check that `install --take-over` runs, as a part of a preview.
@@ -156,54 +193,6 @@ fn migration(checked: Result<Differences, Failure>) -> Migration {
 fn comparison_source(place: &str, agent: &AgentFlags) -> AgentFlags {
     let from = if place == CLUSTER { agent.from.clone() } else { Some(PathBuf::from(place)) };
     AgentFlags { from, ..agent.clone() }
-}
-
-/// The objects in manifests that a cluster would accept.
-struct AdmittedObjects {
-    objects: Vec<AnyObject>,
-    /// The file location of each object.
-    origins: BTreeMap<KindAndKey, String>,
-    /// The errors for rejected objects, and the warnings for ignored fields.
-    sources: Sources,
-}
-
-/// The objects of `read` as they would be applied, with `namespace` as the default namespace. Objects that would be
-/// rejected are left out.
-fn admit(read: ParsedObjects, namespace: Option<&str>) -> AdmittedObjects {
-    let ParsedObjects { found, mut sources } = read;
-    let (mut objects, mut origins) = (Vec::new(), BTreeMap::new());
-    for decoded in found {
-        if !decoded.refused.is_empty() {
-            let is_same = |warning: &decode::ManifestFinding| {
-                decoded
-                    .refused
-                    .iter()
-                    .any(|it| (it.line, &it.path, &it.file) == (warning.line, &warning.path, &warning.file))
-            };
-            sources.warnings.retain(|warning| !is_same(warning));
-            sources.faults.extend(decoded.refused);
-            continue;
-        }
-        let identity = |object: &AnyObject| (object.kind().to_owned(), object.key());
-        let place = sources.origins.get(&identity(&decoded.object)).cloned();
-        let object = namespace
-            .and_then(|namespace| offline::with_default_namespace(&decoded.object, namespace))
-            .unwrap_or(decoded.object);
-        origins.extend(place.map(|place| (identity(&object), place)));
-        objects.push(object);
-    }
-    AdmittedObjects { objects, origins, sources }
-}
-
-/// Adds file locations to the objects in `preview` that come from files.
-fn add_file_locations(preview: &mut Preview, origins: &BTreeMap<KindAndKey, String>) {
-    let name = |object: &mut ReportedObject| {
-        let identity = (object.kind.clone(), ObjectKey::new(&object.namespace, &object.name));
-        object.origin = origins.get(&identity).cloned();
-    };
-    preview.objects.iter_mut().for_each(|applied| name(&mut applied.object));
-    preview.findings.iter_mut().for_each(|judged| name(&mut judged.finding.object));
-    preview.statuses.iter_mut().for_each(|change| name(&mut change.object));
 }
 
 /// A JUnit report with one test case per object, which fails for each new error.

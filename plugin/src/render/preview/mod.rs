@@ -1,18 +1,23 @@
 //! Renders a preview of manifests: findings as a table, changes as text.
 
-use std::collections::BTreeMap;
+pub mod coverage;
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use comfy_table::Cell;
+use gateway_shared::preview::report::IN_CLUSTER;
 use gateway_shared::preview::report::{
     AppliedObject, ChangeKind, FieldChange, FindingState, Migration, Preview, PreviewFinding, PreviewOutcome,
     RequestChange, ResourceChange, StatusChange,
 };
+use gateway_shared::reports::findings::{FIELD_NOT_READ, FILE_BROKEN};
 use gateway_shared::reports::installation_check::MigrationDifference;
 use gateway_shared::reports::report::{ReportedObject, Severity};
+use gateway_shared::reports::words::list;
 
-use super::style::{Mark, Style, Tone};
-use super::table::{state as state_cell, table as rows};
-use super::text::{object_count, wrap};
+use crate::render::style::{Mark, Style, Tone};
+use crate::render::table::{state as state_cell, table as rows};
+use crate::render::text::{object_count, wrap};
 
 /// Every unsuppressed finding with its location and fix, and a summary line; with `wide` as a table. Findings are only
 /// labelled as new when the manifests are `compared` with existing objects, and unchanged ones are only listed in the
@@ -26,7 +31,7 @@ pub fn findings(preview: &Preview, compared: bool, style: &Style, wide: bool) ->
     } else {
         let mut page = Page { text: String::new(), style, wide };
         let news = counting.filter(|judged| judged.state != FindingState::Unchanged);
-        news.for_each(|judged| block(judged, compared, &mut page));
+        grouped(news).iter().for_each(|group| block(group, compared, &mut page));
         page.text
     };
     text + &summary_line(preview, compared, style)
@@ -51,15 +56,54 @@ fn migration(migration: &Migration, style: &Style, wide: bool) -> String {
     page.text
 }
 
-/// A finding with its location and its fix.
-fn block(judged: &PreviewFinding, compared: bool, page: &mut Page<'_>) {
-    let PreviewFinding { state, suppressed: _, finding } = judged;
+/// `findings`, with those together that have one cause: the same words, or the same line of a file.
+fn grouped<'p>(findings: impl Iterator<Item = &'p PreviewFinding>) -> Vec<Vec<&'p PreviewFinding>> {
+    let (mut groups, mut places): (Vec<Vec<_>>, _) = (Vec::new(), BTreeMap::new());
+    for judged in findings {
+        let PreviewFinding { state, suppressed: _, finding } = judged;
+        // An error in a file has its own cause, however common its words are.
+        let is_of_file = [FILE_BROKEN, FIELD_NOT_READ].iter().any(|it| it.code() == finding.code);
+        let by_cause = (!is_of_file).then(|| (None, Some(&finding.cause)));
+        let by_line = finding
+            .object
+            .origin
+            .as_ref()
+            .map(|origin| (Some((origin, &finding.path)), is_of_file.then_some(&finding.cause)));
+        let keys: Vec<_> =
+            by_cause.into_iter().chain(by_line).map(|key| (*state, finding.severity, &finding.code, key)).collect();
+        let place = keys.iter().find_map(|key| places.get(key).copied()).unwrap_or(groups.len());
+        places.extend(keys.into_iter().map(|key| (key, place)));
+        match groups.get_mut(place) {
+            Some(group) => group.push(judged),
+            None => groups.push(vec![judged]),
+        }
+    }
+    groups
+}
+
+/// The clusters that have any of `findings`, as an addition to a sentence; empty if the files have only one.
+fn in_clusters(findings: &[&PreviewFinding]) -> String {
+    let facts = findings.iter().flat_map(|it| &it.finding.evidence).filter(|fact| fact.label == IN_CLUSTER);
+    let names: BTreeSet<&String> = facts.map(|fact| &fact.text).collect();
+    if names.is_empty() { String::new() } else { format!(", in {}", list(names, "and")) }
+}
+
+/// The findings of one cause, with their locations and the fix of the first.
+fn block(group: &[&PreviewFinding], compared: bool, page: &mut Page<'_>) {
+    let Some((PreviewFinding { state, suppressed: _, finding }, others)) = group.split_first() else { return };
     let (mark, word) = sign(*state, finding.severity, compared);
     let place = finding.object.origin.as_ref().map(|origin| format!(" ({origin})")).unwrap_or_default();
     let path = finding.path.as_ref().map(|path| format!(": {path}")).unwrap_or_default();
     let sign = page.style.painted_sign(mark);
-    page.line(0, &format!("{sign} {word} {}: {}{place}{path}", finding.code, finding.object));
+    page.line(0, &format!("{sign} {word} {}: {}{place}{path}{}", finding.code, finding.object, in_clusters(group)));
     page.line(4, &finding.cause);
+    if !others.is_empty() {
+        let each = others.iter().map(|it| match &it.finding.object.origin {
+            Some(origin) => format!("{} ({origin})", it.finding.object),
+            None => it.finding.object.to_string(),
+        });
+        page.line(4, &format!("also: {}", list(each, "and")));
+    }
     if let Some(fix) = finding.fix.first().filter(|_| *state == FindingState::New) {
         page.line(4, &format!("fix: {}", fix.text));
     }
@@ -96,14 +140,14 @@ const fn sign(state: FindingState, severity: Severity, compared: bool) -> (Mark,
 fn summary_line(preview: &Preview, compared: bool, style: &Style) -> String {
     let mut suppressed: BTreeMap<&str, usize> = BTreeMap::new();
     let mut counts: BTreeMap<(FindingState, Severity), usize> = BTreeMap::new();
-    for PreviewFinding { state, suppressed: by, finding } in &preview.findings {
-        if by.is_some() {
-            *suppressed.entry(&finding.code).or_default() += 1;
-        } else {
-            // Severities are only counted separately when nothing is compared.
-            let severity = if compared { Severity::Error } else { finding.severity };
-            *counts.entry((*state, severity)).or_default() += 1;
-        }
+    for judged in preview.findings.iter().filter(|judged| judged.suppressed.is_some()) {
+        *suppressed.entry(&judged.finding.code).or_default() += 1;
+    }
+    let groups = grouped(preview.findings.iter().filter(|judged| judged.suppressed.is_none()));
+    for PreviewFinding { state, suppressed: _, finding } in groups.iter().filter_map(|group| group.first()) {
+        // Severities are only counted separately when nothing is compared.
+        let severity = if compared { Severity::Error } else { finding.severity };
+        *counts.entry((*state, severity)).or_default() += 1;
     }
     let plural = |number: usize, word: &str| match (compared, number) {
         (false, 2..) => format!("{number} {word}s"),
@@ -220,11 +264,14 @@ fn write_finding(judged: &PreviewFinding, page: &mut Page<'_>) {
     let PreviewFinding { state, suppressed: _, finding } = judged;
     let (mark, word) = sign(*state, finding.severity, true);
     let sign = page.style.painted_sign(mark);
-    page.line(2, &format!("{sign} {word}: {}: {} ({})", finding.object, finding.cause, finding.code));
+    page.line(
+        2,
+        &format!("{sign} {word}: {}: {} ({}){}", finding.object, finding.cause, finding.code, in_clusters(&[judged])),
+    );
 }
 
 fn write_request_change(change: &RequestChange, page: &mut Page<'_>) {
-    let RequestChange { request, made_from: _, gateway, before, after, opens } = change;
+    let RequestChange { request, made_from: _, gateway, cluster, before, after, opens } = change;
     let mark = match (before.good, after.good) {
         (true, false) => Mark::No,
         (false, false) => Mark::Warning,
@@ -233,7 +280,8 @@ fn write_request_change(change: &RequestChange, page: &mut Page<'_>) {
     };
     let headers: String = request.headers.iter().map(|(name, value)| format!(", {name}: {value}")).collect();
     let sign = page.style.painted_sign(mark);
-    page.line(2, &format!("{sign} {request}{headers} ({gateway})"));
+    let place = if cluster.is_empty() { String::new() } else { format!(" in {cluster}") };
+    page.line(2, &format!("{sign} {request}{headers} ({gateway}{place})"));
     for (when, PreviewOutcome { route, rule, answer, good: _, differs }) in [("before", before), ("after", after)] {
         let rule = rule.map(|rule| format!(", rule {rule}")).unwrap_or_default();
         let route = route.as_ref().map(|route| format!("{route}{rule}: ")).unwrap_or_default();
@@ -262,8 +310,8 @@ fn write_resource_change(resource: &ResourceChange, page: &mut Page<'_>) {
 mod tests {
     use serde_json::json;
 
-    use super::super::snapshots::{check, check_wide, documents};
     use super::*;
+    use crate::render::snapshots::{check, check_wide, documents};
 
     fn shop() -> Preview {
         let of =

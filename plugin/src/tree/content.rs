@@ -1,0 +1,165 @@
+//! What reading a part of a tree yields: objects, and everything that could not be checked.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use gateway_shared::reports::report::{Finding, ReportedObject};
+use serde_json::Value;
+
+use super::document::Document;
+use crate::input::SourceFile;
+
+/// What reading a part of a tree yields.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Content {
+    /// The objects that would be applied.
+    pub(crate) documents: Vec<Document>,
+    /// Objects that may be applied too, but aren't checked. They can create what others refer to.
+    pub(crate) unchecked: Vec<Document>,
+    /// The Helm releases.
+    pub(crate) releases: Vec<Release>,
+    /// The remote bases and repositories that weren't read.
+    pub(crate) remote: BTreeSet<String>,
+    /// What else wasn't checked, one sentence each.
+    pub(crate) not_checked: BTreeSet<String>,
+    /// What a deployment tool would fail on.
+    pub(crate) findings: Vec<Finding>,
+    /// The variables without a value, by name.
+    pub(crate) variables: BTreeMap<String, MissingVariable>,
+    /// The files and directories that were used.
+    pub(crate) used: BTreeSet<PathBuf>,
+    /// Whether Flux or Argo CD deploys any of it.
+    pub(crate) is_gitops: bool,
+    /// Whether an ApplicationSet or a variable decides about paths that are therefore unknown.
+    pub(crate) has_unknown_paths: bool,
+    /// Whether a kustomization names something outside the tree.
+    pub(crate) leaves_tree: bool,
+}
+
+impl Content {
+    /// Adds `other`.
+    pub(crate) fn extend(&mut self, other: Self) {
+        let Self {
+            documents,
+            unchecked,
+            releases,
+            remote,
+            not_checked,
+            findings,
+            variables,
+            used,
+            is_gitops,
+            has_unknown_paths,
+            leaves_tree,
+        } = other;
+        self.documents.extend(documents);
+        self.unchecked.extend(unchecked);
+        self.releases.extend(releases);
+        self.remote.extend(remote);
+        self.not_checked.extend(not_checked);
+        self.findings.extend(findings);
+        for (name, variable) in variables {
+            self.variables.entry(name).or_insert(variable);
+        }
+        self.used.extend(used);
+        self.is_gitops |= is_gitops;
+        self.has_unknown_paths |= has_unknown_paths;
+        self.leaves_tree |= leaves_tree;
+    }
+
+    /// Whether it has a Gateway.
+    pub(crate) fn has_gateway(&self) -> bool {
+        self.documents.iter().any(|it| it.kind == "Gateway" && it.is_of_gateway())
+    }
+
+    /// The last object of this kind, name and namespace. One without a namespace may be in any.
+    pub(crate) fn find(&self, kind: &str, namespace: &str, name: &str) -> Option<&Document> {
+        let is_in = |it: &Document| namespace.is_empty() || it.namespace().is_empty() || it.namespace() == namespace;
+        self.documents.iter().rev().find(|it| it.kind == kind && it.name() == name && is_in(it))
+    }
+}
+
+/// A variable without a value.
+#[derive(Clone, Debug)]
+pub(crate) struct MissingVariable {
+    /// The first object that uses it.
+    pub(crate) object: ReportedObject,
+    /// The field that uses it.
+    pub(crate) path: String,
+    /// Whether Flux has no value either. Otherwise the value may be in a place that can't be read.
+    pub(crate) is_undefined: bool,
+}
+
+/// One installation of a Helm chart.
+#[derive(Clone, Debug)]
+pub(crate) struct Release {
+    pub(crate) name: String,
+    pub(crate) namespace: String,
+    pub(crate) chart: Chart,
+    /// The values, merged from all their sources.
+    pub(crate) values: Value,
+    /// The files that the values are from.
+    pub(crate) inputs: Vec<Arc<SourceFile>>,
+    /// The HelmRelease, Application, kustomization or chart that declares it.
+    pub(crate) declaration: Document,
+    /// Why its objects are unknown; `None` if it was rendered.
+    pub(crate) unrendered: Option<Unrendered>,
+}
+
+/// Why a chart wasn't rendered.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Unrendered {
+    /// It is remote, and there is no local copy.
+    Remote,
+    /// Helm is missing or fails.
+    Failed(String),
+}
+
+/// Where a chart is.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Chart {
+    pub(crate) name: String,
+    /// The version or range; empty for the latest.
+    pub(crate) version: String,
+    /// The URL of its repository; empty if that is unknown or the chart is local.
+    pub(crate) repository: String,
+    /// Its directory in the tree.
+    pub(crate) directory: Option<PathBuf>,
+}
+
+/// Merges `over` into `values` as Helm does.
+pub(crate) fn merge_values(values: &mut Value, over: &Value) {
+    match (values, over) {
+        (Value::Object(fields), Value::Object(more)) => {
+            more.iter().for_each(|(name, value)| merge_values(fields.entry(name).or_insert(Value::Null), value));
+        }
+        (values, over) => over.clone_into(values),
+    }
+}
+
+/// Sets `value` at `path` in `values`. The path has the form of `helm --set`: `a.b[0].c`.
+pub(crate) fn set_value(values: &mut Value, path: &str, value: Value) {
+    const LONGEST_LIST: usize = 1000;
+    let escaped = path.replace("\\.", "\0");
+    let mut place = values;
+    for step in escaped.split(['.', '[']).filter(|step| !step.is_empty()).take(64) {
+        let index = step.strip_suffix(']').and_then(|it| it.parse::<usize>().ok()).filter(|it| *it < LONGEST_LIST);
+        match (index, &*place) {
+            (Some(_), Value::Array(_)) | (None, Value::Object(_)) => {}
+            (Some(_), _) => *place = Value::Array(Vec::new()),
+            (None, _) => *place = Value::Object(serde_json::Map::new()),
+        }
+        let next = match (place, index) {
+            (Value::Array(items), Some(index)) => {
+                items.resize(items.len().max(index + 1), Value::Null);
+                items.get_mut(index)
+            }
+            (Value::Object(fields), _) => Some(fields.entry(step.replace('\0', ".")).or_insert(Value::Null)),
+            _ => None,
+        };
+        let Some(next) = next else { return };
+        place = next;
+    }
+    *place = value;
+}

@@ -1,0 +1,196 @@
+//! Renders one entry point, and then all that its Flux and Argo CD objects deploy.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+use gateway_shared::reports::findings::BUILD_FAILS;
+use gateway_shared::reports::report::{Finding, ReportedObject, Severity};
+use serde_json::Value;
+
+use super::content::{Content, Unrendered};
+use super::document::Document;
+use super::gitops::source::{Repository, Source, Target, Unfollowed};
+use super::gitops::{argo, flux};
+use super::render::helm::{Charts, HelmJob};
+use super::render::kustomize::{KustomizeJob, Stage};
+use super::render::tool::{ToolError, in_parallel};
+use super::variables::Variables;
+
+/// How many Flux and Argo CD objects of one entry point are followed.
+const MAX_DECLARATIONS: usize = 10_000;
+
+/// How long a chain of those may be. One that deploys itself with a name prefix never ends.
+const MAX_DEPTH: usize = 16;
+
+/// Renders the entry points of one tree.
+pub(super) struct Deployer<'t> {
+    pub(super) repository: &'t Repository<'t>,
+    pub(super) charts: &'t Charts<'t>,
+    pub(super) stage: Stage<'t>,
+    /// The variables from `--var`.
+    pub(super) variables: &'t Variables,
+}
+
+/// What an entry point deploys, by the cluster that Argo CD sends it to. Its own cluster has the empty name.
+pub(super) type Deployed = BTreeMap<String, Content>;
+
+enum Job {
+    Done(Content),
+    Kustomize(KustomizeJob),
+    Helm(HelmJob),
+}
+
+enum Output {
+    None,
+    Kustomize(Result<Vec<Value>, ToolError>),
+    Helm(Result<Vec<(String, Value)>, Unrendered>),
+}
+
+/// Whether `document` makes Flux or Argo CD deploy a path.
+pub(super) fn is_declaration(document: &Document) -> bool {
+    flux::is_kustomization(document) || argo::is_application(document)
+}
+
+/// What `document` deploys, unless it is a HelmRelease.
+pub(super) fn sources_of(document: &Document, repository: &Repository<'_>) -> Vec<Result<Source, Unfollowed>> {
+    match document {
+        _ if flux::is_kustomization(document) => vec![flux::source(document, repository)],
+        _ if argo::is_application(document) => argo::sources(document, repository),
+        _ => Vec::new(),
+    }
+}
+
+fn note_unfollowed(document: &Document, why: Unfollowed, content: &mut Content) {
+    match why {
+        Unfollowed::Remote(what) => drop(content.remote.insert(what)),
+        Unfollowed::Missing(path) => {
+            let object = ReportedObject { origin: Some(document.location("spec.path")), ..document.reported() };
+            let finding = BUILD_FAILS.found(object, format!("the path {path} doesn't exist")).fix(BUILD_FAILS.fix);
+            content.findings.push(Finding { severity: Severity::Warning, ..finding });
+        }
+        Unfollowed::Unknown(why) => {
+            content.has_unknown_paths = true;
+            content.not_checked.insert(format!("{} ({}): {why}", document.reported(), document.location("")));
+        }
+    }
+}
+
+impl Deployer<'_> {
+    /// Renders `first`, and all that it deploys.
+    pub(super) fn deploy(&mut self, first: Source) -> Deployed {
+        let (mut deployed, mut followed) = (Deployed::new(), BTreeSet::new());
+        let (mut queue, mut releases) = (vec![first], Vec::<(String, Document)>::new());
+        for _ in 0..MAX_DEPTH {
+            // A HelmRelease comes last, because its source and its values may be deployed by any Kustomization.
+            if queue.is_empty() {
+                let each = releases.drain(..).filter_map(|(destination, document)| {
+                    let source = flux::release(&document, deployed.get(&destination)?, self.repository);
+                    Some(Source { destination, ..source })
+                });
+                queue.extend(each);
+            }
+            let rendered = self.render(&queue);
+            let mut next = Vec::new();
+            let variables: Vec<_> =
+                queue.iter().map(|source| self.variables_of(source, &deployed, &rendered)).collect();
+            for ((source, mut content), variables) in queue.into_iter().zip(rendered).zip(variables) {
+                for document in std::mem::take(&mut content.documents) {
+                    let document =
+                        variables.substitute(document, &mut content).with_default_namespace(&source.namespace);
+                    let is_followed = is_declaration(&document) || flux::is_release(&document);
+                    let identity = || (source.destination.clone(), document.kind.clone(), document.reported().key());
+                    if is_followed
+                        && followed.len() < MAX_DECLARATIONS
+                        && followed.insert((identity(), document.location("")))
+                    {
+                        releases.extend(
+                            flux::is_release(&document).then(|| (source.destination.clone(), document.clone())),
+                        );
+                        for found in sources_of(&document, self.repository) {
+                            match found {
+                                Ok(found) if found.destination.is_empty() => {
+                                    next.push(Source { destination: source.destination.clone(), ..found })
+                                }
+                                Ok(found) => next.push(found),
+                                Err(why) => note_unfollowed(&document, why, &mut content),
+                            }
+                        }
+                    }
+                    content.documents.push(document);
+                }
+                content.is_gitops = source.declaration.as_ref().is_some_and(is_declaration);
+                deployed.entry(source.destination).or_default().extend(content);
+            }
+            queue = next;
+        }
+        for Source { declaration, destination, .. } in queue {
+            let why = Unfollowed::Unknown(format!("it is nested more than {MAX_DEPTH} levels deep"));
+            declaration
+                .iter()
+                .zip([why])
+                .for_each(|(it, why)| note_unfollowed(it, why, deployed.entry(destination.clone()).or_default()));
+        }
+        deployed
+    }
+
+    /// Renders `sources` alone.
+    pub(super) fn render(&mut self, sources: &[Source]) -> Vec<Content> {
+        let jobs: Vec<Job> = sources.iter().map(|source| self.prepare(&source.target)).collect();
+        let outputs = in_parallel(&jobs, |job| match job {
+            Job::Done(_) => Output::None,
+            Job::Kustomize(job) => Output::Kustomize(job.run()),
+            Job::Helm(job) => Output::Helm(job.run()),
+        });
+        let each = jobs.into_iter().zip(outputs).zip(sources).map(|(result, source)| match result {
+            (Job::Kustomize(job), Output::Kustomize(output)) => {
+                self.stage.finish(job, output, source.declaration.as_ref())
+            }
+            (Job::Helm(job), Output::Helm(output)) => self.charts.finish(job, output),
+            (Job::Done(content), _) => content,
+            (Job::Kustomize(_) | Job::Helm(_), _) => Content::default(),
+        });
+        each.collect()
+    }
+
+    fn prepare(&mut self, target: &Target) -> Job {
+        let files = self.repository.files;
+        match target {
+            Target::Documents(documents) => {
+                let used = documents.iter().filter_map(|it| it.file.path.clone()).collect();
+                Job::Done(Content { documents: documents.clone(), used, ..Content::default() })
+            }
+            Target::Chart(release) => Job::Helm(self.charts.prepare((**release).clone())),
+            Target::Directory { path, resources, added } => {
+                let is_changed = added.as_object().is_some_and(|it| !it.is_empty());
+                if is_changed || files.kustomization_in(path).is_some() || resources.iter().any(|it| it.is_dir()) {
+                    let is_used = |it: &&PathBuf| {
+                        it.is_dir() || files.documents(it).iter().any(|it| it.is_manifest() || it.is_of_gateway())
+                    };
+                    let resources: Vec<PathBuf> = resources.iter().filter(is_used).cloned().collect();
+                    return Job::Kustomize(self.stage.prepare(path, &resources, added));
+                }
+                let documents = resources.iter().flat_map(|file| files.documents(file)).collect();
+                Job::Done(Content { documents, used: resources.iter().cloned().collect(), ..Content::default() })
+            }
+        }
+    }
+
+    /// The variables for `source`. Their ConfigMap may be deployed already, beside it, or only be in the tree.
+    fn variables_of(&self, source: &Source, deployed: &Deployed, rendered: &[Content]) -> Variables {
+        let files = self.repository.files;
+        let find = |kind: &str, namespace: &str, name: &str| {
+            let mut contents = deployed.get(&source.destination).into_iter().chain(rendered);
+            contents.find_map(|content| content.find(kind, namespace, name)).cloned().or_else(|| {
+                let written = files.listed.iter().filter_map(|path| files.read(path).ok());
+                let is_it = |it: &&Document| it.kind == kind && it.name() == name;
+                let all: Vec<Document> =
+                    written.flat_map(|it| it.documents.iter().filter(is_it).cloned().collect::<Vec<_>>()).collect();
+                <[Document; 1]>::try_from(all).ok().map(|[only]| only)
+            })
+        };
+        let of_flux = source.declaration.as_ref().and_then(|it| flux::variables(it, find));
+        let mut variables = of_flux.unwrap_or_default();
+        variables.values.extend(self.variables.values.clone());
+        variables
+    }
+}

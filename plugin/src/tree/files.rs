@@ -1,0 +1,205 @@
+//! The files of one tree. Every read of a tree is made here, and none leaves it.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Component, Path, PathBuf};
+use std::sync::Arc;
+
+use gateway_shared::resources::decode;
+use gateway_shared::yaml::Budget;
+use ignore::WalkBuilder;
+use ignore::gitignore::{Gitignore, GitignoreBuilder};
+
+use super::document::Document;
+use crate::exit::{Exit, Failure};
+use crate::input::{self, SourceFile};
+
+/// The names of a kustomization's file.
+const KUSTOMIZATION_FILES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+
+/// A file that was read.
+#[derive(Debug)]
+pub(super) struct ParsedFile {
+    pub(super) source: Arc<SourceFile>,
+    pub(super) documents: Vec<Document>,
+}
+
+/// Why a file has no text.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Unreadable {
+    Missing,
+    Outside,
+    Excluded,
+    /// It is binary or encrypted, exceeds a limit, or can't be opened.
+    Invalid(String),
+}
+
+impl std::fmt::Display for Unreadable {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Missing => f.write_str("it doesn't exist"),
+            Self::Outside => f.write_str("it is outside the tree"),
+            Self::Excluded => f.write_str("--exclude matches it"),
+            Self::Invalid(why) => f.write_str(why),
+        }
+    }
+}
+
+/// One tree. All its paths are absolute, and have no `..`.
+pub(super) struct Files {
+    /// The directory that the user named.
+    pub(super) directory: PathBuf,
+    /// That directory as the user wrote it.
+    written: PathBuf,
+    /// The directory that references may not leave.
+    pub(super) root: PathBuf,
+    excluded: Gitignore,
+    /// The YAML and JSON files in `directory` that aren't hidden, ignored or excluded.
+    pub(super) listed: BTreeSet<PathBuf>,
+    read: RefCell<BTreeMap<PathBuf, Result<Arc<ParsedFile>, Unreadable>>>,
+    budget: RefCell<Budget>,
+}
+
+/// `path` without `.` and `..`, as far as its text allows.
+pub(super) fn normalized(path: &Path) -> PathBuf {
+    let mut result = PathBuf::new();
+    for component in path.components() {
+        match component {
+            Component::CurDir => {}
+            Component::ParentDir if result.file_name().is_some() => drop(result.pop()),
+            Component::ParentDir if result.has_root() => {}
+            other => result.push(other),
+        }
+    }
+    result
+}
+
+/// The tree that `directory` is in: its Git work tree, or else the current directory if `written` leads down from that.
+pub(super) fn root_of(directory: &Path, written: &Path) -> PathBuf {
+    let current = std::env::current_dir().and_then(|it| it.canonicalize()).ok();
+    let current = current.filter(|current| written.is_relative() && directory.starts_with(current));
+    let repository = directory.ancestors().find(|it| it.join(".git").exists());
+    repository.map(Path::to_path_buf).or(current).unwrap_or_else(|| directory.to_path_buf())
+}
+
+/// A temporary directory that only this user can read, since the copies in it include Secrets.
+pub(super) fn private_directory() -> std::io::Result<tempfile::TempDir> {
+    let directory = tempfile::tempdir()?;
+    #[cfg(unix)]
+    std::fs::set_permissions(directory.path(), std::os::unix::fs::PermissionsExt::from_mode(0o700))?;
+    Ok(directory)
+}
+
+impl Files {
+    /// Lists the directory `written`. `root` overrides the tree that it is in.
+    pub(super) fn open(written: &Path, root: Option<&Path>, excludes: &[String]) -> Result<Self, Failure> {
+        let directory = written.canonicalize().map_err(|error| input::unreadable(written, &error))?;
+        let root = root.map_or_else(|| root_of(&directory, written), Path::to_path_buf);
+        let invalid = |error: ignore::Error| Failure::new(Exit::Usage, format!("invalid --exclude: {error}"));
+        let mut excluded = GitignoreBuilder::new(&directory);
+        for pattern in excludes {
+            let below = Path::new(pattern).strip_prefix(written).ok().filter(|it| !it.as_os_str().is_empty());
+            let below = below.map(|path| format!("/{}", path.display()));
+            for line in below.iter().chain([pattern]) {
+                excluded.add_line(None, line).map_err(invalid)?;
+            }
+        }
+        let (excluded, read, budget) = (excluded.build().map_err(invalid)?, RefCell::default(), Budget::of_files());
+        let (written, listed) = (written.to_path_buf(), BTreeSet::new());
+        let files = Self { directory, written, root, excluded, listed, read, budget: budget.into() };
+        Ok(Self { listed: files.manifests_below(&files.directory).into_iter().collect(), ..files })
+    }
+
+    /// The files in `directory` and below, without those that are hidden, ignored by Git or excluded. Links to
+    /// directories aren't followed.
+    pub(super) fn below(&self, directory: &Path) -> Vec<PathBuf> {
+        let mut walk = WalkBuilder::new(directory);
+        // Without a repository, the .gitignore of some parent directory has nothing to do with the tree.
+        let is_in_repository = self.root.join(".git").exists();
+        walk.ignore(false).git_global(false).require_git(is_in_repository).parents(is_in_repository);
+        let entries = walk.sort_by_file_name(Ord::cmp).build().flatten().map(ignore::DirEntry::into_path);
+        entries.filter(|path| path.is_file() && !self.is_excluded(path)).collect()
+    }
+
+    /// The YAML and JSON files among those [below](Self::below) `directory`.
+    pub(super) fn manifests_below(&self, directory: &Path) -> Vec<PathBuf> {
+        let is_wanted = |path: &PathBuf| input::has_manifest_extension(path) || Self::is_kustomization(path);
+        self.below(directory).into_iter().filter(is_wanted).collect()
+    }
+
+    fn is_excluded(&self, path: &Path) -> bool {
+        path.starts_with(&self.directory) && self.excluded.matched_path_or_any_parents(path, path.is_dir()).is_ignore()
+    }
+
+    /// The path that `reference` in the directory `base` names.
+    pub(super) fn resolve(&self, base: &Path, reference: &str) -> Result<PathBuf, Unreadable> {
+        let path = normalized(&base.join(reference));
+        if !path.starts_with(&self.root) {
+            return Err(Unreadable::Outside);
+        }
+        match path.canonicalize() {
+            Ok(target) if !target.starts_with(&self.root) => Err(Unreadable::Outside),
+            Ok(_) if self.is_excluded(&path) => Err(Unreadable::Excluded),
+            Ok(_) => Ok(path),
+            Err(_) => Err(Unreadable::Missing),
+        }
+    }
+
+    /// The name of `path` in messages: the way to it from the current directory.
+    pub(super) fn name(&self, path: &Path) -> String {
+        let up = self.directory.ancestors().enumerate().find_map(|(up, it)| Some((up, path.strip_prefix(it).ok()?)));
+        let name = match up {
+            Some((0, rest)) if rest.as_os_str().is_empty() => self.written.clone(),
+            Some((0, rest)) => self.written.join(rest),
+            Some((up, rest)) => normalized(&self.written.join("../".repeat(up)).join(rest)),
+            None => path.to_path_buf(),
+        };
+        name.display().to_string()
+    }
+
+    /// The bytes of the file `path`.
+    pub(super) fn bytes(&self, path: &Path) -> Result<Vec<u8>, Unreadable> {
+        let path = self.resolve(path, "")?;
+        // Opening a named pipe would block.
+        if !path.is_file() {
+            return Err(Unreadable::Invalid("it isn't a file".to_owned()));
+        }
+        input::bytes_of(&path).map_err(Unreadable::Invalid)
+    }
+
+    /// The file `path`, split into documents.
+    pub(super) fn read(&self, path: &Path) -> Result<Arc<ParsedFile>, Unreadable> {
+        let mut read = self.read.borrow_mut();
+        read.entry(path.to_path_buf()).or_insert_with(|| self.parse(path).map(Arc::new)).clone()
+    }
+
+    fn parse(&self, path: &Path) -> Result<ParsedFile, Unreadable> {
+        let text = decode::text(&self.bytes(path)?).map_err(|(_, why)| Unreadable::Invalid(why))?.into_owned();
+        let texts: Vec<&str> = decode::documents(&text).iter().map(|document| document.text).collect();
+        self.budget.borrow_mut().admit(&texts).map_err(|(_, limit)| Unreadable::Invalid(limit.to_string()))?;
+        let source = Arc::new(SourceFile { name: self.name(path), path: Some(path.to_path_buf()), text });
+        Ok(ParsedFile { documents: Document::all(&source), source })
+    }
+
+    /// The documents of the file `path`; none if it can't be read.
+    pub(super) fn documents(&self, path: &Path) -> Vec<Document> {
+        self.read(path).map(|file| file.documents.clone()).unwrap_or_default()
+    }
+
+    /// Whether `path` is the file of a kustomization.
+    pub(super) fn is_kustomization(path: &Path) -> bool {
+        path.file_name().is_some_and(|name| KUSTOMIZATION_FILES.iter().any(|it| name == *it))
+    }
+
+    /// The file that makes `directory` a kustomization. A Flux Kustomization may have the same file name.
+    pub(super) fn kustomization_in(&self, directory: &Path) -> Option<PathBuf> {
+        let path = KUSTOMIZATION_FILES.iter().map(|name| directory.join(name)).find(|path| path.is_file())?;
+        let is_of_kustomize = |it: &Document| matches!(it.group(), "" | "kustomize.config.k8s.io");
+        self.documents(&path).iter().all(is_of_kustomize).then_some(path)
+    }
+
+    /// Whether `directory` is a Helm chart.
+    pub(super) fn is_chart(directory: &Path) -> bool {
+        directory.join("Chart.yaml").is_file()
+    }
+}

@@ -1,0 +1,204 @@
+//! Reads manifests as their deployment tool does: through kustomize, Helm, Flux and Argo CD, and one cluster at a time.
+//!
+//! `entry_points` finds what is deployed first, `deploy` renders it, and `clusters` sorts the results. `cluster` decodes
+//! the objects of one cluster, and `expected` adds those that something in the tree will create.
+
+pub(crate) mod cluster;
+mod clusters;
+mod configuration;
+mod content;
+mod deploy;
+pub(crate) mod document;
+mod entry_points;
+mod expected;
+mod files;
+pub(crate) mod fixes;
+mod gitops;
+mod render;
+pub(crate) mod revision;
+pub(crate) mod translation;
+mod variables;
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use gateway_shared::resources::decode;
+use gateway_shared::yaml::Budget;
+use serde_json::Value;
+
+use self::cluster::TreeCluster;
+use self::clusters::Part;
+use self::content::Content;
+use self::deploy::Deployer;
+use self::document::Document;
+use self::files::Files;
+use self::gitops::source::{Repository, Source, Target};
+use self::render::helm::Charts;
+use self::render::kustomize::Stage;
+use self::variables::Variables;
+use crate::args::source::{FileFlags, TreeFlags};
+use crate::exit::{Exit, Failure};
+use crate::input::{self, Reader, SourceFile};
+use crate::offline::Configuration;
+
+/// What to read.
+#[derive(Clone, Copy)]
+pub(crate) struct TreeRequest<'a> {
+    pub(crate) files: &'a FileFlags,
+    pub(crate) flags: &'a TreeFlags,
+    /// The namespace of objects that have none.
+    pub(crate) namespace: Option<&'a str>,
+    /// The configuration from `--config`.
+    pub(crate) configuration: Option<&'a Configuration>,
+    /// The directory that references may not leave, if the files are a copy.
+    pub(crate) root: Option<&'a Path>,
+}
+
+/// The result of reading.
+pub(crate) struct Tree {
+    /// Its clusters; at least one.
+    pub(crate) clusters: Vec<TreeCluster>,
+    /// The files in directories that are no Kubernetes manifests, or can't be read.
+    pub(crate) skipped: Vec<String>,
+    /// The input from stdin.
+    pub(crate) piped: Option<Arc<SourceFile>>,
+}
+
+impl Tree {
+    /// Reads what `request` names.
+    pub(crate) fn read(request: TreeRequest<'_>, reader: &mut Reader<'_>) -> Result<Self, Failure> {
+        let TreeRequest { files, flags, namespace, configuration, root: _ } = request;
+        let values = flags.var.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
+        let mut loader = Loader {
+            request,
+            variables: Variables { values, ..Variables::default() },
+            parts: Vec::new(),
+            skipped: Vec::new(),
+        };
+        let (mut piped, mut budget) = (None, Budget::of_files());
+        for path in &files.filename {
+            if path.is_dir() && path.as_os_str() != "-" {
+                loader.add_directory(path)?;
+            } else {
+                let file = Arc::new(reader.file(path)?);
+                loader.add_file(&file, &mut budget);
+                piped = piped.or(Some(file).filter(|it| it.path.is_none()));
+            }
+        }
+        files.kustomize.iter().try_for_each(|path| loader.add_kustomization(path))?;
+        let each = clusters::clusters(&loader.parts).into_iter();
+        let clusters = each.map(|content| TreeCluster::decode(content, files.as_stored, namespace, configuration));
+        Ok(Self { clusters: clusters.collect::<Result<_, _>>()?, skipped: loader.skipped, piped })
+    }
+
+    /// Keeps only the cluster `name`, if one is given.
+    pub(crate) fn select(mut self, name: Option<&str>) -> Result<Self, Failure> {
+        let names: Vec<String> = self.clusters.iter().map(|it| it.name.clone()).collect();
+        let Some(name) = name.filter(|_| names.len() > 1) else { return Ok(self) };
+        let is_exact = names.iter().any(|it| it == name);
+        self.clusters.retain(|it| it.name == name || (!is_exact && it.name.split('/').any(|part| part == name)));
+        match self.clusters.is_empty() {
+            true => Err(Failure::usage(format!("the files have no cluster {name}"))
+                .hint(format!("they have {}", names.join(", ")))),
+            false => Ok(self),
+        }
+    }
+}
+
+struct Loader<'a> {
+    request: TreeRequest<'a>,
+    /// The variables from `--var`.
+    variables: Variables,
+    parts: Vec<Part>,
+    skipped: Vec<String>,
+}
+
+impl Loader<'_> {
+    /// Adds a file that is named directly. Its paths aren't followed, since it is no tree.
+    fn add_file(&mut self, file: &Arc<SourceFile>, budget: &mut Budget) {
+        let texts: Vec<&str> = decode::documents(&file.text).iter().map(|document| document.text).collect();
+        // The decoder says what is wrong with a file that is empty or too large.
+        let documents = if texts.is_empty() || budget.admit(&texts).is_err() {
+            vec![Document::unparsed(file)]
+        } else {
+            Document::all(file)
+        };
+        let mut content = Content::default();
+        for document in documents {
+            let document = Document { is_named: true, ..document };
+            let document =
+                if self.request.files.as_stored { document } else { self.variables.substitute(document, &mut content) };
+            if deploy::is_declaration(&document) {
+                content
+                    .not_checked
+                    .insert(format!("{}: to follow its path, pass the directory of the tree", document.reported()));
+            }
+            content.documents.push(document);
+        }
+        let releases = content.documents.iter().filter(|it| gitops::flux::is_release(it));
+        content.releases = releases.map(|it| gitops::flux::unrendered_release(it, &content)).collect();
+        self.parts.push(Part { path: PathBuf::new(), is_file: true, destination: String::new(), content });
+    }
+
+    fn add_directory(&mut self, path: &Path) -> Result<(), Failure> {
+        let files = Files::open(path, self.request.root, &self.request.flags.exclude)?;
+        if files.listed.is_empty() && self.request.root.is_none() {
+            return Err(Failure::new(
+                Exit::BadInput,
+                format!("{}: no *.yaml, *.yml or *.json file in this directory", path.display()),
+            ));
+        }
+        let parts = self.with_deployer(&files, |deployer| Ok(entry_points::render(deployer)))?;
+        let is_input =
+            |path: &PathBuf| parts.iter().any(|it| it.content.used.contains(path)) && !files.documents(path).is_empty();
+        let is_other = |path: &&PathBuf| {
+            let documents = files.documents(path);
+            let is_part = Files::is_kustomization(path) || path.ancestors().any(Files::is_chart);
+            let is_value_file = is_input(path)
+                && parts.iter().all(|it| it.content.documents.iter().all(|it| it.file.path.as_ref() != Some(path)));
+            !documents.iter().any(|it| it.is_manifest() || it.is_of_gateway()) && !is_part && !is_value_file
+        };
+        let has_manifest =
+            |path: &&PathBuf| files.read(path).is_ok_and(|file| file.documents.iter().any(Document::is_manifest));
+        self.skipped
+            .extend(files.listed.iter().filter(|it| !has_manifest(it)).filter(is_other).map(|path| files.name(path)));
+        self.parts.extend(parts);
+        Ok(())
+    }
+
+    /// Adds the kustomization of `-k`. As with kubectl, it may have a remote base, or one outside its own directory.
+    fn add_kustomization(&mut self, path: &Path) -> Result<(), Failure> {
+        let files = Files::open(path, self.request.root, &self.request.flags.exclude)?;
+        let deployed = self.with_deployer(&files, |deployer| {
+            let target = Target::Directory { path: files.directory.clone(), resources: Vec::new(), added: Value::Null };
+            let alone = deployer.render(&[Source::plain(target.clone())]).pop().unwrap_or_default();
+            let fails = !alone.findings.is_empty() || (alone.documents.is_empty() && alone.releases.is_empty());
+            let needs_more = !alone.remote.is_empty() || (alone.leaves_tree && !files.root.join(".git").exists());
+            let target = match (fails || needs_more).then(|| input::kustomized(path)) {
+                Some(Ok(output)) => Target::Documents(Document::all(&Arc::new(output))),
+                Some(Err(failure)) if fails => return Err(failure),
+                Some(Err(_)) | None => target,
+            };
+            Ok(deployer.deploy(Source::plain(target)))
+        })?;
+        let part = |(destination, content)| Part { path: PathBuf::new(), is_file: false, destination, content };
+        self.parts.extend(deployed.into_iter().map(part));
+        Ok(())
+    }
+
+    fn with_deployer<T>(
+        &self,
+        files: &Files,
+        work: impl FnOnce(&mut Deployer<'_>) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        let TreeFlags { var: _, exclude: _, chart_dir, download } = self.request.flags;
+        let failed =
+            |error| Failure::new(Exit::Undetermined, format!("a temporary directory can't be created: {error}"));
+        let temporary = files::private_directory().map_err(failed)?;
+        let root = temporary.path().canonicalize().map_err(failed)?;
+        let repository = Repository::new(files, &entry_points::declared_paths(files));
+        let charts = Charts::new(files, &root, chart_dir, *download);
+        let stage = Stage::new(files, &charts, &root, *download);
+        work(&mut Deployer { repository: &repository, charts: &charts, stage, variables: &self.variables })
+    }
+}
