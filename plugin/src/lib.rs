@@ -1,5 +1,12 @@
 //! The kubectl plugin as a library, so that tests can call its commands.
 
+/// Formats one line of output, with its line break. A line break in the arguments is escaped.
+macro_rules! format_line {
+    ($($arguments:tt)+) => {
+        $crate::render::escape::line(&format!($($arguments)+)) + "\n"
+    };
+}
+
 pub mod args;
 pub mod bundle;
 pub mod client;
@@ -20,7 +27,10 @@ pub mod tunnel;
 use std::ffi::OsString;
 use std::io::{IsTerminal, Write, stderr, stdin, stdout};
 
+use gateway_shared::reports::escape::{is_printable, one_line};
+
 use crate::exit::{Exit, Failure};
+use crate::render::escape::with_own_colors;
 use crate::render::printer::Printer;
 use crate::render::style::{Environment, Style};
 
@@ -40,9 +50,12 @@ pub fn run(
 ) -> Exit {
     let program = args::program_name(words.first());
     let notes = egctl::convert(words.clone()).notes;
-    let cli = match args::parse(words, program) {
+    let cli = match args::parse(words.clone(), program) {
         Ok(cli) => cli,
-        Err(error) => return print_usage(&error, environment, out, err),
+        Err(error) => {
+            let mut printer = Printer::new(out, err, Style::resolve(args::Color::Auto, environment));
+            return print_usage(error, &words, program, &mut printer);
+        }
     };
     let style = Style::resolve(cli.color, environment);
     let mut printer = Printer::new(out, err, style);
@@ -58,19 +71,26 @@ pub fn run(
 }
 
 /// Prints the argument parser's output: help and version on stdout, usage errors on stderr.
-fn print_usage(error: &clap::Error, environment: &Environment, out: &mut dyn Write, err: &mut dyn Write) -> Exit {
-    let rendered = error.render();
-    let text = if Style::resolve(args::Color::Auto, environment).color {
-        rendered.ansi().to_string()
+fn print_usage(error: clap::Error, words: &[OsString], program: &'static str, printer: &mut Printer<'_>) -> Exit {
+    let error = if words.iter().all(|word| is_printable(&word.to_string_lossy())) {
+        error
     } else {
-        rendered.to_string()
+        // The parser quotes arguments between its own colours and line breaks, so it gets them escaped.
+        let escaped = words.iter().map(|word| one_line(&word.to_string_lossy()).into_owned().into()).collect();
+        let Err(again) = args::parse(escaped, program) else {
+            printer.error("an argument contains a control character", &[]);
+            return Exit::Usage;
+        };
+        again
     };
-    // Write errors are ignored, since there is nowhere left to report them.
+    let rendered = error.render();
+    let text = if printer.style.color { with_own_colors(&rendered.ansi().to_string()) } else { rendered.to_string() };
     if error.use_stderr() {
-        let _ = err.write_all(text.as_bytes());
+        text.lines().for_each(|line| printer.note(line));
         Exit::Usage
     } else {
-        let _ = out.write_all(text.as_bytes());
+        // Write errors are ignored, since there is nowhere left to report them.
+        let _ = printer.data(&text);
         Exit::Success
     }
 }

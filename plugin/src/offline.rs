@@ -13,6 +13,7 @@ use gateway_shared::config::Config;
 use gateway_shared::infra;
 use gateway_shared::pipeline::{self, PipelineOutput};
 use gateway_shared::reports::facts::sources::Sources;
+use gateway_shared::reports::shell::ShellCommand;
 use gateway_shared::resources::Resources;
 use gateway_shared::resources::decode::{
     self, DecodedConfig, DecodedFile, DecodedObject, FoundConfig, ManifestFinding,
@@ -113,7 +114,13 @@ pub fn read(files: &FileFlags, reader: &mut Reader<'_>, printer: &mut Printer<'_
     if let Some(folder) =
         paths.filter(|path| path.file_stem().is_some_and(|stem| stem == "kustomization")).find_map(Path::parent)
     {
-        printer.warning(&format!("-f doesn't build a kustomization, and reads its patches as objects; use -k {0}, or: kubectl kustomize {0} | kubectl gateway … -f -", folder.display()));
+        let folder = folder.to_string_lossy();
+        let flag = ShellCommand::new("").option("-k", &folder);
+        let build = ShellCommand::new("kubectl kustomize").argument(&folder);
+        printer.warning(&format!(
+            "-f doesn't build a kustomization, and reads its patches as objects; use {flag}, or: {build} | kubectl \
+             gateway … -f -"
+        ));
     }
     let (objects, configurations) = objects(&files, *as_stored, named.as_ref())?;
     let mut configuration = match named {

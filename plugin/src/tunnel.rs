@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use gateway_shared::install::{AUTHORITY_CONFIG_MAP, AUTHORITY_KEY};
+use gateway_shared::reports::shell::ShellCommand;
 use hyper::header::{AUTHORIZATION, CONNECTION, HeaderValue, UPGRADE};
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
@@ -196,7 +197,8 @@ fn unreachable(namespace: &str, by_proxy: &str, by_port_forward: &str) -> Failur
     if by_proxy.contains("forbidden") {
         return with_rbac_hint(failure, namespace);
     }
-    failure.hint(format!("check its pods: kubectl get pods -n {namespace} -l {CONTROL_PLANE_SELECTOR}"))
+    let pods = ShellCommand::new("kubectl get pods").namespace(namespace).words("-l").words(CONTROL_PLANE_SELECTOR);
+    failure.hint(format!("check its pods: {pods}"))
 }
 
 /// The client certificate of the kubeconfig, if it has one (or its exec plugin gives one).

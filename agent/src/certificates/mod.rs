@@ -87,7 +87,7 @@ pub async fn run(args: &Certgen, surroundings: &ProcessEnvironment) -> anyhow::R
 }
 
 fn print_line(line: &str) {
-    println!("{line}");
+    println!("{}", gateway_shared::reports::escape::one_line(line));
 }
 
 /// The key for OIDC cookies of a standalone agent: the one from `certgen --local`, else one that is generated once in

@@ -21,6 +21,7 @@ use gateway_shared::redaction::objects::referenced;
 use gateway_shared::reports::extension_kind::EXTENSION;
 use gateway_shared::reports::question::ExplainQuery;
 use gateway_shared::reports::report::{API_VERSION, Recording, UnreadItem};
+use gateway_shared::reports::shell::ShellCommand;
 use gateway_shared::reports::status::StatusList;
 use k8s_openapi::api::core::v1::{Event, Pod};
 use kube::api::{Api, LogParams};
@@ -138,12 +139,13 @@ pub fn run(args: &Bundle, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
     };
     texts.insert(METADATA.to_owned(), pretty_json(&about));
     archive::write(&path, &texts, u64::try_from(at.unix_seconds()).unwrap_or_default())?;
-    printer.data(&format!("{}\n", path.display()))?;
+    printer.data(&format_line!("{}", path.display()))?;
     printer.note(
         "Values were redacted. Names, labels, hostnames, paths and addresses are not redacted: review the bundle \
          before you share it.",
     );
-    printer.note(&format!("Query the bundle: kubectl gateway status -A --from {}", path.display()));
+    let query = ShellCommand::new("kubectl gateway status -A").option("--from", &path.to_string_lossy());
+    printer.note(&format!("Query the bundle: {query}"));
     Ok(Exit::Success)
 }
 

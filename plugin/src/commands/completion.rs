@@ -13,6 +13,7 @@ use crate::args::completion::{Complete, Completion, Shell};
 use crate::args::connection::ConnectionFlags;
 use crate::cluster::{self, Cluster};
 use crate::exit::{CommandResult, Exit, Failure};
+use crate::render::escape;
 use crate::render::printer::Printer;
 
 /// The directives that kubectl reads after the choices: "offer no file names" and "let the shell offer file names".
@@ -26,7 +27,7 @@ const FILES: &str = ":0";
 pub fn run(args: &Completion, program: &'static str, printer: &mut Printer<'_>) -> CommandResult {
     let Completion { shell, install: _, into } = args;
     let Some(shell) = shell else { return install(into.as_deref(), program, printer) };
-    printer.data(&script(*shell))?;
+    printer.unescaped(&script(*shell))?;
     Ok(Exit::Success)
 }
 
@@ -115,12 +116,13 @@ pub fn complete(args: &Complete, program: &'static str, printer: &mut Printer<'_
     let (choices, directive) = choices(&crate::args::command(program), before, last);
     let mut text = String::new();
     for choice in choices {
-        text.push_str(&choice);
+        // A tab separates a choice from its description.
+        text.push_str(&choice.split('\t').map(escape::line).collect::<Vec<_>>().join("\t"));
         text.push('\n');
     }
     text.push_str(directive);
     text.push('\n');
-    printer.data(&text)?;
+    printer.unescaped(&text)?;
     Ok(Exit::Success)
 }
 

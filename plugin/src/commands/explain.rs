@@ -8,6 +8,7 @@ use gateway_shared::reports::extension_kind::{as_typed, parse_type_and_name};
 use gateway_shared::reports::filter::Filter;
 use gateway_shared::reports::question::ExplainQuery;
 use gateway_shared::reports::report::{Report, Verdict};
+use gateway_shared::reports::shell::ShellCommand;
 use gateway_shared::reports::status::{ObjectState, StatusRow, state_of};
 
 use crate::args::explain::{Explain, FixMode};
@@ -71,8 +72,7 @@ pub fn run(args: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
                 return fix::apply_to_files(&reports, files, printer);
             }
             Some(FixMode::Print) => {
-                let flags = agent.agent.as_ref().map(|agent| format!(" --agent {agent}")).unwrap_or_default();
-                let flags = (!files.is_empty()).then_some(flags.as_str());
+                let flags = (!files.is_empty()).then_some(agent);
                 fix::print(&reports, *output, flags, printer)?;
             }
             None => print(&reports, *output, printer)?,
@@ -138,7 +138,7 @@ pub(super) fn questions(
         let (Some(name), Some(_)) = (&name, typed) else {
             let kind = word.to_lowercase();
             return Err(Failure::usage(format!("missing name for {kind}: use {kind}/NAME"))
-                .hint(format!("list every {kind}: kubectl gateway status {kind}")));
+                .hint(format!("list every {kind}: {}", ShellCommand::new("kubectl gateway status").argument(&kind))));
         };
         Ok(ExplainQuery { kind, key: kind.key(namespace, name), all })
     };

@@ -59,18 +59,16 @@ fn describe_origins(list: &ResourceList, name: &str) -> String {
         let what = format!("{resource_type} ({place}fleet {fleet})");
         match object {
             Some(object) => {
-                format!(
-                    "{what}: generated from {object}\n  kubectl gateway explain {} shows its status\n",
-                    object.as_arguments()
-                )
+                format_line!("{what}: generated from {object}")
+                    + &format_line!("  {} shows its status", object.explain_command())
             }
             None if resource_type == ResourceType::Secret.label()
                 && of.matches('/').count() == 1
                 && !of.ends_with("-ca") =>
             {
-                format!("{what}: the certificate of Secret {of}\n")
+                format_line!("{what}: the certificate of Secret {of}")
             }
-            None => format!("{what}: not generated from a single object\n"),
+            None => format_line!("{what}: not generated from a single object"),
         }
     };
     list.items.iter().map(line).collect()

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use crate::args::connection::ConnectionFlags;
 use crate::args::output::{DocumentFormat, Format};
+use crate::args::source::AgentFlags;
 use crate::cluster::{self, Cluster};
 use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::SourceFile;
@@ -23,15 +24,16 @@ use crate::render::printer::Printer;
 pub(super) fn print(
     reports: &[Report],
     format: Format,
-    in_files: Option<&str>,
+    in_files: Option<&AgentFlags>,
     printer: &mut Printer<'_>,
 ) -> Result<(), Failure> {
     let mut fixes = Vec::new();
     for (report, fix) in self::fixes(reports, printer) {
         let mut fix = fix.clone();
         if let (Some(flags), Some(Action::Patch(_) | Action::Create(_))) = (in_files, &fix.action) {
-            let again = format!("kubectl gateway explain {}{flags} --fix=apply", report.object.as_arguments());
-            fix.action = Some(Action::Command(again));
+            let again =
+                flags.agent.iter().fold(report.object.explain_command(), |it, agent| it.option("--agent", agent));
+            fix.action = Some(Action::Command(again.words("--fix=apply").into()));
         }
         fixes.push(fix);
     }
@@ -40,7 +42,7 @@ pub(super) fn print(
         Format::Json => printer.documents(DocumentFormat::Json, &fixes),
         Format::Yaml => printer.documents(DocumentFormat::Yaml, &fixes),
         Format::Table | Format::Wide | Format::Name => {
-            let script = |fix: &Fix| Some(format!("# {}\n{}\n", fix.text, fix.script()?));
+            let script = |fix: &Fix| Some(format_line!("# {}", fix.text) + &fix.script()? + "\n");
             printer.data(&fixes.iter().filter_map(script).collect::<String>())
         }
     }

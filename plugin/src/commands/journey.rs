@@ -113,7 +113,7 @@ fn print(journey: &Journey, followed: bool, format: Format, printer: &mut Printe
         Format::Json => printer.document(DocumentFormat::Json, journey),
         Format::Yaml => printer.document(DocumentFormat::Yaml, journey),
         Format::Name => {
-            let name = format!("{}/{}\n", journey.object.kind.to_lowercase(), journey.object.name);
+            let name = format_line!("{}/{}", journey.object.kind.to_lowercase(), journey.object.name);
             printer.data(&name)
         }
     }

@@ -2,6 +2,7 @@
 
 use gateway_shared::proto::v1::ProxiesRequest;
 use gateway_shared::reports::proxies::{ProxyList, ProxyRow, ProxyState};
+use gateway_shared::reports::shell::ShellCommand;
 
 use super::watch::watch;
 use crate::args::output::{DocumentFormat, Format};
@@ -29,11 +30,12 @@ pub fn run(args: &Proxies, printer: &mut Printer<'_>) -> CommandResult {
     if list.items.is_empty() {
         if gateway.is_some() && !is_watching {
             let gateway = request.gateway.trim_start_matches('/');
-            let args = gateway
-                .split_once('/')
-                .map_or_else(|| format!("{gateway} -A"), |(within, name)| format!("{name} -n {within}"));
+            let explain = match gateway.split_once('/') {
+                Some((namespace, name)) => ShellCommand::explain("Gateway", namespace, name),
+                None => ShellCommand::explain("Gateway", "", gateway).words("-A"),
+            };
             return Err(Failure::new(Exit::Undetermined, format!("no proxy is expected for Gateway {gateway}"))
-                .hint(format!("find out why: kubectl gateway explain gateway/{args}")));
+                .hint(format!("find out why: {explain}")));
         }
         printer.note("no Gateway was found, so there are no proxies");
     }
@@ -66,7 +68,7 @@ fn print(list: &ProxyList, output: Format, printer: &mut Printer<'_>) -> Result<
         Format::Yaml => printer.document(DocumentFormat::Yaml, list),
         Format::Name => {
             let names = list.items.iter().filter(|proxy| !proxy.name.is_empty());
-            printer.data(&names.map(|proxy| format!("pod/{}\n", proxy.name)).collect::<String>())
+            printer.data(&names.map(|proxy| format_line!("pod/{}", proxy.name)).collect::<String>())
         }
     }
 }

@@ -228,7 +228,7 @@ fn run_cases(
 /// The name of the matching Route, as a line. Empty if no Route matches.
 fn name(found: &Report) -> String {
     let route = found.winner().and_then(|route| route.object.as_ref());
-    route.map(|route| format!("{}/{}\n", route.kind.to_lowercase(), route.name)).unwrap_or_default()
+    route.map(|route| format_line!("{}/{}", route.kind.to_lowercase(), route.name)).unwrap_or_default()
 }
 
 fn print(found: &Report, format: Format, all: bool, printer: &mut Printer<'_>) -> Result<(), Failure> {

@@ -65,7 +65,7 @@ pub fn run(args: &Version, printer: &mut Printer<'_>) -> CommandResult {
     };
     match output.document() {
         Some(format) => printer.document(format, &versions)?,
-        None if *output == Format::Name => printer.data(&format!("v{}\n", versions.client))?,
+        None if *output == Format::Name => printer.data(&format_line!("v{}", versions.client))?,
         None => printer.data(&lines(&versions, &printer.style))?,
     }
     Ok(exit)
@@ -131,7 +131,7 @@ fn lines(versions: &Versions, style: &Style) -> String {
     let ComponentVersions { agent, agent_api: _, proxies, kubernetes, installed_gateway_api, definitions } = found;
     let one = |version: &Option<String>| version.iter().cloned().collect::<BTreeSet<_>>();
     let several = |versions: &Option<BTreeSet<String>>| versions.clone().unwrap_or_default();
-    let mut lines = format!("client           v{client}\n");
+    let mut lines = format_line!("client           v{client}");
     for (what, versions) in [
         ("agent", one(agent)),
         ("Envoy", several(proxies)),
@@ -141,18 +141,18 @@ fn lines(versions: &Versions, style: &Style) -> String {
     ] {
         if !versions.is_empty() {
             let versions: Vec<String> = versions.iter().map(|version| format!("v{version}")).collect();
-            lines.push_str(&format!("{what:<16} {}\n", versions.join(", ")));
+            lines.push_str(&format_line!("{what:<16} {}", versions.join(", ")));
         }
     }
-    lines.push_str(&format!(
-        "compatible with  Envoy Gateway v{envoy_gateway}, Envoy v{envoy}, Gateway API v{gateway_api}\n"
+    lines.push_str(&format_line!(
+        "compatible with  Envoy Gateway v{envoy_gateway}, Envoy v{envoy}, Gateway API v{gateway_api}"
     ));
     for VersionSkew { works, message, .. } in problems {
         let mark = if *works { Mark::Warning } else { Mark::No };
-        lines.push_str(&format!("{} {message}\n", style.painted_sign(mark)));
+        lines.push_str(&format_line!("{} {message}", style.painted_sign(mark)));
     }
     if problems.is_empty() && agent.is_some() {
-        lines.push_str(&format!("{} the versions are compatible\n", style.painted_sign(Mark::Yes)));
+        lines.push_str(&format_line!("{} the versions are compatible", style.painted_sign(Mark::Yes)));
     }
     lines
 }

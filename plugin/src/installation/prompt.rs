@@ -3,6 +3,7 @@
 use std::io::{IsTerminal, stderr, stdin};
 
 use crate::exit::{Exit, Failure};
+use crate::render::escape;
 
 /// Asks whether to continue. `yes` skips the prompt.
 ///
@@ -17,7 +18,7 @@ pub fn confirm(question: &str, yes: bool, default_answer: bool) -> Result<bool, 
             .hint("pass --yes to skip the confirmation, or preview with --dry-run"));
     }
     dialoguer::Confirm::new()
-        .with_prompt(question)
+        .with_prompt(escape::line(question))
         .default(default_answer)
         .interact()
         .map_err(|error| Failure::new(Exit::Undetermined, format!("can't ask for confirmation: {error}")))

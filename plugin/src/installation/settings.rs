@@ -84,8 +84,8 @@ pub fn in_namespace(settings: &InstallFlags, input: &InstallInput) -> Result<Ins
 }
 
 fn invalid_configuration(findings: &[impl ToString]) -> Failure {
-    let lines: Vec<String> = findings.iter().map(ToString::to_string).collect();
-    Failure::new(Exit::BadInput, format!("invalid configuration:\n  {}", lines.join("\n  ")))
+    let failure = Failure::new(Exit::BadInput, "invalid configuration:");
+    findings.iter().map(ToString::to_string).fold(failure, Failure::hint)
 }
 
 /// The values that the flags set.
@@ -246,8 +246,7 @@ pub fn options(namespace: &str, input: InstallInput, earlier: PreviousInstall) -
     if faults.is_empty() {
         return Ok(options);
     }
-    let lines: Vec<String> = faults.iter().map(ToString::to_string).collect();
-    Err(Failure::usage(format!("invalid installation settings:\n  {}", lines.join("\n  "))))
+    Err(faults.iter().map(ToString::to_string).fold(Failure::usage("invalid installation settings:"), Failure::hint))
 }
 
 /// The version that is installed: this program's own.
@@ -380,7 +379,8 @@ mod tests {
         let failure = options("gw", input_from_flags(&InstallFlags::default()), earlier).unwrap_err().to_string();
         assert!(failure.contains("ConfigMap envoy-gateway-config"), "{failure}");
         let none = InstallFlags { replicas: Some(0), ..InstallFlags::default() };
-        let failure = options("gw", input_from_flags(&none), PreviousInstall::default()).unwrap_err().to_string();
+        let failure = options("gw", input_from_flags(&none), PreviousInstall::default()).unwrap_err();
+        let failure = format!("{failure:?}");
         assert!(failure.contains("replicas: 0 is not a valid number of replicas"), "{failure}");
     }
 }

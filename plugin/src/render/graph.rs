@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use comfy_table::Cell;
+use gateway_shared::reports::escape::one_line;
 use gateway_shared::reports::graph::{Graph, Node, Tier};
 use gateway_shared::reports::status::ObjectState;
 
@@ -103,7 +104,7 @@ fn label_lines(node: &Node) -> Vec<String> {
 
 /// The graph in the language of Graphviz.
 pub fn dot(graph: &Graph) -> String {
-    let quoted = |text: &str| format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""));
+    let quoted = |text: &str| format!("\"{}\"", one_line(text).replace('\\', "\\\\").replace('"', "\\\""));
     let mut text =
         "digraph gateway {\n  rankdir=LR;\n  node [shape=box, style=rounded, fontname=\"sans-serif\"];\n".to_owned();
     for node in &graph.nodes {

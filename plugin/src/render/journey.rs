@@ -11,7 +11,7 @@ pub fn journey(journey: &Journey, style: &Style, wide: bool) -> String {
     let Journey { api_version: _, kind: _, object, since, changes } = journey;
     let mut text = style.paint(Tone::Strong, &object.to_string()) + "\n";
     if changes.is_empty() {
-        text.push_str(&format!("no change since {}, when the agent started\n", time(*since)));
+        text.push_str(&format_line!("no change since {}, when the agent started", time(*since)));
     }
     for change in changes {
         text.push('\n');
@@ -29,7 +29,7 @@ pub fn change_timeline(change: &Propagation, style: &Style, wide: bool) -> Strin
         (false, None) => "change".to_owned(),
     };
     let first = steps.first().and_then(|step| step.at).map(|at| format!(" at {}", time(at))).unwrap_or_default();
-    let mut text = format!("{what}{first}\n");
+    let mut text = format_line!("{what}{first}");
     for (index, step) in steps.iter().enumerate() {
         let Step { name, done, at: _, took, note, slowest } = step;
         let mark = match (rejected, arrived) {
@@ -49,8 +49,7 @@ pub fn change_timeline(change: &Propagation, style: &Style, wide: bool) -> Strin
         };
         let took = format!("{}{took}", " ".repeat(8_usize.saturating_sub(width(&took))));
         let line = format!("{} {name:<13}{took}   {slowest}{note}", style.painted_sign(mark));
-        text.push_str(line.trim_end());
-        text.push('\n');
+        text.push_str(&format_line!("{}", line.trim_end()));
     }
     if wide {
         let published = steps.iter().find(|step| step.name == Step::SNAPSHOT).and_then(|step| step.at);
@@ -67,7 +66,7 @@ fn proxy_line(proxy: &ProxyArrival, published: Option<u64>) -> String {
         None => format!("not {what} yet"),
     };
     let answered = sent.map(|_| format!(", {}", passed("acknowledged", acknowledged, sent))).unwrap_or_default();
-    format!("    {name}: {}{answered}\n", passed("sent", sent, &published))
+    format_line!("    {name}: {}{answered}", passed("sent", sent, &published))
 }
 
 /// `2026-01-31T12:00:00.123Z`.

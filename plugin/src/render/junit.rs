@@ -2,6 +2,8 @@
 
 use std::fmt::Write as _;
 
+use gateway_shared::reports::escape::one_line;
+
 /// A report with one test case per result, and its failure messages.
 pub fn junit<'r>(suite: &str, results: impl IntoIterator<Item = (&'r str, &'r [String])>) -> String {
     let results: Vec<(&str, &[String])> = results.into_iter().collect();
@@ -16,17 +18,16 @@ pub fn junit<'r>(suite: &str, results: impl IntoIterator<Item = (&'r str, &'r [S
         if messages.is_empty() {
             text.push_str("/>\n");
         } else {
-            let _ = writeln!(text, ">\n    <failure>{}</failure>\n  </testcase>", escaped(&messages.join("\n")));
+            let lines: Vec<String> = messages.iter().map(|message| escaped(message)).collect();
+            let _ = writeln!(text, ">\n    <failure>{}</failure>\n  </testcase>", lines.join("\n"));
         }
     }
     text + "</testsuite>\n"
 }
 
-/// Escapes text for XML, dropping the control characters that XML can't represent.
+/// Escapes text for XML, which can't represent most control characters.
 fn escaped(text: &str) -> String {
-    let known = |sign: &char| !sign.is_control() || matches!(sign, '\n' | '\t');
-    let text: String = text.chars().filter(known).collect();
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+    one_line(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
 #[cfg(test)]
@@ -38,6 +39,6 @@ mod tests {
         let messages = ["<404>\u{1b}".to_owned()];
         let report = junit("routes", [("a", &[][..]), ("b & c", &messages)]);
         assert!(report.contains("tests=\"2\" failures=\"1\"") && report.contains("name=\"b &amp; c\""), "{report}");
-        assert!(report.contains("<failure>&lt;404&gt;</failure>"), "{report}");
+        assert!(report.contains("<failure>&lt;404&gt;\\u{1b}</failure>"), "{report}");
     }
 }

@@ -1,11 +1,13 @@
-//! The one place that writes: data to stdout, everything else to stderr.
+//! The one place that writes: data to stdout, everything else to stderr. It escapes control characters.
 
 use std::collections::BTreeSet;
 use std::io::Write;
 
+use gateway_shared::reports::escape::json;
 use gateway_shared::reports::report::ReportedObject;
 use serde::Serialize;
 
+use super::escape;
 use super::style::{Style, Tone};
 use super::yaml::yaml;
 use crate::args::output::DocumentFormat;
@@ -25,11 +27,46 @@ impl<'a> Printer<'a> {
         Self { out, err, style }
     }
 
-    /// Prints text to stdout, unchanged.
+    /// Prints lines to stdout. Only line breaks and own colours pass, so build a line that contains data with
+    /// `format_line!`, `wrap` or `table`, which escape the line breaks of the data.
     ///
     /// # Errors
     /// When stdout can't be written, or is closed.
     pub fn data(&mut self, text: &str) -> Result<(), Failure> {
+        self.unescaped(&escape::output(text))
+    }
+
+    /// Prints the text of manifests to stdout, for another program to read. A document that can't be printed safely is
+    /// encoded again, with the same values.
+    ///
+    /// # Errors
+    /// When stdout can't be written, or is closed.
+    pub fn manifests(&mut self, text: &str) -> Result<(), Failure> {
+        let mut documents: Vec<String> = Vec::new();
+        for line in text.split_inclusive('\n') {
+            match documents.last_mut() {
+                Some(document) if !line.starts_with("---") => document.push_str(line),
+                _ => documents.push(line.to_owned()),
+            }
+        }
+        for document in documents {
+            if document.lines().all(|line| escape::is_safe(&line.replace('\t', " "))) {
+                self.unescaped(&document)?;
+                continue;
+            }
+            self.warning("a document contains text that isn't safe to print, so it is written with escapes");
+            let value = gateway_shared::yaml::file::<serde_json::Value>(&document).ok().filter(|it| !it.is_null());
+            let encoded = value.and_then(|value| yaml(&value).ok());
+            self.data(&encoded.map_or(document, |encoded| format!("---\n{encoded}")))?;
+        }
+        Ok(())
+    }
+
+    /// Prints text to stdout, unchanged. It must be the plugin's own, or escaped already.
+    ///
+    /// # Errors
+    /// When stdout can't be written, or is closed.
+    pub(crate) fn unescaped(&mut self, text: &str) -> Result<(), Failure> {
         self.out.write_all(text.as_bytes())?;
         Ok(self.out.flush()?)
     }
@@ -41,7 +78,7 @@ impl<'a> Printer<'a> {
     pub fn names<'s>(&mut self, objects: impl IntoIterator<Item = &'s ReportedObject>) -> Result<(), Failure> {
         let mut seen = BTreeSet::new();
         let new = objects.into_iter().filter(|it| seen.insert((&it.kind, &it.namespace, &it.name)));
-        self.data(&new.map(|it| format!("{}/{}\n", it.kind.to_lowercase(), it.name)).collect::<String>())
+        self.data(&new.map(|it| format_line!("{}/{}", it.kind.to_lowercase(), it.name)).collect::<String>())
     }
 
     /// Prints a single document to stdout as it is, and several as a list.
@@ -61,9 +98,9 @@ impl<'a> Printer<'a> {
     /// When stdout can't be written, or is closed.
     pub fn document(&mut self, format: DocumentFormat, value: &impl Serialize) -> Result<(), Failure> {
         let text = match format {
-            DocumentFormat::Json => {
-                serde_json::to_string_pretty(value).map(|text| text + "\n").map_err(|e| e.to_string())
-            }
+            DocumentFormat::Json => serde_json::to_string_pretty(value)
+                .map(|text| json(&text).into_owned() + "\n")
+                .map_err(|e| e.to_string()),
             DocumentFormat::Yaml => yaml(value),
         };
         match text {
@@ -74,7 +111,7 @@ impl<'a> Printer<'a> {
 
     /// Prints a line to stderr. Write errors are ignored, since there is nowhere to report them.
     pub fn note(&mut self, line: &str) {
-        let _ = writeln!(self.err, "{line}");
+        let _ = writeln!(self.err, "{}", escape::output(&escape::line(line)));
     }
 
     /// A warning on stderr.

@@ -8,6 +8,7 @@ use gateway_shared::reports::report::{
 };
 use gateway_shared::reports::words::list;
 
+use super::escape;
 use super::style::{Mark, Style, Tone};
 use super::text::{width, wrap};
 
@@ -25,7 +26,7 @@ pub fn report(report: &Report, style: &Style, wide: bool) -> String {
     known.extend(object.generation.map(|generation| format!("generation {generation}")));
     known.extend(object.origin.clone());
     if !known.is_empty() {
-        text.push_str(&format!(" ({})", known.join(", ")));
+        text.push_str(&escape::line(&format!(" ({})", known.join(", "))));
     }
     text.push_str("\n\n");
     for one in layers {
@@ -47,7 +48,8 @@ fn policy(text: &mut String, effective: &EffectivePolicy, style: &Style, wide: b
     let EffectivePolicy { policy, covers, merged_with, overrides, settings } = effective;
     let columns = if wide { usize::MAX } else { style.width.saturating_sub(TEXT) };
     let called = |it: &ReportedObject| if it.name.is_empty() { "(you may not list it)".to_owned() } else { it.key() };
-    let _ = write!(text, "\n{} {}\n", policy.kind, called(policy));
+    text.push('\n');
+    push_line(text, &format!("{} {}", policy.kind, called(policy)));
     let mut write_line = |label, content: String| {
         if !content.is_empty() {
             labelled(text, label, &content, None, columns, style);
@@ -72,7 +74,8 @@ fn policy(text: &mut String, effective: &EffectivePolicy, style: &Style, wide: b
 /// The names of the object's Envoy resources in one fleet.
 fn names(text: &mut String, became: &GeneratedNames, style: &Style) {
     let GeneratedNames { fleet, listeners, route_configurations, virtual_hosts, clusters } = became;
-    let _ = write!(text, "\nEnvoy resources in fleet {fleet}\n");
+    text.push('\n');
+    push_line(text, &format!("Envoy resources in fleet {fleet}"));
     for (label, names) in
         [("listener", listeners), ("routes", route_configurations), ("host", virtual_hosts), ("cluster", clusters)]
     {
@@ -169,7 +172,7 @@ fn labelled(text: &mut String, label: &str, content: &str, code: Option<&str>, c
 
 /// A line without trailing space.
 fn push_line(text: &mut String, line: &str) {
-    text.push_str(line.trim_end());
+    text.push_str(&escape::line(line.trim_end()));
     text.push('\n');
 }
 
@@ -225,8 +228,8 @@ HTTPRoute shop/checkout (generation 7)
     proxy      envoy-infra-edge-5d9c7-x2k, 14 s ago; it keeps what it had
     Envoy      missing closing ): a(
     cause      spec.rules[1].matches[0].path.value (proven)             EGX-4102
-    fix        correct the regular expression; then `kubectl gateway status
-               httproute/checkout -n shop`
+    fix        correct the regular expression; then
+               `kubectl gateway status httproute/checkout -n shop`
 · traffic      not reached (use --all)
 ";
         assert_eq!(report(&rejected(), &STYLE, false), want);
@@ -249,7 +252,7 @@ HTTPRoute shop/checkout (generation 7)
     #[test]
     fn colored_report_has_same_layout_as_plain() {
         let plain = report(&rejected(), &STYLE, false);
-        let colored = report(&rejected(), &Style { color: true, ..STYLE }, false);
+        let colored = escape::output(&report(&rejected(), &Style { color: true, ..STYLE }, false));
         assert!(colored.contains("\u{1b}[31m✗\u{1b}[0m delivery"));
         let mut stripped = String::new();
         let mut rest = colored.as_str();

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use super::escape::output;
 use super::style::Style;
 use super::text::width;
 
@@ -23,7 +24,7 @@ pub(crate) fn check(name: &str, draw: impl Fn(&Style) -> String) {
 /// # Panics
 /// When it differs.
 pub(crate) fn check_wide(name: &str, draw: impl Fn(&Style) -> String) {
-    let (plain, painted) = (draw(&TERMINAL), draw(&Style { color: true, ..TERMINAL }));
+    let (plain, painted) = (draw(&TERMINAL), output(&draw(&Style { color: true, ..TERMINAL })));
     assert_eq!(plain.lines().count(), painted.lines().count(), "{name} breaks elsewhere in colour:\n{painted}");
     assert_matches_file(name, &format!("{plain}\n--- in colour\n\n{}", painted.replace('\x1b', "␛")));
 }

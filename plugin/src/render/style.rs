@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::escape;
 use crate::args::Color;
 
 /// The default width, when the terminal's is unknown.
@@ -74,9 +75,10 @@ impl Style {
         }
     }
 
-    /// `text` in `tone`, if colour is on.
+    /// `text` on one line, and in `tone` if colour is on.
     pub fn paint(&self, tone: Tone, text: &str) -> String {
-        if self.color { format!("\u{1b}[{}m{text}\u{1b}[0m", tone.code()) } else { text.to_owned() }
+        let text = escape::line(text);
+        if self.color { format!("{}{text}{}", escape::color(tone.code()), escape::color("0")) } else { text }
     }
 
     /// `path: before → after`, with the old value in red and the new one in green.

@@ -1,7 +1,9 @@
 //! Renders tables: columns fit their content, and the last one is truncated at the terminal's width.
 
 use comfy_table::{Cell, CellAlignment, Color, ColumnConstraint, ContentArrangement, Row, Table, presets};
+use gateway_shared::reports::escape::{is_printable, one_line};
 
+use super::escape::with_own_colors;
 use super::style::{Mark, Style, Tone};
 
 /// The table of `rows` under `header`. With `wide` no cell is cut.
@@ -11,7 +13,7 @@ pub(super) fn table(header: Vec<&str>, rows: impl IntoIterator<Item = Vec<Cell>>
     let last = header.len().saturating_sub(1);
     table.set_header(header);
     for cells in rows {
-        let mut line = Row::from(cells);
+        let mut line = Row::from(cells.into_iter().map(escaped));
         line.max_height(1);
         table.add_row(line);
     }
@@ -35,7 +37,13 @@ pub(super) fn table(header: Vec<&str>, rows: impl IntoIterator<Item = Vec<Cell>>
     } else {
         table.force_no_tty();
     }
-    table.lines().map(|line| line.trim_end().to_owned() + "\n").collect()
+    table.lines().map(|line| with_own_colors(line.trim_end()) + "\n").collect()
+}
+
+/// `cell` on one line, so that the width of its escapes counts.
+fn escaped(cell: Cell) -> Cell {
+    let content = cell.content();
+    if is_printable(&content) { cell } else { Cell::new(one_line(&content)) }
 }
 
 /// A sign and its word, in the sign's colour.

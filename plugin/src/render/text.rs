@@ -1,5 +1,10 @@
 //! Plain text: its width, wrapping and counts.
 
+use super::escape;
+
+/// How the commands in fixes and hints start.
+const COMMANDS: [&str; 3] = ["kubectl ", "helm template ", "openssl "];
+
 /// `1 object`, `3 objects`.
 pub fn object_count(count: usize) -> String {
     if count == 1 { "1 object".to_owned() } else { format!("{count} objects") }
@@ -14,26 +19,40 @@ pub fn width(text: &str) -> usize {
     plain + painted.sum::<usize>()
 }
 
-/// `text` broken at spaces into lines of at most `columns`; a longer word gets a line of its own.
+/// `text` escaped, and broken at spaces into lines of at most `columns`. A longer word gets a line of its own. A command
+/// is never broken.
 pub fn wrap(text: &str, columns: usize) -> Vec<String> {
-    let mut lines = Vec::new();
-    for paragraph in text.lines() {
-        let mut line = String::new();
-        for word in paragraph.split(' ').filter(|word| !word.is_empty()) {
-            if !line.is_empty() && width(&line) + 1 + width(word) > columns {
-                lines.push(std::mem::take(&mut line));
-            }
-            if !line.is_empty() {
-                line.push(' ');
-            }
-            line.push_str(word);
+    let text = escape::line(text.trim_end_matches('\n'));
+    let (mut lines, mut line) = (Vec::new(), String::new());
+    let mut rest = text.trim_start_matches(' ');
+    while let Some((word, after)) = rest.split_at_checked(unbroken_length(rest)).filter(|_| !rest.is_empty()) {
+        if !line.is_empty() && width(&line) + 1 + width(word) > columns && !escape::is_ci_command(word) {
+            lines.push(std::mem::take(&mut line));
         }
-        lines.push(line);
+        if !line.is_empty() {
+            line.push(' ');
+        }
+        line.push_str(word);
+        rest = after.trim_start_matches(' ');
     }
-    if lines.is_empty() {
-        lines.push(String::new());
-    }
+    lines.push(line);
     lines
+}
+
+/// The length in bytes of the word or the command that `text` starts with.
+fn unbroken_length(text: &str) -> usize {
+    let word = |text: &str| text.find(' ').unwrap_or(text.len());
+    let start = text.trim_start_matches(['`', '(']);
+    if !COMMANDS.iter().any(|command| start.starts_with(command)) {
+        return word(text);
+    }
+    // A command ends at its closing backtick. Without one, or with quotes that may contain one, it takes the rest.
+    match start.split_once('`').filter(|_| text.starts_with('`')) {
+        Some((command, after)) if !command.contains(['\'', '"']) && !after.starts_with(char::is_alphabetic) => {
+            text.len() - after.len() + word(after)
+        }
+        _ => text.len(),
+    }
 }
 
 #[cfg(test)]
@@ -45,7 +64,20 @@ mod tests {
         assert_eq!(wrap("a bb ccc", 4), ["a bb", "ccc"]);
         assert_eq!(wrap("a-long-word b", 4), ["a-long-word", "b"]);
         assert_eq!(wrap("", 4), [""]);
-        assert_eq!(wrap("\x1b[32m✓\x1b[0m bb ccc", 4), ["\x1b[32m✓\x1b[0m bb", "ccc"]);
-        assert_eq!(wrap("a\nb", 9), ["a", "b"]);
+        let sign = format!("{}✓{}", escape::color("32"), escape::color("0"));
+        assert_eq!(wrap(&format!("{sign} bb ccc"), 4), [format!("{sign} bb"), "ccc".to_owned()]);
+    }
+
+    #[test]
+    fn data_starts_no_line() {
+        assert_eq!(wrap("a\nb", 9), ["a\\nb"]);
+        assert_eq!(wrap("aaa ::error:: b", 4), ["aaa ::error::", "b"]);
+    }
+
+    #[test]
+    fn command_stays_on_one_line() {
+        assert_eq!(wrap("run `kubectl get pods`, then wait", 9), ["run", "`kubectl get pods`,", "then wait"]);
+        assert_eq!(wrap("run: kubectl logs 'a  b' -n c", 9), ["run:", "kubectl logs 'a  b' -n c"]);
+        assert_eq!(wrap("`kubectl logs 'a` b'`", 9), ["`kubectl logs 'a` b'`"]);
     }
 }

@@ -241,9 +241,9 @@ fn backend_line(backend: &TracedBackend, of: usize, style: &Style) -> String {
 pub fn case(title: &str, trace: &Trace, wrong: &[String], style: &Style) -> String {
     let mark = if wrong.is_empty() { Mark::Yes } else { Mark::No };
     let taken = trace.winner().and_then(|route| route.object.as_ref()).map(|route| format!("  {route}"));
-    let mut text = format!("{} {title}{}\n", style.painted_sign(mark), taken.unwrap_or_default());
+    let mut text = format_line!("{} {title}{}", style.painted_sign(mark), taken.unwrap_or_default());
     for wrong in wrong {
-        text.push_str(&format!("    {wrong}\n"));
+        text.push_str(&format_line!("    {wrong}"));
     }
     text
 }

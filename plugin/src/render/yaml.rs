@@ -2,13 +2,18 @@
 
 use std::borrow::Cow;
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use gateway_shared::reports::escape::json;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
+
+use super::escape::is_safe;
 
 /// Words that are booleans in YAML 1.1, in any letter case. A YAML 1.2 serializer doesn't quote them.
 const YAML_1_1_BOOLEANS: [&str; 6] = ["y", "n", "yes", "no", "on", "off"];
 
-/// A private-use character that stands in for a quotation mark until the text is serialized.
+/// A private-use character around a string that is quoted here. The serializer gets that string in Base64, so it
+/// adds no quotes of its own.
 const MARK: char = '\u{E000}';
 
 /// `value` as a document.
@@ -25,7 +30,15 @@ pub fn yaml(value: &impl Serialize) -> Result<String, String> {
 /// When it can't be written as YAML.
 pub fn from_json(value: &Value) -> Result<String, String> {
     let text = serde_yaml::to_string(&Marked(value)).map_err(|error| error.to_string())?;
-    Ok(text.replace(MARK, "'"))
+    let mut whole = String::with_capacity(text.len());
+    for (index, part) in text.split(MARK).enumerate() {
+        if index % 2 == 0 {
+            whole.push_str(part);
+        } else {
+            whole.push_str(&String::from_utf8_lossy(&BASE64_STANDARD.decode(part).map_err(|error| error.to_string())?));
+        }
+    }
+    Ok(whole)
 }
 
 struct Marked<'v>(&'v Value);
@@ -45,7 +58,15 @@ impl Serialize for Marked<'_> {
 
 fn mark(text: &str) -> Cow<'_, str> {
     let is_truth = text.len() <= 3 && YAML_1_1_BOOLEANS.iter().any(|word| text.eq_ignore_ascii_case(word));
-    if is_truth { format!("{MARK}{text}{MARK}").into() } else { text.into() }
+    let quoted = if is_truth {
+        format!("'{text}'")
+    } else if text.contains(MARK) || !text.split('\n').all(is_safe) {
+        // A JSON string is a YAML string.
+        json(&Value::from(text).to_string()).into_owned()
+    } else {
+        return text.into();
+    };
+    format!("{MARK}{}{MARK}", BASE64_STANDARD.encode(quoted)).into()
 }
 
 #[cfg(test)]
@@ -53,6 +74,14 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn unsafe_strings_are_escaped_without_loss() {
+        let value = json!({"::a": ["b\n::error::c", "\u{202e}\u{85}\x7f\x1b", "##[error]", "\u{E000}"]});
+        let text = yaml(&value).unwrap();
+        assert!(text.lines().all(is_safe), "{text}");
+        assert_eq!(serde_yaml::from_str::<Value>(&text).unwrap(), value);
+    }
 
     #[test]
     fn yaml_1_1_boolean_words_are_quoted() {

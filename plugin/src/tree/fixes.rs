@@ -221,6 +221,6 @@ pub(crate) fn apply(
         printer.note(&format!("the fix isn't applied, because {why}. Check it, and make it by hand: {}", fix.text));
         exit = Exit::Problem;
     }
-    piped.iter().try_for_each(|file| printer.data(edits.text(file)))?;
+    piped.iter().try_for_each(|file| printer.manifests(edits.text(file)))?;
     Ok(exit)
 }

@@ -13,6 +13,7 @@ use gateway_shared::names::fleet_object;
 use gateway_shared::pipeline::PipelineOutput;
 use gateway_shared::reports::facts::concern::ClusterSelection;
 use gateway_shared::reports::facts::evidence::{AdminFacts, InfraFacts, MaybeKnown, ProxyFacts};
+use gateway_shared::reports::shell::ShellCommand;
 use gateway_shared::status::live::{LiveAddress, LiveFleet, LiveFleets, LiveService, LiveWorkload};
 use gateway_shared::xds::table::ResourceType;
 use k8s_openapi::api::core::v1::Pod;
@@ -116,7 +117,8 @@ impl ProxyPods {
                     Some(namespace) => (fleet_object(&proxy.name), namespace),
                     None => (proxy.name.clone(), &proxy.namespace),
                 };
-                format!("kubectl scale deployment/{name} -n {namespace} --replicas=1")
+                let scale = ShellCommand::new("kubectl scale").object("Deployment", &name);
+                scale.namespace(namespace).words("--replicas=1").to_string()
             });
         }
         infra

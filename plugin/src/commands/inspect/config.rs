@@ -101,7 +101,7 @@ fn print_bootstraps(
         }
         Format::Json => printer.document(DocumentFormat::Json, &by_proxy)?,
         Format::Yaml => printer.document(DocumentFormat::Yaml, &by_proxy)?,
-        Format::Name => printer.data(&by_proxy.keys().map(|proxy| format!("pod/{proxy}\n")).collect::<String>())?,
+        Format::Name => printer.data(&by_proxy.keys().map(|proxy| format_line!("pod/{proxy}")).collect::<String>())?,
     }
     unknown.iter().for_each(|UnresponsiveProxy { proxy, why }| printer.note(&format!("unknown: {proxy}: {why}")));
     Ok(if by_proxy.is_empty() && !unknown.is_empty() { Exit::Undetermined } else { Exit::Success })

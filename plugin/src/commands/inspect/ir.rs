@@ -3,6 +3,7 @@
 use gateway_shared::inspect::representation::representation;
 use gateway_shared::proto::v1::RepresentationRequest;
 use gateway_shared::redaction;
+use gateway_shared::reports::escape;
 use gateway_shared::reports::facts::ExplainContext;
 use serde_json::Value;
 
@@ -46,10 +47,10 @@ pub fn run(args: &Ir, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Com
 fn text(document: &Value, output: Format, style: &Style) -> Result<String, Failure> {
     let fleets = document.get("xdsIR").and_then(Value::as_object).into_iter().flatten();
     Ok(match output {
-        Format::Json => format!("{document:#}\n"),
+        Format::Json => escape::json(&format!("{document:#}")).into_owned() + "\n",
         Format::Yaml => yaml::from_json(document)
             .map_err(|error| Failure::new(Exit::Undetermined, format!("can't encode the output as YAML: {error}")))?,
-        Format::Name => fleets.map(|(key, _)| format!("{key}\n")).collect(),
+        Format::Name => fleets.map(|(key, _)| format_line!("{key}")).collect(),
         Format::Table | Format::Wide => {
             fleets.map(|(key, ir)| fields(key, ir, style, output == Format::Wide)).collect()
         }

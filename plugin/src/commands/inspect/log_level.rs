@@ -45,7 +45,7 @@ pub fn run(args: &LogLevel, printer: &mut Printer<'_>) -> CommandResult {
         Format::Json => printer.document(DocumentFormat::Json, &list)?,
         Format::Yaml => printer.document(DocumentFormat::Yaml, &list)?,
         Format::Name => {
-            printer.data(&list.items.iter().map(|item| format!("pod/{}\n", item.proxy)).collect::<String>())?;
+            printer.data(&list.items.iter().map(|item| format_line!("pod/{}", item.proxy)).collect::<String>())?;
         }
     }
     // A change only succeeds if it reaches every proxy.

@@ -116,8 +116,7 @@ impl LogPrinter {
                 if self.prefix_proxy_name {
                     text.push_str(&format!("[{proxy}] "));
                 }
-                text.push_str(line);
-                text.push('\n');
+                text.push_str(&format_line!("{line}"));
                 self.lines += 1;
             }
         }

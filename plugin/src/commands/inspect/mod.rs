@@ -71,7 +71,7 @@ fn query_gateway_or_proxy<T>(
 
 /// The names of resources, one a line.
 fn names(list: &ResourceList) -> String {
-    let mut names: Vec<String> = list.items.iter().map(|item| format!("{}\n", item.name)).collect();
+    let mut names: Vec<String> = list.items.iter().map(|item| format_line!("{}", item.name)).collect();
     names.dedup();
     names.concat()
 }

@@ -137,8 +137,10 @@ fn print(
         Format::Table | Format::Wide => {
             let text = table(traffic, &History::of(steps), &style, output == Format::Wide);
             // On a terminal each window replaces the previous one. Other outputs get them all.
-            let clear = if again && style.table_width.is_some() { "\x1b[H\x1b[2J" } else { "" };
-            printer.data(&format!("{clear}{text}"))?;
+            if again && style.table_width.is_some() {
+                printer.unescaped("\x1b[H\x1b[2J")?;
+            }
+            printer.data(&text)?;
             traffic.hidden.iter().for_each(|what| printer.note(&format!("not shown: {what}")));
             if traffic.flows().next().is_none() && traffic.unknown.is_empty() {
                 printer

@@ -121,7 +121,7 @@ fn print_checks(
         Some(format) => printer.document(format, &checks::document(checks, differences))?,
         None if output == Format::Name => {
             let not_good = checks.iter().filter(|check| check.mark != Mark::Yes);
-            printer.data(&not_good.map(|check| format!("{}\n", check.text)).collect::<String>())?;
+            printer.data(&not_good.map(|check| format_line!("{}", check.text)).collect::<String>())?;
         }
         None => printer.data(&checks::lines(checks, &printer.style))?,
     }

@@ -2,6 +2,7 @@
 
 use gateway_shared::api::kinds::ENVOY_GATEWAY;
 use gateway_shared::install::{self, CONFIG_MAP, InstallKind, InstallObject, InstallOptions, NAME};
+use gateway_shared::reports::shell::ShellCommand;
 use serde_json::Value;
 
 use crate::args::installation::install::{ApplyFlags, DryRun, Install, InstallFlags};
@@ -34,7 +35,8 @@ pub fn run(args: &Install, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
         objects.extend(install::render(&options));
         documents::print(&objects, *format, printer)?;
         if let (true, Some(url)) = (bundle.objects.is_empty(), bundle.url()) {
-            printer.note(&format!("Install the Gateway API CRDs first: kubectl apply --server-side -f {url}"));
+            let apply = ShellCommand::new("kubectl apply --server-side").option("-f", &url);
+            printer.note(&format!("Install the Gateway API CRDs first: {apply}"));
         }
         return Ok(Exit::Success);
     }
@@ -189,8 +191,7 @@ impl PreparedInstall {
                 DryRun::Client => String::new(),
                 DryRun::Server => self.dry_run_result(cluster, object).await,
             };
-            text.push_str(&documents::line(&key(object), &becomes));
-            text.push('\n');
+            text.push_str(&format_line!("{}", documents::line(&key(object), &becomes)));
         }
         for key in &self.facts.stale {
             text.push_str(&documents::line(key, "removed"));
@@ -243,9 +244,8 @@ impl PreparedInstall {
         if before.is_some_and(is_from_helm_chart) {
             printer.note(helm);
         } else if self.mode.take_over {
-            printer.note(&format!(
-                "Envoy Gateway was taken over. To roll back: kubectl gateway uninstall --restore -n {namespace}"
-            ));
+            let restore = ShellCommand::new("kubectl gateway uninstall --restore").namespace(namespace);
+            printer.note(&format!("Envoy Gateway was taken over. To roll back: {restore}"));
             printer.note(helm);
         } else if values.gateway_class.is_none() && self.facts.classes.is_empty() {
             printer.note(&format!(

@@ -8,6 +8,7 @@ use gateway_shared::api::envoy_gateway::EnvoyGateway;
 use gateway_shared::api::kinds::{ENVOY_GATEWAY, GATEWAY_API};
 use gateway_shared::install::{CONFIG_MAP, InstallKind, NAME};
 use gateway_shared::names::FLEET_MANAGED_BY;
+use gateway_shared::reports::shell::ShellCommand;
 use kube::api::{Patch, PatchParams};
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -265,12 +266,15 @@ fn stuck_deletion_error((kind, namespace, name): &Key, existing: &Value) -> Fail
     if names.is_empty() {
         return failure.hint("run the same command again to resume");
     }
-    let place = namespace.as_ref().map(|namespace| format!(" -n {namespace}")).unwrap_or_default();
-    failure.hint(format!("deletion is blocked by finalizers: {}", names.join(", "))).hint(format!(
-        "if their controller no longer runs: kubectl patch {} {name}{place} --type=merge -p \
-             '{{\"metadata\":{{\"finalizers\":null}}}}'",
-        kind.plural()
-    ))
+    let patch = ShellCommand::new("kubectl patch")
+        .argument(kind.plural())
+        .argument(name)
+        .namespace(namespace.as_deref().unwrap_or_default())
+        .words("--type=merge")
+        .option("-p", r#"{"metadata":{"finalizers":null}}"#);
+    failure
+        .hint(format!("deletion is blocked by finalizers: {}", names.join(", ")))
+        .hint(format!("if their controller no longer runs: {patch}"))
 }
 
 /// Removes our finalizer from a GatewayClass, since no agent is left to do so.

@@ -103,7 +103,7 @@ fn run_preview(
     match output {
         PreviewFormat::Table | PreviewFormat::Wide => {
             printer.data(&draw(&preview, &style, *output == PreviewFormat::Wide))?;
-            ending.iter().try_for_each(|line| printer.data(&format!("{line}\n")))?;
+            ending.iter().try_for_each(|line| printer.data(&format_line!("{line}")))?;
         }
         PreviewFormat::Json => printer.document(DocumentFormat::Json, &preview)?,
         PreviewFormat::Yaml => printer.document(DocumentFormat::Yaml, &preview)?,

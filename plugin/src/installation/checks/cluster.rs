@@ -6,6 +6,7 @@ use crate::installation::facts::permissions::RequiredPermission;
 use crate::installation::facts::{ClusterState, NamespaceProblem};
 use crate::installation::objects::{is_from_helm_chart, key};
 use gateway_shared::install::{InstallKind, InstallObject, MANAGED_BY};
+use gateway_shared::reports::shell::ShellCommand;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -17,11 +18,17 @@ pub(super) fn namespaces(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<In
         NamespaceProblem::Absent if is_made(name) => None,
         NamespaceProblem::Absent => Some(InstallCheck::failed(
             format!("namespace {name} doesn't exist, and the agent needs RBAC permissions in it"),
-            format!("create it first (kubectl create namespace {name}), or remove it from --watch-namespaces"),
+            format!(
+                "create it first ({}), or remove it from --watch-namespaces",
+                ShellCommand::new("kubectl create namespace").argument(name)
+            ),
         )),
         NamespaceProblem::Terminating => Some(InstallCheck::failed(
             format!("namespace {name} is being deleted"),
-            format!("try again when it is deleted; to see what blocks it: kubectl get namespace {name} -o yaml"),
+            format!(
+                "try again when it is deleted; to see what blocks it: {}",
+                ShellCommand::new("kubectl get namespace").argument(name).words("-o yaml")
+            ),
         )),
     });
     judged.collect()

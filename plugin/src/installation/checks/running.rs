@@ -3,6 +3,7 @@
 use gateway_shared::install::{InstallKind, InstallObject, Validity};
 use gateway_shared::reports::proxies::{ProxyList, ProxyRow, ProxyState};
 use gateway_shared::reports::report::LayerName;
+use gateway_shared::reports::shell::ShellCommand;
 use gateway_shared::reports::status::{ObjectState, StatusRow};
 use gateway_shared::reports::words::{age, proxies};
 use serde_json::Value;
@@ -71,7 +72,10 @@ pub(super) fn agents(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Instal
         Ok(Some(RolloutProgress::Ready(words))) => InstallCheck::passed(format!("the agent is running: {words}")),
         Ok(Some(RolloutProgress::Waiting(words))) => InstallCheck::failed(
             format!("the agent isn't ready: {words}"),
-            format!("kubectl describe pods -n {namespace} -l control-plane=envoy-gateway"),
+            ShellCommand::new("kubectl describe pods")
+                .namespace(namespace)
+                .words("-l control-plane=envoy-gateway")
+                .to_string(),
         ),
         Ok(None) => {
             InstallCheck::failed(format!("no agent is installed in namespace {namespace}"), "kubectl gateway install")
@@ -79,8 +83,9 @@ pub(super) fn agents(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Instal
         Err(why) => InstallCheck::unknown("agent status", why),
     }];
     if let (Ok(Some(_)), Err(why)) = (&running.rollout, &running.agent_version) {
-        let fix = "check its log: kubectl logs deployment/envoy-gateway -n";
-        checks.push(InstallCheck::failed(format!("the agent doesn't respond: {why}"), format!("{fix} {namespace}")));
+        let logs = ShellCommand::new("kubectl logs deployment/envoy-gateway").namespace(namespace);
+        checks
+            .push(InstallCheck::failed(format!("the agent doesn't respond: {why}"), format!("check its log: {logs}")));
     }
     checks
 }
@@ -118,7 +123,10 @@ pub(super) fn certificates(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<
     const DAY: i64 = 86_400;
     let Some(running) = &facts.running else { return Vec::new() };
     let namespace = &plan.options.namespace;
-    let anew = |name: &str| format!("kubectl delete secret {name} -n {namespace}, then kubectl gateway upgrade");
+    let anew = |name: &str| {
+        let delete = ShellCommand::new("kubectl delete secret").argument(name).namespace(namespace);
+        format!("{delete}, then kubectl gateway upgrade")
+    };
     let mut checks = Vec::new();
     let mut first: Option<&Validity> = None;
     for (name, known) in &running.certificates {
@@ -215,7 +223,7 @@ pub fn check_objects(rows: &ValueOrReason<Vec<StatusRow>>) -> Vec<InstallCheck> 
         let place = if *layer == Some(LayerName::Warming) { "traffic to " } else { "" };
         let unknown = if state == ObjectState::Unknown { "unknown, because " } else { "" };
         let text = format!("{place}{object}{}: {unknown}{why}", more.unwrap_or_default());
-        Some(InstallCheck { mark, text, fix: Some(format!("kubectl gateway explain {}", object.as_arguments())) })
+        Some(InstallCheck { mark, text, fix: Some(object.explain_command().into()) })
     };
     let marks =
         [(ObjectState::Broken, Mark::No), (ObjectState::Unknown, Mark::Unknown), (ObjectState::Warning, Mark::Warning)];
@@ -262,7 +270,7 @@ fn check_proxy(proxy: &ProxyRow) -> InstallCheck {
     let name = if name.is_empty() { "proxies".to_owned() } else { format!("proxy {name}") };
     let text = format!("{name} of Gateway {}: {why}", gateways.join(", "));
     let fix = match gateways.first().and_then(|gateway| gateway.split_once('/')) {
-        Some((namespace, name)) => format!("kubectl gateway explain gateway/{name} -n {namespace}"),
+        Some((namespace, name)) => ShellCommand::explain("Gateway", namespace, name).to_string(),
         None => "kubectl gateway proxies -o wide".to_owned(),
     };
     match state {

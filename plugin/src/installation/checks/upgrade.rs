@@ -6,6 +6,7 @@ use crate::installation::facts::{ClusterState, ControlPlane};
 use crate::installation::settings::PreviousInstall;
 use gateway_shared::install::{CONFIG_MAP, InstallKind, NAME};
 use gateway_shared::names::FLEET_MANAGED_BY;
+use gateway_shared::reports::shell::ShellCommand;
 
 /// Checks for an image override left over from another version.
 pub(super) fn image(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
@@ -39,9 +40,12 @@ pub(super) fn mode(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallC
                  running unchanged; new proxies with new addresses are created in {namespace}"
             ),
             format!(
-                "once the new proxies serve traffic: kubectl delete \
-                 deployments,daemonsets,services,configmaps,serviceaccounts,hpa,pdb -A -l {label}={value} \
-                 --field-selector metadata.namespace!={namespace}"
+                "once the new proxies serve traffic: {}",
+                ShellCommand::new(
+                    "kubectl delete deployments,daemonsets,services,configmaps,serviceaccounts,hpa,pdb -A"
+                )
+                .selector(label, value)
+                .joined("--field-selector metadata.namespace!=", namespace)
             ),
         )],
         (false, _) | (true, true) => Vec::new(),

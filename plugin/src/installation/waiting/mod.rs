@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use gateway_shared::install::values::{DEFAULT_IMAGE, RELEASED_IMAGE};
 use gateway_shared::install::{InstallKind, InstallObject, NAME};
+use gateway_shared::reports::shell::ShellCommand;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::Pod;
@@ -117,15 +118,22 @@ pub async fn certificates(
         if let Some(condition) = failed {
             let line = last_log_line(cluster, namespace, &pods).await;
             let why = line.or_else(|| condition.message.clone()).unwrap_or_default();
-            return Err(Failure::new(Exit::Problem, format!("the certificate Job {} failed: {why}", job.name))
-                .hint(format!("check its log: kubectl logs job/{} -n {namespace}", job.name)));
+            return Err(Failure::new(Exit::Problem, format!("the certificate Job {} failed: {why}", job.name)).hint(
+                format!(
+                    "check its log: {}",
+                    ShellCommand::new("kubectl logs").object("Job", &job.name).namespace(namespace)
+                ),
+            ));
         }
         Ok(PollState::NotYet(rollout::unready_reason(&pods).unwrap_or_else(|| "the Job has started".to_owned())))
     });
     let Err(why) = outcome.await? else { return Ok(()) };
     let pods = pods(cluster, namespace, &selector).await.unwrap_or_default();
     let failure = timed_out(format!("timed out waiting for the certificates: {why}"), &pods);
-    Err(failure.hint(format!("for details: kubectl describe job/{} -n {namespace}", job.name)))
+    Err(failure.hint(format!(
+        "for details: {}",
+        ShellCommand::new("kubectl describe").object("Job", &job.name).namespace(namespace)
+    )))
 }
 
 /// Waits until every agent pod is updated and ready.
@@ -158,7 +166,10 @@ pub async fn agent(
         failure = failure.hint(format!("last log line: {line}"));
     }
     Err(failure
-        .hint(format!("for details: kubectl describe pods -n {namespace} -l control-plane=envoy-gateway"))
+        .hint(format!(
+            "for details: {}",
+            ShellCommand::new("kubectl describe pods").namespace(namespace).words("-l control-plane=envoy-gateway")
+        ))
         .hint("fix the cause, then run the same command again to resume"))
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
 
+use crate::render::escape;
 use crate::render::printer::Printer;
 use crate::render::style::Mark;
 
@@ -26,7 +27,7 @@ impl StepProgress {
             if let Ok(style) = ProgressStyle::with_template("  {spinner} {prefix:28} {msg}") {
                 spinner.set_style(style);
             }
-            spinner.set_prefix(name.to_owned());
+            spinner.set_prefix(escape::line(name));
             spinner.enable_steady_tick(Duration::from_millis(100));
             spinner
         });
@@ -40,7 +41,7 @@ impl StepProgress {
         }
         message.clone_into(&mut self.last_message);
         match &self.spinner {
-            Some(spinner) => spinner.set_message(message.to_owned()),
+            Some(spinner) => spinner.set_message(escape::line(message)),
             None => printer.note(&line(&printer.style.painted_sign(Mark::NotReached), &self.name, message)),
         }
     }

@@ -108,16 +108,16 @@ pub fn differences(list: &ResourceList, style: &Style) -> String {
         let (mark, word) = sign(item.state);
         let version = if item.version.is_empty() { String::new() } else { format!(" (version {})", item.version) };
         let name = style.paint(Tone::Strong, &format!("{} {}", item.resource_type, item.name));
-        text.push_str(&format!("{} {word}: {name}{version}\n", style.painted_sign(mark)));
-        text.push_str(&format!("    on {}\n", item.proxies.join(", ")));
+        text.push_str(&format_line!("{} {word}: {name}{version}", style.painted_sign(mark)));
+        text.push_str(&format_line!("    on {}", item.proxies.join(", ")));
         if !item.why.is_empty() {
-            text.push_str(&format!("    NACK message: {}\n", item.why));
+            text.push_str(&format_line!("    NACK message: {}", item.why));
         }
         for Difference { path, intended, actual } in &item.differences {
-            text.push_str(&format!("    {path}\n"));
+            text.push_str(&format_line!("    {path}"));
             for (tone, sign, value) in [(Tone::Good, '+', intended), (Tone::Bad, '-', actual)] {
                 if !value.is_empty() {
-                    text.push_str(&format!("      {}\n", style.paint(tone, &format!("{sign} {value}"))));
+                    text.push_str(&format_line!("      {}", style.paint(tone, &format!("{sign} {value}"))));
                 }
             }
         }
@@ -164,7 +164,7 @@ pub fn fields(title: &str, document: &Value, style: &Style, wide: bool) -> Strin
 pub(super) fn unresponsive_lines(unknown: &[UnresponsiveProxy], style: &Style) -> String {
     let mut text = String::new();
     for UnresponsiveProxy { proxy, why } in unknown {
-        text.push_str(&format!("{} unknown: {proxy}: {why}\n", style.painted_sign(Mark::Unknown)));
+        text.push_str(&format_line!("{} unknown: {proxy}: {why}", style.painted_sign(Mark::Unknown)));
     }
     if !unknown.is_empty() {
         text.push_str(&(style.paint(Tone::Strong, &format!("{} not shown", proxies(unknown.len()))) + "\n"));

@@ -49,8 +49,10 @@ pub fn table(traffic: &Traffic, history: &History, style: &Style, wide: bool) ->
     if traffic.flows().next().is_some() {
         text = rows(header, sorted.map(|flow| cells(flow, history, style, wide)), style, wide);
     }
-    let mut problems: Vec<String> =
-        traffic.flows().filter_map(|flow| Some(format!("{}: {}\n", flow.place.object, flow.why.as_ref()?))).collect();
+    let mut problems: Vec<String> = traffic
+        .flows()
+        .filter_map(|flow| Some(format_line!("{}: {}", flow.place.object, flow.why.as_ref()?)))
+        .collect();
     problems.dedup();
     if !problems.is_empty() {
         text = format!("{text}\n{}", problems.concat());

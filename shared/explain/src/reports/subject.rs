@@ -4,6 +4,8 @@ use std::fmt;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 
+use super::shell::ShellCommand;
+
 /// An object's identity and source location.
 #[apply(serde_object!)]
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -36,12 +38,12 @@ impl ReportedObject {
 
     /// `kind/name -n namespace`, as commands take it.
     pub fn as_arguments(&self) -> String {
-        let kind = self.kind.to_lowercase();
-        if self.namespace.is_empty() {
-            format!("{kind}/{}", self.name)
-        } else {
-            format!("{kind}/{} -n {}", self.name, self.namespace)
-        }
+        ShellCommand::new("").object(&self.kind, &self.name).namespace(&self.namespace).into()
+    }
+
+    /// The command that explains the object.
+    pub fn explain_command(&self) -> ShellCommand {
+        ShellCommand::explain(&self.kind, &self.namespace, &self.name)
     }
 }
 

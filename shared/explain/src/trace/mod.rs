@@ -47,6 +47,7 @@ use crate::reports::facts::ExplainContext;
 use crate::reports::facts::evidence::InfraFacts;
 use crate::reports::facts::provenance::source_object;
 use crate::reports::fix::Fix;
+use crate::reports::shell::ShellCommand;
 use crate::reports::traffic::rule::ServedRule;
 use crate::reports::words::{count, list};
 
@@ -145,7 +146,7 @@ fn trace_one_hop(
             );
             let answer = if context.live.is_some() { "unknown" } else { "no connection" };
             let mut trace = trace.without_answer(answer, cause);
-            trace.fix.push(format!("kubectl gateway explain gateway/{} -n {}", idle.name, idle.namespace).into());
+            trace.fix.push(ShellCommand::explain("Gateway", &idle.namespace, &idle.name).to_string().into());
             return Ok(trace);
         }
         ListenerLookup::NoListener(others) => {
@@ -421,7 +422,7 @@ fn trace_without_route(
     let routes = context.outcome.resources.http_routes().iter();
     let meant = routes.filter(|it| it.spec.hostnames.iter().any(|name| name == request.host())).map(|it| it.key());
     let next = match context.visible("httproutes", meant).first() {
-        Some(ObjectKey { namespace, name }) => format!("kubectl gateway explain httproute/{name} -n {namespace}"),
+        Some(ObjectKey { namespace, name }) => ShellCommand::explain("HTTPRoute", namespace, name).to_string(),
         None => format!("add {} to `spec.hostnames` of a Route, or correct the URL", request.host()),
     };
     trace.fix.push(next.into());

@@ -8,6 +8,8 @@ use gateway_ir::patch::{JsonPatchOp, JsonPatchOperation};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::escape;
+use super::shell::ShellCommand;
 use super::subject::ReportedObject;
 
 /// One way to fix a fault.
@@ -114,7 +116,7 @@ impl Fix {
         Self { text: words, action: Some(Action::Create(manifest)) }
     }
 
-    /// Run `command`, which must be complete, with no placeholders.
+    /// Run `command`, which must be complete, with no placeholders. Build it with [`ShellCommand`].
     pub fn command(command: impl Into<String>) -> Self {
         let command = command.into();
         Self { text: command.clone(), action: Some(Action::Command(command)) }
@@ -141,10 +143,13 @@ impl Fix {
         Some(match self.action.as_ref()? {
             Action::Patch(patch) => patch.command(),
             Action::Create(manifest) => {
-                let manifest = serde_yaml::to_string(manifest).unwrap_or_default();
+                // As JSON, a manifest with escapes stays on one line, so nothing in it can end the here-document.
+                let json = escape::json(&manifest.to_string()).into_owned();
+                let manifest =
+                    if json.contains('\\') { json + "\n" } else { serde_yaml::to_string(manifest).unwrap_or_default() };
                 format!("kubectl create -f - <<'EOF'\n{manifest}EOF")
             }
-            Action::Command(command) => command.clone(),
+            Action::Command(command) => escape::one_line(command).into_owned(),
         })
     }
 }
@@ -162,9 +167,9 @@ impl Patch {
     fn command(&self) -> String {
         let Self { api_version, kind, namespace, name, operations } = self;
         let group = api_version.split_once('/').map(|(group, _)| format!(".{group}")).unwrap_or_default();
-        let place = if namespace.is_empty() { String::new() } else { format!(" -n {namespace}") };
-        let operations = json!(operations).to_string().replace('\'', "'\\''");
-        format!("kubectl patch {}{group} {name}{place} --type=json -p '{operations}'", kind.to_lowercase())
+        let command = ShellCommand::new("kubectl patch").argument(&(kind.to_lowercase() + &group)).argument(name);
+        let operations = json!(operations).to_string();
+        command.namespace(namespace).words("--type=json").option("-p", &escape::json(&operations)).into()
     }
 }
 
@@ -279,10 +284,12 @@ mod tests {
             fix.text,
             "set `spec.listeners[1].hostname: \"*.it's.example\"` in Gateway infra/edge, if that is meant"
         );
+        let script = fix.script().unwrap();
+        let patch =
+            script.strip_prefix("kubectl patch gateway.gateway.networking.k8s.io edge -n infra --type=json -p ");
         assert_eq!(
-            fix.script().unwrap(),
-            "kubectl patch gateway.gateway.networking.k8s.io edge -n infra --type=json -p \
-             '[{\"op\":\"add\",\"path\":\"/spec/listeners/1/hostname\",\"value\":\"*.it'\\''s.example\"}]'"
+            shlex::split(patch.unwrap()).unwrap(),
+            [r#"[{"op":"add","path":"/spec/listeners/1/hostname","value":"*.it's.example"}]"#]
         );
         let kind = append("spec.listeners[0].allowedRoutes.kinds", json!({"kind": "TCPRoute"}));
         let fix = Fix::patch(&gateway(), vec![kind, remove("spec.addresses")]);

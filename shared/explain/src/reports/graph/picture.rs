@@ -5,6 +5,7 @@ use std::fmt::{self, Write as _};
 
 use super::layout::{HEADING_HEIGHT, HEIGHT, Layout, POLICY_HEIGHT, PlacedNode, WIDTH};
 use super::node::{Edge, Graph, Node};
+use crate::reports::escape::is_unprintable;
 use crate::reports::status::ObjectState;
 
 /// The picture's CSS; a page that embeds a picture must include it.
@@ -172,7 +173,9 @@ fn escaped(text: &str) -> String {
             '\'' => safe.push_str("&#39;"),
             // XML can't represent these characters.
             '\u{fffe}' | '\u{ffff}' => safe.push('\u{fffd}'),
-            c if c.is_control() => safe.push(' '),
+            c if is_unprintable(c) => safe.push(' '),
+            // `##[` is a command to a CI system.
+            '#' if safe.ends_with('#') => safe.push_str("&#35;"),
             c => safe.push(c),
         }
     }

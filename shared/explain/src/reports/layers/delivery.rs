@@ -288,8 +288,8 @@ fn rejected_finding(
         None => {
             let cause = "the object that caused the rejection couldn't be identified".to_owned();
             let finding = with_facts(catalogue::REJECTED.found(subject.clone(), cause)).fix(format!(
-                "compare the NACK message with the resources that `kubectl gateway explain {} --all -o wide` lists",
-                subject.as_arguments()
+                "compare the NACK message with the resources that `{}` lists",
+                subject.explain_command().words("--all -o wide")
             ));
             if keeps { downgrade_to_warning(finding, kind) } else { finding }
         }

@@ -26,6 +26,7 @@ use crate::reports::facts::{ExplainContext, value_at};
 use crate::reports::findings as catalogue;
 use crate::reports::fix::Fix;
 use crate::reports::report::{Fact, Finding, Layer, LayerName, REFERS_TO, ReportedObject, Severity};
+use crate::reports::shell::ShellCommand;
 use crate::reports::subjects::policy;
 use crate::reports::words::{count, list};
 
@@ -256,7 +257,7 @@ pub(in crate::reports) fn listener_findings(
             || {
                 catalogue::LISTENER_NOT_READY
                     .found(listener_owner(context, listener), format!("listener {name} isn't ready"))
-                    .fix(format!("kubectl gateway explain gateway/{} -n {}", gateway.name, gateway.namespace))
+                    .fix(ShellCommand::explain("Gateway", &gateway.namespace, &gateway.name).to_string())
             },
             |(_, finding)| finding,
         )];
@@ -314,9 +315,8 @@ fn listener_fault(
                 Fix::set(&on_parent, &format!("{path}.name"), &*near.name)
                     .did_you_mean(&format!("Secret {}", near.name))
             });
-            found(catalogue::NO_SUCH_CERTIFICATE)
-                .fixes(near)
-                .fix(format!("kubectl create secret tls {name} -n {namespace} --cert=FILE --key=FILE"))
+            let create = ShellCommand::new("kubectl create secret tls").argument(name).namespace(namespace);
+            found(catalogue::NO_SUCH_CERTIFICATE).fixes(near).fix(create.words("--cert=FILE --key=FILE").to_string())
         }
     };
     finding.fact(REFERS_TO, format!("Secret {secret}"))

@@ -15,6 +15,7 @@ use crate::reports::facts::{ExplainContext, manifest_of, reference_at, value_at}
 use crate::reports::findings::{self as catalogue, FindingType};
 use crate::reports::fix::{self, Fix};
 use crate::reports::report::{Finding, REFERS_TO};
+use crate::reports::shell::ShellCommand;
 
 /// What a fault refers to.
 struct FaultyReference {
@@ -193,9 +194,10 @@ fn reference_fixes(
         ],
         _ if definition == catalogue::NO_READY_ENDPOINTS => vec![
             format!(
-                "check why no pod of {kind} {key} is ready: kubectl get endpointslices -n {} -l \
-                 kubernetes.io/service-name={}",
-                key.namespace, key.name
+                "check why no pod of {kind} {key} is ready: {}",
+                ShellCommand::new("kubectl get endpointslices")
+                    .namespace(&key.namespace)
+                    .selector("kubernetes.io/service-name", &key.name)
             )
             .into(),
         ],

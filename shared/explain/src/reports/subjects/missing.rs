@@ -11,6 +11,7 @@ use crate::reports::findings as catalogue;
 use crate::reports::fix::Fix;
 use crate::reports::question::ExplainKind;
 use crate::reports::report::{Finding, Layer, LayerName, ReportedObject};
+use crate::reports::shell::ShellCommand;
 use crate::reports::words::list;
 
 /// The layers of an object that doesn't exist.
@@ -68,8 +69,7 @@ fn as_named(kind: ExplainKind, subject: &ReportedObject, key: ObjectKey) -> Opti
 
 /// A "did you mean" fix that runs `explain` on another object.
 fn explain_instead(kind: &str, key: &ObjectKey) -> Fix {
-    let place = if key.namespace.is_empty() { String::new() } else { format!(" -n {}", key.namespace) };
-    let command = format!("kubectl gateway explain {}/{}{place}", kind.to_lowercase(), key.name);
+    let command = ShellCommand::explain(kind, &key.namespace, &key.name);
     let text = format!("did you mean {kind} {key}? `{command}`");
     Fix { text, ..Fix::command(command) }
 }

@@ -14,6 +14,7 @@ use crate::reports::facts::{ExplainContext, value_at};
 use crate::reports::findings::{self as catalogue, FindingType};
 use crate::reports::fix::Fix;
 use crate::reports::report::{Finding, ReportedObject};
+use crate::reports::shell::ShellCommand;
 use crate::reports::words::list;
 
 /// The backend's object, or the Route if the requests failed at several backends.
@@ -53,7 +54,8 @@ pub(super) fn pods(context: &ExplainContext<'_>, backend: &ReportedObject, endpo
 fn with_log(finding: Finding, context: &ExplainContext<'_>, responses: &OutcomeGroup) -> Finding {
     let pods = pods(context, &finding.object, &responses.endpoints);
     let Some(pod) = pods.first() else { return finding.fix("read the application's log") };
-    let fix = format!("read the application's log: kubectl logs {pod} -n {}", finding.object.namespace);
+    let logs = ShellCommand::new("kubectl logs").argument(pod).namespace(&finding.object.namespace);
+    let fix = format!("read the application's log: {logs}");
     finding.fact("pods", list(&pods, "and")).fix(fix)
 }
 
