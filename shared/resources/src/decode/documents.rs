@@ -23,11 +23,11 @@ pub fn documents(text: &str) -> Vec<YamlDocument<'_>> {
             let mut line = line;
             for (offset, text) in json_values(text).unwrap_or_else(|| vec![(0, text)]) {
                 found.push(YamlDocument { index: found.len(), line, start: from + offset, text });
-                line += text.matches('\n').count();
+                line += line_breaks(text);
             }
         }
     };
-    for (number, line) in text.split_inclusive('\n').enumerate() {
+    for (number, line) in split_lines(text).enumerate() {
         if let Some(rest) = line.strip_prefix("---").or_else(|| line.strip_prefix("..."))
             && rest.chars().next().is_none_or(char::is_whitespace)
         {
@@ -41,6 +41,25 @@ pub fn documents(text: &str) -> Vec<YamlDocument<'_>> {
     }
     push(start, text.len(), start_line, has_content);
     found
+}
+
+/// The lines of `text`, each with its line break: LF, CRLF or CR, as in YAML.
+pub(super) fn split_lines(mut text: &str) -> impl Iterator<Item = &str> {
+    std::iter::from_fn(move || {
+        let end = match text.bytes().position(|byte| matches!(byte, b'\n' | b'\r')) {
+            Some(at) if text.get(at..at + 2) == Some("\r\n") => at + 2,
+            Some(at) => at + 1,
+            None => text.len(),
+        };
+        let (line, rest) = text.split_at_checked(end)?;
+        text = rest;
+        (!line.is_empty()).then_some(line)
+    })
+}
+
+/// How many line breaks `text` has.
+pub(super) fn line_breaks(text: &str) -> usize {
+    split_lines(text).filter(|line| line.ends_with(['\n', '\r'])).count()
 }
 
 /// The parts of `text` with their offsets, if it is a stream of several JSON objects.
@@ -73,6 +92,12 @@ mod tests {
         let text = "# licence\n---\na: 1\n--- # next\nb: |\n  ---\n  text\n---\n\n...\n--- {c: 1}\n";
         let found: Vec<_> = documents(text).into_iter().map(|d| (d.index, d.line, d.text)).collect();
         assert_eq!(found, [(0, 2, "\na: 1\n"), (1, 4, " # next\nb: |\n  ---\n  text\n"), (2, 11, " {c: 1}\n")]);
+    }
+
+    #[test]
+    fn every_kind_of_line_break_counts_once() {
+        let found: Vec<_> = documents("# a\ra: 1\r\n---\rb: 2\n").into_iter().map(|d| (d.line, d.text)).collect();
+        assert_eq!(found, [(1, "# a\ra: 1\r\n"), (3, "\rb: 2\n")]);
     }
 
     #[test]

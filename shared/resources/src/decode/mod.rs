@@ -29,6 +29,7 @@ use serde::de::DeserializeOwned;
 pub use self::config::{ConfigExtras, DecodedConfig, FoundConfig, config};
 pub use self::decoded::{DecodedFile, DecodedObject};
 pub use self::documents::{YamlDocument, documents};
+use self::documents::{line_breaks, split_lines};
 pub use self::finding::ManifestFinding;
 pub use self::json::{ObjectDecodeError, object};
 use self::lines::LineIndex;
@@ -48,7 +49,7 @@ pub fn bytes(source: &str, bytes: &[u8]) -> DecodedFile {
 }
 
 /// Decodes a file as UTF-8 text, or as UTF-16 if it begins with that byte order mark. Marks that `cat` has put at the
-/// start of later lines are removed.
+/// start of later lines are removed. A line that ends with a carriage return alone gets a line feed instead.
 ///
 /// # Errors
 /// The line where it stops being valid text, and how to fix it.
@@ -58,7 +59,17 @@ pub fn text(bytes: &[u8]) -> Result<Cow<'_, str>, (usize, String)> {
         [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes)?.into(),
         _ => Cow::Borrowed(utf8(bytes)?),
     };
+    let text = with_line_feeds(text);
     Ok(if text.contains("\n\u{feff}") { text.replace("\n\u{feff}", "\n").into() } else { text })
+}
+
+/// YAML reads a carriage return alone as a line break, but line numbers and edits rely on line feeds.
+fn with_line_feeds(text: Cow<'_, str>) -> Cow<'_, str> {
+    if !text.contains('\r') {
+        return text;
+    }
+    let parts = split_lines(&text).flat_map(|line| line.strip_suffix('\r').map_or([line, ""], |line| [line, "\n"]));
+    Cow::Owned(parts.collect())
 }
 
 fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, (usize, String)> {
@@ -69,7 +80,7 @@ fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, (usize, Strin
 }
 
 fn utf8(bytes: &[u8]) -> Result<&str, (usize, String)> {
-    let line_of = |offset: usize| 1 + bytes.iter().take(offset).filter(|byte| **byte == b'\n').count();
+    let line_of = |offset: usize| 1 + line_breaks(&String::from_utf8_lossy(bytes.get(..offset).unwrap_or_default()));
     if let Some(offset) = bytes.iter().position(|byte| *byte == 0) {
         return Err((line_of(offset), "this is a binary file, not a manifest: it has a zero byte here".to_owned()));
     }
