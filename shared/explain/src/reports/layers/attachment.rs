@@ -30,6 +30,7 @@ pub(in crate::reports) fn layer(
     }
     let mut findings = Vec::new();
     let mut attached = Vec::new();
+    let mut skipped = Vec::new();
     let mut summary = None;
     for parent in parents {
         match attachment_refusal(context, route, parent, &subject) {
@@ -39,7 +40,7 @@ pub(in crate::reports) fn layer(
             }
             None => {
                 attached.push(where_attached(parent));
-                findings.extend(refused_elsewhere(context, route, parent, &subject));
+                skipped.extend(refused_elsewhere(context, route, parent, &subject));
             }
         }
         findings.extend(not_permitted(context, route, parent));
@@ -47,7 +48,7 @@ pub(in crate::reports) fn layer(
     findings.dedup();
     findings.sort_by_key(|finding| finding.severity);
     if findings.iter().all(|finding| finding.severity != Severity::Error) {
-        return Layer { findings, ..Layer::yes(LayerName::Attachment, attached.join("; ")) };
+        return Layer { findings, evidence: skipped, ..Layer::yes(LayerName::Attachment, attached.join("; ")) };
     }
     let summary = match summary {
         Some(summary) if attached.is_empty() => summary,
@@ -62,7 +63,7 @@ pub(in crate::reports) fn layer(
     };
     let mut layer = Layer::no(LayerName::Attachment, summary, findings);
     layer.code = (!attached.is_empty()).then_some(LayerCode::PartlyAttached);
-    layer.evidence.extend(attached.into_iter().map(|place| Fact::new("attached", place)));
+    layer.evidence.extend(attached.into_iter().map(|place| Fact::new("attached", place)).chain(skipped));
     layer
 }
 

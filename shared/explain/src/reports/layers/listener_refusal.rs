@@ -20,7 +20,7 @@ use super::reference_fault;
 use crate::reports::facts::ExplainContext;
 use crate::reports::findings as catalogue;
 use crate::reports::fix::{self, Fix};
-use crate::reports::report::{Fact, Finding, ReportedObject, Severity};
+use crate::reports::report::{Fact, Finding, ReportedObject};
 use crate::reports::words::list;
 
 /// Why a parent doesn't accept a Route.
@@ -97,25 +97,30 @@ pub(super) fn no_listener(
     AttachmentRefusal { summary, findings: found.into_iter().map(|(_, _, finding)| finding).collect() }
 }
 
-/// For a Route that some of the parentRef's listeners accept: warnings for the others that reject it only for its
-/// namespace. On their ports its requests match no route.
+/// For a Route that some of the parentRef's listeners accept: the others that reject it only for its namespace. These
+/// aren't findings, since such a listener is usually closed on purpose, like one that only redirects to HTTPS.
 pub(super) fn refused_elsewhere(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
     parent: &ParentDecision,
     subject: &ReportedObject,
-) -> Vec<Finding> {
+) -> Vec<Fact> {
     let ParentOutcome::Ours { parent: named, gateway, ir_key: _, listeners } = &parent.outcome else {
         return Vec::new();
     };
     let attachment = AttachmentContext::new(context, route, parent, (named, gateway), subject);
-    let refusing = listeners.iter().enumerate().filter_map(|(index, decision)| match &decision.outcome {
-        ListenerOutcome::NamespaceNotAllowed { allowed } if attachment.has_common_hostnames(index) => {
-            Some(attachment.namespace_not_allowed(index, decision, allowed).1)
-        }
-        _ => None,
+    let refusing = listeners.iter().enumerate().filter(|(index, decision)| {
+        matches!(decision.outcome, ListenerOutcome::NamespaceNotAllowed { .. })
+            && attachment.has_common_hostnames(*index)
     });
-    refusing.map(|finding| Finding { severity: Severity::Warning, ..finding }).collect()
+    let fact = |(_, ListenerDecision { listener, port, .. }): (usize, &ListenerDecision)| {
+        let namespace = &route.key.namespace;
+        Fact::new(
+            "skipped",
+            format!("listener {listener} ({port}) of {} is closed to namespace {namespace}", named.key),
+        )
+    };
+    refusing.map(fact).collect()
 }
 
 impl<'a> AttachmentContext<'a> {
