@@ -182,3 +182,89 @@ fn trace_reports_whether_a_cors_preflight_is_allowed() {
 fn a_request_that_reaches_no_listener_does_not_meet_an_expected_200() {
     check("trace http://a:81/shop --expect 200", SHOP, Exit::Problem, "no connection");
 }
+
+#[test]
+fn carriage_return_line_ends_are_read_with_their_line_numbers_and_can_be_fixed() {
+    let good = format!("# a comment\n{SHOP}");
+    let broken = good.replace("name: web, port", "name: webb, port");
+    check("status", good.replace('\n', "\r"), Exit::Success, "3 valid");
+    for text in [broken.replace('\n', "\r"), broken.replacen('\n', "\r", 7)] {
+        check("explain httproute/home", &text, Exit::Problem, "stdin:22");
+        let words = ["explain", "httproute/home", "--fix=apply", "-f", "-"];
+        let (exit, fixed, err) = run_plugin_utf8(&words, text.as_bytes());
+        assert_eq!((exit, &fixed), (Exit::Success, &good), "{err}");
+    }
+    check("status", b"a: 1\rb: 2\rc: \xff", Exit::BadInput, "stdin:3");
+}
+
+#[test]
+fn listener_that_refuses_a_route_is_no_finding_if_another_listener_accepts_it() {
+    let open = "{name: apps, protocol: HTTP, port: 8080, allowedRoutes: {namespaces: {from: All}}}";
+    let manifests = |closed: &str| {
+        SHOP.replace("HTTP, port: 80}]", &format!("HTTP, port: 80, {closed}}}, {open}]"))
+            .replace("metadata: {name: edge}", "metadata: {name: edge, namespace: infra}")
+            .replace(
+                "parentRefs: [{name: edge}]",
+                "hostnames: [a.test]\n  parentRefs: [{name: edge, namespace: infra}]",
+            )
+    };
+    let same = "allowedRoutes: {namespaces: {from: Same}}";
+    for closed in [
+        same,
+        "allowedRoutes: {namespaces: {from: Selector, selector: {matchLabels: {a: b}}}}",
+        "allowedRoutes: {namespaces: {from: All}, kinds: [{kind: GRPCRoute}]}",
+        "allowedRoutes: {namespaces: {from: All}}, hostname: b.test",
+    ] {
+        for command in ["analyze", "status -A", "explain httproute/home", "explain gateway/edge -n infra"] {
+            let text = manifests(closed).replace("{name: home}", "{name: home, namespace: default}");
+            let output =
+                check(command, text.replace("{name: web}", "{name: web, namespace: default}"), Exit::Success, "");
+            assert!(!output.contains("EGX-12"), "{closed}: {output}");
+        }
+    }
+    check("explain httproute/home", manifests(same), Exit::Success, "listener http (80) of infra/edge is closed");
+    let named = manifests(same).replace("namespace: infra}]", "namespace: infra, sectionName: http}]");
+    check("analyze", named, Exit::Problem, "EGX-1204");
+}
+
+/// A Gateway with one listener, and a Route for `host` on it.
+fn gateway_with_route(name: &str, class: &str, listener: &str, host: &str) -> String {
+    format!(
+        "---\napiVersion: gateway.networking.k8s.io/v1\nkind: Gateway\nmetadata: {{name: {name}}}\n\
+         spec: {{gatewayClassName: {class}, listeners: [{{name: web, port: 443, {listener}}}]}}\n\
+         ---\napiVersion: gateway.networking.k8s.io/v1\nkind: HTTPRoute\nmetadata: {{name: {name}}}\n\
+         spec: {{parentRefs: [{{name: {name}}}], hostnames: [{host}], rules: [{{backendRefs: [{{name: web, port: 80}}]}}]}}\n"
+    )
+}
+
+#[test]
+fn trace_selects_the_gateway_that_has_a_route_for_the_host() {
+    let gateway = |name, host| gateway_with_route(name, "eg", "protocol: HTTP", host);
+    let two = format!("{SHOP}{}{}", gateway("a", "a.test"), gateway("b", "b.test"));
+    check("trace http://a.test:443/", &two, Exit::Success, "Gateway default/a,");
+    check("trace http://b.test:443/", &two, Exit::Success, "Gateway default/b,");
+    check("trace http://c.test:443/", &two, Exit::Problem, "no route for this host");
+    check("trace http://b.test:443/ --gateway default/a", &two, Exit::Problem, "no route for this host");
+    check("trace http://b.test:443/", two.clone() + &gateway("all", ""), Exit::Success, "Gateway default/b,");
+    let both = two + &gateway("c", "b.test");
+    check("trace http://b.test:443/", both, Exit::Usage, "several Gateways: default/b, default/c");
+}
+
+#[test]
+fn trace_reports_the_error_of_the_routes_gateway_and_not_of_another() {
+    let https = |secret: &str| format!("protocol: HTTPS, tls: {{certificateRefs: [{{name: {secret}}}]}}");
+    for other in [
+        String::new(),
+        gateway_with_route("guest", "eg", "protocol: HTTP", "guest.test"),
+        gateway_with_route("guest", "eg", &https("guest-tls"), "guest.test"),
+        gateway_with_route("guest", "missing", &https("guest-tls"), "guest.test"),
+    ] {
+        for (class, cause) in [("eg", "no Secret default/shop-tls"), ("typo", "Gateway default/shop has port 443")] {
+            let manifests =
+                format!("{SHOP}{other}{}", gateway_with_route("shop", class, &https("shop-tls"), "shop.test"));
+            check("trace https://shop.test/", manifests, Exit::Problem, cause);
+        }
+    }
+    let guest = gateway_with_route("guest", "missing", "protocol: HTTP, hostname: guest.test", "guest.test");
+    check("trace http://shop.test:443/", format!("{SHOP}{guest}"), Exit::Problem, "no Gateway listens on port 443");
+}

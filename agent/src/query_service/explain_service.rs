@@ -30,7 +30,7 @@ use gateway_shared::trace::journey::Journey;
 use gateway_shared::trace::live::{LiveProbe, ProbeResult};
 use gateway_shared::trace::report::Trace;
 use gateway_shared::trace::request::Request as Asked;
-use gateway_shared::trace::{AmbiguousGateway, live, predict, trace};
+use gateway_shared::trace::{AmbiguousGateway, gateways_to_tell_by_address, live, predict, trace};
 use gateway_shared::xds::message::json::to_json;
 use gateway_shared::xds::table::ResourceType;
 use tokio_stream::Stream;
@@ -162,8 +162,11 @@ impl ExplainService {
     ) -> Result<Trace, Status> {
         let translated = self.translated().await?;
         let TraceQuery { request, gateway } = &*wanted;
-        let prediction = match with_explain_context(&translated, |context| predict(context, request, gateway.as_ref()))
-        {
+        let without_addresses = with_explain_context(&translated, |context| {
+            let unclear = gateway.is_none().then(|| gateways_to_tell_by_address(context, request)).flatten();
+            unclear.map_or_else(|| predict(context, request, gateway.as_ref()), Err)
+        });
+        let prediction = match without_addresses {
             Ok(prediction) => prediction,
             Err(unclear) => self.resolve_by_address(requester, &translated, request, unclear).await?,
         };

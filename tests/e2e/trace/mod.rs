@@ -261,7 +261,8 @@ spec:
     }
 }
 
-/// With two Gateways on one port, the address or an explicit name selects one. Otherwise the error lists both.
+/// With two Gateways on one port, the address or an explicit name selects one. If both have a Route for the
+/// host, the error lists both.
 #[test]
 fn trace_selects_a_gateway_by_address_port_or_name_or_reports_ambiguity() {
     let manifests = base_manifests(8080, 1)
@@ -273,6 +274,11 @@ spec:
   gatewayClassName: eg
   addresses: [{value: 10.0.0.9}]
   listeners: [{name: web, port: 8080, protocol: HTTP}, {name: own, port: 8081, protocol: HTTP}]
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {name: both, namespace: n}
+spec: {parentRefs: [{name: edge}, {name: second}], hostnames: [a.test], rules: [{backendRefs: [{name: echo, port: 80}]}]}
 ";
     let (outcome, sources) = (run_pipeline(&manifests), Sources::default());
     let context = ExplainContext::new(&outcome, &sources, None);

@@ -27,7 +27,7 @@ use std::sync::Arc;
 use action::{ActionOutcome, Forward};
 use client::{LocalRejection, PreparedRequest};
 use connection::{ConnectionFailure, Handler};
-pub use entry_point::AmbiguousGateway;
+pub use entry_point::{AmbiguousGateway, gateways_to_tell_by_address};
 use entry_point::{EntryPoint, ListenerLookup};
 use envoy_types::pb::envoy::config::route::v3::{Route, RouteConfiguration, VirtualHost};
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::HttpConnectionManager;
@@ -60,8 +60,8 @@ const MAX_LISTED_HOSTS: usize = 5;
 /// How many redirects a browser follows.
 const MAX_REDIRECTS: usize = 20;
 
-/// Traces `request` at `gateway`, or else at the Gateway that its host, port and address select. The result has the
-/// verdict and the warnings of `explain`.
+/// Traces `request` at `gateway`, or else at the Gateway that its port, address and the Routes for its host select. The
+/// result has the verdict and the warnings of `explain`.
 ///
 /// # Errors
 /// When more than one Gateway matches.
@@ -131,14 +131,10 @@ fn trace_one_hop(
     let trace = Trace::new(request);
     let entry = match entry_point::find_entry_point(context, request, gateway)? {
         ListenerLookup::Found(entry) => entry,
-        ListenerLookup::NoListener(_)
-            if let Some(invalid) = entry_point::invalid_listener(context, request, gateway) =>
-        {
+        ListenerLookup::Invalid(invalid) => {
             return Ok(ConnectionFailure::NoListener.end_trace(with_entry_point(context, &invalid, trace)));
         }
-        ListenerLookup::NoListener(_)
-            if let Some(idle) = entry_point::unserved_gateway(context, request.port, gateway) =>
-        {
+        ListenerLookup::Unserved(idle) => {
             let cause = format!(
                 "Gateway {idle} has port {} but can't be served as written; its existing proxies keep their previous \
                  configuration",

@@ -59,6 +59,8 @@ pub fn target(
     check_sendable(request)?;
     let entry = match entry_point::find_entry_point(context, request, gateway) {
         Ok(ListenerLookup::Found(entry)) => entry,
+        Ok(ListenerLookup::Invalid(entry)) => return Err(format!("the listener {} is invalid", entry.listener)),
+        Ok(ListenerLookup::Unserved(_)) => return Err("the Gateway can't be served as written".to_owned()),
         Ok(ListenerLookup::NoListener(_)) => return Err(format!("no Gateway listens on port {}", request.port)),
         Err(_) => return Err("several Gateways match the request".to_owned()),
     };
