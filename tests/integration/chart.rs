@@ -321,3 +321,16 @@ fn generated_chart_files_are_current() {
         );
     }
 }
+
+/// What the migration guide says about values of Envoy Gateway's chart.
+#[test]
+fn ignored_key_is_refused_and_image_takes_precedence_over_a_registry_mirror() {
+    let ignored = json!({"global": {"images": {"envoyGateway": {"imageRegistry": "mirror.example.com"}}}});
+    assert!(run("template", &ignored, &[]).unwrap_err().contains("imageRegistry"));
+    let image = |values: Value| {
+        of_kind(&template(&values), "Deployment")["spec"]["template"]["spec"]["containers"][0]["image"].clone()
+    };
+    let (global, own) = (json!({"imageRegistry": "mirror.example.com"}), "registry.example.com/gateway-agent:v1");
+    assert!(image(json!({"global": global})).as_str().unwrap().starts_with("mirror.example.com/"));
+    assert_eq!(image(json!({"global": global, "image": own})), own);
+}
