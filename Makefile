@@ -48,7 +48,8 @@ test-krew: ## Install, run and uninstall the plugin with krew
 test: ## Run all tests that need no golden cases or cluster; gets Envoy, Helm and the rate limit service and, as root, missing Debian packages
 	@hack/check-tools.sh test
 	@envoy=$$(hack/get-envoy.sh) && oldest=$$(hack/get-envoy.sh oldest) && limits=$$(hack/get-ratelimit.sh) && helm=$$(hack/get-helm.sh) && \
-	ENVOY_BINARY="$$envoy" OLDEST_ENVOY_BINARY="$$oldest" RATELIMIT_BINARY="$$limits" HELM_BINARY="$$helm" cargo test --locked --workspace
+	ENVOY_BINARY="$$envoy" OLDEST_ENVOY_BINARY="$$oldest" RATELIMIT_BINARY="$$limits" HELM_BINARY="$$helm" \
+	  PATH="$$(dirname "$$helm"):$$PATH" cargo test --locked --workspace
 	@echo "not run: ignored tests and golden cases (make score), the CRD check (make crds), cluster tests (make test-cluster)"
 
 crds: ## Check that the CRD files match the Rust types; BLESS=1 regenerates them

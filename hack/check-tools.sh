@@ -54,6 +54,8 @@ if [ "$target" = test ]; then
   require prometheus prometheus "tests of the metrics"
   require promtool promtool "tests of the alert rules"
   require openssl openssl "tests of the JWT example"
+  on_path kubectl kustomize || report kubectl kubernetes-client "tests of kustomizations"
+  require git git "tests of diff between revisions"
 fi
 
 if [ "$target" = test ] && [ "$(id -u)" = 0 ] && on_path apt-get && [ "${#commands[@]}" = 0 ] && [ "${#packages[@]}" != 0 ]; then

@@ -16,5 +16,6 @@ mod manifest_forms;
 mod plugin;
 mod policy_fields;
 mod reference;
+mod trees;
 mod xds_incremental;
 mod xds_protocol;

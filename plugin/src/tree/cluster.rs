@@ -37,6 +37,8 @@ pub(crate) struct TreeCluster {
     pub(crate) sources: Sources,
     /// The document of each object.
     pub(crate) documents: BTreeMap<KindAndKey, Document>,
+    /// Every place that defines an object.
+    places: BTreeSet<(KindAndKey, String)>,
     /// The files with a document that has an error or isn't read.
     pub(crate) invalid_files: Vec<Arc<SourceFile>>,
     pub(crate) configuration: Configuration,
@@ -138,7 +140,9 @@ impl TreeCluster {
         cluster.assumed.extend(cluster.assumed_variables.clone());
         cluster.assumed.append(&mut cluster.expected.assumed);
         cluster.not_checked.extend(expected::releases::not_checked(&content));
-        cluster.not_checked.extend(content.not_checked);
+        let mut by_reason: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        content.not_checked.into_iter().for_each(|(why, what)| by_reason.entry(why).or_default().push(what));
+        cluster.not_checked.extend(by_reason.into_iter().map(|(why, all)| format!("{}: {why}", list(all, "and"))));
         Ok(cluster)
     }
 
@@ -154,19 +158,17 @@ impl TreeCluster {
         let texts: Vec<_> = documents.iter().map(|it| decoder_text(it)).collect();
         let all =
             decode::files(documents.iter().zip(&texts).map(|(it, text)| (it.file.name.as_str(), &**text)), as_stored);
-        let (mut incidental, mut templates, mut syntax_errors) = (DecodedFile::default(), BTreeSet::new(), 0);
+        let (mut incidental, mut unchecked, mut syntax_errors) = (DecodedFile::default(), Vec::new(), 0);
         for ((document, text), mut decoded) in documents.into_iter().zip(&texts).zip(all) {
             let is_verbatim = matches!(text, std::borrow::Cow::Borrowed(_));
             if !decoded.errors.is_empty() && !document.is_named && document.is_template() {
-                templates.extend(document.is_of_gateway().then(|| document.file.name.clone()));
+                let why = "a template that belongs to no chart".to_owned();
+                unchecked.extend(document.is_of_gateway().then(|| (document.file.name.clone(), why)));
                 continue;
             }
             if !is_verbatim && text.contains("ENC[AES") {
-                content.not_checked.insert(format!(
-                    "{} ({}): it is encrypted",
-                    document.reported(),
-                    document.location("")
-                ));
+                unchecked
+                    .push((format!("{} ({})", document.reported(), document.location("")), "encrypted".to_owned()));
                 continue;
             }
             let has_syntax_error =
@@ -184,12 +186,8 @@ impl TreeCluster {
             let DecodedFile { objects, configurations: _, warnings, mut errors, foreign } =
                 decoded.with_extension_kinds(&kinds);
             for error in errors.extract_if(.., |it| document.unknown_fields.iter().any(|(path, _)| *path == it.path)) {
-                content.not_checked.insert(format!(
-                    "{} ({}): {} needs the value of a variable",
-                    document.reported(),
-                    error.location(),
-                    error.path
-                ));
+                let why = format!("{} needs the value of a variable", error.path);
+                unchecked.push((format!("{} ({})", document.reported(), error.location()), why));
             }
             self.invalid_files
                 .extend((objects.is_empty() && !document.is_generated).then(|| Arc::clone(&document.file)));
@@ -205,9 +203,7 @@ impl TreeCluster {
             self.ignored.extend(foreign.into_iter().map(|(_, finding)| finding));
             objects.into_iter().for_each(|object| self.add_object(object, document, namespace));
         }
-        self.not_checked.extend(
-            (!templates.is_empty()).then(|| format!("{}: templates that belong to no chart", list(&templates, "and"))),
-        );
+        unchecked.into_iter().for_each(|(what, why)| content.leave_unchecked(what, why));
         for findings in [&mut self.sources.faults, &mut self.sources.warnings] {
             let mut seen = BTreeSet::new();
             findings.retain(|it| seen.insert(it.to_string()));
@@ -225,9 +221,10 @@ impl TreeCluster {
             let is_harmless = !document.is_named
                 && !document.is_of_gateway()
                 && (!document.is("", "Service") || earlier.value() == document.value());
-            if !is_harmless
-                && (document.is_named || earlier.location("") != place || earlier.value() != document.value())
-            {
+            // Two Applications may deploy one file.
+            let is_repeated = !self.places.insert((id.clone(), place.clone()))
+                && (earlier.location("") != place || earlier.value().get("spec") == document.value().get("spec"));
+            if !is_harmless && (document.is_named || !is_repeated) {
                 let object = format!("{} {}", id.0, id.1);
                 self.sources.warnings.push(ManifestFinding::duplicate_definition(
                     file.to_owned(),
@@ -237,20 +234,22 @@ impl TreeCluster {
                 ));
             }
         }
+        self.places.insert((id.clone(), place.clone()));
         self.sources.origins.insert(id, place);
         self.objects.push(decoded);
     }
 
     fn add_variables(&mut self, variables: &BTreeMap<String, MissingVariable>) {
         for (name, MissingVariable { object, path, is_undefined }) in variables {
-            let advice = format!("pass --var {name}=VALUE");
             if *is_undefined {
                 let cause = format!("the variable {name} has no value, so Flux replaces it with nothing");
-                let fix = format!("define it in `spec.postBuild` of the Kustomization, or {advice}");
+                let fix = "define it in `spec.postBuild` of the Kustomization, or set it with --var";
                 self.findings.push(UNDEFINED_VARIABLE.found(object.clone(), cause).at(path).fix(fix));
             } else {
-                self.assumed_variables
-                    .push(format!("a variable is `{}`, since its value can't be read; {advice}", placeholder(name)));
+                self.assumed_variables.push(format!(
+                    "the variable {name} is `{}`, since its value can't be read; set it with --var",
+                    placeholder(name)
+                ));
             }
             self.sources.unknowns.placeholders.insert(placeholder(name));
         }

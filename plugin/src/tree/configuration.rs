@@ -50,6 +50,10 @@ pub(super) fn find(content: &Content) -> Result<FoundConfiguration, Failure> {
     }
     if let Some(release) = content.releases.iter().find(|it| is_control_plane(it)) {
         let values = release.values.pointer("/config/envoyGateway").filter(|it| it.is_object());
+        // Nothing in the tree says with which values a chart is installed that is itself an entry point.
+        if values.is_none() && release.declaration.kind.is_empty() {
+            return Ok(without_gates(&format!("the values of chart {} are unknown", release.name)));
+        }
         let what = format!("`config.envoyGateway` in the values of release {}", release.name);
         return Ok(assumed(&values.unwrap_or(&json!({})).to_string(), &release.declaration, &release.namespace, &what));
     }

@@ -21,8 +21,8 @@ pub(crate) struct Content {
     pub(crate) releases: Vec<Release>,
     /// The remote bases and repositories that weren't read.
     pub(crate) remote: BTreeSet<String>,
-    /// What else wasn't checked, one sentence each.
-    pub(crate) not_checked: BTreeSet<String>,
+    /// What else wasn't checked: the reason, and the file or object.
+    pub(crate) not_checked: BTreeSet<(String, String)>,
     /// What a deployment tool would fail on.
     pub(crate) findings: Vec<Finding>,
     /// The variables without a value, by name.
@@ -66,6 +66,11 @@ impl Content {
         self.is_gitops |= is_gitops;
         self.has_unknown_paths |= has_unknown_paths;
         self.leaves_tree |= leaves_tree;
+    }
+
+    /// Notes that `what` wasn't checked.
+    pub(crate) fn leave_unchecked(&mut self, what: impl ToString, why: impl ToString) {
+        self.not_checked.insert((why.to_string(), what.to_string()));
     }
 
     /// Whether it has a Gateway.

@@ -29,6 +29,8 @@ pub(super) struct Deployer<'t> {
     pub(super) stage: Stage<'t>,
     /// The variables from `--var`.
     pub(super) variables: &'t Variables,
+    /// The result for each directory with the fields that were added to it, since clusters often share those.
+    pub(super) built: BTreeMap<(PathBuf, String), Content>,
 }
 
 /// What an entry point deploys, by the cluster that Argo CD sends it to. Its own cluster has the empty name.
@@ -60,17 +62,44 @@ pub(super) fn sources_of(document: &Document, repository: &Repository<'_>) -> Ve
     }
 }
 
+/// The namespace that most objects of `content` name.
+fn likely_namespace(content: &Content) -> String {
+    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+    let named = content.documents.iter().map(Document::namespace).filter(|it| !matches!(*it, "" | "default"));
+    named.for_each(|namespace| *counts.entry(namespace).or_default() += 1);
+    counts.into_iter().max_by_key(|(_, count)| *count).map(|(namespace, _)| namespace.to_owned()).unwrap_or_default()
+}
+
+/// The one of `documents` whose file shares the longest path with that of `user`; `None` if two are as near.
+fn nearest(mut documents: Vec<Document>, user: &Document) -> Option<Document> {
+    let shared = |it: &Document| {
+        let [own, other] = [user, it].map(|it| it.file.path.iter().flat_map(|path| path.components()));
+        own.zip(other).take_while(|(a, b)| a == b).count()
+    };
+    documents.sort_by_key(shared);
+    let last = documents.pop()?;
+    documents.last().is_none_or(|next| shared(next) < shared(&last)).then_some(last)
+}
+
 fn note_unfollowed(document: &Document, why: Unfollowed, content: &mut Content) {
     match why {
         Unfollowed::Remote(what) => drop(content.remote.insert(what)),
+        Unfollowed::Missing(path) if document.unknown_fields.iter().any(|(field, _)| field.ends_with(".path")) => {
+            note_unfollowed(
+                document,
+                Unfollowed::Unknown(format!("the path {path} has a variable without a value")),
+                content,
+            );
+        }
         Unfollowed::Missing(path) => {
             let object = ReportedObject { origin: Some(document.location("spec.path")), ..document.reported() };
-            let finding = BUILD_FAILS.found(object, format!("the path {path} doesn't exist")).fix(BUILD_FAILS.fix);
+            let finding = BUILD_FAILS.found(object, format!("the path {path} doesn't exist"));
+            let finding = finding.fix(format!("correct the path, or remove {}", document.reported()));
             content.findings.push(Finding { severity: Severity::Warning, ..finding });
         }
         Unfollowed::Unknown(why) => {
             content.has_unknown_paths = true;
-            content.not_checked.insert(format!("{} ({}): {why}", document.reported(), document.location("")));
+            content.leave_unchecked(format!("{} ({})", document.reported(), document.location("")), why);
         }
     }
 }
@@ -89,14 +118,17 @@ impl Deployer<'_> {
                 });
                 queue.extend(each);
             }
+            if queue.is_empty() {
+                break;
+            }
             let rendered = self.render(&queue);
             let mut next = Vec::new();
             let variables: Vec<_> =
                 queue.iter().map(|source| self.variables_of(source, &deployed, &rendered)).collect();
             for ((source, mut content), variables) in queue.into_iter().zip(rendered).zip(variables) {
+                let namespace = source.namespace.unwrap_or_else(|| likely_namespace(&content));
                 for document in std::mem::take(&mut content.documents) {
-                    let document =
-                        variables.substitute(document, &mut content).with_default_namespace(&source.namespace);
+                    let document = variables.substitute(document, &mut content).with_default_namespace(&namespace);
                     let is_followed = is_declaration(&document) || flux::is_release(&document);
                     let identity = || (source.destination.clone(), document.kind.clone(), document.reported().key());
                     if is_followed
@@ -143,7 +175,11 @@ impl Deployer<'_> {
         });
         let each = jobs.into_iter().zip(outputs).zip(sources).map(|(result, source)| match result {
             (Job::Kustomize(job), Output::Kustomize(output)) => {
-                self.stage.finish(job, output, source.declaration.as_ref())
+                let content = self.stage.finish(job, output, source.declaration.as_ref());
+                if let Target::Directory { path, resources: _, added } = &source.target {
+                    self.built.insert((path.clone(), added.to_string()), content.clone());
+                }
+                content
             }
             (Job::Helm(job), Output::Helm(output)) => self.charts.finish(job, output),
             (Job::Done(content), _) => content,
@@ -161,6 +197,9 @@ impl Deployer<'_> {
             }
             Target::Chart(release) => Job::Helm(self.charts.prepare((**release).clone())),
             Target::Directory { path, resources, added } => {
+                if let Some(content) = self.built.get(&(path.clone(), added.to_string())) {
+                    return Job::Done(content.clone());
+                }
                 let is_changed = added.as_object().is_some_and(|it| !it.is_empty());
                 if is_changed || files.kustomization_in(path).is_some() || resources.iter().any(|it| it.is_dir()) {
                     let is_used = |it: &&PathBuf| {
@@ -185,7 +224,7 @@ impl Deployer<'_> {
                 let is_it = |it: &&Document| it.kind == kind && it.name() == name;
                 let all: Vec<Document> =
                     written.flat_map(|it| it.documents.iter().filter(is_it).cloned().collect::<Vec<_>>()).collect();
-                <[Document; 1]>::try_from(all).ok().map(|[only]| only)
+                nearest(all, source.declaration.as_ref()?)
             })
         };
         let of_flux = source.declaration.as_ref().and_then(|it| flux::variables(it, find));

@@ -257,7 +257,7 @@ impl Document {
             return found;
         }
         let skipped = self.source_text().lines().take_while(|it| it.trim().is_empty() || it.trim().starts_with('#'));
-        let of_field = self.as_written().filter(|_| !path.is_empty());
+        let of_field = (!path.is_empty()).then(|| self.as_written()).flatten();
         let of_field = of_field.and_then(|object| edit::line_of(self.source_text(), &object, path));
         (&self.file.name, self.line + of_field.map_or_else(|| skipped.count(), |line| line - 1))
     }
@@ -277,8 +277,15 @@ impl Document {
         changed.sort_by_key(|(field, _)| field != "name");
         changed.iter().find_map(|(field, value)| {
             let sets = |line: &str, field: &str| {
-                let mut words = line.split([' ', ',', '"', '\'', '[', ']', '{', '}']).filter(|it| !it.is_empty());
-                words.any(|word| word.strip_suffix(':') == Some(field) || word == field) && words.any(|it| it == value)
+                let mut words = line
+                    .split('#')
+                    .next()
+                    .unwrap_or_default()
+                    .split([' ', ',', '"', '\'', '[', ']', '{', '}'])
+                    .filter(|it| !it.is_empty());
+                let is_item = field == "-" && line.trim_start().starts_with('-') && !line.contains(": ");
+                (is_item || words.any(|word| word.strip_suffix(':') == Some(field) || (word == field && field != "-")))
+                    && words.any(|it| it == value)
             };
             [field.as_str(), "value", "-"].into_iter().find_map(|field| {
                 self.inputs.iter().find_map(|file| {

@@ -4,7 +4,6 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use gateway_shared::reports::words::list;
 use serde_json::{Value, json};
 
 use super::clusters::Part;
@@ -30,12 +29,14 @@ struct Graph<'t> {
     edges: BTreeMap<PathBuf, Vec<PathBuf>>,
     /// Those that have an object of Flux or Argo CD.
     declaring: BTreeSet<PathBuf>,
+    /// The paths that something includes or deploys.
+    included: BTreeSet<PathBuf>,
 }
 
 impl<'t> Graph<'t> {
     fn new(repository: &Repository<'t>) -> Self {
         let files = repository.files;
-        let mut graph = Self { files, edges: BTreeMap::new(), declaring: BTreeSet::new() };
+        let mut graph = Self { files, edges: BTreeMap::new(), declaring: BTreeSet::new(), included: BTreeSet::new() };
         let charts: BTreeSet<&Path> =
             files.listed.iter().filter(|it| it.ends_with("Chart.yaml")).filter_map(|it| it.parent()).collect();
         for path in &files.listed {
@@ -53,6 +54,7 @@ impl<'t> Graph<'t> {
             if documents.iter().any(is_declaration) {
                 graph.declaring.insert(node.to_path_buf());
             }
+            graph.included.extend(edges.clone());
             graph.edges.entry(node.to_path_buf()).or_default().extend(edges);
         }
         graph
@@ -70,8 +72,7 @@ impl<'t> Graph<'t> {
     /// The nodes that nothing includes, and one of each cycle, as Flux has that deploys itself. Those that lead to most
     /// come first.
     fn roots(&self) -> Vec<&PathBuf> {
-        let included: BTreeSet<&PathBuf> = self.edges.values().flatten().collect();
-        let mut roots: Vec<&PathBuf> = self.edges.keys().filter(|it| !included.contains(it)).collect();
+        let mut roots: Vec<&PathBuf> = self.edges.keys().filter(|it| !self.included.contains(*it)).collect();
         let mut reached: BTreeSet<&PathBuf> = roots.iter().flat_map(|root| self.reach(root)).collect();
         let mut cyclic: Vec<&PathBuf> = self.declaring.iter().filter(|it| !reached.contains(it)).collect();
         cyclic.sort_by_cached_key(|it| Reverse(self.reach(it).len()));
@@ -85,11 +86,10 @@ impl<'t> Graph<'t> {
         roots
     }
 
-    /// Whether `root` is in the directory of a kustomization, which doesn't list it.
+    /// Whether `root` is in the directory of a kustomization or an Application, which leaves it out.
     fn is_unlisted(&self, root: &Path) -> bool {
         let mut around = root.ancestors().skip(1).take_while(|it| it.starts_with(&self.files.directory));
-        let is_cyclic = self.edges.values().flatten().any(|it| it == root);
-        around.any(|it| self.edges.contains_key(it)) && !is_cyclic
+        around.any(|it| self.edges.contains_key(it) || self.included.contains(it)) && !self.included.contains(root)
     }
 
     /// What to render for `root`; `None` if it can't have anything of use.
@@ -115,12 +115,14 @@ impl<'t> Graph<'t> {
         } else {
             let mut documents = files.documents(root);
             // The rest of a file that deploys itself is rendered with the settings of its own object.
-            if self.declaring.contains(root) && self.edges.values().flatten().any(|it| it == root) {
+            if self.declaring.contains(root) && self.included.contains(root) {
                 documents.retain(is_declaration);
             }
             Target::Documents(documents)
         };
-        Some(Source::plain(target))
+        // Whoever installs a chart chooses its namespace.
+        let namespace = (!matches!(target, Target::Chart(_))).then(String::new);
+        Some(Source { namespace, ..Source::plain(target) })
     }
 }
 
@@ -203,7 +205,7 @@ pub(super) fn render(deployer: &mut Deployer<'_>) -> Vec<Part> {
 
 /// What is in the files that aren't `used`.
 fn undeployed(files: &Files, used: &BTreeSet<PathBuf>) -> Content {
-    let (mut content, mut names) = (Content::default(), Vec::new());
+    let mut content = Content::default();
     let is_used =
         |path: &PathBuf| used.contains(path) || path.ancestors().any(|it| used.contains(it) && Files::is_chart(it));
     for path in files.listed.iter().filter(|path| !is_used(path)) {
@@ -212,17 +214,10 @@ fn undeployed(files: &Files, used: &BTreeSet<PathBuf>) -> Content {
             .iter()
             .any(|it| it.is_of_gateway() || (it.is_manifest() && it.source_text().contains("parentRefs")))
         {
-            names.push(files.name(path));
+            content.leave_unchecked(files.name(path), "not deployed by any kustomization or application");
         }
-        // Secrets are often applied by hand, before the deployment tool runs.
-        content.unchecked.extend(documents.into_iter().filter(|it| it.is("", "Secret")));
-    }
-    if !names.is_empty() {
-        content.not_checked.insert(format!(
-            "{}: no kustomization or application deploys {}",
-            list(&names, "and"),
-            if names.len() == 1 { "it" } else { "them" }
-        ));
+        // These are often applied by hand, before the deployment tool runs.
+        content.unchecked.extend(documents.into_iter().filter(|it| it.is("", "Secret") || it.kind == "GatewayClass"));
     }
     content
 }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
+use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::resources::decode;
 use gateway_shared::yaml::Budget;
 use ignore::WalkBuilder;
@@ -117,6 +118,8 @@ impl Files {
         // Without a repository, the .gitignore of some parent directory has nothing to do with the tree.
         let is_in_repository = self.root.join(".git").exists();
         walk.ignore(false).git_global(false).require_git(is_in_repository).parents(is_in_repository);
+        // A negated pattern in .gitignore would bring a hidden file back.
+        walk.filter_entry(|entry| !entry.file_name().as_encoded_bytes().starts_with(b"."));
         let entries = walk.sort_by_file_name(Ord::cmp).build().flatten().map(ignore::DirEntry::into_path);
         entries.filter(|path| path.is_file() && !self.is_excluded(path)).collect()
     }
@@ -175,10 +178,18 @@ impl Files {
 
     fn parse(&self, path: &Path) -> Result<ParsedFile, Unreadable> {
         let text = decode::text(&self.bytes(path)?).map_err(|(_, why)| Unreadable::Invalid(why))?.into_owned();
-        let texts: Vec<&str> = decode::documents(&text).iter().map(|document| document.text).collect();
-        self.budget.borrow_mut().admit(&texts).map_err(|(_, limit)| Unreadable::Invalid(limit.to_string()))?;
         let source = Arc::new(SourceFile { name: self.name(path), path: Some(path.to_path_buf()), text });
-        Ok(ParsedFile { documents: Document::all(&source), source })
+        let texts: Vec<&str> = decode::documents(&source.text).iter().map(|document| document.text).collect();
+        let mut kinds = source.text.lines().filter_map(|line| line.strip_prefix("kind:"));
+        let documents = match self.budget.borrow_mut().admit(&texts) {
+            Ok(()) => Document::all(&source),
+            // The decoder reports the limit as an error.
+            Err(_) if kinds.any(|kind| ObjectKind::named(kind.trim()).is_some()) => {
+                vec![Document { is_named: true, ..Document::unparsed(&source) }]
+            }
+            Err((_, limit)) => return Err(Unreadable::Invalid(limit.to_string())),
+        };
+        Ok(ParsedFile { documents, source })
     }
 
     /// The documents of the file `path`; none if it can't be read.

@@ -19,6 +19,7 @@ pub(crate) mod revision;
 pub(crate) mod translation;
 mod variables;
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -129,9 +130,7 @@ impl Loader<'_> {
             let document =
                 if self.request.files.as_stored { document } else { self.variables.substitute(document, &mut content) };
             if deploy::is_declaration(&document) {
-                content
-                    .not_checked
-                    .insert(format!("{}: to follow its path, pass the directory of the tree", document.reported()));
+                content.leave_unchecked(document.reported(), "to follow paths, pass the directory of the tree");
             }
             content.documents.push(document);
         }
@@ -149,19 +148,19 @@ impl Loader<'_> {
             ));
         }
         let parts = self.with_deployer(&files, |deployer| Ok(entry_points::render(deployer)))?;
-        let is_input =
-            |path: &PathBuf| parts.iter().any(|it| it.content.used.contains(path)) && !files.documents(path).is_empty();
-        let is_other = |path: &&PathBuf| {
+        // A patch or a values file is used, but has no object.
+        let used: BTreeSet<&PathBuf> = parts.iter().flat_map(|it| &it.content.used).collect();
+        let documents = parts.iter().flat_map(|it| &it.content.documents);
+        let applied: BTreeSet<&PathBuf> = documents.filter_map(|it| it.file.path.as_ref()).collect();
+        let is_skipped = |path: &&PathBuf| {
             let documents = files.documents(path);
-            let is_part = Files::is_kustomization(path) || path.ancestors().any(Files::is_chart);
-            let is_value_file = is_input(path)
-                && parts.iter().all(|it| it.content.documents.iter().all(|it| it.file.path.as_ref() != Some(path)));
-            !documents.iter().any(|it| it.is_manifest() || it.is_of_gateway()) && !is_part && !is_value_file
+            let is_input = used.contains(path) && !applied.contains(path) && !documents.is_empty();
+            !documents.iter().any(|it| it.is_manifest() || it.is_of_gateway() || it.is_named)
+                && !is_input
+                && !Files::is_kustomization(path)
+                && !path.ancestors().any(Files::is_chart)
         };
-        let has_manifest =
-            |path: &&PathBuf| files.read(path).is_ok_and(|file| file.documents.iter().any(Document::is_manifest));
-        self.skipped
-            .extend(files.listed.iter().filter(|it| !has_manifest(it)).filter(is_other).map(|path| files.name(path)));
+        self.skipped.extend(files.listed.iter().filter(is_skipped).map(|path| files.name(path)));
         self.parts.extend(parts);
         Ok(())
     }
@@ -199,6 +198,12 @@ impl Loader<'_> {
         let repository = Repository::new(files, &entry_points::declared_paths(files));
         let charts = Charts::new(files, &root, chart_dir, *download);
         let stage = Stage::new(files, &charts, &root, *download);
-        work(&mut Deployer { repository: &repository, charts: &charts, stage, variables: &self.variables })
+        work(&mut Deployer {
+            repository: &repository,
+            charts: &charts,
+            stage,
+            variables: &self.variables,
+            built: BTreeMap::new(),
+        })
     }
 }

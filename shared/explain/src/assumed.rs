@@ -5,19 +5,25 @@ use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::kubernetes::service::Service;
 use gateway_api::names::OIDC_HMAC_SECRET;
-use gateway_resources::{Resources, decode};
+use gateway_resources::{Resources, ServiceOwner, decode};
 use serde_json::json;
 
 /// The address of an assumed pod. It is reserved for documentation (RFC 5737).
 pub(crate) const ASSUMED_ADDRESS: &str = "192.0.2.1";
 
-/// Gives each Service a ready endpoint, unless `resources` have any EndpointSlice. Returns for how many it did so.
+/// Gives a ready endpoint to each Service whose pods `resources` don't show. Returns for how many it did so.
+///
+/// Files with an EndpointSlice of a Service that has a selector are from a cluster, and show all pods. The slice of a
+/// Service without a selector is written by its owner, and says nothing about the Services that have one.
 pub fn assume_ready_endpoints(resources: &mut Resources) -> usize {
-    if !resources.keys(ObjectKind::EndpointSlice.names().kind).is_empty() {
-        return 0;
-    }
-    let slices: Vec<AnyObject> =
-        resources.services().iter().filter_map(|it| placeholder_endpoint_slice(it, &it.key())).collect();
+    let has_any = !resources.keys(ObjectKind::EndpointSlice.names().kind).is_empty();
+    let (with_slices, without): (Vec<_>, Vec<_>) = resources
+        .services()
+        .iter()
+        .filter(|it| !has_any || it.spec.selector.is_some())
+        .partition(|it| !resources.slices_of(ServiceOwner::Service, &it.key()).is_empty());
+    let assumed = without.into_iter().filter(|_| with_slices.is_empty());
+    let slices: Vec<AnyObject> = assumed.filter_map(|it| placeholder_endpoint_slice(it, &it.key())).collect();
     let count = slices.len();
     slices.into_iter().for_each(|slice| resources.insert(slice));
     count
@@ -50,7 +56,7 @@ pub fn assume_oidc_hmac_secret<'o>(
 }
 
 /// A placeholder endpoint for a Service that has none yet.
-pub(crate) fn placeholder_endpoint_slice(service: &Service, key: &ObjectKey) -> Option<AnyObject> {
+pub fn placeholder_endpoint_slice(service: &Service, key: &ObjectKey) -> Option<AnyObject> {
     let ports = service.spec.ports.iter().flatten();
     let ports = ports.map(|port| json!({"name": port.name, "port": port.port, "protocol": port.protocol}));
     let slice = json!({

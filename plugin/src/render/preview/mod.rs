@@ -12,7 +12,7 @@ use gateway_shared::preview::report::{
 };
 use gateway_shared::reports::findings::{FIELD_NOT_READ, FILE_BROKEN};
 use gateway_shared::reports::installation_check::MigrationDifference;
-use gateway_shared::reports::report::{ReportedObject, Severity};
+use gateway_shared::reports::report::{Finding, ReportedObject, Severity};
 use gateway_shared::reports::words::list;
 
 use crate::render::style::{Mark, Style, Tone};
@@ -97,12 +97,14 @@ fn block(group: &[&PreviewFinding], compared: bool, page: &mut Page<'_>) {
     let sign = page.style.painted_sign(mark);
     page.line(0, &format!("{sign} {word} {}: {}{place}{path}{}", finding.code, finding.object, in_clusters(group)));
     page.line(4, &finding.cause);
+    let named = |it: &Finding| match &it.object.origin {
+        Some(origin) => format!("{} ({origin})", it.object),
+        None => it.object.to_string(),
+    };
+    let others: BTreeSet<String> =
+        others.iter().map(|it| named(&it.finding)).filter(|it| *it != named(finding)).collect();
     if !others.is_empty() {
-        let each = others.iter().map(|it| match &it.finding.object.origin {
-            Some(origin) => format!("{} ({origin})", it.finding.object),
-            None => it.finding.object.to_string(),
-        });
-        page.line(4, &format!("also: {}", list(each, "and")));
+        page.line(4, &format!("also: {}", list(others, "and")));
     }
     if let Some(fix) = finding.fix.first().filter(|_| *state == FindingState::New) {
         page.line(4, &format!("fix: {}", fix.text));

@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
+use gateway_shared::assumed::placeholder_endpoint_slice;
 use gateway_shared::config::Config;
 use gateway_shared::reports::facts::sources::{KindAndKey, Unknowns};
 use gateway_shared::reports::findings::BACKEND_NOT_IN_FILES;
@@ -21,13 +22,16 @@ use gateway_shared::resources::decode::{self, DecodedObject, ManifestFinding};
 use serde_json::{Value, json};
 
 use self::references::Reference;
-use self::releases::is_named_after;
+use self::releases::{is_misspelling, is_named_after};
 pub(super) use self::secrets::is_replica;
 use super::content::{Content, Release, merge_values};
 use super::document::Document;
 
 /// The label that Kubernetes gives every namespace.
 const NAME_LABEL: &str = "kubernetes.io/metadata.name";
+
+/// How many objects must name a Service for that to be no slip in one of them.
+const USERS_OF_A_MEANT_NAME: usize = 3;
 
 /// Words in the names of other controllers' GatewayClasses.
 const OTHER_CONTROLLERS: [&str; 12] = [
@@ -100,11 +104,18 @@ pub(super) fn find(
     }
     missing.into_iter().for_each(|((kind, key), references)| search.add(kind, key, &references));
     let Search { content, present, config: _, mut expected, reasons } = search;
+    // Kubernetes copies an Endpoints object to an EndpointSlice.
+    let mirrored = content.documents.iter().filter(|it| it.is("", "Endpoints")).filter_map(|it| {
+        let key = ObjectKey::new(it.namespace(), it.name());
+        let AnyObject::Service(service) = present.get(&(ObjectKind::Service, key.clone()))? else { return None };
+        placeholder_endpoint_slice(service, &key)
+    });
+    expected.stand_ins.extend(mirrored.filter(|_| present.keys().any(|(kind, _)| *kind == ObjectKind::EndpointSlice)));
     let gateways =
         present.iter().filter(|((kind, _), _)| *kind == ObjectKind::Gateway).map(|((_, key), it)| (key.clone(), *it));
     expected.findings.extend(releases::wrong_parents(&content.releases, &gateways.collect()));
     let has_more = content.releases.iter().any(Release::has_unchecked_routes)
-        || content.unchecked.iter().any(Document::is_of_gateway);
+        || content.unchecked.iter().any(|it| it.is_of_gateway() && it.kind.ends_with("Route"));
     expected.unknowns.routes = has_more.then(|| "some Routes weren't checked".to_owned());
     expected.assumed =
         reasons.into_iter().map(|((kind, why), names)| format!("{kind} {}: {why}", list(names, "and"))).collect();
@@ -208,13 +219,16 @@ impl<'c> Search<'c> {
         };
         let mut custom =
             self.content.documents.iter().filter(is_custom).filter(in_namespace).filter(|it| !makes_none(it));
-        let is_of_proxies = key.name.starts_with("envoy-") && *key.namespace == *self.config.controller_namespace;
+        // The agent, Flux and the Prometheus operator create these.
+        let is_well_known = (key.name.starts_with("envoy-") && *key.namespace == *self.config.controller_namespace)
+            || (&*key.name == "webhook-receiver" && self.content.is_gitops)
+            || key.name.ends_with("-operated");
         let releases: Vec<&str> = self.open_releases(&key.namespace).map(|it| it.name.as_str()).collect();
         let why = if self.open_releases(&key.namespace).any(|it| it.may_name(&key.name)) {
             "created by a chart in that namespace that wasn't rendered"
         } else if self.is_unbuilt(ObjectKind::Service, key) {
             "in a kustomization that wasn't built"
-        } else if is_of_proxies
+        } else if is_well_known
             || custom
                 .any(|it| is_named_after(&key.name, it.name()) || is_named_after(&key.name, &it.kind.to_lowercase()))
         {
@@ -226,8 +240,18 @@ impl<'c> Search<'c> {
             .any(|it| key.name.split('-').next().is_some_and(|word| it.replace('-', "").contains(word)))
         {
             "created by a remote base or repository"
+        } else if self
+            .content
+            .documents
+            .iter()
+            .chain(&self.content.unchecked)
+            .any(|it| it.is("", "Service") && it.name().starts_with("ENC[") && in_namespace(&it))
+        {
+            "possibly one of the Services there whose names are encrypted"
         } else if releases.is_empty() || self.is_misspelled(key) {
             return None;
+        } else if references.iter().map(|it| &it.from).collect::<BTreeSet<_>>().len() >= USERS_OF_A_MEANT_NAME {
+            "created by something in that namespace, since several objects refer to it"
         } else {
             let cause = format!(
                 "there is no Service {key} in the files; only the chart of release {} could create it",
@@ -265,9 +289,7 @@ impl<'c> Search<'c> {
     fn is_misspelled(&self, key: &ObjectKey) -> bool {
         let mut services = self.present.keys().filter(|(kind, _)| *kind == ObjectKind::Service);
         services.any(|(_, other)| {
-            other.name == key.name
-                || (other.namespace == key.namespace
-                    && !gateway_shared::similar::similar(&key.name, [&*other.name]).is_empty())
+            other.name == key.name || (other.namespace == key.namespace && is_misspelling(&key.name, &other.name))
         })
     }
 
@@ -280,14 +302,18 @@ impl<'c> Search<'c> {
         let is_open = self.content.is_gitops
             || !self.content.remote.is_empty()
             || self.content.releases.iter().any(|it| it.unrendered.is_some());
-        if OTHER_CONTROLLERS.iter().any(|word| is_named_after(name, word)) {
+        let is_in_tree = self.content.documents.iter().any(|it| it.kind == "Gateway" && !it.is_named);
+        if is_in_tree && OTHER_CONTROLLERS.iter().any(|word| is_named_after(name, word)) {
             return Some((
                 "belongs to another controller".to_owned(),
                 json!({"spec": {"controllerName": format!("{name}.invalid/controller")}}),
             ));
         }
-        let is_ours = (is_open && !has_ours) || self.is_unbuilt(ObjectKind::GatewayClass, &ObjectKey::cluster(name));
-        is_ours.then(|| {
+        if let Some(class) = self.content.unchecked.iter().find(|it| it.kind == "GatewayClass" && it.name() == name) {
+            let spec = json!({"controllerName": class.text("/spec/controllerName")});
+            return Some((format!("applied from {}", class.file.name), json!({"spec": spec})));
+        }
+        (is_open && !has_ours).then(|| {
             (format!("created elsewhere, for the controller {ours}"), json!({"spec": {"controllerName": ours}}))
         })
     }

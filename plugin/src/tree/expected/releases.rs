@@ -29,6 +29,12 @@ impl Release {
     pub(super) fn may_name(&self, name: &str) -> bool {
         let mut found =
             is_named_after(name, &self.name) || is_named_after(name, &self.chart.name) || self.mentions(name);
+        // The chart `x-cluster` or `x-operator` names its parts `x-…`.
+        found |= self
+            .name
+            .split_once('-')
+            .zip(name.split_once('-'))
+            .is_some_and(|(own, other)| own.0 == other.0 && !is_misspelling(name, &self.name));
         walk(&self.values, "", &mut |path, value| {
             let is_override = field_name(path).to_lowercase().ends_with("nameoverride");
             found |= is_override && value.as_str().is_some_and(|it| is_named_after(name, it));
@@ -66,6 +72,11 @@ impl Release {
             [&*self.namespace, &self.name].join("/").trim_matches('/')
         )
     }
+}
+
+/// Whether `name` is nearly `other`.
+pub(super) fn is_misspelling(name: &str, other: &str) -> bool {
+    name != other && !gateway_shared::similar::similar(name, [other]).is_empty()
 }
 
 /// Whether `name` is `word`, or has it between hyphens.

@@ -120,7 +120,7 @@ fn filled(template: &Value, parameters: &Parameters) -> Value {
     }
 }
 
-/// The value of a parameter, of `index LIST N`, or of either with `default`.
+/// The value of a parameter, of `index LIST N`, or of a parameter with `default` or `or`.
 fn evaluated(action: &str, parameters: &Parameters) -> Option<String> {
     let value = |word: &str| match word.strip_prefix('"') {
         Some(literal) => Some(literal.trim_end_matches('"').to_owned()),
@@ -130,7 +130,9 @@ fn evaluated(action: &str, parameters: &Parameters) -> Option<String> {
     match words.as_slice() {
         [name] | [name, "|", "lower" | "normalize"] => value(name),
         ["index", list, index] => value(&format!("{list}[{index}]")),
-        [name, "|", "default", default] | ["default", default, name] => value(name).or_else(|| value(default)),
+        [name, "|", "default", default] | ["default", default, name] | ["or", name, default] => {
+            value(name).or_else(|| value(default))
+        }
         _ => None,
     }
 }

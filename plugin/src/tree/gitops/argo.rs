@@ -74,7 +74,7 @@ fn of_application(
         };
         Ok(Source {
             target,
-            namespace: if namespace.contains("{{") { "" } else { namespace }.to_owned(),
+            namespace: (!namespace.contains("{{")).then(|| namespace.to_owned()),
             declaration: Some(document.clone()),
             destination: if is_own { "" } else { destination.trim_start_matches("https://") }.to_owned(),
         })
@@ -140,7 +140,10 @@ fn release(
     }
     Release {
         name: first_set([text(helm, "/releaseName"), text(application, "/metadata/name")]).to_owned(),
-        namespace: first_set([text(helm, "/namespace"), text(application, "/spec/destination/namespace")]).to_owned(),
+        namespace: Some(first_set([text(helm, "/namespace"), text(application, "/spec/destination/namespace")]))
+            .filter(|it| !it.contains("{{"))
+            .unwrap_or_default()
+            .to_owned(),
         chart,
         values,
         inputs,

@@ -14,8 +14,8 @@ use crate::tree::files::{Files, Unreadable};
 #[derive(Clone, Debug)]
 pub(crate) struct Source {
     pub(crate) target: Target,
-    /// The namespace of objects that have none.
-    pub(crate) namespace: String,
+    /// The namespace of objects that have none; `None` if there is one, but it is unknown.
+    pub(crate) namespace: Option<String>,
     /// The Flux Kustomization or Application that deploys it.
     pub(crate) declaration: Option<Document>,
     /// The cluster that Argo CD deploys it to; empty for its own.
@@ -42,7 +42,7 @@ pub(crate) enum Target {
 impl Source {
     /// `target`, which no tool's object deploys.
     pub(crate) const fn plain(target: Target) -> Self {
-        Self { target, namespace: String::new(), declaration: None, destination: String::new() }
+        Self { target, namespace: Some(String::new()), declaration: None, destination: String::new() }
     }
 }
 

@@ -228,7 +228,13 @@ impl<'t> Charts<'t> {
             let template = release.chart.directory.as_ref().zip(template.split_once('/'));
             let template = template.and_then(|(directory, (_, name))| self.files.read(&directory.join(name)).ok());
             let (file, line) = match &template {
-                Some(template) => (&template.source, 1),
+                Some(template) => {
+                    let kind = format!("kind: {}", text(&value, "/kind"));
+                    (
+                        &template.source,
+                        1 + template.source.text.lines().position(|it| it.trim_end() == kind).unwrap_or_default(),
+                    )
+                }
                 None => (&release.declaration.file, release.declaration.file_and_line("").1),
             };
             let document = Document { inputs: Arc::clone(&inputs), ..Document::generated(file, line, value) };

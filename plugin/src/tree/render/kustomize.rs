@@ -4,13 +4,14 @@
 //! fields, with copies of the files that it names. So it can't read outside the tree, fetch a remote base or run a
 //! plugin. The copies also carry the location of each object.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 
 use gateway_shared::reports::findings::BUILD_FAILS;
 use gateway_shared::reports::report::{Finding, ReportedObject, Severity};
+use gateway_shared::reports::words::list;
 use gateway_shared::resources::decode;
 use serde_json::{Map, Value, json};
 
@@ -61,6 +62,10 @@ pub(crate) struct KustomizeJob {
     patches: Vec<Arc<SourceFile>>,
     /// Whether objects were left out, so that a failure may not be the kustomization's.
     is_partial: bool,
+    /// The files and directories that it names, and that don't exist.
+    missing: Vec<String>,
+    /// The names of the ConfigMaps and Secrets that it generates.
+    generated: BTreeSet<String>,
 }
 
 /// Writes kustomizations to the temporary directory.
@@ -129,8 +134,12 @@ impl<'t> Stage<'t> {
         self.open.push(directory.to_path_buf());
         let written = self.write(directory, &kustomization, written, &mut job);
         self.open.pop();
+        if let Some(first) = job.missing.first().cloned() {
+            let verb = if job.missing.len() == 1 { "doesn't" } else { "don't" };
+            job.problem(Severity::Warning, format!("{} {verb} exist", list(&job.missing, "and")), &first);
+        }
         if let Err(error) = written {
-            job.content.not_checked.insert(format!("{}: it can't be copied: {error}", self.files.name(directory)));
+            job.content.leave_unchecked(self.files.name(directory), format!("the copy failed: {error}"));
         }
         job
     }
@@ -147,8 +156,8 @@ impl<'t> Stage<'t> {
         let mut documents = Vec::new();
         let (mut resources, mut components) = (Vec::new(), Vec::new());
         for pointer in RESOURCE_FIELDS {
-            let list = if pointer == "/components" { &mut components } else { &mut resources };
-            list.extend(strings(source, pointer).filter_map(|it| self.resource(base, it, &mut documents, job)));
+            let own = if pointer == "/components" { &mut components } else { &mut resources };
+            own.extend(strings(source, pointer).filter_map(|it| self.resource(base, it, &mut documents, job)));
         }
         for reference in strings(source, "/generators") {
             self.generator(base, reference, &mut documents, job);
@@ -235,6 +244,7 @@ impl<'t> Stage<'t> {
         self.staged.insert(path, inner.clone());
         job.content.extend(inner.content);
         job.patches.extend(inner.patches);
+        job.generated.extend(inner.generated);
         job.is_partial |= inner.is_partial;
         Some(format!("../{}", inner.directory.file_name()?.display()))
     }
@@ -245,7 +255,7 @@ impl<'t> Stage<'t> {
         let configurations = path.as_ref().map(|path| self.files.documents(path)).unwrap_or_default();
         job.content.used.extend(path);
         if configurations.is_empty() || configurations.iter().any(|it| it.kind != "ksops") {
-            job.leave_out(reference, &Unreadable::Invalid("it is a plugin, and plugins aren't run".to_owned()));
+            job.leave_out(reference, &Unreadable::Invalid("plugins aren't run".to_owned()));
         }
         for configuration in configurations.iter().filter(|it| it.kind == "ksops") {
             strings(configuration.value(), "/files").for_each(|it| drop(self.resource(base, it, documents, job)));
@@ -275,7 +285,10 @@ impl<'t> Stage<'t> {
         let safe = all.filter(|all| all.iter().all(is_safe));
         if safe.is_none() {
             let name = reference.lines().next().unwrap_or_default();
-            job.leave_out(name, &Unreadable::Invalid("it is a plugin or reads a file, so it isn't run".to_owned()));
+            job.leave_out(
+                name,
+                &Unreadable::Invalid("plugins, and transformers that read files, aren't run".to_owned()),
+            );
         }
         Some(safe?.iter().map(|it| serde_yaml::to_string(it).unwrap_or_default()).collect::<Vec<_>>().join("---\n"))
     }
@@ -346,6 +359,12 @@ impl<'t> Stage<'t> {
                 (Some(bytes), None) => envs.push(job.add_file(&bytes)?),
                 (None, _) => is_known = false,
             }
+        }
+        let name = text(entry, "/name");
+        let exists = !job.generated.insert(name.to_owned()) || job.content.unchecked.iter().any(|it| it.name() == name);
+        // The object that it would merge with may be one of those that were left out.
+        if job.is_partial && !exists {
+            result.shift_remove("behavior");
         }
         let kind = if field == "secretGenerator" { "Secret" } else { "ConfigMap" };
         result.extend([("files".to_owned(), files.into()), ("envs".to_owned(), envs.into())]);
@@ -449,11 +468,11 @@ impl<'t> Stage<'t> {
                 format!("kustomize fails: {in_tree}")
             }
         };
-        if matters {
-            job.problem(if job.is_partial { Severity::Warning } else { Severity::Error }, why, "");
-            job.content.not_checked.insert(format!("{name}: it can't be built"));
+        if matters && !job.is_partial {
+            job.problem(Severity::Error, why, "");
+            job.content.leave_unchecked(name, "kustomize fails");
         } else {
-            job.content.not_checked.insert(format!("{name}: {why}"));
+            job.content.leave_unchecked(name, why);
         }
         job.content
     }
@@ -482,8 +501,8 @@ impl KustomizeJob {
         let name = self.file.as_ref().map_or_else(String::new, |it| format!(" of {}", it.name));
         match why {
             Unreadable::Excluded => {}
-            Unreadable::Missing => self.problem(Severity::Warning, format!("{reference} doesn't exist"), reference),
-            _ => drop(self.content.not_checked.insert(format!("{reference}{name}: {why}"))),
+            Unreadable::Missing => self.missing.push(reference.to_owned()),
+            _ => self.content.leave_unchecked(format!("{reference}{name}"), why),
         }
     }
 

@@ -19,6 +19,11 @@ pub(crate) fn run(command: &mut Command) -> Result<String, ToolError> {
     let output = command.stdin(Stdio::null()).output().map_err(|_| ToolError::NotInstalled)?;
     if !output.status.success() {
         let message = String::from_utf8_lossy(&output.stderr);
+        // Some versions of kubectl print the error as a log line.
+        let logged = message
+            .split_once(" err=\"")
+            .map(|(_, error)| error.trim_end().trim_end_matches('"').replace("\\\"", "\""));
+        let message = logged.map_or(message, Into::into);
         let lines = message.lines().map(str::trim).filter(|it| !it.is_empty() && !it.starts_with("# Warning"));
         let message = lines.take(4).collect::<Vec<_>>().join(" ");
         return Err(ToolError::Failed(message.trim_start_matches("error: ").trim_start_matches("Error: ").to_owned()));
@@ -35,7 +40,8 @@ pub(crate) fn in_parallel<J: Sync, R: Send>(jobs: &[J], work: impl Fn(&J) -> R +
             results.lock().into_iter().zip([result]).for_each(|(mut results, result)| results.push((index, result)));
         }
     };
-    let threads = std::thread::available_parallelism().map_or(1, usize::from).min(jobs.len());
+    let threads =
+        if jobs.len() > 1 { std::thread::available_parallelism().map_or(1, usize::from).min(jobs.len()) } else { 1 };
     std::thread::scope(|scope| {
         (1..threads).for_each(|_| drop(scope.spawn(worker)));
         worker();

@@ -1,9 +1,10 @@
 //! The effect of applying manifests, as data: what `-o json` prints, and what the tables render.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::reports::installation_check::MigrationDifference;
 use crate::reports::report::{API_VERSION, Fact, Finding, ReportSource, ReportedObject, Severity};
+use crate::reports::words::list;
 use crate::trace::request::Request;
 
 /// The effect that applying manifests would have.
@@ -275,6 +276,8 @@ impl Preview {
         }
         let (mut all, is_several) = (Self::new(), previews.len() > 1);
         let mut places = BTreeMap::new();
+        all.assumed = merged_lines(&previews, |it| &it.assumed);
+        all.not_checked = merged_lines(&previews, |it| &it.not_checked);
         for (name, preview) in previews {
             for found in preview.findings {
                 let Finding { code, object, path, cause, .. } = &found.finding;
@@ -288,8 +291,7 @@ impl Preview {
             add(&mut all.objects, preview.objects);
             add(&mut all.statuses, preview.statuses);
             add(&mut all.resources, preview.resources);
-            add(&mut all.assumed, preview.assumed);
-            add(&mut all.not_checked, preview.not_checked);
+
             all.requests.extend(preview.requests);
             all.checked.extend(preview.checked);
             all.untried += preview.untried;
@@ -323,6 +325,16 @@ impl Preview {
         };
         self.findings.iter().any(is_new) || self.requests.iter().any(|it| it.before.good && !it.after.good)
     }
+}
+
+/// The `lines` of all `previews`, each once. One that holds in some clusters only begins with their names.
+fn merged_lines(previews: &[(&str, Preview)], lines: impl Fn(&Preview) -> &Vec<String>) -> Vec<String> {
+    let mut seen = BTreeSet::new();
+    let each = previews.iter().flat_map(|(_, it)| lines(it)).filter(|line| seen.insert(*line)).map(|line| {
+        let names: Vec<&str> = previews.iter().filter(|(_, it)| lines(it).contains(line)).map(|it| it.0).collect();
+        if names.len() == previews.len() { line.clone() } else { format!("in {}, {line}", list(names, "and")) }
+    });
+    each.collect()
 }
 
 impl Default for Preview {

@@ -33,9 +33,11 @@ impl Revision {
         let mut expected = Resources::default();
         now.into_iter().for_each(|now| expected.set_now(now));
         assumed::assume_oidc_hmac_secret(&mut expected, objects.iter(), &config.controller_namespace);
-        assumed::add_stand_ins(&mut expected, stand_ins);
-        let overlay::Overlay { resources, applied, assumed: of_pods } = overlay::apply_manifests(&expected, objects);
-        assumptions.extend((!of_pods.is_empty()).then(|| assumed::READY_PODS.to_owned()));
+        let overlay::Overlay { mut resources, applied, assumed: of_pods } =
+            overlay::apply_manifests(&expected, objects);
+        let has_assumed_pods = assumed::assume_ready_endpoints(&mut resources) > 0 || !of_pods.is_empty();
+        assumptions.extend(has_assumed_pods.then(|| assumed::READY_PODS.to_owned()));
+        assumed::add_stand_ins(&mut resources, stand_ins);
         assumptions.extend((!config.extension_servers.is_empty()).then(|| super::WITHOUT_EXTENSION_SERVERS.to_owned()));
         let translate = |resources: &Resources| pipeline::run(resources, config, &mut pipeline::Cache::default());
         let output = translate(&resources);
@@ -89,8 +91,9 @@ fn checked(name: &str, output: &PipelineOutput) -> CheckedCluster {
     };
     let foreign_gateways = resources.gateways().iter().filter(|it| is_foreign(&it.spec.gateway_class_name)).count();
     let is_ours = |route: &RouteFragment| {
-        route.parents.is_empty()
-            || route.parents.iter().any(|it| !matches!(it.outcome, ParentOutcome::ForeignClass { .. }))
+        let is_of_other =
+            |it: &ParentOutcome| matches!(it, ParentOutcome::ForeignClass { class, .. } if is_foreign(class));
+        route.parents.is_empty() || !route.parents.iter().all(|it| is_of_other(&it.outcome))
     };
     CheckedCluster {
         name: name.to_owned(),

@@ -201,7 +201,8 @@ catalogue! {
         "The backend exists, but its kind, port, type or protocol isn't supported.",
         "Correct the backendRef, or the object it refers to.";
     NO_READY_ENDPOINTS = 2203, Error, "No endpoint is ready",
-        "The Service exists, but has no ready endpoints. Requests get status 503.",
+        "The Service exists, but has no ready endpoints. If it has no endpoints at all, requests get status 503. If it \
+         has unready ones, Envoy sends requests to them in panic mode, unless `healthCheck.panicThreshold` is 0.",
         "Check that the Service's selector matches at least one ready pod.";
     RULE_NOT_USED = 2204, Error, "A rule can't be used",
         "A match, filter or setting of the rule is invalid or not supported, so the rule is dropped or returns an \

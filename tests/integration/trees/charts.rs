@@ -1,0 +1,87 @@
+//! Helm charts, local and remote.
+
+use kubectl_gateway::exit::Exit;
+
+use super::argo::{application, infra};
+use super::{ROUTE, Repository, SERVICE, joined, without_namespace};
+
+/// A release of the remote chart `app`, version 1.0.0.
+fn release(name: &str, namespace: &str, values: &str) -> String {
+    format!(
+        "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {{name: {name}, namespace: {namespace}}}\n\
+         spec:\n  chart: {{spec: {{chart: app, version: 1.0.0, sourceRef: {{kind: HelmRepository, name: charts}}}}}}\n  \
+         values: {values}\n"
+    )
+}
+
+/// Writes the chart `app`, whose Route has the port in the value `port`.
+fn write_chart(repository: &Repository, directory: &str) {
+    let template = without_namespace(&joined(&[&ROUTE.replace("port: 80", "port: {{ .Values.port }}"), SERVICE]));
+    repository.write(&format!("{directory}/Chart.yaml"), "apiVersion: v2\nname: app\nversion: 1.0.0\n");
+    repository.write(&format!("{directory}/values.yaml"), "port: 80\n");
+    repository.write(&format!("{directory}/templates/all.yaml"), &template);
+}
+
+#[test]
+fn local_chart_is_rendered_with_the_values_of_its_application() {
+    let apps = |port| {
+        let source = format!("path: charts/app, helm: {{valuesObject: {{port: {port}}}}}");
+        joined(&[&infra(), &application("shop", &source, "namespace: shop")])
+    };
+    let repository = Repository::with_gateway(&[("argo/apps.yaml", &apps(80))]);
+    write_chart(&repository, "charts/app");
+    repository.analyze().is_clean(&[]);
+    repository.write("argo/apps.yaml", &apps(8181));
+    repository.analyze().is(Exit::Problem, &["EGX-2201: HTTPRoute shop/shop", "8181"]);
+}
+
+#[test]
+fn remote_chart_with_parent_refs_is_not_checked_until_a_copy_is_named() {
+    let values = "{port: 8181, route: {parentRefs: [{name: edge, namespace: infra}]}}";
+    let repository = Repository::with_gateway(&[("shop.yaml", &release("shop", "shop", values))]);
+    let parts = ["no Route", "not checked: the Routes of HelmRelease shop/shop", "--download"];
+    repository.analyze().is(Exit::Success, &parts);
+    let copies = Repository::with(&[]);
+    write_chart(&copies, "app");
+    let command = format!("analyze TREE --chart-dir {}", copies.0.path().display());
+    repository.run(&command).is(Exit::Problem, &["EGX-2201", "8181"]).lacks("not checked");
+}
+
+#[test]
+fn parent_in_the_values_of_a_remote_chart_must_exist() {
+    let values = "{route: {parentRefs: [{name: egde, namespace: infra}]}}";
+    let repository = Repository::with_gateway(&[("shop.yaml", &release("shop", "shop", values))]);
+    repository.analyze().is(Exit::Success, &["there is no Gateway infra/egde", "shop.yaml:6"]);
+}
+
+#[test]
+fn service_of_a_remote_chart_is_assumed_if_its_name_fits_the_release() {
+    let repository = Repository::with_gateway(&[("shop.yaml", &joined(&[ROUTE, &release("cart", "shop", "{}")]))]);
+    repository.analyze().is_clean(&["assumed: Service shop/cart"]);
+    repository.write("shop.yaml", &joined(&[ROUTE, &release("search", "shop", "{}")]));
+    repository.analyze().is(Exit::Success, &["EGX-2223", "release search"]);
+    repository.write("shop.yaml", &joined(&[ROUTE, &release("cart", "other", "{}")]));
+    repository.analyze().is(Exit::Problem, &["EGX-2201"]);
+}
+
+#[test]
+fn remote_chart_does_not_hide_a_wrong_port_of_a_service_in_the_files() {
+    let all = joined(&[&super::wrong_port(), SERVICE, &release("cart", "shop", "{}")]);
+    Repository::with_gateway(&[("shop.yaml", &all)]).analyze().is(Exit::Problem, &["EGX-2201"]);
+}
+
+#[test]
+fn values_of_the_envoy_gateway_release_are_the_configuration() {
+    let route = ROUTE
+        .replace("- name: cart", "- {group: gateway.envoyproxy.io, kind: Backend, name: cart}")
+        .replace("          port: 80\n", "");
+    let backend = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: Backend\nmetadata: {name: cart, namespace: shop}\n\
+        spec: {endpoints: [{ip: {address: 192.0.2.10, port: 80}}]}\n";
+    let analyze = |is_enabled| {
+        let values = format!("{{config: {{envoyGateway: {{extensionApis: {{enableBackend: {is_enabled}}}}}}}}}");
+        let release = release("envoy-gateway", "infra", &values).replace("chart: app", "chart: gateway-helm");
+        Repository::with_gateway(&[("shop.yaml", &joined(&[&route, backend, &release]))]).analyze()
+    };
+    analyze(true).is_clean(&["assumed: the EnvoyGateway configuration"]);
+    analyze(false).is(Exit::Problem, &["EGX-2202"]);
+}
