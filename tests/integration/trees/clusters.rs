@@ -35,7 +35,7 @@ fn text_output_covers_each_cluster_and_json_needs_one() {
 #[test]
 fn overlays_of_one_base_are_checked_separately() {
     let patch =
-        "patches:\n  - target: {kind: Service}\n    patch: '[{op: replace, path: /spec/ports/0/port, value: 81}]'\n";
+        "patches:\n  - target: {kind: Service}\n    patch: '- {op: replace, path: /spec/ports/0/port, value: 81}'\n";
     let repository = Repository::with(&[
         ("base/kustomization.yaml", "resources: [all.yaml]\n"),
         ("base/all.yaml", &joined(&[ROUTE, SERVICE, CLASS, GATEWAY])),

@@ -30,7 +30,7 @@ fn namespace_that_is_only_assumed_is_not_written() {
 #[test]
 fn fix_that_breaks_another_overlay_is_undone() {
     let patch =
-        "patches:\n  - target: {kind: Service}\n    patch: '[{op: replace, path: /spec/ports/0/port, value: 81}]'\n";
+        "patches:\n  - target: {kind: Service}\n    patch: '- {op: replace, path: /spec/ports/0/port, value: 81}'\n";
     let base = joined(&[ROUTE, SERVICE, CLASS, GATEWAY]);
     let repository = Repository::with(&[
         ("base/kustomization.yaml", "resources: [all.yaml]\n"),

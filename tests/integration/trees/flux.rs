@@ -38,7 +38,7 @@ fn paths_are_followed_from_the_top_and_from_the_entry_point() {
 
 #[test]
 fn patches_of_the_kustomization_apply() {
-    let patch = "  patches:\n    - target: {kind: Service}\n      patch: '[{op: replace, path: /spec/ports/0/port, value: 81}]'\n";
+    let patch = "  patches:\n    - target: {kind: Service}\n      patch: '- {op: replace, path: /spec/ports/0/port, value: 81}'\n";
     shop(patch, &wrong_port()).analyze().is_clean(&[]);
 }
 
