@@ -140,6 +140,13 @@ fn trace_request(
             Failure::new(Exit::Undetermined, "the agent didn't verify the certificate").hint("upgrade the agent")
         );
     }
+    let has_unchecked_routes = matches!(source, TraceSource::Files(it) if it.cluster.sources.unknowns.routes.is_some());
+    if has_unchecked_routes && found.winner().is_none() && !found.succeeds() {
+        printer.warning(
+            "a Route that wasn't checked may match this request; to render charts, pass --download or --chart-dir DIR",
+        );
+        return Ok(Exit::Undetermined);
+    }
     if report_gaps(found.source.as_ref(), printer) != Exit::Success || is_undetermined(&found) {
         return Ok(Exit::Undetermined);
     }

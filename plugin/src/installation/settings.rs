@@ -376,7 +376,8 @@ mod tests {
     #[test]
     fn invalid_config_map_and_zero_replicas_are_reported() {
         let earlier = PreviousInstall { config: Some("kind: [".to_owned()), ..PreviousInstall::default() };
-        let failure = options("gw", input_from_flags(&InstallFlags::default()), earlier).unwrap_err().to_string();
+        let failure = options("gw", input_from_flags(&InstallFlags::default()), earlier).unwrap_err();
+        let failure = format!("{failure:?}");
         assert!(failure.contains("ConfigMap envoy-gateway-config"), "{failure}");
         let none = InstallFlags { replicas: Some(0), ..InstallFlags::default() };
         let failure = options("gw", input_from_flags(&none), PreviousInstall::default()).unwrap_err();

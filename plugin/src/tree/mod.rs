@@ -147,7 +147,21 @@ impl Loader<'_> {
                 format!("{}: no *.yaml, *.yml or *.json file in this directory", path.display()),
             ));
         }
-        let parts = self.with_deployer(&files, |deployer| Ok(entry_points::render(deployer)))?;
+        let mut parts = self.with_deployer(&files, |deployer| Ok(entry_points::render(deployer)))?;
+        // The Gateways of one application's directory are elsewhere in its repository.
+        if files.directory != files.root
+            && !parts.iter().any(|it| it.content.has_gateway())
+            && files.root.join(".git").exists()
+        {
+            let all = files.manifests_below(&files.root).into_iter().filter(|path| !path.starts_with(&files.directory));
+            let gateways =
+                all.flat_map(|path| files.documents(&path)).filter(|it| it.kind == "Gateway" && it.is_of_gateway());
+            parts
+                .last_mut()
+                .into_iter()
+                .zip([gateways])
+                .for_each(|(part, gateways)| part.content.unchecked.extend(gateways));
+        }
         // A patch or a values file is used, but has no object.
         let used: BTreeSet<&PathBuf> = parts.iter().flat_map(|it| &it.content.used).collect();
         let documents = parts.iter().flat_map(|it| &it.content.documents);

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use gateway_shared::assumed;
 use gateway_shared::pipeline::{self, PipelineOutput};
 use gateway_shared::reports::facts::ExplainContext;
+use gateway_shared::reports::report::Severity;
 use gateway_shared::resources::Resources;
 use gateway_shared::resources::externals::Externals;
 
@@ -121,6 +122,8 @@ impl<'a> TreeInput<'a> {
             }
             translated.print_notes(printer);
             let result = run(translated, printer)?;
+            let is_unbuilt = translated.cluster.findings.iter().any(|it| it.severity == Severity::Error);
+            let result = result.and(if is_unbuilt { Exit::Problem } else { Exit::Success });
             exit = exit.and(if translated.cluster.sources.faults.is_empty() { result } else { Exit::BadInput });
         }
         Ok(exit)

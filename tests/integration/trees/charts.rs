@@ -41,6 +41,7 @@ fn remote_chart_with_parent_refs_is_not_checked_until_a_copy_is_named() {
     let repository = Repository::with_gateway(&[("shop.yaml", &release("shop", "shop", values))]);
     let parts = ["no Route", "not checked: the Routes of HelmRelease shop/shop", "--download"];
     repository.analyze().is(Exit::Success, &parts);
+    repository.run("trace http://shop.example.com/ -f TREE").is(Exit::Undetermined, &["a Route that wasn't checked"]);
     let copies = Repository::with(&[]);
     write_chart(&copies, "app");
     let command = format!("analyze TREE --chart-dir {}", copies.0.path().display());

@@ -37,6 +37,14 @@ fn paths_are_followed_from_the_top_and_from_the_entry_point() {
 }
 
 #[test]
+fn directory_of_one_application_may_name_a_gateway_elsewhere_in_the_repository() {
+    let repository = shop("", ROUTE);
+    repository.run("analyze TREE/shop").is(Exit::Success, &["assumed: Gateway infra/edge"]);
+    repository.write("shop/route.yaml", &ROUTE.replace("name: edge", "name: egde"));
+    repository.run("analyze TREE/shop").is(Exit::Problem, &["EGX-1103"]);
+}
+
+#[test]
 fn patches_of_the_kustomization_apply() {
     let patch = "  patches:\n    - target: {kind: Service}\n      patch: '- {op: replace, path: /spec/ports/0/port, value: 81}'\n";
     shop(patch, &wrong_port()).analyze().is_clean(&[]);

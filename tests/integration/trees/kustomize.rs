@@ -53,7 +53,9 @@ fn missing_resource_is_reported_and_the_rest_is_checked() {
 #[test]
 fn kustomization_that_does_not_build_is_an_error() {
     let patch = "patches:\n  - target: {kind: HTTPRoute}\n    patch: '- {op: remove, path: /spec/nothing}'\n";
-    shop(patch, ROUTE).analyze().is(Exit::Problem, &["EGX-9105", "kustomize fails"]);
+    let repository = shop(patch, ROUTE);
+    repository.analyze().is(Exit::Problem, &["EGX-9105", "kustomize fails", "nothing"]);
+    repository.run("status -A -f TREE").is(Exit::Problem, &["EGX-9105"]);
 }
 
 #[test]

@@ -53,5 +53,7 @@ fn error_that_the_other_directory_has_too_is_not_new() {
 
 #[test]
 fn unknown_revision_is_refused() {
-    committed(ROUTE).run("diff TREE --against no-such-branch").is(Exit::BadInput, &["no-such-branch"]);
+    committed(ROUTE)
+        .run("diff TREE --against no-such-branch")
+        .is(Exit::BadInput, &["no-such-branch is no file, directory or Git revision"]);
 }

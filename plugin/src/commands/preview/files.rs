@@ -93,7 +93,11 @@ pub(super) fn earlier_tree(place: &str, input: &TreeInput<'_>) -> Result<Option<
         (false, _) => {}
     }
     let first = filename.iter().chain(kustomize).next();
-    let Some(checkout) = first.map(|path| Checkout::of(path, place)).transpose()?.flatten() else { return Ok(None) };
+    let Some(checkout) = first.map(|path| Checkout::of(path, place)).transpose()?.flatten() else {
+        let message = format!("{place} is no file, directory or Git revision");
+        return Err(Failure::new(Exit::BadInput, message)
+            .hint("a shallow clone lacks other revisions: fetch the one to compare with"));
+    };
     let in_revision = |path: &PathBuf| checkout.place_of(path);
     let tree = read(
         filename.iter().filter_map(in_revision).collect(),

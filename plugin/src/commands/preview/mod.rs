@@ -158,9 +158,8 @@ fn against_agent(
     };
     if clusters.len() > 1 {
         let names = list(clusters.iter().map(|it| &it.name), "and");
-        return Err(
-            Failure::usage(format!("the files have several clusters: {names}")).hint("pass the directory of one")
-        );
+        return Err(Failure::usage(format!("the files have several clusters: {names}"))
+            .hint("pass the directory of one, or compare all with another revision: --against REVISION"));
     }
     let mut cluster = clusters.pop().unwrap_or_default();
     // The running cluster has what the files only lead one to expect, and its own configuration.

@@ -63,7 +63,7 @@ fn grouped<'p>(findings: impl Iterator<Item = &'p PreviewFinding>) -> Vec<Vec<&'
         let PreviewFinding { state, suppressed: _, finding } = judged;
         // An error in a file has its own cause, however common its words are.
         let is_of_file = [FILE_BROKEN, FIELD_NOT_READ].iter().any(|it| it.code() == finding.code);
-        let by_cause = (!is_of_file).then(|| (None, Some(&finding.cause)));
+        let by_cause = (!is_of_file).then_some((None, Some(&finding.cause)));
         let by_line = finding
             .object
             .origin
@@ -270,6 +270,9 @@ fn write_finding(judged: &PreviewFinding, page: &mut Page<'_>) {
         2,
         &format!("{sign} {word}: {}: {} ({}){}", finding.object, finding.cause, finding.code, in_clusters(&[judged])),
     );
+    if let Some(origin) = finding.object.origin.as_ref().filter(|_| *state == FindingState::New) {
+        page.line(6, &format!("at {origin}"));
+    }
 }
 
 fn write_request_change(change: &RequestChange, page: &mut Page<'_>) {

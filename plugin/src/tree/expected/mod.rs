@@ -181,7 +181,7 @@ impl<'c> Search<'c> {
         self.content.releases.iter().filter(move |it| it.is_open_in(namespace))
     }
 
-    /// Whether a kustomization that couldn't be built has the object.
+    /// Whether the object is in files that weren't checked, such as a kustomization that can't be built.
     fn is_unbuilt(&self, kind: ObjectKind, key: &ObjectKey) -> bool {
         self.content.unchecked.iter().any(|it| it.known_kind() == Some(kind) && *it.name() == *key.name)
     }
@@ -227,7 +227,7 @@ impl<'c> Search<'c> {
         let why = if self.open_releases(&key.namespace).any(|it| it.may_name(&key.name)) {
             "created by a chart in that namespace that wasn't rendered"
         } else if self.is_unbuilt(ObjectKind::Service, key) {
-            "in a kustomization that wasn't built"
+            "in files that weren't checked"
         } else if is_well_known
             || custom
                 .any(|it| is_named_after(&key.name, it.name()) || is_named_after(&key.name, &it.kind.to_lowercase()))
@@ -321,7 +321,7 @@ impl<'c> Search<'c> {
     /// Why a Gateway, Route or other object may exist.
     fn other(&self, kind: ObjectKind, key: &ObjectKey) -> Option<String> {
         if self.is_unbuilt(kind, key) {
-            return Some("in a kustomization that wasn't built".to_owned());
+            return Some("in files that weren't checked".to_owned());
         }
         let creates = |release: &Release| match kind.names().kind.ends_with("Route") {
             true => release.may_name(&key.name),

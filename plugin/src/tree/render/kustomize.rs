@@ -170,7 +170,7 @@ impl<'t> Stage<'t> {
             documents.append(&mut content.documents);
             job.content.extend(content);
         }
-        resources.push(job.add_file(&self.annotated(&documents))?);
+        resources.push(job.add_file(self.annotated(&documents))?);
         job.content.unchecked.extend(documents);
         for field in ["configMapGenerator", "secretGenerator"] {
             let entries =

@@ -23,9 +23,14 @@ pub(crate) fn run(command: &mut Command) -> Result<String, ToolError> {
         let logged = message
             .split_once(" err=\"")
             .map(|(_, error)| error.trim_end().trim_end_matches('"').replace("\\\"", "\""));
-        let message = logged.map_or(message, Into::into);
+        let block = message.split_once(" err=<").map(|(_, error)| error.trim_end().trim_end_matches('>').to_owned());
+        let message = logged.or(block).map_or(message, Into::into);
         let lines = message.lines().map(str::trim).filter(|it| !it.is_empty() && !it.starts_with("# Warning"));
-        let message = lines.take(4).collect::<Vec<_>>().join(" ");
+        let message = match lines.collect::<Vec<_>>().as_slice() {
+            // The cause follows the configuration that kustomize quotes.
+            [first, second, _, _, .., last] => format!("{first} {second} … {last}"),
+            all => all.join(" "),
+        };
         return Err(ToolError::Failed(message.trim_start_matches("error: ").trim_start_matches("Error: ").to_owned()));
     }
     decode::text(&output.stdout).map(Into::into).map_err(|(_, why)| ToolError::Failed(why))
