@@ -217,13 +217,14 @@ spec:
     }
 
     // The rate limit service doesn't start without Redis, and `explain` reports the consequence.
-    for (more, status, verdict) in [("", 200, "yes"), (", failClosed: true", 500, "no")] {
+    for (more, status, fails) in [("", 200, false), (", failClosed: true", 500, true)] {
         configure(&plain, more);
         wait::until("the finding for the stopped service", async || {
             each("ann").send_until(port, |response| response.status == status, || host.log()).await;
             let report = host.explain("HTTPRoute", "shop", "each").await.map_err(|error| format!("{error:#}"))?;
             let warming = report.pointer("/layers/4").cloned().unwrap_or_default();
-            let is_reported = warming["verdict"] == verdict && warming.to_string().contains("EGX-5106");
+            // A reload of the agent can lose entries of the request log, which makes "yes" unknown.
+            let is_reported = (warming["verdict"] == "no") == fails && warming.to_string().contains("EGX-5106");
             if is_reported { Ok(()) } else { Err(warming.to_string()) }
         })
         .await;

@@ -66,7 +66,8 @@ pub fn run(args: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
     if let Some(client) = QueryClient::or_cluster_unless_files(files, agent, namespace, printer)? {
         return answer(&TraceSource::Agent(client), printer);
     }
-    let input = TreeInput::new(files, tree, namespace, reader, printer)?;
+    let mut input = TreeInput::new(files, tree, namespace, reader, printer)?;
+    input.assumes_fetches = true;
     let tree = input.read(reader)?.select(agent.connection.cluster.as_deref())?;
     let has_route = |cluster: &TranslatedCluster| {
         request.as_ref().is_none_or(|request| {

@@ -62,6 +62,16 @@ pub(super) fn sources_of(document: &Document, repository: &Repository<'_>) -> Ve
     }
 }
 
+/// The job for `documents` that no tool changes.
+fn as_written(documents: Vec<Document>) -> Job {
+    let applied = documents.iter().filter(|it| it.is_manifest() || it.is_of_gateway());
+    Job::Done(Content {
+        used: applied.filter_map(|it| it.file.path.clone()).collect(),
+        documents,
+        ..Content::default()
+    })
+}
+
 /// The namespace that most objects of `content` name.
 fn likely_namespace(content: &Content) -> String {
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
@@ -191,10 +201,7 @@ impl Deployer<'_> {
     fn prepare(&mut self, target: &Target) -> Job {
         let files = self.repository.files;
         match target {
-            Target::Documents(documents) => {
-                let used = documents.iter().filter_map(|it| it.file.path.clone()).collect();
-                Job::Done(Content { documents: documents.clone(), used, ..Content::default() })
-            }
+            Target::Documents(documents) => as_written(documents.clone()),
             Target::Chart(release) => Job::Helm(self.charts.prepare((**release).clone())),
             Target::Directory { path, resources, added } => {
                 if let Some(content) = self.built.get(&(path.clone(), added.to_string())) {
@@ -208,8 +215,7 @@ impl Deployer<'_> {
                     let resources: Vec<PathBuf> = resources.iter().filter(is_used).cloned().collect();
                     return Job::Kustomize(self.stage.prepare(path, &resources, added));
                 }
-                let documents = resources.iter().flat_map(|file| files.documents(file)).collect();
-                Job::Done(Content { documents, used: resources.iter().cloned().collect(), ..Content::default() })
+                as_written(resources.iter().flat_map(|file| files.documents(file)).collect())
             }
         }
     }

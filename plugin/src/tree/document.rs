@@ -256,10 +256,23 @@ impl Document {
         if let Some(found) = self.line_in_inputs(path) {
             return found;
         }
+        if self.is_generated {
+            return (&self.file.name, self.line_in_template(path));
+        }
         let skipped = self.source_text().lines().take_while(|it| it.trim().is_empty() || it.trim().starts_with('#'));
         let of_field = (!path.is_empty()).then(|| self.as_written()).flatten();
         let of_field = of_field.and_then(|object| edit::line_of(self.source_text(), &object, path));
         (&self.file.name, self.line + of_field.map_or_else(|| skipped.count(), |line| line - 1))
+    }
+
+    /// The line of the template that most likely writes the field at `path`: that of each of its keys in turn.
+    fn line_in_template(&self, path: &str) -> usize {
+        let lines = self.file.text.lines().zip(1..).skip(self.line).take_while(|(line, _)| !line.starts_with("---"));
+        path.split('.').filter_map(|step| step.split('[').next()).fold(self.line, |from, key| {
+            let has_key =
+                |line: &str| line.trim_start_matches([' ', '-']).split_once(':').is_some_and(|it| it.0 == key);
+            lines.clone().find(|(line, number)| *number > from && has_key(line)).map_or(from, |(_, number)| number)
+        })
     }
 
     fn line_in_inputs(&self, path: &str) -> Option<(&str, usize)> {

@@ -210,10 +210,7 @@ fn undeployed(files: &Files, used: &BTreeSet<PathBuf>) -> Content {
         |path: &PathBuf| used.contains(path) || path.ancestors().any(|it| used.contains(it) && Files::is_chart(it));
     for path in files.listed.iter().filter(|path| !is_used(path)) {
         let documents = files.documents(path);
-        if documents
-            .iter()
-            .any(|it| it.is_of_gateway() || (it.is_manifest() && it.source_text().contains("parentRefs")))
-        {
+        if documents.iter().any(|it| it.is_of_gateway() || it.source_text().contains("parentRefs:")) {
             content.leave_unchecked(files.name(path), "not deployed by any kustomization or application");
         }
         // These are often applied by hand, before the deployment tool runs.

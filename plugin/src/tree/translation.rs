@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use gateway_shared::assumed;
 use gateway_shared::pipeline::{self, PipelineOutput};
+use gateway_shared::preview::with_assumed_fetches;
 use gateway_shared::reports::facts::ExplainContext;
 use gateway_shared::reports::report::Severity;
 use gateway_shared::resources::Resources;
@@ -28,6 +29,8 @@ pub(crate) struct TreeInput<'a> {
     pub(crate) namespace: Option<&'a str>,
     configuration: Option<Configuration>,
     externals: Option<Arc<Externals>>,
+    /// Whether what the agent would fetch is assumed to exist, without `--externals`. Otherwise it is unknown.
+    pub(crate) assumes_fetches: bool,
 }
 
 /// One cluster of a tree, as its agent would translate it.
@@ -50,7 +53,7 @@ impl<'a> TreeInput<'a> {
         let configuration =
             files.config.as_deref().map(|path| offline::named_configuration(path, reader, printer)).transpose()?;
         let externals = files.externals.as_deref().map(|path| offline::externals(path, reader)).transpose()?;
-        Ok(Self { files, flags, namespace, configuration, externals })
+        Ok(Self { files, flags, namespace, configuration, externals, assumes_fetches: false })
     }
 
     /// Reads `files`, which are a copy of the tree below `root` if that is given.
@@ -78,7 +81,7 @@ impl<'a> TreeInput<'a> {
     }
 
     /// Translates `cluster`, with the objects that it expects and with ready pods.
-    pub(crate) fn translate(&self, cluster: TreeCluster) -> TranslatedCluster {
+    pub(crate) fn translate(&self, mut cluster: TreeCluster) -> TranslatedCluster {
         let objects = || cluster.objects.iter().map(|it| &it.object);
         let mut resources: Resources = objects().cloned().collect();
         let settings = &cluster.configuration.settings;
@@ -87,7 +90,12 @@ impl<'a> TreeInput<'a> {
         assumed::add_stand_ins(&mut resources, &cluster.expected.stand_ins);
         self.files.at.or_else(offline::now).into_iter().for_each(|time| resources.set_now(time));
         self.externals.iter().for_each(|externals| resources.set_externals(Arc::clone(externals)));
-        let outcome = pipeline::run(&resources, settings, &mut pipeline::Cache::default());
+        let translate = |resources: &Resources| pipeline::run(resources, settings, &mut pipeline::Cache::default());
+        let outcome = translate(&resources);
+        let answered = (self.assumes_fetches && self.externals.is_none())
+            .then(|| with_assumed_fetches(&outcome, &mut cluster.assumed))
+            .flatten();
+        let outcome = answered.map_or(outcome, |answered| translate(&answered));
         TranslatedCluster { cluster, outcome, has_assumed_pods }
     }
 

@@ -14,7 +14,8 @@ pub(crate) const ASSUMED_ADDRESS: &str = "192.0.2.1";
 /// Gives a ready endpoint to each Service whose pods `resources` don't show. Returns for how many it did so.
 ///
 /// Files with an EndpointSlice of a Service that has a selector are from a cluster, and show all pods. The slice of a
-/// Service without a selector is written by its owner, and says nothing about the Services that have one.
+/// Service without a selector is written by its owner, and says nothing about the Services that have one,
+/// unless a cluster has given them an address.
 pub fn assume_ready_endpoints(resources: &mut Resources) -> usize {
     let has_any = !resources.keys(ObjectKind::EndpointSlice.names().kind).is_empty();
     let (with_slices, without): (Vec<_>, Vec<_>) = resources
@@ -22,7 +23,7 @@ pub fn assume_ready_endpoints(resources: &mut Resources) -> usize {
         .iter()
         .filter(|it| !has_any || it.spec.selector.is_some())
         .partition(|it| !resources.slices_of(ServiceOwner::Service, &it.key()).is_empty());
-    let assumed = without.into_iter().filter(|_| with_slices.is_empty());
+    let assumed = without.into_iter().filter(|it| !has_any || (with_slices.is_empty() && it.cluster_ip().is_none()));
     let slices: Vec<AnyObject> = assumed.filter_map(|it| placeholder_endpoint_slice(it, &it.key())).collect();
     let count = slices.len();
     slices.into_iter().for_each(|slice| resources.insert(slice));

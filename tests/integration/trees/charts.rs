@@ -72,6 +72,30 @@ fn remote_chart_does_not_hide_a_wrong_port_of_a_service_in_the_files() {
 }
 
 #[test]
+fn chart_in_another_git_repository_may_create_a_service() {
+    let remote =
+        application("cart", "path: charts/cart, helm: {}", "namespace: shop").replace("deploy.git", "cart.git");
+    let apps = joined(&[&infra(), &remote, &application("route", "path: shop", "namespace: shop")]);
+    let repository = Repository::with_gateway(&[("argo/apps.yaml", &apps), ("shop/route.yaml", ROUTE)]);
+    repository.analyze().is_clean(&["assumed: Service shop/cart: created by a chart"]);
+}
+
+#[test]
+fn values_file_with_parent_refs_that_no_release_uses_is_listed_as_not_checked() {
+    let repository = Repository::with_gateway(&[("shop/values.yaml", "route:\n  parentRefs: [{name: edge}]\n")]);
+    repository.analyze().is(Exit::Success, &["not checked: shop/values.yaml"]);
+}
+
+#[test]
+fn remote_chart_does_not_hide_a_mistyped_policy_target() {
+    let policy = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: SecurityPolicy\nmetadata: {name: a, namespace: shop}\n\
+        spec: {targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: shop-apis}], cors: {}}\n";
+    let route = ROUTE.replace("name: shop,", "name: shop-api,");
+    let all = joined(&[&route, SERVICE, policy, &release("shop", "shop", "{}")]);
+    Repository::with_gateway(&[("shop.yaml", &all)]).analyze().is(Exit::Success, &["EGX-1108"]);
+}
+
+#[test]
 fn values_of_the_envoy_gateway_release_are_the_configuration() {
     let route = ROUTE
         .replace("- name: cart", "- {group: gateway.envoyproxy.io, kind: Backend, name: cart}")

@@ -35,6 +35,8 @@ fn secret_exists_if_something_in_the_files_creates_it_under_that_name() {
 fn cert_manager_annotation_on_the_gateway_creates_its_secrets() {
     let annotated = "namespace: infra, annotations: {cert-manager.io/cluster-issuer: acme}}";
     shop(&https_gateway().replace("namespace: infra}", annotated), "").analyze().is_clean(&["cert-manager"]);
+    let misspelled = annotated.replace("cluster-issuer", "clusterissuer");
+    shop(&https_gateway().replace("namespace: infra}", &misspelled), "").analyze().is(Exit::Problem, &["EGX-2101"]);
 }
 
 #[test]
@@ -42,6 +44,23 @@ fn names_of_a_certificate_are_compared_with_the_hostnames() {
     let certificate =
         object("cert-manager.io/v1", "Certificate", "a", "spec: {secretName: edge-tls, dnsNames: [a.example.org]}");
     shop(&https_gateway(), &certificate).analyze().is(Exit::Success, &["EGX-2105"]);
+}
+
+#[test]
+fn file_that_is_encrypted_whole_has_the_object_that_it_is_named_after() {
+    let encrypted = "apiVersion: ENC[AES256_GCM,data:a]\nkind: ENC[AES256_GCM,data:b]\nsops: {version: 3.9.0}\n";
+    let with = |name| Repository::with_gateway(&[("route.yaml", ROUTE), (name, encrypted)]).analyze();
+    with("service-cart.sops.yaml").is_clean(&["assumed: Service shop/cart"]);
+    with("service-search.sops.yaml").is(Exit::Problem, &["EGX-2201"]);
+}
+
+#[test]
+fn trace_assumes_that_a_wasm_module_can_be_fetched() {
+    let spec = "spec:\n  targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: edge}]\n  \
+        wasm: [{code: {type: HTTP, http: {url: 'https://wasm.example.invalid/a.wasm'}}}]";
+    let repository = shop(GATEWAY, &object("gateway.envoyproxy.io/v1alpha1", "EnvoyExtensionPolicy", "a", spec));
+    let output = repository.run("trace http://shop.example.com/ -f TREE");
+    assert!(output.1.contains("shop/cart") && output.1.contains("a.wasm responds"), "{}", output.1);
 }
 
 #[test]

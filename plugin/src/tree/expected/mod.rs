@@ -183,7 +183,13 @@ impl<'c> Search<'c> {
 
     /// Whether the object is in files that weren't checked, such as a kustomization that can't be built.
     fn is_unbuilt(&self, kind: ObjectKind, key: &ObjectKey) -> bool {
+        // SOPS can encrypt even the kind and the name. Then only the name of the file is left.
+        let is_encrypted = |it: &Document| {
+            let file = it.file.name.rsplit('/').next().and_then(|name| name.split('.').next()).unwrap_or_default();
+            it.kind.starts_with("ENC[") && is_named_after(file, &key.name)
+        };
         self.content.unchecked.iter().any(|it| it.known_kind() == Some(kind) && *it.name() == *key.name)
+            || self.content.documents.iter().any(is_encrypted)
     }
 
     fn secret(&self, kind: ObjectKind, key: &ObjectKey, references: &[&Reference]) -> Option<(String, Value)> {
@@ -195,6 +201,7 @@ impl<'c> Search<'c> {
             }
             Some(creator) if creator.document.is_of_gateway() => ("created by cert-manager".to_owned(), creator.names),
             Some(creator) => (format!("created from the {} in the files", creator.document.kind), creator.names),
+            None if self.is_unbuilt(kind, key) => ("in files that weren't checked".to_owned(), Vec::new()),
             None => {
                 self.open_releases(&key.namespace).find(|it| it.mentions(&key.name))?;
                 ("created by a chart whose values have the name".to_owned(), Vec::new())
@@ -240,14 +247,6 @@ impl<'c> Search<'c> {
             .any(|it| key.name.split('-').next().is_some_and(|word| it.replace('-', "").contains(word)))
         {
             "created by a remote base or repository"
-        } else if self
-            .content
-            .documents
-            .iter()
-            .chain(&self.content.unchecked)
-            .any(|it| it.is("", "Service") && it.name().starts_with("ENC[") && in_namespace(&it))
-        {
-            "possibly one of the Services there whose names are encrypted"
         } else if releases.is_empty() || self.is_misspelled(key) {
             return None;
         } else if references.iter().map(|it| &it.from).collect::<BTreeSet<_>>().len() >= USERS_OF_A_MEANT_NAME {
@@ -322,6 +321,14 @@ impl<'c> Search<'c> {
     fn other(&self, kind: ObjectKind, key: &ObjectKey) -> Option<String> {
         if self.is_unbuilt(kind, key) {
             return Some("in files that weren't checked".to_owned());
+        }
+        let is_meant = |(other_kind, other): &(ObjectKind, ObjectKey)| {
+            (*other_kind, &other.namespace) == (kind, &key.namespace)
+                && other.name.len().abs_diff(key.name.len()) <= 1
+                && is_misspelling(&key.name, &other.name)
+        };
+        if self.present.keys().any(is_meant) {
+            return None;
         }
         let creates = |release: &Release| match kind.names().kind.ends_with("Route") {
             true => release.may_name(&key.name),

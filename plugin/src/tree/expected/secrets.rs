@@ -49,7 +49,10 @@ fn created<'d>(document: &'d Document, kind: &str) -> Vec<&'d str> {
             ])]
         }
         ("Gateway" | "ListenerSet", _)
-            if has_annotation(document.value().get("metadata").unwrap_or(&Value::Null), &["cert-manager.io/"]) =>
+            if has_annotation(
+                document.value().get("metadata").unwrap_or(&Value::Null),
+                &["cert-manager.io/issuer", "cert-manager.io/cluster-issuer"],
+            ) =>
         {
             let references =
                 items(document.value(), "/spec/listeners").iter().flat_map(|it| items(it, "/tls/certificateRefs"));

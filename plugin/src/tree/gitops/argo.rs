@@ -64,12 +64,17 @@ fn of_application(
             Some((registry, name)) => {
                 chart(Chart { name: name.to_owned(), version, repository: registry.to_owned(), directory: None })
             }
-            None => match repository.find(&url, text(source, "/path"))? {
-                path if Files::is_chart(&path) && repository.files.kustomization_in(&path).is_none() => {
+            None => match repository.find(&url, text(source, "/path")) {
+                Err(Unfollowed::Remote(_)) if source.get("helm").is_some() => {
+                    let name =
+                        text(source, "/path").trim_end_matches('/').rsplit('/').next().unwrap_or_default().to_owned();
+                    chart(Chart { name, version, ..Chart::default() })
+                }
+                Ok(path) if Files::is_chart(&path) && repository.files.kustomization_in(&path).is_none() => {
                     let name = path.file_name().unwrap_or_default().display().to_string();
                     chart(Chart { name, directory: Some(path), ..Chart::default() })
                 }
-                path => directory(source, path, repository),
+                path => directory(source, path?, repository),
             },
         };
         Ok(Source {

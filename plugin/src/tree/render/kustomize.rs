@@ -361,12 +361,13 @@ impl<'t> Stage<'t> {
             }
         }
         let name = text(entry, "/name");
-        let exists = !job.generated.insert(name.to_owned()) || job.content.unchecked.iter().any(|it| it.name() == name);
+        let kind = if field == "secretGenerator" { "Secret" } else { "ConfigMap" };
+        let exists = !job.generated.insert(name.to_owned())
+            || job.content.unchecked.iter().any(|it| it.kind == kind && it.name() == name);
         // The object that it would merge with may be one of those that were left out.
         if job.is_partial && !exists {
             result.shift_remove("behavior");
         }
-        let kind = if field == "secretGenerator" { "Secret" } else { "ConfigMap" };
         result.extend([("files".to_owned(), files.into()), ("envs".to_owned(), envs.into())]);
         let mut result = Value::Object(result);
         if !is_known {

@@ -87,7 +87,7 @@ pub(crate) fn preview_from(
 }
 
 /// The input resources with assumed responses for all pending external fetches; `None` if there are none.
-fn with_assumed_fetches(outcome: &PipelineOutput, assumed: &mut Vec<String>) -> Option<Resources> {
+pub fn with_assumed_fetches(outcome: &PipelineOutput, assumed: &mut Vec<String>) -> Option<Resources> {
     let mut resources = outcome.resources.clone();
     let externals = resources.externals();
     let wanted = &outcome.translation.wanted;

@@ -50,15 +50,31 @@ pub(super) fn attached_to_nothing(
     subject: &ReportedObject,
     policy: &RawObject,
 ) -> Finding {
-    let definition = catalogue::ATTACHED_TO_NOTHING;
-    let resources = &context.outcome.resources;
-    let missing =
-        named_targets(policy).into_iter().find(|it| resources.metadata(it.kind.names().kind, &it.key).is_none());
-    let Some(missing) = missing else {
+    missing_targets(context, subject, policy, "so the policy has no effect").next().unwrap_or_else(|| {
         let cause = "none of its targets is served by this controller, so the policy has no effect";
-        return definition.found(subject.clone(), cause).fix(definition.fix);
-    };
-    let (words, NamedTarget { path, kind, key, section: _ }) = (missing.describe(), &missing);
+        catalogue::ATTACHED_TO_NOTHING.found(subject.clone(), cause).fix(catalogue::ATTACHED_TO_NOTHING.fix)
+    })
+}
+
+/// A finding for each target of `policy` that doesn't exist. Each cause ends with `effect`.
+pub(super) fn missing_targets(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    policy: &RawObject,
+    effect: &str,
+) -> impl Iterator<Item = Finding> {
+    let is_missing = |it: &NamedTarget<'_>| context.outcome.resources.metadata(it.kind.names().kind, &it.key).is_none();
+    named_targets(policy).into_iter().filter(is_missing).map(move |it| missing_target(context, subject, &it, effect))
+}
+
+fn missing_target(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    missing: &NamedTarget<'_>,
+    effect: &str,
+) -> Finding {
+    let resources = &context.outcome.resources;
+    let (words, NamedTarget { path, kind, key, section: _ }) = (missing.describe(), missing);
     let names = kind.names();
     let near = context.similar_object(names.kind, key).map(|near| {
         Fix::set(subject, &format!("{path}.name"), &*near.name).did_you_mean(&format!("{} {}", names.kind, near.name))
@@ -68,8 +84,8 @@ pub(super) fn attached_to_nothing(
         let text = format!("{} {other} exists, but a policy must be in the same namespace as its target", names.kind);
         Fix::from(text)
     });
-    definition
-        .found(subject.clone(), format!("there is no {words}, so the policy has no effect"))
+    catalogue::ATTACHED_TO_NOTHING
+        .found(subject.clone(), format!("there is no {words}, {effect}"))
         .at(format!("{path}.name"))
         .fixes(near)
         .fixes(elsewhere)
