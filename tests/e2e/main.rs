@@ -3,6 +3,8 @@
 #![expect(clippy::expect_used, reason = "a test that can't go on has failed")]
 
 mod authentication;
+mod authorizer_headers;
+mod backend_filters;
 mod backend_tls;
 mod backend_traffic_policy;
 mod backends;
@@ -28,6 +30,7 @@ mod http_filters;
 mod https;
 mod invalid_values;
 mod l4_routes;
+mod listener_pairs;
 mod listener_set;
 mod listeners;
 mod live_changes;
@@ -53,8 +56,10 @@ mod routing;
 mod security_policy;
 mod slow_dns;
 mod standalone;
+mod standby_backends;
 mod telemetry;
 mod trace;
+mod unreachable_settings;
 mod verdicts;
 mod wait_command;
 mod wasm;

@@ -65,14 +65,40 @@ fn external_auth_across_namespaces_works_with_a_grant_and_is_traced() {
     assert!(text.contains("calls the service of the rule's ExternalAuth filter"), "{text}");
 }
 
+/// A route with the backends `cart`, which has `filters`, and `stock`.
+fn with_backend_filters(filters: &str) -> String {
+    let backends = format!("{{name: cart, port: 80, weight: 3, filters: [{filters}]}}, {{name: stock, port: 80}}");
+    file(&[
+        GATEWAY,
+        &service("shop", "cart", &[("10.0.0.1", 8080)]),
+        &service("shop", "stock", &[("10.0.0.2", 8080)]),
+        &service("infra", "auth", &[("10.0.0.3", 8080)]),
+        &http_route("home", &format!("  rules: [{{backendRefs: [{backends}]}}]")),
+    ])
+}
+
 #[test]
-fn external_auth_on_a_backend_ref_fails_closed() {
-    let rules = format!(
-        "  rules: [{{backendRefs: [{{name: cart, port: 80, filters: [{}]}}]}}]",
-        filter("{name: cart, port: 80}")
-    );
-    let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
-    let made = translated(&[], &file(&[GATEWAY, &cart, &http_route("home", &rules)]));
-    assert_eq!(made.responses(), [Some(500)]);
-    assert!(made.problems("HTTPRoute", "home").contains("UnsupportedRefValue"));
+fn external_auth_on_a_backend_ref_needs_a_grant_for_another_namespace() {
+    let problems = translated(&[], &with_backend_filters(&filter(FAR))).problems("HTTPRoute", "home");
+    assert!(problems.contains("ResolvedRefs=False RefNotPermitted"), "{problems}");
+    assert!(problems.contains("backendRefs[0].filters[0].externalAuth.backendRef"), "{problems}");
+}
+
+#[test]
+fn trace_shows_the_external_auth_and_path_rewrite_of_one_backend_ref() {
+    let auth = "{type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: stock, port: 80}, \
+                http: {allowedResponseHeaders: [x-user, authorization]}}}";
+    let rewrite = "{type: URLRewrite, urlRewrite: {path: {type: ReplaceFullPath, replaceFullPath: /v2}}}";
+    let objects = with_backend_filters(&format!("{auth}, {rewrite}"));
+    let (exit, text) = plugin_output(&["trace", "http://shop.example.com:8080/a", "-o", "json"], &objects);
+    assert_eq!(exit, Exit::Success, "{text}");
+    for wanted in [
+        "removes x-user from the request (only for the backendRefs that have the filter)",
+        "may deny the request (only for the backendRefs that have the filter)",
+        "rewrites the path to /v2 for Service shop/cart:80",
+        "\"percent\": 75",
+        "\"percent\": 25",
+    ] {
+        assert_eq!(text.matches(wanted).count(), 1, "{wanted}: {text}");
+    }
 }

@@ -10,7 +10,7 @@ use envoy_types::pb::envoy::config::route::v3::route_action::{
     ClusterNotFoundResponseCode, ClusterSpecifier, HostRewriteSpecifier,
 };
 use envoy_types::pb::envoy::config::route::v3::route_match::PathSpecifier;
-use envoy_types::pb::envoy::config::route::v3::{RedirectAction, Route, RouteAction, weighted_cluster};
+use envoy_types::pb::envoy::config::route::v3::{RedirectAction, Route, RouteAction, VirtualHost, weighted_cluster};
 use gateway_xds::{MISSING_CLUSTER, RETRY_ON_HEADER};
 
 use super::request::Request;
@@ -38,8 +38,10 @@ pub(super) struct Forward {
     pub(super) not_found: u32,
     /// The host the backend sees; `None` if it is the endpoint's own hostname.
     pub(super) host: Option<String>,
-    /// The path the backend sees.
+    /// The path the backend sees. If backends see different paths, it is that of the largest share.
     pub(super) path: String,
+    /// Whether backends see different paths. Each cluster's changes then have its rewrite.
+    pub(super) paths_differ: bool,
 }
 
 /// A cluster that gets some of the requests.
@@ -122,7 +124,65 @@ fn forward(route: &Route, action: &RouteAction, request: &Request) -> Option<For
         Some(new + query_suffix(request))
     };
     let path = with_prefix(route, request, &action.prefix_rewrite).or_else(by_expression);
-    Some(Forward { clusters, not_found, host, path: path.unwrap_or_else(|| request.path.clone()) })
+    Some(Forward { clusters, not_found, host, path: path.unwrap_or_else(|| request.path.clone()), paths_differ: false })
+}
+
+/// The weighted clusters of `route`.
+pub(super) fn weighted_clusters(route: &Route) -> &[weighted_cluster::ClusterWeight] {
+    match &route.action {
+        Some(Action::Route(RouteAction {
+            cluster_specifier: Some(ClusterSpecifier::WeightedClusters(all)), ..
+        })) => &all.clusters,
+        _ => &[],
+    }
+}
+
+/// Whether `route` takes only one backend's share of the requests, and leaves the others to `next`. Such routes exist
+/// where backends rewrite the path differently.
+pub(super) fn is_backend_route(route: &Route, next: &Route) -> bool {
+    route.name == next.name && route.r#match.as_ref().is_some_and(|it| it.runtime_fraction.is_some())
+}
+
+/// The routes of `host` that take a share of the requests of `route`.
+pub(super) fn backend_routes<'h>(host: &'h VirtualHost, route: &Route) -> Vec<&'h Route> {
+    host.routes.iter().filter(|other| is_backend_route(other, route)).collect()
+}
+
+/// `route`, with the clusters of its `backend_routes` too.
+pub(super) fn with_all_clusters(route: &Route, backend_routes: &[&Route]) -> Route {
+    let mut joined = route.clone();
+    if let Some(Action::Route(action)) = &mut joined.action
+        && let Some(ClusterSpecifier::WeightedClusters(all)) = &mut action.cluster_specifier
+    {
+        all.clusters.extend(backend_routes.iter().flat_map(|it| weighted_clusters(it)).cloned());
+    }
+    joined
+}
+
+/// Combines `last`, the outcome of a route, with those of its `backend_routes`.
+pub(super) fn with_backend_routes(last: Forward, backend_routes: &[&Route], request: &Request) -> Forward {
+    let of_route = |route: &&Route| match evaluate(route, request) {
+        ActionOutcome::Forward(forward) => Some(forward),
+        _ => None,
+    };
+    let all: Vec<Forward> = backend_routes.iter().filter_map(of_route).chain([last.clone()]).collect();
+    let paths_differ = all.iter().any(|it| it.path != last.path);
+    let hosts_differ = all.iter().any(|it| it.host != last.host);
+    let largest = all.iter().max_by_key(|it| it.clusters.iter().map(|share| u64::from(share.weight)).sum::<u64>());
+    let path = largest.map_or(last.path, |it| it.path.clone());
+    let mut clusters = Vec::new();
+    for Forward { clusters: shares, not_found: _, host, path, paths_differ: _ } in all {
+        let path = (paths_differ && path != request.path).then(|| format!("rewrites the path to {path}"));
+        let host = host.filter(|host| hosts_differ && *host != request.authority);
+        let rewrites: Vec<String> =
+            path.into_iter().chain(host.map(|it| format!("rewrites the host to {it}"))).collect();
+        for mut share in shares {
+            share.changes.extend(rewrites.iter().cloned());
+            clusters.push(share);
+        }
+    }
+    let host = if hosts_differ { Some(request.authority.clone()) } else { last.host };
+    Forward { clusters, not_found: last.not_found, host, path, paths_differ }
 }
 
 /// The query string that follows the path.

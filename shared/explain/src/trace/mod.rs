@@ -305,8 +305,10 @@ fn trace_from_virtual_host(
     let context = fleet.context;
     let rule = route.and_then(|route| ServedRule::named(context, fleet.ir_key, &route.name, Some(&trace.listener)));
     let now = context.live.and_then(|live| live.now).or_else(|| Some(context.outcome.resources.now()?.unix_seconds()));
+    let shares = host.zip(route).map(|((host, _), route)| action::backend_routes(host, route)).unwrap_or_default();
+    let joined = route.map(|route| action::with_all_clusters(route, &shares));
     let ChainResult { effects, answer, refusal, hint } =
-        filters::run_chain(manager, ChainInput { request, route, rule: rule.as_ref(), client, now });
+        filters::run_chain(manager, ChainInput { request, route: joined.as_ref(), rule: rule.as_ref(), client, now });
     trace.filters = effects;
     if let Some((status, why)) = answer {
         let (cause, fix) = refusal.unzip();
@@ -343,7 +345,10 @@ fn trace_from_virtual_host(
             trace = trace.with_local_reply(status, &format!("the route responds directly{unless}"));
             if status >= 500 { cause::of_configuration(context, trace) } else { trace }
         }
-        ActionOutcome::Forward(forward) => trace_to_backends(fleet, rule.as_ref(), &forward, request, trace),
+        ActionOutcome::Forward(forward) => {
+            let forward = action::with_backend_routes(forward, &shares, request);
+            trace_to_backends(fleet, rule.as_ref(), &forward, request, trace)
+        }
     }
 }
 
@@ -360,9 +365,12 @@ fn select_route<'c>(
     trace: &mut Trace,
 ) -> Option<&'c Route> {
     trace.host = Some(domain.to_owned());
-    trace.routes = host.routes.len();
+    let earlier = host.routes.iter().zip(host.routes.iter().skip(1));
+    let routes = earlier.filter(|(route, next)| !action::is_backend_route(route, next)).map(|(route, _)| route);
+    let routes = routes.chain(host.routes.last());
+    trace.routes = routes.clone().count();
     let mut winner: Option<&Route> = None;
-    for route in &host.routes {
+    for route in routes {
         let is_full = trace.considered.len() >= MAX_LISTED_ROUTES;
         if is_full && winner.is_some() {
             break;
@@ -435,8 +443,8 @@ fn trace_to_backends(
 ) -> Trace {
     let TracedFleet { context, ir_key, table, traffic } = fleet;
     let use_counters = *traffic == RecentTraffic::Considered && !context.has_request_log(ir_key);
-    let Forward { clusters, not_found, host, path } = forward;
-    if *path != request.path {
+    let Forward { clusters, not_found, host, path, paths_differ } = forward;
+    if *path != request.path && !paths_differ {
         trace.changes.push(format!("rewrites the path to {path}"));
     }
     match host {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use gateway_api::duration::Duration;
 
-use crate::destination::RouteDestination;
+use crate::destination::{DestinationFilters, RouteDestination};
 use crate::extensions::EnvoyExtensionFeatures;
 use crate::metadata::ResourceMetadata;
 use crate::route::credential_injection::CredentialInjection;
@@ -93,6 +93,17 @@ pub struct HttpRoute {
 }
 
 impl HttpRoute {
+    /// Envoy's default request timeout.
+    pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(15);
+
+    /// The route's own request timeout, or else that of its traffic policy. Without either, it is the time that the
+    /// route's own tries need, if [`Self::DEFAULT_TIMEOUT`] would cut them short.
+    pub fn request_timeout(&self) -> Option<Duration> {
+        let of_policy = || self.traffic.as_ref()?.cluster.timeout.as_ref()?.http.as_ref()?.request_timeout;
+        let of_tries = || self.retry.as_ref()?.total_time().filter(|it| it.is_zero() || *it > Self::DEFAULT_TIMEOUT);
+        self.timeout.or_else(of_policy).or_else(of_tries)
+    }
+
     /// The route's own retry policy, or else that of its traffic policy.
     pub fn effective_retry(&self) -> Option<&Retry> {
         self.retry.as_deref().or_else(|| self.traffic.as_ref()?.retry.as_deref())
@@ -108,6 +119,17 @@ impl HttpRoute {
         self.destination.as_ref().is_some_and(|destination| {
             destination.backend_weights().unavailable() > 0 || destination.needs_cluster_per_setting()
         })
+    }
+
+    /// The filters of each backend that has any, with the name of its cluster.
+    pub fn backend_filters(&self) -> impl Iterator<Item = (&str, &DestinationFilters)> {
+        let settings = self.destination.iter().flat_map(|destination| &destination.settings);
+        settings.filter_map(|setting| Some((&*setting.name, setting.filters.as_deref()?)))
+    }
+
+    /// The ExternalAuth filters of the route, and then those of its backends.
+    pub fn all_external_auth(&self) -> impl Iterator<Item = &ExternalAuth> {
+        self.external_auth.iter().chain(self.backend_filters().flat_map(|(_, filters)| &filters.external_auth))
     }
 
     /// Whether the upstream is resolved from the request's host.

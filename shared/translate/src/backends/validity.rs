@@ -11,6 +11,7 @@ use crate::engine::view::TrackedResources;
 use crate::policies::backend_tls;
 use crate::routes::hostname::{ip_address, is_ip_address, is_subdomain};
 use crate::routes::reason;
+use crate::secrets::ca_certificates;
 
 /// Why `backend` is invalid, if it is. Loopback addresses and single-label hostnames are allowed when proxies run on
 /// this host.
@@ -45,6 +46,12 @@ fn spec_fault(path: FieldPath, reason: &'static str, message: impl Into<String>)
 /// TLS needs a CA to validate certificates with, and the client certificate must be in the Backend's own namespace.
 fn tls_fault(view: &TrackedResources<'_>, backend: &Backend) -> Option<Diagnostic> {
     let tls = backend.spec.tls.as_ref()?;
+    for (index, reference) in tls.ca_certificate_refs.iter().enumerate() {
+        if let Err(fault) = ca_certificates::check_kind(&reference.group, &reference.kind) {
+            let path = fault.path.within_item("caCertificateRefs", index).within("tls");
+            return Some(spec_fault(path, reason::INVALID_BACKEND_TLS, fault.message));
+        }
+    }
     let checked = tls.insecure_skip_verify != Some(true);
     let has_ca = tls.well_known_ca_certificates.is_some() || !tls.ca_certificate_refs.is_empty();
     if checked && !has_ca && !backend_tls::provides_ca(view, &backend.key(), &ports(backend)) {

@@ -16,6 +16,7 @@ use crate::secrets::sds::{self, SDS_SECRET_TYPE};
 /// The data keys that hold the certificates, in order of preference.
 const KEYS: [&str; 2] = ["ca.crt", "tls.crt"];
 const INVALID_REF: &str = "InvalidCACertificateRef";
+const INVALID_KIND: &str = "InvalidCACertificateKind";
 
 /// The CAs to trust.
 #[derive(Clone, Debug, PartialEq)]
@@ -37,11 +38,11 @@ pub(crate) fn read(
 ) -> Result<CaCertificates, Diagnostic> {
     let mut pem: Vec<String> = Vec::new();
     let mut sds: Option<SdsConfig> = None;
-    let mut supported = false;
     for (index, reference) in references.iter().enumerate() {
         let at = |fault: Diagnostic| fault.within_item("caCertificateRefs", index);
         let namespace = reference.namespace.as_deref().unwrap_or(from.namespace);
         let ObjectReference { group, kind, name, .. } = reference;
+        check_kind(group, kind).map_err(at)?;
         if !permitted(view, from, ReferenceTo { group, kind, namespace, name }) {
             let message = format!(
                 "{kind} {namespace}/{name} is in another namespace; a ReferenceGrant in {namespace} must allow {}s \
@@ -54,21 +55,18 @@ pub(crate) fn read(
         let found = match kind.as_str() {
             "ClusterTrustBundle" => trust_bundle(view, name),
             "ConfigMap" => config_map(view, &key),
-            "Secret" => match view.secret(&key).filter(|secret| secret.r#type.as_deref() == Some(SDS_SECRET_TYPE)) {
+            _ => match view.secret(&key).filter(|secret| secret.r#type.as_deref() == Some(SDS_SECRET_TYPE)) {
                 Some(secret) => {
                     if sds.replace(of_sds_server(view, &key, secret).map_err(at)?).is_some() {
                         return Err(at(invalid_ref(format!(
                             "Secret {key} is a second SDS reference; only one is allowed"
                         ))));
                     }
-                    supported = true;
                     continue;
                 }
                 None => secret(view, &key),
             },
-            _ => continue,
         };
-        supported = true;
         let found = found.map_err(at)?;
         check(&found).map_err(|fault| at(invalid_ref(format!("{kind} {name}: {fault}"))))?;
         pem.push(found);
@@ -79,11 +77,29 @@ pub(crate) fn read(
         (false, Some(_)) => {
             Err(list_fault(INVALID_REF, "must not mix an SDS reference with other CA certificate references"))
         }
-        (true, None) if supported => Err(list_fault("NoValidCACertificate", "resolve to no CA certificate")),
-        (true, None) => {
-            Err(list_fault("InvalidCACertificateKind", "must refer to ConfigMaps, Secrets or ClusterTrustBundles"))
-        }
+        (true, None) => Err(list_fault(INVALID_KIND, "must refer to ConfigMaps, Secrets or ClusterTrustBundles")),
     }
+}
+
+/// Checks that a reference to CAs or CRLs names a kind that can hold them. A ClusterTrustBundle may omit its group.
+///
+/// # Errors
+/// The kind or the group is unknown; the path starts at the reference.
+pub(crate) fn check_kind(group: &str, kind: &str) -> Result<(), Diagnostic> {
+    let wanted = match kind {
+        "ConfigMap" | "Secret" => "",
+        "ClusterTrustBundle" => "certificates.k8s.io",
+        _ => {
+            let message =
+                format!("kind {kind} is not supported; refer to a ConfigMap, a Secret or a ClusterTrustBundle");
+            return Err(Diagnostic::new(FieldPath::field("kind"), INVALID_KIND, message));
+        }
+    };
+    if group.is_empty() || group == wanted {
+        return Ok(());
+    }
+    let message = format!("group {group:?} is not supported for kind {kind}; use {wanted:?}");
+    Err(Diagnostic::new(FieldPath::field("group"), INVALID_KIND, message))
 }
 
 /// Checks that Envoy can load the bundle: one unparsable certificate makes it reject all of them, along with the

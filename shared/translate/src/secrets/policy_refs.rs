@@ -9,7 +9,7 @@ use pem::Pem;
 use x509_parser::prelude::{CertificateRevocationList, FromDer};
 
 use super::certificates::check_certificate_block;
-use super::pem_blocks;
+use super::{ca_certificates, pem_blocks};
 use crate::engine::view::TrackedResources;
 use crate::policies::attachment::spec::INVALID;
 use crate::reference_grants::{ReferenceFrom, ReferenceTo, permitted};
@@ -34,6 +34,21 @@ pub(crate) fn value(
     let may_fall_back = entries.len() == 1 && reference.kind.as_deref() != Some("ClusterTrustBundle");
     let only = if may_fall_back { entries.pop_first().map(|(_, only)| only) } else { None };
     value.or(only).filter(|value| !value.is_empty()).ok_or_else(|| missing_key_fault(from, reference, key))
+}
+
+/// [`value`] for a reference to CAs or CRLs.
+///
+/// # Errors
+/// As for [`value`], or the kind or the group is unknown.
+pub(crate) fn trust_value(
+    view: &TrackedResources<'_>,
+    from: ReferenceFrom<'_>,
+    reference: &SecretObjectReference,
+    key: &str,
+) -> Result<Vec<u8>, Diagnostic> {
+    let (group, kind) = (reference.group.as_deref().unwrap_or_default(), reference.kind.as_deref().unwrap_or("Secret"));
+    ca_certificates::check_kind(group, kind).map_err(|fault| Diagnostic::new(fault.path, INVALID, fault.message))?;
+    value(view, from, reference, key)
 }
 
 /// The value under `key` and no other.

@@ -54,8 +54,12 @@ pub(super) fn disabled<M: Message + Name>(name: &str, config: &M) -> HttpFilter 
 
 /// Enables the named filter for a route, without overriding its config.
 pub(super) fn enable(route: &mut Route, name: String) {
-    let config = FilterConfig { config: Some(Any::default()), ..FilterConfig::default() };
-    route.typed_per_filter_config.insert(name, pack(&config));
+    route.typed_per_filter_config.insert(name, enabling_config());
+}
+
+/// The per-filter config that enables a filter without overriding its config.
+pub(super) fn enabling_config() -> Any {
+    pack(&FilterConfig { config: Some(Any::default()), ..FilterConfig::default() })
 }
 
 /// Deduplicates by name, keeping the first, and sorts by name. Many routes can share one item.

@@ -48,6 +48,7 @@ pub(super) mod security {
     pub(super) mod api_key_auth;
     pub(crate) mod authorization;
     pub(super) mod basic_auth;
+    mod client_headers;
     pub(super) mod cors;
     pub(crate) mod credential_injector;
     pub(super) mod csrf;
@@ -73,6 +74,7 @@ const ORDER: &[HttpFilterKind] = &[
     security::basic_auth::KIND,
     security::authorization::BEFORE_LOGIN,
     security::oidc::KIND,
+    security::jwt::CLIENT_HEADERS,
     security::jwt::KIND,
     session_persistence::KIND,
     request_buffer::KIND,
@@ -169,7 +171,7 @@ pub(super) fn filter_rule_violation(source: &HttpRoute) -> Option<BuildError> {
 pub(super) fn needs_http_filters(route: &HttpRoute) -> bool {
     route.cors.is_some()
         || route.security.is_some()
-        || !route.external_auth.is_empty()
+        || route.all_external_auth().next().is_some()
         || route.session_persistence.is_some()
         || route.credential_injection.is_some()
         || route.grpc_json_transcoder.is_some()
@@ -258,7 +260,7 @@ mod tests {
     fn default_http_filter_order_is_unchanged() {
         let kinds: Vec<&str> = ORDER.iter().map(|kind| kind.name.trim_start_matches("envoy.filters.http.")).collect();
         let wanted = "custom_response health_check fault cors csrf header_mutation ext_authz api_key_auth basic_auth \
-                      pre_auth_rbac oauth2 jwt_authn stateful_session buffer lua ext_proc wasm dynamic_modules geoip rbac \
+                      pre_auth_rbac oauth2 jwt_authn.client_headers jwt_authn stateful_session buffer lua ext_proc wasm dynamic_modules geoip rbac \
                       external_auth rbac.dfp_loopback_deny local_ratelimit ratelimit bandwidth_limit grpc_web grpc_json_transcoder grpc_stats \
                       credential_injector compressor alternate_protocols_cache.alt_svc alternate_protocols_cache router";
         assert_eq!(kinds.join(" "), wanted);

@@ -82,13 +82,14 @@ fn cluster_weight(name: &str, weight: u32) -> weighted_cluster::ClusterWeight {
 fn backend_cluster_weight(setting: &DestinationSetting) -> Result<weighted_cluster::ClusterWeight, BuildError> {
     let mut cluster = cluster_weight(&setting.name, setting.weight.unwrap_or(1));
     let Some(filters) = setting.filters.as_deref() else { return Ok(cluster) };
-    // The credential is injected by a filter of the cluster.
+    // The credential is injected by a filter of the cluster. ExternalAuth enables its HTTP filters itself.
     let DestinationFilters {
         add_request_headers,
         remove_request_headers,
         add_response_headers,
         remove_response_headers,
         credential_injection: _,
+        external_auth: _,
         url_rewrite,
     } = filters;
     cluster.request_headers_to_add = added_headers(add_request_headers)?;

@@ -1,6 +1,7 @@
 //! Translates one IR route to an Envoy route.
 
 pub(super) mod action;
+pub(super) mod backend_paths;
 pub(super) mod direct_response;
 pub(super) mod hash_policy;
 pub(super) mod headers;
@@ -24,7 +25,7 @@ use matches::route_match;
 use mirror::mirrors;
 use redirect::redirect;
 use retry::retry;
-use timeout::{idle_timeout, max_stream_duration, request_timeout};
+use timeout::{idle_timeout, max_stream_duration};
 use upgrade::upgrades;
 use url_rewrite::rewrite_url;
 
@@ -36,7 +37,7 @@ use super::message::values::{boolean, duration};
 use super::problem::BuildError;
 use super::telemetry::tracing::route_tracing;
 
-/// The Envoy route, without its metadata. `alt_svc` advertises HTTP/3 if the port serves it. A `closed` route responds
+/// The Envoy route, without its metadata. `alt_svc` advertises HTTP/3 if the listener serves it. A `closed` route responds
 /// with 500, since it would be unprotected.
 pub(super) fn envoy_route(
     source: &HttpRoute,
@@ -103,7 +104,7 @@ fn action(source: &HttpRoute, listener: &HttpListener, shared: &SharedClusters) 
         action.upgrade_configs = upgrades(traffic);
     }
     action.idle_timeout = idle_timeout(source, listener);
-    action.timeout = request_timeout(source).map(duration);
+    action.timeout = source.request_timeout().map(duration);
     action.max_stream_duration = max_stream_duration(source)
         .map(|value| MaxStreamDuration { max_stream_duration: Some(duration(value)), ..MaxStreamDuration::default() });
     action.retry_policy = retry(source)?;

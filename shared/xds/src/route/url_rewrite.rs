@@ -28,7 +28,11 @@ pub(super) fn rewrite_url(action: &mut RouteAction, source: &HttpRoute, rewrite:
     }
 }
 
-fn rewrite_path(action: &mut RouteAction, path: &ExtendedHttpPathModifier, path_match: Option<&StringMatch>) {
+pub(super) fn rewrite_path(
+    action: &mut RouteAction,
+    path: &ExtendedHttpPathModifier,
+    path_match: Option<&StringMatch>,
+) {
     let ExtendedHttpPathModifier { path: HttpPathModifier { full_replace, prefix_match_replace }, regex_match_replace } =
         path;
     if let Some(full) = full_replace {

@@ -27,7 +27,7 @@ use crate::message::pb::route::Route;
 use crate::message::rules;
 use crate::problem::{BuildError, XdsProblem};
 use crate::route::action::SharedClusters;
-use crate::route::envoy_route;
+use crate::route::{backend_paths, envoy_route};
 use crate::tls::secrets;
 
 /// All a fragment depends on besides its route.
@@ -50,6 +50,8 @@ pub(crate) struct RouteContext<'a> {
 pub(crate) struct XdsFragment {
     /// The encoded Envoy route; `None` if the IR route can't be translated. It shares its memory with its virtual host.
     pub(crate) route: Option<Bytes>,
+    /// The encoded routes that come before `route`, if its backends rewrite the path differently.
+    pub(crate) backend_routes: Box<[Bytes]>,
     /// Its clusters, endpoints and secrets.
     pub(crate) contributions: Box<[Contribution]>,
     /// Whether the connection manager depends on it.
@@ -69,7 +71,7 @@ pub(crate) fn fragment(source: &HttpRoute, context: &RouteContext<'_>) -> XdsFra
     }
     let mut route = encode_route(source, context, !faults.is_empty());
     if let Ok(made) = &route
-        && let Some(violation) = route_rule_violation(made)
+        && let Some(violation) = made.rule_violation()
     {
         faults.push(violation);
         route = encode_closed_route(source, context);
@@ -103,43 +105,60 @@ pub(crate) fn fragment(source: &HttpRoute, context: &RouteContext<'_>) -> XdsFra
     // A closed route needs no filters.
     let needs_filters = faults.is_empty() && needs_http_filters(source);
     let mut problems: Vec<XdsProblem> = faults.into_iter().map(|fault| closed_problem(&source.name, fault)).collect();
-    let route = route.map_err(|invalid| problems.push(invalid.into_problem(&source.name))).ok().map(Bytes::from);
+    let encoded = route.map_err(|invalid| problems.push(invalid.into_problem(&source.name))).ok();
+    let (route, backend_routes) = encoded.map(|EncodedRoute { route, backend_routes }| (route, backend_routes)).unzip();
     XdsFragment {
         route,
+        backend_routes: backend_routes.unwrap_or_default(),
         contributions: resources.into_contributions(),
         needs_http_filters: needs_filters,
         problems: problems.into_boxed_slice(),
     }
 }
 
+/// The Envoy routes of one IR route, as in [`XdsFragment`].
+struct EncodedRoute {
+    route: Bytes,
+    backend_routes: Box<[Bytes]>,
+}
+
+impl EncodedRoute {
+    /// Why Envoy would reject one of the routes, if it would.
+    fn rule_violation(&self) -> Option<BuildError> {
+        let mut routes = self.backend_routes.iter().chain([&self.route]);
+        let wrong = routes.find_map(|route| rules::violation(&Route::full_name(), route))?;
+        Some(BuildError::new("value", format!("Envoy does not accept the route, whose {wrong}")))
+    }
+}
+
 /// The encoded route; one that is `closed` answers 500.
-fn encode_route(source: &HttpRoute, context: &RouteContext<'_>, closed: bool) -> Result<Box<[u8]>, BuildError> {
+fn encode_route(source: &HttpRoute, context: &RouteContext<'_>, closed: bool) -> Result<EncodedRoute, BuildError> {
     let mut route = envoy_route(source, context.listener, context.shared, context.alt_svc, closed)?;
     if !closed {
         compression::enable(&mut route, source, context.compressors);
         route.metadata = extension_backend::metadata(source);
     }
     route.request_headers_to_remove.extend(context.location_headers.iter().map(|name| (*name).to_owned()));
-    let mut bytes = with_metadata(encode(&route), MetadataOwner::Route, source.metadata.as_deref());
+    let backend_routes = backend_paths::split(&mut route, source).iter().map(|it| with_source(it, source)).collect();
+    Ok(EncodedRoute { route: with_source(&route, source), backend_routes })
+}
+
+/// Encodes `route` with the metadata of `source`.
+fn with_source(route: &Route, source: &HttpRoute) -> Bytes {
+    let mut bytes = with_metadata(encode(route), MetadataOwner::Route, source.metadata.as_deref());
     // The metadata is now there twice. Decoding merges the two.
     if route.metadata.is_some()
         && let Ok(merged) = Route::decode(bytes.as_slice())
     {
         bytes = encode(&merged);
     }
-    Ok(bytes.into_boxed_slice())
+    Bytes::from(bytes.into_boxed_slice())
 }
 
 /// The closed route, which has few fields; an error if Envoy would reject even that.
-fn encode_closed_route(source: &HttpRoute, context: &RouteContext<'_>) -> Result<Box<[u8]>, BuildError> {
+fn encode_closed_route(source: &HttpRoute, context: &RouteContext<'_>) -> Result<EncodedRoute, BuildError> {
     let route = encode_route(source, context, true)?;
-    route_rule_violation(&route).map_or(Ok(route), Err)
-}
-
-/// Why Envoy would reject an encoded route, if it would.
-fn route_rule_violation(route: &[u8]) -> Option<BuildError> {
-    let wrong = rules::violation(&Route::full_name(), route)?;
-    Some(BuildError::new("value", format!("Envoy does not accept the route, whose {wrong}")))
+    route.rule_violation().map_or(Ok(route), Err)
 }
 
 /// Adds the services and secrets that filters of `source` need.

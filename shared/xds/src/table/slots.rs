@@ -99,7 +99,7 @@ fn replace(
     for index in indexes {
         let (Some(slot), Some(route)) = (slots.get_mut(index), routes.get(index)) else { continue };
         let mut new = RouteSlot::new(route, context);
-        if slot.fragment.route == new.fragment.route
+        if (&slot.fragment.route, &slot.fragment.backend_routes) == (&new.fragment.route, &new.fragment.backend_routes)
             && (&slot.source.hostname, &slot.source.direct_response) == (&route.hostname, &route.direct_response)
         {
             // The route is unchanged, as when only endpoints change: keep sharing memory with its virtual host.

@@ -99,15 +99,21 @@ impl Host {
     /// Encodes the host, and points its slots' routes into the encoded bytes, so that nothing is stored twice.
     fn encode(&mut self, domain: &str, members: &[usize], slots: &mut [RouteSlot], template: &VirtualHostTemplate) {
         let (head, tail) = (template.head(domain), template.tail(domain));
-        let routes = || members.iter().filter_map(|index| slots.get(*index)?.fragment.route.as_deref());
-        let length = head.len() + routes().map(|route| field_len(ROUTES, route.len())).sum::<usize>() + tail.len();
+        let fragments = || members.iter().filter_map(|index| Some(&slots.get(*index)?.fragment));
+        let routes = fragments().flat_map(|fragment| fragment.backend_routes.iter().chain(&fragment.route));
+        let length = head.len() + routes.map(|route| field_len(ROUTES, route.len())).sum::<usize>() + tail.len();
         let mut encoded = Vec::with_capacity(field_len(VIRTUAL_HOSTS, length));
         put_field_head(&mut encoded, VIRTUAL_HOSTS, length);
         encoded.extend_from_slice(&head);
         let mut ends = Vec::with_capacity(members.len());
-        for route in routes() {
-            put_field(&mut encoded, ROUTES, route);
-            ends.push(encoded.len());
+        for fragment in fragments() {
+            for route in &fragment.backend_routes {
+                put_field(&mut encoded, ROUTES, route);
+            }
+            if let Some(route) = &fragment.route {
+                put_field(&mut encoded, ROUTES, route);
+                ends.push(encoded.len());
+            }
         }
         encoded.extend_from_slice(&tail);
         self.encoded = Bytes::from(encoded);

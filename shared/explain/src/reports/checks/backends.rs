@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use gateway_api::backend::{Backend, BackendType};
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::Object as _;
+use gateway_ir::route::http::HttpRoute;
 use gateway_resources::references::referenced_by_value;
 use gateway_translate::decision::{ParentDecision, RouteFragment};
 use gateway_translate::routes::filters::backend_priority::{is_ineffective, why_separate};
@@ -16,7 +17,7 @@ use crate::reports::findings::{BACKEND_INVALID, SPLIT_BACKENDS};
 use crate::reports::report::Finding;
 use crate::reports::traffic::rule::ServedRule;
 
-/// The finding for a fallback or session persistence in a rule whose backends have separate clusters.
+/// The finding for a fallback, session persistence or hashing in a rule whose backends have separate clusters.
 pub(super) fn split_cluster_finding(rule: &ServedRule<'_>) -> Option<Finding> {
     let destination = rule.ir.destination.as_deref()?;
     let usable = || destination.settings.iter().filter(|setting| !setting.endpoints.is_empty());
@@ -24,12 +25,24 @@ pub(super) fn split_cluster_finding(rule: &ServedRule<'_>) -> Option<Finding> {
         ("backendRefs", "the fallback backend gets requests even when the other backends are healthy")
     } else if rule.ir.session_persistence.is_some() && usable().count() > 1 {
         ("sessionPersistence", "sessions don't stay with one backend")
+    } else if is_hash_ignored(rule.ir) {
+        ("backendRefs", "consistent hashing doesn't keep a client with one backend")
     } else {
         return None;
     };
     let (why, fix) = rule.ir.needs_cluster_per_setting().then(|| why_separate(rule.ir))?;
     let cause = format!("{what}: the backends need separate Envoy clusters, because {why}");
     Some(SPLIT_BACKENDS.found(rule.subject(), cause).at(rule.path(field)).fix(fix))
+}
+
+/// Whether the route hashes requests, but its backends rewrite the path differently. Envoy then picks one at random.
+fn is_hash_ignored(route: &HttpRoute) -> bool {
+    let balancer = route.traffic.as_ref().and_then(|traffic| traffic.cluster.load_balancer.as_ref());
+    let settings = route.destination.iter().flat_map(|destination| &destination.settings);
+    let usable = settings.filter(|setting| !setting.endpoints.is_empty());
+    let mut paths = usable.map(|setting| setting.filters.as_ref()?.url_rewrite.as_ref()?.path.as_ref());
+    balancer.is_some_and(|it| it.consistent_hash.is_some())
+        && paths.next().is_some_and(|first| paths.any(|other| other != first))
 }
 
 /// The findings for the Backends without endpoints that `route` sends traffic to.

@@ -228,7 +228,10 @@ fn listeners_on_target_ports(
         }
     }
     if policy.id.kind == RawKind::Extension {
-        for RouteReference { ir_key, listener, route: _ } in context.extension_uses(policy).references {
+        let uses = context.extension_uses(policy);
+        let of_routes =
+            uses.references.into_iter().map(|RouteReference { ir_key, listener, route: _ }| (ir_key, listener));
+        for (ir_key, listener) in of_routes.chain(uses.listeners.into_iter().map(|it| (it.ir_key, it.listener))) {
             if let Some(names) = found.entry(ir_key).or_insert_with(|| Some(BTreeSet::new())) {
                 names.insert(listener);
             }
@@ -277,7 +280,7 @@ impl GeneratedResources {
 /// The destinations of an IR route: its own, and those of its mirrors and ExternalAuth filters.
 pub(in crate::reports) fn destinations(route: &HttpRoute) -> impl Iterator<Item = &RouteDestination> {
     let mirrors = route.mirrors.iter().map(|mirror| &*mirror.destination);
-    let auth = route.external_auth.iter().map(|auth| &auth.destination);
+    let auth = route.all_external_auth().map(|auth| &auth.destination);
     route.destination.as_deref().into_iter().chain(mirrors).chain(auth)
 }
 

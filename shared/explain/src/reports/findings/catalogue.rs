@@ -144,9 +144,9 @@ catalogue! {
     GATEWAY_NOT_USABLE = 1107, Error, "The Gateway can't be used",
         "A setting of the Gateway is invalid or not supported. Its Envoy proxies keep their previous configuration.",
         "Correct the Gateway, or the EnvoyProxy it refers to.";
-    ATTACHED_TO_NOTHING = 1108, Warning, "The policy isn't attached to any target",
-        "`targetRefs` and `targetSelectors` match nothing that this controller serves, so the policy has no effect. \
-         A target in `targetRefs` must be in the policy's namespace.",
+    ATTACHED_TO_NOTHING = 1108, Warning, "The policy isn't attached to its target",
+        "`targetRefs` and `targetSelectors` match nothing that this controller serves, or one of several targets doesn't \
+         exist. The policy has no effect there. A target in `targetRefs` must be in the policy's namespace.",
         "Correct the kind, name or `sectionName` in `targetRefs`, or the labels in `targetSelectors`.";
     NO_SUCH_SECTION = 1201, Error, "No listener matches the sectionName",
         "The Gateway has no listener with the `sectionName` of the parentRef.",
@@ -194,8 +194,8 @@ catalogue! {
         "No certificate of the listener covers its hostname, or a hostname of the Route. Clients that verify it refuse to connect.",
         "Use a certificate with that name. A wildcard in a certificate matches exactly one DNS label.";
     NO_SUCH_BACKEND = 2201, Error, "The backend doesn't exist",
-        "A backendRef refers to a Service, ServiceImport or Backend that doesn't exist. Requests for the rule get \
-         status 500.",
+        "A backendRef refers to a Service, ServiceImport or Backend that doesn't exist. Its share of the rule's \
+         requests gets status 500. A standby backend has no share.",
         "Create the object, or correct the reference.";
     BACKEND_INVALID = 2202, Error, "The backend can't be used",
         "The backend exists, but its kind, port, type or protocol isn't supported.",
@@ -239,7 +239,8 @@ catalogue! {
         "`PathPrefix` and `Exact` match `*` literally. A prefix already matches everything below it.",
         "Use `type: PathPrefix` without the `*`, or `type: RegularExpression`.";
     USELESS_REDIRECT = 2214, Warning, "A redirect loops or has no destination",
-        "The redirect's target is redirected by the same rule again, or no listener or Route serves it.",
+        "The redirect's target is redirected by the same rule again, or no listener or Route serves it. \
+         Envoy follows the redirect of a `responseOverride` itself, so a Route of the same listener must serve it.",
         "Attach an HTTPS redirect to the HTTP listener only. Set `port` if the HTTPS listener isn't on 443.";
     UNKNOWN_PROVIDER = 2215, Error, "An authorization rule names an unknown JWT provider",
         "`principal.jwt.provider` isn't the name of an entry in `jwt.providers`, so the rule matches no request.",
@@ -276,6 +277,10 @@ catalogue! {
         "Only reported for files. The Service isn't in them. Its namespace has a Helm release whose chart wasn't \
          rendered, and nothing in the release's name or values suggests this Service.",
         "Check the Service's name. To render the chart, pass --download or --chart-dir.";
+    UNREACHABLE_SETTING = 2230, Warning, "Another setting keeps a timeout, limit or retry from taking effect",
+        "Both settings are valid, but Envoy applies the other one first. For example, a per-try timeout is longer than \
+         the request timeout. The other setting can be a default.",
+        "Change one of the two settings that the finding names.";
     CERTIFICATE_NOT_OPTIONAL = 2262, Warning, "An optional client certificate is required",
         "With `subjectAltNames`, `certificateHashes` or `spkiHashes`, Envoy rejects clients without a certificate, even in mode \
          `VerifyIfGiven`. The CRDs of Envoy Gateway 1.10 reject this combination.",
@@ -284,6 +289,10 @@ catalogue! {
         "HTTP/3 needs TLS 1.3 and an IP address or DNS name. It isn't used with a client certificate, a WebSocket \
          application protocol or a dynamic resolver, and it ignores `alpnProtocols`. The policy's other settings apply.",
         "Configure TLS for the backend with a BackendTLSPolicy, or remove `http3` from the BackendTrafficPolicy.";
+    POLICY_WARNING = 2270, Warning, "A setting of a policy doesn't apply as written",
+        "The policy is accepted and has a `Warning` condition. For example, a listener can't serve HTTP/3, or the \
+         Gateway's client validation takes precedence over that of a ListenerSet. The policy's other settings apply.",
+        "Change what the finding names, or remove the setting.";
     ISSUER_WITHOUT_TLS = 2276, Warning, "The OIDC issuer doesn't use HTTPS",
         "OpenID Connect requires an `https` issuer. Over HTTP, an attacker on the network can replace the discovered \
          endpoints and obtain the client secret. Envoy Gateway 1.10 rejects such a policy.",

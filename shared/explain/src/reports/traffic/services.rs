@@ -79,7 +79,7 @@ pub(crate) fn of(route: &HttpRoute) -> Vec<RuleDependency<'_>> {
         let kind = Some(RawKind::EnvoyExtensionPolicy);
         add(cause, "the external processor", kind, format!("spec.extProc[{index}]"), Some(&it.destination), "");
     }
-    for auth in &route.external_auth {
+    for auth in route.all_external_auth() {
         let role = "the external authorization service";
         add(Some(Cause::ExtAuth), role, None, "filters".to_owned(), Some(&auth.destination), "");
     }

@@ -46,6 +46,7 @@ pub(super) use self::authorization::of_connection;
 pub(super) use self::cors::{PREFLIGHT_FIX, rejected_preflight};
 use self::credentials::{has_basic_credentials, has_key};
 use self::effect::FilterEffect;
+use super::action::weighted_clusters;
 use super::matching::header_mismatch;
 use super::report::FilterStep;
 use super::request::Request;
@@ -153,6 +154,11 @@ pub(super) fn run_chain(manager: &HttpConnectionManager, input: ChainInput<'_>) 
     let (mut result, mut claims) = (ChainResult::default(), HashMap::new());
     for filter in &manager.http_filters {
         let of_route = route.and_then(|route| route.typed_per_filter_config.get(&filter.name));
+        let clusters = route.map(weighted_clusters).unwrap_or_default();
+        let of_backends: Vec<&Any> =
+            clusters.iter().filter_map(|it| it.typed_per_filter_config.get(&filter.name)).collect();
+        let is_partial = of_route.is_none() && (1..clusters.len()).contains(&of_backends.len());
+        let of_route = of_route.or(of_backends.first().copied());
         let is_off = of_route.is_some_and(|config| {
             let wrapped = config.type_url.ends_with(".FilterConfig").then(|| FilterConfig::decode(&*config.value));
             wrapped.is_some_and(|wrapped| wrapped.is_ok_and(|wrapped| wrapped.disabled))
@@ -169,6 +175,8 @@ pub(super) fn run_chain(manager: &HttpConnectionManager, input: ChainInput<'_>) 
         }
         for FilterEffect { does, unsure, local_reply, refusal, details, hint } in effects {
             let policy = rule.and_then(|rule| owner::policy(rule, &filter.name));
+            let does =
+                if is_partial { format!("{does} (only for the backendRefs that have the filter)") } else { does };
             let status = local_reply.map(|status| (status, format!("a filter {does}")));
             result.effects.push(FilterStep { filter: filter.name.clone(), does, unsure, policy, details });
             if status.is_some() {
@@ -182,6 +190,15 @@ pub(super) fn run_chain(manager: &HttpConnectionManager, input: ChainInput<'_>) 
 }
 
 fn effects(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    // Filters that assist another have its kind in their name.
+    if let Some(ConfigType::TypedConfig(config)) = &context.filter.config_type {
+        if config.type_url.ends_with(".header_mutation.v3.HeaderMutation") && context.of_route.is_some() {
+            return header_mutation(context);
+        }
+        if config.type_url.ends_with(".set_filter_state.v3.Config") && context.filter.disabled {
+            return Vec::new();
+        }
+    }
     let kind = owner::kind_of(&context.filter.name);
     match EVALUATORS.iter().find(|(known, _)| *known == kind).map(|(_, kind)| kind) {
         Some(Evaluator::Always(read)) => read(context),

@@ -117,7 +117,7 @@ fn ca_bundle(
     let mut certificates = Vec::new();
     for (index, reference) in references.iter().enumerate() {
         let at = |fault: Diagnostic| fault.within_item("caCertificateRefs", index);
-        let data = policy_refs::value(view, from, reference, CA_KEY).map_err(at)?;
+        let data = policy_refs::trust_value(view, from, reference, CA_KEY).map_err(at)?;
         policy_refs::add_ca_certificates(view, &data, &mut certificates)
             .map_err(|message| at(Diagnostic::new(FieldPath::root(), INVALID, message)))?;
     }
@@ -134,7 +134,7 @@ fn revocation_list(
     let mut data = Vec::new();
     for (index, reference) in refs.iter().enumerate() {
         let at = |fault: Diagnostic| fault.within_item("refs", index).within("crl");
-        let list = policy_refs::value(view, from, reference, CRL_KEY).map_err(at)?;
+        let list = policy_refs::trust_value(view, from, reference, CRL_KEY).map_err(at)?;
         policy_refs::check_crl(view, &list)
             .map_err(|message| at(Diagnostic::new(FieldPath::root(), INVALID, message)))?;
         data.extend(list);

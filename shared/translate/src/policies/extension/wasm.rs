@@ -161,7 +161,8 @@ fn trusted_cas(
 ) -> Result<Arc<str>, Diagnostic> {
     let Some(WasmCodeSourceTlsConfig { ca_certificate_ref }) = tls else { return Ok("".into()) };
     let within = |fault: Diagnostic| fault.within("caCertificateRef").within("tls");
-    let bundle = policy_refs::value(input.view, reference_from(owner), ca_certificate_ref, CA_KEY).map_err(within)?;
+    let bundle =
+        policy_refs::trust_value(input.view, reference_from(owner), ca_certificate_ref, CA_KEY).map_err(within)?;
     let mut usable = Vec::new();
     policy_refs::add_ca_certificates(input.view, &bundle, &mut usable).map_err(|error| within(invalid(error)))?;
     Ok(policy_refs::encode(&usable).into())

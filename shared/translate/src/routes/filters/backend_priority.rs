@@ -13,6 +13,7 @@ use gateway_ir::route::http::HttpRoute as IrRoute;
 use crate::backends::BackendTarget;
 use crate::decision::{RouteFault, RouteKind};
 use crate::engine::view::TrackedResources;
+use crate::reference_grants::{ReferenceTo, permitted};
 use crate::routes::filters::{FilterLocation, Filters};
 use crate::routes::reason;
 use crate::routes::scope::RouteScope;
@@ -56,12 +57,15 @@ pub fn of_filters(view: &TrackedResources<'_>, namespace: &str, filters: &[HttpR
         .and_then(|priority| u32::try_from(priority).ok())
 }
 
-/// The priority of a backendRef that is valid but has no endpoints, and therefore has no setting to read it from.
+/// The priority of a backendRef that is invalid or has no endpoints, and therefore has no setting to read it from.
 pub fn without_endpoints(scope: &RouteScope<'_, '_>, target: &BackendTarget<'_>) -> Option<u32> {
     of_filters(scope.view, &scope.route.namespace, target.filters).or_else(|| {
         target.kind.filter(|kind| *kind == Backend::KIND)?;
         let key = ObjectKey::new(target.namespace.unwrap_or(&scope.route.namespace), target.name);
-        (scope.view.backend(&key)?.spec.fallback == Some(true)).then_some(1)
+        let to = ReferenceTo { group: Backend::GROUP, kind: Backend::KIND, namespace: &key.namespace, name: &key.name };
+        // A Backend that the route may not refer to has no effect on it.
+        (permitted(scope.view, scope.referrer().from, to) && scope.view.backend(&key)?.spec.fallback == Some(true))
+            .then_some(1)
     })
 }
 

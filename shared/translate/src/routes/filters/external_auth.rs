@@ -1,4 +1,4 @@
-//! The ExternalAuth filter: a service allows or denies each request of the rule.
+//! The ExternalAuth filter: a service allows or denies each request of a rule or backendRef.
 
 use gateway_api::diagnostic::FieldPath;
 use gateway_api::gateway_api::http_route_rule_filter::{
@@ -15,17 +15,21 @@ use crate::routes::filters::{FilterLocation, Filters};
 use crate::routes::reason;
 use crate::routes::scope::RouteScope;
 
-/// Adds an authorization service. Every fault makes the rule respond with 500.
+/// The position of a backendRef's first filter. A rule has at most 16 filters, which run first.
+const FIRST_OF_BACKEND: usize = 16;
+
+/// Adds an authorization service. Every fault makes the rule, or the backend's share of it, respond with 500.
 pub fn apply(
     scope: &RouteScope<'_, '_>,
-    _: FilterLocation<'_>,
+    place: FilterLocation<'_>,
     filter: &HttpRouteRuleFilter,
     filters: &mut Filters,
 ) -> Vec<RouteFault> {
     let missing =
         || RouteFault::accepted(FieldPath::root(), reason::UNSUPPORTED_VALUE, "type ExternalAuth requires this field");
     let spec = filter.external_auth.as_deref().ok_or_else(missing);
-    match spec.and_then(|spec| external_auth(scope, spec, filters.external_auth.len())) {
+    let position = filters.external_auth.len() + if place.is_of_backend() { FIRST_OF_BACKEND } else { 0 };
+    match spec.and_then(|spec| external_auth(scope, spec, position)) {
         Ok(auth) => {
             filters.external_auth.push(auth);
             Vec::new()

@@ -4,9 +4,9 @@ use gateway_api::diagnostic::FieldPath;
 use gateway_api::gateway_api::http_route_rule_filter::{HttpRouteFilterType, HttpRouteRuleFilter};
 use gateway_api::http_route_filter::HttpRouteFilterResource;
 use gateway_api::kubernetes::metadata::Object;
-use gateway_ir::destination::DestinationFilters;
+use gateway_ir::destination::{DestinationFilters, DestinationSetting};
 
-use crate::decision::RouteFault;
+use crate::decision::{FaultCondition, RouteFault};
 use crate::routes::filters as rule_filters;
 use crate::routes::reason;
 use crate::routes::scope::RouteScope;
@@ -17,26 +17,19 @@ use crate::routes::scope::RouteScope;
 /// The first one that isn't.
 pub fn check_kinds(filters: &[HttpRouteRuleFilter]) -> Result<(), RouteFault> {
     for (index, filter) in filters.iter().enumerate() {
-        let fault = |path: FieldPath, message: String| {
-            Err(RouteFault::reference(path, reason::UNSUPPORTED_REF_VALUE, message).within_item("filters", index))
-        };
         match &filter.r#type {
-            HttpRouteFilterType::RequestHeaderModifier | HttpRouteFilterType::ResponseHeaderModifier => {}
-            HttpRouteFilterType::UrlRewrite => {
-                if filter.url_rewrite.as_ref().is_some_and(|rewrite| rewrite.path.is_some()) {
-                    let message =
-                        "a backendRef filter can rewrite the hostname but not the path: move the rewrite to the rule"
-                            .to_owned();
-                    return fault(FieldPath::field("path").within("urlRewrite"), message);
-                }
-            }
+            HttpRouteFilterType::RequestHeaderModifier
+            | HttpRouteFilterType::ResponseHeaderModifier
+            | HttpRouteFilterType::UrlRewrite
+            | HttpRouteFilterType::ExternalAuth => {}
             HttpRouteFilterType::ExtensionRef if is_http_route_filter(filter) => {}
             other => {
                 let message = format!(
                     "filter type {other} is not supported on a backendRef; use RequestHeaderModifier, \
-                     ResponseHeaderModifier, URLRewrite or an ExtensionRef to an HTTPRouteFilter"
+                     ResponseHeaderModifier, URLRewrite, ExternalAuth or an ExtensionRef to an HTTPRouteFilter"
                 );
-                return fault(FieldPath::field("type"), message);
+                let fault = RouteFault::reference(FieldPath::field("type"), reason::UNSUPPORTED_REF_VALUE, message);
+                return Err(fault.within_item("filters", index));
             }
         }
     }
@@ -48,6 +41,20 @@ fn is_http_route_filter(filter: &HttpRouteRuleFilter) -> bool {
     filter.extension_ref.as_ref().is_some_and(|reference| {
         reference.group == HttpRouteFilterResource::GROUP && reference.kind == HttpRouteFilterResource::KIND
     })
+}
+
+/// Checks a backend of a rule that transcodes requests to gRPC.
+///
+/// # Errors
+/// The backend rewrites the path, which is then the name of the gRPC method.
+pub fn check_transcoded(setting: &DestinationSetting) -> Result<(), RouteFault> {
+    let rewrite = setting.filters.as_ref().and_then(|filters| filters.url_rewrite.as_ref());
+    if rewrite.is_none_or(|rewrite| rewrite.path.is_none()) {
+        return Ok(());
+    }
+    let message = "the rule transcodes requests, so their path is the name of a gRPC method: remove the path rewrite \
+                   from the backendRef";
+    Err(RouteFault::reference(FieldPath::field("filters"), reason::INVALID_BACKEND_FILTERS, message))
 }
 
 /// The combined effect of the filters on the backend's cluster.
@@ -63,6 +70,12 @@ pub fn filters(
     }
     let (found, faults) = rule_filters::filters(scope, "", list);
     if let Some(fault) = faults.into_iter().next() {
+        // The reference to an authorization service has the same reasons as on a rule.
+        if fault.condition == FaultCondition::ResolvedRefs
+            && fault.diagnostic.path.to_string().contains(".externalAuth.")
+        {
+            return Err(fault);
+        }
         let diagnostic = fault.diagnostic;
         return Err(RouteFault::reference(diagnostic.path, reason::INVALID_BACKEND_FILTERS, diagnostic.message));
     }
@@ -77,13 +90,13 @@ pub fn filters(
         matches,
         backend_priority,
         mirror_hostname,
+        external_auth,
         // A fault on a backendRef.
         grpc_json_transcoder: _,
         // `check_kinds` has refused these.
         redirect: _,
         mirrors: _,
         cors: _,
-        external_auth: _,
         extension_refs: _,
     } = found;
     let rewrite = url_rewrite.as_ref();
@@ -91,7 +104,6 @@ pub fn filters(
         (direct_response.is_some(), "directResponse"),
         (!matches.is_empty(), "matches"),
         (mirror_hostname.is_some(), "requestMirror"),
-        (rewrite.is_some_and(|it| it.path.is_some()), "urlRewrite.path"),
         (rewrite.and_then(|it| it.host.as_ref()).is_some_and(|host| host.name.is_none()), "urlRewrite.hostname"),
     ];
     if let Some((_, field)) = of_rules_only.into_iter().find(|(is_set, _)| *is_set) {
@@ -107,6 +119,7 @@ pub fn filters(
         remove_response_headers,
         credential_injection: credential_injection.map(Box::new),
         url_rewrite: url_rewrite.map(Box::new),
+        external_auth,
     };
     // Filters give a backend its own cluster, and priorities work only within one cluster.
     Ok(Some(translated).filter(|translated| backend_priority.is_none() || *translated != DestinationFilters::default()))

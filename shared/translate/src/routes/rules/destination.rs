@@ -18,7 +18,7 @@ use crate::routes::scope::RouteScope;
 /// A translated backendRef.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Destination {
-    /// The setting; name and weight alone where there is a fault, and the priority if only endpoints are missing.
+    /// The setting; name, weight and priority alone where there is a fault.
     pub setting: DestinationSetting,
     /// Why the reference can't be used. The path is relative to the reference.
     pub fault: Option<RouteFault>,
@@ -33,11 +33,10 @@ pub fn destination(scope: &RouteScope<'_, '_>, target: &BackendTarget<'_>, name:
             Destination { setting: DestinationSetting { name: bare.name, weight: bare.weight, ..setting }, fault: None }
         }
         Ok(None) => Destination { setting: bare, fault: None },
-        Err(fault) if fault.condition == FaultCondition::BackendsAvailable => {
+        Err(fault) => {
             let priority = backend_priority::without_endpoints(scope, target);
             Destination { setting: DestinationSetting { priority, ..bare }, fault: Some(fault) }
         }
-        Err(fault) => Destination { setting: bare, fault: Some(fault) },
     }
 }
 
@@ -97,15 +96,17 @@ pub(super) fn backends(
         extension_refs: Vec::new(),
     };
     let wants_names = scope.envoy_proxy().is_some_and(|proxy| proxy.telemetry.is_some());
+    let mut broken = Vec::new();
     for (index, reference) in refs.iter().enumerate() {
         let target = BackendTarget::from(reference);
         let Destination { mut setting, mut fault } =
             destination(scope, &target, format!("{rule}/backend/{index}").into());
         if filters.grpc_json_transcoder.is_some()
-            && let Err(protocol_fault) = grpc_json_transcoder::use_grpc(&mut setting)
+            && let Err(protocol_fault) =
+                grpc_json_transcoder::use_grpc(&mut setting).and_then(|()| filters::check_transcoded(&setting))
         {
-            setting =
-                DestinationSetting { name: setting.name, weight: setting.weight, ..DestinationSetting::default() };
+            let DestinationSetting { name, weight, priority, .. } = setting;
+            setting = DestinationSetting { name, weight, priority, ..DestinationSetting::default() };
             fault = Some(protocol_fault);
         }
         if let Some(fault) = fault {
@@ -113,6 +114,7 @@ pub(super) fn backends(
                 backends.without_endpoints = true;
             } else {
                 backends.broken = true;
+                broken.push(Arc::clone(&setting.name));
                 // gRPC clients get `UNAVAILABLE` for an invalid backend, as they do for one without endpoints.
                 setting.invalid = scope.kind != RouteKind::Grpc;
             }
@@ -137,20 +139,25 @@ pub(super) fn backends(
         backends.weights.add(&setting, setting.weight);
         backends.settings.push(setting);
     }
-    backends.fail_over();
+    backends.fail_over(&broken);
     backends
 }
 
 impl Backends {
-    /// Leaves out the backends without endpoints if the rule uses priorities. Their share would otherwise get 503.
-    fn fail_over(&mut self) {
-        let is_fallback = |it: &DestinationSetting| it.priority.is_some_and(|it| it > 0);
-        if !self.without_endpoints || self.broken || !self.settings.iter().any(is_fallback) {
+    /// If the rule uses priorities, leaves out the unusable backends, whose share would otherwise get an error. One of
+    /// the `broken` references keeps its share if it has the priority that gets the requests.
+    fn fail_over(&mut self, broken: &[Arc<str>]) {
+        let priority = |it: &DestinationSetting| it.priority.unwrap_or(0);
+        let is_usable =
+            |it: &DestinationSetting| !it.endpoints.is_empty() || it.is_custom_backend || it.is_dynamic_resolver;
+        if !(self.without_endpoints || self.broken) || self.settings.iter().all(|it| priority(it) == 0) {
             return;
         }
+        let active = self.settings.iter().filter(|it| is_usable(it)).map(priority).min();
+        let has_share =
+            |it: &DestinationSetting| is_usable(it) || (broken.contains(&it.name) && Some(priority(it)) == active);
         let all = std::mem::take(&mut self.settings).into_iter().zip(std::mem::take(&mut self.clusters));
-        (self.settings, self.clusters) =
-            all.filter(|(it, _)| !it.endpoints.is_empty() || it.is_custom_backend || it.is_dynamic_resolver).unzip();
+        (self.settings, self.clusters) = all.filter(|(it, _)| has_share(it)).unzip();
     }
 
     /// Forwards requests if a usable backend has a non-zero weight. Otherwise responds with 503 if backends only lack

@@ -6,16 +6,18 @@ use gateway_ir::security::ext_auth::{
     BodyToExtAuth, ContextExtention, ExtAuth, GrpcExtAuthService, HttpExtAuthService,
 };
 
-use crate::cluster::external_service::{ExternalService, TIMEOUT};
+use crate::cluster::external_service::ExternalService;
 use crate::http_filters::kind::{self, HttpFilterKind};
+use crate::http_filters::security::client_headers::AuthorizerHeaders;
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::encode::pack;
 use crate::message::metadata::NAMESPACE;
 use crate::message::pb::core::{ApiVersion, GrpcService, HttpUri};
 use crate::message::pb::extensions::filters::http::ext_authz::v3::ext_authz_per_route::Override;
 use crate::message::pb::extensions::filters::http::ext_authz::v3::{
-    AuthorizationResponse, BufferSettings, CheckSettings, ExtAuthz, ExtAuthzPerRoute, HttpService, ext_authz,
+    BufferSettings, CheckSettings, ExtAuthz, ExtAuthzPerRoute, HttpService, ext_authz,
 };
+use crate::message::pb::extensions::filters::http::set_filter_state::v3::Config as SetFilterState;
 use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::route::Route;
 use crate::message::pb::types::{HttpStatus, StatusCode};
@@ -33,8 +35,17 @@ pub(crate) const KIND: HttpFilterKind = HttpFilterKind {
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let services =
         kind::first_by_name(chained.routes.iter().filter_map(|route| ext_auth_settings(route)), |auth| &auth.name);
-    // Routes whose filter config can't be built are closed.
-    Ok(services.into_iter().filter_map(|auth| filter(auth).ok()).collect())
+    let mut filters = Vec::new();
+    for auth in services {
+        // Routes whose filter config can't be built are closed.
+        let Ok(call) = filter(auth) else { continue };
+        let headers = authorizer_headers(auth);
+        let recompute = SetFilterState { clear_route_cache: true, ..SetFilterState::default() };
+        filters.extend(headers.filters());
+        filters.push(call);
+        filters.extend(recomputing_filter(auth, &headers).map(|name| kind::disabled(&name, &recompute)));
+    }
+    Ok(filters)
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
@@ -48,7 +59,22 @@ fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
         };
         let config = ExtAuthzPerRoute { r#override: Some(Override::CheckSettings(settings)) };
         route.typed_per_filter_config.insert(filter_name(auth), pack(&config));
+        let headers = authorizer_headers(auth);
+        for name in headers.filter_names().chain(recomputing_filter(auth, &headers)) {
+            kind::enable(route, name);
+        }
     }
+}
+
+fn authorizer_headers(source: &ExtAuth) -> AuthorizerHeaders<'_> {
+    let to_backend = source.http.as_ref().map(|http| http.headers_to_backend.as_slice()).unwrap_or_default();
+    AuthorizerHeaders::new(KIND.name, &source.name, &source.headers_to_ext_auth, to_backend)
+}
+
+/// The name of the filter that recomputes the route after the call, if one is needed. `ext_authz` itself does that only
+/// for headers that it overwrites.
+fn recomputing_filter(source: &ExtAuth, headers: &AuthorizerHeaders<'_>) -> Option<String> {
+    (source.recompute_route == Some(true) && headers.adds_any()).then(|| format!("{}/recompute", filter_name(source)))
 }
 
 /// Checks that the route's external authorization config can be built.
@@ -88,22 +114,21 @@ fn filter(source: &ExtAuth) -> Result<HttpFilter, BuildError> {
     } = source;
     let missing = || BuildError::new("security.extAuth", "no authorization service is set");
     let called = service(source).ok_or_else(missing)?;
-    let timeout = duration(timeout.unwrap_or(TIMEOUT));
+    let timeout = duration(timeout.unwrap_or(ExtAuth::DEFAULT_TIMEOUT));
     if let Some(code) = status_on_error.filter(|code| StatusCode::try_from(*code).is_err()) {
         return Err(BuildError::new("security.extAuth", format!("{code} is not a status code that Envoy supports")));
     }
     let retry_policy = called.retry_policy()?;
     let cluster = called.cluster_name()?;
     let services = if let Some(http) = http {
+        let headers = authorizer_headers(source);
         let server_uri = HttpUri { uri: uri(http), timeout: Some(timeout), ..called.http_uri()? };
         ext_authz::Services::HttpService(HttpService {
             server_uri: Some(server_uri),
             path_prefix: absolute(&http.path),
             path_override: absolute(&http.path_override),
-            authorization_response: header_names(&http.headers_to_backend).map(|allowed| AuthorizationResponse {
-                allowed_upstream_headers: Some(allowed),
-                ..AuthorizationResponse::default()
-            }),
+            authorization_request: headers.request(),
+            authorization_response: headers.response(),
             retry_policy,
             ..HttpService::default()
         })

@@ -1,6 +1,8 @@
 //! JWT authentication: one filter holds the providers and requirements of all routes, and each route refers to its
 //! requirement by name.
 
+use std::collections::BTreeSet;
+
 use gateway_api::names::hash;
 use gateway_api::security_policy::jwt::{ClaimToHeader, JwtExtractor, JwtHeaderExtractor};
 use gateway_ir::listener::http::HttpListener;
@@ -9,6 +11,7 @@ use gateway_ir::security::jwt::{Jwt, JwtProvider, RemoteJwks};
 
 use crate::cluster::external_service::ExternalService;
 use crate::http_filters::kind::{self, HttpFilterKind};
+use crate::http_filters::security::client_headers;
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::encode::{encode, pack, put_field};
 use crate::message::pb::core::data_source::Specifier;
@@ -30,6 +33,38 @@ pub(in crate::http_filters) const NAME: &str = "envoy.filters.http.jwt_authn";
 const MAX_NAME_LENGTH: usize = 256;
 
 pub(crate) const KIND: HttpFilterKind = HttpFilterKind { route, validate, ..HttpFilterKind::new(NAME, chain) };
+
+/// Removes the claim headers that the JWT filter may leave as the client sent them.
+pub(crate) const CLIENT_HEADERS: HttpFilterKind = HttpFilterKind {
+    route: |route, source, _| {
+        if let Some((name, _)) = unchecked_claim_headers(source) {
+            kind::enable(route, name);
+        }
+    },
+    effect: "removes the client's values of the headers in `claimToHeaders`",
+    ..HttpFilterKind::new("envoy.filters.http.jwt_authn.client_headers", |_, chained| {
+        let all: BTreeSet<_> = chained.routes.iter().filter_map(|route| unchecked_claim_headers(route)).collect();
+        Ok(all.iter().map(|(name, headers)| client_headers::removal(name, headers)).collect())
+    })
+};
+
+/// The claim headers that only later providers have, and the name of the filter that removes them. Envoy removes a
+/// provider's headers when it tries that provider, and stops at the first that accepts the token.
+fn unchecked_claim_headers(source: &HttpRoute) -> Option<(String, Vec<String>)> {
+    let providers = &jwt_settings(source)?.providers;
+    let (first, later) = providers.split_first()?;
+    let with_tokens = || providers.iter().filter_map(|it| it.extract_from.as_ref()).flat_map(|from| &from.headers);
+    let is_unchecked = |header: &String| {
+        client_headers::is_removable(header)
+            && header != "authorization"
+            && !with_tokens().any(|it| it.name.eq_ignore_ascii_case(header))
+            && !first.claim_to_headers.iter().any(|it| it.header.eq_ignore_ascii_case(header))
+    };
+    let headers = later.iter().flat_map(|it| &it.claim_to_headers).map(|it| it.header.to_ascii_lowercase());
+    let headers = Vec::from_iter(headers.filter(is_unchecked).collect::<BTreeSet<_>>());
+    (!headers.is_empty())
+        .then(|| (format!("{}/{}", CLIENT_HEADERS.name, hash(headers.join(",").as_bytes(), 8)), headers))
+}
 
 fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     // The first listener adds the filter, with the providers of all listeners' routes.

@@ -1,0 +1,133 @@
+//! Headers that a backend trusts because an authorization service or a JWT provider sets them. Envoy only overwrites
+//! them, so a filter in front removes the client's values.
+//!
+//! The names of these filters begin with the name of the filter that they serve, so `filterOrder` moves them together.
+
+use std::collections::BTreeSet;
+
+use crate::http_filters::kind;
+use crate::message::pb::core::data_source::Specifier;
+use crate::message::pb::core::substitution_format_string::Format;
+use crate::message::pb::core::{DataSource, HeaderValue, SubstitutionFormatString};
+use crate::message::pb::extensions::filters::common::set_filter_state::v3::{FilterStateValue, filter_state_value};
+use crate::message::pb::extensions::filters::http::ext_authz::v3::{AuthorizationRequest, AuthorizationResponse};
+use crate::message::pb::extensions::filters::http::header_mutation::v3::{HeaderMutation as Filter, Mutations};
+use crate::message::pb::extensions::filters::http::set_filter_state::v3::Config as SetFilterState;
+use crate::message::pb::hcm::HttpFilter;
+use crate::message::pb::mutation_rules::{HeaderMutation, header_mutation};
+use crate::message::string_match::header_names;
+
+/// Headers that Envoy needs to forward a request.
+const REQUIRED: [&str; 7] =
+    ["host", "connection", "content-length", "te", "transfer-encoding", "upgrade", "x-forwarded-proto"];
+
+/// The headers that an HTTP authorization service sets for the backend.
+pub(super) struct AuthorizerHeaders<'a> {
+    /// The kind of the filter that calls the service.
+    kind: &'static str,
+    /// The name of that filter within its kind.
+    name: &'a str,
+    /// Headers that are removed, and then get every value of the service's response.
+    removed: Vec<String>,
+    /// Those of `removed` that the service must still get. Their values wait in the filter state.
+    saved: Vec<String>,
+    /// Headers that can't be removed. The service can overwrite them.
+    overwritten: Vec<String>,
+}
+
+impl<'a> AuthorizerHeaders<'a> {
+    /// `to_service` are the request headers that the service gets, and `to_backend` those that it sets.
+    pub(super) fn new(kind: &'static str, name: &'a str, to_service: &[String], to_backend: &[String]) -> Self {
+        let listed: BTreeSet<String> = to_backend.iter().map(|header| header.to_ascii_lowercase()).collect();
+        let (removed, overwritten): (Vec<_>, Vec<_>) = listed.into_iter().partition(|header| is_removable(header));
+        // Envoy always sends `authorization` to the service.
+        let is_sent =
+            |header: &str| header == "authorization" || to_service.iter().any(|it| it.eq_ignore_ascii_case(header));
+        // A format string can't quote these characters.
+        let saved = removed.iter().filter(|header| is_sent(header) && !header.contains(['%', '\''])).cloned().collect();
+        Self { kind, name, removed, saved, overwritten }
+    }
+
+    /// Whether the service adds headers instead of overwriting them.
+    pub(super) fn adds_any(&self) -> bool {
+        !self.removed.is_empty()
+    }
+
+    /// The names of [`Self::filters`].
+    pub(super) fn filter_names(&self) -> impl Iterator<Item = String> {
+        self.saving_filter().into_iter().chain(self.removing_filter())
+    }
+
+    /// The filters that run before the call. Their names sort in that order, and before the calling filter's.
+    pub(super) fn filters(&self) -> impl Iterator<Item = HttpFilter> {
+        let saving = self.saving_filter().map(|name| {
+            let on_request_headers = self.saved.iter().map(|header| self.saved_value(header)).collect();
+            kind::disabled(&name, &SetFilterState { on_request_headers, ..SetFilterState::default() })
+        });
+        saving.into_iter().chain(self.removing_filter().map(|name| removal(&name, &self.removed)))
+    }
+
+    /// Adds the saved headers to the call.
+    pub(super) fn request(&self) -> Option<AuthorizationRequest> {
+        let restored = |header: &String| HeaderValue {
+            key: header.clone(),
+            value: format!("%FILTER_STATE({}:PLAIN)%", self.state_key(header)),
+            ..HeaderValue::default()
+        };
+        (!self.saved.is_empty()).then(|| AuthorizationRequest {
+            headers_to_add: self.saved.iter().map(restored).collect(),
+            ..AuthorizationRequest::default()
+        })
+    }
+
+    /// Copies the headers of the service's response to the request; `None` if none is listed.
+    pub(super) fn response(&self) -> Option<AuthorizationResponse> {
+        (self.adds_any() || !self.overwritten.is_empty()).then(|| AuthorizationResponse {
+            allowed_upstream_headers: header_names(&self.overwritten),
+            allowed_upstream_headers_to_append: header_names(&self.removed),
+            ..AuthorizationResponse::default()
+        })
+    }
+
+    fn saving_filter(&self) -> Option<String> {
+        (!self.saved.is_empty()).then(|| format!("{}.client_headers.copy/{}", self.kind, self.name))
+    }
+
+    fn removing_filter(&self) -> Option<String> {
+        self.adds_any().then(|| format!("{}.client_headers.remove/{}", self.kind, self.name))
+    }
+
+    fn state_key(&self, header: &str) -> String {
+        format!("{}/{header}", self.name)
+    }
+
+    /// CEL joins repeated values with commas, as Envoy does for the service.
+    fn saved_value(&self, header: &str) -> FilterStateValue {
+        let text = Specifier::InlineString(format!("%CEL(request.headers['{header}'])%"));
+        let format = SubstitutionFormatString {
+            format: Some(Format::TextFormatSource(DataSource { specifier: Some(text), ..DataSource::default() })),
+            omit_empty_values: true,
+            ..SubstitutionFormatString::default()
+        };
+        FilterStateValue {
+            key: Some(filter_state_value::Key::ObjectKey(self.state_key(header))),
+            factory_key: "envoy.string".to_owned(),
+            value: Some(filter_state_value::Value::FormatString(format)),
+            skip_if_empty: true,
+            ..FilterStateValue::default()
+        }
+    }
+}
+
+/// Whether a request can have this lowercase header, and can be forwarded without it.
+pub(super) fn is_removable(header: &str) -> bool {
+    let is_token = |it: char| it.is_ascii_alphanumeric() || "!#$%&'*+-.^_`|~".contains(it);
+    !header.is_empty() && header.chars().all(is_token) && !REQUIRED.contains(&header)
+}
+
+/// A filter that removes `headers` from the requests of the routes that enable it.
+pub(super) fn removal(name: &str, headers: &[String]) -> HttpFilter {
+    let remove = |header: &String| HeaderMutation { action: Some(header_mutation::Action::Remove(header.clone())) };
+    let mutations = Mutations { request_mutations: headers.iter().map(remove).collect(), ..Mutations::default() };
+    kind::disabled(name, &Filter { mutations: Some(mutations), ..Filter::default() })
+}
