@@ -55,6 +55,9 @@
 
 # xDS
 
+- why: 'compat: a secret that a proxy does not receive'
+  cases: ^xds/
+  differences: '^(listeners|clusters|routes) \S+\.sdsConfig\.initialFetchTimeout: missing, want "0s"$'
 # The subject alternative name is the host in the cluster's name.
 - why: 'compat: a JWKS server, token endpoint or dynamic module given only by an `https` URL'
   cases: |-
@@ -357,6 +360,52 @@
       ^status\ GRPCRoute/app/rpc:\ parents\[0\]\.conditions\[1\]\.(reason:\ want\ "ResolvedRefs",\ got\ "InvalidBackendRef"|status:\ want\ "True",\ got\ "False")$
     | ^xdsIR\ infra/gw\.http\[0\]\.routes\[0\]\.destination:\ missing,\ want\ .*"isDynamicResolver":\ true
     | ^xdsIR\ infra/gw\.http\[0\]\.routes\[0\]\.directResponse:\ not\ wanted,\ got\ \{"statusCode":\ 500\}$
+- why: 'compat: headers in `headersToBackend`'
+  cases: |-
+    (?x)^xds/(
+      ext-auth
+    | ext-auth-backend
+    | ext-auth-path-override
+    | ext-auth-recomputation
+    | ext-auth-retry
+    | ext-auth-with-weighted-backend-ref
+    | multiple-listeners-same-port-with-different-filters
+    | securitypolicy-ext-auth-merged-on-rule-0032
+    | securitypolicy-ext-auth-merged-on-rule-0945
+    | securitypolicy-ext-auth-on-gateway-0707
+    | securitypolicy-ext-auth-on-httproute-0646
+    | securitypolicy-ext-auth-on-set-section-0657
+    | securitypolicy-oidc-on-grpcroute-0484
+    )$
+  # The added filters move the later ones, which are then compared with their neighbors.
+  differences: |-
+    (?x)
+      ^routes\ \S+\.typedPerFilterConfig\.envoy\.filters\.http\.ext_authz(\.client_headers\.\S+|/\S+/recompute):\ not\ wanted,\ got\ \{"@type":\ "\S+\.FilterConfig",
+    | ^listeners\ \S+\.httpFilters:\ (2\ items\ wanted,\ got\ 3|2\ items\ wanted,\ got\ 4|2\ items\ wanted,\ got\ 5|3\ items\ wanted,\ got\ 4|3\ items\ wanted,\ got\ 5|4\ items\ wanted,\ got\ 5|7\ items\ wanted,\ got\ 9)$
+    | ^listeners\ \S+\.httpFilters\[(0|1|2|3|4|5|6)\]\.(typedConfig\.(allowedHeaders|clearRouteCache|emitFilterState|failureModeAllow|grpcService|httpService|routeMetadataContextNamespaces|statsForAllMethods|statusOnError|suppressEnvoyHeaders|transportApiVersion|users|withRequestBody)\S*):\ missing\b
+    | ^listeners\ \S+\.httpFilters\[(0|1|2|3|4|5|6)\]\.(disabled|typedConfig\.(allowedHeaders|clearRouteCache|failureModeAllow|grpcService|httpService|mutations|onRequestHeaders|routeMetadataContextNamespaces|statusOnError|transportApiVersion|users|withRequestBody)\S*):\ not\ wanted\b
+    | ^listeners\ \S+\.httpFilters\[(0|1|2|3|4|5|6)\]\.(name|typedConfig\.@type):\ want\b
+- why: 'compat: `claimToHeaders` of several JWT providers'
+  cases: |-
+    (?x)^xds/(
+      jwt-multi-route-multi-provider
+    | securitypolicy-ext-auth-on-grpcroute-1682
+    )$
+  # The added filters move the later ones, which are then compared with their neighbors.
+  differences: |-
+    (?x)
+      ^routes\ \S+\.typedPerFilterConfig\.envoy\.filters\.http\.jwt_authn\.client_headers/\w+:\ not\ wanted,\ got\ \{"@type":\ "\S+\.FilterConfig",
+    | ^listeners\ \S+\.httpFilters:\ (2\ items\ wanted,\ got\ 3|7\ items\ wanted,\ got\ 8)$
+    | ^listeners\ \S+\.httpFilters\[(0|1|3|4|5|6)\]\.(typedConfig\.(emitFilterState|providers|requirementMap|statsForAllMethods|suppressEnvoyHeaders)\S*):\ missing\b
+    | ^listeners\ \S+\.httpFilters\[(0|1|3|4|5|6)\]\.(disabled|typedConfig\.(emitFilterState|mutations|providers|requirementMap|statsForAllMethods)\S*):\ not\ wanted\b
+    | ^listeners\ \S+\.httpFilters\[(0|1|3|4|5|6)\]\.(name|typedConfig\.@type):\ want\b
+- why: 'compat: a path rewrite on a backendRef'
+  cases: ^translate/httproute-with-invalid-backendref-urlrewrite-path-filter$
+  differences: |-
+    (?x)
+      ^status\ HTTPRoute/default/httproute-1:\ parents\[0\]\.conditions\[1\]\.(reason:\ want\ "UnsupportedRefValue",\ got\ "ResolvedRefs"|status:\ want\ "False",\ got\ "True")$
+    | ^xdsIR\ \S+\.routes\[0\]\.destination:\ not\ wanted,\ got\ \{"metadata":\ \{"kind":\ "HTTPRoute",
+    | ^xdsIR\ \S+\.routes\[0\]\.directResponse:\ missing,\ want\ \{"statusCode":\ 500\}$
 - why: 'compat: the ExternalAuth filter of an HTTPRoute'
   cases: ^translate/httproute-.*-(0013|0016|0032|0039|0071|0111|0116|0139|0158|0225)$
   differences: |-
@@ -678,6 +727,15 @@
       ^status\ SecurityPolicy/default/(securitypolicy-with-jwt-local-jwks-inline|securitypolicy-with-jwt-local-jwks-valueref|securitypolicy-with-jwt-local-jwks-valueref-missing-key):\ ancestors\[0\]\.conditions\[0\]\.(reason:\ want\ "Accepted",\ got\ "Invalid"|status:\ want\ "True",\ got\ "False")$
     | ^xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[[012]\]\.directResponse:\ not\ wanted,\ got\ \{"statusCode":\ 500\}$
     | ^xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[[012]\]\.security:\ missing,
+- why: 'compat: `http3` with client validation'
+  cases: ^translate/clienttrafficpolicy-(http3-client-validation|http3-client-validation-multiple-warnings|tls-on-gateway-0267)$
+  differences: |-
+    (?x)
+      ^status\ ClientTrafficPolicy/(envoy-gateway/target-gateway-1|infra/policy):\ ancestors\[0\]\.conditions:\ 2\ items\ wanted,\ got\ 1$
+    | ^status\ ClientTrafficPolicy/envoy-gateway/target-gateway-1:\ ancestors\[0\]\.conditions\[1\]\.reason:\ want\ "Warnings",\ got\ "DeprecatedField"$
+- why: 'compat: `lateResponseHeaders` on a response that an override or an extension replaces'
+  cases: ^xds/clienttrafficpolicy-headers-with-envoyextensionpolicy-on-set-section-0217$
+  differences: '^listeners infra/gw/app/more/extra\.defaultFilterChain\.filters\[0\]\.typedConfig\.localReplyConfig: not wanted, got \{"mappers": '
 - why: 'compat: a value that fails Envoy''s proto validation'
   cases: ^translate/(backendtrafficpolicy-status-fault-injection|securitypolicy-ext-auth-on-listenerset-0990)$
   differences: |-

@@ -15,7 +15,7 @@ use rustc_hash::FxHashMap;
 use super::extension_hooks::{self, HookResults, ValidationCache};
 use super::filter_hash::{ListenerAdditions, add_filter_hashes};
 use super::global::{add_global, add_shared_cluster};
-use super::listener::sockets::{PortKey, PortListeners, build_port_listeners, listeners_by_port};
+use super::listener::sockets::{PortKey, PortListeners, build_port_listeners, listeners_by_port, serves_http3};
 use super::listener::source::ChainListener;
 use super::message::encode::{encode, put_field};
 use super::options::XdsBuildOptions;
@@ -227,7 +227,6 @@ fn update_listeners(
     let compressors = compressors(ir, &old);
     for (listener, compressors) in ir.http.iter().zip(compressors) {
         let port = ports.get(&(listener.core.address.as_str(), listener.core.port));
-        let http3 = port.is_some_and(PortListeners::serves_http3);
         let route_config: Arc<str> =
             port.map_or_else(|| listener.core.name.clone(), |port| port.route_config(listener, options)).into();
         let mut previous = old.remove(&listener.core.name);
@@ -237,9 +236,9 @@ fn update_listeners(
         let keeps_fragments = (same_header
             || previous.as_ref().is_some_and(|it| only_secrets_differ(&it.header, &header)))
             && same_routes_context
-            && previous.as_ref().is_some_and(|state| {
-                state.http3 == http3 && state.location_headers == location_headers && state.compressors == compressors
-            });
+            && previous
+                .as_ref()
+                .is_some_and(|state| state.location_headers == location_headers && state.compressors == compressors);
         if !keeps_fragments && let Some(previous) = &mut previous {
             for slot in std::mem::take(&mut previous.slots) {
                 changes.removed.extend(slot.fragment.contributions);
@@ -261,7 +260,7 @@ fn update_listeners(
         let (before, mut slots, mut hosts, mut problems) =
             previous.map(|state| (state.routes, state.slots, state.hosts, state.problems)).unwrap_or_default();
         let advertised = listener.http3.and_then(|http3| http3.advertised_port);
-        let alt_svc = http3.then(|| alt_svc(advertised.unwrap_or(listener.core.external_port)));
+        let alt_svc = serves_http3(listener).then(|| alt_svc(advertised.unwrap_or(listener.core.external_port)));
         let context = RouteContext {
             listener,
             alt_svc: alt_svc.as_ref(),
@@ -292,7 +291,6 @@ fn update_listeners(
         });
         cache.listeners.push(ListenerState {
             header,
-            http3,
             location_headers,
             compressors,
             secrets,

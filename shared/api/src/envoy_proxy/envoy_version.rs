@@ -30,6 +30,10 @@ pub enum EnvoyFeature {
     CpuLimitByDefault,
     /// OAuth2 tokens that are split across cookies.
     CookieChunking,
+    /// QUIC listeners validate client certificates.
+    QuicClientCertificates,
+    /// QUIC listeners serve certificates with P-384 and P-521 keys.
+    QuicLargerCurves,
 }
 
 impl EnvoyFeature {
@@ -43,6 +47,8 @@ impl EnvoyFeature {
             | Self::SharedLuaVm
             | Self::ListenerWideClaimHeaders
             | Self::CpuLimitByDefault
+            | Self::QuicClientCertificates
+            | Self::QuicLargerCurves
             | Self::CookieChunking => EnvoyVersion { major: 1, minor: 40 },
         }
     }

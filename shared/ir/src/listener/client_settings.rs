@@ -11,6 +11,9 @@ use crate::route::header::AddHeader;
 use crate::route::string_match::StringMatch;
 use crate::serialization::absence::{empty_as_none, is_default};
 
+/// The largest `max_header_field_size_kb` that Envoy accepts: the limit of one compressed HTTP/2 header.
+pub const MAX_HTTP2_FIELD_KIB: u32 = 256;
+
 /// Normalization of request paths.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]

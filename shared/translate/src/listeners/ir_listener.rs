@@ -7,6 +7,7 @@ use gateway_api::config::Config;
 use gateway_api::diagnostic::FieldPath;
 use gateway_api::envoy_proxy::{EnvoyProxy, IpFamily};
 use gateway_api::gateway_api::gateway::listener::{Listener, ProtocolType};
+use gateway_api::kubernetes::metadata::Object as _;
 use gateway_ir::listener::CoreListenerDetails;
 use gateway_ir::listener::client_settings::{GrpcSettings, Http3Settings, PathSettings};
 use gateway_ir::listener::geo_ip::GeoIpProvider;
@@ -53,6 +54,15 @@ impl IrListener {
         let databases = geo_ip::databases(envoy_proxy, listener.client_ip_detection.as_ref());
         listener.geo_ip_provider = databases.clone().ok().map(|found| GeoIpProvider { max_mind: Some(found) });
         databases
+    }
+
+    /// Its TLS termination.
+    pub(crate) fn tls(&self) -> Option<&TlsConfig> {
+        match self {
+            Self::Http(listener) => listener.tls.as_ref(),
+            Self::Tcp(listener) => listener.tls.as_ref(),
+            Self::Udp(_) => None,
+        }
     }
 
     /// Set where HTTP/3 is served. The advertised port doesn't concern the infrastructure.
@@ -132,7 +142,17 @@ fn http(
 
 /// The listener's TLS termination config; `None` if it has neither certificates nor client validation.
 fn tls(candidate: &ListenerCandidate<'_>, validation: Option<&ClientValidation>) -> Option<TlsConfig> {
-    let certificates = candidate.spec.tls.certificates.clone();
+    let mut certificates = candidate.spec.tls.certificates.clone();
+    for certificate in &mut certificates {
+        // An extension server may resolve one object differently for each listener.
+        let Some(extension) = &mut certificate.extension else { continue };
+        let gateway = candidate.gateway.key();
+        extension.gateway_namespace = gateway.namespace.to_string();
+        extension.gateway_name = gateway.name.to_string();
+        extension.listener_name.clone_from(&candidate.listener.name);
+        extension.listener_hostname.clone_from(&candidate.listener.hostname);
+        certificate.name = format!("{}/for/{}", certificate.name, candidate.ir_name());
+    }
     if certificates.is_empty() && validation.is_none() {
         return None;
     }

@@ -15,9 +15,9 @@ mod unknown_fields;
 use std::sync::Arc;
 
 use gateway_api::diagnostic::Diagnostic;
-use gateway_api::gateway_api::gateway::listener::{Listener, ProtocolType};
+use gateway_api::gateway_api::gateway::listener::Listener;
 use gateway_api::kubernetes::condition::Condition;
-use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::kubernetes::metadata::{Object, ObjectKey};
 use gateway_api::status;
 use gateway_ir::infra::ProxyListener;
 use gateway_ir::xds::Xds;
@@ -93,18 +93,19 @@ pub(super) fn translate(view: &TrackedResources<'_>, gateways: &[GatewayInput<'_
         if let Some(port) = port
             && let Some(mut frame) = ir_listener::ir_listener(candidate, input, port, overlap.as_ref(), view.config())
         {
-            let neighbours = plaintext_listeners_on_same_port(candidate, &candidates, &ready);
-            fail_closed_cause = client_traffic.apply_to(
-                view,
-                input,
-                candidate.parent,
-                &candidate.listener.name,
-                &neighbours,
-                &mut frame,
-            );
+            let neighbours = if client_traffic.is_empty() {
+                Vec::new()
+            } else {
+                listeners_on_same_port(candidate, &candidates, &ready)
+            };
+            fail_closed_cause =
+                client_traffic.apply_to(view, input, candidate.parent, candidate.listener, &neighbours, &mut frame);
             geo_ip = frame.resolve_geo_ip_databases(input.envoy_proxy);
             let opened = ports.open(candidate.listener, candidate.ir_name(), port);
-            listeners.infra.extend(opened.map(|opened| ProxyListener { http3: frame.http3(), ..opened }));
+            listeners.infra.extend(opened);
+            if let Some(http3) = frame.http3() {
+                ports::add_http3(&mut listeners.infra, candidate.listener.port, http3);
+            }
             if let ir_listener::IrListener::Http(http_listener) = &mut frame {
                 http_listener.http1_for_clients_only = view.config().http1_for_clients_only;
                 http1 = http_listener.http1.clone().filter(|_| !http_listener.http1_for_clients_only);
@@ -143,21 +144,22 @@ fn attached_listener_sets(gateways: &[GatewayInput<'_>], parents: &[ListenerPare
     found
 }
 
-/// The other plain HTTP listeners that share an Envoy filter chain with `own`, since their connections can't be
-/// distinguished.
-fn plaintext_listeners_on_same_port<'c>(
+/// The other ready listeners with the port number of `own`.
+fn listeners_on_same_port<'c>(
     own: &ListenerCandidate<'_>,
     candidates: &'c [ListenerCandidate<'_>],
     ready: &[bool],
 ) -> Vec<PortNeighbour<'c>> {
-    let is_plain = |it: &ListenerCandidate<'_>| it.listener.protocol == ProtocolType::Http;
-    let others = candidates.iter().zip(ready).filter(|(it, ready)| {
-        **ready && is_plain(own) && is_plain(it) && it.listener.port == own.listener.port && !std::ptr::eq(*it, own)
-    });
+    let others = candidates
+        .iter()
+        .zip(ready)
+        .filter(|(it, ready)| **ready && it.listener.port == own.listener.port && !std::ptr::eq(*it, own));
     let neighbour = |(it, _): (&'c ListenerCandidate<'_>, _)| PortNeighbour {
         name: it.ir_name(),
         parent: it.parent,
+        listener: it.listener,
         same_gateway: it.gateway_index == own.gateway_index,
+        is_tenant: it.parent.kind == ParentKind::ListenerSet && it.parent.key.namespace != it.gateway.key().namespace,
     };
     others.map(neighbour).collect()
 }

@@ -59,7 +59,7 @@ fn hostname_or_wildcard(hostname: Option<&str>) -> String {
 /// The index of the overlapping listener, this listener's overlapping name, and the other's.
 type Pair = Option<(usize, String, String)>;
 
-/// Pairs up overlapping listeners. A listener that was paired with an earlier one is skipped.
+/// Pairs up overlapping listeners. Each listener that overlaps with any other gets a pair.
 fn pair(count: usize, overlap: impl Fn(usize, usize) -> Option<(String, String)>) -> Vec<Pair> {
     let mut pairs: Vec<Pair> = vec![None; count];
     for one in 0..count {
@@ -78,6 +78,11 @@ fn pair(count: usize, overlap: impl Fn(usize, usize) -> Option<(String, String)>
                 }
             }
         }
+    }
+    // These overlap only with listeners that already have a pair.
+    for (one, pair) in pairs.iter_mut().enumerate().filter(|(_, pair)| pair.is_none()) {
+        let mut others = (0..count).filter(|other| *other != one);
+        *pair = others.find_map(|other| overlap(one, other).map(|(mine, theirs)| (other, mine, theirs)));
     }
     pairs
 }
@@ -200,6 +205,16 @@ mod tests {
     fn overlapping_certificate_names_are_reported_on_both_listeners() {
         let cases = [Case(0, "a.b.c", &["*.b.c"], false), Case(0, "d.b.c", &["d.b.c"], false)];
         assert_eq!(overlap_reasons(&cases, false), [Some(("OverlappingCertificates", true)); 2]);
+    }
+
+    #[test]
+    fn listener_that_overlaps_only_with_a_paired_listener_is_reported() {
+        let cases = [
+            Case(0, "a.b.c", &["a.b.c"], false),
+            Case(0, "x.b.c", &["*.b.c"], false),
+            Case(0, "d.b.c", &["d.b.c"], false),
+        ];
+        assert_eq!(overlap_reasons(&cases, false), [Some(("OverlappingCertificates", true)); 3]);
     }
 
     #[test]

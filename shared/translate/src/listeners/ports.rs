@@ -7,6 +7,7 @@ use gateway_api::diagnostic::FieldPath;
 use gateway_api::envoy_proxy::EnvoyProxy;
 use gateway_api::gateway_api::gateway::listener::{Listener, ProtocolType};
 use gateway_ir::infra::{self, ListenerPort, PORTS_OF_THE_PROXY, ProxyListener};
+use gateway_ir::listener::client_settings::Http3Settings;
 
 use super::faults::{ListenerCondition, ListenerFault};
 
@@ -69,6 +70,16 @@ impl Ports {
             let port = ListenerPort { name: name_of_port, protocol, service_port, container_port };
             ProxyListener { name, ports: vec![port], http3: None }
         })
+    }
+}
+
+/// Marks the TCP port `number` as serving HTTP/3 too, whichever listener exposed it.
+pub(super) fn add_http3(exposed: &mut [ProxyListener], number: i32, http3: Http3Settings) {
+    let is_it = |port: &ListenerPort| port.service_port == number && port.protocol != infra::ProtocolType::Udp;
+    if let Some(listener) = exposed.iter_mut().find(|it| it.ports.iter().any(is_it)) {
+        listener.http3 = Some(http3);
+        // A TLS listener may have exposed the port, and only HTTPS ports have HTTP/3.
+        listener.ports.iter_mut().for_each(|port| port.protocol = infra::ProtocolType::Https);
     }
 }
 

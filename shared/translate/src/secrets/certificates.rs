@@ -28,8 +28,9 @@ const OCSP_STAPLE: &str = "tls.ocsp-staple";
 const RSA: &str = "1.2.840.113549.1.1.1";
 const EC: &str = "1.2.840.10045.2.1";
 const ED25519: &str = "1.3.101.112";
+const P256: &str = "1.2.840.10045.3.1.7";
 /// P-256, P-384 and P-521.
-const CURVES: [&str; 3] = ["1.2.840.10045.3.1.7", "1.3.132.0.34", "1.3.132.0.35"];
+const CURVES: [&str; 3] = [P256, "1.3.132.0.34", "1.3.132.0.35"];
 
 /// A certificate that can be served.
 #[derive(Clone, Debug, PartialEq)]
@@ -102,6 +103,7 @@ pub(crate) fn serving(
         certificate: TlsCertificate {
             name: name.to_owned(),
             sds: None,
+            extension: None,
             certificate: Bytes::from(pem_blocks::encode(&chain).into_bytes()),
             private_key: PrivateBytes::from(pem_blocks::encode(std::slice::from_ref(&key)).into_bytes()),
             ocsp_staple: Bytes::from(staple),
@@ -127,6 +129,30 @@ fn check_key(key: &SubjectPublicKeyInfo<'_>) -> Result<(), String> {
         (RSA | EC | ED25519, _) => Ok(()),
         _ => Err(format!("{CERTIFICATE} has a key type that Envoy does not support; use RSA, P-256 or Ed25519")),
     }
+}
+
+/// How well QUIC listeners support the key of a certificate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum QuicKeySupport {
+    /// RSA and P-256.
+    Always,
+    /// P-384 and P-521.
+    LargerCurve,
+    /// Ed25519.
+    Never,
+}
+
+/// The support for the key of `certificate`; `None` if an SDS server provides it.
+pub(crate) fn quic_key_support(certificate: &TlsCertificate) -> Option<QuicKeySupport> {
+    let chain = pem_blocks::blocks(certificate.certificate.as_slice());
+    let (_, leaf) = X509Certificate::from_der(chain.first()?.contents()).ok()?;
+    let key = &leaf.public_key().algorithm;
+    let curve = key.parameters.as_ref().and_then(|curve| curve.as_oid().ok()).map(|curve| curve.to_id_string());
+    Some(match (key.algorithm.to_id_string().as_str(), curve.as_deref()) {
+        (RSA, _) | (EC, Some(P256)) => QuicKeySupport::Always,
+        (EC, _) => QuicKeySupport::LargerCurve,
+        _ => QuicKeySupport::Never,
+    })
 }
 
 /// Checks that one PEM block of a chain holds certificates that are valid now. Returns the earliest expiry.

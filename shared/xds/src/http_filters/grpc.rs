@@ -1,4 +1,4 @@
-//! gRPC-Web and gRPC method statistics. If listeners share a connection manager, only the first one's settings apply.
+//! gRPC-Web and gRPC method statistics. Listeners that share a connection manager share these filters.
 
 use gateway_ir::listener::client_settings::GrpcSettings;
 
@@ -15,12 +15,12 @@ pub(super) const WEB: HttpFilterKind = HttpFilterKind::new("envoy.filters.http.g
 pub(super) const STATS: HttpFilterKind = HttpFilterKind::new("envoy.filters.http.grpc_stats", stats);
 
 fn web(source: &HcmSource<'_>, _: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let wanted = settings(source).and_then(|grpc| grpc.enable_grpc_web).unwrap_or_default();
+    let wanted = is_enabled(source, |grpc| grpc.enable_grpc_web);
     Ok(wanted.then(|| kind::filter(WEB.name, &GrpcWeb {})).into_iter().collect())
 }
 
 fn stats(source: &HcmSource<'_>, _: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let wanted = settings(source).and_then(|grpc| grpc.enable_grpc_stats).unwrap_or_default();
+    let wanted = is_enabled(source, |grpc| grpc.enable_grpc_stats);
     let config = || FilterConfig {
         emit_filter_state: true,
         per_method_stat_specifier: Some(PerMethodStatSpecifier::StatsForAllMethods(boolean(true))),
@@ -29,6 +29,7 @@ fn stats(source: &HcmSource<'_>, _: &ChainListener<'_>) -> Result<Vec<HttpFilter
     Ok(wanted.then(|| kind::filter(STATS.name, &config())).into_iter().collect())
 }
 
-fn settings<'a>(source: &HcmSource<'a>) -> Option<&'a GrpcSettings> {
-    source.listener.grpc.as_ref()
+/// Whether a listener of the connection manager enables `setting`, and none disables it.
+fn is_enabled(source: &HcmSource<'_>, setting: fn(&GrpcSettings) -> Option<bool>) -> bool {
+    source.listeners.iter().filter_map(|chained| setting(chained.listener.grpc.as_ref()?)).min().unwrap_or_default()
 }

@@ -11,6 +11,7 @@ use gateway_ir::traffic::response_override::{
 };
 
 use crate::http_filters::kind::{self, HttpFilterKind};
+use crate::listener::late_headers::LateHeaders;
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::cel::{CelMatcher, HttpAttributesCelMatchInput};
 use crate::message::encode::pack;
@@ -54,18 +55,23 @@ pub(super) const KIND: HttpFilterKind = HttpFilterKind {
 fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let all = kind::first_by_name(chained.routes.iter().filter_map(|route| overridden(route)), |one| &one.name);
     // Routes whose override config can't be built are closed.
-    Ok(all.into_iter().filter_map(|one| filter(one).ok()).collect())
+    let late = LateHeaders::of(chained.listener)?;
+    Ok(all.into_iter().filter_map(|one| filter(one, &late).ok()).collect())
 }
 
-fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
+fn route(route: &mut Route, source: &HttpRoute, listener: &HttpListener) {
     if let Some(one) = overridden(source) {
+        // Envoy adds the route's headers to a replaced response too, and no filter removes them there.
+        if let Ok(late) = LateHeaders::of(listener) {
+            late.drop_removed(&mut route.response_headers_to_add);
+        }
         kind::enable(route, filter_name(one));
     }
 }
 
 /// Checks that the filter config of the route's response override can be built.
 fn validate(source: &HttpRoute, _: &HttpListener) -> Result<(), BuildError> {
-    overridden(source).map_or(Ok(()), |one| filter(one).map(drop))
+    overridden(source).map_or(Ok(()), |one| filter(one, &LateHeaders::default()).map(drop))
 }
 
 fn overridden(source: &HttpRoute) -> Option<&ResponseOverride> {
@@ -76,8 +82,8 @@ fn filter_name(source: &ResponseOverride) -> String {
     format!("{}/{}", KIND.name, source.name)
 }
 
-fn filter(source: &ResponseOverride) -> Result<HttpFilter, BuildError> {
-    let matchers = source.rules.iter().map(rule).collect::<Result<_, _>>()?;
+fn filter(source: &ResponseOverride, late: &LateHeaders) -> Result<HttpFilter, BuildError> {
+    let matchers = source.rules.iter().map(|it| rule(it, late)).collect::<Result<_, _>>()?;
     let config = Filter {
         custom_response_matcher: Some(Matcher {
             matcher_type: Some(matcher::MatcherType::MatcherList(matcher::MatcherList { matchers })),
@@ -87,7 +93,7 @@ fn filter(source: &ResponseOverride) -> Result<HttpFilter, BuildError> {
     Ok(kind::disabled(&filter_name(source), &config))
 }
 
-fn rule(source: &ResponseOverrideRule) -> Result<FieldMatcher, BuildError> {
+fn rule(source: &ResponseOverrideRule, late: &LateHeaders) -> Result<FieldMatcher, BuildError> {
     let ResponseOverrideRule { name, r#match, response, redirect, source: origin } = source;
     let CustomResponseMatch { status_codes, response_headers, request_headers } = r#match;
     let mut conditions = Vec::new();
@@ -108,8 +114,8 @@ fn rule(source: &ResponseOverrideRule) -> Result<FieldMatcher, BuildError> {
     }
     let action = match (redirect, response) {
         (Some(redirect), _) => pack(&redirect_policy(redirect)),
-        (None, Some(response)) => pack(&response_policy(response)?),
-        (None, None) => pack(&LocalResponsePolicy::default()),
+        (None, Some(response)) => pack(&with_late_headers(response_policy(response)?, late)),
+        (None, None) => pack(&with_late_headers(LocalResponsePolicy::default(), late)),
     };
     Ok(FieldMatcher {
         predicate: all(conditions),
@@ -198,6 +204,12 @@ fn redirect_policy(source: &Redirect) -> RedirectPolicy {
         })),
         ..RedirectPolicy::default()
     }
+}
+
+fn with_late_headers(mut policy: LocalResponsePolicy, late: &LateHeaders) -> LocalResponsePolicy {
+    late.drop_removed(&mut policy.response_headers_to_add);
+    policy.response_headers_to_add.extend(late.appended());
+    policy
 }
 
 fn response_policy(source: &CustomResponse) -> Result<LocalResponsePolicy, BuildError> {

@@ -5,18 +5,19 @@ use gateway_api::client_traffic_policy::requests::{
     XfccForwardMode,
 };
 use gateway_api::envoy_proxy::RequestIdExtensionAction;
-use gateway_ir::listener::client_settings::HeaderSettings;
+use gateway_ir::listener::client_settings::{HeaderSettings, Http1Settings, MAX_HTTP2_FIELD_KIB};
 use gateway_ir::listener::http::HttpListener;
 
 use super::client_ip::{keeps_forwarded_for, original_ip_detection};
 use super::header_mutation::early_mutations;
+use super::late_headers;
 use super::source::HcmSource;
 use crate::cluster::protocol_options::{listener_http1, listener_http2};
 use crate::http_filters::http_filters;
 use crate::http_filters::security::geo_ip;
 use crate::message::encode::pack;
 use crate::message::pb::core::{
-    Http3ProtocolOptions, HttpProtocolOptions, SchemeHeaderTransformation, http_protocol_options,
+    Http2ProtocolOptions, Http3ProtocolOptions, HttpProtocolOptions, SchemeHeaderTransformation, http_protocol_options,
 };
 use crate::message::pb::extensions::request_id::uuid::v3::UuidRequestIdConfig;
 use crate::message::pb::hcm::http_connection_manager::{
@@ -48,8 +49,12 @@ pub(super) fn connection_manager(source: &HcmSource<'_>, quic: bool) -> Result<H
             config_source: Some(ads()),
             route_config_name: source.route_config.to_owned(),
         })),
-        http_protocol_options: listener_http1(listener.http1.as_ref()),
-        http2_protocol_options: Some(listener_http2(listener.http2.as_ref())),
+        http_protocol_options: listener_http1(http1(source).as_ref()),
+        http2_protocol_options: Some(Http2ProtocolOptions {
+            max_header_field_size_kb: headers.and_then(http2_field_limit).map(uint32),
+            ..listener_http2(listener.http2.as_ref())
+        }),
+        local_reply_config: late_headers::local_reply_config(source)?,
         // Don't set `server: envoy`.
         server_header_transformation: http_connection_manager::ServerHeaderTransformation::PassThrough.into(),
         use_remote_address: Some(boolean(detection.is_empty())),
@@ -78,6 +83,26 @@ pub(super) fn connection_manager(source: &HcmSource<'_>, quic: bool) -> Result<H
     request_ids(&mut manager, headers);
     timeouts_and_limits(&mut manager, listener);
     Ok(manager)
+}
+
+/// The HTTP/1 settings. Listeners that share a connection manager differ only in the default host for HTTP/1.0, which
+/// is that of the first listener by name that has one.
+fn http1(source: &HcmSource<'_>) -> Option<Http1Settings> {
+    let mut settings = source.listener.http1.clone()?;
+    let all = source
+        .listeners
+        .iter()
+        .filter_map(|it| Some((&it.listener.core.name, it.listener.http1.as_ref()?.http10.as_ref()?)));
+    if let Some((_, http10)) = all.filter(|(_, it)| it.default_host.is_some()).min_by_key(|(name, _)| *name) {
+        settings.http10 = Some(http10.clone());
+    }
+    Some(settings)
+}
+
+/// The limit of one HTTP/2 header, if the limit of all headers is above Envoy's default for it.
+fn http2_field_limit(headers: &HeaderSettings) -> Option<u32> {
+    const DEFAULT_KIB: u32 = 64;
+    headers.max_request_headers_kb.filter(|limit| *limit > DEFAULT_KIB).map(|limit| limit.min(MAX_HTTP2_FIELD_KIB))
 }
 
 /// The prefix of the listener's statistics.

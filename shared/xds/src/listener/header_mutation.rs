@@ -2,6 +2,7 @@
 
 use gateway_ir::listener::client_settings::HeaderSettings;
 use gateway_ir::listener::header_mutation::{HeaderMutation as Ordered, HeaderWrite, WriteAction};
+use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::header::AddHeader;
 use gateway_ir::route::string_match::StringMatch;
 
@@ -46,18 +47,23 @@ pub(super) fn early_mutations(
 pub(crate) const KIND: HttpFilterKind = HttpFilterKind::new("envoy.filters.http.header_mutation", late_mutations);
 
 fn late_mutations(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
-    let Some(headers) = &chained.listener.headers else { return Ok(Vec::new()) };
-    let response_mutations = mutations(
-        &headers.late_response_header_mutations,
-        &headers.late_add_response_headers,
-        &headers.late_remove_response_headers,
-        &headers.late_remove_response_headers_on_match,
-    )?;
+    let response_mutations = late_response_mutations(chained.listener)?;
     if response_mutations.is_empty() {
         return Ok(Vec::new());
     }
     let mutations = Some(Mutations { response_mutations, ..Mutations::default() });
     Ok(vec![kind::filter(KIND.name, &Filter { mutations, ..Filter::default() })])
+}
+
+/// The changes that `listener` makes to every response, in order.
+pub(super) fn late_response_mutations(listener: &HttpListener) -> Result<Vec<HeaderMutation>, BuildError> {
+    let Some(headers) = &listener.headers else { return Ok(Vec::new()) };
+    mutations(
+        &headers.late_response_header_mutations,
+        &headers.late_add_response_headers,
+        &headers.late_remove_response_headers,
+        &headers.late_remove_response_headers_on_match,
+    )
 }
 
 fn mutations(

@@ -4,6 +4,7 @@ pub(super) mod client_ip;
 pub(super) mod filter_chain;
 pub(super) mod hcm;
 pub(super) mod header_mutation;
+pub(super) mod late_headers;
 pub(super) mod ready;
 pub(super) mod sockets;
 pub(super) mod source;
@@ -132,9 +133,9 @@ pub(super) fn add_chain_for_names(
         chain.filter_chain_match =
             Some(FilterChainMatch { server_names: names.to_vec(), ..FilterChainMatch::default() });
     }
-    // QUIC gets the SNI without the TLS inspector.
+    // QUIC gets the SNI without the TLS inspector, and Envoy rejects a QUIC listener that has it.
     let quic = listener.udp_listener_config.is_some();
-    if !fingerprints.is_empty() || (named && !quic) {
+    if !quic && (named || !fingerprints.is_empty()) {
         inspect_tls(listener, fingerprints);
     }
     listener.filter_chains.push(chain);

@@ -28,6 +28,12 @@ pub(crate) struct PortListeners<'a> {
     pub(crate) tcp: Vec<&'a TcpListener>,
 }
 
+/// Whether `listener` has a QUIC filter chain. Another listener's HTTP/3 doesn't extend to it: Envoy may be unable to
+/// enforce its TLS settings over QUIC.
+pub(crate) const fn serves_http3(listener: &HttpListener) -> bool {
+    listener.http3.is_some() && listener.tls.is_some()
+}
+
 /// An address and a port.
 pub(crate) type PortKey<'a> = (&'a str, u32);
 
@@ -44,9 +50,9 @@ pub(crate) fn listeners_by_port(ir: &Xds) -> BTreeMap<PortKey<'_>, PortListeners
 }
 
 impl<'a> PortListeners<'a> {
-    /// Whether the port serves HTTP/3 too: one listener that wants it is enough.
-    pub(crate) fn serves_http3(&self) -> bool {
-        self.http.iter().any(|listener| listener.http3.is_some())
+    /// Whether any listener of the port serves HTTP/3.
+    fn serves_http3(&self) -> bool {
+        self.http.iter().any(|listener| serves_http3(listener))
     }
 
     /// The plaintext listeners. Their connections can't be distinguished, so they share one connection manager.
@@ -102,7 +108,7 @@ pub(crate) fn build_port_listeners<'a>(
             options,
         };
         let mut made = add_http_chain(&mut tcp, &source, false);
-        if let Some(quic) = &mut quic {
+        if let Some(quic) = quic.as_mut().filter(|_| serves_http3(listener)) {
             made = made.and_then(|()| add_http_chain(quic, &source, true));
         }
         for chained in &listeners {

@@ -110,8 +110,6 @@ pub(crate) struct SharedCluster {
 pub(crate) struct ListenerState {
     /// The listener without its routes.
     pub(crate) header: HttpListener,
-    /// Whether its routes advertise HTTP/3.
-    pub(crate) http3: bool,
     /// The geolocation headers, which its routes remove from requests.
     pub(crate) location_headers: Vec<&'static str>,
     /// The compressors of its filter chain that have plain names.

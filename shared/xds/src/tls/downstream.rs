@@ -24,9 +24,20 @@ pub(crate) fn downstream_socket(source: &TlsConfig, alpn: Vec<String>) -> Transp
 
 /// The transport socket of a QUIC filter chain.
 pub(crate) fn quic_socket(source: &TlsConfig) -> TransportSocket {
+    let mut context = context(source, vec!["h3".to_owned()]);
+    let has_restrictions = !source.match_typed_subject_alt_names.is_empty()
+        || !source.verify_certificate_hash.is_empty()
+        || !source.verify_certificate_spki.is_empty();
+    // Over TCP, these make Envoy reject clients without a certificate. Over QUIC it has to be told.
+    if has_restrictions && !source.accept_untrusted {
+        context.require_client_certificate = Some(boolean(true));
+    }
+    // QUIC doesn't validate the client's certificate again when it resumes a session.
+    let resumes = context.require_client_certificate.is_some().then(|| boolean(false));
     let config = QuicDownstreamTransport {
-        downstream_tls_context: Some(context(source, vec!["h3".to_owned()])),
-        ..QuicDownstreamTransport::default()
+        downstream_tls_context: Some(context),
+        enable_early_data: resumes,
+        enable_resumption: resumes,
     };
     packed_socket("envoy.transport_sockets.quic", &config)
 }

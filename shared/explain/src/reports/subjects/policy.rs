@@ -44,8 +44,15 @@ pub(in crate::reports) fn layers(context: &ExplainContext<'_>, object: &RawObjec
         return (String::new(), std::iter::once(attachment).chain(later).collect());
     }
     let provenance = provenance::of_policy(context, object);
+    let mut attachment = Layer::yes(LayerName::Attachment, list(&places, "and"));
+    attachment.findings.extend(target::missing_targets(
+        context,
+        &subject,
+        object,
+        "so the policy applies only to its other targets",
+    ));
     let layers = vec![
-        Layer::yes(LayerName::Attachment, list(&places, "and")),
+        attachment,
         ir_layer(context, object),
         patch_layer(context, object).unwrap_or_else(|| snapshot::layer(context, &subject, &provenance)),
         delivery::layer(context, &subject, &provenance),
@@ -80,6 +87,7 @@ fn ir_layer(context: &ExplainContext<'_>, object: &RawObject) -> Layer {
     let mut findings: Vec<Finding> =
         unknown_fields(object).into_iter().map(closing).chain(ignored_fields(object).map(without_effect)).collect();
     findings.extend(checks::of_policy(context, &subject(), object));
+    add_warnings(context, &subject(), object, &mut findings);
     findings.sort_by_key(|finding| finding.severity);
     match findings.first() {
         Some(first) if first.severity == Severity::Error => Layer::no(LayerName::Ir, first.cause.clone(), findings),
@@ -88,6 +96,24 @@ fn ir_layer(context: &ExplainContext<'_>, object: &RawObject) -> Layer {
             let overridden = decisions.filter_map(|decision| decision.overridden.as_deref()).next();
             let words = overridden.map_or_else(|| "it is in effect".to_owned(), |by| format!("overridden: {by}"));
             Layer { findings, ..Layer::yes(LayerName::Ir, words) }
+        }
+    }
+}
+
+/// Adds a finding for each setting in the `Warning` condition of `policy` that has none yet. A deprecated field applies
+/// as written, so it gets none.
+fn add_warnings(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    policy: &RawObject,
+    findings: &mut Vec<Finding>,
+) {
+    let warnings = decisions(&context.outcome.translation, policy).flat_map(|decision| &decision.warnings);
+    for warning in warnings.filter(|warning| warning.reason != reason::DEPRECATED_FIELD) {
+        if findings.iter().all(|known| known.cause != warning.message) {
+            let definition = catalogue::POLICY_WARNING;
+            let finding = definition.found(subject.clone(), warning.message.clone()).fix(definition.fix);
+            findings.push(if warning.path.is_root() { finding } else { finding.at(warning.path.to_string()) });
         }
     }
 }

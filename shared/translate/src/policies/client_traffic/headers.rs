@@ -9,7 +9,7 @@ use gateway_api::client_traffic_policy::{
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::envoy_proxy::envoy_version::{EnvoyFeature, EnvoyVersion};
 use gateway_api::kubernetes::quantity::Quantity;
-use gateway_ir::listener::client_settings::{HeaderSettings, HostSettings, XForwardedClientCert};
+use gateway_ir::listener::client_settings::{HeaderSettings, HostSettings, MAX_HTTP2_FIELD_KIB, XForwardedClientCert};
 use gateway_ir::listener::header_mutation::HeaderMutation;
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::header::AddHeader;
@@ -78,6 +78,17 @@ pub(super) fn apply(
     listener.retry_after = is_wanted && too_old.is_none();
     let path = FieldPath::field("disableRetryAfterHeader").within("headers").within("spec");
     too_old.map(|message| Diagnostic::new(path, "UnsupportedEnvoyVersion", format!("Retry-After {message}")))
+}
+
+/// A warning if the listener's header limit is above what HTTP/2 accepts in one header.
+pub(super) fn http2_field_limit_warning(listener: &HttpListener) -> Option<Diagnostic> {
+    let limit = listener.headers.as_ref()?.max_request_headers_kb.filter(|limit| *limit > MAX_HTTP2_FIELD_KIB)?;
+    let message = format!(
+        "the limit of {limit}Ki applies to all headers together; Envoy closes an HTTP/2 connection if a single header \
+         is larger than {MAX_HTTP2_FIELD_KIB}Ki after compression"
+    );
+    let path = FieldPath::field("maxRequestHeaderLimit").within("headers").within("spec");
+    Some(Diagnostic::new(path, "HTTP2HeaderFieldLimit", message))
 }
 
 /// `maxRequestHeaderLimit`, rounded up.

@@ -1,17 +1,23 @@
 //! ClientTrafficPolicy: a listener's settings for clients. The policy on the listener wins, else the one on its
-//! ListenerSet, else the one on the whole Gateway; among policies with the same target, the oldest.
+//! ListenerSet, else the one on the whole Gateway; among policies with the same target, the oldest. A policy from
+//! another namespace than the Gateway's can't weaken what the Gateway's owner requires.
 
 mod connection;
 pub(crate) mod default_host;
 mod header_mutation;
 mod headers;
+mod http3;
 mod requests;
+mod tenant;
 mod tls;
 
 use gateway_api::client_traffic_policy::ClientTrafficPolicySpec;
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
-use gateway_api::raw_object::RawKind;
+use gateway_api::gateway_api::gateway::listener::{Listener, ProtocolType};
+use gateway_api::kubernetes::metadata::Object;
+use gateway_api::raw_object::{RawId, RawKind};
+use gateway_ir::tls::TlsConfig;
 
 use super::enforcement::{FailClosedCause, FailClosedScope};
 use crate::engine::view::TrackedResources;
@@ -41,23 +47,45 @@ struct TargetedPolicy<'p, 'a> {
     spec: ParsedSpec<ClientTrafficPolicySpec>,
     /// Its faults at the listeners it applies to.
     faults: Vec<Diagnostic>,
-    /// The warning that the proxies are too old for `Retry-After`.
-    without_retry_after: Option<Diagnostic>,
-    /// The listeners where HTTP/3 is left out because of it.
-    without_http3: Vec<&'p str>,
+    /// Its settings that don't apply as written at those listeners.
+    warnings: Vec<Diagnostic>,
     /// The IR names of the listeners whose default host for HTTP/1.0 comes from their routes.
     default_host_from_routes: Vec<String>,
 }
 
-/// Another listener on the same port without TLS, whose clients Envoy can't distinguish.
+/// A ready listener, as the listeners with the same port number see it.
 #[derive(Debug)]
 pub(crate) struct PortNeighbour<'p> {
     /// Its name in the IR.
     pub(crate) name: String,
     /// Its Gateway or ListenerSet.
     pub(crate) parent: &'p Parent,
+    /// Its spec.
+    pub(crate) listener: &'p Listener,
     /// Whether it belongs to the same Gateway.
     pub(crate) same_gateway: bool,
+    /// Whether it is in another namespace than its Gateway.
+    pub(crate) is_tenant: bool,
+}
+
+/// The listener that a policy is applied to.
+struct Placement<'n> {
+    listener: &'n str,
+    /// The other listeners with its port number.
+    neighbours: &'n [PortNeighbour<'n>],
+    /// What the Gateway's owner requires, if the policy is a tenant's.
+    owner: Option<OwnerSettings>,
+}
+
+/// The owner's settings for a listener where a tenant's policy wins.
+#[derive(Default)]
+struct OwnerSettings {
+    /// The spec of the policy that would apply without the tenant's.
+    spec: ClientTrafficPolicySpec,
+    /// The listener's TLS with that policy and `spec.tls.frontend`.
+    tls: Option<TlsConfig>,
+    /// That policy and its fault, if its TLS settings can't be enforced.
+    fault: Option<(RawId, Diagnostic)>,
 }
 
 impl<'p, 'a> ClientTraffic<'p, 'a> {
@@ -72,12 +100,16 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
                 attached,
                 spec: ParsedSpec::of(attached.policy),
                 faults: Vec::new(),
-                without_retry_after: None,
-                without_http3: Vec::new(),
+                warnings: Vec::new(),
                 default_host_from_routes: Vec::new(),
             })
         };
         Self { parents, policies: parents.iter().flat_map(of_parent).collect() }
+    }
+
+    /// Whether the fleet has no such policy.
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.policies.is_empty()
     }
 
     /// The index of the winning (oldest) policy at a target.
@@ -98,14 +130,14 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
             .collect()
     }
 
-    /// Applies the winning policy for `listener` to its IR listener. Returns why its routes fail closed if the
-    /// policy can't be enforced as written.
+    /// Applies the winning policy for `listener` to its IR listener. `neighbours` are the other listeners with its port
+    /// number. Returns why its routes fail closed if the policy can't be enforced as written.
     pub(crate) fn apply_to(
         &mut self,
         view: &TrackedResources<'_>,
         input: &GatewayInput<'_>,
         parent: &Parent,
-        listener: &'p str,
+        listener: &Listener,
         neighbours: &[PortNeighbour<'_>],
         ir_listener: &mut IrListener,
     ) -> Option<FailClosedCause> {
@@ -115,12 +147,36 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
             ir_listener.retry_after = view.conventions(None, None).retry_after && conventions().retry_after;
         }
         let parent = self.parents.iter().find(|it| it.name == *parent)?;
-        for index in self.by_specificity(parent, listener) {
-            let policy = self.policies.get_mut(index)?;
+        let namespace = input.gateway.key().namespace;
+        let is_plain = |it: &Listener| it.protocol == ProtocolType::Http;
+        // Envoy can't distinguish the clients of plain HTTP listeners, so they share a filter chain.
+        let chain: Vec<&PortNeighbour<'_>> =
+            neighbours.iter().filter(|it| is_plain(listener) && is_plain(it.listener)).collect();
+        let listener = listener.name.as_str();
+        let mut candidates = self.by_specificity(parent, listener);
+        if parent.name.key.namespace != namespace
+            && let Some(index) = self.section_policy_of_chain(&chain)
+        {
+            let is_on_gateway =
+                |it: &usize| self.policies.get(*it).is_some_and(|it| it.parent.name.kind == ParentKind::Gateway);
+            candidates.insert(candidates.iter().position(is_on_gateway).unwrap_or(candidates.len()), index);
+        }
+        let is_owners = |it: &TargetedPolicy<'_, '_>| {
+            it.parent.name.kind == ParentKind::Gateway || it.attached.policy.id.key.namespace == namespace
+        };
+        let of_owner = candidates.iter().copied().find(|it| self.policies.get(*it).is_some_and(is_owners));
+        for index in candidates {
+            let policy = self.policies.get(index)?;
             let others: Vec<&str> =
-                neighbours.iter().filter(|it| !policy.covers(it)).map(|other| other.name.as_str()).collect();
+                chain.iter().filter(|it| !policy.covers(it)).map(|other| other.name.as_str()).collect();
             if others.is_empty() {
-                return policy.apply_to(view, || conventions().envoy, listener, ir_listener);
+                let owner = (!is_owners(policy))
+                    .then(|| OwnerSettings::new(view, of_owner.and_then(|it| self.policies.get(it)), ir_listener));
+                if let Some((_, fault)) = owner.as_ref().and_then(|it| it.fault.as_ref()) {
+                    add_new(&mut self.policies.get_mut(of_owner?)?.faults, vec![fault.clone()]);
+                }
+                let placement = Placement { listener, neighbours, owner };
+                return self.policies.get_mut(index)?.apply_to(view, || conventions().envoy, &placement, ir_listener);
             }
             let message = format!(
                 "listener {listener} shares its port with {}, and Envoy applies the same client settings to all \
@@ -128,9 +184,19 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
                  own port",
                 others.join(", ")
             );
-            policy.faults.push(Diagnostic::new(FieldPath::root(), INVALID, message));
+            self.policies.get_mut(index)?.faults.push(Diagnostic::new(FieldPath::root(), INVALID, message));
         }
         None
+    }
+
+    /// The policy on the Gateway's own listener in a filter chain, if only tenants' listeners share that chain. It
+    /// applies to them too: otherwise a tenant could invalidate it by adding a listener.
+    fn section_policy_of_chain(&self, chain: &[&PortNeighbour<'_>]) -> Option<usize> {
+        let own = chain.iter().find(|it| it.same_gateway && it.parent.kind == ParentKind::Gateway)?;
+        let gateway = self.parents.iter().find(|it| it.name == *own.parent)?;
+        let index = self.winner_at(gateway, Some(&own.listener.name))?;
+        let policy = self.policies.get(index)?;
+        chain.iter().all(|it| policy.covers(it)).then_some(index)
     }
 
     /// The decision for each policy at each target.
@@ -144,8 +210,7 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
                 attached: AttachedPolicy { policy, section },
                 spec: _,
                 faults,
-                without_retry_after,
-                without_http3,
+                warnings,
                 default_host_from_routes,
             } = policy;
             let mut decision = PolicyDecision::accepted(policy.id.clone(), parent.name.ancestor(*section));
@@ -155,11 +220,7 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
             } else {
                 decision.faults = faults;
                 decision.default_host_from_routes = default_host_from_routes;
-                decision.warnings = http3_disabled_warning(&without_http3)
-                    .into_iter()
-                    .chain(without_retry_after)
-                    .chain(deprecated::warnings(policy))
-                    .collect();
+                decision.warnings = warnings.into_iter().chain(deprecated::warnings(policy)).collect();
                 decision.overridden = (!overridden.is_empty())
                     .then(|| format!("listeners {} have their own policies", overridden.join(", ")));
             }
@@ -189,78 +250,106 @@ impl<'p, 'a> ClientTraffic<'p, 'a> {
     }
 }
 
-impl<'p> TargetedPolicy<'p, '_> {
-    /// Whether it also applies to the listener `other`.
+impl OwnerSettings {
+    /// The settings that `listener` would get from the owner's `policy`.
+    fn new(view: &TrackedResources<'_>, policy: Option<&TargetedPolicy<'_, '_>>, listener: &IrListener) -> Self {
+        let mut tls = listener.tls().cloned();
+        let Some(policy) = policy else { return Self { tls, ..Self::default() } };
+        let (id, spec) = (&policy.attached.policy.id, policy.spec.value.clone());
+        let mut faults = Vec::new();
+        if let Some(tls) = &mut tls {
+            // A policy that can't be read may have been meant to restrict TLS.
+            faults.clone_from(&policy.spec.faults);
+            tls::apply(view, &id.key, spec.tls.as_ref(), tls, &mut faults);
+        }
+        Self { spec, tls, fault: faults.into_iter().next().map(|fault| (id.clone(), fault)) }
+    }
+}
+
+impl TargetedPolicy<'_, '_> {
+    /// Whether it also applies to the listener `other`, which shares the filter chain.
     fn covers(&self, other: &PortNeighbour<'_>) -> bool {
-        self.attached.section.is_none()
-            && match self.parent.name.kind {
-                ParentKind::Gateway => other.same_gateway,
-                ParentKind::ListenerSet => *other.parent == self.parent.name,
+        let is_own = *other.parent == self.parent.name;
+        match (self.parent.name.kind, self.attached.section) {
+            (ParentKind::Gateway, None) => other.same_gateway,
+            (ParentKind::Gateway, Some(section)) => {
+                other.same_gateway && other.is_tenant || is_own && other.listener.name == section
             }
+            (ParentKind::ListenerSet, section) => section.is_none() && is_own,
+        }
     }
 
-    /// Applies it to the IR listener built for `listener`.
+    /// Applies it to the IR listener built for a listener.
     fn apply_to(
         &mut self,
         view: &TrackedResources<'_>,
         envoy: impl Fn() -> EnvoyVersion,
-        listener: &'p str,
+        placement: &Placement<'_>,
         ir_listener: &mut IrListener,
     ) -> Option<FailClosedCause> {
+        let Placement { listener, neighbours, owner } = placement;
         let policy = self.attached.policy;
-        let mut faults = self.spec.faults.clone();
+        let (mut faults, mut warnings) = (self.spec.faults.clone(), Vec::new());
         let spec = &self.spec.value;
-        let common = connection::connection_settings(spec, &mut faults);
+        let mut common = connection::connection_settings(spec, &mut faults);
         let tls = match ir_listener {
             IrListener::Http(ir_listener) => {
                 requests::apply(spec, common.connection.as_ref(), ir_listener, &mut faults);
                 if default_host::is_from_routes(ir_listener) {
                     self.default_host_from_routes.push(ir_listener.core.name.clone());
                 }
-                if let Some(warning) =
-                    spec.headers.as_ref().and_then(|it| headers::apply(it, envoy, ir_listener, &mut faults))
-                {
-                    self.without_retry_after = Some(warning);
-                }
-                let validates = spec.tls.as_ref().is_some_and(|tls| tls.client_validation.is_some());
-                if let Some(http3) = &spec.http3
-                    && ir_listener.tls.is_some()
-                {
-                    if validates {
-                        // Envoy can't validate client certificates over QUIC.
-                        self.without_http3.push(listener);
-                    } else {
-                        ir_listener.http3 = Some(requests::http3(http3, &mut faults));
-                    }
+                if let Some(settings) = &spec.headers {
+                    warnings.extend(headers::apply(settings, &envoy, ir_listener, &mut faults));
+                    warnings.extend(headers::http2_field_limit_warning(ir_listener));
                 }
                 &mut ir_listener.tls
             }
             IrListener::Tcp(ir_listener) => &mut ir_listener.tls,
             IrListener::Udp(_) => return None,
         };
-        if let Some(parameters) = tls {
-            tls::apply(view, &policy.id.key, spec.tls.as_ref(), parameters, &mut faults);
+        if let Some(config) = tls {
+            let settings = spec.tls.as_ref();
+            tls::apply(view, &policy.id.key, settings, config, &mut faults);
+            if let Some(OwnerSettings { spec: required, tls: Some(owned), fault }) = owner {
+                tenant::keep_client_validation(listener, owned, settings, config, (&mut faults, &mut warnings));
+                if let Some(required) = required.tls.as_ref().filter(|_| fault.is_none()) {
+                    tenant::keep_tls_restrictions(listener, required, settings, config, &mut warnings);
+                }
+            }
+        }
+        let is_udp = |it: &&PortNeighbour<'_>| it.listener.protocol == ProtocolType::Udp;
+        if let Some(owner) = owner
+            && let Some(other) = neighbours.iter().find(|it| !it.is_tenant && !is_udp(it))
+        {
+            let required = connection::connection_settings(&owner.spec, &mut Vec::new());
+            tenant::keep_socket(&other.name, &required, &mut common, &mut warnings);
+        }
+        if let (Some(settings), IrListener::Http(ir_listener)) = (&spec.http3, &mut *ir_listener)
+            && let Some(tls) = &ir_listener.tls
+        {
+            let udp_listener = neighbours.iter().find(is_udp).map(|it| it.name.as_str());
+            match http3::obstacle(listener, tls, udp_listener, &envoy) {
+                Some(warning) => warnings.push(warning),
+                None => ir_listener.http3 = Some(requests::http3(settings, &mut faults)),
+            }
         }
         if faults.is_empty() {
             common.apply_to(ir_listener);
         }
-        let first = faults.first()?;
-        let closing = FailClosedCause::because_of(&policy.id, FailClosedScope::Routes, first);
-        for fault in faults {
-            if !self.faults.contains(&fault) {
-                self.faults.push(fault);
-            }
-        }
-        Some(closing)
+        let of_owner = owner.as_ref().and_then(|owner| owner.fault.as_ref()).map(|(id, fault)| (id, fault));
+        let cause = faults.first().map(|fault| (&policy.id, fault)).or(of_owner);
+        let cause = cause.map(|(id, fault)| FailClosedCause::because_of(id, FailClosedScope::Routes, fault));
+        add_new(&mut self.faults, faults);
+        add_new(&mut self.warnings, warnings);
+        cause
     }
 }
 
-/// The warning for listeners where HTTP/3 is left out.
-fn http3_disabled_warning(without_http3: &[&str]) -> Option<Diagnostic> {
-    let message = format!(
-        "HTTP/3 is disabled on {}: Envoy can't validate client certificates over QUIC",
-        without_http3.join(", ")
-    );
-    let warning = Diagnostic::new(FieldPath::field("http3"), "UnsupportedHTTP3ClientValidation", message);
-    (!without_http3.is_empty()).then_some(warning)
+/// Adds the diagnostics that no other listener has reported yet.
+fn add_new(known: &mut Vec<Diagnostic>, found: Vec<Diagnostic>) {
+    for diagnostic in found {
+        if !known.contains(&diagnostic) {
+            known.push(diagnostic);
+        }
+    }
 }

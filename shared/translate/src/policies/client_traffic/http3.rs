@@ -1,0 +1,41 @@
+//! What keeps a listener from serving HTTP/3. It then serves TCP only, and its policy gets a warning.
+
+use gateway_api::diagnostic::{Diagnostic, FieldPath};
+use gateway_api::envoy_proxy::envoy_version::{EnvoyFeature, EnvoyVersion};
+use gateway_ir::tls::TlsConfig;
+
+use crate::secrets::certificates::{QuicKeySupport, quic_key_support};
+
+/// The warning for `listener` if it can't serve HTTP/3 with `tls`. `udp_listener` is a UDP listener with its port number.
+pub(super) fn obstacle(
+    listener: &str,
+    tls: &TlsConfig,
+    udp_listener: Option<&str>,
+    envoy: impl Fn() -> EnvoyVersion,
+) -> Option<Diagnostic> {
+    let warning = |reason, cause: String| {
+        let message = format!("HTTP/3 is disabled on listener {listener}: {cause}");
+        Diagnostic::new(FieldPath::field("http3").within("spec"), reason, message)
+    };
+    if let Some(other) = udp_listener {
+        let cause = format!("listener {other} uses the same UDP port; move one of them to another port");
+        return Some(warning("HTTP3PortUnavailable", cause));
+    }
+    // Envoy 1.39 rejects a QUIC listener that requires a certificate, and never asks for an optional one.
+    if tls.client_validation_enabled
+        && let Err(message) = envoy().require(EnvoyFeature::QuicClientCertificates)
+    {
+        let cause = format!("client certificate validation over QUIC {message}");
+        return Some(warning("UnsupportedHTTP3ClientValidation", cause));
+    }
+    tls.certificates.iter().find_map(|certificate| {
+        let key = match quic_key_support(certificate)? {
+            QuicKeySupport::Always => return None,
+            QuicKeySupport::LargerCurve if envoy().has(EnvoyFeature::QuicLargerCurves) => return None,
+            QuicKeySupport::LargerCurve => "a P-384 or P-521 key, which QUIC supports since Envoy 1.40",
+            QuicKeySupport::Never => "an Ed25519 key, which Envoy does not support over QUIC",
+        };
+        let cause = format!("Secret {} has {key}; use an RSA or P-256 key", certificate.name);
+        Some(warning("UnsupportedHTTP3Certificate", cause))
+    })
+}
