@@ -97,7 +97,8 @@ impl<'a> FleetSpec<'a> {
         self.labels_with(&self.metadata.labels)
     }
 
-    /// The selector labels of its pods. They exclude custom labels, because a workload's selector is immutable.
+    /// The selector labels of its pods. They exclude custom labels: a workload's selector is immutable, and the Service
+    /// must select both the old and the new pods of a rollout.
     pub(super) fn selector_labels(&self) -> BTreeMap<String, String> {
         let owner = |name: &str| [OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE, OWNING_GATEWAY_CLASS].contains(&name);
         let kept = self.metadata.labels.iter().filter(|(name, _)| owner(name));

@@ -172,7 +172,29 @@ mod tests {
         assert_eq!(at(&deployment, "/spec/template/metadata/labels/more"), json!("b"));
         assert_eq!(at(&deployment, "/metadata/labels/more"), Value::Null);
         let service = rendered_object(labelled, InfraKind::Service);
-        assert_eq!(at(&service, "/spec/selector/more"), json!("b"));
+        assert_eq!(at(&service, "/spec/selector"), at(&deployment, "/spec/selector/matchLabels"));
+        assert_eq!(at(&service, "/metadata/labels/more"), json!("b"));
+    }
+
+    #[test]
+    fn service_and_disruption_budget_select_the_pods_before_and_after_a_label_change() {
+        for (field, kind) in [("envoyDeployment", InfraKind::Deployment), ("envoyDaemonSet", InfraKind::DaemonSet)] {
+            let labels = [json!({}), json!({ "more": "a" }), json!({ "more": "b", "app.kubernetes.io/name": "shop" })];
+            let versions =
+                labels.map(|it| json!({ field: { "pod": { "labels": it } }, "envoyPDB": { "minAvailable": 1 } }));
+            let of_each = |kind, path| versions.each_ref().map(|it| at(&rendered_object(it.clone(), kind), path));
+            let selectors = [
+                of_each(InfraKind::Service, "/spec/selector"),
+                of_each(InfraKind::PodDisruptionBudget, "/spec/selector/matchLabels"),
+                of_each(kind, "/spec/selector/matchLabels"),
+            ];
+            let selector = selectors[0][0].as_object().unwrap();
+            assert!(selectors.iter().flatten().all(|it| it.as_object() == Some(selector)), "{selectors:?}");
+            assert!(selector.keys().any(|name| name.contains("owning-gateway")) && !selector.contains_key("team"));
+            for pod in of_each(kind, "/spec/template/metadata/labels") {
+                assert!(selector.iter().all(|(name, value)| pod[name] == *value), "{field}: {pod}");
+            }
+        }
     }
 
     #[test]

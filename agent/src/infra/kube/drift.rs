@@ -24,7 +24,20 @@ pub(super) fn mismatches(rendered: &Value, live: &Value) -> Mismatches {
             }
         }
     }
+    service_selector(rendered, live, &mut found);
     found
+}
+
+/// An extra label in a Service's selector takes pods out of the Service. The selector is atomic in server-side apply, so
+/// an apply removes such a label, whichever field manager set it.
+fn service_selector(rendered: &Value, live: &Value, found: &mut Mismatches) {
+    if rendered.get("kind").and_then(Value::as_str) == Some("Service")
+        && let Some(Value::Object(rendered)) = rendered.pointer("/spec/selector")
+        && let Some(Value::Object(live)) = live.pointer("/spec/selector")
+    {
+        let extra = live.iter().filter(|(name, _)| !rendered.contains_key(*name));
+        found.extend(extra.map(|(name, value)| (format!("spec.selector.{name}"), value.to_string())));
+    }
 }
 
 fn metadata(rendered: &Value, live: &Value, found: &mut Mismatches) {
@@ -154,6 +167,14 @@ mod tests {
         let rendered = json!({"spec": {"ports": [port("https", "TCP"), port("https-h3", "UDP")]}});
         let live = json!({"spec": {"ports": [port("https-h3", "UDP"), port("https", "TCP")]}});
         assert!(paths(rendered, live).is_empty());
+    }
+
+    #[test]
+    fn extra_label_in_a_service_selector_is_drift() {
+        let service = |selector: Value| json!({"kind": "Service", "spec": {"selector": selector}});
+        let (rendered, live) = (service(json!({"a": "1"})), service(json!({"a": "1", "team": "edge"})));
+        assert_eq!(mismatches(&rendered, &live).into_keys().collect::<Vec<_>>(), ["spec.selector.team"]);
+        assert_eq!(mismatches(&rendered, &rendered), Mismatches::new());
     }
 
     #[test]

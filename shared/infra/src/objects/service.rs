@@ -35,7 +35,7 @@ pub(crate) fn service(fleet: &FleetSpec<'_>, configured: &KubernetesServiceSpec)
         type_: Some(r#type.to_string()),
         session_affinity: Some("None".to_owned()),
         ports: non_empty_vec(&fleet.proxy.listeners.iter().flat_map(ports).collect::<Vec<_>>()),
-        selector: Some(pod_labels),
+        selector: Some(fleet.selector_labels()),
         ..ServiceSpec::default()
     };
     match r#type {
@@ -67,7 +67,7 @@ pub(crate) fn service(fleet: &FleetSpec<'_>, configured: &KubernetesServiceSpec)
     Service { metadata, spec: Some(spec), status: None }
 }
 
-/// The Service's selector and labels. They include custom pod labels, as in Envoy Gateway.
+/// The Service's labels. They include custom pod labels, as in Envoy Gateway.
 fn pod_labels(fleet: &FleetSpec<'_>) -> std::collections::BTreeMap<String, String> {
     let kubernetes = &fleet.kubernetes;
     let deployment = kubernetes.envoy_deployment.as_ref().and_then(|deployment| deployment.pod.as_ref());

@@ -41,7 +41,8 @@ pub(super) fn template(
 ) -> Result<PodTemplateSpec, Vec<Diagnostic>> {
     let PodSettings { pod, container, init_containers } = *configured;
     let metadata = ObjectMeta {
-        labels: Some(fleet.pod_labels(&pod.labels)),
+        // The selector labels take precedence.
+        labels: Some(fleet.pod_labels(&pod.labels).into_iter().chain(fleet.selector_labels()).collect()),
         annotations: non_empty_map(pod_annotations(fleet, &pod.annotations)),
         ..ObjectMeta::default()
     };
