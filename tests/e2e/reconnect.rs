@@ -174,6 +174,43 @@ fn with_secret_timeout(table: &XdsResources, timeout: Option<WireDuration>) -> X
     edited
 }
 
+#[tokio::test]
+async fn missing_secret_closes_its_listener_after_the_timeout_and_other_listeners_serve() {
+    let (cart, authority, xds) = (EchoBackend::start("cart").await, TestCa::new(), free_port());
+    let (plain, secure) = (free_port(), free_port());
+    let gateway = format!(
+        "apiVersion: gateway.networking.k8s.io/v1
+kind: Gateway
+metadata: {{name: edge, namespace: infra}}
+spec:
+  gatewayClassName: eg
+  listeners:
+  - {{name: http, port: {plain}, protocol: HTTP, allowedRoutes: {{namespaces: {{from: All}}}}}}
+  - {{name: https, port: {secure}, protocol: HTTPS, allowedRoutes: {{namespaces: {{from: All}}}}, tls: {{certificateRefs: [{{name: shop}}]}}}}"
+    );
+    let class = GATEWAY.split("---").find(|document| document.contains("kind: GatewayClass")).unwrap();
+    let complete = translate_to_xds(&[
+        class,
+        &gateway,
+        &secret("infra", "shop", &authority.certificate("shop.example.com")),
+        &service("shop", "cart", &[("127.0.0.1", cart.port)]),
+        &http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]"),
+    ])
+    .await;
+    let mut without_secret = complete.clone();
+    without_secret.of_mut(ResourceType::Secret).remove("infra/shop");
+    let server = TestXdsServer::start(loopback(xds), without_secret, XdsOptions::default()).await;
+    let envoy = Envoy::start(&envoy::binary(), "infra/edge", loopback(xds));
+    tokio::time::sleep(Duration::from_secs(15)).await;
+    get("shop.example.com/").send_until(plain, |response| response.status == 200, || envoy.log()).await;
+    let request = async || get("shop.example.com/").over_tls(secure, authority.client_config()).await;
+    assert!(request().await.is_err(), "TLS without a certificate");
+    assert!(get("shop.example.com/").send(secure).await.is_err(), "plain text on the TLS port");
+
+    server.publish(complete);
+    assert_eq!(wait::until("TLS", request).await.status, 200);
+}
+
 /// Versions of Envoy Gateway differ in this timeout, so a take-over, or the way back, changes it under running proxies.
 #[tokio::test]
 async fn tls_keeps_serving_when_the_next_xds_server_changes_the_sds_fetch_timeout() {

@@ -52,12 +52,15 @@
     | ^\S+\.containers\[[01]\]\.securityContext\.runAsGroup:\ not\ wanted,\ got\ 65532$
     | ^\S+\.containers\[[01]\]\.securityContext\.runAsNonRoot:\ not\ wanted,\ got\ true$
     | ^\S+\.containers\[[01]\]\.securityContext\.seccompProfile:\ not\ wanted,\ got\ \{"type":\ "RuntimeDefault"\}$
+- why: 'compat: the selector of a fleet''s Service'
+  cases: ^infra/((daemonset|deployment)-(custom|override-labels-and-annotations)|deployment-custom-with-initcontainers|service-override-(annotations|labels))$
+  differences: '^Service/\S+\.spec\.selector\.(foo\.bar|label1|label2): missing, want "[\w-]+"$'
 
 # xDS
 
 - why: 'compat: a secret that a proxy does not receive'
   cases: ^xds/
-  differences: '^(listeners|clusters|routes) \S+\.sdsConfig\.initialFetchTimeout: missing, want "0s"$'
+  differences: '^(listeners|clusters|routes) \S+\.sdsConfig\.initialFetchTimeout: missing, want \["duration", 0\.0\]$'
 # The subject alternative name is the host in the cluster's name.
 - why: 'compat: a JWKS server, token endpoint or dynamic module given only by an `https` URL'
   cases: |-
