@@ -1,5 +1,7 @@
 //! A trace has the verdict and the warnings that `explain` has for its rule and listener.
 
+use std::collections::BTreeSet;
+
 use gateway_shared::reports::facts::ExplainContext;
 use gateway_shared::reports::facts::evidence::{
     FleetEvidence, InfraFacts, LiveEvidence, MaybeKnown, ProxyFacts, SnapshotFacts,
@@ -10,6 +12,7 @@ use gateway_shared::trace::request::Request;
 use gateway_shared::trace::trace;
 use gateway_tests::client::get;
 use gateway_tests::traffic::server::{Behavior, Reply, Server};
+use gateway_tests::wait;
 use kubectl_gateway::exit::Exit::{Problem, Success};
 use tokio::net::UdpSocket;
 
@@ -119,13 +122,66 @@ async fn unready_endpoint_gets_requests_in_panic_mode_unless_that_is_disabled() 
     get("other.test/").send_until(fixture.port, |answer| answer.status == 404, || fixture.log()).await;
     let (_, output) = fixture.trace(&[URL]).await;
     assert!(output.contains("panic mode") && !output.contains("503") && !output.contains("answer ✓"), "{output}");
+    assert!(output.contains("still sends traffic there (`healthCheck.panicThreshold` is 50)"), "{output}");
     let output =
         fixture.expect_trace(&[URL, "--live"], Success, &["Envoy is in panic mode", "live ✓ 200", "EGX-2203"]).await;
     assert!(!output.contains("differs"), "{output}");
 
     fixture.apply(HTTP, &[&route, &unready, &policy("BackendTrafficPolicy", "healthCheck: {panicThreshold: 0}")]);
     let output = fixture.expect_trace(&[URL, "--live"], Problem, &["answer ✗ 503", "live ✗ 503"]).await;
-    assert!(!output.contains("differs"), "{output}");
+    assert!(!output.contains("differs") && output.contains("`healthCheck.panicThreshold: 0`"), "{output}");
+}
+
+#[tokio::test]
+async fn trace_lists_the_endpoints_that_get_requests_when_some_or_all_are_unready() {
+    const READY: &str = "ready: true";
+    const UNREADY: &str = "ready: false";
+    const TERMINATING: &str = "ready: false, serving: true, terminating: true";
+    let mut ports = Vec::new();
+    let mut servers = Vec::new();
+    for status in [200, 201, 202, 203] {
+        let server = Server::start(Behavior::always(Reply::Status(status))).await;
+        ports.push((status, server.port));
+        servers.push(server);
+    }
+    // Three endpoints of the preferred Service, and one of the fallback.
+    let services = |conditions: [&str; 4]| {
+        let service = |name: &str, ports: &[(u16, u16)], conditions: &[&str]| {
+            let endpoints: Vec<_> = ports.iter().map(|(_, port)| ("127.0.0.1", *port)).collect();
+            let text = gateway_tests::manifests::service("n", name, &endpoints).replace(READY, "CONDITIONS");
+            conditions.iter().fold(text, |text, it| text.replacen("CONDITIONS", it, 1))
+        };
+        [service("web", &ports[..3], &conditions[..3]), service("standby", &ports[3..], &conditions[3..])]
+            .join("\n---\n")
+    };
+    let filter = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: HTTPRouteFilter\n\
+                  metadata: {name: standby, namespace: n}\nspec: {backendPriority: 1}";
+    let standby = "{name: standby, port: 80, filters: [{type: ExtensionRef, \
+                   extensionRef: {group: gateway.envoyproxy.io, kind: HTTPRouteFilter, name: standby}}]}";
+    let route = route("HTTPRoute", &[&format!("backendRefs: [{{name: web, port: 80}}, {standby}]")]);
+    let fixture = TraceFixture::start(HTTP, &[]);
+    for (conditions, statuses, texts) in [
+        ([READY, UNREADY, TERMINATING, READY], vec![200], vec![]),
+        ([UNREADY, UNREADY, TERMINATING, READY], vec![203], vec!["the other backends get its traffic"]),
+        ([UNREADY, UNREADY, TERMINATING, UNREADY], vec![200, 201, 202, 203], vec!["panicThreshold", "75", "25"]),
+    ] {
+        fixture.apply(HTTP, &[&route, filter, &services(conditions)]);
+        wait::until(&format!("{statuses:?} for {conditions:?}"), async || {
+            let mut seen = BTreeSet::new();
+            for _ in 0..80 {
+                seen.insert(get("shop.test/cart").send(fixture.port).await.map_or(0, |it| it.status));
+            }
+            if seen.iter().eq(&statuses) { Ok(()) } else { Err(seen) }
+        })
+        .await;
+        let (_, output) = fixture.trace(&[URL]).await;
+        assert!(texts.iter().all(|text| output.contains(text)) && !output.contains("503 from"), "{output}");
+        assert_eq!(output.contains("panic mode"), statuses.len() > 1, "{output}");
+        // The fallback's ready endpoint is also listed while it gets no share.
+        for (status, port) in &ports[..3] {
+            assert_eq!(output.contains(&format!("127.0.0.1:{port}")), statuses.contains(status), "{output}");
+        }
+    }
 }
 
 #[tokio::test]

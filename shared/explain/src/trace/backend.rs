@@ -8,10 +8,6 @@ use envoy_types::pb::envoy::config::core::v3::socket_address::PortSpecifier;
 use envoy_types::pb::envoy::config::core::v3::{Address as Socket, HealthStatus, Metadata};
 use envoy_types::pb::envoy::config::endpoint::v3::lb_endpoint::HostIdentifier;
 use envoy_types::pb::envoy::config::endpoint::v3::{ClusterLoadAssignment, LbEndpoint, LocalityLbEndpoints};
-use envoy_types::pb::envoy::extensions::load_balancing_policies::common::v3::locality_lb_config::LocalityConfigSpecifier;
-use envoy_types::pb::envoy::extensions::load_balancing_policies::least_request::v3::LeastRequest;
-use envoy_types::pb::envoy::extensions::load_balancing_policies::random::v3::Random;
-use envoy_types::pb::envoy::extensions::load_balancing_policies::round_robin::v3::RoundRobin;
 use gateway_xds::table::{ResourceType, XdsResources};
 use prost::Message as _;
 
@@ -19,7 +15,7 @@ use super::report::TracedBackend;
 use crate::assumed::ASSUMED_ADDRESS;
 use crate::reports::facts::ExplainContext;
 use crate::reports::facts::evidence::{AdminFacts, EndpointFailure, FailingEndpoint, MaybeKnown};
-use crate::reports::facts::localities::object_in_metadata;
+use crate::reports::facts::localities::{object_in_metadata, panic_threshold};
 use crate::reports::layers::endpoints::{describe_failure, failing_endpoints};
 
 /// The backends behind the cluster `name`, which gets `percent` of the requests. With `use_counters`, Envoy's counters of
@@ -66,8 +62,15 @@ pub(super) fn backends(
     for locality in localities {
         let name = locality.metadata.as_ref().and_then(backend_name).unwrap_or_else(|| name.to_owned());
         let endpoints = endpoints(locality);
-        let is_idle = endpoints.is_empty() || Some(locality.priority) != first;
-        let weight = if is_idle { 0 } else { locality.load_balancing_weight.map_or(1, |it| it.value) };
+        let weight = if panics {
+            // Envoy ignores priorities and the weights of localities.
+            let weights = locality.lb_endpoints.iter().map(|it| it.load_balancing_weight.map_or(1, |it| it.value));
+            weights.fold(0, u32::saturating_add)
+        } else if endpoints.is_empty() || Some(locality.priority) != first {
+            0
+        } else {
+            locality.load_balancing_weight.map_or(1, |it| it.value)
+        };
         match found.iter_mut().find(|(known, ..)| *known == name) {
             Some((_, weights, all)) => {
                 *weights = weights.saturating_add(weight);
@@ -85,11 +88,13 @@ pub(super) fn backends(
     };
     // If every request fails, notes on single endpoints add nothing.
     let seen = if trouble.is_none() {
-        EndpointObservations::new(&admins, name, count, threshold)
+        let has_fallback = localities.iter().any(|it| !endpoints(it).is_empty() && Some(it.priority) != first);
+        EndpointObservations::new(&admins, name, count, threshold, has_fallback)
     } else {
         EndpointObservations::default()
     };
-    let unready = "no endpoint is ready, so Envoy is in panic mode and sends to the unready endpoints anyway";
+    let unready = "no endpoint is ready, so Envoy is in panic mode and sends to the unready endpoints anyway; \
+                   `healthCheck.panicThreshold: 0` in a BackendTrafficPolicy turns this off";
     let seen = if panics { EndpointObservations { unhealthy: Some(unready.to_owned()), ..seen } } else { seen };
     let seen = if use_counters { seen } else { EndpointObservations { failing: BTreeMap::new(), ..seen } };
     if found.is_empty() {
@@ -105,25 +110,6 @@ pub(super) fn backends(
         TracedBackend { name, percent, endpoints, trouble: trouble.clone(), panic_mode: panics, notes, ..bare.clone() }
     };
     found.into_iter().map(backend).collect()
-}
-
-/// The share of healthy endpoints, in percent, below which Envoy sends to all endpoints; 0 if it never does.
-fn panic_threshold(cluster: &Cluster) -> f64 {
-    const DEFAULT: f64 = 50.0;
-    let policies = cluster.load_balancing_policy.iter().flat_map(|it| &it.policies);
-    let mut configs = policies.filter_map(|it| it.typed_extension_config.as_ref()?.typed_config.as_ref());
-    let fails = configs.any(|config| {
-        let localities = match config.type_url.rsplit('.').next() {
-            Some("LeastRequest") => LeastRequest::decode(&*config.value).ok().and_then(|it| it.locality_lb_config),
-            Some("RoundRobin") => RoundRobin::decode(&*config.value).ok().and_then(|it| it.locality_lb_config),
-            Some("Random") => Random::decode(&*config.value).ok().and_then(|it| it.locality_lb_config),
-            _ => None,
-        };
-        let specifier = localities.and_then(|it| it.locality_config_specifier);
-        matches!(specifier, Some(LocalityConfigSpecifier::ZoneAwareLbConfig(zones)) if zones.fail_traffic_on_panic)
-    });
-    let given = cluster.common_lb_config.as_ref().and_then(|it| it.healthy_panic_threshold);
-    if fails { 0.0 } else { given.map_or(DEFAULT, |it| it.value) }
 }
 
 fn gets_requests(endpoint: &LbEndpoint) -> bool {
@@ -191,14 +177,22 @@ struct EndpointObservations<'a> {
 }
 
 impl<'a> EndpointObservations<'a> {
-    fn new(admins: &[&'a AdminFacts], cluster: &'a str, endpoints: usize, panic_threshold: f64) -> Self {
+    /// `endpoints` is the number of ready ones, since Envoy leaves the others out of the share that is healthy.
+    fn new(admins: &[&'a AdminFacts], cluster: &'a str, endpoints: usize, threshold: f64, has_fallback: bool) -> Self {
         let found =
             admins.iter().flat_map(|admin| failing_endpoints(admin, cluster)).map(|it| (it.address.as_str(), it));
         let healthy = admins.iter().filter_map(|admin| admin.endpoints.get(cluster)).map(|count| count.healthy).min();
         let unhealthy = healthy.filter(|healthy| *healthy < endpoints).map(|healthy| {
             let why = "based on health checks and earlier errors";
-            let panics = healthy as f64 * 100.0 < panic_threshold * endpoints as f64;
-            let panic = if panics { ", so Envoy is in panic mode and sends to all of them" } else { "" };
+            // A healthy fallback prevents panic mode, and the count doesn't say which priority is healthy.
+            let panics = healthy as f64 * 100.0 < threshold * endpoints as f64 && (healthy == 0 || !has_fallback);
+            let panic = if panics {
+                format!(
+                    ", so Envoy is in panic mode and sends to all of them (`healthCheck.panicThreshold` is {threshold})"
+                )
+            } else {
+                String::new()
+            };
             format!("{healthy} of {endpoints} endpoints are healthy, {why}{panic}")
         });
         Self { failing: found.collect(), unhealthy }
@@ -287,7 +281,7 @@ mod tests {
 
         let sick = traced_backend(1, &[]);
         let why = "1 of 3 endpoints are healthy, based on health checks and earlier errors, so Envoy is in panic mode \
-                   and sends to all of them";
+                   and sends to all of them (`healthCheck.panicThreshold` is 50)";
         assert_eq!((sick.trouble, sick.notes), (None, vec![why.to_owned()]));
     }
 

@@ -21,6 +21,7 @@ use super::attachment::{is_conflict, listener_owner};
 use super::remedy::create_grant;
 use super::{reference_fault, shadow, weights};
 use crate::reports::checks;
+use crate::reports::facts::localities::panic_threshold_in;
 use crate::reports::facts::provenance::destinations;
 use crate::reports::facts::{ExplainContext, value_at};
 use crate::reports::findings as catalogue;
@@ -124,6 +125,8 @@ fn without_ready_endpoints(
     let subject = || context.subject(route.kind.kind(), &route.key);
     let manifest = LazyCell::new(|| context.route_manifest(route.kind, &route.key));
     let mut findings = Vec::new();
+    let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else { return findings };
+    let threshold_of = |cluster: &str| panic_threshold_in(context.table(ir_key).ok()?, cluster);
     let routes = parent.attachments().flat_map(|(listener, _, routes)| routes.iter().map(move |it| (listener, it)));
     let below_http = parent.layer4_routes().filter_map(|(listener, route)| Some((listener, route.destination()?)));
     let of_routes = routes.flat_map(|(listener, route)| destinations(route).map(move |it| (listener, it)));
@@ -139,8 +142,21 @@ fn without_ready_endpoints(
                 |metadata| format!("{} {}/{}", metadata.kind, metadata.namespace, metadata.name),
             );
             let total = setting.endpoints.len();
+            let shared = listener.clusters.iter().find(|it| it.setting.as_ref() == Some(setting));
+            let own = shared.map_or_else(|| threshold_of(&setting.name), |it| threshold_of(&it.name));
+            let effect = match own.or_else(|| threshold_of(&destination.name)) {
+                None => String::new(),
+                Some(_) if own.is_none() && is_partly_served => ", so the other backends get its traffic".to_owned(),
+                Some(threshold) if threshold > 0.0 => format!(
+                    "; Envoy is in panic mode and still sends traffic there (`healthCheck.panicThreshold` is {threshold})"
+                ),
+                Some(_) => {
+                    "; its traffic fails, because `healthCheck.panicThreshold: 0` or `failTrafficOnPanic` is set"
+                        .to_owned()
+                }
+            };
             let finding = catalogue::NO_READY_ENDPOINTS
-                .found(subject(), format!("none of the {} of {name} is ready", count(total, "endpoint")));
+                .found(subject(), format!("none of the {} of {name} is ready{effect}", count(total, "endpoint")));
             let finding =
                 Finding { path: setting.metadata.as_ref().and_then(|it| reference_to(&manifest, it)), ..finding }
                     .fact(REFERS_TO, name.clone())

@@ -274,6 +274,11 @@ pub(super) fn unhealthy(rule: &ServedRule<'_>, settings: &[&DestinationSetting],
         return finding;
     }
     let names = list(backends.iter().map(|it| it.object.to_string()), "and");
+    let mut listed = settings.iter().flat_map(|it| &it.endpoints).peekable();
+    if listed.peek().is_some() && listed.all(|it| it.draining) {
+        let finding = definition.found(rule.subject(), format!("no endpoint of {names} is ready"));
+        return finding.fix(format!("check why no pod of {names} is ready"));
+    }
     if let Some(active) = active {
         let result =
             probe(rule.context, settings.iter().flat_map(|it| addresses(it))).and_then(|it| it.health.as_ref());

@@ -17,6 +17,7 @@ use super::rule::{RuleBackend, ServedRule};
 use super::{backend_tls, backends, endpoints, history, limits, refusals, scripts, services, stages};
 use crate::reports::facts::ExplainContext;
 use crate::reports::facts::evidence::{AdminFacts, EndpointFailure};
+use crate::reports::facts::localities::panic_threshold_in;
 use crate::reports::facts::provenance::clusters;
 use crate::reports::facts::requests::{
     ClientSet, MIN_STREAK, OutcomeGroup, RequestOutcome, RuleId, RuleRequests, TrafficHealth,
@@ -230,10 +231,11 @@ fn finding_for_outcome(
     responses: &OutcomeGroup,
     requests: &RuleRequests,
 ) -> Finding {
-    by_cause(rule, backend, responses, requests).unwrap_or_else(|| match responses.failed {
+    let finding = by_cause(rule, backend, responses, requests).unwrap_or_else(|| match responses.failed {
         true => limits::envoy_error(rule, &responses.outcome),
         false => refusals::no_success(rule, backend, responses),
-    })
+    });
+    limits::with_abandoned_retry(finding, rule, responses)
 }
 
 fn by_cause(
@@ -440,11 +442,14 @@ fn from_endpoints(context: &ExplainContext<'_>, all: &mut RuleFindings) {
         for (cluster, endpoints) in unhealthy_clusters(admin, &rule) {
             let settings = in_cluster(&rule, &cluster);
             let backend = settings.first().and_then(|it| RuleBackend::of(context, it)).map(|it| it.object);
-            let threshold = rule.setting(RawKind::BackendTrafficPolicy, "spec.healthCheck.panicThreshold");
-            let panics = endpoints > 0 && threshold.is_none_or(|it| it.value != 0);
+            let threshold = context.table(ir_key).ok().and_then(|table| panic_threshold_in(table, &cluster));
+            let panics = endpoints > 0 && threshold.is_none_or(|it| it > 0.0);
             let finding = backends::unhealthy(&rule, &settings, Some(endpoints));
             let finding = if panics {
-                finding.fact("panic mode", "Envoy sends requests to the unhealthy endpoints anyway")
+                finding.fact(
+                    "panic mode",
+                    "Envoy sends requests to the unhealthy endpoints anyway, unless `healthCheck.panicThreshold` is 0",
+                )
             } else {
                 finding
             };
