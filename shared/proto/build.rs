@@ -13,10 +13,14 @@ fn main() {
 
 /// Generates the messages, the client and the server.
 fn compile() -> Result<(), String> {
+    // An extension server implements only the hooks that it needs.
+    let hooks = protox::compile(["envoygateway/extension.proto"], ["."]).map_err(|error| format!("{error:?}"))?;
+    let settings = tonic_prost_build::configure().build_transport(false).bytes(".envoygateway");
+    settings.generate_default_stubs(true).compile_fds(hooks).map_err(|error| error.to_string())?;
+
     let apis = [
         "gateway/agent/v1/agent.proto",
         "gateway/agent/v1/inspect.proto",
-        "envoygateway/extension.proto",
         "envoygateway/remote_infra.proto",
         "opentelemetry/logs.proto",
     ];

@@ -1,9 +1,12 @@
 //! Extension servers: each hook shows in a request, and one that fails closes what it is about, or nothing.
 
+use gateway_shared::xds::table::ResourceType;
+use gateway_tests::certificates::TestCa;
 use gateway_tests::client::get;
 use gateway_tests::envoy::free_port;
 use gateway_tests::extension_server::{ExtensionServer, ServerMode};
 use gateway_tests::manifests::{GATEWAY, http_route, service};
+use gateway_tests::wait;
 
 use crate::GatewayFixture;
 
@@ -14,6 +17,7 @@ fn configuration(port: u16, hooks: &str, fail_open: bool) -> String {
   resources: [{{group: example.com, version: v1, kind: Mark}}]
   backendResources: [{{group: example.com, version: v1, kind: Function}}]
   policyResources: [{{group: example.com, version: v1, kind: Rule}}]
+  secretResources: [{{group: example.com, version: v1, kind: Hosted}}]
   hooks:
     xdsTranslator:
       post: [{hooks}]
@@ -146,18 +150,12 @@ async fn failing_virtual_host_hook_keeps_the_last_good_snapshot() {
         server.set_mode(mood);
         drop(server.take_calls());
         fixture.agent.write("more.yaml", &[&plain_route("late")]);
-        gateway_tests::wait::until(
-            "a question",
-            async || {
-                if server.take_calls().is_empty() { Err(mood) } else { Ok(()) }
-            },
-        )
-        .await;
+        wait::until("a question", async || if server.take_calls().is_empty() { Err(mood) } else { Ok(()) }).await;
         let response = fixture.wait_for_success(&request).await;
         assert_eq!(response.seen_header("x-host").as_deref(), Some("checkout.example.com"), "{mood:?}");
         assert_eq!(late.send(fixture.port).await.unwrap().status, 404, "{mood:?}");
         if mood == ServerMode::ReturnsError {
-            gateway_tests::wait::until("an explanation", async || {
+            wait::until("an explanation", async || {
                 let explained = fixture.agent.explain("HTTPRoute", "shop", "late").await.to_string();
                 if explained.contains("no licence") { Ok(()) } else { Err(explained) }
             })
@@ -168,4 +166,89 @@ async fn failing_virtual_host_hook_keeps_the_last_good_snapshot() {
     server.set_mode(ServerMode::Modifies);
     fixture.agent.write("more.yaml", &[&plain_route("late")]);
     assert_eq!(fixture.wait_for_success(&late).await.seen_header("x-host").as_deref(), Some("late.example.com"));
+}
+
+/// The Gateway with an HTTPS listener for `NAME.example.com` for each name and certificateRef, all on one port.
+fn https_gateway(listeners: &[(&str, &str)]) -> String {
+    let listener = |(name, reference): &(&str, &str)| {
+        format!(
+            "{{name: {name}, port: PORT, protocol: HTTPS, hostname: {name}.example.com, \
+             allowedRoutes: {{namespaces: {{from: All}}}}, \
+             tls: {{certificateRefs: [{{group: example.com, kind: Hosted, {reference}}}]}}}}"
+        )
+    };
+    let class = GATEWAY.split("---").find(|document| document.contains("kind: GatewayClass")).unwrap_or_default();
+    format!(
+        "{class}\n---\napiVersion: gateway.networking.k8s.io/v1\nkind: Gateway\nmetadata: {{name: edge, namespace: infra}}\n\
+         spec: {{gatewayClassName: eg, listeners: [{}]}}",
+        listeners.iter().map(listener).collect::<Vec<_>>().join(", ")
+    )
+}
+
+/// An object that the server resolves to the secret `secret`, with a certificate for `NAME.example.com`.
+fn hosted_certificate(authority: &TestCa, namespace: &str, name: &str, secret: &str) -> String {
+    let pair = authority.certificate(&format!("{name}.example.com"));
+    object(
+        "Hosted",
+        namespace,
+        name,
+        &format!("name: {secret}, certificate: {:?}, key: {:?}", pair.certificate, pair.key),
+    )
+}
+
+#[tokio::test]
+async fn secret_hook_provides_a_listener_certificate_and_unresolved_listeners_fail_closed() {
+    let (server, authority) = (ExtensionServer::start(LOCAL.into(), ServerMode::Modifies).await, TestCa::new());
+    let gateway = https_gateway(&[
+        ("good", "name: good"),
+        ("refused", "name: refused"),
+        ("same", "name: same"),
+        ("foreign", "name: foreign, namespace: shop"),
+        ("missing", "name: missing"),
+    ]);
+    let documents = [
+        hosted_certificate(&authority, "infra", "good", "one"),
+        object("Hosted", "infra", "refused", "name: two"),
+        hosted_certificate(&authority, "infra", "same", "one"),
+        hosted_certificate(&authority, "shop", "foreign", "three"),
+        http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]"),
+    ];
+    let configuration = configuration(server.port(), "Secret, HTTPListener", false);
+    let fixture = GatewayFixture::configured(&configuration, &gateway, &documents.each_ref().map(String::as_str)).await;
+    let request =
+        async |name: &str| get(&format!("{name}.example.com/")).over_tls(fixture.port, authority.client_config()).await;
+    assert_eq!(wait::until("TLS", async || request("good").await).await.status, 200);
+    for name in ["refused", "same", "foreign", "missing"] {
+        assert!(request(name).await.is_err(), "{name}");
+    }
+    assert_eq!(fixture.nacks(), Vec::<String>::new());
+    let mut calls: Vec<String> = server.take_calls().into_iter().filter(|it| it.starts_with("certificate")).collect();
+    calls.sort();
+    let call = |name: &str| format!("certificate infra/edge {name} {} {name}.example.com", fixture.port);
+    assert_eq!(calls, ["good", "refused", "same"].map(call));
+    let explained = async |kind, name| fixture.agent.explain(kind, "infra", name).await.to_string();
+    let (gateway, refused) = (explained("Gateway", "edge").await, explained("hosted", "refused").await);
+    for text in ["Hosted infra/refused: NotIssued", "has the name one", "ReferenceGrant", "no Hosted infra/missing"] {
+        assert!(gateway.contains(text), "{text}: {gateway}");
+    }
+    assert!(refused.contains("Gateway infra/edge") && refused.contains("NotIssued"), "{refused}");
+}
+
+#[tokio::test]
+async fn listener_with_an_unreachable_fail_open_secret_hook_is_served_only_once_the_server_is_up() {
+    let (port, authority) = (free_port(), TestCa::new());
+    let documents = [hosted_certificate(&authority, "infra", "good", "one"), plain_route("good")];
+    let (configuration, gateway) = (configuration(port, "Secret", true), https_gateway(&[("good", "name: good")]));
+    let fixture = GatewayFixture::configured(&configuration, &gateway, &documents.each_ref().map(String::as_str)).await;
+    let snapshot = wait::until("a snapshot", async || fixture.agent.snapshots().get("infra/edge").ok_or("none")).await;
+    assert_eq!(
+        snapshot.table.of(ResourceType::Listener).iter().filter(|it| it.name.starts_with("infra/edge")).count(),
+        0
+    );
+    let request = async || get("good.example.com/").over_tls(fixture.port, authority.client_config()).await;
+    assert!(request().await.is_err());
+
+    let _server = ExtensionServer::start(([127, 0, 0, 1], port).into(), ServerMode::Modifies).await;
+    assert_eq!(wait::until("TLS", request).await.status, 200);
+    assert_eq!(fixture.nacks(), Vec::<String>::new());
 }

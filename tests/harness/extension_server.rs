@@ -7,21 +7,26 @@ use std::time::Duration;
 use envoy_types::pb::envoy::config::cluster::v3::Cluster;
 use envoy_types::pb::envoy::config::cluster::v3::cluster::{ClusterDiscoveryType, DiscoveryType};
 use envoy_types::pb::envoy::config::core::v3::address::Address as Place;
+use envoy_types::pb::envoy::config::core::v3::config_source::ConfigSourceSpecifier;
+use envoy_types::pb::envoy::config::core::v3::data_source::Specifier;
 use envoy_types::pb::envoy::config::core::v3::socket_address::PortSpecifier;
 use envoy_types::pb::envoy::config::core::v3::{Address, HeaderValue, HeaderValueOption, SocketAddress};
+use envoy_types::pb::envoy::config::core::v3::{AggregatedConfigSource, ConfigSource, DataSource};
 use envoy_types::pb::envoy::config::endpoint::v3::lb_endpoint::HostIdentifier;
 use envoy_types::pb::envoy::config::endpoint::v3::{ClusterLoadAssignment, Endpoint, LbEndpoint, LocalityLbEndpoints};
 use envoy_types::pb::envoy::config::listener::v3::Listener;
 use envoy_types::pb::envoy::config::listener::v3::filter::ConfigType;
 use envoy_types::pb::envoy::config::route::v3::{Route, RouteConfiguration, VirtualHost};
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::HttpConnectionManager;
+use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::{SdsSecretConfig, Secret, TlsCertificate, secret};
 use gateway_shared::proto::extension::envoy_gateway_extension_server::{
     EnvoyGatewayExtension, EnvoyGatewayExtensionServer,
 };
 use gateway_shared::proto::extension::{
     ExtensionResource, PostClusterModifyRequest, PostClusterModifyResponse, PostEndpointsModifyRequest,
     PostEndpointsModifyResponse, PostHttpListenerModifyRequest, PostHttpListenerModifyResponse, PostRouteModifyRequest,
-    PostRouteModifyResponse, PostTranslateModifyRequest, PostTranslateModifyResponse, PostVirtualHostModifyRequest,
+    PostRouteModifyResponse, PostTlsCertificateResolveRequest, PostTlsCertificateResolveResponse,
+    PostTranslateModifyRequest, PostTranslateModifyResponse, PostVirtualHostModifyRequest,
     PostVirtualHostModifyResponse,
 };
 use hyper::body::Bytes;
@@ -280,6 +285,46 @@ impl EnvoyGatewayExtension for Service {
         };
         let assignment = self.answer("endpoints".to_owned(), &assignment, change).await?;
         Ok(Response::new(PostEndpointsModifyResponse { load_assignment: Some(assignment) }))
+    }
+
+    /// Serves `spec.certificate` and `spec.key` as the secret `spec.name`, and refuses an object without them.
+    async fn post_tls_certificate_resolve(
+        &self,
+        request: Request<PostTlsCertificateResolveRequest>,
+    ) -> Result<Response<PostTlsCertificateResolveResponse>, Status> {
+        let context = request.into_inner().post_tls_certificate_context.unwrap_or_default();
+        let object = context.certificate_resource.unwrap_or_default().unstructured_bytes;
+        let object: Value = serde_json::from_slice(&object).unwrap_or_default();
+        let text = |field: &str| Some(object.get("spec")?.get(field)?.as_str()?.to_owned());
+        let name = text("name").unwrap_or_default();
+        let ads = ConfigSource {
+            config_source_specifier: Some(ConfigSourceSpecifier::Ads(AggregatedConfigSource {})),
+            ..ConfigSource::default()
+        };
+        let call = format!(
+            "certificate {}/{} {} {} {}",
+            context.gateway_namespace,
+            context.gateway_name,
+            context.listener_name,
+            context.listener_port,
+            context.listener_hostname
+        );
+        let change =
+            |config: &mut SdsSecretConfig| *config = SdsSecretConfig { name: name.clone(), sds_config: Some(ads) };
+        let sds_secret_config = Some(self.answer(call, &Bytes::new(), change).await?);
+        let source =
+            |field| Some(DataSource { specifier: Some(Specifier::InlineString(text(field)?)), ..Default::default() });
+        let pair = TlsCertificate {
+            certificate_chain: source("certificate"),
+            private_key: source("key"),
+            ..Default::default()
+        };
+        if pair.private_key.is_none() {
+            let failure_reason = "NotIssued".to_owned();
+            return Ok(Response::new(PostTlsCertificateResolveResponse { failure_reason, ..Default::default() }));
+        }
+        let secrets = vec![Secret { name, r#type: Some(secret::Type::TlsCertificate(pair)) }.encode_to_vec().into()];
+        Ok(Response::new(PostTlsCertificateResolveResponse { sds_secret_config, secrets, ..Default::default() }))
     }
 
     async fn post_translate_modify(

@@ -186,6 +186,7 @@ configuration:
         resources: [{group: example.com, version: v1, kind: Mesh}, {group: a.example.com, version: v1, kind: EdgeGateway}]
         policyResources: [{group: example.com, version: v1, kind: RatePolicy}, {group: example.com, version: v1, kind: Mesh}]
         backendResources: [{group: example.com, version: v1, kind: Widget}]
+        secretResources: [{group: example.com, version: v1, kind: HostedCertificate}]
         hooks: {xdsTranslator: {post: [Route]}}
         service: {fqdn: {hostname: extension.example.com, port: 5005}}
 

@@ -2,7 +2,7 @@
 {{- define "agent.extensionRules" -}}
   {{- $kinds := dict -}}
   {{- range .config.extensionManagers | default (list (.config.extensionManager | default dict)) -}}
-    {{- range concat (.resources | default list) (.backendResources | default list) (.policyResources | default list) -}}
+    {{- range concat (.resources | default list) (.backendResources | default list) (.policyResources | default list) (.secretResources | default list) -}}
       {{- $_ := set $kinds (printf "%s %s %s" .group .version .kind) . -}}
     {{- end -}}
   {{- end -}}

@@ -173,7 +173,8 @@ impl Config {
     /// The kinds registered by extension servers, without duplicates.
     pub fn extension_kinds(&self) -> Vec<GroupVersionKind> {
         let servers = self.extension_servers.iter();
-        let kinds = servers.flat_map(|it| it.filters.iter().chain(&it.backends).chain(&it.policies));
+        let kinds =
+            servers.flat_map(|it| it.filters.iter().chain(&it.backends).chain(&it.policies).chain(&it.certificates));
         kinds.cloned().collect::<BTreeSet<_>>().into_iter().collect()
     }
 }

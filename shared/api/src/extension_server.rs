@@ -23,6 +23,8 @@ pub struct ExtensionServer {
     pub backends: Vec<GroupVersionKind>,
     /// The kinds it handles as policies.
     pub policies: Vec<GroupVersionKind>,
+    /// The kinds it handles as listener certificates.
+    pub certificates: Vec<GroupVersionKind>,
     /// The post hooks it is called for.
     pub hooks: Vec<Hook>,
     /// The resource types it receives in the `Translation` hook.
@@ -35,6 +37,11 @@ impl ExtensionServer {
     /// Whether it handles a kind as a route filter or a backend.
     pub fn handles_filter_or_backend(&self, group: &str, kind: &str) -> bool {
         self.filters.iter().chain(&self.backends).any(|known| known.group == group && known.kind == kind)
+    }
+
+    /// Whether it resolves a kind as a listener certificate. That needs the `Secret` hook.
+    pub fn handles_certificate(&self, group: &str, kind: &str) -> bool {
+        self.hooks.contains(&Hook::Secret) && self.certificates.iter().any(|it| it.group == group && it.kind == kind)
     }
 
     /// Whether it handles a kind as a policy.
@@ -71,6 +78,7 @@ impl From<&ExtensionManager> for ExtensionServer {
             filters: manager.resources.clone(),
             backends: manager.backend_resources.clone(),
             policies: manager.policy_resources.clone(),
+            certificates: manager.secret_resources.clone(),
             hooks: hooks.map(|hooks| hooks.post.clone()).unwrap_or_default(),
             everything,
             fail_open: manager.fail_open,
@@ -126,6 +134,7 @@ pub const fn method(hook: Hook) -> &'static str {
         Hook::Cluster => "PostClusterModify",
         Hook::Endpoints => "PostEndpointsModify",
         Hook::Translation => "PostTranslateModify",
+        Hook::Secret => "PostTLSCertificateResolve",
     }
 }
 

@@ -2,6 +2,7 @@
 
 use gateway_api::backend::tls::{TlsFingerprintType, TlsVersion};
 
+use crate::route::extension_ref::UnstructuredRef;
 use crate::route::string_match::StringMatch;
 use crate::serialization::absence::is_default;
 use crate::serialization::bytes::{Bytes, PrivateBytes};
@@ -76,6 +77,30 @@ pub struct TlsCertificate {
     /// DER OCSP response.
     #[serde(skip_serializing_if = "Bytes::is_empty")]
     pub ocsp_staple: Bytes,
+    /// Set if an extension server resolves it. The name is then a placeholder, and the other fields are empty.
+    #[serde(skip)]
+    pub extension: Option<ExtensionCertificate>,
+}
+
+/// An object of an extension server's kind that one listener uses as a certificate.
+#[apply(ir_struct!)]
+pub struct ExtensionCertificate {
+    /// The object's API group.
+    pub group: String,
+    /// The object's kind.
+    pub kind: String,
+    /// The object's `namespace/name`.
+    pub key: String,
+    /// The object.
+    pub object: UnstructuredRef,
+    /// The namespace of the listener's Gateway.
+    pub gateway_namespace: String,
+    /// The name of the listener's Gateway.
+    pub gateway_name: String,
+    /// The listener's name within its Gateway or ListenerSet.
+    pub listener_name: String,
+    /// The listener's hostname.
+    pub listener_hostname: Option<String>,
 }
 
 /// A secret on an external SDS server.

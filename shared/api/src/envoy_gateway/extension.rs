@@ -20,6 +20,8 @@ pub struct ExtensionManager {
     pub policy_resources: Vec<GroupVersionKind>,
     /// Kinds that the server handles as route backends.
     pub backend_resources: Vec<GroupVersionKind>,
+    /// Kinds that the server handles as listener certificates, in the `Secret` hook.
+    pub secret_resources: Vec<GroupVersionKind>,
     /// The hooks for which the server is called. Required.
     pub hooks: Option<ExtensionHooks>,
     /// Address of the server. Required.
@@ -94,7 +96,7 @@ pub struct XdsTranslatorHooks {
     /// Has no effect: the server is never called before a resource is generated.
     pub pre: Vec<XdsTranslatorHook>,
     /// Generated resources that the server receives and may modify: each `VirtualHost`, `Route`, `HTTPListener`,
-    /// `Cluster` or `Endpoints`, or all at once (`Translation`).
+    /// `Cluster` or `Endpoints`, or all at once (`Translation`). `Secret` resolves objects of `secretResources`.
     pub post: Vec<XdsTranslatorHook>,
     /// Which resources are sent to the server in the `Translation` hook.
     pub translation: Option<TranslationConfig>,
@@ -109,6 +111,7 @@ string_enum! {
         Cluster = "Cluster",
         Endpoints = "Endpoints",
         Translation = "Translation",
+        Secret = "Secret",
     }
 }
 

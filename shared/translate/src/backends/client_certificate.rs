@@ -137,6 +137,7 @@ fn certificate(key: &ObjectKey, secret: Option<&Arc<Secret>>, config: &Config) -
     Ok(TlsCertificate {
         name: key.to_string(),
         sds: None,
+        extension: None,
         certificate: Bytes::from(bytes("tls.crt")),
         private_key: PrivateBytes::from(bytes("tls.key")),
         ocsp_staple: Bytes::from(bytes("tls.ocsp-staple")),

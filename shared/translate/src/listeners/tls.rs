@@ -8,7 +8,7 @@ use gateway_api::gateway_api::gateway::tls::{ListenerTlsConfig, TlsModeType};
 use gateway_api::gateway_api::references::SecretObjectReference;
 use gateway_api::kubernetes::metadata::{Object, ObjectKey};
 use gateway_api::kubernetes::secret::{Secret, TLS_SECRET_TYPE};
-use gateway_ir::tls::TlsCertificate;
+use gateway_ir::tls::{ExtensionCertificate, TlsCertificate};
 
 use super::faults::{
     INVALID_CERTIFICATE_REF, ListenerCondition, ListenerFault, PARTIALLY_INVALID_CERTIFICATE_REF, REF_NOT_PERMITTED,
@@ -25,7 +25,7 @@ pub(super) struct Termination {
     pub(super) certificates: Vec<TlsCertificate>,
     /// The DNS names of the certificates that can be inspected.
     pub(super) dns_names: Vec<String>,
-    /// Whether a certificate comes from an SDS server, so that its names are unknown.
+    /// Whether a certificate comes from an SDS server or an extension server, so that its names are unknown.
     pub(super) has_sds_certificate: bool,
     /// When (Unix seconds) this result may become stale.
     pub(super) expires_at: Option<i64>,
@@ -77,7 +77,8 @@ pub(super) fn check(
 /// A resolved certificateRef.
 enum ResolvedCertificate<'a> {
     Certificate(ObjectKey, &'a Secret),
-    Sds(TlsCertificate),
+    /// A certificate that the agent never sees.
+    External(TlsCertificate),
 }
 
 /// Reads the certificates a listener refers to. It serves with the valid ones.
@@ -98,7 +99,7 @@ fn terminate(
     let mut sds_names = BTreeSet::new();
     for (index, reference) in config.certificate_refs.iter().enumerate() {
         let fault = match secret(view, referrer, reference) {
-            Ok(ResolvedCertificate::Sds(certificate)) => {
+            Ok(ResolvedCertificate::External(certificate)) => {
                 termination.has_sds_certificate = true;
                 if sds_names.insert(certificate.name.clone()) {
                     termination.certificates.push(certificate);
@@ -169,29 +170,40 @@ fn secret<'a>(
     reference: &SecretObjectReference,
 ) -> Result<ResolvedCertificate<'a>, Diagnostic> {
     let SecretObjectReference { group, kind, name, namespace } = reference;
-    if group.as_deref().is_some_and(|group| !group.is_empty()) || kind.as_deref().is_some_and(|kind| kind != "Secret") {
+    let (group, kind) = (group.as_deref().unwrap_or_default(), kind.as_deref().unwrap_or("Secret"));
+    let is_secret = group.is_empty() && kind == "Secret";
+    if !is_secret && !view.config().extension_servers.iter().any(|server| server.handles_certificate(group, kind)) {
         return Err(invalid_certificate_ref(format!(
-            "{}/{} is not supported as a certificate reference; refer to a Secret of the core group",
-            group.as_deref().unwrap_or_default(),
-            kind.as_deref().unwrap_or("Secret")
+            "{group}/{kind} is not supported as a certificate reference; refer to a Secret of the core group, or to a \
+             kind in secretResources of an extension server with the Secret hook"
         )));
     }
     let ReferenceFrom { group: _, kind: holders, namespace: own } = referrer;
     let namespace = namespace.as_deref().filter(|namespace| !namespace.is_empty()).unwrap_or(own);
-    if !permitted(view, referrer, ReferenceTo { group: "", kind: "Secret", namespace, name }) {
+    if !permitted(view, referrer, ReferenceTo { group, kind, namespace, name }) {
         return Err(Diagnostic::new(
             FieldPath::root(),
             REF_NOT_PERMITTED,
             format!(
-                "Secret {namespace}/{name} is in another namespace; a ReferenceGrant in {namespace} must allow \
+                "{kind} {namespace}/{name} is in another namespace; a ReferenceGrant in {namespace} must allow \
                  {holders}s in {own} to refer to it"
             ),
         ));
     }
     let key = ObjectKey::new(namespace, name);
-    let Some(secret) = view.secret(&key) else {
-        return Err(invalid_certificate_ref(format!("there is no Secret {key}; create it or correct the reference")));
-    };
+    let missing = || invalid_certificate_ref(format!("there is no {kind} {key}; create it or correct the reference"));
+    if !is_secret {
+        let extension = ExtensionCertificate {
+            group: group.to_owned(),
+            kind: kind.to_owned(),
+            key: key.to_string(),
+            object: view.extension_object(group, kind, &key).ok_or_else(missing)?.into(),
+            ..ExtensionCertificate::default()
+        };
+        let (name, extension) = (format!("{group}/{kind}/{key}"), Some(extension));
+        return Ok(ResolvedCertificate::External(TlsCertificate { name, extension, ..TlsCertificate::default() }));
+    }
+    let secret = view.secret(&key).ok_or_else(missing)?;
     let wrong = |message, path| invalid_certificate_ref(message).with_origin(Secret::KIND, &key, path);
     match secret.r#type.as_deref() {
         Some(SDS_SECRET_TYPE) if !view.config().sds_secret_ref_enabled => Err(invalid_certificate_ref(format!(
@@ -199,7 +211,7 @@ fn secret<'a>(
              in the EnvoyGateway configuration"
         ))),
         Some(SDS_SECRET_TYPE) => match sds::config(secret) {
-            Ok(config) => Ok(ResolvedCertificate::Sds(TlsCertificate {
+            Ok(config) => Ok(ResolvedCertificate::External(TlsCertificate {
                 name: key.to_string(),
                 sds: Some(config),
                 ..TlsCertificate::default()

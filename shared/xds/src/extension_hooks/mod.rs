@@ -3,6 +3,7 @@
 //!
 //! A failure that affects one route closes that route. A failure that affects a shared resource holds the fleet back.
 
+mod certificates;
 mod clusters;
 mod listeners;
 mod objects;
@@ -37,7 +38,9 @@ pub(super) fn apply(
     let mut runner = HookRunner::new(&options.extension_servers, responses, std::mem::take(cache));
     let failed_clusters = clusters::apply(ir, &mut runner, table);
     routes::apply(ir, options, &failed_clusters, &mut runner, table);
-    listeners::apply(ir, &mut runner, table);
+    if certificates::apply(ir, &mut runner, table) {
+        listeners::apply(ir, &mut runner, table);
+    }
     patch(table);
     if runner.is_complete() {
         translation::apply(&ir.extension_server_policies, &mut runner, table);

@@ -41,6 +41,9 @@ pub fn objects_in(hook_request: &HookRequest) -> Vec<Bytes> {
         Hook::VirtualHost => api::PostVirtualHostModifyRequest::decode(request)
             .ok()
             .and_then(|it| Some(it.post_virtual_host_context?.extension_resources)),
+        Hook::Secret => api::PostTlsCertificateResolveRequest::decode(request)
+            .ok()
+            .and_then(|it| Some(vec![it.post_tls_certificate_context?.certificate_resource?])),
         Hook::Endpoints => None,
     };
     objects.into_iter().flatten().map(|object| object.unstructured_bytes).collect()

@@ -7,9 +7,11 @@ use gateway_api::envoy_gateway::extension::XdsTranslatorHook as Hook;
 use gateway_api::extension_server::HookResponse;
 use gateway_proto::extension as api;
 use prost::{DecodeError, Message as _};
+use serde_json::Value;
 
 use crate::message::encode::fields;
-use crate::message::json::normalized;
+use crate::message::json::{normalized, packed_json};
+use crate::message::pb::wkt::Any;
 use crate::message::rules;
 use crate::table::{Resource, ResourceType, ResourcesOfType};
 
@@ -22,6 +24,51 @@ pub(super) enum HookChange {
     Message(Bytes),
     /// Replacements for all resources.
     AllResources(Arc<ResourceLists>),
+    /// How Envoy gets a listener certificate.
+    Certificate(Arc<CertificateSource>),
+    /// The server's reason for not providing a listener certificate.
+    Refused(String),
+}
+
+/// The response of the secret hook.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct CertificateSource {
+    /// The `SdsSecretConfig` as JSON, with proto field names.
+    pub(super) reference: Value,
+    /// The clusters and secrets to add.
+    pub(super) resources: Vec<(ResourceType, Arc<Resource>)>,
+}
+
+/// Validates the response of the secret hook.
+fn certificate_source(response: &api::PostTlsCertificateResolveResponse) -> Result<HookChange, String> {
+    let api::PostTlsCertificateResolveResponse {
+        sds_secret_config,
+        clusters,
+        secrets,
+        dns_names: _,
+        failure_reason,
+        failure_message,
+    } = response;
+    if !failure_reason.is_empty() {
+        let separator = if failure_message.is_empty() { "" } else { ": " };
+        return Ok(HookChange::Refused(format!("{failure_reason}{separator}{failure_message}")));
+    }
+    let Some(config) = sds_secret_config else {
+        return Ok(HookChange::Refused("its response has no sds_secret_config".to_owned()));
+    };
+    let name = message(Hook::Secret);
+    let packed = Any { type_url: format!("type.googleapis.com/{name}"), value: validate_message(name, config)? };
+    let Some(Value::Object(mut reference)) = packed_json(&packed) else {
+        return Err("its sds_secret_config can't be decoded".to_owned());
+    };
+    reference.remove("@type");
+    let mut resources = Vec::new();
+    for (kind, bodies) in [(ResourceType::Cluster, clusters), (ResourceType::Secret, secrets)] {
+        for body in bodies {
+            resources.push((kind, Arc::new(named_resource(kind, &validate_message(kind.message(), body)?.into())?)));
+        }
+    }
+    Ok(HookChange::Certificate(Arc::new(CertificateSource { reference: reference.into(), resources })))
 }
 
 /// The field that holds the name of every resource.
@@ -80,6 +127,9 @@ pub(super) fn validate_response(hook: Hook, hook_response: &HookResponse) -> Res
         Hook::HttpListener => api::PostHttpListenerModifyResponse::decode(response).map(|it| it.listener),
         Hook::Cluster => api::PostClusterModifyResponse::decode(response).map(|it| it.cluster),
         Hook::Endpoints => api::PostEndpointsModifyResponse::decode(response).map(|it| it.load_assignment),
+        Hook::Secret => {
+            return certificate_source(&api::PostTlsCertificateResolveResponse::decode(response).map_err(unreadable)?);
+        }
         Hook::Translation => {
             let response = api::PostTranslateModifyResponse::decode(response).map_err(unreadable)?;
             return resource_lists(&response).map(|lists| HookChange::AllResources(Arc::new(lists)));
@@ -102,6 +152,7 @@ const fn message(hook: Hook) -> &'static str {
         Hook::Cluster => "envoy.config.cluster.v3.Cluster",
         Hook::Endpoints => "envoy.config.endpoint.v3.ClusterLoadAssignment",
         Hook::Translation => "envoy.config.route.v3.RouteConfiguration",
+        Hook::Secret => "envoy.extensions.transport_sockets.tls.v3.SdsSecretConfig",
     }
 }
 

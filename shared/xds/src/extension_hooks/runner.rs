@@ -156,6 +156,12 @@ impl<'a> HookRunner<'a> {
         self.results.problems.push(XdsProblem { object: route.into(), feature: FAILED_CLOSED, message });
     }
 
+    /// Reports that the IR listener `listener` is served without a certificate.
+    pub(super) fn report_omitted_certificate(&mut self, listener: &str, error: &str) {
+        let message = format!("{error}; listener {listener} doesn't get it, and is not served if it has no other");
+        self.results.problems.push(XdsProblem { object: listener.into(), feature: FAILED_CLOSED, message });
+    }
+
     pub(super) fn finish(self) -> (HookResults, ValidationCache) {
         (self.results, self.cache)
     }

@@ -33,7 +33,9 @@ pub(super) fn apply(policies: &[UnstructuredRef], runner: &mut HookRunner<'_>, t
         };
         let made = match runner.look_up_response(server, target, request.encode_to_vec()) {
             Ok(HookChange::AllResources(made)) => made,
-            Ok(HookChange::Unchanged | HookChange::Message(_)) => continue,
+            Ok(
+                HookChange::Unchanged | HookChange::Message(_) | HookChange::Certificate(_) | HookChange::Refused(_),
+            ) => continue,
             Err(failure) => return runner.block_publication(failure),
         };
         for (is_included, kind, made) in [

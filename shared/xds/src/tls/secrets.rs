@@ -1,4 +1,4 @@
-//! Secrets that the agent itself serves. Those on external SDS servers aren't included.
+//! Secrets that the agent itself serves. Those of SDS servers and extension servers aren't included.
 
 use gateway_ir::route::credential_injection::CredentialInjection;
 use gateway_ir::security::oidc::Oidc;
@@ -16,8 +16,8 @@ const SYSTEM_CA_PATH: &str = "/etc/ssl/certs/ca-certificates.crt";
 
 /// A certificate with its key.
 pub(crate) fn certificate(source: &TlsCertificate) -> Option<Secret> {
-    let TlsCertificate { name, sds, certificate, private_key, ocsp_staple } = source;
-    sds.is_none().then(|| Secret {
+    let TlsCertificate { name, sds, certificate, private_key, ocsp_staple, extension } = source;
+    (sds.is_none() && extension.is_none()).then(|| Secret {
         name: name.clone(),
         r#type: Some(secret::Type::TlsCertificate(EnvoyCertificate {
             certificate_chain: Some(inline_bytes(certificate.as_slice())),

@@ -1,10 +1,11 @@
-//! Where extension resources are used: on which routes, and in which requests to extension servers.
+//! Where extension resources are used: on which routes and listeners, and in which requests to extension servers.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use gateway_api::extension_server::{HookRequest, HookRequestId};
+use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::RawObject;
 use gateway_xds::objects_in;
 
@@ -19,6 +20,17 @@ pub(in crate::reports) struct RouteReference {
     pub(in crate::reports) listener: Arc<str>,
     /// Its own name in the IR.
     pub(in crate::reports) route: Arc<str>,
+}
+
+/// A listener that refers to an object as a certificate.
+#[derive(Clone, Debug)]
+pub(in crate::reports) struct CertificateReference {
+    /// The fleet that serves it.
+    pub(in crate::reports) ir_key: Arc<str>,
+    /// Its name in the IR.
+    pub(in crate::reports) listener: Arc<str>,
+    /// Its Gateway.
+    pub(in crate::reports) gateway: ObjectKey,
 }
 
 /// An extension server request that includes an object.
@@ -37,6 +49,8 @@ pub(in crate::reports) struct HookCall {
 pub(in crate::reports) struct ExtensionUses {
     /// The routes that refer to it.
     pub(in crate::reports) references: Vec<RouteReference>,
+    /// The listeners that refer to it.
+    pub(in crate::reports) listeners: Vec<CertificateReference>,
     /// The extension server requests that include it.
     pub(in crate::reports) hook_calls: Vec<HookCall>,
 }
@@ -55,6 +69,17 @@ impl ExtensionUseIndex {
                     let [ir_key, route] = [ir_key, &route.name].map(Arc::clone);
                     let reference = RouteReference { ir_key, listener: listener.as_str().into(), route };
                     all.0.entry(object.to_string().into()).or_default().references.push(reference);
+                }
+            }
+            let (http, tcp) =
+                (ir.http.iter().map(|it| (&it.core, &it.tls)), ir.tcp.iter().map(|it| (&it.core, &it.tls)));
+            for (core, tls) in http.chain(tcp) {
+                for certificate in tls.iter().flat_map(|it| &it.certificates).filter_map(|it| it.extension.as_ref()) {
+                    let Some(object) = &certificate.object.object else { continue };
+                    let gateway = ObjectKey::new(&certificate.gateway_namespace, &certificate.gateway_name);
+                    let (ir_key, listener) = (Arc::clone(ir_key), core.name.as_str().into());
+                    let reference = CertificateReference { ir_key, listener, gateway };
+                    all.0.entry(object.to_string().into()).or_default().listeners.push(reference);
                 }
             }
         }

@@ -20,7 +20,7 @@ fn visible_subject<'q>(context: &ExplainContext<'_>, question: &'q HookRequest) 
     route.is_none_or(|(route, _)| context.may_name_object(&route)).then_some(&*question.about)
 }
 
-/// The rules that refer to it: `rule 0 of HTTPRoute shop/checkout`.
+/// The rules and Gateways that refer to it: `rule 0 of HTTPRoute shop/checkout`.
 pub(super) fn referring_rules(context: &ExplainContext<'_>, object: &RawObject) -> Vec<String> {
     let mut places: Vec<String> = Vec::new();
     for reference in context.extension_uses(object).references {
@@ -34,6 +34,14 @@ pub(super) fn referring_rules(context: &ExplainContext<'_>, object: &RawObject) 
             places.push(place);
         }
     }
+    for reference in context.extension_uses(object).listeners {
+        let gateway = context.subject("Gateway", &reference.gateway);
+        let is_visible = context.may_name_object(&gateway);
+        let place = if is_visible { gateway.to_string() } else { "a Gateway that you may not list".to_owned() };
+        if !places.contains(&place) {
+            places.push(place);
+        }
+    }
     places
 }
 
@@ -41,7 +49,10 @@ pub(super) fn referring_rules(context: &ExplainContext<'_>, object: &RawObject) 
 pub(super) fn unused(subject: &ReportedObject) -> Finding {
     catalogue::ATTACHED_TO_NOTHING
         .found(subject.clone(), "no served route refers to it, so it isn't sent to proxies or extension servers")
-        .fix("refer to it from a Route in the same namespace: in a filter's `extensionRef`, or in `backendRefs`")
+        .fix(
+            "refer to it from a Route in the same namespace: in a filter's `extensionRef`, or in `backendRefs`; \
+              or refer to a certificate in a listener's `certificateRefs`",
+        )
 }
 
 /// The IR layer, from the servers' responses to all requests that included the object.
