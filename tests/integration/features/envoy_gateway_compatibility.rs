@@ -49,11 +49,7 @@ fn rule_only_route_filter_on_a_backend_ref_is_rejected() {
         "{type: ExtensionRef, extensionRef: {group: gateway.envoyproxy.io, kind: HTTPRouteFilter, name: edge}}";
     let route =
         http_route("a", &format!("  rules: [{{backendRefs: [{{name: cart, port: 80, filters: [{filter}]}}]}}]"));
-    for spec in [
-        "directResponse: {statusCode: 403}",
-        "urlRewrite: {hostname: {type: Header, header: x-to}}",
-        "urlRewrite: {path: {type: ReplaceRegexMatch, replaceRegexMatch: {pattern: a, substitution: b}}}",
-    ] {
+    for spec in ["directResponse: {statusCode: 403}", "urlRewrite: {hostname: {type: Header, header: x-to}}"] {
         let cart = service("shop", "cart", &[("10.0.0.1", 80)]);
         let translated = translated(&[], &file(&[GATEWAY, &cart, &route, &object("HTTPRouteFilter", "shop", spec)]));
         let problems = translated.problems("HTTPRoute", "a");

@@ -24,15 +24,7 @@ use serde_json::{Value, json};
 /// Fields that can't be varied alone: other values are rejected, other fields would have to change too, or they are the
 /// implied group or kind of a reference.
 const FIXED_VALUE_FIELDS: &[(&str, &[&str])] = &[
-    (
-        "Backend",
-        &[
-            "endpoints.unix.path",
-            "tls.caCertificateRefs.group",
-            "tls.clientCertificateRef.group",
-            "tls.clientCertificateRef.kind",
-        ],
-    ),
+    ("Backend", &["endpoints.unix.path", "tls.clientCertificateRef.group", "tls.clientCertificateRef.kind"]),
     (
         "HTTPRouteFilter",
         &[
