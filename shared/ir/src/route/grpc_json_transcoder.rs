@@ -21,3 +21,8 @@ pub struct GrpcJsonTranscoder {
     #[serde(rename = "convertGRPCStatus")]
     pub convert_grpc_status: bool,
 }
+
+impl GrpcJsonTranscoder {
+    /// The default buffer limit of a transcoded route, in bytes: gRPC's default maximum message size.
+    pub const BUFFER_LIMIT: u32 = 4 << 20;
+}

@@ -81,3 +81,8 @@ pub struct GrpcExtAuthService {
     /// The authority header.
     pub authority: String,
 }
+
+impl ExtAuth {
+    /// The default of `timeout`.
+    pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
+}

@@ -16,6 +16,47 @@ pub struct Retry {
     pub per_retry: Option<PerRetryPolicy>,
 }
 
+impl Retry {
+    /// The default of `num_retries`.
+    const DEFAULT_RETRIES: u32 = 2;
+    /// Envoy's default base interval of the backoff.
+    const DEFAULT_BACK_OFF: Duration = Duration::from_millis(25);
+
+    /// The maximum number of retries, with the default applied.
+    pub fn retries(&self) -> u32 {
+        self.num_retries.unwrap_or(Self::DEFAULT_RETRIES)
+    }
+
+    /// Whether a backend's response with `status` triggers a retry.
+    pub fn is_triggered_by_status(&self, status: u16) -> bool {
+        let Some(RetryOn { triggers, http_status_codes }) = &self.retry_on else { return status == 503 };
+        let has = |trigger| triggers.contains(&trigger);
+        ((triggers.is_empty() || has(TriggerEnum::RetriableStatusCodes)) && http_status_codes.contains(&status))
+            || (has(TriggerEnum::Error5xx) && (500..600).contains(&status))
+            || (has(TriggerEnum::GatewayError) && (502..=504).contains(&status))
+            || (has(TriggerEnum::Retriable4Xx) && status == 409)
+    }
+
+    /// The longest time that all tries and their backoffs can take, in whole seconds. It is zero if the per-try timeout
+    /// is disabled, and `None` if there is none.
+    pub fn total_time(&self) -> Option<Duration> {
+        let PerRetryPolicy { timeout, back_off } = self.per_retry.as_ref()?;
+        let (timeout, retries) = (timeout.as_ref()?.as_millis(), i64::from(self.retries()));
+        if timeout == 0 {
+            return Some(Duration::ZERO);
+        }
+        let base = back_off.as_ref().and_then(|it| it.base_interval).unwrap_or(Self::DEFAULT_BACK_OFF).as_millis();
+        // Envoy waits up to 2^n - 1 base intervals before retry n, and by default at most 10.
+        let intervals = match retries {
+            0 | 1 => retries,
+            2 => 4,
+            _ => 11 + 10 * (retries - 3),
+        };
+        let millis = timeout.saturating_mul(retries + 1).saturating_add(base.saturating_mul(intervals));
+        Some(Duration::from_secs((millis.saturating_add(999) / 1000).min(i32::MAX.into())))
+    }
+}
+
 /// The conditions that trigger a retry.
 #[apply(ir_struct!)]
 pub struct RetryOn {

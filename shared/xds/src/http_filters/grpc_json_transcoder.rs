@@ -10,6 +10,7 @@ use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::pb::extensions::filters::http::grpc_json_transcoder::v3 as pb;
 use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::route::Route;
+use crate::message::pb::wkt::UInt64Value;
 use crate::problem::BuildError;
 
 pub(super) const KIND: HttpFilterKind = HttpFilterKind {
@@ -23,9 +24,15 @@ fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilte
     Ok(kind::first_by_name(all, |transcoder| &transcoder.name).into_iter().map(filter).collect())
 }
 
-fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
+fn route(route: &mut Route, source: &HttpRoute, listener: &HttpListener) {
     if let Some(transcoder) = route_transcoder(source) {
         kind::enable(route, filter_name(transcoder));
+        // The filter buffers each message in full. Despite its name, the limit also applies to responses.
+        let has_limit = source.traffic.as_ref().is_some_and(|it| it.request_buffer.is_some())
+            || listener.connection.as_ref().is_some_and(|it| it.buffer_limit.is_some());
+        if !has_limit {
+            route.request_body_buffer_limit = Some(UInt64Value { value: GrpcJsonTranscoder::BUFFER_LIMIT.into() });
+        }
     }
 }
 

@@ -13,7 +13,6 @@ use crate::message::values::{duration, uint32};
 use crate::problem::BuildError;
 
 const DEFAULT_RETRY_ON: &str = "connect-failure,refused-stream,unavailable,cancelled,retriable-status-codes";
-const DEFAULT_RETRIES: u32 = 2;
 /// How often Envoy looks for a host that was not tried yet.
 const HOST_SELECTION_ATTEMPTS: i64 = 5;
 
@@ -42,11 +41,11 @@ pub(super) fn retry_on_reset_header(source: &HttpRoute) -> Option<core::HeaderVa
 }
 
 fn policy(source: &Retry) -> Result<RetryPolicy, BuildError> {
-    let Retry { num_retries, num_attempts_per_priority, retry_on, per_retry } = source;
+    let Retry { num_retries: _, num_attempts_per_priority, retry_on, per_retry } = source;
     let mut policy = RetryPolicy {
         retry_on: DEFAULT_RETRY_ON.to_owned(),
         retriable_status_codes: vec![503],
-        num_retries: Some(uint32(num_retries.unwrap_or(DEFAULT_RETRIES))),
+        num_retries: Some(uint32(source.retries())),
         retry_host_predicate: vec![retry_policy::RetryHostPredicate {
             name: "envoy.retry_host_predicates.previous_hosts".to_owned(),
             config_type: Some(retry_policy::retry_host_predicate::ConfigType::TypedConfig(pack(

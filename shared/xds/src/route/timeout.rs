@@ -11,11 +11,6 @@ use crate::message::values::{duration, seconds};
 /// The minimum derived idle timeout, so that only the request timeout takes effect.
 const MIN_IDLE_TIMEOUT: Duration = Duration::from_secs(3600);
 
-/// The route's own request timeout, or else that of its traffic policy.
-pub(crate) fn request_timeout(source: &HttpRoute) -> Option<Duration> {
-    source.timeout.or_else(|| http_timeout(source)?.request_timeout)
-}
-
 /// How long a stream may live.
 pub(crate) fn max_stream_duration(source: &HttpRoute) -> Option<Duration> {
     http_timeout(source)?.cluster.max_stream_duration
@@ -31,7 +26,7 @@ pub(crate) fn idle_timeout(source: &HttpRoute, listener: &HttpListener) -> Optio
     if of_listener().is_some() {
         return None;
     }
-    let request = request_timeout(source)?;
+    let request = source.request_timeout()?;
     Some(if request.is_zero() { seconds(0) } else { duration(request.max(MIN_IDLE_TIMEOUT)) })
 }
 

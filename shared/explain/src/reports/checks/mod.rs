@@ -5,11 +5,14 @@ pub(super) mod certificate;
 mod client_certificates;
 pub(super) mod extensions;
 mod http3;
+mod limits;
 mod paths;
 mod ports;
 mod redirect;
+mod response_override;
 mod security;
 mod targets;
+mod unreachable;
 
 use std::collections::BTreeMap;
 
@@ -30,34 +33,44 @@ pub(super) fn of_route(context: &ExplainContext<'_>, route: &RouteFragment, pare
         findings.extend(paths::literal_star(&rule));
         findings.extend(backends::split_cluster_finding(&rule));
         findings.extend(redirect::finding(&rule, gateway));
-        findings.extend(security::findings(&rule, ir_key));
+        findings.extend(of_settings(&rule, ir_key));
     }
     findings
 }
 
 /// The findings for the policy `subject`.
 pub(super) fn of_policy(context: &ExplainContext<'_>, subject: &ReportedObject, policy: &RawObject) -> Vec<Finding> {
+    let mut findings = Vec::new();
     if policy.id.kind != RawKind::SecurityPolicy {
-        let mut findings = targets::without_effect(context, subject, policy);
+        findings.extend(targets::without_effect(context, subject, policy));
         findings.extend(http3::not_used(context, subject, policy));
         if policy.id.kind == RawKind::ClientTrafficPolicy {
             findings.extend(ports::conflicting_socket_settings(context, subject, policy));
             findings.extend(client_certificates::not_optional(subject, policy));
         }
         findings.extend(extensions::of_policy(subject, policy));
-        return findings;
     }
-    context.security_findings.get_or_init(|| of_security_policies(context)).get(subject).cloned().unwrap_or_default()
+    if matches!(policy.id.kind, RawKind::SecurityPolicy | RawKind::BackendTrafficPolicy | RawKind::ClientTrafficPolicy)
+    {
+        let all = context.policy_findings.get_or_init(|| of_policies(context));
+        findings.extend(all.get(subject).into_iter().flatten().cloned());
+    }
+    findings
+}
+
+/// The findings for the settings that apply to `rule`, which are on the Route or on a policy.
+fn of_settings(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Finding> {
+    let checks = [security::findings, unreachable::findings, response_override::findings];
+    checks.into_iter().flat_map(|check| check(rule, ir_key)).collect()
 }
 
 /// Policies can be merged, so they are checked as they apply to each rule.
-fn of_security_policies(context: &ExplainContext<'_>) -> BTreeMap<ReportedObject, Vec<Finding>> {
+fn of_policies(context: &ExplainContext<'_>) -> BTreeMap<ReportedObject, Vec<Finding>> {
     let mut all = BTreeMap::<_, Vec<Finding>>::new();
     for route in context.outcome.translation.routes.values() {
         for parent in &route.parents {
             let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else { continue };
-            for finding in ServedRule::under(context, route, parent).flat_map(|rule| security::findings(&rule, ir_key))
-            {
+            for finding in ServedRule::under(context, route, parent).flat_map(|rule| of_settings(&rule, ir_key)) {
                 let known = all.entry(finding.object.clone()).or_default();
                 if known.iter().all(|it| (&it.code, &it.path) != (&finding.code, &finding.path)) {
                     known.push(finding);

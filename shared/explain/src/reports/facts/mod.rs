@@ -64,8 +64,8 @@ pub struct ExplainContext<'a> {
     pub(super) listener_traffic: OnceCell<Vec<traffic::ListenerTraffic>>,
     /// The clusters of the services that each policy names, by fleet. Computed on first use.
     pub(super) policy_services: OnceCell<traffic::PolicyClusters>,
-    /// The findings of each SecurityPolicy. Computed on first use.
-    pub(super) security_findings: OnceCell<BTreeMap<ReportedObject, Vec<Finding>>>,
+    /// The findings of each policy that depend on the rules it applies to. Computed on first use.
+    pub(super) policy_findings: OnceCell<BTreeMap<ReportedObject, Vec<Finding>>>,
     /// By listener: the indexes of its routes for each hostname. Filled on first use.
     pub(super) routes_by_host: RefCell<BTreeMap<String, RoutesByHost>>,
     /// By proxy: what blocks its start, and the fix. Filled on first use.
@@ -90,7 +90,7 @@ impl<'a> ExplainContext<'a> {
             symptoms: OnceCell::new(),
             listener_traffic: OnceCell::new(),
             policy_services: OnceCell::new(),
-            security_findings: OnceCell::new(),
+            policy_findings: OnceCell::new(),
             routes_by_host: RefCell::new(BTreeMap::new()),
             blocked_starts: RefCell::new(BTreeMap::new()),
             visible: VisibleObjects::Everything,

@@ -155,6 +155,7 @@ const BY_DETAILS: &[(&str, Cause)] = &[
     ("upgrade_failed", Cause::UpgradeRefused),
     ("request_payload_too_large", Cause::RequestBody),
     ("response_payload_too_large", Cause::Response),
+    ("response_buffer_size_limit_reached", Cause::Response),
     ("fault_filter_abort", Cause::Fault),
     ("Jwt_is_missing", Cause::Anonymous),
     ("no_credential_for_basic_auth", Cause::Anonymous),

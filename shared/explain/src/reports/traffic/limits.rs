@@ -5,12 +5,13 @@ use gateway_api::kubernetes::quantity::Quantity;
 use gateway_api::raw_object::RawKind::{
     self, BackendTrafficPolicy, ClientTrafficPolicy, EnvoyExtensionPolicy, SecurityPolicy,
 };
+use gateway_ir::route::grpc_json_transcoder::GrpcJsonTranscoder;
 use gateway_translate::decision::RouteKind;
 
 use super::cause::Cause;
 use super::refusals::filter_setting;
 use super::rule::{ServedRule, Setting};
-use crate::reports::facts::requests::RequestOutcome;
+use crate::reports::facts::requests::{OutcomeGroup, RequestOutcome};
 use crate::reports::findings as catalogue;
 use crate::reports::fix::{self, Fix};
 use crate::reports::report::Finding;
@@ -22,6 +23,11 @@ const REQUEST_TIMEOUT: i64 = 15;
 const CIRCUIT_BREAKER: u64 = 1024;
 /// The default of `bodyToExtAuth.maxRequestBytes`.
 const EXT_AUTH_BODY: u64 = 32_768;
+
+/// The field of a ClientTrafficPolicy that limits what Envoy buffers of a body.
+const BUFFER: &str = "spec.connection.bufferLimit";
+/// The field of a BackendTrafficPolicy that replaces that limit, also for responses.
+const ROUTE_BUFFER: &str = "spec.requestBuffer.limit";
 
 /// The first advice for requests over a limit. Any client can send one, so raising the limit never comes first.
 pub(super) const MAY_BE_INTENDED: &str =
@@ -92,8 +98,12 @@ pub(super) fn timeout(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutc
     if cause == Cause::IdleTimeout {
         return found(rule.subject(), "5m (the default)").fix(rule.set_in_policy(IDLE, "1h".into())).fix(slow);
     }
-    let (path, value) = (rule.path("timeouts.request"), raised(REQUEST_TIMEOUT * 2));
-    let finding = found(rule.subject(), &format!("{REQUEST_TIMEOUT}s (the default)"));
+    let (seconds, origin) = match rule.ir.request_timeout() {
+        Some(derived) => (derived.as_secs(), "the time for all tries"),
+        None => (REQUEST_TIMEOUT, "the default"),
+    };
+    let (path, value) = (rule.path("timeouts.request"), raised(seconds.max(REQUEST_TIMEOUT * 2)));
+    let finding = found(rule.subject(), &format!("{seconds}s ({origin})"));
     let manifest = rule.context.route_manifest(rule.route.kind, &rule.route.key);
     match rule.route.kind {
         RouteKind::Http => finding.fix(Fix::set_within(&rule.subject(), &manifest, &path, value)).at(path).fix(slow),
@@ -145,8 +155,41 @@ fn ext_auth_body(rule: &ServedRule<'_>) -> Option<Setting> {
     set.or_else(|| Some(Setting { path, value: EXT_AUTH_BODY.into(), ..rule.setting(SecurityPolicy, BODY)? }))
 }
 
+/// How much of a body Envoy buffers if no policy sets a limit.
+fn default_buffer(rule: &ServedRule<'_>) -> String {
+    match rule.ir.grpc_json_transcoder {
+        Some(_) => format!("{}Mi (the default with a transcoder)", GrpcJsonTranscoder::BUFFER_LIMIT >> 20),
+        None => "32Ki (the default)".to_owned(),
+    }
+}
+
+fn raise_default_buffer(rule: &ServedRule<'_>) -> Fix {
+    let limit = if rule.ir.grpc_json_transcoder.is_some() { "16Mi" } else { "1Mi" };
+    rule.set_in_policy("spec.requestBuffer", serde_json::json!({"limit": limit, "mode": "LimitOnly"}))
+}
+
+/// Adds to `finding` that Envoy didn't retry `responses`, because it keeps a body only up to the buffer limit.
+pub(super) fn with_abandoned_retry(finding: Finding, rule: &ServedRule<'_>, responses: &OutcomeGroup) -> Finding {
+    let Some(retry) = rule.ir.effective_retry().filter(|retry| retry.retries() > 0) else { return finding };
+    let RequestOutcome { status, flags, details, .. } = &responses.outcome;
+    // Envoy sets a flag when the retries are used up, or a circuit breaker stops them.
+    let is_stopped = flags.split(',').any(|flag| matches!(flag, "URX" | "UO"));
+    let is_retriable = details == "via_upstream" && retry.is_triggered_by_status(*status);
+    let is_abandoned = (is_retriable && !is_stopped) || details == "request_payload_exceeded_retry_buffer_limit";
+    // A body that Envoy buffers in full can always be sent again.
+    if !is_abandoned || rule.ir.traffic.as_ref().is_some_and(|it| it.buffers_requests()) {
+        return finding;
+    }
+    let (limit, fix) = match first_setting(rule, &[(BackendTrafficPolicy, ROUTE_BUFFER), (ClientTrafficPolicy, BUFFER)])
+    {
+        Some(it) => (it.text(), format!("raise `{}` of {} to retry larger bodies", it.path, it.object).into()),
+        None => (default_buffer(rule), raise_default_buffer(rule).with("to retry larger bodies")),
+    };
+    let cause = format!("{}; Envoy gave up the retry, as it does for a request body over {limit}", finding.cause);
+    Finding { cause, ..finding }.fix(fix)
+}
+
 pub(super) fn too_large(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutcome) -> Finding {
-    const BUFFER: &str = "spec.connection.bufferLimit";
     let definition = catalogue::TOO_LARGE;
     if outcome.details.contains("header") {
         let finding = definition.found(
@@ -158,22 +201,24 @@ pub(super) fn too_large(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOu
     let intended = (cause != Cause::Response).then_some(MAY_BE_INTENDED);
     // The lowest limit is reached first.
     let of_requests = [
-        rule.setting(BackendTrafficPolicy, "spec.requestBuffer.limit"),
+        rule.setting(BackendTrafficPolicy, ROUTE_BUFFER),
         ext_auth_body(rule),
         filter_setting(rule, "externalAuth.forwardBody.maxSize"),
     ];
     let lowest = of_requests.into_iter().flatten().min_by_key(bytes);
-    let (what, own) = if cause == Cause::Response { ("response", None) } else { ("request", lowest) };
+    let (what, own) = match cause {
+        Cause::Response => ("response", rule.setting(BackendTrafficPolicy, ROUTE_BUFFER)),
+        _ => ("request", lowest),
+    };
     let Some(limit) = own.or_else(|| rule.setting(ClientTrafficPolicy, BUFFER)) else {
         let finding = definition.found(
             rule.subject(),
-            format!("a filter buffers the {what} body, which is larger than 32Ki (the default)"),
+            format!("a filter buffers the {what} body, which is larger than {}", default_buffer(rule)),
         );
-        let limit_only = serde_json::json!({"limit": "1Mi", "mode": "LimitOnly"});
-        let of_route = (cause != Cause::Response).then(|| rule.set_in_policy("spec.requestBuffer", limit_only));
+        let condition = if intended.is_some() { ONLY_IF_NEEDED } else { "the limit also applies to responses" };
         return finding
             .fixes(intended.map(Fix::from))
-            .fixes(of_route.map(|fix| fix.with(ONLY_IF_NEEDED)))
+            .fix(raise_default_buffer(rule).with(condition))
             .fix(format!("raise `{BUFFER}` in a ClientTrafficPolicy for the Gateway"));
     };
     // The log doesn't have the size, and a limit protects memory: suggest one step up.

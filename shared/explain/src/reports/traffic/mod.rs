@@ -11,7 +11,7 @@ pub(crate) mod layer4;
 mod limits;
 pub(crate) mod listeners;
 pub mod probes;
-mod refusals;
+pub(crate) mod refusals;
 pub(crate) mod rule;
 mod scripts;
 pub(crate) mod services;

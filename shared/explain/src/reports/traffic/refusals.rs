@@ -18,7 +18,7 @@ const CLIENT_IP_DETECTION_FIX: &str = "if a load balancer is in front of the Gat
                       in a ClientTrafficPolicy";
 
 /// The first filter of the rule that sets `field`, such as `urlRewrite`.
-pub(super) fn filter_setting(rule: &ServedRule<'_>, field: &str) -> Option<Setting> {
+pub(crate) fn filter_setting(rule: &ServedRule<'_>, field: &str) -> Option<Setting> {
     let filters = rule.field("filters")?.value.as_array()?.len();
     let mut all = (0..filters).filter_map(|index| rule.field(&format!("filters[{index}].{field}")));
     all.find(|setting| setting.value != 0)

@@ -37,7 +37,7 @@ pub(crate) struct Setting {
 
 impl Setting {
     /// The value as a manifest has it.
-    pub(super) fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         crate::reports::fix::flow_yaml(&self.value).replace('"', "")
     }
 }

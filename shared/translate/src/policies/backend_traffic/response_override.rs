@@ -50,7 +50,11 @@ pub(super) fn response_override(
                 ),
                 _ => None,
             },
-            redirect: redirect.as_ref().map(self::redirect),
+            redirect: redirect
+                .as_ref()
+                .map(self::redirect)
+                .transpose()
+                .map_err(|fault| here(fault.within("redirect")))?,
             source: *source,
         })
     };
@@ -136,9 +140,13 @@ fn response(view: &TrackedResources<'_>, spec: &ResponseSpec, namespace: &str) -
     })
 }
 
-fn redirect(spec: &CustomRedirect) -> Redirect {
+fn redirect(spec: &CustomRedirect) -> Result<Redirect, Diagnostic> {
     let CustomRedirect { scheme, hostname, path, port, status_code } = spec;
-    Redirect {
+    if path.as_ref().and_then(|path| path.replace_full_path.as_ref()).is_some_and(|path| path.contains('#')) {
+        let field = FieldPath::field("replaceFullPath").within("path");
+        return Err(Diagnostic::new(field, INVALID, "must not have a fragment: remove the `#` and what follows it"));
+    }
+    Ok(Redirect {
         scheme: scheme.clone(),
         hostname: hostname.clone(),
         path: path.as_ref().map(|PathSpec { r#type: _, replace_full_path, replace_prefix_match }| HttpPathModifier {
@@ -147,5 +155,5 @@ fn redirect(spec: &CustomRedirect) -> Redirect {
         }),
         port: port.and_then(|port| u32::try_from(port).ok()),
         status_code: status_code.and_then(|code| i32::try_from(code).ok()),
-    }
+    })
 }

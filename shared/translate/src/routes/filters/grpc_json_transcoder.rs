@@ -101,9 +101,8 @@ fn descriptor_bytes(map: &ConfigMap) -> Option<Vec<u8>> {
 /// Adapts the rule's other filters to its transcoder, if it has one. Fault paths are relative to the rule.
 pub fn adapt(filters: &mut Filters) -> Option<RouteFault> {
     filters.grpc_json_transcoder.as_ref()?;
-    let path = filters.url_rewrite.as_ref().and_then(|rewrite| rewrite.path.as_ref());
-    if path.is_some_and(|path| path.path.prefix_match_replace.is_some()) {
-        let message = "ReplacePrefixMatch would rewrite the gRPC path that the transcoder sets: remove the rewrite, \
+    if filters.url_rewrite.as_ref().is_some_and(|rewrite| rewrite.path.is_some()) {
+        let message = "the path rewrite would rewrite the gRPC path that the transcoder sets: remove the rewrite, \
                        and use the whole path in the google.api.http options";
         return Some(unsupported(message).within("filters"));
     }

@@ -1,0 +1,267 @@
+//! Settings that another setting or a default keeps from taking effect: they get a usable value, or a warning.
+
+use gateway_tests::manifests::{GATEWAY, file, filter_ref, http_route, route_filter, service};
+use gateway_tests::proto_descriptors::{GET, authorization, config_map};
+
+use crate::features::checkout::{TO_CART, checkout, envoy_route, gateway_policy, route_policy, translate};
+use crate::features::offline::plugin_output;
+
+const TRAFFIC: &str = "BackendTrafficPolicy";
+
+/// What the plugin prints, with single spaces.
+fn report(arguments: &[&str], documents: &[&str]) -> String {
+    let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
+    let (_, output) = plugin_output(arguments, &file(&[&cart, &file(documents)]));
+    output.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// What `analyze` prints for a rule with the members `rule`, and `policies`.
+fn analyze(rule: &str, policies: &[String]) -> String {
+    let route = checkout(&format!("{TO_CART}, {rule}"));
+    let policies = policies.iter().map(String::as_str);
+    report(&["analyze"], &[GATEWAY, &route].into_iter().chain(policies).collect::<Vec<_>>())
+}
+
+fn of_route(spec: &str) -> String {
+    route_policy(TRAFFIC, spec)
+}
+
+fn of_clients(spec: &str) -> String {
+    gateway_policy("ClientTrafficPolicy", spec)
+}
+
+fn ext_auth(more: &str, of_service: &str) -> String {
+    route_policy("SecurityPolicy", &format!("extAuth: {{http: {{{TO_CART}, {of_service}}}, {more}}}"))
+}
+
+#[test]
+fn rule_retry_without_a_request_timeout_gets_time_for_every_try() {
+    for (rule, timeout) in [
+        ("retry: {attempts: 1}, timeouts: {backendRequest: 20s}", Some("41s")),
+        ("retry: {attempts: 0}, timeouts: {backendRequest: 20s}", Some("20s")),
+        ("retry: {attempts: 2, backoff: 1s}, timeouts: {backendRequest: 10s}", Some("34s")),
+        ("retry: {attempts: 1}, timeouts: {backendRequest: 0s}", Some("0s")),
+        ("retry: {attempts: 1}, timeouts: {backendRequest: 20s, request: 30s}", Some("30s")),
+        ("retry: {attempts: 1}, timeouts: {backendRequest: 2s}", None),
+        ("retry: {attempts: 1}", None),
+    ] {
+        let output = translate(&[GATEWAY, &checkout(&format!("{TO_CART}, {rule}"))]);
+        assert_eq!(envoy_route(&output)["route"]["timeout"].as_str(), timeout, "{rule}");
+        assert!(analyze(rule, &[]).contains("no findings"), "{rule}");
+    }
+}
+
+#[test]
+fn a_setting_that_cannot_take_effect_is_a_warning_at_its_field() {
+    let delay = || of_route("faultInjection: {delay: {fixedDelay: 10s}}");
+    let buffer = |limit: &str| of_route(&format!("requestBuffer: {{limit: {limit}}}"));
+    let forward_body = "filters: [{type: ExternalAuth, externalAuth: \
+                        {protocol: HTTP, http: {}, backendRef: {name: cart, port: 80}, forwardBody: {maxSize: 1000}}}]";
+    let cases = [
+        ("", vec![of_route("retry: {perRetry: {timeout: 20s}}")], "spec.retry.perRetry.timeout", "15s (the default)"),
+        (
+            "retry: {attempts: 1}, timeouts: {backendRequest: 20s}",
+            vec![gateway_policy(TRAFFIC, "timeout: {http: {requestTimeout: 10s}}")],
+            "spec.rules[0].timeouts.backendRequest",
+            "10s (spec.timeout.http.requestTimeout of BackendTrafficPolicy infra/gateway)",
+        ),
+        ("retry: {backoff: 5s}, timeouts: {request: 5s}", vec![], "spec.rules[0].retry.backoff", "first retry"),
+        ("", vec![of_route("retry: {perRetry: {backOff: {baseInterval: 1m}}}")], "baseInterval", "first retry"),
+        ("", vec![of_route("timeout: {tcp: {connectTimeout: 30s}}")], "connectTimeout", "15s (the default)"),
+        (
+            "timeouts: {request: 10s, backendRequest: 2s}",
+            vec![of_route("retry: {numRetries: 3}")],
+            "spec.rules[0].timeouts.request",
+            "limits all tries together",
+        ),
+        ("", vec![of_route("retry: {numRetries: 1, numAttemptsPerPriority: 2}")], "PerPriority", "next priority"),
+        (
+            "",
+            vec![of_route("retry: {retryOn: {triggers: [gateway-error], httpStatusCodes: [429, 503]}}")],
+            "spec.retry.retryOn.triggers",
+            "doesn't retry status 429:",
+        ),
+        (
+            "timeouts: {request: 1m}",
+            vec![of_route("timeout: {http: {maxStreamDuration: 10s}}")],
+            "spec.rules[0].timeouts.request",
+            "maximum stream duration of 10s",
+        ),
+        (
+            "retry: {}, timeouts: {backendRequest: 1m}",
+            vec![of_clients("connection: {connectionLimit: {value: 9, maxStreamDuration: 10s}}")],
+            "spec.rules[0].timeouts.backendRequest",
+            "maximum stream duration of 10s",
+        ),
+        (
+            "timeouts: {request: 1m}",
+            vec![of_clients("timeout: {http: {streamIdleTimeout: 10s}}")],
+            "spec.rules[0].timeouts.request",
+            "stream idle timeout of 10s",
+        ),
+        (
+            "",
+            vec![of_clients("timeout: {http: {requestReceivedTimeout: 5s, requestHeadersReceivedTimeout: 9s}}")],
+            "spec.timeout.http.requestHeadersReceivedTimeout",
+            "request receive timeout of 5s",
+        ),
+        ("", vec![delay(), of_clients("timeout: {http: {streamIdleTimeout: 5s}}")], "fixedDelay", "never reach"),
+        ("", vec![delay(), of_clients("timeout: {http: {requestReceivedTimeout: 5s}}")], "fixedDelay", "never reach"),
+        (
+            "",
+            vec![delay(), of_clients("connection: {connectionLimit: {value: 9, maxStreamDuration: 5s}}")],
+            "fixedDelay",
+            "never reach",
+        ),
+        ("timeouts: {request: 2s}", vec![delay()], "fixedDelay", "starts after the delay"),
+        (
+            "",
+            vec![ext_auth("", "backendSettings: {timeout: {http: {requestTimeout: 30s}}}")],
+            "spec.extAuth.http.backendSettings.timeout.http.requestTimeout",
+            "10s (the default)",
+        ),
+        ("", vec![buffer("1Mi"), ext_auth("bodyToExtAuth: {maxRequestBytes: 1000}", "")], "requestBuffer.limit", "413"),
+        (forward_body, vec![buffer("1Mi")], "requestBuffer.limit", "413"),
+        (
+            "",
+            vec![buffer("64Ki"), ext_auth("bodyToExtAuth: {maxRequestBytes: 1000000}", "")],
+            "requestBuffer.limit",
+            "whatever its size",
+        ),
+    ];
+    let wrong = cases.iter().filter_map(|(rule, policies, field, cause)| {
+        let report = analyze(rule, policies);
+        let is_right = ["warning EGX-2230", field, cause, "1 finding:"].iter().all(|part| report.contains(part));
+        (!is_right).then(|| format!("{field}, {cause}: {report}"))
+    });
+    assert_eq!(wrong.collect::<Vec<_>>(), [""; 0]);
+}
+
+#[test]
+fn settings_that_work_together_have_no_finding() {
+    let idle = || of_clients("timeout: {http: {streamIdleTimeout: 10s}}");
+    let cases = [
+        // A Route shortens what the Gateway allows.
+        ("timeouts: {request: 2s}", vec![gateway_policy(TRAFFIC, "retry: {perRetry: {timeout: 10s}}")]),
+        ("timeouts: {request: 2s}", vec![gateway_policy(TRAFFIC, "timeout: {tcp: {connectTimeout: 5s}}")]),
+        // Streams.
+        ("timeouts: {request: 1h}", vec![of_route("timeout: {http: {streamIdleTimeout: 30s}}")]),
+        ("timeouts: {request: 0s}", vec![idle(), of_route("timeout: {http: {maxStreamDuration: 1h}}")]),
+        ("timeouts: {request: 1m}", vec![idle(), of_route("timeout: {http: {streamIdleTimeout: 0s}}")]),
+        ("", vec![idle()]),
+        ("", vec![of_route("timeout: {http: {maxStreamDuration: 5s}}")]),
+        // Retries until the deadline, and a rule's retry in place of the policy's.
+        ("retry: {attempts: 50, backoff: 1s}, timeouts: {request: 5s, backendRequest: 5s}", vec![]),
+        ("retry: {attempts: 0, backoff: 1m}", vec![]),
+        ("retry: {attempts: 1}", vec![of_route("retry: {perRetry: {timeout: 20s}}")]),
+        ("timeouts: {request: 10s, backendRequest: 2s}", vec![]),
+        ("timeouts: {request: 10s}", vec![of_route("retry: {numRetries: 2, numAttemptsPerPriority: 2}")]),
+        ("", vec![of_route("retry: {retryOn: {triggers: [5xx], httpStatusCodes: [500]}}")]),
+        ("", vec![of_route("retry: {retryOn: {httpStatusCodes: [429]}}")]),
+        ("", vec![of_route("faultInjection: {delay: {fixedDelay: 20s}}")]),
+        // The filter raises the buffer limit by itself.
+        ("", vec![ext_auth("bodyToExtAuth: {maxRequestBytes: 1000000}", "")]),
+        ("", vec![of_route("requestBuffer: {limit: 1Mi}"), ext_auth("bodyToExtAuth: {maxRequestBytes: 1048576}", "")]),
+    ];
+    let reports = cases.iter().map(|(rule, policies)| format!("{rule} {policies:?}: {}", analyze(rule, policies)));
+    assert_eq!(reports.filter(|it| !it.contains("no findings")).collect::<Vec<_>>(), [""; 0]);
+}
+
+#[test]
+fn explain_shows_an_unreachable_setting_for_the_policy_and_its_route() {
+    let documents = [GATEWAY, &checkout(TO_CART), &of_route("retry: {perRetry: {timeout: 20s}}")];
+    for subject in ["backendtrafficpolicy/route", "httproute/checkout"] {
+        let report = report(&["explain", subject, "-n", "shop"], &documents);
+        assert!(report.contains("EGX-2230"), "{report}");
+    }
+}
+
+#[test]
+fn absolute_timeout_of_a_session_that_cannot_expire_is_a_warning() {
+    for (session, expires) in [
+        ("cookie: {name: s}", false),
+        ("type: Header, header: {name: x-session}", false),
+        ("cookie: {name: s, lifetimeType: Permanent}", true),
+    ] {
+        let report = analyze(&format!("sessionPersistence: {{absoluteTimeout: 2s, {session}}}"), &[]);
+        assert!(report.contains(if expires { "no findings" } else { "absoluteTimeout has no effect" }), "{report}");
+    }
+}
+
+#[test]
+fn override_redirect_is_a_warning_only_if_no_route_of_the_port_matches() {
+    let listener = |name: &str, rest: &str| {
+        format!("  - {{name: {name}, protocol: HTTP, {rest}, allowedRoutes: {{namespaces: {{from: All}}}}}}\n")
+    };
+    let more = listener("same", "port: 8080, hostname: same.example.org") + &listener("other", "port: 8081");
+    let gateway = GATEWAY.replace("  listeners:\n", &format!("  listeners:\n{more}"));
+    let route = |name: &str, listener: &str, host: &str, path: &str| {
+        let rules =
+            format!("  hostnames: ['{host}']\n  rules: [{{matches: [{{path: {{value: {path}}}}}], {TO_CART}}}]");
+        http_route(name, &rules).replace("name: edge,", &format!("name: edge, sectionName: {listener},"))
+    };
+    let routes = [
+        route("checkout", "http", "shop.example.com", "/shop"),
+        route("errors", "http", "*.errors.example.com", "/pages"),
+        route("same", "same", "same.example.org", "/"),
+        route("other", "other", "other.example.org", "/"),
+    ];
+    let path = |path: &str| format!("path: {{type: ReplaceFullPath, replaceFullPath: '{path}'}}");
+    for (redirect, expected) in [
+        ("scheme: https, hostname: status.example.org".to_owned(), "no route there matches status.example.org"),
+        ("hostname: other.example.org, port: 8081".to_owned(), "no route there matches other.example.org"),
+        (path("/404"), "no route there matches /404"),
+        (format!("hostname: a.errors.example.com, {}", path("/404")), "matches a.errors.example.com/404"),
+        (path("/shop/404#top"), "must not have a fragment"),
+        (path("/shop?error=404"), "no findings"),
+        ("hostname: same.example.org".to_owned(), "no findings"),
+        (format!("hostname: a.b.errors.example.com, {}", path("/pages/404")), "no findings"),
+    ] {
+        let policy = of_route(&format!(
+            "responseOverride: [{{match: {{statusCodes: [{{value: 404}}]}}, redirect: {{{redirect}}}}}]"
+        ));
+        let documents = [&*gateway, &file(&routes.each_ref().map(String::as_str)), &policy];
+        let analyzed = report(&["analyze"], &documents);
+        assert!(analyzed.contains(expected), "{redirect}: {analyzed}");
+        let explained = report(&["explain", "backendtrafficpolicy/route", "-n", "shop"], &documents);
+        assert_eq!(explained.contains("EGX-2214"), analyzed.contains("EGX-2214"), "{redirect}: {explained}");
+    }
+}
+
+/// The Gateway, and a rule with a transcoder and `more` filters.
+fn transcoded(more: &str) -> String {
+    let source = "protoDescriptor: {valueRef: {group: '', kind: ConfigMap, name: api}}";
+    file(&[
+        GATEWAY,
+        &config_map("api", "binaryData", "proto-descriptor", &authorization(&[(GET, "/a")], &[])),
+        &route_filter("json", &format!("grpcJSONTranscoder: {{{source}}}")),
+        &checkout(&format!("{TO_CART}, filters: [{}, {more}]", filter_ref("json"))),
+    ])
+}
+
+#[test]
+fn transcoder_with_any_path_rewrite_returns_500_and_a_host_rewrite_works() {
+    let regex = "urlRewrite: {path: {type: ReplaceRegexMatch, replaceRegexMatch: {pattern: ^/api, substitution: ''}}}";
+    for (filter, status) in [
+        ("{type: URLRewrite, urlRewrite: {path: {type: ReplaceFullPath, replaceFullPath: /a}}}", Some(500)),
+        (&filter_ref("regex"), Some(500)),
+        ("{type: URLRewrite, urlRewrite: {hostname: cart.example.com}}", None),
+    ] {
+        let output = translate(&[&transcoded(filter), &route_filter("regex", regex)]);
+        assert_eq!(output.responses(), [status], "{filter}");
+        let problems = output.problems("HTTPRoute", "checkout");
+        assert_eq!(problems.contains("would rewrite the gRPC path"), status.is_some(), "{filter}: {problems}");
+    }
+}
+
+#[test]
+fn transcoder_buffers_a_whole_grpc_message_unless_a_policy_sets_a_limit() {
+    for (policy, limit) in [
+        (of_route("timeout: {}"), Some("4194304")),
+        (of_route("requestBuffer: {limit: 1Mi, mode: LimitOnly}"), Some("1048576")),
+        (of_clients("connection: {bufferLimit: 64Ki}"), None),
+    ] {
+        let output = translate(&[&transcoded(""), &policy]);
+        assert_eq!(envoy_route(&output)["requestBodyBufferLimit"].as_str(), limit, "{policy}");
+    }
+}
