@@ -66,6 +66,15 @@ pub(in crate::reports) fn layer(
                         .sum::<usize>();
                     let found = of_proxy(node, admin, generated, subject, health_source);
                     findings.extend(waiting::with_causes(context, (ir_key, generated), (node, admin), found));
+                    // Only patches and extension servers can make a listener refer to a missing secret.
+                    if !is_of_one_route(subject)
+                        && let Some(snapshot) = context.outcome.snapshots.get(&**ir_key)
+                        && !(snapshot.patched.is_empty() && snapshot.questions.is_empty())
+                    {
+                        let mut missing = waiting::without_secrets(&snapshot.table, generated, admin, subject);
+                        missing.retain(|finding| !findings.contains(finding));
+                        findings.extend(missing);
+                    }
                 }
                 Some(MaybeKnown::Unknown(reason)) => silent.push(format!("{node}: {reason}")),
             }

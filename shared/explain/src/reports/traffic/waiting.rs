@@ -7,7 +7,9 @@ use envoy_types::pb::envoy::config::core::v3::config_source::ConfigSourceSpecifi
 use envoy_types::pb::envoy::config::core::v3::{TransportSocket, transport_socket};
 use envoy_types::pb::envoy::config::listener::v3::Listener;
 use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::common_tls_context::ValidationContextType;
-use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::{DownstreamTlsContext, UpstreamTlsContext};
+use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::{
+    DownstreamTlsContext, SdsSecretConfig, UpstreamTlsContext,
+};
 
 use gateway_xds::table::{ResourceType, XdsResources};
 use gateway_xds::{dns_names, plain_name};
@@ -19,7 +21,7 @@ use crate::reports::facts::index::route_configurations;
 use crate::reports::facts::localities::object_in_metadata;
 use crate::reports::facts::provenance::GeneratedResources;
 use crate::reports::findings::{self as catalogue, FindingType};
-use crate::reports::report::{Finding, Severity};
+use crate::reports::report::{Finding, ReportedObject, Severity};
 use crate::reports::words::list;
 
 /// What Envoy waits for, and the fix.
@@ -193,8 +195,33 @@ fn of_listener(
     })
 }
 
-/// The wait for the secrets of `sockets` that the agent doesn't serve.
-fn of_secrets<'s>(table: &XdsResources, sockets: impl Iterator<Item = &'s TransportSocket>) -> Option<WaitReason> {
+/// Warnings for the active listeners among `generated` that refer to a secret that the agent doesn't serve. Envoy ends
+/// their warming after 15 s.
+pub(in crate::reports) fn without_secrets(
+    table: &XdsResources,
+    generated: &GeneratedResources,
+    admin: &AdminFacts,
+    subject: &ReportedObject,
+) -> Vec<Finding> {
+    let is_missing = |secret: &SdsSecretConfig| {
+        let source = secret.sds_config.as_ref().and_then(|it| it.config_source_specifier.as_ref());
+        matches!(source, Some(ConfigSourceSpecifier::Ads(_)))
+            && table.of(ResourceType::Secret).get(&secret.name).is_none()
+    };
+    let found = |name: &String| {
+        let listener = Listener::decode(table.of(ResourceType::Listener).get(name)?.body.as_ref()).ok()?;
+        let chains = listener.filter_chains.iter().chain(&listener.default_filter_chain);
+        let secret = secrets_of(chains.filter_map(|chain| chain.transport_socket.as_ref())).find(is_missing)?.name;
+        let cause =
+            format!("listener {name} closes the TLS connections that need secret {secret}, which doesn't exist");
+        let fix = "correct the EnvoyPatchPolicy or extension server that refers to the secret or removes it";
+        Some(Finding { severity: Severity::Warning, ..catalogue::NOT_LOADED.found(subject.clone(), cause).fix(fix) })
+    };
+    generated.listeners.iter().filter(|name| admin.active_listeners.contains(name)).filter_map(found).collect()
+}
+
+/// The certificates and CAs that `sockets` get through SDS.
+fn secrets_of<'s>(sockets: impl Iterator<Item = &'s TransportSocket>) -> impl Iterator<Item = SdsSecretConfig> {
     let tls_context = |socket: &TransportSocket| {
         let transport_socket::ConfigType::TypedConfig(config) = socket.config_type.as_ref()?;
         match config.type_url.rsplit_once('.')?.1 {
@@ -203,15 +230,19 @@ fn of_secrets<'s>(table: &XdsResources, sockets: impl Iterator<Item = &'s Transp
             _ => None,
         }
     };
-    let secrets = sockets.filter_map(tls_context).flat_map(|tls| {
+    sockets.filter_map(tls_context).flat_map(|tls| {
         let authority = match tls.validation_context_type {
             Some(ValidationContextType::ValidationContextSdsSecretConfig(secret)) => Some(secret),
             Some(ValidationContextType::CombinedValidationContext(both)) => both.validation_context_sds_secret_config,
             _ => None,
         };
         tls.tls_certificate_sds_secret_configs.into_iter().chain(authority)
-    });
-    let missing = secrets.filter_map(|secret| match secret.sds_config?.config_source_specifier? {
+    })
+}
+
+/// The wait for the secrets of `sockets` that the agent doesn't serve.
+fn of_secrets<'s>(table: &XdsResources, sockets: impl Iterator<Item = &'s TransportSocket>) -> Option<WaitReason> {
+    let missing = secrets_of(sockets).filter_map(|secret| match secret.sds_config?.config_source_specifier? {
         ConfigSourceSpecifier::Ads(_) if table.of(ResourceType::Secret).get(&secret.name).is_none() => {
             Some(format!("secret {}, which doesn't exist", secret.name))
         }
@@ -247,6 +278,28 @@ mod tests {
         let checked = json!({"name": "x", "health_checks": [{"tcp_health_check": {}}]});
         assert_eq!(wait_reason_of(ResourceType::Cluster, &checked), "the first health check of x");
         assert_eq!(wait_reason_of(ResourceType::Cluster, &json!({"name": "x", "type": "EDS"})), "the endpoints of x");
+    }
+
+    #[test]
+    fn active_listener_is_reported_only_while_its_secret_is_missing() {
+        let tls = json!({
+            "@type": "type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.DownstreamTlsContext",
+            "common_tls_context": {"tls_certificate_sds_secret_configs": [{"name": "a", "sds_config": {"ads": {}}}]},
+        });
+        let listener =
+            json!({"name": "x", "filter_chains": [{"transport_socket": {"name": "tls", "typed_config": tls}}]});
+        let generated = GeneratedResources { listeners: ["x".to_owned()].into(), ..GeneratedResources::default() };
+        let admin = AdminFacts { active_listeners: vec!["x".to_owned()], ..AdminFacts::default() };
+        let (kind, namespace, name) = ("Gateway".to_owned(), "n".to_owned(), "g".to_owned());
+        let subject = ReportedObject { kind, namespace, name, generation: None, origin: None };
+        let mut table = XdsResources::default();
+        let mut causes_with = |kind, resource: &Value| -> Vec<String> {
+            table.of_mut(kind).insert(Arc::new(from_json(kind, resource).unwrap()));
+            without_secrets(&table, &generated, &admin, &subject).into_iter().map(|it| it.cause).collect()
+        };
+        let cause = "listener x closes the TLS connections that need secret a, which doesn't exist";
+        assert_eq!(causes_with(ResourceType::Listener, &listener), [cause]);
+        assert_eq!(causes_with(ResourceType::Secret, &json!({"name": "a"})), Vec::<String>::new());
     }
 
     #[test]
