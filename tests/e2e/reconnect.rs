@@ -175,7 +175,7 @@ fn with_secret_timeout(table: &XdsResources, timeout: Option<WireDuration>) -> X
 }
 
 #[tokio::test]
-async fn missing_secret_closes_its_listener_after_the_timeout_and_other_listeners_serve() {
+async fn patch_that_names_a_missing_secret_closes_only_its_listener_after_the_timeout() {
     let (cart, authority, xds) = (EchoBackend::start("cart").await, TestCa::new(), free_port());
     let (plain, secure) = (free_port(), free_port());
     let gateway = format!(
@@ -189,16 +189,33 @@ spec:
   - {{name: https, port: {secure}, protocol: HTTPS, allowedRoutes: {{namespaces: {{from: All}}}}, tls: {{certificateRefs: [{{name: shop}}]}}}}"
     );
     let class = GATEWAY.split("---").find(|document| document.contains("kind: GatewayClass")).unwrap();
-    let complete = translate_to_xds(&[
+    let objects = [
         class,
         &gateway,
         &secret("infra", "shop", &authority.certificate("shop.example.com")),
         &service("shop", "cart", &[("127.0.0.1", cart.port)]),
         &http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]"),
-    ])
-    .await;
-    let mut without_secret = complete.clone();
-    without_secret.of_mut(ResourceType::Secret).remove("infra/shop");
+    ];
+    let complete = translate_to_xds(&objects).await;
+    let listener = complete.of(ResourceType::Listener).iter().find(|it| it.name.contains("https")).unwrap();
+    let patch = format!(
+        "apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: EnvoyPatchPolicy
+metadata: {{name: wrong-secret, namespace: infra}}
+spec:
+  targetRef: {{group: gateway.networking.k8s.io, kind: Gateway, name: edge}}
+  type: JSONPatch
+  jsonPatches:
+  - type: {}
+    name: {}
+    operation:
+      op: replace
+      path: /filter_chains/0/transport_socket/typed_config/common_tls_context/tls_certificate_sds_secret_configs/0/name
+      value: infra/missing",
+        ResourceType::Listener.type_url(),
+        listener.name
+    );
+    let without_secret = translate_to_xds(&[objects.as_slice(), &[&patch]].concat()).await;
     let server = TestXdsServer::start(loopback(xds), without_secret, XdsOptions::default()).await;
     let envoy = Envoy::start(&envoy::binary(), "infra/edge", loopback(xds));
     tokio::time::sleep(Duration::from_secs(15)).await;

@@ -58,9 +58,6 @@
 
 # xDS
 
-- why: 'compat: a secret that a proxy does not receive'
-  cases: ^xds/
-  differences: '^(listeners|clusters|routes) \S+\.sdsConfig\.initialFetchTimeout: missing, want \["duration", 0\.0\]$'
 # The subject alternative name is the host in the cluster's name.
 - why: 'compat: a JWKS server, token endpoint or dynamic module given only by an `https` URL'
   cases: |-

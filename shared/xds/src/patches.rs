@@ -7,6 +7,7 @@ use gateway_api::names::SYSTEM_TRUST_STORE;
 use gateway_ir::merge::patch::Allowance;
 use gateway_ir::merge::{self};
 use gateway_ir::patch::{EnvoyPatchPolicy, JsonPatchConfig, JsonPatchOp, PatchResult};
+use serde_json::Value;
 
 use super::message::json::{FieldNaming, from_json, to_named_json};
 use super::message::rules;
@@ -45,7 +46,7 @@ fn apply_one(patch: &JsonPatchConfig, table: &mut XdsResources, allowance: &mut 
     }
     let is_reserved = |name: &str| kind == ResourceType::Secret && name == SYSTEM_TRUST_STORE;
     let is_new = operation.op == JsonPatchOp::Add && operation.is_path_empty() && operation.is_json_path_empty();
-    let json = match &operation.value {
+    let mut json = match &operation.value {
         Some(value) if is_new => value.clone(),
         _ => {
             let found = table.of(kind).get(name).ok_or_else(|| {
@@ -64,6 +65,7 @@ fn apply_one(patch: &JsonPatchConfig, table: &mut XdsResources, allowance: &mut 
             json
         }
     };
+    limit_wait_for_missing_secrets(&mut json, table);
     let resource: Resource = from_json(kind, &json).map_err(|error| fault("operation", error.message))?;
     if let Some(wrong) = rules::violation(kind.message(), &resource.body) {
         return Err(fault("operation", format!("Envoy does not accept the {}, whose {wrong}", kind.label())));
@@ -80,9 +82,29 @@ fn apply_one(patch: &JsonPatchConfig, table: &mut XdsResources, allowance: &mut 
     Ok(())
 }
 
+/// Gives each reference in `json` to a secret that `table` lacks Envoy's default wait of 15 s. An unlimited wait would
+/// keep a starting proxy from opening any port. Afterwards, what needs the secret fails closed.
+fn limit_wait_for_missing_secrets(json: &mut Value, table: &XdsResources) {
+    match json {
+        Value::Object(fields) => {
+            let name = fields.get("name").and_then(Value::as_str);
+            if name.is_some_and(|name| table.of(ResourceType::Secret).get(name).is_none())
+                && let Some(Value::Object(source)) = fields.get_mut("sds_config")
+                && source.contains_key("ads")
+                && source.get("initial_fetch_timeout").is_some_and(|timeout| timeout == "0s")
+            {
+                source.shift_remove("initial_fetch_timeout");
+            }
+            fields.values_mut().for_each(|field| limit_wait_for_missing_secrets(field, table));
+        }
+        Value::Array(items) => items.iter_mut().for_each(|item| limit_wait_for_missing_secrets(item, table)),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use serde_json::json;
 
     use super::*;
 

@@ -12,19 +12,16 @@ use crate::message::pb::core::{ApiConfigSource, ConfigSource, Http2ProtocolOptio
 use crate::message::pb::endpoint::lb_endpoint::HostIdentifier;
 use crate::message::pb::endpoint::{ClusterLoadAssignment, Endpoint, LbEndpoint, LocalityLbEndpoints};
 use crate::message::pb::tls::SdsSecretConfig;
-use crate::message::values::{ads_with_default_wait, cluster_grpc_service, seconds};
+use crate::message::values::{ads, cluster_grpc_service, seconds};
 
 /// How much of the address is kept readable in the cluster's name.
 const READABLE_LENGTH: usize = 48;
 const CONNECT_SECONDS: i64 = 10;
 
 /// A reference to the secret `name`, or to the secret on an external SDS server.
-///
-/// Envoy waits 15 s for it. Without that limit, one missing secret keeps a starting proxy from opening any port. After
-/// it, what needs the secret fails closed: TLS connections are closed, and the OAuth2 filter returns 503.
 pub(crate) fn secret_reference(name: &str, external: Option<&SdsConfig>) -> SdsSecretConfig {
     let Some(external) = external else {
-        return SdsSecretConfig { name: name.to_owned(), sds_config: Some(ads_with_default_wait()) };
+        return SdsSecretConfig { name: name.to_owned(), sds_config: Some(ads()) };
     };
     let service = cluster_grpc_service(&cluster_name(&external.url()), "");
     SdsSecretConfig {
