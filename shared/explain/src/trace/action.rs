@@ -11,10 +11,11 @@ use envoy_types::pb::envoy::config::route::v3::route_action::{
 };
 use envoy_types::pb::envoy::config::route::v3::route_match::PathSpecifier;
 use envoy_types::pb::envoy::config::route::v3::{RedirectAction, Route, RouteAction, VirtualHost, weighted_cluster};
+use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::HttpConnectionManager;
 use gateway_xds::{MISSING_CLUSTER, RETRY_ON_HEADER};
 
 use super::request::Request;
-use super::string_match::regex_replace;
+use super::string_match::{regex_replace, string_matches};
 
 /// What happens to a request that matched a route.
 #[derive(Clone, Debug, PartialEq)]
@@ -288,11 +289,15 @@ fn header_changes(headers: &HeaderChanges<'_>) -> Vec<String> {
     .concat()
 }
 
-/// The protocol that `request` asks to upgrade to, if `route` doesn't allow it. Envoy ignores an upgrade to h2c.
-pub(super) fn refused_upgrade(route: &Route, request: &Request) -> Option<String> {
+/// The protocol that `request` asks to upgrade to, if `route` doesn't allow it. Envoy ignores an upgrade to h2c,
+/// and to the protocols that `manager` lists.
+pub(super) fn refused_upgrade(manager: &HttpConnectionManager, route: &Route, request: &Request) -> Option<String> {
     let connection = request.header("connection")?;
     connection.split(',').find(|word| word.trim().eq_ignore_ascii_case("upgrade"))?;
-    let wanted = request.header("upgrade").filter(|it| !it.eq_ignore_ascii_case("h2c"))?;
+    let ignored = || manager.http_protocol_options.iter().flat_map(|it| &it.ignore_http_11_upgrade);
+    let is_kept = |protocol: &&str| !ignored().any(|matcher| string_matches(matcher, protocol) == Some(true));
+    let wanted = request.header("upgrade")?.split(',').map(str::trim).filter(is_kept).collect::<Vec<_>>().join(",");
+    let wanted = Some(wanted).filter(|it| !it.is_empty() && !it.eq_ignore_ascii_case("h2c"))?;
     let allowed = if let Some(Action::Route(action)) = &route.action { action.upgrade_configs.as_slice() } else { &[] };
     let is_it =
         |it: &UpgradeConfig| it.upgrade_type.eq_ignore_ascii_case(&wanted) && it.enabled.is_none_or(|it| it.value);

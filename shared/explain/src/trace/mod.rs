@@ -287,7 +287,7 @@ fn trace_from_virtual_host(
         Some(host) => host.routes.first(),
         None => host.and_then(|host| select_route(fleet.context, host, request, &mut trace)),
     };
-    if let Some(protocol) = route.and_then(|route| action::refused_upgrade(route, request)) {
+    if let Some(protocol) = route.and_then(|route| action::refused_upgrade(manager, route, request)) {
         let (why, fix) = match route.map(|route| action::evaluate(route, request)) {
             Some(ActionOutcome::DirectResponse(status) | ActionOutcome::Redirect(status, _)) if status != 503 => (
                 format!(
