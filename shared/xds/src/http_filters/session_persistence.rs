@@ -55,14 +55,33 @@ fn session(source: &HttpRoute) -> Option<StatefulSession> {
     Some(StatefulSession { session_state: Some(state), ..StatefulSession::default() })
 }
 
-/// The cookie's path is the route's path match; for a regex, the segments before the first one with a `*` (GEP-1619).
+/// The cookie's path is the route's path match; for a regex, the segments that every match begins with (GEP-1619).
 fn cookie_path(path: Option<&StringMatch>) -> String {
     let Some(path) = path else { return "/".to_owned() };
     if let Some(plain) = path.exact.as_ref().or(path.prefix.as_ref()) {
         return plain.clone();
     }
     let Some(regex) = &path.safe_regex else { return "/".to_owned() };
-    regex.as_str().split('/').take_while(|part| !part.contains('*')).collect::<Vec<_>>().join("/")
+    let (text, mut depth) = (regex.as_str().trim_start_matches('^').trim_end_matches('$'), 0);
+    let has_alternatives = text.chars().any(|it| {
+        depth += i32::from(it == '(') - i32::from(it == ')');
+        it == '|' && depth == 0
+    });
+    let path = text.split('/').map_while(literal).collect::<Vec<_>>().join("/");
+    if has_alternatives || !path.starts_with('/') { "/".to_owned() } else { path }
+}
+
+/// The text that the regex `segment` stands for; `None` if it is a pattern. A plain `.` is taken to mean a dot.
+fn literal(segment: &str) -> Option<String> {
+    let (mut text, mut characters) = (String::new(), segment.chars());
+    while let Some(character) = characters.next() {
+        text.push(match character {
+            '\\' => characters.next().filter(char::is_ascii_punctuation)?,
+            '*' | '+' | '?' | '(' | ')' | '[' | ']' | '{' | '}' | '|' => return None,
+            plain => plain,
+        });
+    }
+    Some(text)
 }
 
 #[cfg(test)]
@@ -72,8 +91,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn session_cookie_path_of_a_regex_match_ends_before_the_first_star() {
-        let path = StringMatch { safe_regex: RegularExpression::new("/p1/p2/.*/p3").ok(), ..StringMatch::default() };
-        assert_eq!(cookie_path(Some(&path)), "/p1/p2");
+    fn session_cookie_path_of_a_regex_match_ends_before_the_first_pattern() {
+        for (regex, expected) in [
+            ("/p1/p2/.*/p3", "/p1/p2"),
+            (r"^/shop\.Cart/\w+$", "/shop.Cart"),
+            ("/carts/[0-9]+/items", "/carts"),
+            ("/v1/(a|b)", "/v1"),
+            ("/a/b|/c", "/"),
+            ("/.*", "/"),
+        ] {
+            let path = StringMatch { safe_regex: RegularExpression::new(regex).ok(), ..StringMatch::default() };
+            assert_eq!(cookie_path(Some(&path)), expected, "{regex}");
+        }
     }
 }
