@@ -1,0 +1,1 @@
+"""The test of feature pairs. See README.md."""

@@ -1,0 +1,108 @@
+"""Runs gateway-agent in standalone mode, and calls its API over one connection."""
+
+import asyncio
+import contextlib
+import json
+import time
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+from pairs.data import Json
+from pairs.net import http2, protobuf
+from pairs.net.message import Message
+from pairs.net.stream import Stream
+
+STARTUP_SECONDS = 120
+POLL_SECONDS = 0.2
+
+
+class LoadError(Exception):
+    """Envoy did not load the configuration, or the agent failed."""
+
+
+class Api:
+    """The agent's gRPC API. Its responses hold JSON documents."""
+
+    def __init__(self, stream: Stream) -> None:
+        self._client = http2.Client(stream)
+        self._slots = asyncio.Semaphore(32)
+
+    async def _call(self, method: str, message: bytes = b"") -> Json:
+        headers = [(":method", "POST"), (":scheme", "http"), (":authority", "agent")]
+        headers += [(":path", f"/gateway.agent.v1.Agent/{method}"), ("content-type", "application/grpc")]
+        async with self._slots:
+            reply = await self._client.exchange(Message(headers, protobuf.frame(message)))
+        if not reply.body:
+            return {"error": reply.get("grpc-message")}
+        return dict(json.loads(dict(protobuf.fields(reply.body[5:]))[1]))
+
+    async def proxies(self) -> list[Json]:
+        """The state of each proxy."""
+        return list((await self._call("Proxies")).get("items", []))
+
+    async def status(self) -> list[Json]:
+        """One row for each object."""
+        return list((await self._call("Status"))["items"])
+
+    async def trace(self, gateway: str, request: Json) -> Json:
+        """The prediction for a request."""
+        message = protobuf.field(1, json.dumps(request)) + protobuf.field(2, f"default/{gateway}")
+        return await self._call("Trace", message)
+
+    async def until_loaded(self) -> list[int]:
+        """Waits until Envoy has acknowledged and warmed everything, and returns its major and minor version."""
+        deadline = time.monotonic() + STARTUP_SECONDS
+        while not (proxies := await self.proxies()) or proxies[0]["state"] != "current":
+            if any(proxy["state"] == "rejecting" for proxy in proxies) or time.monotonic() > deadline:
+                raise LoadError("; ".join(f"Envoy is {proxy['state']}: {proxy.get('why')}" for proxy in proxies))
+            await asyncio.sleep(POLL_SECONDS)
+        return [int(part) for part in proxies[0]["envoy"].split(".")[:2]]
+
+
+def _configuration(folder: Path) -> Json:
+    resource = {"type": "File", "file": {"paths": [str(folder / "objects")]}}
+    return {
+        "apiVersion": "gateway.envoyproxy.io/v1alpha1",
+        "kind": "EnvoyGateway",
+        "gateway": {"controllerName": "gateway.envoyproxy.io/gatewayclass-controller"},
+        "provider": {
+            "type": "Custom",
+            "custom": {"resource": resource, "infrastructure": {"type": "Host", "host": {}}},
+        },
+        "extensionApis": {"enableBackend": True, "enableLua": True, "enableExtensionBackends": True},
+    }
+
+
+def rejections(folder: Path) -> list[str]:
+    """The NACKs in Envoy's log. The agent may already have quarantined their objects."""
+    logs = folder.glob("state/fleets/*/*/envoy.log")
+    lines = (line for log in logs for line in log.read_text(errors="replace").splitlines())
+    return [line.partition(" rejected: ")[2] for line in lines if "config for " in line and " rejected: " in line]
+
+
+async def _connect(folder: Path, process: asyncio.subprocess.Process) -> Stream:
+    deadline = time.monotonic() + STARTUP_SECONDS
+    while process.returncode is None and time.monotonic() < deadline:
+        with contextlib.suppress(OSError):
+            return Stream(*await asyncio.open_unix_connection(folder / "state/sockets/api.sock"))
+        await asyncio.sleep(POLL_SECONDS)
+    raise LoadError(f"the agent did not start: {(folder / 'agent.log').read_text()[-500:]}")
+
+
+@contextlib.asynccontextmanager
+async def running(agent: Path, envoy: Path, folder: Path) -> AsyncIterator[Api]:
+    """Serves the manifests in `folder`/objects."""
+    (folder / "envoy-gateway.yaml").write_text(json.dumps(_configuration(folder), indent=2))
+    flags = [f"--config={folder}/envoy-gateway.yaml", f"--state-dir={folder}/state", f"--envoy-binary={envoy}"]
+    flags += [f"--{name}-address=127.0.0.1:0" for name in ("admin", "metrics", "wasm")]
+    with (folder / "agent.log").open("w") as log:
+        process = await asyncio.create_subprocess_exec(
+            agent, *flags, "--drain-timeout=0", "--orphan-grace=1", stdout=log, stderr=log
+        )
+    try:
+        with contextlib.closing(await _connect(folder, process)) as stream:
+            yield Api(stream)
+    finally:
+        with contextlib.suppress(ProcessLookupError):
+            process.terminate()
+        await process.wait()

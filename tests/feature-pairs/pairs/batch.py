@@ -1,0 +1,175 @@
+"""Serves many cases with one agent and one Envoy, and probes them concurrently."""
+
+import asyncio
+import contextlib
+import json
+import random
+import re
+import socket
+import tempfile
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from pathlib import Path
+
+import yaml
+
+from pairs import agent, features, manifests, observation, probes
+from pairs.agent import Api, LoadError
+from pairs.cases import Case, Layout
+from pairs.client import Client
+from pairs.data import Json, substitute
+from pairs.mocks.servers import Servers
+
+# Below the ephemeral ports, and between the agent's default ports and those. The first ports of a block are the mocks'.
+PORT_BLOCKS = range(20000, 32000, 200)
+MOCK_PORTS = 10
+CONCURRENT_CASES = 12
+FILES = 4
+
+
+@dataclass(frozen=True)
+class Settings:
+    """What all batches of one Envoy have in common."""
+
+    agent: Path
+    envoy: Path
+    certificates: Path
+    variables: dict[str, str]
+    seed: int
+    trace: bool
+    keep: Path | None
+
+
+@dataclass
+class Result:
+    """What happened to a case. `findings` has the text of each finding, by `KIND CODE`."""
+
+    load_error: str = ""
+    envoy_too_old: bool = False
+    findings: dict[str, str] = field(default_factory=dict)
+    failures: dict[str, str] = field(default_factory=dict)
+    required_failed: bool = False
+    trace_errors: dict[str, str] = field(default_factory=dict)
+    probes: int = 0
+    traces: int = 0
+    ruled_out: int = 0
+
+
+@contextlib.contextmanager
+def _ports(count: int) -> Iterator[int]:
+    """The first of `count` free ports. A socket on the port before it keeps other batches out of the block."""
+    for first in PORT_BLOCKS:
+        with socket.socket() as claim:
+            try:
+                claim.bind(("127.0.0.1", first))
+                for port in range(first + 1, first + 1 + count):
+                    with socket.socket() as trial:
+                        trial.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                        trial.bind(("127.0.0.1", port))
+            except OSError:
+                continue
+            yield first + 1
+            return
+    raise OSError(f"no block of free ports in {PORT_BLOCKS}")
+
+
+def _write(folder: Path, objects: list[Json], chance: random.Random) -> None:
+    chance.shuffle(objects)
+    folder.mkdir()
+    for index in range(FILES):
+        (folder / f"{index}.yaml").write_text("\n---\n".join(map(json.dumps, objects[index::FILES])))
+
+
+class _Batch:
+    def __init__(self, settings: Settings, cases: list[Case], first_port: int) -> None:
+        self.settings, self.first_port = settings, first_port
+        self.servers = Servers(settings.certificates)
+        self.cases = {f"g{port % 10000:04}": (case, port) for port, case in enumerate(cases, first_port + MOCK_PORTS)}
+        self.results = {gateway: Result() for gateway in self.cases}
+        self.slots = asyncio.Semaphore(CONCURRENT_CASES)
+
+    async def run(self, folder: Path) -> dict[Case, Result]:
+        async with self.servers.running(folder, self.first_port):
+            self._write_manifests(folder)
+            try:
+                async with agent.running(self.settings.agent, self.settings.envoy, folder) as api:
+                    await self._examine(api, folder)
+            except (LoadError, EOFError, ConnectionError) as error:
+                self._blame(agent.rejections(folder) or [str(error)])
+        return {case: self.results[gateway] for gateway, (case, _) in self.cases.items() if gateway in self.results}
+
+    def _write_manifests(self, folder: Path) -> None:
+        variables = {**self.settings.variables, **self.servers.variables}
+        shared = manifests.shared(variables)
+        objects = list(shared)
+        for gateway, (case, port) in self.cases.items():
+            objects += (own := manifests.of_case(case, gateway, port, variables))
+            if self.settings.keep:
+                name = re.sub(r"[^\w+]+", "-", str(case))
+                (self.settings.keep / f"{name}.yaml").write_text(yaml.safe_dump_all(own + shared))
+        order = [str(case) for case, _ in self.cases.values()]
+        _write(folder / "objects", objects, random.Random(f"{self.settings.seed} {order}"))
+
+    def _blame(self, errors: list[str]) -> None:
+        """Keeps the results of the cases that the errors name. The other cases have none, and must run again."""
+        blamed = {gateway: error for error in errors for gateway in self.cases if gateway in error}
+        if len(self.cases) == 1:
+            blamed = dict.fromkeys(self.cases, errors[0])
+        self.results = {gateway: Result(load_error=error) for gateway, error in blamed.items()}
+
+    async def _examine(self, api: Api, folder: Path) -> None:
+        version = await api.until_loaded()
+        for gateway, (case, _) in self.cases.items():
+            self.results[gateway].envoy_too_old = any(version < features.load()[name].since for name in case.names)
+        if agent.rejections(folder):
+            raise LoadError("Envoy rejected a resource")
+        # The status and the predictions come first, because the agent revises both by the requests that it sees.
+        for row in await api.status():
+            subject = row["object"]
+            if row["state"] in ("broken", "warning") and (result := self.results.get(subject["name"][:5])):
+                result.findings[f"{subject['kind']} {row.get('code')}"] = row["why"]
+        await asyncio.gather(*(self._probe(api, gateway) for gateway in self.cases))
+        if agent.rejections(folder):
+            raise LoadError("Envoy rejected a resource")
+
+    async def _probe(self, api: Api, gateway: str) -> None:
+        (case, port), result = self.cases[gateway], self.results[gateway]
+        tracing = self.settings.trace and not case.second_order and case.layout is not Layout.CONTROL
+        planned = []
+        traces: dict[str, Json] = {}
+        for site in case.sites():
+            own = manifests.site_variables(gateway, port, site)
+            variables = {**self.settings.variables, **self.servers.variables, **own}
+            sender = Client(self.settings.certificates, str(own["HOST"]), port)
+            site_probes, ruled_out = probes.of_site(site)
+            result.ruled_out += ruled_out
+            for probe in site_probes:
+                request, expect = substitute(probe.request, variables), substitute(probe.expect, variables)
+                trace = None
+                if tracing and probe.traced:
+                    query = observation.trace_request(request, sender)
+                    if (key := json.dumps(query)) not in traces:
+                        traces[key] = await api.trace(gateway, query)
+                    trace = traces[key]
+                planned.append((probe, request, expect, sender, str(own["ID"]), trace))
+        async with self.slots:
+            for probe, request, expect, sender, backend, trace in planned:
+                seen = await observation.observe(probe.step, request, expect, sender, self.servers, backend)
+                result.probes += 1
+                if wrong := observation.mismatches(expect, seen):
+                    result.failures[probe.name] = "; ".join(wrong)
+                    result.required_failed |= probe.required
+                if trace:
+                    result.traces += 1
+                    if wrong := list(observation.disagreements(trace, probe.step, seen)):
+                        result.trace_errors[probe.name] = "; ".join(wrong)
+
+
+def run(settings: Settings, cases: list[Case]) -> dict[Case, Result]:
+    """The result of each case. If Envoy rejects the batch, its parts run again until the causes are known."""
+    with tempfile.TemporaryDirectory(prefix="pairs-") as folder, _ports(MOCK_PORTS + len(cases)) as first_port:
+        results = asyncio.run(_Batch(settings, cases, first_port).run(Path(folder)))
+    rest = [case for case in cases if case not in results]
+    for part in filter(None, [rest] if results else [rest[::2], rest[1::2]]):
+        results |= run(settings, part)
+    return results

@@ -1,0 +1,89 @@
+"""Turns a case into objects."""
+
+from collections.abc import Iterator
+
+from pairs import features
+from pairs.cases import Case, Site
+from pairs.data import Json, Variables, substitute
+
+GATEWAY_API = "gateway.networking.k8s.io"
+ENVOY_GATEWAY = "gateway.envoyproxy.io"
+ROUTE_POLICIES = ("BackendTrafficPolicy", "SecurityPolicy", "EnvoyExtensionPolicy")
+CLUSTER_SCOPED = ("GatewayClass", "Namespace")
+VERSIONS = {
+    **dict.fromkeys(("GatewayClass", "Gateway", "HTTPRoute", "GRPCRoute", "BackendTLSPolicy"), f"{GATEWAY_API}/v1"),
+    **dict.fromkeys(("Secret", "ConfigMap", "Service", "Namespace"), "v1"),
+    "EndpointSlice": "discovery.k8s.io/v1",
+}
+
+
+def site_variables(gateway: str, port: int, site: Site) -> Variables:
+    """The variables that differ between sites. The names of a site's objects start with `$ID`."""
+    return {"GATEWAY": gateway, "ID": gateway + site.letter, "PORT": port, "HOST": f"{site.letter}.example.com"}
+
+
+def _complete(short: Json) -> Json:
+    """An object that was written with `name` and `labels` in the place of `apiVersion` and `metadata`."""
+    metadata = {key: short[key] for key in ("name", "labels") if key in short}
+    return {
+        "apiVersion": VERSIONS.get(short["kind"], f"{ENVOY_GATEWAY}/v1alpha1"),
+        "metadata": metadata if short["kind"] in CLUSTER_SCOPED else metadata | {"namespace": "default"},
+        **{key: value for key, value in short.items() if key not in metadata},
+    }
+
+
+def _policy(kind: str, spec: Json, target: Json) -> Json:
+    targeted = spec.keys() & {"targetRef", "targetRefs", "targetSelectors"}
+    return {"kind": kind, "name": "$ID", "spec": spec if targeted else spec | {"targetRefs": [target]}}
+
+
+def _extension_ref(name: str) -> Json:
+    return {"type": "ExtensionRef", "extensionRef": {"group": ENVOY_GATEWAY, "kind": "HTTPRouteFilter", "name": name}}
+
+
+def _site_objects(site: Site) -> Iterator[Json]:
+    sample = site.sample
+    kind, rule = sample.get("routeKind", "HTTPRoute"), dict(sample.get("rule", {}))
+    backend = {"group": ENVOY_GATEWAY, "kind": "Backend", "name": "$ID"}
+    for index, spec in enumerate(sample.get("HTTPRouteFilter", [])):
+        yield {"kind": "HTTPRouteFilter", "name": f"$ID-{index}", "spec": spec}
+        rule["filters"] = [*rule.get("filters", []), _extension_ref(f"$ID-{index}")]
+    if not sample.get("withoutBackend"):
+        rule["backendRefs"] = [backend | sample.get("backendRef", {}), *rule.get("backendRefs", [])]
+    parent = {"name": "$GATEWAY", "sectionName": site.letter}
+    route = {"parentRefs": [parent], "hostnames": ["$HOST"], "rules": [rule]}
+    yield {"kind": kind, "name": "$ID", "labels": {"site": "$ID"}, "spec": route}
+    endpoints = {"endpoints": [{"ip": {"address": "127.0.0.1", "port": "$MAIN"}}]}
+    spec = sample.get("Backend", {})
+    yield {"kind": "Backend", "name": "$ID", "spec": spec if "type" in spec else endpoints | spec}
+    targets = {
+        "ClientTrafficPolicy": {"group": GATEWAY_API, "kind": "Gateway", **parent},
+        "BackendTLSPolicy": backend,
+        **{policy: {"group": GATEWAY_API, "kind": kind, "name": "$ID"} for policy in ROUTE_POLICIES},
+    }
+    yield from (_policy(policy, sample[policy], target) for policy, target in targets.items() if policy in sample)
+    yield from sample.get("objects", [])
+
+
+def _listener(site: Site, port: int) -> Json:
+    listener = {"name": site.letter, "hostname": f"{site.letter}.example.com", "port": port, "protocol": "HTTP"}
+    if not site.needs["tls"]:
+        return listener
+    return listener | {"protocol": "HTTPS", "tls": {"mode": "Terminate", "certificateRefs": [{"name": site.letter}]}}
+
+
+def of_case(case: Case, gateway: str, port: int, variables: Variables) -> list[Json]:
+    """The objects of a case, whose names all start with the Gateway's."""
+    sites = case.sites()
+    listeners = [_listener(site, port) for site in (sites[::-1] if case.second_order else sites)]
+    spec = {"gatewayClassName": "pairs", "listeners": listeners, **sites[0].sample.get("Gateway", {})}
+    objects = [substitute({"kind": "Gateway", "name": gateway, "spec": spec}, {"PORT": port})]
+    for site in sites:
+        known = {**variables, **site_variables(gateway, port, site)}
+        objects += [substitute(short, known) for short in _site_objects(site)]
+    return [_complete(short) for short in objects]
+
+
+def shared(variables: Variables) -> list[Json]:
+    """The objects that all cases refer to."""
+    return [_complete(short) for short in substitute(features.read("common/objects.yaml"), variables)["objects"]]

@@ -1,0 +1,1 @@
+"""The servers and credentials that the samples refer to."""

@@ -1,0 +1,1 @@
+"""The protocols that the probes and the mock servers speak."""
