@@ -1,9 +1,12 @@
 //! Settings that another setting or a default keeps from taking effect: they get a usable value, or a warning.
 
+use gateway_tests::certificates::{self, TestCa};
 use gateway_tests::manifests::{GATEWAY, file, filter_ref, http_route, route_filter, service};
 use gateway_tests::proto_descriptors::{GET, authorization, config_map};
 
-use crate::features::checkout::{TO_CART, checkout, envoy_route, gateway_policy, route_policy, translate};
+use crate::features::checkout::{
+    TO_CART, checkout, envoy_cluster, envoy_route, gateway_policy, route_policy, translate,
+};
 use crate::features::offline::plugin_output;
 
 const TRAFFIC: &str = "BackendTrafficPolicy";
@@ -263,5 +266,129 @@ fn transcoder_buffers_a_whole_grpc_message_unless_a_policy_sets_a_limit() {
     ] {
         let output = translate(&[&transcoded(""), &policy]);
         assert_eq!(envoy_route(&output)["requestBodyBufferLimit"].as_str(), limit, "{policy}");
+    }
+}
+
+#[test]
+fn grpc_route_and_transcoder_use_http2_despite_use_client_protocol() {
+    let policy = gateway_policy(TRAFFIC, "useClientProtocol: true");
+    let plain = translate(&[GATEWAY, &checkout(TO_CART), &policy]);
+    assert!(envoy_cluster(&plain).to_string().contains("useDownstreamProtocolConfig"));
+    for routes in [transcoded(""), file(&[GATEWAY, &checkout(TO_CART).replace("HTTPRoute", "GRPCRoute")])] {
+        let clusters = serde_json::json!(translate(&[&routes, &policy]).xds("clusters")).to_string();
+        assert!(clusters.contains(r#""explicitHttpConfig":{"http2ProtocolOptions""#), "{clusters}");
+        assert!(!clusters.contains("useDownstreamProtocolConfig"), "{clusters}");
+    }
+}
+
+#[test]
+fn a_setting_that_breaks_a_protocol_is_a_warning_only_if_the_protocol_is_configured() {
+    let (buffer, limit) = ("requestBuffer: {limit: 1Mi}", "requestBuffer: {limit: 1Mi, mode: LimitOnly}");
+    let (spdy, websocket) = ("httpUpgrade: [{type: spdy/3.1}]", "httpUpgrade: [{type: websocket}]");
+    let (connect, as_client) = ("httpUpgrade: [{type: CONNECT}]", "useClientProtocol: true");
+    let (web, trailers) = (of_clients("grpc: {enableWeb: true}"), of_clients("http1: {enableTrailers: true}"));
+    let (http_auth, body_auth) = (ext_auth("", ""), ext_auth("bodyToExtAuth: {maxRequestBytes: 1000}", ""));
+    let grpc_auth = route_policy("SecurityPolicy", &format!("extAuth: {{grpc: {{{TO_CART}}}}}"));
+    let forward_body = "filters: [{type: ExternalAuth, externalAuth: \
+                        {protocol: HTTP, http: {}, backendRef: {name: cart, port: 80}, forwardBody: {maxSize: 1000}}}]";
+    let (h2c, ws, none) = ("kubernetes.io/h2c", "kubernetes.io/ws", "no findings");
+    for (protocol, rule, traffic, other, expected) in [
+        (h2c, "", as_client, web.as_str(), "gRPC-Web requests of HTTP/1 clients"),
+        (h2c, "", as_client, "", none),
+        ("http", "", as_client, &web, none),
+        (ws, "", buffer, "", "handshakes get 403: Envoy buffers"),
+        (ws, "", spdy, "", "doesn't list websocket"),
+        (ws, "", limit, "", none),
+        (ws, "", websocket, &body_auth, none),
+        ("http", "", buffer, "", none),
+        ("http", "", buffer, &trailers, "request trailers don't reach"),
+        ("http", "", limit, &trailers, none),
+        (h2c, "", buffer, &trailers, none),
+        ("http", "", spdy, &body_auth, "with `extAuth.bodyToExtAuth`"),
+        ("http", forward_body, spdy, "", "with `forwardBody`"),
+        ("http", "", spdy, &http_auth, none),
+        ("http", "", connect, &http_auth, "CONNECT requests can't be authorized"),
+        ("http", forward_body, connect, "", "CONNECT requests can't be authorized"),
+        ("http", "", connect, &grpc_auth, none),
+    ] {
+        let backend = service("shop", "app", &[("10.0.0.2", 8080)]);
+        let backend = backend.replacen("port: 80", &format!("appProtocol: {protocol}, port: 80"), 1);
+        let route = checkout(&format!("{}, {rule}", TO_CART.replace("cart", "app")));
+        let documents = [GATEWAY, &backend, &route, &of_route(traffic), other];
+        let analyzed = report(&["analyze"], &documents);
+        assert!(analyzed.contains(expected), "{protocol}, {traffic}, {other}: {analyzed}");
+        let explained = report(&["explain", "backendtrafficpolicy/route", "-n", "shop"], &documents);
+        assert_eq!(explained.contains("EGX-2230"), expected != none, "{traffic}: {explained}");
+    }
+}
+
+#[test]
+fn override_redirect_is_a_warning_if_its_route_refuses_the_redirected_request() {
+    let redirect = of_route(
+        "responseOverride: [{match: {statusCodes: [{value: 404}]}, \
+         redirect: {path: {type: ReplaceFullPath, replaceFullPath: /errors}}}]",
+    );
+    let keys = "{apiVersion: v1, kind: Secret, metadata: {name: keys, namespace: shop}, stringData: {ann: secret}}";
+    let auth = |sanitize: bool| {
+        let source = "credentialRefs: [{name: keys}], extractFrom: [{headers: [x-key]}]";
+        route_policy("SecurityPolicy", &format!("apiKeyAuth: {{{source}, sanitize: {sanitize}}}"))
+    };
+    let errors = http_route("errors", &format!("  rules: [{{matches: [{{path: {{value: /errors}}}}], {TO_CART}}}]"));
+    for (rule, more, expected) in [
+        ("matches: [{method: POST}]", vec![], "match only other methods"),
+        ("matches: [{method: POST}, {method: GET}]", vec![], "no findings"),
+        ("matches: [{method: POST}]", vec![errors.clone()], "no findings"),
+        ("", vec![auth(true)], "has removed the API key"),
+        ("", vec![auth(false)], "no findings"),
+        ("", vec![auth(true), errors], "no findings"),
+    ] {
+        let report = analyze(rule, &[vec![redirect.clone(), keys.to_owned()], more].concat());
+        assert!(report.contains(expected), "{rule}, {expected}: {report}");
+    }
+}
+
+#[test]
+fn a_filter_that_a_direct_response_hides_is_a_warning() {
+    let (gone, direct) = (route_filter("gone", "directResponse: {statusCode: 410}"), filter_ref("gone"));
+    let redirect = "{type: RequestRedirect, requestRedirect: {hostname: new.example.org}}";
+    let cors = "{type: CORS, cors: {allowOrigins: ['https://a.example.org']}}";
+    for (first, second, expected) in [
+        (redirect, direct.as_str(), "the redirect has no effect"),
+        (&direct, redirect, "the redirect has no effect"),
+        (&direct, cors, "the CORS filter has no effect"),
+        (cors, &direct, "no findings"),
+    ] {
+        let report = report(&["analyze"], &[GATEWAY, &gone, &checkout(&format!("filters: [{first}, {second}]"))]);
+        assert!(report.contains(expected), "{first}, {second}: {report}");
+    }
+}
+
+#[test]
+fn a_policy_that_weakens_or_replaces_the_client_validation_of_its_gateway_is_a_warning() {
+    let (own, other) = (TestCa::new(), TestCa::new());
+    let ca = |name: &str| format!("caCertificateRefs: [{{group: '', kind: ConfigMap, name: {name}}}]");
+    let spec = format!(
+        "  tls: {{frontend: {{default: {{validation: {{{}}}}}}}}}\n  listeners:\n  \
+         - {{name: www, port: 8443, protocol: HTTPS, tls: {{certificateRefs: [{{name: tls}}]}}}}",
+        ca("own")
+    );
+    let objects = file(&[
+        &GATEWAY.replace("  listeners:", &spec),
+        &certificates::config_map("infra", "own", &own),
+        &certificates::config_map("infra", "other", &other),
+        &certificates::secret("infra", "tls", &own.certificate("www.example.com")),
+    ]);
+    for (name, more, expected) in [
+        ("own", "mode: VerifyIfGiven", Some("accepts clients without a certificate")),
+        ("own", "mode: RequireAny", Some("accepts certificates that the Gateway rejects")),
+        ("own", "allowExpiredCertificate: true", Some("accepts certificates that the Gateway rejects")),
+        ("other", "", Some("trusts other CA certificates")),
+        ("own", "", None),
+        ("own", "subjectAltNames: {dnsNames: [{value: ann}]}", None),
+    ] {
+        let policy = of_clients(&format!("tls: {{clientValidation: {{{}, {more}}}}}", ca(name)));
+        let report = report(&["analyze"], &[&objects, &policy]);
+        assert_eq!(report.contains("EGX-2270"), expected.is_some(), "{name}, {more}: {report}");
+        assert!(expected.is_none_or(|it| report.contains(it)), "{name}, {more}: {report}");
     }
 }

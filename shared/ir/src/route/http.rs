@@ -121,6 +121,15 @@ impl HttpRoute {
         })
     }
 
+    /// Whether the route's own clusters use the client's HTTP version. gRPC needs HTTP/2, also if Envoy converts the
+    /// request of an HTTP/1 client from gRPC-Web or JSON.
+    pub fn follows_client_protocol(&self) -> bool {
+        let mut settings = self.destination.iter().flat_map(|destination| &destination.settings);
+        let sends_grpc = self.is_http2 || self.grpc_json_transcoder.is_some();
+        self.use_client_protocol == Some(true)
+            && !(sends_grpc && settings.all(|it| it.protocol.is_none() || it.speaks_http2()))
+    }
+
     /// The filters of each backend that has any, with the name of its cluster.
     pub fn backend_filters(&self) -> impl Iterator<Item = (&str, &DestinationFilters)> {
         let settings = self.destination.iter().flat_map(|destination| &destination.settings);

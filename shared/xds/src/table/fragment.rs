@@ -204,7 +204,7 @@ fn add_destination(
         http1: context.listener.http1.as_ref().filter(|_| !context.listener.http1_for_clients_only),
         metrics: context.metrics,
         health_check_log: context.health_check_log,
-        use_client_protocol: source.use_client_protocol.unwrap_or_default(),
+        use_client_protocol: source.follows_client_protocol(),
         ip_family: ip_family(&destination.settings),
         stat_name: destination.stat_name.as_deref(),
         is_route_destination: true,

@@ -4,10 +4,12 @@ pub(super) mod backends;
 pub(super) mod certificate;
 mod client_certificates;
 pub(super) mod extensions;
+mod filters;
 mod http3;
 mod limits;
 mod paths;
 mod ports;
+mod protocols;
 mod redirect;
 mod response_override;
 mod security;
@@ -32,6 +34,7 @@ pub(super) fn of_route(context: &ExplainContext<'_>, route: &RouteFragment, pare
     for rule in ServedRule::under(context, route, parent) {
         findings.extend(paths::literal_star(&rule));
         findings.extend(backends::split_cluster_finding(&rule));
+        findings.extend(filters::unused(&rule));
         findings.extend(redirect::finding(&rule, gateway));
         findings.extend(of_settings(&rule, ir_key));
     }
@@ -60,7 +63,7 @@ pub(super) fn of_policy(context: &ExplainContext<'_>, subject: &ReportedObject, 
 
 /// The findings for the settings that apply to `rule`, which are on the Route or on a policy.
 fn of_settings(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Finding> {
-    let checks = [security::findings, unreachable::findings, response_override::findings];
+    let checks = [security::findings, unreachable::findings, protocols::findings, response_override::findings];
     checks.into_iter().flat_map(|check| check(rule, ir_key)).collect()
 }
 

@@ -48,19 +48,22 @@ pub(super) fn route_for_path<'f>(
     path: &str,
 ) -> PathLookup<'f> {
     for route in routes_of_host(context, ir_key, ir_name, hostname) {
-        let fits = match route.path_match.as_ref().map(|it| (it.exact.as_deref(), it.prefix.as_deref())) {
-            None => true,
-            Some((Some(exact), _)) => exact == path,
-            Some((_, Some(prefix))) => path
-                .strip_prefix(prefix.trim_end_matches('/'))
-                .is_some_and(|rest| rest.is_empty() || rest.starts_with('/')),
-            Some(_) => return PathLookup::Unknown,
-        };
+        let Some(fits) = matches_path(route, path) else { return PathLookup::Unknown };
         if fits {
             return if has_conditions(route) { PathLookup::Unknown } else { PathLookup::Route(route) };
         }
     }
     PathLookup::None
+}
+
+/// Whether the path match of `route` takes `path`; `None` for a regular expression.
+pub(super) fn matches_path(route: &HttpRoute, path: &str) -> Option<bool> {
+    let Some(wanted) = &route.path_match else { return Some(true) };
+    if let Some(exact) = &wanted.exact {
+        return Some(exact == path);
+    }
+    let rest = path.strip_prefix(wanted.prefix.as_deref()?.trim_end_matches('/'));
+    Some(rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/')))
 }
 
 /// Whether `route` matches on more than the path.

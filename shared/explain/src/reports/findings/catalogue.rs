@@ -240,7 +240,7 @@ catalogue! {
         "Use `type: PathPrefix` without the `*`, or `type: RegularExpression`.";
     USELESS_REDIRECT = 2214, Warning, "A redirect loops or has no destination",
         "The redirect's target is redirected by the same rule again, or no listener or Route serves it. \
-         Envoy follows the redirect of a `responseOverride` itself, so a Route of the same listener must serve it.",
+         Envoy follows the redirect of a `responseOverride` itself, so a Route of the same listener must serve it as a GET request.",
         "Attach an HTTPS redirect to the HTTP listener only. Set `port` if the HTTPS listener isn't on 443.";
     UNKNOWN_PROVIDER = 2215, Error, "An authorization rule names an unknown JWT provider",
         "`principal.jwt.provider` isn't the name of an entry in `jwt.providers`, so the rule matches no request.",
@@ -277,9 +277,9 @@ catalogue! {
         "Only reported for files. The Service isn't in them. Its namespace has a Helm release whose chart wasn't \
          rendered, and nothing in the release's name or values suggests this Service.",
         "Check the Service's name. To render the chart, pass --download or --chart-dir.";
-    UNREACHABLE_SETTING = 2230, Warning, "Another setting keeps a timeout, limit or retry from taking effect",
+    UNREACHABLE_SETTING = 2230, Warning, "Another setting keeps a setting from taking effect",
         "Both settings are valid, but Envoy applies the other one first. For example, a per-try timeout is longer than \
-         the request timeout. The other setting can be a default.",
+         the request timeout, or a request buffer turns off WebSockets. The other setting can be a default.",
         "Change one of the two settings that the finding names.";
     CERTIFICATE_NOT_OPTIONAL = 2262, Warning, "An optional client certificate is required",
         "With `subjectAltNames`, `certificateHashes` or `spkiHashes`, Envoy rejects clients without a certificate, even in mode \

@@ -214,7 +214,7 @@ impl<'f> ServedRule<'f> {
     }
 
     /// The settings of the rule's backends, each with its cluster if it has its own.
-    pub(super) fn settings(&self) -> Vec<(&'f Arc<str>, &'f DestinationSetting)> {
+    pub(crate) fn settings(&self) -> Vec<(&'f Arc<str>, &'f DestinationSetting)> {
         let Some(destination) = self.ir.destination.as_deref() else { return Vec::new() };
         let shared = self.listener.clusters.iter();
         let shared = shared.filter(|cluster| destination.backend_cluster_refs.iter().any(|it| it.name == cluster.name));

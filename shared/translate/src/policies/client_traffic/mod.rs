@@ -309,7 +309,11 @@ impl TargetedPolicy<'_, '_> {
         };
         if let Some(config) = tls {
             let settings = spec.tls.as_ref();
+            let frontend = (owner.is_none() && config.client_validation_enabled).then(|| config.clone());
             tls::apply(view, &policy.id.key, settings, config, &mut faults);
+            if let Some(frontend) = frontend.filter(|_| faults.is_empty()) {
+                warnings.extend(tenant::replaced_client_validation(listener, &frontend, config));
+            }
             if let Some(OwnerSettings { spec: required, tls: Some(owned), fault }) = owner {
                 tenant::keep_client_validation(listener, owned, settings, config, (&mut faults, &mut warnings));
                 if let Some(required) = required.tls.as_ref().filter(|_| fault.is_none()) {

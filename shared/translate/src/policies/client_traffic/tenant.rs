@@ -1,5 +1,6 @@
 //! What a policy on a ListenerSet in another namespace can't take away from the Gateway's owner: client certificate
-//! validation, restrictions of TLS, and the socket of a port that the owner's listeners use.
+//! validation, restrictions of TLS, and the socket of a port that the owner's listeners use. The owner's own policy may
+//! replace the Gateway's validation, with a warning.
 
 use gateway_api::backend::tls::TlsVersion;
 use gateway_api::client_traffic_policy::tls::ClientTlsSettings;
@@ -11,6 +12,9 @@ use super::connection::ConnectionSettings;
 
 /// The reason of a setting that the Gateway's takes precedence over.
 const OVERRIDDEN: &str = "OverriddenByGateway";
+
+/// The reason of a setting that takes precedence over the Gateway's.
+const OVERRIDES: &str = "OverridesGateway";
 
 /// The path of a field below `spec`.
 fn path(fields: &str) -> FieldPath {
@@ -58,6 +62,36 @@ pub(super) fn keep_client_validation(
     };
 }
 
+/// The warning for a policy of the Gateway's owner whose validation, in `config`, is weaker than the Gateway's
+/// `frontend` or has another CA.
+pub(super) fn replaced_client_validation(
+    listener: &str,
+    frontend: &TlsConfig,
+    config: &TlsConfig,
+) -> Option<Diagnostic> {
+    let effect = if requires_certificate(frontend) && !requires_certificate(config) {
+        "accepts clients without a certificate"
+    } else if !has_same_ca(frontend, config) {
+        "trusts other CA certificates"
+    } else if !is_at_least_as_strict(config, frontend) {
+        "accepts certificates that the Gateway rejects"
+    } else {
+        return None;
+    };
+    let message = format!(
+        "clientValidation replaces the Gateway's spec.tls.frontend on listener {listener}, and {effect}; remove one of \
+         the two, or give both the same mode and CA certificates"
+    );
+    Some(Diagnostic::new(path("tls.clientValidation"), OVERRIDES, message))
+}
+
+fn has_same_ca(one: &TlsConfig, other: &TlsConfig) -> bool {
+    let ca = |tls: &TlsConfig| {
+        tls.ca_certificate.as_ref().map(|ca| (ca.certificate.as_slice().trim_ascii().to_vec(), ca.sds.clone()))
+    };
+    ca(one) == ca(other)
+}
+
 const fn has_pins(tls: &TlsConfig) -> bool {
     !tls.verify_certificate_spki.is_empty() || !tls.verify_certificate_hash.is_empty()
 }
@@ -76,16 +110,13 @@ fn is_at_least_as_strict(one: &TlsConfig, other: &TlsConfig) -> bool {
     if other.accept_untrusted {
         return true;
     }
-    let ca = |tls: &TlsConfig| {
-        tls.ca_certificate.as_ref().map(|ca| (ca.certificate.as_slice().trim_ascii().to_vec(), ca.sds.clone()))
-    };
     let crl = |tls: &TlsConfig| tls.crl.as_ref().map(|crl| (crl.data.clone(), crl.only_verify_leaf_certificate));
     let (names, allowed) = (&one.match_typed_subject_alt_names, &other.match_typed_subject_alt_names);
     let pins_are_among = has_pins(one)
         && is_subset(&one.verify_certificate_spki, &other.verify_certificate_spki)
         && is_subset(&one.verify_certificate_hash, &other.verify_certificate_hash);
     !one.accept_untrusted
-        && ca(one) == ca(other)
+        && has_same_ca(one, other)
         && (other.allow_expired_certificate || !one.allow_expired_certificate)
         && (other.crl.is_none() || crl(one) == crl(other))
         && (allowed.is_empty() || !names.is_empty() && is_subset(names, allowed))
