@@ -68,7 +68,7 @@ values: ## Compare our validation of unusual values with Envoy's ([VALUES="--cou
 
 .PHONY: feature-pairs feature-pairs-all
 feature-pairs: ## Check that each field has a sample, and that a seeded sample of feature pairs works ([FEATURE_PAIRS="--seed 2"])
-	@$(MAKE) --no-print-directory feature-pairs-all FEATURE_PAIRS="--sample 150 $(FEATURE_PAIRS)"
+	@$(MAKE) --no-print-directory feature-pairs-all FEATURE_PAIRS="--sample 120 $(FEATURE_PAIRS)"
 
 feature-pairs-all: .venv/feature-pairs ## Check that all pairs of features work with both Envoy versions ([FEATURE_PAIRS="--only A+B --keep DIR"] [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)

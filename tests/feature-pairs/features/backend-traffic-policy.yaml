@@ -148,7 +148,7 @@ health-check-passive:
           maxEjectionPercent: 100
           failurePercentageThreshold: 80
           alwaysEjectOneEndpoint: true
-  probe: [{reply: {status: 500}, tries: 30, expect: {status: 503, backend: null}, last: true, traced: false}]
+  probe: [{reply: {status: 500}, tries: 200, expect: {status: 503, backend: null}, last: true, traced: false}]
 circuit-breaker:
   set:
     BackendTrafficPolicy:

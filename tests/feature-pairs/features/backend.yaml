@@ -6,7 +6,7 @@ backend-websocket:
   set: {Backend: {appProtocols: [gateway.envoyproxy.io/wss]}}
   probe:
   - request: {version: '1.1', method: GET, headers: {connection: upgrade, upgrade: websocket}}
-    expect: {status: 101}
+    expect: {status: 101, backend: {version: '1.1'}}
     relies: [backend]
 backend-fallback:
   set:

@@ -1,6 +1,7 @@
 """HTTP/3."""
 
 import asyncio
+import contextlib
 import socket
 from collections.abc import Callable
 
@@ -8,6 +9,7 @@ from aioquic.asyncio.protocol import QuicConnectionProtocol
 from aioquic.asyncio.server import QuicServer
 from aioquic.h3.connection import H3Connection
 from aioquic.h3.events import DataReceived, HeadersReceived
+from aioquic.h3.exceptions import InvalidConnectionStateError, InvalidStreamStateError
 from aioquic.quic.configuration import QuicConfiguration
 from aioquic.quic.connection import QuicConnection
 from aioquic.quic.events import ConnectionTerminated, QuicEvent, StreamDataReceived, StreamReset
@@ -79,7 +81,10 @@ async def serve(bound: socket.socket, configuration: QuicConfiguration, handler:
     tasks: list[asyncio.Task[None]] = []
 
     async def respond(peer: _Peer, number: int, request: Message) -> None:
-        peer.send(number, await handler(request))
+        reply = await handler(request)
+        # Envoy may have reset the stream, or closed the connection.
+        with contextlib.suppress(InvalidStreamStateError, InvalidConnectionStateError):
+            peer.send(number, reply)
 
     def received(peer: _Peer, number: int, request: Message | None) -> None:
         if request:
