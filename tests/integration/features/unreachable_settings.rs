@@ -392,3 +392,65 @@ fn a_policy_that_weakens_or_replaces_the_client_validation_of_its_gateway_is_a_w
         assert!(expected.is_none_or(|it| report.contains(it)), "{name}, {more}: {report}");
     }
 }
+
+#[test]
+fn override_redirect_to_a_route_with_the_same_oidc_login_is_a_warning() {
+    let redirect = of_route(
+        "responseOverride: [{match: {statusCodes: [{value: 404}]}, \
+         redirect: {path: {type: ReplaceFullPath, replaceFullPath: /errors}}}]",
+    );
+    let secret =
+        "{apiVersion: v1, kind: Secret, metadata: {name: login, namespace: shop}, stringData: {client-secret: s}}";
+    let login = route_policy(
+        "SecurityPolicy",
+        "oidc: {clientID: shop, clientSecret: {name: login}, provider: {issuer: 'https://id.example.org', \
+         authorizationEndpoint: 'https://id.example.org/auth', tokenEndpoint: 'https://id.example.org/token'}}",
+    );
+    let errors = http_route("errors", &format!("  rules: [{{matches: [{{path: {{value: /errors}}}}], {TO_CART}}}]"));
+    let mut documents = vec![redirect, secret.to_owned(), login];
+    let report = analyze("", &documents);
+    assert!(report.contains("has removed the session cookies"), "{report}");
+    documents.push(errors);
+    assert!(!analyze("", &documents).contains("EGX-2214"));
+}
+
+#[test]
+fn a_redirect_has_its_local_rate_limit_and_a_warning_for_a_global_one() {
+    let route = checkout("filters: [{type: RequestRedirect, requestRedirect: {hostname: new.example.org}}]");
+    let limit = |scope: &str| format!("rateLimit: {{{scope}: {{rules: [{{limit: {{requests: 1, unit: Hour}}}}]}}}}");
+    let output = translate(&[GATEWAY, &route, &of_route(&limit("local"))]);
+    assert!(envoy_route(&output).to_string().contains("tokenBucket"));
+    let config = "{apiVersion: gateway.envoyproxy.io/v1alpha1, kind: EnvoyGateway, provider: {type: Kubernetes}, \
+                  rateLimit: {backend: {type: Redis, redis: {url: 'redis.infra:6379'}}}}";
+    for (policy, is_reported) in
+        [(of_route(&limit("global")), true), (gateway_policy(TRAFFIC, &limit("global")), false)]
+    {
+        let report = report(&["analyze"], &[config, GATEWAY, &route, &policy]);
+        assert_eq!(report.contains("the global rate limit has no effect"), is_reported, "{report}");
+    }
+}
+
+#[test]
+fn http3_with_an_inherited_proxy_protocol_uses_tcp_and_is_a_warning() {
+    let policies =
+        [gateway_policy(TRAFFIC, "proxyProtocol: {version: V2}"), of_route("mergeType: JSONMerge, http3: {}")];
+    assert_eq!(translate(&[GATEWAY, &checkout(TO_CART), &policies.join("\n---\n")]).responses(), [None]);
+    let report = analyze("", &policies);
+    assert!(report.contains("EGX-2269") && report.contains("can't be used with `proxyProtocol`"), "{report}");
+}
+
+#[test]
+fn a_credential_that_a_later_filter_replaces_is_a_warning() {
+    let secret =
+        "{apiVersion: v1, kind: Secret, metadata: {name: token, namespace: shop}, stringData: {credential: s}}";
+    let filter = |name: &str| {
+        route_filter(
+            name,
+            &format!("credentialInjection: {{header: {name}, credential: {{valueRef: {{name: token}}}}}}"),
+        )
+    };
+    let objects = [secret.to_owned(), filter("one"), filter("two")];
+    let both = analyze(&format!("filters: [{}, {}]", filter_ref("one"), filter_ref("two")), &objects);
+    assert!(both.contains("only its last credential, that of filters[1]"), "{both}");
+    assert!(!analyze(&format!("filters: [{}]", filter_ref("one")), &objects).contains("EGX-2230"));
+}

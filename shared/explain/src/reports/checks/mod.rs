@@ -63,7 +63,14 @@ pub(super) fn of_policy(context: &ExplainContext<'_>, subject: &ReportedObject, 
 
 /// The findings for the settings that apply to `rule`, which are on the Route or on a policy.
 fn of_settings(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Finding> {
-    let checks = [security::findings, unreachable::findings, protocols::findings, response_override::findings];
+    let checks = [
+        security::findings,
+        unreachable::findings,
+        protocols::findings,
+        http3::excluded,
+        filters::global_rate_limit,
+        response_override::findings,
+    ];
     checks.into_iter().flat_map(|check| check(rule, ir_key)).collect()
 }
 

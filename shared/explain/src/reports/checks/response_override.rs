@@ -44,6 +44,11 @@ fn finding(rule: &ServedRule<'_>, ir_key: &str, index: usize, redirect: &Redirec
             format!("`apiKeyAuth.sanitize` has removed the API key that {target} requires: authentication fails"),
             format!("serve {target} from a rule without `apiKeyAuth`, or turn off `sanitize`"),
         )
+    } else if for_get.iter().take(reachable).all(|it| needs_removed_session(rule.ir, it)) {
+        (
+            format!("the OIDC filter has removed the session cookies that {target} requires: authentication fails"),
+            format!("serve {target} from a rule without `oidc`"),
+        )
     } else {
         return None;
     };
@@ -59,6 +64,12 @@ fn finding(rule: &ServedRule<'_>, ir_key: &str, index: usize, redirect: &Redirec
 fn takes_get(route: &HttpRoute) -> bool {
     let methods = route.header_matches.iter().filter(|it| it.name == ":method");
     methods.filter_map(|it| it.exact.as_deref()).all(|method| method == "GET")
+}
+
+/// Whether both routes have one OIDC login. Its filter removes the session's signature from a request that it accepts.
+fn needs_removed_session(origin: &HttpRoute, target: &HttpRoute) -> bool {
+    let [origin, target] = [origin, target].map(|route| route.security.as_ref()?.oidc.as_deref());
+    origin.zip(target).is_some_and(|(origin, target)| origin.name == target.name && !target.pass_through_auth_header)
 }
 
 /// Whether `target` requires an API key, and `origin` removes it from every place where `target` looks for it.

@@ -287,7 +287,8 @@ catalogue! {
         "Set `mode: RequireAndVerify`, which is what Envoy does. Or remove the field to accept clients without a certificate.";
     HTTP3_NOT_USED = 2269, Warning, "`http3` doesn't apply to a backend as written",
         "HTTP/3 needs TLS 1.3 and an IP address or DNS name. It isn't used with a client certificate, a WebSocket \
-         application protocol or a dynamic resolver, and it ignores `alpnProtocols`. The policy's other settings apply.",
+         application protocol, a dynamic resolver, `proxyProtocol` or `useClientProtocol`, and it ignores \
+         `alpnProtocols`. The policy's other settings apply.",
         "Configure TLS for the backend with a BackendTLSPolicy, or remove `http3` from the BackendTrafficPolicy.";
     POLICY_WARNING = 2270, Warning, "A setting of a policy doesn't apply as written",
         "The policy is accepted and has a `Warning` condition. For example, a listener can't serve HTTP/3, or the \

@@ -85,8 +85,7 @@ pub(super) fn translate(view: &TrackedResources<'_>, source: &PolicySource<'_>) 
     let mut found = Vec::new();
     let TrafficFeatures { mut cluster, retry, .. } = cluster_settings::features(&settings, &mut found);
     cluster.admission_control = admission_control.as_ref().map(admission_control::admission_control);
-    cluster.http3 =
-        http3.map(|spec| http3::http3(&spec, &cluster, use_client_protocol, &mut FaultCollector(&mut found)));
+    cluster.http3 = http3.and_then(|spec| http3::http3(&spec, &cluster, use_client_protocol));
     if let Some(check) = &mut cluster.health_check {
         cluster_settings::choose_protocol(check, || {
             view.conventions(source.context.gateway, source.context.envoy_proxy)
