@@ -415,18 +415,16 @@ fn override_redirect_to_a_route_with_the_same_oidc_login_is_a_warning() {
 }
 
 #[test]
-fn a_redirect_has_its_local_rate_limit_and_a_warning_for_a_global_one() {
+fn a_rate_limit_for_only_a_redirect_is_a_warning() {
     let route = checkout("filters: [{type: RequestRedirect, requestRedirect: {hostname: new.example.org}}]");
-    let limit = |scope: &str| format!("rateLimit: {{{scope}: {{rules: [{{limit: {{requests: 1, unit: Hour}}}}]}}}}");
-    let output = translate(&[GATEWAY, &route, &of_route(&limit("local"))]);
-    assert!(envoy_route(&output).to_string().contains("tokenBucket"));
     let config = "{apiVersion: gateway.envoyproxy.io/v1alpha1, kind: EnvoyGateway, provider: {type: Kubernetes}, \
                   rateLimit: {backend: {type: Redis, redis: {url: 'redis.infra:6379'}}}}";
-    for (policy, is_reported) in
-        [(of_route(&limit("global")), true), (gateway_policy(TRAFFIC, &limit("global")), false)]
-    {
-        let report = report(&["analyze"], &[config, GATEWAY, &route, &policy]);
-        assert_eq!(report.contains("the global rate limit has no effect"), is_reported, "{report}");
+    for scope in ["local", "global"] {
+        let limit = format!("rateLimit: {{{scope}: {{rules: [{{limit: {{requests: 1, unit: Hour}}}}]}}}}");
+        for (policy, is_reported) in [(of_route(&limit), true), (gateway_policy(TRAFFIC, &limit), false)] {
+            let report = report(&["analyze"], &[config, GATEWAY, &route, &policy]);
+            assert_eq!(report.contains("the rate limit has no effect"), is_reported, "{scope}: {report}");
+        }
     }
 }
 

@@ -36,10 +36,10 @@ fn replaced_credentials(rule: &ServedRule<'_>) -> Vec<Finding> {
     injecting.into_iter().filter(|(_, filter)| *filter != used).map(finding).collect()
 }
 
-/// A global rate limit for a Route that forwards nothing. A policy that also covers other traffic works as meant.
-pub(super) fn global_rate_limit(rule: &ServedRule<'_>, _: &str) -> Vec<Finding> {
+/// A rate limit for a Route that forwards nothing. A policy that also covers other traffic works as meant.
+pub(super) fn rate_limit(rule: &ServedRule<'_>, _: &str) -> Vec<Finding> {
     let finding = || {
-        rule.ir.traffic.as_ref()?.rate_limit.as_ref()?.global.as_ref()?;
+        rule.ir.traffic.as_ref()?.rate_limit.as_ref()?;
         if rule.ir.redirect.is_none() && rule.ir.direct_response.is_none() {
             return None;
         }
@@ -47,14 +47,19 @@ pub(super) fn global_rate_limit(rule: &ServedRule<'_>, _: &str) -> Vec<Finding> 
         let has_backends =
             |it: &Value| it.get("backendRefs").and_then(Value::as_array).is_some_and(|it| !it.is_empty());
         let forwards = value_at(&manifest, "spec.rules")?.as_array()?.iter().any(has_backends);
-        let setting = rule.setting(BackendTrafficPolicy, "spec.rateLimit.global")?;
+        let setting = rule.setting(BackendTrafficPolicy, "spec.rateLimit")?;
         let targets = rule.setting(BackendTrafficPolicy, "spec.targetRefs").filter(|it| it.object == setting.object)?;
         let is_route = |it: &Value| it.get("kind").is_some_and(|kind| kind == rule.route.kind.kind());
         if forwards || !matches!(targets.value.as_array()?.as_slice(), [only] if is_route(only)) {
             return None;
         }
-        let cause = "the global rate limit has no effect: Envoy doesn't apply it to redirects and direct responses";
-        Some(UNREACHABLE_SETTING.found(setting.object, cause).at(setting.path).fix("use `rateLimit.local`"))
+        let cause = "the rate limit has no effect: redirects and direct responses aren't rate limited";
+        Some(
+            UNREACHABLE_SETTING
+                .found(setting.object, cause)
+                .at(setting.path)
+                .fix("remove `rateLimit`, or send the response from a backend"),
+        )
     };
     finding().into_iter().collect()
 }

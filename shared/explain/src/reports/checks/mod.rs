@@ -68,7 +68,7 @@ fn of_settings(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Finding> {
         unreachable::findings,
         protocols::findings,
         http3::excluded,
-        filters::global_rate_limit,
+        filters::rate_limit,
         response_override::findings,
     ];
     checks.into_iter().flat_map(|check| check(rule, ir_key)).collect()

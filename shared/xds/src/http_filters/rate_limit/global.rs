@@ -45,7 +45,7 @@ fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<Http
 }
 
 fn route(route: &mut Route, source: &HttpRoute, listener: &HttpListener) {
-    // Envoy's filter skips direct responses and redirects.
+    // Direct responses and redirects aren't rate limited.
     let (Some(limit), Some(route::Action::Route(_))) = (limit(source), &route.action) else { return };
     let own = listener.core.name.as_str();
     let mut by_domain: BTreeMap<String, Vec<RateLimit>> = BTreeMap::new();

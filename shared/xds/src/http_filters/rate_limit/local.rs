@@ -15,7 +15,7 @@ use crate::message::pb::extensions::common::ratelimit::v3::{LocalRateLimitDescri
 use crate::message::pb::extensions::filters::http::local_ratelimit::v3::LocalRateLimit as EnvoyLocalRateLimit;
 use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::route::rate_limit::Action;
-use crate::message::pb::route::{RateLimit, Route};
+use crate::message::pb::route::{RateLimit, Route, route};
 use crate::message::pb::types::TokenBucket;
 use crate::message::values::{boolean, hundredths, seconds, uint32};
 use crate::problem::BuildError;
@@ -38,9 +38,8 @@ fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilte
 }
 
 fn route(route: &mut Route, source: &HttpRoute, listener: &HttpListener) {
-    // A route that fails closed returns 500 to every request.
-    let is_closed = source.direct_response.as_ref().is_some_and(|it| it.status_code == Some(500) && it.body.is_empty());
-    if let Some(limit) = limit(source).filter(|_| !is_closed) {
+    // Direct responses and redirects aren't rate limited.
+    if let (Some(limit), Some(route::Action::Route(_))) = (limit(source), &route.action) {
         route.typed_per_filter_config.insert(NAME.to_owned(), pack(&config(limit, listener)));
     }
 }
