@@ -287,10 +287,10 @@ connect:
   replaces: [requests]
   probe: [{request: {version: '1.1', method: CONNECT, host: '$HOST:$PORT', query: null, login: false}, expect: {status: 200}, relies: [backend], traced: false}]
 request-buffer:
-  set: {BackendTrafficPolicy: {requestBuffer: {limit: 2Ki, mode: BufferAndLimit}}}
+  set: {BackendTrafficPolicy: {requestBuffer: {limit: 40Ki, mode: BufferAndLimit}}}
   probe:
   - {request: {method: POST, body: ping}}
-  - {request: {method: POST, body: ping, bodyRepeat: 2000}, expect: {status: 413}, relies: [route-filters], traced: false}
+  - {request: {method: POST, body: ping, bodyRepeat: 50000}, expect: {status: 413}, relies: [route-filters], traced: false}
 routing-to-service:
   with: [service]
   set: {BackendTrafficPolicy: {routingType: Service}}

@@ -74,6 +74,8 @@ route-cors:
         cors:
           {allowOrigins: ['https://www.example.com'], allowMethods: [PATCH], allowHeaders: [x-asked], exposeHeaders: [x-shown],
            maxAge: 30, allowCredentials: true}
+  # A rule's filter takes precedence over a policy.
+  replaces: [policy-cors]
   probe:
   - request: {method: OPTIONS, headers: {origin: 'https://www.example.com', access-control-request-method: PATCH}}
     expect: {status: 200, backend: null, headers: {access-control-allow-methods: PATCH}}

@@ -30,10 +30,10 @@ policy-cors:
   probe:
   - request: {method: OPTIONS, headers: {origin: 'https://www.example.com', access-control-request-method: PUT}}
     expect: {status: 200, backend: null, headers: {access-control-allow-methods: PUT, access-control-max-age: '60'}}
-    relies: [backend]
+    relies: [backend, policy-cors]
   - request: {headers: {origin: 'https://www.example.com'}}
     expect: {headers: {access-control-expose-headers: x-told}}
-    relies: [backend]
+    relies: [backend, policy-cors]
 csrf:
   set: {SecurityPolicy: {csrf: {shadowFraction: {numerator: 0}, additionalOrigins: ['https://www.example.com']}}}
   needs: {headers: {origin: 'https://www.example.com'}}

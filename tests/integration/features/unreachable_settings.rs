@@ -55,6 +55,16 @@ fn rule_retry_without_a_request_timeout_gets_time_for_every_try() {
 }
 
 #[test]
+fn stream_duration_is_only_on_the_cluster_if_the_request_timeout_is_shorter() {
+    for (timeout, is_on_route) in [("2s", false), ("10m", true), ("0s", true)] {
+        let policy = of_route(&format!("timeout: {{http: {{maxStreamDuration: 5m, requestTimeout: {timeout}}}}}"));
+        let output = translate(&[GATEWAY, &checkout(TO_CART), &policy]);
+        assert_eq!(envoy_route(&output)["route"].get("maxStreamDuration").is_some(), is_on_route, "{timeout}");
+        assert!(envoy_cluster(&output).to_string().contains(r#""maxStreamDuration":"300s""#), "{timeout}");
+    }
+}
+
+#[test]
 fn a_setting_that_cannot_take_effect_is_a_warning_at_its_field() {
     let delay = || of_route("faultInjection: {delay: {fixedDelay: 10s}}");
     let buffer = |limit: &str| of_route(&format!("requestBuffer: {{limit: {limit}}}"));

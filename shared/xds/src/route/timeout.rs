@@ -11,9 +11,12 @@ use crate::message::values::{duration, seconds};
 /// The minimum derived idle timeout, so that only the request timeout takes effect.
 const MIN_IDLE_TIMEOUT: Duration = Duration::from_secs(3600);
 
-/// How long a stream may live.
+/// How long a stream may live. Envoy ignores the request timeout of a route that has this, so with a shorter request
+/// timeout the limit is only on the cluster.
 pub(crate) fn max_stream_duration(source: &HttpRoute) -> Option<Duration> {
-    http_timeout(source)?.cluster.max_stream_duration
+    let limit = http_timeout(source)?.cluster.max_stream_duration?;
+    let times_out_first = source.request_timeout().is_some_and(|it| !it.is_zero() && (it < limit || limit.is_zero()));
+    (!times_out_first).then_some(limit)
 }
 
 /// The stream idle timeout. The route's policy takes precedence, then the listener's value. Otherwise it is derived

@@ -1,6 +1,8 @@
 //! Settings that break a protocol that the configuration asks for: gRPC, WebSockets, other upgrades, and trailers.
 
-use gateway_api::raw_object::RawKind::{BackendTrafficPolicy, ClientTrafficPolicy};
+use gateway_api::envoy_extension_policy::ext_proc::ExtProcBodyProcessingMode;
+use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
+use gateway_api::raw_object::RawKind::{BackendTrafficPolicy, ClientTrafficPolicy, EnvoyExtensionPolicy};
 use gateway_ir::destination::DestinationSetting;
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::traffic::TrafficFeatures;
@@ -21,6 +23,7 @@ pub(super) fn findings(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Finding> {
         findings.extend(refused_websockets(rule, traffic).or_else(|| dropped_trailers(rule, traffic, listener)));
         findings.extend(unauthorized_upgrades(rule, traffic));
     }
+    findings.extend(processed_upgrades(rule, ir_key));
     findings
 }
 
@@ -109,6 +112,21 @@ fn unauthorized_upgrades(rule: &ServedRule<'_>, traffic: &TrafficFeatures) -> Op
         )
     };
     at_policy(rule, "spec.httpUpgrade", cause, &fix)
+}
+
+/// With Envoy 1.39, an upgrade gets no response if its request body is streamed to an external processor.
+fn processed_upgrades(rule: &ServedRule<'_>, ir_key: &str) -> Option<Finding> {
+    let mut processors = rule.ir.envoy_extensions.as_ref()?.ext_procs.iter();
+    let is_streamed = processors.any(|it| it.request_body_processing_mode == Some(ExtProcBodyProcessingMode::Streamed));
+    let upgrades = rule.ir.traffic.as_ref().is_some_and(|it| !it.http_upgrade.is_empty())
+        || has_backend(rule, |it| it.force_http1_upstream);
+    if !is_streamed || !upgrades || rule.context.outcome.envoy_version(ir_key) > EnvoyVersion::OLDEST {
+        return None;
+    }
+    let setting = rule.setting(EnvoyExtensionPolicy, "spec.extProc")?;
+    let cause = "with Envoy 1.39, upgrades get no response if `processingMode.request.body` is Streamed";
+    let fix = "use Envoy 1.40, or move the upgrade to a rule without the processor";
+    Some(UNREACHABLE_SETTING.found(setting.object, cause).at(setting.path).fix(fix))
 }
 
 fn is_websocket(upgrade: &str) -> bool {
