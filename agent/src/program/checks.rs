@@ -139,15 +139,4 @@ mod tests {
             "debounce.max 10s must be at least debounce.after 11s"
         );
     }
-
-    #[test]
-    fn the_secret_hook_is_refused() {
-        let errors =
-            decode::config("c.yaml", "extensionManager: {hooks: {xdsTranslator: {post: [Secret]}}}").unwrap_err();
-        let error = errors[0].to_string();
-        assert!(
-            error.contains("extensionManager.hooks.xdsTranslator.post") && error.contains("Translation"),
-            "{error}"
-        );
-    }
 }

@@ -78,7 +78,7 @@ pub(super) fn check(
 enum ResolvedCertificate<'a> {
     Certificate(ObjectKey, &'a Secret),
     /// A certificate that the agent never sees.
-    External(TlsCertificate),
+    External(Box<TlsCertificate>),
 }
 
 /// Reads the certificates a listener refers to. It serves with the valid ones.
@@ -102,7 +102,7 @@ fn terminate(
             Ok(ResolvedCertificate::External(certificate)) => {
                 termination.has_sds_certificate = true;
                 if sds_names.insert(certificate.name.clone()) {
-                    termination.certificates.push(certificate);
+                    termination.certificates.push(*certificate);
                 }
                 continue;
             }
@@ -201,7 +201,11 @@ fn secret<'a>(
             ..ExtensionCertificate::default()
         };
         let (name, extension) = (format!("{group}/{kind}/{key}"), Some(extension));
-        return Ok(ResolvedCertificate::External(TlsCertificate { name, extension, ..TlsCertificate::default() }));
+        return Ok(ResolvedCertificate::External(Box::new(TlsCertificate {
+            name,
+            extension,
+            ..TlsCertificate::default()
+        })));
     }
     let secret = view.secret(&key).ok_or_else(missing)?;
     let wrong = |message, path| invalid_certificate_ref(message).with_origin(Secret::KIND, &key, path);
@@ -211,11 +215,11 @@ fn secret<'a>(
              in the EnvoyGateway configuration"
         ))),
         Some(SDS_SECRET_TYPE) => match sds::config(secret) {
-            Ok(config) => Ok(ResolvedCertificate::External(TlsCertificate {
+            Ok(config) => Ok(ResolvedCertificate::External(Box::new(TlsCertificate {
                 name: key.to_string(),
                 sds: Some(config),
                 ..TlsCertificate::default()
-            })),
+            }))),
             Err(fault) => Err(wrong(format!("Secret {key} {fault}"), FieldPath::root())),
         },
         Some(TLS_SECRET_TYPE) => {

@@ -212,14 +212,14 @@ fn server_name(endpoint_type: EndpointType, requirements: ProtocolRequirements) 
 }
 
 /// Connection timeouts and the request limit per connection. The maximum stream duration is set on the route, if there
-/// is one.
+/// is one that can have it.
 fn common_options(source: &ClusterSource<'_>) -> Option<CommonOptions> {
     let timeout = source.traffic.timeout.and_then(|timeout| timeout.http.as_ref()).map(|http| &http.cluster);
     let options = CommonOptions {
         idle_timeout: timeout.and_then(|timeout| timeout.connection_idle_timeout).map(duration),
         max_connection_duration: timeout.and_then(|timeout| timeout.max_connection_duration).map(duration),
         max_stream_duration: timeout
-            .filter(|_| !source.is_route_destination)
+            .filter(|_| !source.is_route_destination || source.limits_streams)
             .and_then(|timeout| timeout.max_stream_duration)
             .map(duration),
         max_requests_per_connection: source

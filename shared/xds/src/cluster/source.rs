@@ -91,6 +91,8 @@ pub(crate) struct ClusterSource<'a> {
     pub(crate) transport_socket: Option<&'a TransportSocket>,
     /// Whether a route sends requests here, in which case the route's own options apply.
     pub(crate) is_route_destination: bool,
+    /// Whether that route leaves the maximum stream duration to the cluster.
+    pub(crate) limits_streams: bool,
     /// Whether a dynamic resolver filters out loopback and cloud metadata addresses.
     pub(crate) dynamic_resolver_protection: bool,
 }
@@ -113,6 +115,7 @@ impl<'a> ClusterSource<'a> {
             stat_name: None,
             transport_socket: None,
             is_route_destination: false,
+            limits_streams: false,
             dynamic_resolver_protection: true,
         }
     }

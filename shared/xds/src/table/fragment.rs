@@ -27,6 +27,7 @@ use crate::message::pb::route::Route;
 use crate::message::rules;
 use crate::problem::{BuildError, XdsProblem};
 use crate::route::action::SharedClusters;
+use crate::route::timeout::max_stream_duration;
 use crate::route::{backend_paths, envoy_route};
 use crate::tls::secrets;
 
@@ -208,6 +209,7 @@ fn add_destination(
         ip_family: ip_family(&destination.settings),
         stat_name: destination.stat_name.as_deref(),
         is_route_destination: true,
+        limits_streams: max_stream_duration(source).is_none(),
         dynamic_resolver_protection: context.dynamic_resolver_protection,
         ..ClusterSource::of(destination)
     };

@@ -130,7 +130,6 @@ fn filter(source: &ExtAuth) -> Result<HttpFilter, BuildError> {
             authorization_request: headers.request(),
             authorization_response: headers.response(),
             retry_policy,
-            ..HttpService::default()
         })
     } else {
         let GrpcExtAuthService { destination: _, authority } = grpc.as_ref().ok_or_else(missing)?;
