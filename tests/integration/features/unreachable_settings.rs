@@ -60,7 +60,8 @@ fn stream_duration_is_only_on_the_cluster_if_the_request_timeout_is_shorter() {
         let policy = of_route(&format!("timeout: {{http: {{maxStreamDuration: 5m, requestTimeout: {timeout}}}}}"));
         let output = translate(&[GATEWAY, &checkout(TO_CART), &policy]);
         assert_eq!(envoy_route(&output)["route"].get("maxStreamDuration").is_some(), is_on_route, "{timeout}");
-        assert!(envoy_cluster(&output).to_string().contains(r#""maxStreamDuration":"300s""#), "{timeout}");
+        let is_on_cluster = envoy_cluster(&output).to_string().contains(r#""maxStreamDuration":"300s""#);
+        assert_eq!(is_on_cluster, !is_on_route, "{timeout}");
     }
 }
 
