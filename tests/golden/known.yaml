@@ -399,6 +399,9 @@
     | ^listeners\ \S+\.httpFilters\[(0|1|3|4|5|6)\]\.(typedConfig\.(emitFilterState|providers|requirementMap|statsForAllMethods|suppressEnvoyHeaders)\S*):\ missing\b
     | ^listeners\ \S+\.httpFilters\[(0|1|3|4|5|6)\]\.(disabled|typedConfig\.(emitFilterState|mutations|providers|requirementMap|statsForAllMethods)\S*):\ not\ wanted\b
     | ^listeners\ \S+\.httpFilters\[(0|1|3|4|5|6)\]\.(name|typedConfig\.@type):\ want\b
+- why: 'compat: the session cookie''s path for a regular expression match'
+  cases: ^xds/httproute-rules-beside-another-0146$
+  differences: '^(listeners|routes) \S+\.sessionState\.typedConfig\.cookie\.path: not wanted, got "/"$'
 - why: 'compat: a path rewrite on a backendRef'
   cases: ^translate/httproute-with-invalid-backendref-urlrewrite-path-filter$
   differences: |-

@@ -1,8 +1,9 @@
 //! The ExternalAuth filter: its references, and the plugin's reports.
 
-use gateway_tests::manifests::{GATEWAY, file, http_route, service};
+use gateway_tests::manifests::{GATEWAY, file, filter_ref, http_route, route_filter, service};
 use kubectl_gateway::exit::Exit;
 
+use crate::features::checkout::route_policy;
 use crate::features::offline::{plugin_output, translated};
 
 const GRANT: &str = "
@@ -82,6 +83,27 @@ fn external_auth_on_a_backend_ref_needs_a_grant_for_another_namespace() {
     let problems = translated(&[], &with_backend_filters(&filter(FAR))).problems("HTTPRoute", "home");
     assert!(problems.contains("ResolvedRefs=False RefNotPermitted"), "{problems}");
     assert!(problems.contains("backendRefs[0].filters[0].externalAuth.backendRef"), "{problems}");
+}
+
+#[test]
+fn standby_does_not_replace_a_backend_whose_authorizer_is_missing() {
+    let standby = format!("{{name: stock, port: 80, filters: [{}]}}", filter_ref("standby"));
+    let objects = with_backend_filters(&filter("{name: gone, port: 80}")).replace("{name: stock, port: 80}", &standby);
+    let made = translated(&[], &file(&[&objects, &route_filter("standby", "backendPriority: 1")]));
+    assert_eq!(made.responses(), [Some(500)]);
+}
+
+#[test]
+fn hash_does_not_choose_among_backends_if_one_has_an_authorizer() {
+    let policy =
+        route_policy("BackendTrafficPolicy", "loadBalancer: {type: ConsistentHash, consistentHash: {type: SourceIP}}");
+    for (filters, is_hashed) in [(String::new(), true), (filter("{name: stock, port: 80}"), false)] {
+        let headers = "{type: RequestHeaderModifier, requestHeaderModifier: {remove: [a]}}";
+        let objects =
+            file(&[&with_backend_filters(&format!("{headers}, {filters}")), &policy.replace("checkout", "home")]);
+        assert_eq!(plugin_output(&["translate", "--to", "xds"], &objects).1.contains("useHashPolicy"), is_hashed);
+        assert_eq!(plugin_output(&["analyze"], &objects).1.contains("EGX-2220"), !is_hashed);
+    }
 }
 
 #[test]

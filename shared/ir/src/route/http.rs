@@ -141,6 +141,11 @@ impl HttpRoute {
         self.external_auth.iter().chain(self.backend_filters().flat_map(|(_, filters)| &filters.external_auth))
     }
 
+    /// Whether a backend has an ExternalAuth filter of its own.
+    pub fn has_backend_with_external_auth(&self) -> bool {
+        self.backend_filters().any(|(_, filters)| !filters.external_auth.is_empty())
+    }
+
     /// Whether the upstream is resolved from the request's host.
     pub fn is_dynamic_resolver(&self) -> bool {
         self.destination.as_deref().is_some_and(RouteDestination::is_dynamic_resolver)

@@ -110,7 +110,10 @@ fn action(source: &HttpRoute, listener: &HttpListener, shared: &SharedClusters) 
     action.retry_policy = retry(source)?;
     let balancer = traffic.and_then(|traffic| traffic.cluster.load_balancer.as_ref());
     action.hash_policy = hash_policies(balancer.and_then(|balancer| balancer.consistent_hash.as_ref()));
-    hash_weighted_clusters(&mut action);
+    // A filter can change what is hashed, and so move a request to a backend whose authorizer hasn't run.
+    if !source.has_backend_with_external_auth() {
+        hash_weighted_clusters(&mut action);
+    }
     Ok(route::Action::Route(action))
 }
 

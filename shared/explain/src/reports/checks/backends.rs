@@ -35,14 +35,15 @@ pub(super) fn split_cluster_finding(rule: &ServedRule<'_>) -> Option<Finding> {
     Some(SPLIT_BACKENDS.found(rule.subject(), cause).at(rule.path(field)).fix(fix))
 }
 
-/// Whether the route hashes requests, but its backends rewrite the path differently. Envoy then picks one at random.
+/// Whether the route hashes requests, but its backends rewrite the path differently or have their own ExternalAuth
+/// filters. Envoy then picks one at random.
 fn is_hash_ignored(route: &HttpRoute) -> bool {
     let balancer = route.traffic.as_ref().and_then(|traffic| traffic.cluster.load_balancer.as_ref());
     let settings = route.destination.iter().flat_map(|destination| &destination.settings);
     let usable = settings.filter(|setting| !setting.endpoints.is_empty());
     let mut paths = usable.map(|setting| setting.filters.as_ref()?.url_rewrite.as_ref()?.path.as_ref());
     balancer.is_some_and(|it| it.consistent_hash.is_some())
-        && paths.next().is_some_and(|first| paths.any(|other| other != first))
+        && paths.next().is_some_and(|first| paths.any(|other| other != first || route.has_backend_with_external_auth()))
 }
 
 /// The findings for the Backends without endpoints that `route` sends traffic to.

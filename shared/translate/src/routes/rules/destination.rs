@@ -63,6 +63,8 @@ pub(super) struct Backends {
     /// Whether a reference is broken, and whether one has no endpoints.
     broken: bool,
     without_endpoints: bool,
+    /// The best priority of a broken reference that has an ExternalAuth filter.
+    unauthorized_priority: Option<u32>,
     /// How many references there are, those with weight 0 included.
     refs: usize,
     /// The index of the first reference to a dynamic resolver that takes traffic.
@@ -91,6 +93,7 @@ pub(super) fn backends(
         weights: BackendWeights::default(),
         broken: false,
         without_endpoints: false,
+        unauthorized_priority: None,
         refs: refs.len(),
         resolver: None,
         extension_refs: Vec::new(),
@@ -115,6 +118,11 @@ pub(super) fn backends(
             } else {
                 backends.broken = true;
                 broken.push(Arc::clone(&setting.name));
+                if setting.weight != Some(0) && reference.filters.iter().any(|it| it.external_auth.is_some()) {
+                    let own = setting.priority.unwrap_or(0);
+                    backends.unauthorized_priority =
+                        Some(backends.unauthorized_priority.map_or(own, |other| other.min(own)));
+                }
                 // gRPC clients get `UNAVAILABLE` for an invalid backend, as they do for one without endpoints.
                 setting.invalid = scope.kind != RouteKind::Grpc;
             }
@@ -163,6 +171,12 @@ impl Backends {
     /// Forwards requests if a usable backend has a non-zero weight. Otherwise responds with 503 if backends only lack
     /// endpoints, and with 500 in all other cases.
     pub(super) fn action(&self, filters: &Filters, faults: &mut Vec<RouteFault>) -> RuleAction {
+        // A standby may lack the ExternalAuth filter of the broken backend that it would replace.
+        let is_standby =
+            |it: &DestinationSetting| self.unauthorized_priority.is_some_and(|own| it.priority.unwrap_or(0) > own);
+        if !self.settings.is_empty() && self.settings.iter().all(is_standby) {
+            return RuleAction::DirectResponse(500);
+        }
         if self.weights.valid == 0 {
             return RuleAction::DirectResponse(if self.without_endpoints && !self.broken { 503 } else { 500 });
         }
