@@ -33,8 +33,8 @@ if [ -n "${KUBECONFIG:-}" ] && [ "$KUBECONFIG" != "$(tests/cluster-tools/cluster
   fail "KUBECONFIG is $KUBECONFIG, but this benchmark starts its own local cluster: unset KUBECONFIG"
 fi
 where=$(hack/cluster.sh where 2>&1) || fail "cannot start the local cluster: $where"
-# The network namespace also exists while a cluster is starting, or runs from another GATEWAY_CLUSTER_DIR.
-[ ! -e /run/netns/gwtest ] || fail "a local cluster is already up: stop it with 'hack/cluster.sh down'"
+# The network namespace also exists while a cluster is starting. Clusters in other directories have a suffix.
+! compgen -G "/run/netns/gwtest*" >/dev/null || fail "a local cluster is already up: stop it with 'hack/cluster.sh down'"
 
 finish() {
   local status=$?

@@ -11,6 +11,7 @@
 
 Nothing leaves the machine: the node, its pods and its load balancer addresses live in the namespace `gwtest`,
 so tests must run through `cluster exec`. Everything is kept under $GATEWAY_CLUSTER_DIR (~/.cache/gateway-cluster).
+Another directory gives another cluster with a namespace of its own, which can run at the same time.
 Real parts: etcd, kube-apiserver, kube-controller-manager, kube-scheduler, kubelet, kube-proxy, CoreDNS, containerd,
 runc and the CNI bridge. Services of type LoadBalancer get an address from 172.30.0.0/24 (or the one they ask for).
 GATEWAY_CLUSTER_FAMILY=ipv6 or dual makes `up` start an IPv6-only or dual-stack cluster (load balancers: fd00:30::/112).

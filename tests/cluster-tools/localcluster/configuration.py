@@ -2,7 +2,7 @@
 
 import json
 
-from .settings import DIR, DNS, FAMILIES, LOG, NODE, PODS, RUN
+from .settings import CGROUP, DIR, DNS, FAMILIES, LOG, NODE, PODS, RUN
 
 
 def write_configuration() -> None:
@@ -49,6 +49,7 @@ state = "{RUN}/containerd"
   sandbox_image = "registry.k8s.io/pause:3.10"
   disable_apparmor = true
   restrict_oom_score_adj = true
+  netns_mounts_under_state_dir = true
   [plugins."io.containerd.grpc.v1.cri".cni]
     bin_dir = "/usr/lib/cni"
     conf_dir = "{cni}"
@@ -70,6 +71,7 @@ def write_kubelet() -> None:
                 "authentication": {"anonymous": {"enabled": True}, "webhook": {"enabled": False}},
                 "authorization": {"mode": "AlwaysAllow"},
                 "cgroupDriver": "cgroupfs",
+                "cgroupRoot": CGROUP,
                 "failCgroupV1": False,
                 "failSwapOn": False,
                 "enforceNodeAllocatable": [],

@@ -6,10 +6,10 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable
-from pathlib import Path
 
 from .admission import drop_cpu_requests
 from .binaries import build
+from .cgroups import create_cgroup, remove_cgroup
 from .commands import inside, kubectl, sh
 from .configuration import write_configuration
 from .credentials import write_certificates, write_kubeconfigs
@@ -110,6 +110,7 @@ def start_control_plane() -> None:
 def start_node() -> None:
     wait_for("containerd", lambda: (RUN / "containerd.sock").exists())
     load(pause_image())
+    create_cgroup()
     start(
         "kubelet",
         BIN / "kubelet",
@@ -160,8 +161,7 @@ def down() -> None:
         mine = [m.split()[1] for m in mounts if m.split()[1].startswith(str(DIR) + "/")]
     for mount in sorted(mine, reverse=True):
         subprocess.run(["umount", "-l", mount], capture_output=True)
-    for netns in Path("/run/netns").glob("cni-*"):
-        subprocess.run(["ip", "netns", "del", netns.name], capture_output=True)
+    remove_cgroup()
     subprocess.run(["ip", "netns", "del", NETNS], capture_output=True)
     for d in (RUN, DIR / "kubelet", DIR / "etcd"):
         shutil.rmtree(d, ignore_errors=True)

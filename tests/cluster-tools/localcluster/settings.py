@@ -1,5 +1,6 @@
 """Paths and addresses of the cluster."""
 
+import hashlib
 import os
 from dataclasses import dataclass
 from pathlib import Path
@@ -7,14 +8,19 @@ from pathlib import Path
 SCRIPT = Path(__file__).resolve().parent.parent / "cluster"
 TOOLS = SCRIPT.parent / "tools"
 
-DIR = Path(os.environ.get("GATEWAY_CLUSTER_DIR") or Path.home() / ".cache/gateway-cluster")
+DEFAULT_DIR = Path.home() / ".cache/gateway-cluster"
+DIR = Path(os.environ.get("GATEWAY_CLUSTER_DIR") or DEFAULT_DIR)
 BIN = DIR / "bin"
 RUN = DIR / "run"
 LOG = DIR / "log"
 PKI = DIR / "pki"
 KUBECONFIG = DIR / "admin.kubeconfig"
 
-NETNS = "gwtest"
+# Each directory has its own network namespace and cgroup, so that several clusters can run on one machine.
+# A kubelet kills the pods in its cgroup that it does not know.
+IS_DEFAULT = DIR.resolve() == DEFAULT_DIR.resolve()
+NETNS = "gwtest" if IS_DEFAULT else f"gwtest-{hashlib.sha256(bytes(DIR.resolve())).hexdigest()[:8]}"
+CGROUP = "/" if IS_DEFAULT else f"/{NETNS}"
 
 
 @dataclass(frozen=True)
