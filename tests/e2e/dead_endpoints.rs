@@ -10,11 +10,11 @@ use serde_json::Value;
 
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 
-/// The verdict of the last layer, and the evidence of its first finding.
+/// The verdict of the last layer, and its finding about refused connections, which need not be the first.
 fn warming_verdict_and_finding(report: &Value) -> (String, String) {
-    let layer = report.pointer("/layers/4").cloned().unwrap_or_default();
-    let text = |pointer: &str| layer.pointer(pointer).map(ToString::to_string).unwrap_or_default();
-    (text("/verdict").replace('"', ""), text("/findings/0"))
+    let layer = &report["layers"][4];
+    let finding = layer["findings"].as_array().into_iter().flatten().find(|it| it["code"] == "EGX-5105");
+    (layer["verdict"].as_str().unwrap_or_default().to_owned(), finding.map(ToString::to_string).unwrap_or_default())
 }
 
 #[tokio::test]
@@ -47,8 +47,8 @@ async fn explain_names_an_endpoint_that_refuses_connections_from_the_start_or_la
     let check_verdict = async |route: &str, wanted: &str, address: u16| {
         let report = host.explain("HTTPRoute", "shop", route).await.map_err(|error| format!("{error:#}"))?;
         let (verdict, finding) = warming_verdict_and_finding(&report);
-        let named = finding.contains("EGX-5105") && finding.contains(&format!("127.0.0.1:{address}"));
-        if verdict == wanted && named == (address != 0) { Ok(()) } else { Err(format!("{verdict} {finding}")) }
+        let named = finding.contains(&format!("127.0.0.1:{address}"));
+        if verdict == wanted && named == (address != 0) { Ok(()) } else { Err(report["layers"][4].to_string()) }
     };
     let wait_for_verdict = async |route: &str, wanted: &str, address: u16| {
         wait::until(route, async || check_verdict(route, wanted, address).await).await;

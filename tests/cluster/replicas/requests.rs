@@ -16,7 +16,8 @@ use crate::cluster::{Cluster, WAIT_TIMEOUT, eventually};
 const NAMESPACE: &str = "all-requests";
 
 const LISTENERS: &str = "{name: http, protocol: HTTP, port: 80}, {name: unknown-host, protocol: HTTP, port: 81}, \
-    {name: proxied, protocol: HTTP, port: 82}, {name: udp, protocol: UDP, port: 9001}, \
+    {name: proxied, protocol: HTTP, port: 82}, {name: traced, protocol: HTTP, port: 83}, \
+    {name: udp, protocol: UDP, port: 9001}, \
     {name: mtls, protocol: HTTPS, port: 443, tls: {certificateRefs: [{name: server}]}}";
 
 /// How many requests each client sends.
@@ -47,8 +48,10 @@ pub(crate) async fn failures_at_any_proxy_are_shown(cluster: Arc<Cluster>) -> an
         route("three", "http", "three", "[]"),
         route("known-host", "unknown-host", "one", "[]"),
         route("proxied", "proxied", "one", "[]"),
+        route("traced", "traced", "one", "[]"),
         route("mtls", "mtls", "one", "[]"),
         policy("proxied", "proxyProtocol: {optional: false}"),
+        policy("traced", "proxyProtocol: {optional: false}"),
         policy("mtls", "tls: {clientValidation: {caCertificateRefs: [{kind: ConfigMap, group: '', name: clients}]}}"),
         format!(
             "apiVersion: gateway.networking.k8s.io/v1
@@ -83,12 +86,17 @@ spec: {{parentRefs: [{{name: edge, sectionName: udp}}], rules: [{{backendRefs: [
         let printed = scene.run_plugin("check", "").await?;
         ensure!(printed.out.contains(&format!("-n {NAMESPACE}")), "check shows none of them: {}", printed.out);
 
-        // The agent sends these through a port-forward to a proxy.
-        scene.expect(0, "trace http://proxied.example.com:82/api/cart --live --haproxy-protocol", "200").await?;
+        // The agent sends these through a port-forward to a proxy. The request that succeeds has its own listener,
+        // because it proves that the Route serves.
+        scene.expect(0, "trace http://traced.example.com:83/api/cart --live --haproxy-protocol", "200").await?;
         scene.expect(1, "trace https://mtls.example.com/api/cart --live --insecure", "client certificate").await?;
 
         for (route, port) in [("rewritten", 80), ("proxied", 82)] {
-            send_to_route(scene.address.ip(), route, port).await;
+            let reported = async || {
+                send_to_route(scene.address.ip(), route, port).await;
+                scene.expect(1, &format!("explain httproute/{route} --fail-on warning"), "EGX-512").await
+            };
+            eventually(route, WAIT_TIMEOUT / 2, reported).await?;
             scene.expect(0, &format!("explain httproute/{route} --fix=apply --yes"), "").await?;
             let recovered = async || {
                 ensure!(send_to_route(scene.address.ip(), route, port).await == REQUESTS, "requests still fail");
