@@ -211,6 +211,7 @@ bandwidth-limit:
         response: {limit: {value: 20Ki, unit: Second}, responseTrailers: {prefix: x-slow}}
   probe: [{request: {version: '2', grpc: false}, reply: {repeat: 8000}, expect: {trailers: {x-slow-bandwidth-response-delay-ms: ~.}}}]
 fault-delay:
+  replaces: [body-limit]
   set: {BackendTrafficPolicy: {faultInjection: {delay: {fixedDelay: 400ms, percentage: 100}}}}
   probe: [{expect: {seconds: '>0.39'}}]
 fault-abort:
@@ -290,7 +291,8 @@ request-buffer:
   set: {BackendTrafficPolicy: {requestBuffer: {limit: 40Ki, mode: BufferAndLimit}}}
   probe:
   - {request: {method: POST, body: ping}}
-  - {request: {method: POST, body: ping, bodyRepeat: 50000}, expect: {status: 413}, relies: [route-filters], traced: false}
+  # Behind a filter that waits, Envoy can stall a body above the limit: see docs/reference/limitations.md.
+  - {request: {method: POST, body: ping, bodyRepeat: 50000}, expect: {status: 413}, relies: [route-filters, body-limit], traced: false}
 routing-to-service:
   with: [service]
   set: {BackendTrafficPolicy: {routingType: Service}}

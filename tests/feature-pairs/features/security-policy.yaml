@@ -131,6 +131,7 @@ oidc-or-jwt:
   needs: {headers: {x-token: Token $TOKEN}}
   probe: [{}, {bare: true, request: {grpc: false}, expect: *to-login, relies: [route-filters]}]
 ext-auth-http:
+  replaces: [body-limit]
   set:
     SecurityPolicy:
       extAuth:
@@ -160,12 +161,14 @@ ext-auth-http:
   - {request: {headers: {x-anonymous: 'yes', x-helper-user: forged}}, expect: {backend: {headers: {x-helper-user: null}}}}
   - &denied {bare: true, expect: {status: 403, backend: null}, relies: [route-filters]}
 ext-auth-path-override:
+  replaces: [body-limit]
   set:
     SecurityPolicy:
       extAuth: {http: {backendRef: *helper, pathOverride: /check}, headersToExtAuth: [x-pass], failOpen: true, timeout: 8s}
   needs: {headers: {x-pass: pass-helper}}
   probe: [{}, *denied]
 ext-auth-grpc:
+  replaces: [body-limit]
   set:
     SecurityPolicy:
       extAuth:
@@ -219,6 +222,7 @@ security-policy-merge:
   needs: {headers: {x-key: secret-key}}
   probe: [{}, {bare: true, expect: {status: 401, backend: null}, relies: [route-filters]}]
 security-policy-selector:
+  replaces: [body-limit]
   set:
     routeKind: HTTPRoute
     SecurityPolicy:

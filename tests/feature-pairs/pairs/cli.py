@@ -21,6 +21,9 @@ BATCH_SIZE = 40
 # If more cases fail, running each alone would take too long. They run again in smaller batches first.
 MAX_ALONE = 60
 
+# Pairs whose interaction no other test covers.
+ALWAYS_SAMPLED = [{"bandwidth-limit", "ext-proc"}]
+
 
 def _arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
@@ -51,7 +54,7 @@ def _select(arguments: argparse.Namespace) -> tuple[list[Case], int]:
     pairs = [case for case in candidates if not case.conflicts()]
     conflicts = len(candidates) - len(pairs)
     random.Random(arguments.seed).shuffle(pairs)
-    pairs = pairs[: arguments.sample]
+    pairs = sorted(pairs, key=lambda case: set(case.names) not in ALWAYS_SAMPLED)[: arguments.sample]
     reordered = [case.reordered() for case in pairs if arguments.sample or case.has_two_listeners]
     names = sorted({name for case in pairs for name in case.names}) if arguments.only else list(features.load())
     return [*cases.singles(names), *pairs, *reordered], conflicts

@@ -96,7 +96,8 @@ class Client:
 
     async def _log_in(self, request: Json) -> Json:
         """The cookies of an OIDC session. The provider's login page is skipped: its token endpoint accepts any code."""
-        kept = {name: request[name] for name in request.keys() - {"login", "path", "padding", "withheld", "grpc"}}
+        omitted = {"login", "path", "padding", "withheld", "grpc", "bodyRepeat"}
+        kept = {name: request[name] for name in request.keys() - omitted}
         redirect = await self.send(kept, "login")
         query = parse_qs(urlsplit(redirect.get("headers", {}).get("location", "")).query)
         if "state" not in query:

@@ -21,17 +21,35 @@ const RESPONSE: &str = "envoy.filters.http.bandwidth_limit/response";
 pub(super) const KIND: HttpFilterKind =
     HttpFilterKind { route, ..HttpFilterKind::new("envoy.filters.http.bandwidth_limit", chain) };
 
-fn chain(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
+/// The response filter of a chain with extensions. A response must pass those first: an extension that holds the
+/// response headers ends the response with the part of the body that the limit has released by then.
+pub(super) const BEFORE_EXTENSIONS: HttpFilterKind = HttpFilterKind::new(RESPONSE, |source, chained| {
+    let responses = has_extensions(source) && limits(chained).any(|limit| limit.response.is_some());
+    Ok(responses.then(|| disabled(RESPONSE)).into_iter().collect())
+});
+
+fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
+    let requests = limits(chained).any(|limit| limit.request.is_some());
+    let responses = !has_extensions(source) && limits(chained).any(|limit| limit.response.is_some());
+    let names = requests.then_some(REQUEST).into_iter().chain(responses.then_some(RESPONSE));
+    Ok(names.map(disabled).collect())
+}
+
+fn has_extensions(source: &HcmSource<'_>) -> bool {
+    source.listeners.iter().any(|chained| chained.routes.iter().any(|route| route.envoy_extensions.is_some()))
+}
+
+fn limits<'a>(chained: &'a ChainListener<'_>) -> impl Iterator<Item = &'a BandwidthLimit> {
+    chained.routes.iter().filter_map(|route| limit(route))
+}
+
+fn disabled(name: &str) -> HttpFilter {
     let off = EnvoyBandwidthLimit {
         stat_prefix: STAT_PREFIX.to_owned(),
         enable_mode: EnableMode::Disabled.into(),
         ..EnvoyBandwidthLimit::default()
     };
-    let limits = || chained.routes.iter().filter_map(|route| limit(route));
-    let requests = limits().any(|limit| limit.request.is_some()).then_some(REQUEST);
-    let responses = limits().any(|limit| limit.response.is_some()).then_some(RESPONSE);
-    let filters = requests.into_iter().chain(responses);
-    Ok(filters.map(|name| kind::disabled(name, &off)).collect())
+    kind::disabled(name, &off)
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {

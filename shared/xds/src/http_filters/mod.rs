@@ -78,6 +78,7 @@ const ORDER: &[HttpFilterKind] = &[
     security::jwt::KIND,
     session_persistence::KIND,
     request_buffer::KIND,
+    bandwidth_limit::BEFORE_EXTENSIONS,
     extensions::lua::KIND,
     extensions::ext_proc::KIND,
     extensions::wasm::KIND,
@@ -101,7 +102,9 @@ const ORDER: &[HttpFilterKind] = &[
 
 /// The short name of every kind, such as `cors`, with what it does with a request.
 pub fn http_filter_effects() -> impl Iterator<Item = (&'static str, &'static str)> {
-    ORDER.iter().map(|kind| (kind.name.trim_start_matches("envoy.filters.http."), kind.effect))
+    // A name with a slash is a second position of a kind.
+    let kinds = ORDER.iter().filter(|kind| !kind.name.contains('/'));
+    kinds.map(|kind| (kind.name.trim_start_matches("envoy.filters.http."), kind.effect))
 }
 
 fn index_in_name(name: &str) -> Option<u32> {
@@ -260,7 +263,8 @@ mod tests {
     fn default_http_filter_order_is_unchanged() {
         let kinds: Vec<&str> = ORDER.iter().map(|kind| kind.name.trim_start_matches("envoy.filters.http.")).collect();
         let wanted = "custom_response health_check fault cors csrf header_mutation ext_authz api_key_auth basic_auth \
-                      pre_auth_rbac oauth2 jwt_authn.client_headers jwt_authn stateful_session buffer lua ext_proc wasm dynamic_modules geoip rbac \
+                      pre_auth_rbac oauth2 jwt_authn.client_headers jwt_authn stateful_session buffer \
+                      bandwidth_limit/response lua ext_proc wasm dynamic_modules geoip rbac \
                       external_auth rbac.dfp_loopback_deny local_ratelimit ratelimit bandwidth_limit grpc_web grpc_json_transcoder grpc_stats \
                       credential_injector compressor alternate_protocols_cache.alt_svc alternate_protocols_cache router";
         assert_eq!(kinds.join(" "), wanted);

@@ -24,17 +24,23 @@ class _Peer:
         self.h2.initiate_connection()
         self.h2.decoder.max_header_list_size = 1 << 20
         self.messages: dict[int, Message] = {}
+        self._unsent: dict[int, tuple[bytes, Message]] = {}
 
     def flush(self) -> None:
         self.stream.write(self.h2.data_to_send())
 
     def send(self, number: int, message: Message) -> None:
-        body = message.body
-        self.h2.send_headers(number, encoded(message.headers), end_stream=not body and not message.trailers)
-        while body:
-            chunk, body = body[:FRAME_SIZE], body[FRAME_SIZE:]
+        self.h2.send_headers(number, encoded(message.headers), end_stream=not message.body and not message.trailers)
+        self._send_rest(number, message.body, message)
+
+    def _send_rest(self, number: int, body: bytes, message: Message) -> None:
+        """Sends as much as flow control allows, and keeps the remainder for the next window update."""
+        while body and (size := min(FRAME_SIZE, self.h2.local_flow_control_window(number))) > 0:
+            chunk, body = body[:size], body[size:]
             self.h2.send_data(number, chunk, end_stream=not body and not message.trailers)
-        if message.trailers:
+        if body:
+            self._unsent[number] = (body, message)
+        elif message.trailers:
             self.h2.send_headers(number, encoded(message.trailers), end_stream=True)
         self.flush()
 
@@ -57,6 +63,10 @@ class _Peer:
             elif isinstance(event, events.DataReceived):
                 self.messages[event.stream_id].body += event.data
                 self.h2.acknowledge_received_data(event.flow_controlled_length, event.stream_id)
+        for number in list(self._unsent):
+            # An early response can close the stream.
+            with contextlib.suppress(ProtocolError):
+                self._send_rest(number, *self._unsent.pop(number))
         return received
 
 
