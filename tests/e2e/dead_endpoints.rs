@@ -12,9 +12,11 @@ const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 
 /// The verdict of the last layer, and its finding about refused connections, which need not be the first.
 fn warming_verdict_and_finding(report: &Value) -> (String, String) {
-    let layer = &report["layers"][4];
-    let finding = layer["findings"].as_array().into_iter().flatten().find(|it| it["code"] == "EGX-5105");
-    (layer["verdict"].as_str().unwrap_or_default().to_owned(), finding.map(ToString::to_string).unwrap_or_default())
+    let layer = report.pointer("/layers/4").cloned().unwrap_or_default();
+    let verdict = layer.get("verdict").and_then(Value::as_str).unwrap_or_default();
+    let mut findings = layer.get("findings").and_then(Value::as_array).into_iter().flatten();
+    let finding = findings.find(|it| it.get("code").is_some_and(|code| code == "EGX-5105"));
+    (verdict.to_owned(), finding.map(ToString::to_string).unwrap_or_default())
 }
 
 #[tokio::test]
@@ -48,7 +50,7 @@ async fn explain_names_an_endpoint_that_refuses_connections_from_the_start_or_la
         let report = host.explain("HTTPRoute", "shop", route).await.map_err(|error| format!("{error:#}"))?;
         let (verdict, finding) = warming_verdict_and_finding(&report);
         let named = finding.contains(&format!("127.0.0.1:{address}"));
-        if verdict == wanted && named == (address != 0) { Ok(()) } else { Err(report["layers"][4].to_string()) }
+        if verdict == wanted && named == (address != 0) { Ok(()) } else { Err(report.to_string()) }
     };
     let wait_for_verdict = async |route: &str, wanted: &str, address: u16| {
         wait::until(route, async || check_verdict(route, wanted, address).await).await;
