@@ -24,13 +24,13 @@ pub(super) const KIND: HttpFilterKind =
 /// The response filter of a chain with extensions. A response must pass those first: an extension that holds the
 /// response headers ends the response with the part of the body that the limit has released by then.
 pub(super) const BEFORE_EXTENSIONS: HttpFilterKind = HttpFilterKind::new(RESPONSE, |source, chained| {
-    let responses = has_extensions(source) && limits(chained).any(|limit| limit.response.is_some());
+    let responses = limits(chained).any(|limit| limit.response.is_some()) && has_extensions(source);
     Ok(responses.then(|| disabled(RESPONSE)).into_iter().collect())
 });
 
 fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let requests = limits(chained).any(|limit| limit.request.is_some());
-    let responses = !has_extensions(source) && limits(chained).any(|limit| limit.response.is_some());
+    let responses = limits(chained).any(|limit| limit.response.is_some()) && !has_extensions(source);
     let names = requests.then_some(REQUEST).into_iter().chain(responses.then_some(RESPONSE));
     Ok(names.map(disabled).collect())
 }
