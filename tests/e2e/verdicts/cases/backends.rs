@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use gateway_shared::reports::status::ObjectState::{Broken, Warning};
 use gateway_tests::traffic::client::Client;
 use gateway_tests::traffic::client::Protocol::Http1;
@@ -104,13 +104,16 @@ pub(super) fn retries_hide_dead_endpoint() -> Result<()> {
     endpoint_is_named_and_removed(&fixture, &client, "retries")
 }
 
-/// The second endpoint fails.
+/// The second endpoint fails. Outlier detection ends the failures, and its removal ends the finding.
 fn endpoint_is_named_and_removed(fixture: &CaseFixture, client: &Client, word: &str) -> Result<()> {
     let address = format!("127.0.0.1:{}", fixture.endpoint(1));
     let cause = &[address.as_str(), word];
     let expected = ExpectedFinding { state: Warning, code: 5124, object: BACKEND, field: "", cause, fix: &["remove"] };
     let report = fixture.expect_diagnosis(ROUTE, &expected)?;
-    fixture.fix(&report, &format!(", {}", endpoint(fixture.endpoint(1))), "")?;
+    fixture.apply_fix(&report)?;
+    CaseFixture::clients_recover(client).context("with outlier detection")?;
+    // The finding may stay, since the endpoint fails some more requests before it is ejected.
+    fixture.edit(&format!(", {}", endpoint(fixture.endpoint(1))), "")?;
     fixture.expect_recovery(client)
 }
 

@@ -286,11 +286,14 @@ impl CaseFixture {
         Ok(())
     }
 
+    /// Waits until 30 attempts in a row succeed.
+    pub(super) fn clients_recover(client: &Client) -> anyhow::Result<()> {
+        eventually(PATIENCE * 2, || Self::all_succeed(client, 1).and_then(|()| Self::all_succeed(client, 30)))
+    }
+
     /// Checks that `client` succeeds after the fix, and that every command then shows all objects as serving.
     pub(super) fn expect_recovery(&self, client: &Client) -> anyhow::Result<()> {
-        let served =
-            eventually(PATIENCE * 2, || Self::all_succeed(client, 1).and_then(|()| Self::all_succeed(client, 30)));
-        served.or_else(|error| bail!("after the fix, {error:#}\n{}", self.manifests()?))?;
+        Self::clients_recover(client).or_else(|error| bail!("after the fix, {error:#}\n{}", self.manifests()?))?;
         self.all_serve().context("after the fix")
     }
 
