@@ -4,7 +4,7 @@
 
 pub use gateway_api::aliases::{self as api, config, diagnostic, extension_server, isolation, names, status};
 pub use gateway_documents::aliases::{reading, yaml};
-pub use gateway_documents::similar;
+pub use gateway_documents::{archive_headers, similar};
 pub use gateway_explain::aliases::{assumed, inspect, preview, redaction, reports, trace};
 pub use gateway_infra::aliases as infra;
 pub use gateway_install::aliases as install;

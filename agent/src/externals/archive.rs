@@ -4,6 +4,7 @@ use std::io::{self, BufRead, BufReader, Read};
 use std::path::Path;
 
 use flate2::bufread::GzDecoder;
+use gateway_shared::archive_headers::HeaderLimit;
 use tar::Archive;
 
 /// The header of a module: the Wasm magic number, and the version that proxies run.
@@ -64,9 +65,14 @@ fn open(
     }
     let (at, magic) = TAR;
     if start.get(at..).is_some_and(|rest| rest.starts_with(magic)) {
-        let mut folder = Archive::new(&mut rest);
-        for entry in folder.entries().map_err(broken)? {
+        let headers = HeaderLimit::default();
+        let mut folder = Archive::new(headers.stream(&mut rest));
+        for entry in headers.entries(folder.entries().map_err(broken)?) {
             let mut entry = entry.map_err(broken)?;
+            // Its holes can be of any size, and no other limit counts them.
+            if entry.header().entry_type().is_gnu_sparse() {
+                return Err("the archive contains a sparse file; create it without `tar --sparse`".to_owned());
+            }
             let path = entry.path().map_err(broken)?;
             let is_it = match file {
                 ArchiveMember::First => entry.header().entry_type().is_file(),
@@ -75,6 +81,7 @@ fn open(
             if is_it {
                 return open(&mut BufReader::with_capacity(1024, &mut entry), ArchiveMember::First, out, limit, depth);
             }
+            io::copy(&mut entry, &mut io::sink()).map_err(broken)?;
         }
         return Err(match file {
             ArchiveMember::First => "the archive contains no file".to_owned(),
@@ -156,6 +163,42 @@ mod tests {
             let wrong = unpacked(&packed, file).unwrap_err();
             assert!(wrong.contains(wanted), "{wrong}, not {wanted}");
         }
+    }
+
+    #[test]
+    fn oversized_tar_header_is_rejected_before_it_is_read() {
+        for kind in [tar::EntryType::GNULongName, tar::EntryType::GNULongLink, tar::EntryType::XHeader] {
+            let mut header = tar::Header::new_gnu();
+            header.set_entry_type(kind);
+            header.set_size(64 * MIB);
+            header.set_cksum();
+            let mut content = io::repeat(b'a').take(64 * MIB);
+            let packed = header.as_bytes().chain(&mut content);
+            let error = unpack(packed, ArchiveMember::First, &mut io::sink(), 256 * MIB).unwrap_err();
+            assert!(error.contains("larger than the limit of 1 MiB"), "{error}");
+            assert!(content.limit() > 62 * MIB, "{kind:?}");
+        }
+    }
+
+    #[test]
+    fn module_with_a_long_name_is_found_after_a_file_larger_than_the_header_limit() {
+        let name = format!("{}/plugin.wasm", "a".repeat(300));
+        let image = tar(&[("other", &vec![1; 2 << 20]), (&name, &module())]);
+        assert_eq!(unpacked(&image, ArchiveMember::Plugin), Ok(module()));
+    }
+
+    #[test]
+    fn sparse_file_is_rejected_before_its_holes_are_read() {
+        let mut header = tar::Header::new_gnu();
+        header.set_entry_type(tar::EntryType::GNUSparse);
+        header.set_size(0);
+        let gnu = header.as_gnu_mut().unwrap();
+        gnu.set_real_size(1 << 60);
+        gnu.sparse[0].set_offset(1 << 60);
+        gnu.sparse[0].set_length(0);
+        header.set_cksum();
+        let error = unpacked(header.as_bytes(), ArchiveMember::Plugin).unwrap_err();
+        assert!(error.contains("contains a sparse file"), "{error}");
     }
 
     proptest! {

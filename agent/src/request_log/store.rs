@@ -257,7 +257,8 @@ impl RequestLog {
         let (offset, updated) = state.clocks.entry(Arc::clone(&node.id)).or_insert((i64::MAX, now));
         let seen = now.cast_signed().saturating_sub(newest);
         let has_jumped = seen.saturating_sub(*offset) > 5_000;
-        let drift = now / 1000 - *updated / 1000;
+        // Another batch of this proxy may have read the clock later, and got the lock first.
+        let drift = (now / 1000).saturating_sub(*updated / 1000);
         (*offset, *updated) = (if has_jumped { seen } else { offset.saturating_add_unsigned(drift).min(seen) }, now);
 
         let (fleet, current) =

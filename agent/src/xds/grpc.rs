@@ -15,13 +15,8 @@ use prost::Message;
 use tokio::sync::mpsc;
 use tonic::Status;
 
-use super::protocol::wire::ResponseChunks;
-
 /// The most memory that is reserved for a request before its bytes arrive.
 const RESERVED: usize = 1 << 20;
-
-/// What a stream sends: responses, and at most one error, which ends it.
-pub(super) type Outgoing = Result<Box<ResponseChunks>, Status>;
 
 /// The messages of a request body, each of at most `limit` bytes. They end when the connection does.
 pub(super) fn requests<R: Message + Default>(body: Body, limit: usize) -> impl Stream<Item = Result<R, Status>> {
@@ -69,9 +64,12 @@ impl Reader {
     }
 }
 
-/// The response that sends what arrives in `outgoing`, and then the status.
-pub(super) fn response(outgoing: mpsc::Receiver<Outgoing>) -> Response {
-    let frames = stream::unfold(Some((outgoing, None::<Box<ResponseChunks>>)), |state| async move {
+/// The response that sends the pieces of each message that arrives in `outgoing`, and then the status.
+pub(super) fn response<M>(outgoing: mpsc::Receiver<Result<M, Status>>) -> Response
+where
+    M: Iterator<Item = Bytes> + Send + 'static,
+{
+    let frames = stream::unfold(Some((outgoing, None::<M>)), |state| async move {
         let (mut outgoing, mut pieces) = state?;
         let status = loop {
             if let Some(piece) = pieces.as_mut().and_then(Iterator::next) {

@@ -17,7 +17,6 @@ use tonic::metadata::MetadataMap;
 
 use super::authentication::ProxyAuthenticator;
 use super::cache::{SnapshotCache, SnapshotWatch};
-use super::grpc::Outgoing;
 use super::ledger::{HeldChange, Ledger, NackedResponse, RejectedResource, SentResponse, StreamEntry};
 use super::metrics::XdsMetrics;
 use super::node::NodeIdentity;
@@ -98,6 +97,9 @@ pub(super) struct SessionContext {
     /// Becomes true when the server stops; streams end then.
     pub(super) stopping: watch::Receiver<bool>,
 }
+
+/// What a stream sends: responses, and at most one error, which ends it.
+pub(super) type Outgoing = Result<Box<ResponseChunks>, Status>;
 
 /// The response channel. It is bounded: while the proxy doesn't read, nothing is computed for it, and afterwards it
 /// gets the latest state.

@@ -2,24 +2,17 @@
 
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
-use std::io::Read as _;
 use std::path::Path;
 
 use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
-use gateway_shared::yaml;
 
+use super::unpacking::{UnpackError, unpack};
 use crate::exit::{Exit, Failure};
 
 /// File contents by file name.
 pub type BundleFiles = BTreeMap<String, String>;
-
-/// The maximum unpacked size, to guard against decompression bombs.
-const MAX_UNPACKED_BYTES: u64 = 2 << 30;
-
-/// The maximum number of values in one JSON file of the archive.
-const MAX_JSON_VALUES: u64 = 25_000_000;
 
 /// Writes `texts` to the new file `path`, which only its owner may read. `seconds` is their modification time.
 ///
@@ -54,31 +47,14 @@ pub fn write(path: &Path, texts: &BundleFiles, seconds: u64) -> Result<(), Failu
 /// # Errors
 /// When the file doesn't exist, isn't an archive, or exceeds a limit.
 pub fn read(path: &Path) -> Result<BundleFiles, Failure> {
-    let failed = |error: std::io::Error| {
-        Failure::new(Exit::BadInput, format!("{} can't be read: {error}", path.display()))
-            .hint("expected a support bundle created by `kubectl gateway bundle`")
-    };
-    let refused = |why: String| Failure::new(Exit::BadInput, format!("{}: {why}", path.display()));
-    let mut archive = tar::Archive::new(GzDecoder::new(File::open(path).map_err(failed)?).take(MAX_UNPACKED_BYTES));
-    let mut texts = BundleFiles::new();
-    for entry in archive.entries().map_err(failed)? {
-        let mut entry = entry.map_err(failed)?;
-        if entry.raw_file_position().saturating_add(entry.size()) > MAX_UNPACKED_BYTES {
-            return Err(refused(format!("it unpacks to more than the limit of {} GiB", MAX_UNPACKED_BYTES >> 30)));
+    let file = File::open(path).map_err(UnpackError::Unreadable);
+    file.and_then(|file| unpack(GzDecoder::new(file))).map_err(|error| match error {
+        UnpackError::Unreadable(error) => {
+            Failure::new(Exit::BadInput, format!("{} can't be read: {error}", path.display()))
+                .hint("expected a support bundle created by `kubectl gateway bundle`")
         }
-        if !entry.header().entry_type().is_file() {
-            continue;
-        }
-        let name = entry.path().map_err(failed)?.to_string_lossy().into_owned();
-        let mut text = String::new();
-        let room = text.try_reserve_exact(usize::try_from(entry.size()).unwrap_or(usize::MAX));
-        room.map_err(|_| refused(format!("{name}: there is not enough memory for its {} bytes", entry.size())))?;
-        entry.read_to_string(&mut text).map_err(failed)?;
-        let name = name.split_once('/').map_or(name.as_str(), |(_, name)| name).to_owned();
-        yaml::check_json(&text, MAX_JSON_VALUES).map_err(|limit| refused(format!("{name}: {limit}")))?;
-        texts.insert(name, text);
-    }
-    Ok(texts)
+        UnpackError::TooLarge(why) => Failure::new(Exit::BadInput, format!("{}: {why}", path.display())),
+    })
 }
 
 #[cfg(test)]

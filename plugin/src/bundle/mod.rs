@@ -3,6 +3,7 @@
 pub mod archive;
 pub(crate) mod contents;
 pub mod support_bundle;
+mod unpacking;
 
 /// The archive's metadata: a [`Recording`](gateway_shared::reports::report::Recording).
 pub const METADATA: &str = "bundle.json";

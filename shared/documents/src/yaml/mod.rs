@@ -253,6 +253,22 @@ mod tests {
     }
 
     #[test]
+    fn limits_apply_after_text_that_yaml_parsers_read_differently() {
+        for start in ["#\u{85}", "#\u{2028}", "#\u{2029}", "[-, ", "[\"a\"#b\n, ", "[?\"a, \", ", "\u{feff}"] {
+            let deep = format!("{start}{}\"]", "[".repeat(3000));
+            assert_eq!(Budget::of_files().admit(&[&deep]), Err((0, Limit::Depth)), "{start:?}");
+            let wide = format!("{start}[{}\"]", "a, ".repeat(2000));
+            assert_eq!(admit_with_small_budget(&[&wide]), Err((0, Limit::Values(100))), "{start:?}");
+        }
+    }
+
+    #[test]
+    fn many_values_inside_deep_nesting_are_refused_before_they_are_parsed() {
+        let text = format!("{}{}", "[".repeat(MAX_BRACKETS), "a,".repeat(100_000));
+        assert_eq!(Budget::of_files().admit(&[&text]), Err((0, Limit::Depth)));
+    }
+
+    #[test]
     fn embedded_yaml_has_lower_limits() {
         let limit = |text: &str| match embedded::<Value>(text) {
             Err(Error::Limit(limit)) => limit,

@@ -1,11 +1,15 @@
-//! Checks the size and depth of a text as it is written, with a streaming parser that keeps nothing.
+//! Checks the size and depth of a text as it is written, with a streaming parser that keeps nothing. It is the parser
+//! inside `serde_yaml`: any other one reads some texts differently, and those would escape the limits.
 
-use granit_parser::{ErrorKind, Event, Parser};
+use libyaml::{Encoding, Event, ParserBuilder};
 
 use super::{FILE_BYTES, Limit, MAX_BRACKETS, MAX_DEPTH, expanded};
 
 /// The characters that end a line in YAML 1.1.
 const LINE_ENDS: [char; 5] = ['\n', '\r', '\u{85}', '\u{2028}', '\u{2029}'];
+
+/// The steps that a text may cost the parser without a check of its depth.
+const MAX_STEPS: u64 = 20_000_000;
 
 /// Checks that `documents` have at most `max_values` values together. Most texts need no parsing for that.
 pub(super) fn check(documents: &[&str], max_values: u64) -> Result<(), (usize, Limit)> {
@@ -18,7 +22,7 @@ pub(super) fn check(documents: &[&str], max_values: u64) -> Result<(), (usize, L
         if has_tag_directive(text) {
             return Err((index, Limit::TagDirective));
         }
-        if may_exceed || count_brackets(text) > MAX_BRACKETS {
+        if may_exceed || may_be_slow(text) {
             total += count_values(text, max_values - total).map_err(|limit| (index, limit))?;
         }
         if total > max_values {
@@ -26,6 +30,12 @@ pub(super) fn check(documents: &[&str], max_values: u64) -> Result<(), (usize, L
         }
     }
     Ok(())
+}
+
+/// Whether deep nesting could make `text` slow to parse: each value costs a step for each open bracket.
+fn may_be_slow(text: &str) -> bool {
+    let brackets = count_brackets(text);
+    brackets > MAX_BRACKETS || (brackets > MAX_DEPTH && brackets as u64 * max_possible_values(text) > MAX_STEPS)
 }
 
 /// The number of opening brackets, in strings too.
@@ -51,14 +61,13 @@ fn count_values(text: &str, max_values: u64) -> Result<u64, Limit> {
         return Ok(as_json);
     }
     let (mut count, mut depth) = (0, 0_usize);
-    for event in Parser::new_from_str(text) {
+    let parser = ParserBuilder::new(text.as_bytes()).map(|parser| parser.encoding(Encoding::Utf8).finish());
+    for event in parser.into_iter().flatten().map_while(Result::ok) {
         match event {
-            Ok((Event::MappingStart(..) | Event::SequenceStart(..), _)) => (count, depth) = (count + 1, depth + 1),
-            Ok((Event::MappingEnd | Event::SequenceEnd, _)) => depth = depth.saturating_sub(1),
-            Ok((Event::Scalar(..) | Event::Alias(..), _)) => count += 1,
-            Ok(_) => {}
-            Err(error) if matches!(error.kind(), ErrorKind::RecursionLimitExceeded) => return Err(Limit::Depth),
-            Err(_) => break,
+            Event::MappingStart { .. } | Event::SequenceStart { .. } => (count, depth) = (count + 1, depth + 1),
+            Event::MappingEnd | Event::SequenceEnd => depth = depth.saturating_sub(1),
+            Event::Scalar { .. } | Event::Alias { .. } => count += 1,
+            _ => {}
         }
         if depth > MAX_DEPTH {
             return Err(Limit::Depth);

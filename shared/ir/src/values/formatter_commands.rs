@@ -62,11 +62,11 @@ impl<'t> Command<'t> {
             let (has_length, rest) = end_of_command(after)?;
             return Some((Self { name, parameters: "", has_length }, rest));
         };
-        // Parameters end at the first `)` after which the command can end.
-        inside.match_indices(')').find_map(|(at, _)| {
+        // Parameters end at the first `)` after which the command can end, and contain no line break.
+        inside.match_indices([')', '\n']).take_while(|(_, found)| *found == ")").find_map(|(at, _)| {
             let (parameters, after) = inside.split_at_checked(at)?;
             let (has_length, rest) = end_of_command(after.strip_prefix(')')?)?;
-            (!parameters.contains('\n')).then_some((Self { name, parameters, has_length }, rest))
+            Some((Self { name, parameters, has_length }, rest))
         })
     }
 
@@ -105,9 +105,9 @@ fn end_of_command(text: &str) -> Option<(bool, &str)> {
     match text.strip_prefix(':') {
         None => Some((false, text.strip_prefix('%')?)),
         Some(text) => {
-            let (digits, rest) = text.split_once('%')?;
-            let number = digits.bytes().all(|digit| digit.is_ascii_digit()) && digits.parse::<u64>().is_ok();
-            number.then_some((true, rest))
+            // This runs for each `)`, so it must not search the rest of the format.
+            let (digits, rest) = text.split_at_checked(text.find(|it: char| !it.is_ascii_digit())?)?;
+            digits.parse::<u64>().ok().and(Some((true, rest.strip_prefix('%')?)))
         }
     }
 }

@@ -145,6 +145,18 @@ mod tests {
         );
     }
 
+    /// In quadratic time, each of these takes many minutes.
+    #[test]
+    fn long_format_with_many_possible_ends_of_a_command_is_rejected_in_linear_time() {
+        let (send, results) = std::sync::mpsc::channel();
+        std::thread::spawn(move || {
+            let after_line_break = format!("{}\n{}", "a".repeat(4 << 20), ")%".repeat(2 << 20));
+            let rejected = ["):".repeat(2 << 20), after_line_break].map(|it| check_log_format(&format!("%REQ({it}")));
+            send.send(rejected.map(|it| it.is_err()))
+        });
+        assert_eq!(results.recv_timeout(std::time::Duration::from_secs(60)), Ok([true, true]));
+    }
+
     #[test]
     fn log_format_accepts_log_commands_but_not_header_only_ones() {
         assert_eq!(check_log_format("%REQ_WITHOUT_QUERY(a?b)%\n"), Ok(()));

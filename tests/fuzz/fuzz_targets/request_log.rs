@@ -1,0 +1,31 @@
+//! A line of the request log is skipped, or is parsed and classified by its cause.
+
+#![no_main]
+
+#[expect(dead_code, reason = "only the classification is fuzzed")]
+#[path = "../../../shared/explain/src/reports/traffic/cause.rs"]
+mod cause;
+#[expect(dead_code, reason = "only the classification is fuzzed")]
+#[path = "../../../shared/explain/src/grpc_status.rs"]
+mod grpc_status;
+#[expect(dead_code, reason = "the formats are for Envoy")]
+#[path = "../../../shared/xds/src/telemetry/request_log/line.rs"]
+mod request_log;
+
+extern crate self as gateway_xds;
+
+use std::hint::black_box;
+
+use cause::Cause;
+use request_log::{ConnectionLine, RequestLogLine};
+
+libfuzzer_sys::fuzz_target!(|text: &str| {
+    for line in [RequestLogLine::parse(text), RequestLogLine::parse_full(text)].into_iter().flatten() {
+        assert!([line.flags, line.route, line.cluster, line.endpoint, line.details].iter().all(|it| !it.contains(' ')));
+        assert!(text.ends_with(line.reason));
+        black_box(Cause::of(&line).map(Cause::effect));
+    }
+    if let Some(line) = ConnectionLine::parse(text) {
+        black_box([Cause::at_listener(&line), Cause::at_route(&line)].map(|cause| cause.map(Cause::effect)));
+    }
+});
