@@ -139,6 +139,38 @@ tests:
         description: "Changes do not reach these proxies. Run: kubectl gateway status -A"
   - {alertname: GatewaySnapshotInvalid, eval_time: 23m, exp_alerts: []}
 
+- name: a rollout is stuck, then finishes
+  interval: 1m
+  input_series:
+  - series: 'gateway_proxy_rollout_stuck{namespace="eg", instance="a", fleet="shop/edge", reason="image_pull"}'
+    values: _ 1x20 stale
+  alert_rule_test:
+  - {alertname: GatewayProxyRolloutStuck, eval_time: 10m, exp_alerts: []}
+  - alertname: GatewayProxyRolloutStuck
+    eval_time: 11m
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: eg, fleet: shop/edge}
+      exp_annotations:
+        summary: The new proxies of shop/edge do not start.
+        description: "The earlier proxies keep serving. Run: kubectl gateway proxies -A"
+  - {alertname: GatewayProxyRolloutStuck, eval_time: 23m, exp_alerts: []}
+
+- name: proxies do not start, then do
+  interval: 1m
+  input_series:
+  - series: 'gateway_proxy_start_failing{namespace="eg", instance="a", fleet="shop/edge", reason="image_pull"}'
+    values: _ 1x20 stale
+  alert_rule_test:
+  - {alertname: GatewayProxyStartFailing, eval_time: 10m, exp_alerts: []}
+  - alertname: GatewayProxyStartFailing
+    eval_time: 11m
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: eg, fleet: shop/edge}
+      exp_annotations:
+        summary: Proxies of shop/edge do not start.
+        description: "Fewer proxies serve than desired, or none. Run: kubectl gateway proxies -A"
+  - {alertname: GatewayProxyStartFailing, eval_time: 23m, exp_alerts: []}
+
 - name: status updates fail, then succeed
   interval: 1m
   input_series:

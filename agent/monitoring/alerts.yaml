@@ -58,6 +58,22 @@ groups:
       summary: "Fleets that keep an older snapshot because the new one is invalid: {{ $value }}."
       description: "Changes do not reach these proxies. Run: kubectl gateway status -A"
 
+  - alert: GatewayProxyRolloutStuck
+    expr: max by (namespace, fleet) (gateway_proxy_rollout_stuck) > 0
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: The new proxies of {{ $labels.fleet }} do not start.
+      description: "The earlier proxies keep serving. Run: kubectl gateway proxies -A"
+
+  - alert: GatewayProxyStartFailing
+    expr: max by (namespace, fleet) (gateway_proxy_start_failing) > 0
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: Proxies of {{ $labels.fleet }} do not start.
+      description: "Fewer proxies serve than desired, or none. Run: kubectl gateway proxies -A"
+
   - alert: GatewayStatusStale
     expr: max by (namespace) (gateway_stale_statuses) > 0
     for: 10m

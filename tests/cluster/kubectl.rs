@@ -96,7 +96,9 @@ impl Kubectl {
 
     /// Applies documents.
     pub(crate) async fn apply(&self, documents: &[&str]) -> anyhow::Result<()> {
-        let printed = self.output_with_stdin(&["apply", "-f", "-"], &documents.join("\n---\n")).await?;
+        // kubectl reads the whole input as JSON if it starts with a brace.
+        let input = format!("---\n{}", documents.join("\n---\n"));
+        let printed = self.output_with_stdin(&["apply", "-f", "-"], &input).await?;
         ensure!(printed.code == 0, "kubectl apply exited with {}: {}", printed.code, printed.err);
         Ok(())
     }

@@ -9,7 +9,7 @@ use gateway_tests::load::Load;
 use gateway_tests::oidc::{cookies, provider};
 use serde_json::json;
 
-use crate::cluster::{Cluster, WAIT_TIMEOUT, eventually, home_request, route, wait_for_200};
+use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, eventually, home_request, route, wait_for_200};
 use crate::outage::none_failed;
 use crate::take_over::{all_refused, api_key_route};
 
@@ -32,6 +32,7 @@ pub(crate) async fn authentication_and_tenant_isolation_are_enforced(cluster: Ar
     envoy_proxy_may_not_mount_control_plane_secret(&cluster).await?;
     a_field_of_a_newer_gateway_api_fails_closed(&cluster, address).await?;
     all_refused(intruder).await?;
+    deleted_policy_causes_an_event_on_its_route(&cluster, address).await?;
     none_failed(load, "beside protected and refused objects").await?;
     cluster.delete_namespace(NAMESPACE).await
 }
@@ -63,6 +64,36 @@ spec:
     let session = cookies(&responds(address, &callback.header("cookie", &cookies(&redirect)), 302).await?);
     ensure!(session.contains("=gcm."), "the tokens aren't encrypted with AES-GCM: {session}");
     wait_for_200(address, &page.header("cookie", &session)).await.map(drop)
+}
+
+/// Only that route gets the Event, and the agent counts it.
+async fn deleted_policy_causes_an_event_on_its_route(cluster: &Cluster, address: SocketAddr) -> anyhow::Result<()> {
+    let kubectl = &cluster.kubectl;
+    let before = routes_unprotected(cluster).await?;
+    kubectl.run(&["delete", "securitypolicy", "keys", "-n", NAMESPACE]).await?;
+    wait_for_200(address, &get("guarded.tenant.example.com/")).await?;
+    let route = kubectl.get(&["httproute", "guarded", "-n", NAMESPACE]).await?;
+    eventually("an Event on the route", WAIT_TIMEOUT, async || {
+        let events =
+            kubectl.list(&["events", "-n", NAMESPACE, "--field-selector=reason=AuthenticationRemoved"]).await?;
+        let [event] = events.as_slice() else { anyhow::bail!("{events:?}") };
+        ensure!(event["type"] == "Warning" && event["involvedObject"]["uid"] == route["metadata"]["uid"], "{event}");
+        ensure!(event["message"].as_str().is_some_and(|text| text.contains("spec.apiKeyAuth")), "{event}");
+        Ok(())
+    })
+    .await?;
+    let after = routes_unprotected(cluster).await?;
+    ensure!(after > before, "the metric went from {before} to {after}");
+    Ok(())
+}
+
+/// The value of `gateway_route_authentication_removed_total` at one agent.
+async fn routes_unprotected(cluster: &Cluster) -> anyhow::Result<u64> {
+    let agent = cluster.agents().await?.into_iter().next().context("no agent")?;
+    let path = format!("/api/v1/namespaces/{CONTROL_PLANE}/pods/{agent}:19001/proxy/metrics");
+    let metrics = cluster.kubectl.run(&["get", "--raw", &path]).await?;
+    let value = metrics.lines().find_map(|line| line.strip_prefix("gateway_route_authentication_removed_total "));
+    Ok(value.context("no such metric")?.parse()?)
 }
 
 /// The Gateway is refused with the field, and its proxies stay as they are.

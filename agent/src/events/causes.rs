@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use gateway_shared::api::envoy_proxy::EnvoyProxy;
 use gateway_shared::api::gateway_api::gateway::Gateway;
 use gateway_shared::api::kinds::{KindNames, ObjectKind};
 use gateway_shared::api::kubernetes::metadata::{Object, ObjectKey};
@@ -14,11 +15,13 @@ use gateway_shared::reports::facts::evidence::RateLimitFacts;
 use gateway_shared::reports::facts::provenance::configures_global_rate_limit;
 use gateway_shared::reports::facts::sources::Sources;
 use gateway_shared::reports::layers::nack::culprit;
+use gateway_shared::status::live::LiveFleets;
 use gateway_shared::translate::status::places::PolicyAncestors;
 use gateway_shared::translate::status::unenforced::unenforced_policies;
 use gateway_shared::xds::table::ResourceType;
 use k8s_openapi::api::core::v1::ObjectReference;
 
+use crate::translation::unprotected::UnprotectedRoute;
 use crate::xds::ledger::NodeDelivery;
 
 /// The longest note of an Event, in bytes (the API's limit is 1024).
@@ -55,12 +58,29 @@ pub(super) enum EventCause {
         /// Which part of it isn't.
         text: Arc<str>,
     },
+    /// Proxies don't start.
+    Rollout {
+        ir_key: Arc<str>,
+        /// Whether proxies of an earlier template still serve.
+        is_stuck: bool,
+        /// The cause.
+        text: Arc<str>,
+    },
 }
 
 /// The problems that depend only on the translation. Only the leader reports them.
 pub(super) fn of_objects(outcome: &PipelineOutput) -> BTreeSet<EventCause> {
     let found = unenforced_policies(&outcome.resources, &outcome.translation).into_iter();
     found.map(|(object, text)| EventCause::NotEnforced { object, text: text.into() }).collect()
+}
+
+/// The fleets whose proxies don't start. Only the leader reports them.
+pub(super) fn of_rollouts(live: &LiveFleets) -> impl Iterator<Item = EventCause> {
+    live.iter().filter_map(|(key, fleet)| {
+        let failure = fleet.rollout.as_ref()?;
+        let (is_stuck, text) = (failure.stuck.is_some(), failure.to_string().into());
+        Some(EventCause::Rollout { ir_key: Arc::clone(key), is_stuck, text })
+    })
 }
 
 /// Problems of our policies whose global rate limits aren't enforced, because no rate limit service is connected.
@@ -114,6 +134,15 @@ pub(super) struct PendingEvent {
     pub(super) note: String,
 }
 
+impl PendingEvent {
+    /// The Event on a route that stopped requiring authentication.
+    pub(super) fn unprotected(route: &UnprotectedRoute) -> Self {
+        let UnprotectedRoute { id, uid, message } = route;
+        let regarding = reference(id.kind.object_kind().names(), &id.key, uid.as_deref());
+        Self { regarding, reason: "AuthenticationRemoved", note: truncate_note(message.clone()) }
+    }
+}
+
 impl EventCause {
     /// The Events for this problem: on the object that caused it, if that can be proven, else on the fleet's
     /// Gateways.
@@ -134,6 +163,12 @@ impl EventCause {
                     format!("The new configuration can't be served; still serving the previous configuration: {text}");
                 (ir_key, "ConfigurationHeldBack", note)
             }
+            Self::Rollout { ir_key, is_stuck, text } => {
+                let reason = if *is_stuck { "ProxyRolloutStuck" } else { "ProxyStartFailed" };
+                let note = truncate_note(format!("The Envoy proxies of {ir_key}: {text}"));
+                let objects = gateways(outcome, ir_key).into_iter().chain(envoy_proxy(outcome, ir_key));
+                return objects.map(|regarding| PendingEvent { regarding, reason, note: note.clone() }).collect();
+            }
             Self::NotEnforced { object, text } => {
                 let found = outcome.resources.raw_objects().with_id(object);
                 let uid = found.and_then(|found| found.metadata.uid.as_deref());
@@ -150,7 +185,7 @@ impl EventCause {
         let note = truncate_note(note);
         let cause = match self {
             Self::Rejected { text, .. } => cause(outcome, ir_key, text),
-            Self::HeldBack { .. } | Self::NotEnforced { .. } => None,
+            Self::HeldBack { .. } | Self::Rollout { .. } | Self::NotEnforced { .. } => None,
         };
         let regarding = cause.map_or_else(|| gateways(outcome, ir_key), |cause| vec![cause]);
         regarding.into_iter().map(|regarding| PendingEvent { regarding, reason, note: note.clone() }).collect()
@@ -166,6 +201,14 @@ fn cause(outcome: &PipelineOutput, ir_key: &str, text: &str) -> Option<ObjectRef
     let key = ObjectKey::new(&culprit.object.namespace, &culprit.object.name);
     let uid = outcome.resources.metadata(kind.kind, &key).and_then(|metadata| metadata.uid.as_deref());
     Some(reference(kind, &key, uid))
+}
+
+/// The EnvoyProxy of a fleet: that of its Gateway, or else of its class.
+fn envoy_proxy(outcome: &PipelineOutput, ir_key: &str) -> Option<ObjectReference> {
+    let fleet = outcome.translation.fleets.get(ir_key)?;
+    let own = fleet.gateways.iter().find_map(|it| outcome.resources.envoy_proxies().get(it.own_envoy_proxy.as_ref()?));
+    let proxy = own.or_else(|| outcome.translation.classes.get(&fleet.class)?.envoy_proxy.as_ref())?;
+    Some(reference(EnvoyProxy::ROW.names(), &proxy.key(), proxy.metadata.uid.as_deref()))
 }
 
 fn gateways(outcome: &PipelineOutput, ir_key: &str) -> Vec<ObjectReference> {

@@ -1,5 +1,5 @@
 //! Emits Events, as shown by `kubectl describe`, on objects whose configuration a proxy rejects or that can't be
-//! served. Each replica reports on the proxies connected to it.
+//! served, and on routes that stop requiring authentication. Each replica reports on the proxies connected to it.
 
 mod causes;
 
@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use gateway_shared::reports::facts::evidence::MaybeKnown;
+use gateway_shared::status::live::LiveFleets;
 use kube::Client;
 use kube::runtime::events::{Event, EventType, Recorder, Reporter};
 use tokio::sync::watch::Receiver;
@@ -15,6 +16,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
 use crate::evidence::rate_limits::RateLimitStatus;
+use crate::translation::unprotected::UnprotectedRoutes;
 use crate::translation::{LatestTranslation, PublishedTranslation};
 use crate::xds::ledger::Ledger;
 use causes::{EventCause, EventThrottle, PendingEvent, delivery_problems};
@@ -23,6 +25,12 @@ use causes::{EventCause, EventThrottle, PendingEvent, delivery_problems};
 const PERIOD: Duration = Duration::from_secs(2);
 /// How often to check whether the rate limit service is connected, which may query other agents.
 const SERVICE_PERIOD: Duration = Duration::from_secs(15);
+/// The most Events on unprotected routes in one [`PERIOD`].
+const UNPROTECTED_PER_PERIOD: usize = 20;
+/// How long a replica that doesn't lead keeps an unprotected route, in case the leader has died without reporting it.
+const STANDBY_RETENTION: Duration = Duration::from_mins(1);
+/// How long the Event on an unprotected route is retried.
+const RETRY_LIMIT: Duration = Duration::from_mins(10);
 /// The `action` of our Events: sending configuration to proxies.
 const ACTION: &str = "Configure";
 
@@ -40,14 +48,18 @@ pub struct EventWriter {
     pub latest: LatestTranslation,
     /// What was delivered to proxies.
     pub ledger: Ledger,
+    /// The live status of fleets.
+    pub live: Receiver<Option<Arc<LiveFleets>>>,
     /// The state of the rate limit service; `None` if there is none.
     pub rate_limits: Option<RateLimitStatus>,
+    /// The routes that stopped requiring authentication.
+    pub unprotected: UnprotectedRoutes,
 }
 
 impl EventWriter {
     /// Writes Events until `stop`.
     pub async fn run(self, stop: CancellationToken) {
-        let Self { client, controller, pod, is_leader, latest, ledger, rate_limits } = self;
+        let Self { client, controller, pod, is_leader, latest, ledger, live, rate_limits, unprotected } = self;
         let recorder = Recorder::new(client, Reporter { controller, instance: Some(pod) });
         let mut throttle = EventThrottle::default();
         let mut failed = false;
@@ -71,21 +83,38 @@ impl EventWriter {
                 let uncounted =
                     uncounted.iter().flat_map(|facts| causes::unenforced_rate_limits(&translated.outcome, facts));
                 complaints.extend(uncounted);
+                complaints.extend(live.borrow().iter().flat_map(|live| causes::of_rollouts(live)));
+                report_unprotected(&recorder, &unprotected, &mut failed).await;
+            } else {
+                unprotected.drop_older_than(STANDBY_RETENTION);
             }
             for complaint in throttle.take_due(complaints, Instant::now()) {
                 let outcome = Arc::clone(&translated.outcome);
                 // Finding the object that caused it scans every route.
                 let notices = tokio::task::spawn_blocking(move || complaint.events(&outcome)).await;
                 for notice in notices.unwrap_or_default() {
-                    publish_event(&recorder, notice, &mut failed).await;
+                    drop(publish_event(&recorder, notice, &mut failed).await);
                 }
             }
         }
     }
 }
 
+/// Writes the Events of the routes that have waited longest. Unlike other problems, these are found only once, so a
+/// route is queued again if the API server is unavailable.
+async fn report_unprotected(recorder: &Recorder, routes: &UnprotectedRoutes, failed: &mut bool) {
+    for (found, route) in std::iter::from_fn(|| routes.pop()).take(UNPROTECTED_PER_PERIOD) {
+        match publish_event(recorder, PendingEvent::unprotected(&route), failed).await {
+            // For example in a namespace that is being deleted.
+            Err(kube::Error::Api(status)) if matches!(status.code, 403 | 404 | 422) => {}
+            Err(_) if found.elapsed() < RETRY_LIMIT => return routes.push(found, route),
+            Ok(()) | Err(_) => {}
+        }
+    }
+}
+
 /// Writes one Event. Of consecutive failures, only the first is logged.
-async fn publish_event(recorder: &Recorder, notice: PendingEvent, failed: &mut bool) {
+async fn publish_event(recorder: &Recorder, notice: PendingEvent, failed: &mut bool) -> kube::Result<()> {
     let PendingEvent { regarding, reason, note } = notice;
     info!(kind = regarding.kind, namespace = regarding.namespace, name = regarding.name, reason, "{note}");
     let event = Event {
@@ -102,4 +131,5 @@ async fn publish_event(recorder: &Recorder, notice: PendingEvent, failed: &mut b
         warn!(%error, "can't create an Event; the problem it reports is in the log");
     }
     *failed = written.is_err();
+    written
 }

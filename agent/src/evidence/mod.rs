@@ -409,6 +409,7 @@ fn host_infra(key: &str, host: Option<&HostStatus>) -> MaybeKnown<InfraFacts> {
         addresses: vec!["127.0.0.1".to_owned()],
         trouble,
         remedy: None,
+        rollout: None,
     })
 }
 

@@ -42,6 +42,7 @@ use crate::rate_limit::start::start as start_rate_limit;
 use crate::request_log::store::RequestLog;
 use crate::translation::journal::Journal;
 use crate::translation::quarantine_store::QuarantineStore;
+use crate::translation::unprotected::UnprotectedRoutes;
 use crate::translation::{
     self, ExternalChannels, LatestTranslation, QuarantineInputs, TranslationOutputs, attribution,
 };
@@ -252,7 +253,9 @@ impl<'s> Components<'s> {
         remote: Option<RemoteStatus>,
     ) -> Option<ClusterHandles> {
         let (config, latest, ledger) = (Arc::clone(&self.config), self.latest.clone(), self.ledger.clone());
-        let feed = ClusterInputs { config, latest, ledger, rate_limits, remote };
+        // Without a cluster there are no Events, but the log and the metric still report these routes.
+        let unprotected = UnprotectedRoutes::start(latest.clone(), &self.metrics, &self.tasks);
+        let feed = ClusterInputs { config, latest, ledger, rate_limits, remote, unprotected };
         Some(self.settings.cluster.as_ref()?.start(self.client.clone()?, feed, &self.metrics, &self.tasks, &self.stop))
     }
 

@@ -29,11 +29,13 @@ use crate::xds::cache::{PublishResult, SnapshotCache};
 use crate::xds::metrics::XdsMetrics;
 
 pub mod attribution;
+mod authentication;
 pub mod journal;
 pub(super) mod metrics;
 pub mod quarantine;
 pub mod quarantine_store;
 pub(super) mod retention;
+pub mod unprotected;
 
 /// The longest time between translations, in case the system clock is changed.
 const MAX_INTERVAL: Duration = Duration::from_mins(10);

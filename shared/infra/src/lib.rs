@@ -12,6 +12,7 @@ mod patch;
 mod pod;
 pub mod rate_limit;
 pub mod render;
+pub mod rollout;
 pub mod settings;
 
 pub use pod::arguments::{LogLevels, log_levels};

@@ -55,6 +55,7 @@ const WITHOUT_A_MISTAKE: &[(&str, &str)] = &[
     ("EGX-5130", "the cases in `verdicts` cover it"),
     ("EGX-5129", "only `trace --live` reports it"),
     ("EGX-6101", "proxies that don't start"),
+    ("EGX-6108", "only in a cluster; the cluster test `rollout` covers it"),
     ("EGX-6102", "a load balancer that doesn't come"),
 ];
 

@@ -267,7 +267,7 @@ fn listeners_acknowledged(proxy: &ProxyFacts) -> u64 {
 
 /// The state of a fleet, from its live Kubernetes objects.
 fn infra(fleet: &LiveFleet) -> MaybeKnown<InfraFacts> {
-    let LiveFleet { service, workload, problem } = fleet;
+    let LiveFleet { service, workload, problem, rollout } = fleet;
     let address = |address: &LiveAddress| match address {
         LiveAddress::Ip(text) | LiveAddress::Hostname(text) => text.clone(),
     };
@@ -285,8 +285,9 @@ fn infra(fleet: &LiveFleet) -> MaybeKnown<InfraFacts> {
         ready: count(available),
         behind_service: true,
         addresses,
-        trouble: problem.clone().or(missing),
+        trouble: problem.clone().or(missing).or_else(|| Some(rollout.as_ref()?.cause.clone())),
         remedy: None,
+        rollout: rollout.clone(),
     })
 }
 
@@ -304,7 +305,7 @@ mod tests {
         };
         let service = LiveService { addresses: vec![LiveAddress::Ip("10.0.0.1".into())], fixed: Vec::new() };
         let workload = LiveWorkload { desired: 3, existing: 3, available: 2 };
-        let mut fleet = LiveFleet { service: Some(service), workload: Some(workload), problem: None };
+        let mut fleet = LiveFleet { service: Some(service), workload: Some(workload), problem: None, rollout: None };
         assert_eq!(describe(&fleet), "2/3 [\"10.0.0.1\"] None");
         fleet.workload = None;
         assert!(describe(&fleet).contains("Deployment or DaemonSet does not exist"), "{}", describe(&fleet));

@@ -2,15 +2,18 @@
 
 use std::sync::Arc;
 
+use gateway_shared::infra::bootstrap::{BootstrapOptions, bootstrap};
 use gateway_shared::infra::object::{InfraKind, InfraObject};
 use gateway_shared::infra::render::render;
 use gateway_shared::infra::settings::InfraSettings;
 use gateway_shared::ir::infra::ProxyInfra;
 use gateway_shared::translate::fleets::classes::ClassDecision;
 use gateway_shared::translate::fleets::fleet::Fleet;
+use gateway_shared::yaml;
 use serde_json::{Value, json};
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::drift;
 use super::kinds::InfraObjectId;
 use super::live_objects::fleet_of_content;
 use super::replicas;
@@ -111,6 +114,29 @@ fn finish(objects: Vec<InfraObject>, owner: &Value, fleet: &Fleet, account_may_e
     }
     rendered.sort_by_key(|object| object.id.kind);
     DesiredState::Objects(rendered.into())
+}
+
+/// The `rendered` workload with the bootstrap of the `live` one, if the live pod template lacks only the xDS reconnect
+/// backoff. That setting is not worth replacing the pods: they get it with the next change of their template.
+pub(super) fn with_running_bootstrap(rendered: &Arc<Value>, live: &Value) -> Option<Arc<Value>> {
+    const ARGUMENTS: &str = "/spec/template/spec/containers/0/args";
+    const XDS_SERVER: &str = "/dynamic_resources/ads_config/grpc_services/0/envoy_grpc";
+    let flag = rendered.pointer(ARGUMENTS)?.as_array()?.iter().position(|argument| argument == "--config-yaml")?;
+    let path = format!("{ARGUMENTS}/{}", flag.saturating_add(1));
+    let running = live.pointer(&path)?;
+    let mut wanted: Value = yaml::embedded(rendered.pointer(&path)?.as_str()?).ok()?;
+    let backoff = wanted.pointer_mut(XDS_SERVER)?.as_object_mut()?.remove("retry_policy")?;
+    // A backoff from the EnvoyProxy is applied at once.
+    let default = bootstrap(&BootstrapOptions::in_container("", ""));
+    if default.pointer(XDS_SERVER)?.get("retry_policy") != Some(&backoff)
+        || yaml::embedded::<Value>(running.as_str()?).ok()? != wanted
+    {
+        return None;
+    }
+    let mut kept = Value::clone(rendered);
+    *kept.pointer_mut(&path)? = running.clone();
+    let mismatches = drift::mismatches(&kept, live);
+    mismatches.keys().all(|field| !field.starts_with("spec.template")).then(|| Arc::new(kept))
 }
 
 /// The owner reference of the fleet's objects: its Gateway if they are in the Gateway's namespace, else its

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use gateway_shared::infra::object::InfraKind;
 use serde_json::Value;
 
-use super::desired::{DesiredState, RenderedObject};
+use super::desired::{self, DesiredState, RenderedObject};
 use super::drift::{self, Mismatches};
 use super::kinds::InfraObjectId;
 use super::live_objects::{LiveObject, LiveObjects, StatusFields};
@@ -63,7 +63,8 @@ pub(super) struct Apply {
 pub(super) enum ApplyReason {
     /// The watch doesn't show it. It may still exist, created by someone else.
     Missing,
-    /// The same for an object that is used as it is if someone else has created it.
+    /// The same for an object that is used as it is if someone else has created it, unless its labels say that Envoy
+    /// Gateway manages it.
     MissingOrForeign,
     /// We haven't applied it since becoming leader, or its rendered content has changed.
     Changed,
@@ -176,7 +177,8 @@ fn apply(input: &DiffInput<'_>, object: &RenderedObject, decision: &mut FleetAct
     }
     let Some(why) = apply_reason(input, object, existing, decision) else { return };
     let live = existing.document();
-    let (content, delete_first) = with_selector(id, content, existing, &live);
+    let content = desired::with_running_bootstrap(content, &live).unwrap_or_else(|| Arc::clone(content));
+    let (content, delete_first) = with_selector(id, &content, existing, &live);
     decision.actions.push(Action::Apply(Apply {
         id: id.clone(),
         leaves_replicas_open: leaves_replicas_open(object),

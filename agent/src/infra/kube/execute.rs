@@ -13,7 +13,7 @@ use tracing::info;
 
 use super::diff::{self, Action, Apply, ApplyReason};
 use super::kinds::{InfraObjectId, resource};
-use super::live_objects::{FIELD_MANAGER, LiveObject, is_owned_by_fleet};
+use super::live_objects::{FIELD_MANAGER, LiveObject, is_adoptable, is_owned_by_fleet};
 use super::metrics::InfraMetrics;
 use super::owner::{self, DeletionVerdict};
 use super::{api_errors, replicas};
@@ -178,7 +178,8 @@ async fn apply_object(client: &Client, fleet: &str, apply: Apply) -> Result<Comp
         Some(live) if apply.id.kind == InfraKind::Deployment => replicas::preserve_external_scale(&apply.content, live),
         _ => Arc::clone(&apply.content),
     };
-    if let Some(live) = live.filter(|live| !is_owned_by_fleet(live, fleet)) {
+    let is_adopted = |live: &DynamicObject| apply.why == ApplyReason::MissingOrForeign && is_adoptable(live);
+    if let Some(live) = live.filter(|live| !is_owned_by_fleet(live, fleet) && !is_adopted(live)) {
         if apply.why == ApplyReason::MissingOrForeign {
             return Ok(CompletedStep::Borrowed(apply.id));
         }
@@ -195,7 +196,7 @@ async fn apply_object(client: &Client, fleet: &str, apply: Apply) -> Result<Comp
     let Apply { id, hash, why, content: _, delete_first: _, leaves_replicas_open: _ } = apply;
     match &why {
         ApplyReason::Missing | ApplyReason::MissingOrForeign if found => {
-            info!(ir_key = fleet, object = %id, "restored the object's missing labels")
+            info!(ir_key = fleet, object = %id, "added the object's missing labels")
         }
         ApplyReason::Missing | ApplyReason::MissingOrForeign => info!(ir_key = fleet, object = %id, "created"),
         ApplyReason::Changed => info!(ir_key = fleet, object = %id, "applied"),

@@ -1,8 +1,10 @@
 //! The live status of fleets: their addresses and pod counts.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use gateway_shared::infra::object::InfraKind;
+use gateway_shared::infra::rollout::UnfinishedWorkload;
 use gateway_shared::status::live::{LiveAddress, LiveFleet, LiveService};
 
 use super::kinds::InfraObjectId;
@@ -42,6 +44,38 @@ pub(super) fn fleet(
         }
     }
     live
+}
+
+/// A fleet's workload that lacks available pods of its current template.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Unfinished {
+    pub(super) namespace: Arc<str>,
+    pub(super) uid: Box<str>,
+    pub(super) generation: i64,
+    pub(super) progress: Arc<UnfinishedWorkload>,
+}
+
+impl Unfinished {
+    /// What identifies the workload and its spec.
+    pub(super) fn revision(&self) -> (&str, i64) {
+        (&self.uid, self.generation)
+    }
+}
+
+/// The unfinished workloads by IR key. One whose name a fleet `claims` takes precedence over the one that it replaces.
+pub(super) fn unfinished(
+    store: &LiveObjects,
+    claims: &BTreeMap<InfraObjectId, Arc<str>>,
+) -> BTreeMap<Arc<str>, Unfinished> {
+    let mut found = BTreeMap::new();
+    for (id, object) in store.iter().filter(|(_, object)| !object.deleting) {
+        let (Some((generation, progress)), Some(fleet)) = (object.unfinished.clone(), &object.fleet) else { continue };
+        if !found.contains_key(fleet) || claims.get(id) == Some(fleet) {
+            let (namespace, uid) = (Arc::clone(&id.namespace), object.uid.clone());
+            found.insert(Arc::clone(fleet), Unfinished { namespace, uid, generation, progress });
+        }
+    }
+    found
 }
 
 /// A Service's addresses, chosen as Envoy Gateway does.

@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use gateway_shared::infra::object::InfraKind;
-use gateway_shared::names::{FLEET_MANAGED_BY, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE};
+use gateway_shared::infra::rollout::UnfinishedWorkload;
+use gateway_shared::names::{
+    FLEET_COMPONENT, FLEET_MANAGED_BY, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE,
+};
 use gateway_shared::status::live::{LiveAddress, LiveWorkload};
 use kube::core::DynamicObject;
 use serde_json::{Map, Value, json};
@@ -30,6 +33,8 @@ pub(super) struct LiveObject {
     document: Box<str>,
     /// The data that status needs from it.
     pub(super) facts: StatusFields,
+    /// The generation and the progress of a workload that lacks available pods of its current template.
+    pub(super) unfinished: Option<(i64, Arc<UnfinishedWorkload>)>,
 }
 
 /// The data that status needs from an object.
@@ -85,6 +90,8 @@ impl LiveObject {
         };
         let labels = metadata.labels.unwrap_or_default();
         let facts = status_fields(kind, &data);
+        let generation = metadata.generation.unwrap_or_default();
+        let unfinished = UnfinishedWorkload::read(kind, &id.name, generation, &data);
         let mut document = match data {
             Value::Object(fields) => fields,
             _ => Map::new(),
@@ -107,6 +114,7 @@ impl LiveObject {
             deleting: metadata.deletion_timestamp.is_some(),
             document: Value::Object(document).to_string().into(),
             facts,
+            unfinished: unfinished.map(|progress| (generation, Arc::new(progress))),
         };
         Some((id, existing))
     }
@@ -134,6 +142,14 @@ pub(super) fn is_owned_by_fleet(object: &DynamicObject, fleet: &str) -> bool {
         }
         None => applied_by_us(),
     }
+}
+
+/// Whether an object's labels say that Envoy Gateway manages it, and assign it to no fleet or other component.
+pub(super) fn is_adoptable(object: &DynamicObject) -> bool {
+    let label = |name: &str| object.metadata.labels.as_ref()?.get(name).cloned();
+    label(FLEET_MANAGED_BY.0).as_deref() == Some(FLEET_MANAGED_BY.1)
+        && label(FLEET_COMPONENT.0).is_none_or(|component| component == FLEET_COMPONENT.1)
+        && fleet_of(label).is_none()
 }
 
 fn status_fields(kind: InfraKind, data: &Value) -> StatusFields {
@@ -210,6 +226,11 @@ impl LiveObjects {
     /// Every fleet that has an object.
     pub(super) fn fleets(&self) -> impl Iterator<Item = &Arc<str>> {
         self.by_fleet.keys()
+    }
+
+    /// Every object, with its identifier.
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&InfraObjectId, &LiveObject)> {
+        self.objects.iter()
     }
 
     /// Every object.
@@ -304,6 +325,16 @@ mod tests {
         assert_eq!(store.of_fleet("eg").count(), 1);
         assert_eq!(store.remove(&id, None).as_slice(), [Arc::from("eg")]);
         assert_eq!(store.fleets().count(), 0);
+    }
+
+    #[test]
+    fn only_an_unassigned_object_managed_by_envoy_gateway_is_adoptable() {
+        let adoptable = |labels: Value| is_adoptable(&object(json!({"metadata": {"name": "a", "labels": labels}})));
+        let (managed_by, us) = FLEET_MANAGED_BY;
+        assert!(adoptable(json!({managed_by: us})));
+        assert!(!adoptable(json!({})) && !adoptable(json!({managed_by: "Helm"})));
+        assert!(!adoptable(json!({managed_by: us, FLEET_COMPONENT.0: "ratelimit"})));
+        assert!(!adoptable(json!({managed_by: us, OWNING_GATEWAY_CLASS: "other"})));
     }
 
     #[test]

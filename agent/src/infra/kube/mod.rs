@@ -16,12 +16,13 @@ mod nodes;
 mod owner;
 mod rate_limit;
 mod replicas;
+mod rollout;
 mod state;
 #[cfg(test)]
 mod tests;
 mod watches;
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -36,6 +37,7 @@ use tokio_util::task::TaskTracker;
 use self::desired::RenderContext;
 use self::execute::{ReconcileContext, execute_actions};
 use self::owner::ManagedScope;
+use self::rollout::{RolloutMetrics, Rollouts};
 use self::state::ReconcilerState;
 use self::watches::Watches;
 use crate::metrics::Metrics;
@@ -110,6 +112,8 @@ impl Reconciler {
             is_leader: self.is_leader.clone(),
             metrics: self.metrics.with_registry(metrics::InfraMetrics::new),
         };
+        let (mut rollouts, mut lookups) = (Rollouts::default(), JoinSet::new());
+        let mut rollout_metrics = self.metrics.with_registry(RolloutMetrics::new);
         let mut work = JoinSet::new();
         let mut in_progress = HashMap::new();
         // The trace of a new translation, for the actions that start because of it.
@@ -133,7 +137,14 @@ impl Reconciler {
                     in_progress.insert(task.id(), fleet);
                 }
             }
-            if let Some(news) = state.changed_status() {
+            // Only the leader retries, so the failures of a former leader are out of date.
+            let unapplied = if is_leader { state.failures() } else { BTreeMap::new() };
+            rollouts.observe(state.changed_status(), state.unfinished(), unapplied, Instant::now());
+            for lookup in rollouts.next(Instant::now()) {
+                lookups.spawn(lookup.run(self.client.clone()));
+            }
+            if let Some(news) = rollouts.changed_status() {
+                rollout_metrics.record(&news);
                 publish.send_replace(Some(Arc::new(news)));
             }
             let wake_at = state.wake_at().filter(|_| is_leader && work.len() < MAX_CONCURRENT_FLEETS);
@@ -163,7 +174,8 @@ impl Reconciler {
                         }
                     }
                 },
-                () = sleep_until(wake_at) => {}
+                Some(Ok(result)) = lookups.join_next() => rollouts.done(result, Instant::now()),
+                () = sleep_until(wake_at.into_iter().chain(rollouts.wake_at()).min()) => {}
             }
         }
     }

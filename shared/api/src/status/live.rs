@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::rollout::RolloutFailure;
+
 /// The live state of every running fleet, by IR key. A fleet that is missing here has no objects yet.
 pub type LiveFleets = BTreeMap<Arc<str>, LiveFleet>;
 
@@ -15,6 +17,8 @@ pub struct LiveFleet {
     pub workload: Option<LiveWorkload>,
     /// Why an object of this fleet can't be created or updated, as a message: object, cause, remedy.
     pub problem: Option<String>,
+    /// Why the pods of its current template don't run.
+    pub rollout: Option<RolloutFailure>,
 }
 
 /// The Service of a fleet.

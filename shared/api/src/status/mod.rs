@@ -2,6 +2,7 @@
 
 pub mod live;
 pub mod merge;
+pub mod rollout;
 
 use crate::kubernetes::condition::{Condition, ConditionStatus};
 

@@ -119,6 +119,7 @@ pub fn proxies(context: &ExplainContext<'_>, ir_keys: &[Arc<str>]) -> ProxyList 
                 let connected = found.iter().filter(|proxy| proxy.connected);
                 items.extend(connected.map(|proxy| proxy_row(context, &ir_key, &gateways, proxy, table)));
                 items.extend(missing_proxies_row(context, &ir_key, &gateways, items.len() - start));
+                items.extend(stuck_rollout_row(context, &ir_key, &gateways));
             }
             (Err(why), _) | (_, Err(why)) => items.push(placeholder_row(&gateways, ProxyState::Unknown, why)),
         }
@@ -196,6 +197,12 @@ fn placeholder_row(gateways: &[String], state: ProxyState, why: String) -> Proxy
         why,
         types: Vec::new(),
     }
+}
+
+/// A row for the proxies that a stuck rollout doesn't start.
+fn stuck_rollout_row(context: &ExplainContext<'_>, ir_key: &str, gateways: &[String]) -> Option<ProxyRow> {
+    let failure = context.infra(ir_key)?.rollout.as_ref().filter(|failure| failure.stuck.is_some())?;
+    Some(placeholder_row(gateways, ProxyState::Behind, failure.to_string()))
 }
 
 /// A row for the missing proxies, if fewer are `connected` than desired.

@@ -253,11 +253,18 @@ fn trace_from_listener(
 
 /// Replaces the answer with "no connection" if no proxy is ready. The message doesn't name any Gateway.
 fn with_proxy_readiness(infra: &InfraFacts, mut trace: Trace) -> Trace {
-    let InfraFacts { wanted: _, ready, behind_service, addresses: _, trouble, remedy } = infra;
+    let InfraFacts { wanted: _, ready, behind_service, addresses: _, trouble, remedy, rollout } = infra;
     if *ready > 0 || !(*behind_service || trouble.is_some()) {
         return trace;
     }
-    let why = trouble.as_ref().filter(|_| remedy.is_some()).map(|trouble| format!(": {trouble}")).unwrap_or_default();
+    // A pod's name has that of its Gateway, so only the kind of cause is given.
+    let failing = rollout.as_ref().map(|it| format!("its pods don't start ({})", it.reason.label().replace('_', " ")));
+    let why = trouble
+        .clone()
+        .filter(|_| remedy.is_some())
+        .or(failing)
+        .map(|trouble| format!(": {trouble}"))
+        .unwrap_or_default();
     trace.answer = ExpectedResponse { status: None, text: "no connection".to_owned(), location: None };
     trace.cause = Some(format!("no proxy of the Gateway is ready{why}"));
     trace.fix = vec![remedy.as_ref().map_or_else(|| "kubectl gateway proxies".into(), Fix::command)];

@@ -234,6 +234,7 @@ pub const RBAC_REQUIREMENTS: &[RbacRequirement] = &[
     need(RbacScope::Fleet, "autoscaling", &["horizontalpodautoscalers"], MANAGE, "proxy autoscaling"),
     need(RbacScope::Fleet, "policy", &["poddisruptionbudgets"], MANAGE, "proxy disruption budgets"),
     need(RbacScope::Fleet, "discovery.k8s.io", &["endpointslices"], READ, "nodes on which a proxy is ready"),
+    need(RbacScope::Fleet, "", &["events", "pods"], &["list"], "find out why a proxy pod doesn't start"),
     need(RbacScope::Fleet, "", &["pods"], &["get"], "topology webhook: check that a scheduled pod is a proxy")
         .when(RbacCondition::TopologyInjector),
     need(

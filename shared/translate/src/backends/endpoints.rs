@@ -42,9 +42,8 @@ pub fn endpoints(
     let mut endpoints = Vec::with_capacity(slices.iter().map(|slice| slice.endpoints.len()).sum());
     endpoints.extend(slices.iter().flat_map(|slice| slice_endpoints(slice, port)));
     if endpoints.is_empty() {
-        let message = format!(
-            "{kind} {key} has no endpoints for this port: check that its selector matches pods and that they are ready"
-        );
+        let message =
+            format!("{kind} {key} has no endpoints for this port: check its selector, its targetPort and its pods");
         return Err(RouteFault::no_endpoints(FieldPath::field("name"), message));
     }
     let address_type =

@@ -4,6 +4,7 @@ use gateway_api::config::Config;
 use gateway_api::gateway_api::gateway::{AddressType, GatewaySpecAddress, GatewayStatus, GatewayStatusAddress};
 use gateway_api::kubernetes::condition::Condition;
 use gateway_api::status::live::{LiveAddress, LiveFleet, LiveService, LiveWorkload};
+use gateway_api::status::rollout::RolloutFailure;
 use gateway_api::status::{false_condition, is_true, true_condition};
 
 use crate::fleets::fleet::GatewayContext;
@@ -88,9 +89,10 @@ fn programmed(
     config: &Config,
 ) -> Condition {
     let generation = context.gateway.metadata.generation;
-    let LiveFleet { service: _, workload, problem } = fleet;
+    let LiveFleet { service: _, workload, problem, rollout } = fleet;
+    let rollout = rollout.as_ref().map(|failure| with_field(failure, context));
     let LiveWorkload { desired, existing, available } = workload.unwrap_or_default();
-    let because = |message: String| match problem {
+    let because = |message: String| match problem.as_ref().or(rollout.as_ref()) {
         Some(problem) => format!("{message}: {problem}"),
         None => message,
     };
@@ -120,12 +122,23 @@ fn programmed(
         return true_condition(PROGRAMMED, PROGRAMMED, message, generation);
     }
     if available > 0 {
-        let message = format!("The Gateway has an address, and {available}/{existing} proxies are available{more}");
+        let failure = rollout.as_ref().map(|failure| format!("; {failure}")).unwrap_or_default();
+        let message =
+            format!("The Gateway has an address, and {available}/{existing} proxies are available{more}{failure}");
         return true_condition(PROGRAMMED, PROGRAMMED, message, generation);
     }
     // Until a proxy is available, it is unknown whether the network routes a requested address to the proxies.
     let reason = if requested.is_empty() { "NoResources" } else { "AddressNotUsable" };
     not(reason, format!("No proxy is available yet ({desired} desired, {existing} existing)"))
+}
+
+/// Describes `failure`, with the field of the Gateway's EnvoyProxy that causes it.
+fn with_field(failure: &RolloutFailure, context: &GatewayContext) -> String {
+    let manifest = context.envoy_proxy.as_ref().and_then(|proxy| serde_json::to_value(&**proxy).ok());
+    match manifest.and_then(|manifest| failure.field_in(&manifest)) {
+        Some(path) => format!("{failure}; see {path} of the EnvoyProxy"),
+        None => failure.to_string(),
+    }
 }
 
 /// Why an address that the Gateway asks for can't be used, if one can't.
@@ -211,7 +224,7 @@ mod tests {
 
     #[test]
     fn gateway_is_programmed_with_an_address_and_an_available_proxy() {
-        let fleet = |service, workload| LiveFleet { service, workload, problem: None };
+        let fleet = |service, workload| LiveFleet { service, workload, problem: None, rollout: None };
         let has = || Some(service(&["1.2.3.4"], &["10.96.0.7"]));
         assert_status(programmed_and_addresses("[]", true, fleet(None, None)), "False/AddressNotAssigned", &[]);
         assert_status(
@@ -234,7 +247,12 @@ mod tests {
 
     #[test]
     fn a_gateway_that_is_not_accepted_is_not_programmed_and_keeps_its_addresses() {
-        let fleet = LiveFleet { service: Some(service(&["1.2.3.4"], &[])), workload: available(2), problem: None };
+        let fleet = LiveFleet {
+            service: Some(service(&["1.2.3.4"], &[])),
+            workload: available(2),
+            problem: None,
+            rollout: None,
+        };
         assert_status(programmed_and_addresses("[]", false, fleet), "False/Invalid", &["1.2.3.4"]);
     }
 
@@ -244,6 +262,7 @@ mod tests {
             service: Some(service(&["1.2.3.4"], fixed)),
             workload: available(available_proxies),
             problem: None,
+            rollout: None,
         };
         let requested = r#"[{"value":"9.9.9.9"}]"#;
         assert_status(programmed_and_addresses(requested, true, LiveFleet::default()), "False/AddressNotUsable", &[]);
@@ -272,7 +291,12 @@ mod tests {
 
     #[test]
     fn spec_address_without_value_accepts_any_assigned_address() {
-        let fleet = LiveFleet { service: Some(service(&["1.2.3.4"], &[])), workload: available(1), problem: None };
+        let fleet = LiveFleet {
+            service: Some(service(&["1.2.3.4"], &[])),
+            workload: available(1),
+            problem: None,
+            rollout: None,
+        };
         assert_status(
             programmed_and_addresses(r#"[{"type":"IPAddress"}]"#, true, fleet),
             "True/Programmed",
@@ -284,7 +308,8 @@ mod tests {
     fn gateway_status_lists_only_the_first_16_addresses() {
         let many: Vec<String> = (0..20).map(|last| format!("10.0.0.{last}")).collect();
         let many: Vec<&str> = many.iter().map(String::as_str).collect();
-        let fleet = LiveFleet { service: Some(service(&many, &[])), workload: available(1), problem: None };
+        let fleet =
+            LiveFleet { service: Some(service(&many, &[])), workload: available(1), problem: None, rollout: None };
         assert_status(programmed_and_addresses("[]", true, fleet), "True/Programmed", &many[..16]);
     }
 
@@ -312,7 +337,13 @@ mod tests {
                 conditions: vec![true_condition("Accepted", "Accepted", "", 4)],
                 ..GatewayStatus::default()
             };
-            add(&mut status, &context("[]"), Some(&LiveFleet { service, workload: None, problem }), None, &config);
+            add(
+                &mut status,
+                &context("[]"),
+                Some(&LiveFleet { service, workload: None, problem, rollout: None }),
+                None,
+                &config,
+            );
             let programmed = &status.conditions[1];
             format!("{}/{}: {}", programmed.status, programmed.reason, programmed.message)
         };
@@ -326,7 +357,12 @@ mod tests {
 
     #[test]
     fn gateway_served_a_previous_snapshot_is_not_programmed() {
-        let fleet = LiveFleet { service: Some(service(&["1.2.3.4"], &[])), workload: available(1), problem: None };
+        let fleet = LiveFleet {
+            service: Some(service(&["1.2.3.4"], &[])),
+            workload: available(1),
+            problem: None,
+            rollout: None,
+        };
         let mut status = GatewayStatus {
             conditions: vec![true_condition("Accepted", "Accepted", "", 4)],
             ..GatewayStatus::default()

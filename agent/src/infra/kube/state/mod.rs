@@ -15,7 +15,7 @@ use super::desired::{DesiredState, RenderContext, desired_state};
 use super::diff::{self, Action, ApplyReason, DiffInput, FleetActions, LastApplied};
 use super::drift;
 use super::execute::{CompletedStep, ReconcileResult};
-use super::fleet_status::{self, Nodes};
+use super::fleet_status::{self, Nodes, Unfinished};
 use super::kinds::InfraObjectId;
 use super::live_objects::LiveObjects;
 use super::watches::{WatchChange, WatchEvent, WatchId};
@@ -324,6 +324,10 @@ impl ReconcilerState {
                 self.touched.insert(Arc::clone(&key));
             }
             state.requeue_at = requeue_at;
+            // Nothing is left to retry, for example because the change that failed was reverted.
+            if actions.is_empty() && state.failure.take().is_some() {
+                self.touched.insert(Arc::clone(&key));
+            }
             if !actions.is_empty() {
                 state.busy = true;
                 tasks.push((key, actions));
@@ -503,6 +507,19 @@ impl ReconcilerState {
             self.live.insert(key, live);
         }
         (first || before != self.live).then(|| self.live.clone())
+    }
+
+    /// The unfinished workloads of our fleets.
+    pub(super) fn unfinished(&self) -> BTreeMap<Arc<str>, Unfinished> {
+        let mut all = fleet_status::unfinished(&self.store, &self.claims);
+        all.retain(|key, _| self.fleets.get(key).is_some_and(|state| state.made_from.is_some()));
+        all
+    }
+
+    /// The errors of the desired fleets whose last actions failed.
+    pub(super) fn failures(&self) -> BTreeMap<Arc<str>, String> {
+        let desired = self.fleets.iter().filter(|(_, state)| state.made_from.is_some());
+        desired.filter_map(|(key, state)| state.failure.clone().map(|why| (Arc::clone(key), why))).collect()
     }
 
     /// How many fleets are remembered.

@@ -80,6 +80,13 @@ impl ClusterStatuses {
         self.clusters.iter().map(|cluster| (cluster.name.clone(), count(&cluster.hosts))).collect()
     }
 
+    /// The addresses of each cluster's healthy endpoints.
+    pub(super) fn healthy_addresses(&self) -> BTreeMap<String, Vec<String>> {
+        let healthy =
+            |hosts: &[HostStatus]| hosts.iter().filter(|it| it.is_healthy()).map(|it| it.address.clone()).collect();
+        self.clusters.iter().map(|cluster| (cluster.name.clone(), healthy(&cluster.hosts))).collect()
+    }
+
     /// How many requests the cluster `name` got.
     pub fn requests(&self, name: &str) -> Option<u64> {
         let cluster = self.clusters.iter().find(|cluster| cluster.name == name)?;

@@ -108,5 +108,6 @@ pub fn admin_facts(listeners: ConfigDump, warming: ConfigDump, statuses: &Cluste
     }
     admin.warming_clusters = warming.configs.into_iter().filter_map(|config| config.cluster.name).collect();
     admin.endpoints = statuses.endpoint_counts();
+    admin.healthy_addresses = statuses.healthy_addresses();
     admin
 }

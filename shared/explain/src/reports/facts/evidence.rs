@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use gateway_api::status::rollout::RolloutFailure;
 use gateway_xds::table::{ResourceType, XdsResources};
 use serde::{Deserialize, Serialize};
 
@@ -208,6 +209,8 @@ pub struct AdminFacts {
     pub warming_clusters: BTreeSet<String>,
     /// The clusters that can be used, with their endpoints.
     pub endpoints: BTreeMap<String, EndpointCount>,
+    /// The addresses of the healthy ones, with ports, by cluster.
+    pub healthy_addresses: BTreeMap<String, Vec<String>>,
     /// Endpoints that are considered healthy but are failing, sorted by cluster name.
     pub ailing: Vec<FailingEndpoint>,
     /// Request counts for the clusters that were queried by name.
@@ -291,4 +294,6 @@ pub struct InfraFacts {
     pub trouble: Option<String>,
     /// The command that fixes the error, if there is one.
     pub remedy: Option<String>,
+    /// Why the pods of the current template don't run.
+    pub rollout: Option<RolloutFailure>,
 }

@@ -81,7 +81,7 @@ pub(crate) fn has_code(finding: &Finding, types: &[FindingType]) -> bool {
 
 /// Whether the finding with this code may be transient: startup, warming and certificate issuance take time.
 pub fn is_transient(code: &str) -> bool {
-    const TRANSIENT: [FindingType; 17] = [
+    const TRANSIENT: [FindingType; 18] = [
         NO_SUCH_CERTIFICATE,
         LISTENER_NOT_READY,
         NO_READY_ENDPOINTS,
@@ -96,6 +96,7 @@ pub fn is_transient(code: &str) -> bool {
         NOBODY_COUNTS,
         LIMITS_NOT_TOLD,
         NOT_ENOUGH_PROXIES,
+        ROLLOUT_STUCK,
         NO_ADDRESS,
         NO_SUCH_OBJECT,
         NOT_IN_SNAPSHOT,
@@ -324,7 +325,8 @@ catalogue! {
         "Part of the intermediate representation (IR) can't be translated to Envoy configuration.",
         "Correct the object that the finding names.";
     NO_PROXY = 4101, Error, "No proxy is connected",
-        "No Envoy proxy of the Gateway has requested configuration from the agent.",
+        "No Envoy proxy of the Gateway has requested configuration from the agent. If its pods don't start, the finding \
+         has the cause that Kubernetes reports, and the EnvoyProxy's field.",
         "Check that the proxies are running and can reach the agent's xDS port.";
     REJECTED = 4102, Error, "Envoy rejected a resource",
         "A proxy rejected an xDS update (NACK) and keeps its previous configuration. A new proxy would reject it too.",
@@ -482,6 +484,10 @@ catalogue! {
         "Only reported without an agent. The status in the cluster reports an error, and the plugin can't read the \
          objects that would show its cause.",
         "Correct what the status message names. `kubectl describe` shows all conditions of the object.";
+    ROLLOUT_STUCK = 6108, Warning, "The rollout of the proxies is stuck",
+        "The pods of the current template don't start, or the API server refuses the change. The earlier proxies keep \
+         serving and get configuration updates, but a proxy that is deleted or evicted may not be replaced.",
+        "Correct the cause that the finding names, or revert the change of the EnvoyProxy.";
     NO_SUCH_OBJECT = 9101, Error, "The object doesn't exist",
         "No object with this kind, namespace and name is in the files or known to the agent.",
         "Check the kind, namespace (-n) and name. `status -A` lists the existing objects.";

@@ -6,6 +6,7 @@ use gateway_xds::plain_name;
 use gateway_xds::table::{ResourceType, XdsResources};
 
 use super::nack::{self, Culprit};
+use super::rollout;
 use crate::reports::direct::presence;
 use crate::reports::facts::ExplainContext;
 use crate::reports::facts::evidence::{Delivery, MaybeKnown, PendingUpdate, ProxyFacts};
@@ -135,7 +136,11 @@ fn no_proxy(context: &ExplainContext<'_>, ir_key: &str, subject: &ReportedObject
         Some(trouble) => format!("no proxy of {ir_key} is connected to the agent: {trouble}"),
         None => format!("no proxy of {ir_key} is connected to the agent"),
     };
-    catalogue::NO_PROXY.found(subject.clone(), cause).fixes(remedy).fix(catalogue::NO_PROXY.fix)
+    let finding = catalogue::NO_PROXY.found(subject.clone(), cause).fixes(remedy);
+    match infra.and_then(|infra| infra.rollout.as_ref()) {
+        Some(failure) => rollout::with_failure(context, ir_key, finding, failure),
+        None => finding.fix(catalogue::NO_PROXY.fix),
+    }
 }
 
 /// Why one of `generated` isn't sent yet.

@@ -36,7 +36,8 @@ use crate::reports::words::{count, list};
 struct IrCounts<'a> {
     routes: usize,
     destinations: BTreeSet<&'a str>,
-    endpoints: usize,
+    /// The host, port and socket path of the ready endpoints. Destinations may share them.
+    endpoints: BTreeSet<(&'a str, u32, Option<&'a str>)>,
 }
 
 /// The IR layer for `parents` of `route`.
@@ -64,9 +65,9 @@ pub(in crate::reports) fn layer(
             let below_http = layer4.as_ref().and_then(Layer4Route::destination);
             for destination in routes.iter().flat_map(|route| destinations(route)).chain(below_http) {
                 if tally.destinations.insert(&destination.name) {
-                    tally.endpoints += settings(listener, destination)
-                        .map(|setting| setting.endpoints.iter().filter(|endpoint| !endpoint.draining).count())
-                        .sum::<usize>();
+                    let all = settings(listener, destination).flat_map(|setting| &setting.endpoints);
+                    let ready = all.filter(|endpoint| !endpoint.draining);
+                    tally.endpoints.extend(ready.map(|it| (it.host.as_str(), it.port, it.path.as_deref())));
                 }
             }
         }
@@ -155,8 +156,11 @@ fn without_ready_endpoints(
                         .to_owned()
                 }
             };
-            let finding = catalogue::NO_READY_ENDPOINTS
-                .found(subject(), format!("none of the {} of {name} is ready{effect}", count(total, "endpoint")));
+            let cause = match total {
+                1 => format!("the only endpoint of {name} isn't ready{effect}"),
+                _ => format!("none of the {total} endpoints of {name} is ready{effect}"),
+            };
+            let finding = catalogue::NO_READY_ENDPOINTS.found(subject(), cause);
             let finding =
                 Finding { path: setting.metadata.as_ref().and_then(|it| reference_to(&manifest, it)), ..finding }
                     .fact(REFERS_TO, name.clone())
@@ -231,7 +235,11 @@ fn describe_counts(ir_key: &str, tally: &IrCounts<'_>) -> String {
     match destinations.len() {
         0 => format!("{ir_key}: {routes} without a destination"),
         number => {
-            format!("{ir_key}: {routes} to {} with {}", count(number, "destination"), count(*endpoints, "endpoint"))
+            format!(
+                "{ir_key}: {routes} to {} with {}",
+                count(number, "destination"),
+                count(endpoints.len(), "endpoint")
+            )
         }
     }
 }

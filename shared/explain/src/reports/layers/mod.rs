@@ -11,6 +11,7 @@ mod rate_limits;
 pub(super) mod reference_fault;
 pub(super) mod remedy;
 mod requests;
+mod rollout;
 pub(super) mod shadow;
 pub(super) mod snapshot;
 pub(super) mod warming;

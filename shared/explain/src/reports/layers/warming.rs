@@ -1,5 +1,7 @@
 //! Layer 5: whether Envoy has finished warming, whether it has healthy endpoints, and whether requests succeed.
 
+use std::collections::BTreeSet;
+
 use envoy_types::pb::envoy::config::cluster::v3::Cluster;
 use envoy_types::pb::envoy::config::cluster::v3::cluster::ClusterDiscoveryType;
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
@@ -8,7 +10,7 @@ use gateway_xds::table::ResourceType;
 use prost::Message as _;
 
 use super::delivery::proxies;
-use super::{endpoints, rate_limits, requests};
+use super::{endpoints, rate_limits, requests, rollout};
 use crate::reports::facts::ExplainContext;
 use crate::reports::facts::evidence::{AdminFacts, InfraFacts, MaybeKnown, ProxyFacts};
 use crate::reports::facts::provenance::{GeneratedResources, Provenance};
@@ -27,7 +29,8 @@ pub(in crate::reports) fn layer(
     let mut findings = Vec::new();
     let mut silent = Vec::new();
     let (mut answered, mut alike) = (0, 0);
-    let mut healthy = 0;
+    // Clusters and proxies share endpoints.
+    let mut healthy: BTreeSet<&String> = BTreeSet::new();
     let mut addresses: Vec<String> = Vec::new();
     for (ir_key, generated) in provenance {
         let proxies = match proxies(context, ir_key) {
@@ -37,6 +40,7 @@ pub(in crate::reports) fn layer(
         let has_log = context.has_request_log(ir_key);
         let has_connection_log = context.outcome.envoy_version(ir_key) >= EnvoyVersion::OLDEST;
         let index = context.index(ir_key);
+        let own_cluster = proxy_service_cluster(context, ir_key);
         let is_route = subject.kind.ends_with("Route");
         let health_source = |cluster: &str| {
             let is_of_http = is_route || RuleId::route(cluster).is_some() || cluster.contains("policy/");
@@ -54,16 +58,14 @@ pub(in crate::reports) fn layer(
                 None => alike += 1,
                 Some(MaybeKnown::Is(admin)) => {
                     answered += 1;
-                    healthy += generated
-                        .clusters
-                        .iter()
-                        .filter_map(|name| Some((name, admin.endpoints.get(name)?)))
-                        .map(|(name, count)| {
-                            let dead = endpoints::refusing_endpoints(admin, name)
-                                .filter(|it| it.used && health_source(name) == HealthSource::Counters);
-                            count.healthy.saturating_sub(dead.count())
-                        })
-                        .sum::<usize>();
+                    for name in generated.clusters.iter().filter(|name| Some(name.as_str()) != own_cluster) {
+                        let dead: BTreeSet<&String> = endpoints::refusing_endpoints(admin, name)
+                            .filter(|_| health_source(name) == HealthSource::Counters)
+                            .map(|it| &it.address)
+                            .collect();
+                        let addresses = admin.healthy_addresses.get(name).into_iter().flatten();
+                        healthy.extend(addresses.filter(|address| !dead.contains(address)));
+                    }
                     let found = of_proxy(node, admin, generated, subject, health_source);
                     findings.extend(waiting::with_causes(context, (ir_key, generated), (node, admin), found));
                     // Only patches and extension servers can make a listener refer to a missing secret.
@@ -80,7 +82,8 @@ pub(in crate::reports) fn layer(
             }
         }
         if let Some(infra) = context.infra(ir_key) {
-            findings.extend(of_infra(ir_key, infra, subject));
+            findings.extend(rollout::stuck(context, ir_key, subject));
+            findings.extend(of_infra(context, ir_key, infra, subject));
             addresses.extend(infra.addresses.iter().cloned());
         }
     }
@@ -110,7 +113,7 @@ pub(in crate::reports) fn layer(
             (_, 0) => format!("{answered} proxies serve"),
             (_, more) => format!("{answered} of {} proxies were queried and serve", answered + more),
         };
-        let endpoints_note = match (healthy, provenance.values().all(|generated| generated.clusters.is_empty())) {
+        let endpoints_note = match (healthy.len(), provenance.values().all(|generated| generated.clusters.is_empty())) {
             (_, true) => String::new(),
             (1, _) => ", 1 healthy endpoint".to_owned(),
             (number, _) => format!(", {number} healthy endpoints"),
@@ -157,6 +160,7 @@ fn of_proxy(
         rules: _,
         warming_clusters,
         endpoints,
+        healthy_addresses: _,
         ailing: _,
         requests: _,
         counters: _,
@@ -209,14 +213,20 @@ fn of_proxy(
     findings
 }
 
+/// The name of the cluster whose endpoints are the fleet's own proxies.
+fn proxy_service_cluster<'f>(context: &ExplainContext<'f>, ir_key: &str) -> Option<&'f str> {
+    let global = context.outcome.translation.xds.get(ir_key)?.global_resources.as_ref()?;
+    global.proxy_service_cluster.as_ref().map(|destination| &*destination.name)
+}
+
 /// Whether the object is a Route or a policy rather than a Gateway, GatewayClass or ListenerSet.
 fn is_of_one_route(subject: &ReportedObject) -> bool {
     !["Gateway", "GatewayClass", "ListenerSet"].contains(&subject.kind.as_str())
 }
 
 /// Findings for the proxies' infrastructure.
-fn of_infra(ir_key: &str, infra: &InfraFacts, subject: &ReportedObject) -> Vec<Finding> {
-    let InfraFacts { wanted, ready, behind_service, addresses, trouble, remedy: _ } = infra;
+fn of_infra(context: &ExplainContext<'_>, ir_key: &str, infra: &InfraFacts, subject: &ReportedObject) -> Vec<Finding> {
+    let InfraFacts { wanted, ready, behind_service, addresses, trouble, remedy: _, rollout } = infra;
     let mut findings = Vec::new();
     if ready < wanted {
         let (severity, cause) = match ready {
@@ -226,10 +236,14 @@ fn of_infra(ir_key: &str, infra: &InfraFacts, subject: &ReportedObject) -> Vec<F
             _ => (Severity::Warning, format!("{} of {wanted} proxies of {ir_key} aren't ready", wanted - ready)),
         };
         let finding = catalogue::NOT_ENOUGH_PROXIES.found(subject.clone(), cause);
-        let finding = Finding { severity, ..finding }.fix(catalogue::NOT_ENOUGH_PROXIES.fix);
-        findings.push(match trouble {
-            Some(trouble) => finding.fact("trouble", trouble.clone()),
-            None => finding,
+        let finding = Finding { severity, ..finding };
+        findings.push(match (rollout, trouble) {
+            (Some(failure), _) => {
+                let cause = format!("{}: {}", finding.cause, failure.cause);
+                rollout::with_failure(context, ir_key, Finding { cause, ..finding }, failure)
+            }
+            (None, Some(trouble)) => finding.fix(catalogue::NOT_ENOUGH_PROXIES.fix).fact("trouble", trouble.clone()),
+            (None, None) => finding.fix(catalogue::NOT_ENOUGH_PROXIES.fix),
         });
     }
     if addresses.is_empty() {
@@ -267,25 +281,40 @@ mod tests {
             active_listeners: vec!["tcp-80".to_owned()],
             routes: vec!["infra/edge/http".to_owned()],
             endpoints: BTreeMap::from([("cart".to_owned(), EndpointCount { healthy: 2, total: 3 })]),
+            healthy_addresses: [("cart".to_owned(), vec!["10.1.0.4:8080".into(), "10.1.0.5:8080".into()])].into(),
             ..AdminFacts::default()
         }
     }
 
     fn traffic_layer(admin: MaybeKnown<AdminFacts>) -> Layer {
+        layer_of_proxies(admin, 1, pieces())
+    }
+
+    fn layer_of_proxies(admin: MaybeKnown<AdminFacts>, proxies: usize, generated: GeneratedResources) -> Layer {
         let proxy =
             ProxyFacts { node: "envoy-a".to_owned(), connected: true, admin: Some(admin), ..ProxyFacts::default() };
         let addresses = vec!["10.0.0.1".to_owned()];
         let infra = InfraFacts { wanted: 1, ready: 1, addresses, ..InfraFacts::default() };
         let fleet = FleetEvidence {
             snapshot: MaybeKnown::unknown("nobody asked"),
-            proxies: MaybeKnown::Is(vec![proxy]),
+            proxies: MaybeKnown::Is(vec![proxy; proxies]),
             infra: MaybeKnown::Is(infra),
         };
         let fleets = BTreeMap::from([(Arc::from("infra/edge"), fleet)]);
         let live = LiveEvidence { fleets, ..LiveEvidence::default() };
         let (outcome, sources) = (PipelineOutput::default(), Sources::default());
         let context = ExplainContext::new(&outcome, &sources, Some(&live));
-        layer(&context, &subject(), &Provenance::from([(Arc::from("infra/edge"), pieces())]))
+        layer(&context, &subject(), &Provenance::from([(Arc::from("infra/edge"), generated)]))
+    }
+
+    #[test]
+    fn endpoint_of_several_clusters_and_proxies_is_counted_once() {
+        let (mut admin, mut generated) = (loaded(), pieces());
+        admin.endpoints.insert("pay".to_owned(), EndpointCount { healthy: 2, total: 2 });
+        admin.healthy_addresses.insert("pay".to_owned(), vec!["10.1.0.5:8080".into(), "10.1.0.6:8080".into()]);
+        generated.clusters.insert("pay".to_owned());
+        let layer = layer_of_proxies(MaybeKnown::Is(admin), 2, generated);
+        assert_eq!(layer.summary, "2 proxies serve, at 10.0.0.1, 3 healthy endpoints");
     }
 
     #[test]
@@ -341,7 +370,9 @@ mod tests {
         let found = |behind_service, ready| {
             let addresses = vec!["a".to_owned()];
             let infra = InfraFacts { wanted: 2, ready, behind_service, addresses, ..InfraFacts::default() };
-            let finding = of_infra("infra/edge", &infra, &subject()).into_iter().next();
+            let (outcome, sources) = (PipelineOutput::default(), Sources::default());
+            let context = ExplainContext::new(&outcome, &sources, None);
+            let finding = of_infra(&context, "infra/edge", &infra, &subject()).into_iter().next();
             finding.map(|finding| finding.severity)
         };
         let (error, warning) = (Some(Severity::Error), Some(Severity::Warning));

@@ -1,0 +1,62 @@
+//! Lists the pods and Events of one unfinished workload.
+
+use std::fmt::Debug;
+use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
+
+use gateway_shared::infra::rollout::Observation;
+use gateway_shared::status::rollout::RolloutFailure;
+use k8s_openapi::api::core::v1::{Event, Pod};
+use kube::api::ListParams;
+use kube::{Api, Client};
+use serde::de::DeserializeOwned;
+
+use crate::infra::kube::fleet_status::Unfinished;
+
+/// The timeout for one list.
+const LIST_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A workload to look up.
+#[derive(Debug)]
+pub(in crate::infra::kube) struct Lookup {
+    /// The IR key of its fleet.
+    pub(super) fleet: Arc<str>,
+    pub(super) workload: Unfinished,
+    pub(super) unfinished_for: Duration,
+}
+
+/// A lookup, and the failure that it found.
+pub(in crate::infra::kube) type LookupResult = (Lookup, Option<RolloutFailure>);
+
+impl Lookup {
+    /// Reads why the workload doesn't finish.
+    pub(in crate::infra::kube) async fn run(self, client: Client) -> LookupResult {
+        let Unfinished { namespace, uid, generation: _, progress } = &self.workload;
+        let selected = ListParams::default().labels(progress.selector());
+        let pods = list::<Pod>(Api::namespaced(client.clone(), namespace), &selected).await;
+        let pods = pods.map_err(|why| format!("the agent can't list the pods in namespace {namespace}: {why}"));
+        let observed = Observation {
+            pods: pods.as_deref().map_err(String::as_str),
+            events: &[],
+            seconds: self.unfinished_for.as_secs().cast_signed(),
+            now: UNIX_EPOCH.elapsed().unwrap_or_default().as_secs().cast_signed(),
+        };
+        let mut events = Vec::new();
+        if let Some(uid) = progress.needs_events(uid, &observed) {
+            let about = ListParams::default().fields(&format!("involvedObject.uid={uid},type=Warning"));
+            // Without Events, the pod is reported later, as one that doesn't start.
+            events = list::<Event>(Api::namespaced(client, namespace), &about).await.unwrap_or_default();
+        }
+        let failure = progress.failure(&Observation { events: &events, ..observed });
+        (self, failure)
+    }
+}
+
+async fn list<K: Clone + Debug + DeserializeOwned>(api: Api<K>, wanted: &ListParams) -> Result<Vec<K>, String> {
+    match tokio::time::timeout(LIST_TIMEOUT, api.list(wanted)).await {
+        Ok(Ok(list)) => Ok(list.items),
+        Ok(Err(kube::Error::Api(status))) => Err(status.message),
+        Ok(Err(error)) => Err(error.to_string()),
+        Err(_) => Err(format!("the API server did not respond within {} s", LIST_TIMEOUT.as_secs())),
+    }
+}

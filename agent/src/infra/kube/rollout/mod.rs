@@ -1,0 +1,127 @@
+//! Finds out why the workloads of fleets don't finish their rollouts, and adds that to their live status.
+//!
+//! Pods and Events are listed only for an unfinished workload, so healthy fleets cost no watch and no request.
+
+mod lookup;
+mod metrics;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use gateway_shared::status::live::LiveFleets;
+use gateway_shared::status::rollout::{FailureReason, RolloutFailure, StuckRollout};
+
+pub(super) use self::lookup::{Lookup, LookupResult};
+pub(super) use self::metrics::RolloutMetrics;
+use super::fleet_status::Unfinished;
+
+/// At most this many workloads are looked up in one [`ROUND`].
+const MAX_LOOKUPS: usize = 8;
+const ROUND: Duration = Duration::from_secs(1);
+
+/// The longest pause between two lookups of one workload. The pause is a tenth of the time that it has been unfinished.
+const MAX_PAUSE: Duration = Duration::from_secs(15);
+
+/// The unfinished workloads of fleets, and what is known about them. No IO: the caller runs the lookups.
+#[derive(Debug, Default)]
+pub(super) struct Rollouts {
+    /// The live status of fleets, without failures.
+    observed: Option<LiveFleets>,
+    workloads: BTreeMap<Arc<str>, Tracked>,
+    /// Why the objects of a fleet couldn't be applied, by IR key.
+    unapplied: BTreeMap<Arc<str>, String>,
+    next_round: Option<Instant>,
+    /// Whether the live status may differ from the last one returned.
+    has_changed: bool,
+}
+
+#[derive(Debug)]
+struct Tracked {
+    workload: Unfinished,
+    /// Since when this generation has been unfinished.
+    since: Instant,
+    /// When to look it up; `None` during a lookup.
+    due: Option<Instant>,
+    failure: Option<RolloutFailure>,
+}
+
+impl Rollouts {
+    /// Takes over the reconciler's view. `observed` is the live status of fleets, if it changed.
+    pub(super) fn observe(
+        &mut self,
+        observed: Option<LiveFleets>,
+        unfinished: BTreeMap<Arc<str>, Unfinished>,
+        unapplied: BTreeMap<Arc<str>, String>,
+        now: Instant,
+    ) {
+        self.has_changed |= observed.is_some() || unapplied != self.unapplied;
+        self.observed = observed.or_else(|| self.observed.take());
+        self.unapplied = unapplied;
+        let mut before = std::mem::take(&mut self.workloads);
+        for (key, workload) in unfinished {
+            let is_same = before.get(&key).is_some_and(|it| it.workload.revision() == workload.revision());
+            let tracked = match is_same.then(|| before.remove(&key)).flatten() {
+                Some(known) if known.workload == workload => known,
+                Some(known) => Tracked { workload, due: known.due.map(|due| due.min(now)), ..known },
+                None => Tracked { workload, since: now, due: Some(now), failure: None },
+            };
+            self.workloads.insert(key, tracked);
+        }
+        self.has_changed |= before.values().any(|it| it.failure.is_some());
+    }
+
+    /// The lookups to start. The caller reports each result to [`Rollouts::done`].
+    pub(super) fn next(&mut self, now: Instant) -> Vec<Lookup> {
+        if self.wake_at().is_none_or(|at| at > now) {
+            return Vec::new();
+        }
+        self.next_round = now.checked_add(ROUND);
+        let mut due: Vec<_> = self.workloads.iter_mut().filter(|(_, it)| it.due.is_some_and(|at| at <= now)).collect();
+        due.sort_by_key(|(_, it)| it.due);
+        let start = |(key, tracked): (&Arc<str>, &mut Tracked)| {
+            tracked.due = None;
+            let unfinished_for = now.duration_since(tracked.since);
+            Lookup { fleet: Arc::clone(key), workload: tracked.workload.clone(), unfinished_for }
+        };
+        due.into_iter().take(MAX_LOOKUPS).map(start).collect()
+    }
+
+    /// When the next lookup is due.
+    pub(super) fn wake_at(&self) -> Option<Instant> {
+        let due = self.workloads.values().filter_map(|it| it.due).min()?;
+        Some(self.next_round.map_or(due, |round| round.max(due)))
+    }
+
+    /// Records the result of a lookup, unless the workload has changed since.
+    pub(super) fn done(&mut self, (lookup, failure): LookupResult, now: Instant) {
+        let Lookup { fleet, workload, unfinished_for } = lookup;
+        let tracked = self.workloads.get_mut(&fleet).filter(|it| it.workload.revision() == workload.revision());
+        let Some(tracked) = tracked else { return };
+        if tracked.workload != workload {
+            tracked.due = Some(now);
+            return;
+        }
+        tracked.due = now.checked_add((unfinished_for / 10).clamp(ROUND, MAX_PAUSE));
+        self.has_changed |= tracked.failure != failure;
+        tracked.failure = failure;
+    }
+
+    /// The live status of fleets with their failures, if it changed since the last call.
+    pub(super) fn changed_status(&mut self) -> Option<LiveFleets> {
+        let mut live = self.observed.as_ref().filter(|_| self.has_changed)?.clone();
+        self.has_changed = false;
+        for (key, fleet) in &mut live {
+            // Without an available proxy, the fleet's problem is reported anyway.
+            let serving = fleet.workload.filter(|workload| workload.available > 0);
+            let unapplied = self.unapplied.get(key).zip(serving).map(|(why, workload)| RolloutFailure {
+                stuck: Some(StuckRollout { current: 0, desired: workload.desired }),
+                ..RolloutFailure::new(FailureReason::NotApplied, why)
+            });
+            fleet.rollout = unapplied.or_else(|| self.workloads.get(key)?.failure.clone());
+        }
+        Some(live)
+    }
+}

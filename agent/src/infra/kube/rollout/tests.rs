@@ -1,0 +1,65 @@
+//! Tests of when a rollout is reported as stuck.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Instant;
+
+use gateway_shared::infra::object::InfraKind;
+use gateway_shared::infra::rollout::UnfinishedWorkload;
+use gateway_shared::status::live::{LiveFleet, LiveFleets, LiveWorkload};
+use gateway_shared::status::rollout::{FailureReason, RolloutFailure};
+use serde_json::json;
+
+use super::{MAX_LOOKUPS, ROUND, Rollouts};
+use crate::infra::kube::fleet_status::Unfinished;
+
+fn unfinished(fleets: usize, generation: i64) -> BTreeMap<Arc<str>, Unfinished> {
+    let spec = json!({"replicas": 1, "selector": {"matchLabels": {"a": "b"}}});
+    let object = json!({"spec": spec, "status": {"observedGeneration": generation}});
+    let progress = Arc::new(UnfinishedWorkload::read(InfraKind::Deployment, "a", generation, &object).unwrap());
+    let workload = Unfinished { namespace: "n".into(), uid: "u".into(), generation, progress };
+    (0..fleets).map(|number| (number.to_string().into(), workload.clone())).collect()
+}
+
+fn live(available: i32) -> Option<LiveFleets> {
+    let workload = Some(LiveWorkload { desired: 1, existing: 1, available });
+    Some([("0".into(), LiveFleet { workload, ..LiveFleet::default() })].into())
+}
+
+fn published(rollouts: &mut Rollouts) -> Option<RolloutFailure> {
+    rollouts.changed_status().unwrap()["0"].rollout.clone()
+}
+
+#[test]
+fn failure_is_published_until_the_workload_changes_and_a_late_result_is_dropped() {
+    let (mut rollouts, now) = (Rollouts::default(), Instant::now());
+    let failure = Some(RolloutFailure::new(FailureReason::ImagePull, "no image"));
+    rollouts.observe(live(0), unfinished(1, 1), BTreeMap::new(), now);
+    let lookup = rollouts.next(now).remove(0);
+    rollouts.done((lookup, failure.clone()), now);
+    assert_eq!(published(&mut rollouts), failure);
+    assert_eq!(rollouts.changed_status(), None);
+
+    let late = rollouts.next(now + ROUND).remove(0);
+    rollouts.observe(None, unfinished(1, 2), BTreeMap::new(), now + ROUND);
+    rollouts.done((late, failure), now + ROUND);
+    assert_eq!(published(&mut rollouts), None);
+    rollouts.observe(None, BTreeMap::new(), BTreeMap::new(), now + ROUND);
+    assert_eq!(rollouts.wake_at(), None);
+}
+
+#[test]
+fn lookups_of_many_workloads_are_spread_over_rounds() {
+    let (mut rollouts, now) = (Rollouts::default(), Instant::now());
+    rollouts.observe(None, unfinished(MAX_LOOKUPS + 1, 1), BTreeMap::new(), now);
+    assert_eq!([now, now, now + ROUND].map(|at| rollouts.next(at).len()), [MAX_LOOKUPS, 0, 1]);
+}
+
+#[test]
+fn refused_change_is_a_stuck_rollout_while_earlier_proxies_serve() {
+    let mut rollouts = Rollouts::default();
+    for (available, reason) in [(1, Some(FailureReason::NotApplied)), (0, None)] {
+        rollouts.observe(live(available), BTreeMap::new(), [("0".into(), "invalid".to_owned())].into(), Instant::now());
+        assert_eq!(published(&mut rollouts).filter(|it| it.stuck.is_some()).map(|it| it.reason), reason);
+    }
+}

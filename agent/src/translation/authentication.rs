@@ -1,0 +1,392 @@
+//! Finds the routes that required authentication in an earlier translation, and serve requests without it now. No IO.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use gateway_shared::api::raw_object::RawKind;
+use gateway_shared::ir::route::http::HttpRoute;
+use gateway_shared::ir::security::SecurityFeatures;
+use gateway_shared::ir::tls::TlsConfig;
+use gateway_shared::pipeline::PipelineOutput;
+use gateway_shared::resources::Resources;
+use gateway_shared::translate::decision::{ListenerDecision, RouteFragment};
+use gateway_shared::translate::engine::assembly::RouteId;
+use gateway_shared::translate::translate::Translation;
+use imbl::OrdMap;
+use imbl::ordmap::DiffItem;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// A route that stopped requiring authentication.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UnprotectedRoute {
+    /// The route.
+    pub id: RouteId,
+    /// Its UID, in a cluster.
+    pub uid: Option<String>,
+    /// What it required, on which listener, and what to check.
+    pub message: String,
+}
+
+/// What makes a route require authentication.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Requirement {
+    /// This field of a SecurityPolicy.
+    Policy(&'static str),
+    /// An ExternalAuth filter on the rule, or on all its backends.
+    Filter,
+    /// The listener's validation of client certificates.
+    ClientCertificate,
+}
+
+/// The fields of a SecurityPolicy that authenticate requests, each with whether it is in effect.
+fn policy_fields(features: &SecurityFeatures) -> [(&'static str, bool); 5] {
+    let SecurityFeatures { cors: _, csrf: _, jwt, oidc, api_key_auth, basic_auth, ext_auth, authorization: _ } =
+        features;
+    [
+        ("oidc", oidc.is_some()),
+        ("jwt", jwt.as_ref().is_some_and(|jwt| !jwt.allow_missing && !jwt.allow_missing_or_failed)),
+        ("apiKeyAuth", api_key_auth.is_some()),
+        ("basicAuth", basic_auth.is_some()),
+        ("extAuth", ext_auth.is_some()),
+    ]
+}
+
+impl Requirement {
+    fn message(self, listener: &str) -> String {
+        let (what, check) = match self {
+            Self::Policy(field) => (
+                format!("spec.{field} of a SecurityPolicy"),
+                "check that the SecurityPolicy and its CRD exist, and that the policy still targets the route and \
+                 requires credentials",
+            ),
+            Self::Filter => ("an ExternalAuth filter".to_owned(), "restore the filter"),
+            Self::ClientCertificate => (
+                "a client certificate".to_owned(),
+                "check spec.tls.frontend of the Gateway, and tls.clientValidation of its ClientTrafficPolicy",
+            ),
+        };
+        format!(
+            "The route no longer requires authentication on listener {listener}. It required {what} before. If this is \
+             not intended, {check}"
+        )
+    }
+}
+
+/// What happens to a client without credentials.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Access {
+    Protected(Requirement),
+    Open,
+    /// The route fails, or its listener isn't served. That says nothing about its authentication.
+    Unavailable,
+}
+
+/// One match of a route on one listener, or all connections of a TCP or TLS route on it.
+struct Entry<'a> {
+    listener: &'a str,
+    route: Option<&'a HttpRoute>,
+    access: Access,
+}
+
+impl Entry<'_> {
+    /// Identifies the requests that it matches. The index of a rule would change when another rule is inserted.
+    fn id(&self) -> u64 {
+        let matches = self
+            .route
+            .map(|it| (&it.hostname, &it.path_match, &it.header_matches, &it.query_param_matches, &it.cookie_matches));
+        xxh3_64(format!("{:?}", (self.listener, matches)).as_bytes())
+    }
+}
+
+/// Whether each served listener requires a client certificate, by IR name.
+type ClientCertificates = BTreeMap<String, bool>;
+
+/// Which routes required authentication in the translations so far.
+#[derive(Debug, Default)]
+pub(super) struct AuthenticationHistory {
+    routes: OrdMap<RouteId, Arc<RouteFragment>>,
+    listeners: ClientCertificates,
+    /// The protected entries of each route that has any.
+    protected: BTreeMap<RouteId, BTreeMap<u64, Requirement>>,
+}
+
+impl AuthenticationHistory {
+    /// Records a translation, and returns the routes that it leaves unprotected. Only changed routes are examined,
+    /// unless the listeners have changed.
+    pub(super) fn update(&mut self, outcome: &PipelineOutput) -> Vec<UnprotectedRoute> {
+        let routes = &outcome.translation.routes;
+        let (before, listeners) =
+            (std::mem::replace(&mut self.routes, routes.clone()), listeners(&outcome.translation));
+        let mut changed = BTreeSet::new();
+        for item in before.diff(routes) {
+            match item {
+                DiffItem::Add(id, _) | DiffItem::Update { old: _, new: (id, _) } => drop(changed.insert(id)),
+                DiffItem::Remove(id, _) => drop(self.protected.remove(id)),
+            }
+        }
+        if listeners != self.listeners {
+            changed.extend(routes.keys());
+            self.listeners = listeners;
+        }
+        changed.into_iter().filter_map(|id| self.update_route(id, routes.get(id)?, &outcome.resources)).collect()
+    }
+
+    fn update_route(&mut self, id: &RouteId, route: &RouteFragment, resources: &Resources) -> Option<UnprotectedRoute> {
+        let entries = entries(route, &self.listeners, resources);
+        let mut before = self.protected.remove(id).unwrap_or_default();
+        let protected = |entry: &Entry<'_>| match entry.access {
+            Access::Protected(requirement) => Some((entry.id(), requirement)),
+            Access::Open | Access::Unavailable => None,
+        };
+        let now: BTreeMap<u64, Requirement> = entries.iter().filter_map(protected).collect();
+        let mut open = entries.iter().filter(|entry| entry.access == Access::Open);
+        let mut lost = None;
+        if !before.is_empty() {
+            for (key, entry) in open.clone().map(|entry| (entry.id(), entry)) {
+                if !now.contains_key(&key)
+                    && let Some(requirement) = before.remove(&key)
+                {
+                    lost.get_or_insert((entry.listener, requirement));
+                }
+            }
+        }
+        if entries.is_empty() || entries.iter().any(|entry| entry.access == Access::Unavailable) {
+            // The route may come back without authentication.
+            before.extend(now);
+        } else {
+            if now.is_empty() {
+                // Its matches or listeners may have changed together with its authentication.
+                lost = lost.or_else(|| Some((open.next()?.listener, *before.values().next()?)));
+            }
+            before = now;
+        }
+        if !before.is_empty() {
+            self.protected.insert(id.clone(), before);
+        }
+        let (listener, requirement) = lost?;
+        let uid = resources.metadata(id.kind.kind(), &id.key).and_then(|metadata| metadata.uid.as_deref());
+        Some(UnprotectedRoute { id: id.clone(), uid: uid.map(str::to_owned), message: requirement.message(listener) })
+    }
+}
+
+fn listeners(translation: &Translation) -> ClientCertificates {
+    let requires =
+        |tls: Option<&TlsConfig>| tls.is_some_and(|tls| tls.require_client_certificate && !tls.accept_untrusted);
+    let mut listeners = ClientCertificates::new();
+    for frame in translation.fleets.values().map(|fleet| &fleet.frame) {
+        listeners.extend(frame.http.iter().map(|it| (it.core.name.clone(), requires(it.tls.as_ref()))));
+        listeners.extend(frame.tcp.iter().map(|it| (it.core.name.clone(), requires(it.tls.as_ref()))));
+    }
+    listeners
+}
+
+fn entries<'a>(route: &'a RouteFragment, listeners: &ClientCertificates, resources: &Resources) -> Vec<Entry<'a>> {
+    let mut entries = Vec::new();
+    for (decision, _, routes) in route.parents.iter().flat_map(|parent| parent.attachments()) {
+        let listener = &*decision.ir_name;
+        let of_listener = match listeners.get(listener) {
+            Some(true) => Access::Protected(Requirement::ClientCertificate),
+            Some(false) => Access::Open,
+            None => Access::Unavailable,
+        };
+        if routes.is_empty() {
+            let is_served = !route.kind.is_http() && decision.closed.is_empty();
+            entries.push(Entry {
+                listener,
+                route: None,
+                access: if is_served { of_listener } else { Access::Unavailable },
+            });
+        }
+        for route in routes {
+            let fails = route.direct_response.as_ref().is_some_and(|response| response.status_code >= Some(500));
+            let access = match requirement(route) {
+                Some(requirement) => Access::Protected(requirement),
+                None if fails => {
+                    unenforced_requirement(decision, resources).map_or(Access::Unavailable, Access::Protected)
+                }
+                None => of_listener,
+            };
+            entries.push(Entry { listener, route: Some(route), access });
+        }
+    }
+    entries
+}
+
+fn requirement(route: &HttpRoute) -> Option<Requirement> {
+    let mut fields = route.security.as_deref().into_iter().flat_map(policy_fields);
+    let of_policy = fields.find(|(_, in_effect)| *in_effect).map(|(field, _)| Requirement::Policy(field));
+    let backends = route.destination.as_ref().map_or(0, |destination| destination.settings.len());
+    let checked = route.backend_filters().filter(|(_, filters)| !filters.external_auth.is_empty()).count();
+    let has_filter = !route.external_auth.is_empty() || (backends > 0 && checked == backends);
+    of_policy.or_else(|| has_filter.then_some(Requirement::Filter))
+}
+
+/// The authentication of a SecurityPolicy that makes rules fail closed on this listener. Deleting it opens them.
+fn unenforced_requirement(decision: &ListenerDecision, resources: &Resources) -> Option<Requirement> {
+    let owners = decision.closed.iter().filter_map(|rule| rule.because.by.policy());
+    owners.filter(|id| id.kind == RawKind::SecurityPolicy).find_map(|id| {
+        let spec = &resources.raw_objects().with_id(id)?.spec;
+        let mut fields = policy_fields(&SecurityFeatures::default()).into_iter().map(|(field, _)| field);
+        let is_required = |field: &&str| spec.get(field).is_some_and(|it| it.get("optional") != Some(&true.into()));
+        fields.find(is_required).map(Requirement::Policy)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use gateway_shared::config::Config;
+    use gateway_shared::pipeline;
+    use gateway_shared::resources::decode;
+    use serde_json::json;
+
+    use super::*;
+
+    const BASE: &str = "\
+apiVersion: gateway.networking.k8s.io/v1
+kind: GatewayClass
+metadata: {name: eg}
+spec: {controllerName: gateway.envoyproxy.io/gatewayclass-controller}
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: keys, namespace: shop}
+stringData: {partner: sesame}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: cart, namespace: shop}
+spec: {clusterIP: 10.0.0.1, ports: [{port: 80}]}
+---
+apiVersion: discovery.k8s.io/v1
+kind: EndpointSlice
+metadata: {name: cart, namespace: shop, labels: {kubernetes.io/service-name: cart}}
+addressType: IPv4
+ports: [{port: 80, protocol: TCP}]
+endpoints: [{addresses: [10.1.0.1], conditions: {ready: true}}]";
+    const GATEWAY: &str = "\
+apiVersion: gateway.networking.k8s.io/v1
+kind: Gateway
+metadata: {name: edge, namespace: shop}
+spec: {gatewayClassName: eg, listeners: [{name: http, port: 80, protocol: HTTP}]}";
+    const API_KEY: &str = "apiKeyAuth: {credentialRefs: [{name: keys}], extractFrom: [{headers: [x-api-key]}]}";
+    const JWT: &str = "jwt: {providers: [{name: a, remoteJWKS: {uri: 'https://example.com/keys'}}]}";
+    const ON_ROUTE: &str = "kind: HTTPRoute, name: cart";
+
+    /// An HTTPRoute with one rule for each name. A rule matches the path `/NAME`.
+    fn route(rules: &[&str]) -> String {
+        let rule = |name| {
+            format!(
+                "{{name: {name}, matches: [{{path: {{value: /{name}}}}}], backendRefs: [{{name: cart, port: 80}}]}}"
+            )
+        };
+        format!(
+            "apiVersion: gateway.networking.k8s.io/v1\nkind: HTTPRoute\nmetadata: {{name: cart, namespace: shop}}\n\
+             spec: {{parentRefs: [{{name: edge}}], rules: [{}]}}",
+            rules.iter().map(rule).collect::<Vec<_>>().join(", ")
+        )
+    }
+
+    fn policy(target: &str, settings: &str) -> String {
+        format!(
+            "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: SecurityPolicy\nmetadata: {{name: p, namespace: shop}}\n\
+             spec: {{targetRefs: [{{group: gateway.networking.k8s.io, {target}}}], {settings}}}"
+        )
+    }
+
+    /// Translates each state in turn. Returns the index of each state that causes a report, with the message.
+    fn reports(states: &[&[&str]]) -> Vec<(usize, String)> {
+        let (mut history, mut cache) = (AuthenticationHistory::default(), pipeline::Cache::default());
+        let mut found = Vec::new();
+        for (index, documents) in states.iter().enumerate() {
+            let objects = decode::manifests("test", &[&[BASE], *documents].concat().join("\n---\n")).objects;
+            let resources = objects.into_iter().map(|found| found.object).collect();
+            let outcome = pipeline::run(&resources, &Config::default(), &mut cache);
+            found.extend(history.update(&outcome).into_iter().map(|route| (index, route.message)));
+        }
+        found
+    }
+
+    #[track_caller]
+    fn assert_reported_once(states: &[&[&str]], index: usize, text: &str) {
+        let found = reports(states);
+        assert!(matches!(found.as_slice(), [(at, message)] if *at == index && message.contains(text)), "{found:?}");
+    }
+
+    #[test]
+    fn route_is_reported_once_when_its_policy_is_deleted_retargeted_or_weakened() {
+        let (cart, keys, jwt) = (route(&["a", "b"]), policy(ON_ROUTE, API_KEY), policy(ON_ROUTE, JWT));
+        let open: &[&str] = &[GATEWAY, &cart];
+        let text = "on listener shop/edge/http. It required spec.apiKeyAuth of a SecurityPolicy";
+        assert_reported_once(&[open, &[GATEWAY, &cart, &keys], open, open], 2, text);
+        assert_reported_once(&[&[GATEWAY, &cart, &policy("kind: Gateway, name: edge", API_KEY)], open], 1, text);
+        for after in [
+            policy("kind: HTTPRoute, name: typo", JWT),
+            policy("kind: HTTPRoute, name: cart, sectionName: a", JWT),
+            policy(ON_ROUTE, "cors: {allowOrigins: ['*']}"),
+            jwt.replace("jwt: {", "jwt: {optional: true, "),
+        ] {
+            assert_reported_once(&[&[GATEWAY, &cart, &jwt], &[GATEWAY, &cart, &after]], 1, "spec.jwt");
+        }
+        assert_reported_once(&[&[GATEWAY, &cart, &keys], &[GATEWAY, &route(&["c"])]], 1, text);
+    }
+
+    #[test]
+    fn route_that_fails_closed_or_is_detached_is_reported_when_it_serves_again() {
+        let (cart, keys) = (route(&["a"]), policy(ON_ROUTE, API_KEY));
+        let broken = keys.replace("{name: keys}", "{name: missing}");
+        let (protected, open): (&[&str], &[&str]) = (&[GATEWAY, &cart, &keys], &[GATEWAY, &cart]);
+        assert_reported_once(&[protected, &[GATEWAY, &cart, &broken], open], 2, "spec.apiKeyAuth");
+        assert_reported_once(&[&[GATEWAY, &cart, &broken], open], 1, "spec.apiKeyAuth");
+        assert_reported_once(&[protected, &[&cart], open], 2, "spec.apiKeyAuth");
+    }
+
+    #[test]
+    fn route_is_not_reported_for_another_method_a_new_rule_or_its_deletion() {
+        let (cart, keys) = (route(&["a"]), policy("kind: HTTPRoute, name: cart, sectionName: a", API_KEY));
+        let states: [&[&str]; 6] = [
+            &[GATEWAY, &cart, &policy(ON_ROUTE, JWT)],
+            &[GATEWAY, &cart, &keys],
+            &[GATEWAY, &route(&["new", "a"]), &keys],
+            &[GATEWAY, &route(&["a", "new"]), &keys],
+            &[GATEWAY],
+            &[GATEWAY, &cart],
+        ];
+        assert_eq!(reports(&states), []);
+    }
+
+    #[test]
+    fn route_is_reported_when_its_external_auth_filter_is_removed() {
+        let cart = route(&["a"]);
+        let filter = "filters: [{type: ExternalAuth, externalAuth: {protocol: HTTP, http: {}, backendRef: {name: cart, port: 80}}}]";
+        for checked in [
+            cart.replace("backendRefs:", &format!("{filter}, backendRefs:")),
+            cart.replace("port: 80}", &format!("port: 80, {filter}}}")),
+        ] {
+            assert_reported_once(&[&[GATEWAY, &checked], &[GATEWAY, &cart]], 1, "an ExternalAuth filter");
+        }
+    }
+
+    #[test]
+    fn http_and_tcp_routes_are_reported_when_their_listener_stops_requiring_client_certificates() {
+        let pair = rcgen::generate_simple_self_signed(["example.com".to_owned()]).unwrap();
+        let secret = json!({
+            "apiVersion": "v1", "kind": "Secret", "type": "kubernetes.io/tls",
+            "metadata": {"name": "tls", "namespace": "shop"},
+            "stringData": {"tls.crt": pair.cert.pem(), "ca.crt": pair.cert.pem(), "tls.key": pair.signing_key.serialize_pem()},
+        })
+        .to_string();
+        let required = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: ClientTrafficPolicy\n\
+                        metadata: {name: p, namespace: shop}\n\
+                        spec: {targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: edge}], \
+                        tls: {clientValidation: {caCertificateRefs: [{kind: Secret, name: tls}]}}}";
+        let tcp = "apiVersion: gateway.networking.k8s.io/v1alpha2\nkind: TCPRoute\n\
+                   metadata: {name: cart, namespace: shop}\n\
+                   spec: {parentRefs: [{name: edge}], rules: [{backendRefs: [{name: cart, port: 80}]}]}";
+        for (protocol, route) in [("HTTPS", route(&["a"]).as_str()), ("TLS", tcp)] {
+            let tls = format!("protocol: {protocol}, tls: {{mode: Terminate, certificateRefs: [{{name: tls}}]}}");
+            let gateway = GATEWAY.replace("protocol: HTTP", &tls);
+            let states: [&[&str]; 2] = [&[&gateway, &secret, route, required], &[&gateway, &secret, route]];
+            assert_reported_once(&states, 1, "a client certificate");
+        }
+    }
+}
