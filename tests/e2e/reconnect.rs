@@ -12,6 +12,7 @@ use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::DownstreamTl
 use envoy_types::pb::google::protobuf::Duration as WireDuration;
 use gateway_agent::xds::ledger::NodeDelivery;
 use gateway_agent::xds::service::XdsOptions;
+use gateway_shared::infra::bootstrap::BootstrapOptions;
 use gateway_shared::xds::table::{Resource, ResourceType, XdsResources};
 use gateway_tests::agent::Agent;
 use gateway_tests::backend::EchoBackend;
@@ -117,6 +118,29 @@ async fn clusters_changed_during_a_disconnect_warm_promptly_after_the_reconnect(
     println!("after a reconnect changed clusters were warm after {times:?}");
     // Without their endpoints they wait for 15 s.
     assert!(times.iter().all(|time| *time < Duration::from_secs(5)), "{times:?}");
+}
+
+/// With Envoy's default backoff, the time between attempts passes 8 s within this many.
+#[tokio::test]
+async fn proxy_with_the_backoff_of_a_cluster_retries_within_seconds_at_random_times() {
+    let failing = tokio::net::TcpListener::bind(loopback(0)).await.unwrap();
+    let standalone = BootstrapOptions::standalone("127.0.0.1", failing.local_addr().unwrap().port());
+    let reconnect_seconds = BootstrapOptions::in_container("", "").reconnect_seconds;
+    let envoy =
+        Envoy::start_with(&envoy::binary(), "infra/edge", &BootstrapOptions { reconnect_seconds, ..standalone });
+    let (mut gaps, mut limit) = (Vec::new(), Duration::from_mins(1));
+    for _ in 0..14 {
+        let started = std::time::Instant::now();
+        let attempt = tokio::time::timeout(limit, failing.accept()).await;
+        assert!(attempt.is_ok(), "no attempt within {limit:?}, after {gaps:?}\n{}", envoy.log());
+        gaps.push(started.elapsed());
+        limit = Duration::from_secs(8);
+    }
+    println!("times between attempts: {gaps:?}");
+    // From the sixth attempt on, the backoff is at its cap.
+    let capped = &gaps[6..];
+    let spread = capped.iter().max().unwrap().saturating_sub(*capped.iter().min().unwrap());
+    assert!(spread > Duration::from_millis(100), "no jitter: {gaps:?}");
 }
 
 #[tokio::test]

@@ -17,6 +17,9 @@
 - why: 'compat: OIDC cookies'
   cases: ^infra/(?!\w+-(component-level|with-concurrency)|deployment-bootstrap$)
   differences: '^\S+\.containers\[0\]\.args\[5\]\.layered_runtime\.layers\[0\]\.static_layer\.envoy\.reloadable_features\.oauth2_use_gcm_encryption: not wanted, got true$'
+- why: 'compat: a proxy that loses its xDS connection'
+  cases: ^infra/(?!\w+-(component-level|with-concurrency)|deployment-bootstrap$)
+  differences: '^\S+\.containers\[0\]\.args\[5\]\.dynamic_resources\.ads_config\.grpc_services\[0\]\.envoy_grpc\.retry_policy: not wanted, got \{"retry_back_off": \{"base_interval": "0\.1s", "max_interval": "3s"\}\}$'
 - why: 'compat: `securityContext` of the Envoy container'
   cases: |-
     (?x)^infra/(

@@ -11,12 +11,12 @@ use gateway_shared::config::Config;
 use gateway_shared::infra;
 use gateway_shared::status::live::LiveFleets;
 use kube::Client;
-use kube::client::ClientBuilder;
+use kube::client::{Body, ClientBuilder};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tower::BoxError;
 use tower::layer::layer_fn;
-use tower::util::MapFutureLayer;
+use tower::util::{MapFutureLayer, MapRequestLayer};
 
 use crate::cluster::metrics::ClientMetrics;
 use crate::cluster::watching::READ_TIMEOUT;
@@ -30,8 +30,10 @@ use crate::program::tasks::Tasks;
 use crate::provider::kube::{StatusCache, WatchSettings};
 use crate::status_writer::StatusWriter;
 use crate::translation::LatestTranslation;
+use crate::translation::unprotected::UnprotectedRoutes;
 use crate::xds::ledger::Ledger;
 
+mod consistent_reads;
 mod metrics;
 pub(super) mod requests;
 pub(super) mod watching;
@@ -89,6 +91,8 @@ pub struct ClusterInputs {
     pub rate_limits: Option<RateLimitStatus>,
     /// The results of the remote infrastructure provider; `None` if the agent runs the proxies.
     pub remote: Option<RemoteStatus>,
+    /// The routes that stopped requiring authentication.
+    pub unprotected: UnprotectedRoutes,
 }
 
 impl ClusterSettings {
@@ -122,17 +126,7 @@ impl ClusterSettings {
         stop: &CancellationToken,
     ) -> ClusterHandles {
         let is_leader = leader::start(client.clone(), self.election(), metrics, tasks, stop.clone());
-        let ClusterInputs { config, latest, ledger, rate_limits, remote } = feed;
-        let events = EventWriter {
-            client: client.clone(),
-            controller: config.controller_name.clone(),
-            pod: self.pod.clone(),
-            is_leader: is_leader.clone(),
-            latest: latest.clone(),
-            ledger,
-            rate_limits,
-        };
-        tasks.spawn_essential("telling Events", events.run(stop.clone()));
+        let ClusterInputs { config, latest, ledger, rate_limits, remote, unprotected } = feed;
         let reconciler = Reconciler {
             client: client.clone(),
             settings: self.infra(),
@@ -145,6 +139,18 @@ impl ClusterSettings {
             Some(remote) => with_results(live, remote, tasks),
             None => live,
         };
+        let events = EventWriter {
+            client: client.clone(),
+            controller: config.controller_name.clone(),
+            pod: self.pod.clone(),
+            is_leader: is_leader.clone(),
+            latest: latest.clone(),
+            ledger,
+            live: live.clone(),
+            rate_limits,
+            unprotected,
+        };
+        tasks.spawn_essential("telling Events", events.run(stop.clone()));
         let status_cache = StatusCache::default();
         let writer = StatusWriter {
             client: client.clone(),
@@ -227,7 +233,7 @@ impl ClusterSettings {
 }
 
 /// A client with a timeout on every request, since the API server may vanish without closing the connection. It never
-/// retries: callers choose their own backoff and error reporting.
+/// retries: callers choose their own backoff and error reporting. Its lists are consistent reads.
 fn connect(mut config: kube::Config, limit: Duration, metrics: &Metrics) -> kube::Result<Client> {
     config.connect_timeout = Some(CONNECT_TIMEOUT);
     config.read_timeout = Some(READ_TIMEOUT);
@@ -236,7 +242,8 @@ fn connect(mut config: kube::Config, limit: Duration, metrics: &Metrics) -> kube
     let limited = MapFutureLayer::new(move |response| with_timeout(limit, response));
     let requests = ClientMetrics::new(metrics, &config.cluster_url);
     let measured = layer_fn(move |service| requests.wrap(service));
-    Ok(ClientBuilder::try_from(config)?.with_layer(&limited).with_layer(&measured).build())
+    let consistent = MapRequestLayer::new(consistent_reads::most_recent::<Body>);
+    Ok(ClientBuilder::try_from(config)?.with_layer(&consistent).with_layer(&limited).with_layer(&measured).build())
 }
 
 async fn with_timeout<T>(limit: Duration, response: impl Future<Output = Result<T, BoxError>>) -> Result<T, BoxError> {
@@ -248,7 +255,30 @@ async fn with_timeout<T>(limit: Duration, response: impl Future<Output = Result<
 mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
 
+    use futures::StreamExt as _;
+    use k8s_openapi::api::core::v1::Service;
+
     use super::*;
+
+    #[tokio::test]
+    async fn streaming_and_paginated_lists_request_the_most_recent_state() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap()).parse().unwrap();
+        let (sender, mut queries) = tokio::sync::mpsc::unbounded_channel();
+        let record = move |uri: hyper::Uri| {
+            sender.send(uri.query().unwrap_or_default().to_owned()).unwrap();
+            std::future::pending::<()>()
+        };
+        tokio::spawn(axum::serve(listener, axum::Router::new().fallback(record)).into_future());
+        let client = connect(kube::Config::new(url), RESPONSE_TIMEOUT, &Metrics::default()).unwrap();
+        for (config, streams) in [(watching::config().streaming_lists(), true), (watching::config(), false)] {
+            let watch = tokio::spawn(watching::follow(kube::Api::<Service>::all(client.clone()), config).count());
+            let query = queries.recv().await.unwrap();
+            watch.abort();
+            assert_eq!(query.contains("sendInitialEvents=true"), streams, "{query}");
+            assert!(!query.contains("resourceVersion="), "{query}");
+        }
+    }
 
     #[tokio::test]
     async fn request_to_unresponsive_api_server_times_out_and_is_counted() {

@@ -10,6 +10,7 @@ use gateway_shared::resources::decode::{self, ObjectDecodeError};
 use gateway_shared::resources::references::referenced_by_manifest;
 use serde_json::Value;
 
+use super::ordering::state::Attachment;
 use super::registry::WatchedKind;
 use super::secrets::ResourceVersion;
 use super::status_cache::CachedStatus;
@@ -28,6 +29,8 @@ pub(super) struct WatchedObject {
     pub(super) version: ResourceVersion,
     /// The Secrets it may refer to.
     pub(super) secrets: BTreeSet<ObjectKey>,
+    /// How it is attached, if it is a policy that protects routes or a target of one.
+    pub(super) attachment: Option<Attachment>,
     /// The object without unused fields, or the decoding fault.
     pub(super) result: Result<AnyObject, ObjectDecodeError>,
 }
@@ -54,7 +57,8 @@ pub(super) fn decode(watched: &WatchedKind, mut value: Value) -> Option<WatchedO
     for field in result.iter().flat_map(|object| object.metadata().unknown_fields.all()) {
         tracing::warn!(kind = watched.kind, object = %key, field, "unknown field: this agent version does not support it");
     }
-    Some(WatchedObject { key, status: seen, version, secrets, result })
+    let attachment = Attachment::of(watched.row, &value);
+    Some(WatchedObject { key, status: seen, version, secrets, attachment, result })
 }
 
 /// Which object this is.

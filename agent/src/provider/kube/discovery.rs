@@ -117,6 +117,34 @@ pub(super) async fn retain_listable_kinds(
     Ok(())
 }
 
+/// Adds to `served` the kinds that discovery omits but that can be listed. An agent that starts together with the API
+/// server has no earlier watches to retain, and would otherwise serve routes without their policies.
+///
+/// # Errors
+/// When the API server doesn't respond, or can't list a kind yet.
+pub(super) async fn add_listable_kinds(
+    client: &Client,
+    served: &mut ServedKinds,
+    namespaces: &[Arc<str>],
+) -> Result<(), Error> {
+    // Another project's CRD may be missing or broken without delaying the start.
+    let optional = |watched: &&WatchedKind| !matches!(watched.presence, KindPresence::Always | KindPresence::Foreign);
+    for watched in WATCHED.iter().filter(optional) {
+        let source = watched.source(namespaces.first().filter(|_| watched.namespaced).cloned());
+        for &version in watched.versions {
+            if preferred_version(watched, served).is_some() {
+                break;
+            }
+            match watched.api::<UntypedObject>(client, version, &source).list(&ListParams::default().limit(1)).await {
+                Ok(_) => drop(served.entry((watched.group, version)).or_default().insert(watched.plural.to_owned())),
+                Err(Error::Api(status)) if matches!(status.code, 403 | 404) => {}
+                Err(error) => return Err(error),
+            }
+        }
+    }
+    Ok(())
+}
+
 /// The groups and versions that may be missing.
 fn optional_group_versions() -> BTreeSet<(&'static str, &'static str)> {
     let optional = WATCHED.iter().filter(|watched| watched.presence != KindPresence::Always);
@@ -206,6 +234,32 @@ mod tests {
         assert_eq!(version(&plan, "TLSRoute", None), Some("v1alpha3"));
         assert_eq!(version(&plan, "TCPRoute", None), Some("v1alpha2"));
         assert_eq!(version(&plan, "UDPRoute", None), None);
+    }
+
+    /// An API server that responds with `code` to a list of SecurityPolicies, and with 404 to everything else.
+    fn starting_server(code: u16) -> Client {
+        let respond = move |request: hyper::Request<kube::client::Body>| {
+            let code = if request.uri().path().ends_with("/securitypolicies") { code } else { 404 };
+            let body = match code {
+                200 => serde_json::json!({"metadata": {}, "items": []}),
+                _ => serde_json::json!({"kind": "Status", "status": "Failure", "code": code}),
+            };
+            let body = kube::client::Body::from(body.to_string().into_bytes());
+            std::future::ready(hyper::Response::builder().status(code).body(body))
+        };
+        Client::new(tower::service_fn(respond), "default")
+    }
+
+    #[tokio::test]
+    async fn kind_that_the_first_discovery_omits_is_watched_if_it_can_be_listed() {
+        let watched = async |code| {
+            let mut served = ServedKinds::new();
+            add_listable_kinds(&starting_server(code), &mut served, &[]).await.ok()?;
+            Some(version(&plan(&served, &[]), "SecurityPolicy", None))
+        };
+        assert_eq!(watched(200).await, Some(Some("v1alpha1")));
+        assert_eq!(watched(404).await, Some(None));
+        assert_eq!(watched(503).await, None, "the kinds are unknown, so discovery is repeated");
     }
 
     #[test]

@@ -2,11 +2,12 @@
 //!
 //! `registry` lists the kinds, `discovery` finds which are served, and `supervisor` keeps a `watch` running for each.
 //! `decode` decodes objects, `store` merges them into one set, `secrets` decides which Secrets to fetch, `reader`
-//! fetches them, and `publish` publishes the result.
+//! fetches them, `ordering` holds changes that would open a protected route, and `publish` publishes the result.
 
 mod decode;
 mod discovery;
 mod health;
+mod ordering;
 mod publish;
 mod reader;
 mod registry;
@@ -40,6 +41,8 @@ use crate::extension_servers::settings::ServerSettings;
 use crate::infra::remote::settings::RemoteSettings;
 use crate::program::checks;
 use crate::program::tasks::Tasks;
+use ordering::reader::ListReader;
+use publish::Readers;
 use reader::SecretReader;
 use store::ObjectStore;
 use supervisor::Supervisor;
@@ -85,12 +88,15 @@ pub fn start(
     let (sender, receiver) = channel(None);
     let (events, inbox) = mpsc::channel(QUEUE);
     let (namespaces, selector) = settings.scope();
-    let reader = SecretReader::new(client.clone(), events.downgrade());
+    let readers = Readers {
+        secrets: SecretReader::new(client.clone(), events.downgrade()),
+        lists: ListReader { client: client.clone(), status_cache: seen.clone(), events: events.downgrade() },
+    };
     let mut store = ObjectStore::new(selector, &settings.controller_namespace, seen.clone());
     store.require_secrets(settings.secrets());
     // An error in this setting was already reported at startup.
     let debounce = checks::debounce(&settings.file).unwrap_or_default();
-    tasks.spawn_essential("watch event processor", publish::run(inbox, store, reader, debounce, sender, stop.clone()));
+    tasks.spawn_essential("watch event processor", publish::run(inbox, store, readers, debounce, sender, stop.clone()));
     let mut supervisor = Supervisor::new(client, namespaces, seen, events);
     supervisor.controller_namespace = Some(settings.controller_namespace.as_str().into());
     supervisor.extensions =

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tracing::{error, info, warn};
 
+use super::ordering::reader::ListReader;
 use super::reader::SecretReader;
 use super::store::{ObjectStore, StoreEvent};
 use crate::program::checks::Batching;
@@ -19,12 +20,17 @@ const DEFAULT_BATCHING: Batching = Batching { after: Duration::from_millis(3), m
 /// How long to wait before logging what the initial sync still lacks.
 const SYNC_WARNING_DELAY: Duration = Duration::from_secs(10);
 
-/// Applies events to `store` and publishes its objects until `stop`; `reader` fetches the Secrets that the store needs.
-/// Nothing is published before the store is complete.
+/// Fetch what the store needs besides the watches.
+pub(super) struct Readers {
+    pub(super) secrets: SecretReader,
+    pub(super) lists: ListReader,
+}
+
+/// Applies events to `store` and publishes its objects until `stop`. Nothing is published before the store is complete.
 pub(super) async fn run(
     mut events: mpsc::Receiver<StoreEvent>,
     mut store: ObjectStore,
-    reader: SecretReader,
+    readers: Readers,
     debounce: Option<Batching>,
     out: watch::Sender<Option<Arc<LoadedObjects>>>,
     stop: CancellationToken,
@@ -46,7 +52,7 @@ pub(super) async fn run(
         };
         let mut apply = |event| {
             let changed = store.apply(event);
-            read_secrets(&mut store, &reader);
+            start_reads(&mut store, &readers);
             changed
         };
         if !apply(event) {
@@ -87,10 +93,13 @@ async fn gather<E>(
     }
 }
 
-/// Starts fetching the referenced Secrets.
-fn read_secrets(store: &mut ObjectStore, reader: &SecretReader) {
+/// Starts fetching the referenced Secrets, and the lists that held changes wait for.
+fn start_reads(store: &mut ObjectStore, Readers { secrets, lists }: &Readers) {
     for (key, version) in store.secrets_to_read() {
-        reader.read(key, version);
+        secrets.read(key, version);
+    }
+    for (request, scopes) in store.lists_to_read() {
+        lists.read(request, scopes);
     }
 }
 

@@ -14,6 +14,7 @@ use gateway_shared::resources::Resources;
 use gateway_shared::resources::decode::{ManifestFinding, ObjectDecodeError};
 
 use super::decode::WatchedObject;
+use super::ordering::state::{Change, Condition, ListRequest, Listing, Ordering};
 use super::secrets::{ResourceVersion, SecretTracker};
 use super::selection::NamespaceSelection;
 use super::source::WatchScope;
@@ -45,6 +46,8 @@ pub(super) enum StoreEvent {
     Deleted(WatchScope, ObjectKey),
     /// The result of fetching a Secret last seen at this version; `None` if the fetch failed.
     Read(ObjectKey, ResourceVersion, Option<WatchedObject>),
+    /// The lists that held changes wait for; `None` if a request failed.
+    Compared(Condition, Option<Listing>),
 }
 
 /// The objects of all watches. An object that arrives unchanged keeps its allocation, so that translation can compare
@@ -68,6 +71,7 @@ pub(super) struct ObjectStore {
     secrets: SecretTracker,
     /// Objects that refer to an existing Secret that isn't fetched yet. Their previous version is used until it is.
     waiting: BTreeMap<ObjectIdentity, WaitingObject>,
+    ordering: Ordering<WatchedObject>,
 }
 
 /// An object that waits for Secrets.
@@ -94,6 +98,7 @@ impl ObjectStore {
             status_cache,
             secrets: SecretTracker::default(),
             waiting: BTreeMap::new(),
+            ordering: Ordering::new(),
         };
         // Every OIDC login needs the first, and every call to one of our services the second.
         store.require_secrets(
@@ -130,6 +135,16 @@ impl ObjectStore {
         self.secrets.start_due_reads()
     }
 
+    /// The lists to be read now, each with the scopes that it consists of.
+    pub(super) fn lists_to_read(&mut self) -> Vec<(ListRequest, Vec<WatchScope>)> {
+        let with_scopes = |request: ListRequest| {
+            let watched = self.planned.iter().flatten().filter(|source| request.kinds.contains(&source.kind));
+            let scopes = watched.filter_map(|source| request.condition.narrow(source)).collect();
+            (request, scopes)
+        };
+        self.ordering.start_due_lists().into_iter().map(with_scopes).collect()
+    }
+
     /// The current objects, errors and warnings.
     pub(super) fn loaded(&self) -> LoadedObjects {
         LoadedObjects {
@@ -144,6 +159,9 @@ impl ObjectStore {
 
     /// Applies an event. Returns whether [`ObjectStore::loaded`] or [`ObjectStore::is_complete`] may have changed.
     pub(super) fn apply(&mut self, event: StoreEvent) -> bool {
+        if !self.ordering.is_started() && self.is_complete() {
+            self.ordering.start();
+        }
         match event {
             StoreEvent::Planned(sources, missing) => self.plan(sources, missing),
             StoreEvent::Restarted(source) => {
@@ -154,12 +172,13 @@ impl ObjectStore {
                 if let Some(listing) = self.listing.get_mut(&source) {
                     listing.insert(decoded.key.clone());
                 }
-                self.put(source.kind, decoded)
+                self.put_in_order(source.kind, decoded)
             }
             StoreEvent::ListedAll(source) => self.finish_list(source),
             StoreEvent::GaveUp(source) => self.complete.insert(source),
-            StoreEvent::Changed(source, decoded) => self.put(source.kind, decoded),
-            StoreEvent::Deleted(source, key) => self.remove(source.kind, &key),
+            StoreEvent::Changed(source, decoded) => self.put_in_order(source.kind, decoded),
+            StoreEvent::Deleted(source, key) => self.remove_in_order(source.kind, &key),
+            StoreEvent::Compared(condition, listing) => self.release_held(&condition, listing.as_ref()),
             StoreEvent::Read(key, requested, decoded) => {
                 let version = decoded.as_ref().map(|decoded| decoded.version.clone());
                 let counts = self.secrets.finish_read(&key, &requested, version);
@@ -176,6 +195,7 @@ impl ObjectStore {
     fn plan(&mut self, sources: BTreeSet<WatchScope>, missing: Vec<ManifestFinding>) -> bool {
         let before = self.planned.replace(sources).unwrap_or_default();
         let planned = self.planned.clone().unwrap_or_default();
+        self.ordering.plan(planned.iter().map(|source| source.kind));
         let mut changed = before != planned;
         for gone in before.difference(&planned) {
             self.complete.remove(gone);
@@ -197,13 +217,13 @@ impl ObjectStore {
         let mut changed = false;
         for key in self.keys_of(&source) {
             if !listed.contains(&key) {
-                changed |= self.remove(source.kind, &key);
+                changed |= self.remove_in_order(source.kind, &key);
             }
         }
         changed | self.complete.insert(source)
     }
 
-    /// The keys of all objects from a watch, including those that are unselected, invalid or waiting.
+    /// The keys of all objects from a watch, including those that are unselected, invalid, waiting or held.
     fn keys_of(&self, source: &WatchScope) -> BTreeSet<ObjectKey> {
         let first = (source.kind, ObjectKey::new("", ""));
         fn of<'a, T>(
@@ -215,15 +235,44 @@ impl ObjectStore {
                 .take_while(move |((found, _), _)| *found == kind)
                 .map(|((_, key), _)| key.clone())
         }
-        let keys = self.resources.keys(source.kind).into_iter();
+        let keys = self.resources.keys(source.kind).into_iter().chain(self.ordering.held_keys(source.kind));
         let unread = self.secrets.keys().filter(|_| source.kind == Secret::KIND).cloned();
         let others = of(&self.unselected, &first).chain(of(&self.faults, &first)).chain(of(&self.waiting, &first));
         keys.chain(others).chain(unread).filter(|key| source.covers(key)).collect()
     }
 
+    /// Adds or updates an object, unless the change is held.
+    fn put_in_order(&mut self, kind: &'static str, mut decoded: WatchedObject) -> bool {
+        let Some(attachment) = decoded.attachment.take() else { return self.put(kind, decoded) };
+        if let Some(status) = decoded.status.take() {
+            self.status_cache.put(kind, decoded.key.clone(), status);
+        }
+        let admitted = self.ordering.put((kind, decoded.key.clone()), attachment, decoded);
+        admitted.is_some_and(|decoded| self.put(kind, decoded))
+    }
+
+    /// Removes an object, unless the change is held.
+    fn remove_in_order(&mut self, kind: &'static str, key: &ObjectKey) -> bool {
+        self.status_cache.remove(kind, key);
+        self.ordering.delete(&(kind, key.clone())) && self.remove(kind, key)
+    }
+
+    /// Applies the held changes that `listing` releases.
+    fn release_held(&mut self, condition: &Condition, listing: Option<&Listing>) -> bool {
+        let released = self.ordering.finish_lists(condition, listing, |policy| self.waiting.contains_key(policy));
+        let mut changed = false;
+        for ((kind, key), change) in released {
+            changed |= match change {
+                Change::Put(decoded) => self.put(kind, decoded),
+                Change::Delete => self.remove(kind, &key),
+            };
+        }
+        changed
+    }
+
     /// Adds or updates an object. If it can't be decoded, its previous version stays.
     fn put(&mut self, kind: &'static str, decoded: WatchedObject) -> bool {
-        let WatchedObject { key, status, version, secrets, result } = decoded;
+        let WatchedObject { key, status, version, secrets, attachment: _, result } = decoded;
         if let Some(status) = status {
             self.status_cache.put(kind, key.clone(), status);
         }
@@ -292,6 +341,7 @@ impl ObjectStore {
         let identity = (kind, key.clone());
         // Keep a deleted EnvoyProxy's Secrets: fleets keep using it while Gateways refer to it.
         let unreferenced = kind != EnvoyProxy::KIND && self.refer(identity.clone(), BTreeSet::new());
+        self.ordering.forget(&identity);
         self.waiting.remove(&identity);
         self.unselected.remove(&identity);
         let mut changed = self.clear_fault(&identity) | self.resources.remove_key(kind, key) | unreferenced;

@@ -145,6 +145,9 @@ impl Supervisor {
         let mut served = discovery::served(&self.client).await?;
         let running = self.running.iter().map(|(source, running)| (source, running.watched, running.version));
         discovery::retain_listable_kinds(&self.client, &mut served, running).await?;
+        if self.running.is_empty() {
+            discovery::add_listable_kinds(&self.client, &mut served, &self.namespaces).await?;
+        }
         let mut plan = discovery::plan(&served, &self.namespaces);
         if let Some(namespace) = &self.controller_namespace {
             plan.add_infrastructure(namespace);

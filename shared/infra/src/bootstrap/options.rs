@@ -142,8 +142,8 @@ pub struct BootstrapOptions {
     pub xds_host: String,
     /// Port of the xDS server.
     pub xds_port: u16,
-    /// The maximum backoff for reconnecting to the xDS server; `None` is Envoy's default of 30 seconds, as in Envoy
-    /// Gateway.
+    /// The maximum backoff for reconnecting to the xDS server. Envoy waits a random time below it. `None` is Envoy's
+    /// default of 30 seconds, as in Envoy Gateway.
     pub reconnect_seconds: Option<u32>,
     /// How the connection to the xDS server is secured.
     pub transport: XdsTransport,
@@ -175,7 +175,7 @@ impl BootstrapOptions {
         Self {
             xds_host: xds_host.into(),
             xds_port: XDS_PORT,
-            reconnect_seconds: None,
+            reconnect_seconds: Some(3),
             transport: XdsTransport::in_container(),
             admin: AdminListener::Port(ADMIN_PORT),
             ip_family: IpFamily::V4,
