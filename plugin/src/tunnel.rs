@@ -2,14 +2,18 @@
 //! in the agent.
 //!
 //! The tunnel uses the API server's proxy for the agent's Service, which is open to every user who may query the agent,
-//! and falls back to a port-forward to its pod. The agent's certificate is verified against the CA in the ConfigMap
-//! [`CA_CONFIG_MAP`]. Only then does the user authenticate: with the kubeconfig's client certificate, whose key stays here,
+//! and falls back to a port-forward to its pods. Kubernetes lists a replica as ready for some seconds after it dies or
+//! hangs, so the first attempt that completes the TLS handshake is used. The agent's certificate is verified against the
+//! CA in the ConfigMap [`CA_CONFIG_MAP`].
+//! Only then does the user authenticate: with the kubeconfig's client certificate, whose key stays here,
 //! or with its token.
 
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
 use gateway_shared::install::{AUTHORITY_CONFIG_MAP, AUTHORITY_KEY};
 use gateway_shared::reports::shell::ShellCommand;
 use hyper::header::{AUTHORIZATION, CONNECTION, HeaderValue, UPGRADE};
@@ -35,12 +39,12 @@ use tower::{Layer as _, ServiceExt as _};
 use crate::cluster::{Cluster, error_chain, failure_from_kube_error};
 use crate::exit::{Exit, Failure};
 use crate::installation::live::list_typed;
-use crate::installation::objects::CONTROL_PLANE_SELECTOR;
+use crate::installation::objects::{API_PORT_NAME, CONTROL_PLANE_SELECTOR};
 
 /// The agent's Service, its port, and the name in its certificate.
 const SERVICE: &str = "envoy-gateway";
 /// The name of the API's port in the Service, and its number in the pod.
-pub(crate) const PORT: (&str, u16) = ("api", 19010);
+const PORT: (&str, u16) = (API_PORT_NAME, 19010);
 /// The protocol the agent upgrades an HTTP connection to.
 const PROTOCOL: &str = "gateway-agent";
 /// The ConfigMap with the agent's CA certificate, and the data key it is under.
@@ -48,6 +52,10 @@ const CA_CONFIG_MAP: (&str, &str) = (AUTHORITY_CONFIG_MAP, AUTHORITY_KEY);
 
 /// How long the Service proxy is tried alone.
 const HEAD_START: Duration = Duration::from_millis(1500);
+/// The time between further attempts through the Service proxy, while none of them gets a response.
+const ATTEMPT_INTERVAL: Duration = Duration::from_millis(300);
+/// How often the Service proxy is tried. The API server chooses a replica at random each time.
+const MAX_ATTEMPTS: usize = 16;
 /// How long connecting may take without `--request-timeout`.
 const LONGEST_ATTEMPT: Duration = Duration::from_mins(1);
 
@@ -63,13 +71,25 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin> Bidirectional for S {}
 /// A TLS connection that terminates in the agent.
 pub type Tunnel = TlsStream<Box<dyn Bidirectional>>;
 
+/// Why an attempt to connect failed.
+#[derive(Debug)]
+enum AttemptError {
+    /// The API server won't connect to any replica.
+    Refused(String),
+    /// This replica didn't take the connection, or closed it. Another one may work.
+    Lost(String),
+    /// The peer isn't the agent, or its certificate is invalid.
+    Untrusted(String),
+}
+
+type Attempt<T = Tunnel> = Result<T, AttemptError>;
+
 /// A tunnel to the agent in `namespace`, and the metadata that identifies the caller in each request.
 ///
 /// # Errors
 /// When there is no agent, it can't be reached, or the peer isn't the agent.
 pub async fn open(cluster: &Cluster, namespace: &str) -> Result<(Tunnel, MetadataMap), Failure> {
     let ca_pem = read_ca(cluster, namespace).await?;
-    let stream = connect_stream(cluster, namespace).await?;
     let certificate = if cluster.agent_token.is_some() { None } else { client_certificate(&cluster.config)? };
     let mut config = cluster.config.clone();
     if let Some(token) = &cluster.agent_token {
@@ -77,41 +97,88 @@ pub async fn open(cluster: &Cluster, namespace: &str) -> Result<(Tunnel, Metadat
         (user.token, user.auth_provider, user.username) = (Some(token.clone().into()), None, None);
     }
     let identity = identity(&config, certificate.is_some()).await?;
-    let tunnel = encrypt(stream, &ca_pem, certificate).await?;
+    let tunnel = connect(cluster, namespace, &connector(&ca_pem, certificate)?).await?;
     Ok((tunnel, identity))
 }
 
 /// A connection to the agent through the Service proxy or, if that fails or is slow, through a port-forward.
-async fn connect_stream(cluster: &Cluster, namespace: &str) -> Result<Box<dyn Bidirectional>, Failure> {
-    // Both attempts end before `--request-timeout` does, so that their causes can be reported.
+async fn connect(cluster: &Cluster, namespace: &str, tls: &TlsConnector) -> Result<Tunnel, Failure> {
+    // Both ways end before `--request-timeout` does, so that their causes can be reported.
     let limit = cluster.request_timeout.map_or(LONGEST_ATTEMPT, |limit| limit.mul_f32(0.7));
+    let head_start = HEAD_START.min(limit / 4);
     let (failed, has_failed) = oneshot::channel::<()>();
     let mut proxy = pin!(async {
         let _failed = failed;
-        timeout(limit, by_proxy(cluster, namespace)).await.unwrap_or_else(|_| {
-            Err(format!(
-                "no response; a firewall or NetworkPolicy may block the API server from reaching port {}",
+        let attempt = || async { encrypt(by_proxy(cluster, namespace).await?, tls).await };
+        timeout(limit, repeat(attempt, head_start)).await.unwrap_or_else(|_| {
+            Err(AttemptError::Lost(format!(
+                "no response; the agent may hang, or a firewall or NetworkPolicy may block the API server from \
+                 reaching port {}",
                 PORT.1
-            ))
+            )))
         })
     });
     let mut forward = pin!(async {
         let forward = async {
-            drop(timeout(HEAD_START.min(limit / 4), has_failed).await);
-            by_port_forward(cluster, namespace).await
+            drop(timeout(head_start, has_failed).await);
+            by_port_forward(cluster, namespace, tls).await
         };
-        timeout(limit, forward).await.unwrap_or_else(|_| Err("no response".to_owned()))
+        timeout(limit, forward).await.unwrap_or_else(|_| Err(AttemptError::Lost("no response".to_owned())))
     });
-    tokio::select! {
-        first = &mut proxy => match first {
-            Ok(stream) => Ok(stream),
-            Err(first) => forward.await.map_err(|second| unreachable(namespace, &first, &second)),
+    let by_proxy_and_forward = tokio::select! {
+        first = &mut proxy => match tunnel_or_cause(first)? {
+            Ok(tunnel) => Ok(tunnel),
+            Err(first) => tunnel_or_cause(forward.await)?.map_err(|second| (first, second)),
         },
-        second = &mut forward => match second {
-            Ok(stream) => Ok(stream),
-            Err(second) => proxy.await.map_err(|first| unreachable(namespace, &first, &second)),
+        second = &mut forward => match tunnel_or_cause(second)? {
+            Ok(tunnel) => Ok(tunnel),
+            Err(second) => tunnel_or_cause(proxy.await)?.map_err(|first| (first, second)),
         },
+    };
+    by_proxy_and_forward.map_err(|(first, second)| unreachable(namespace, &first, &second))
+}
+
+/// The tunnel, or why there is none. Fails if another way isn't worth trying.
+fn tunnel_or_cause(attempt: Attempt) -> Result<Result<Tunnel, String>, Failure> {
+    match attempt {
+        Ok(tunnel) => Ok(Ok(tunnel)),
+        Err(AttemptError::Refused(why) | AttemptError::Lost(why)) => Ok(Err(why)),
+        Err(AttemptError::Untrusted(why)) => Err(untrusted(&why)),
     }
+}
+
+/// Starts another attempt whenever one is lost or slow. A slow one keeps running.
+async fn repeat<T, A: Future<Output = Attempt<T>>>(mut attempt: impl FnMut() -> A, head_start: Duration) -> Attempt<T> {
+    let mut running = FuturesUnordered::from_iter([attempt()]);
+    let mut pause = head_start;
+    for _ in 1..MAX_ATTEMPTS {
+        match timeout(pause, running.next()).await {
+            Ok(Some(Err(AttemptError::Lost(_))) | None) => {}
+            Ok(Some(Err(refusal @ AttemptError::Refused(_)))) => return first_success(running, refusal).await,
+            Ok(Some(result)) => return result,
+            Err(_) => pause = ATTEMPT_INTERVAL,
+        }
+        running.push(attempt());
+    }
+    first_success(running, AttemptError::Lost("no response".to_owned())).await
+}
+
+/// The first of the `running` attempts that succeeds, or else the last error, which is `error` if none is running.
+async fn first_success<T>(
+    mut running: FuturesUnordered<impl Future<Output = Attempt<T>>>,
+    mut error: AttemptError,
+) -> Attempt<T> {
+    while let Some(result) = running.next().await {
+        match result {
+            Ok(_) | Err(AttemptError::Untrusted(_)) => return result,
+            Err(last) => error = last,
+        }
+    }
+    Err(error)
+}
+
+fn lost(error: impl std::error::Error) -> AttemptError {
+    AttemptError::Lost(error_chain(&error))
 }
 
 /// The CA that signed the agent's certificate.
@@ -147,40 +214,43 @@ fn with_rbac_hint(failure: Failure, namespace: &str) -> Failure {
 }
 
 /// A tunnel through the API server's proxy of the Service.
-async fn by_proxy(cluster: &Cluster, namespace: &str) -> Result<Box<dyn Bidirectional>, String> {
+async fn by_proxy(cluster: &Cluster, namespace: &str) -> Attempt<Box<dyn Bidirectional>> {
     let url = format!("/api/v1/namespaces/{namespace}/services/{SERVICE}:{}/proxy/tunnel", PORT.0);
     let request = Request::get(url)
         .header(CONNECTION, "Upgrade")
         .header(UPGRADE, PROTOCOL)
         .body(Body::empty())
-        .map_err(|error| error.to_string())?;
-    let answer = cluster.without_retries.send(request).await.map_err(|error| error_chain(&error))?;
+        .map_err(|error| AttemptError::Refused(error.to_string()))?;
+    let answer = cluster.without_retries.send(request).await.map_err(lost)?;
     let status = answer.status();
     if status != StatusCode::SWITCHING_PROTOCOLS {
         let text = answer.into_body().collect_bytes().await.unwrap_or_default();
         let body: Option<serde_json::Value> = serde_json::from_slice(&text).ok();
         let message = body.as_ref().and_then(|body| body.get("message")?.as_str());
-        return Err(message.map_or_else(|| format!("status {status}"), str::to_owned));
+        let why = message.map_or_else(|| format!("status {status}"), str::to_owned);
+        // The API server has the same status for a Service without endpoints as for an endpoint that refuses.
+        let is_of_replica = status.is_server_error() && !why.starts_with("no endpoints available");
+        return Err(if is_of_replica { AttemptError::Lost(why) } else { AttemptError::Refused(why) });
     }
-    let upgraded = hyper::upgrade::on(answer).await.map_err(|error| error.to_string())?;
+    let upgraded = hyper::upgrade::on(answer).await.map_err(lost)?;
     Ok(Box::new(TokioIo::new(upgraded)))
 }
 
-/// A tunnel through a forwarded port of a pod.
-async fn by_port_forward(cluster: &Cluster, namespace: &str) -> Result<Box<dyn Bidirectional>, String> {
-    let found: Vec<Pod> =
-        list_typed(&cluster.client, namespace, CONTROL_PLANE_SELECTOR).await.map_err(|error| error_chain(&error))?;
-    let ready = found.iter().find(|pod| is_ready(pod));
-    let Some(name) = ready.and_then(|pod| pod.metadata.name.as_deref()) else {
-        return Err(match found.len() {
-            0 => "the agent has no pods".to_owned(),
-            some => format!("none of its {some} pods is ready"),
-        });
+/// A tunnel through a forwarded port of the first ready pod that responds.
+async fn by_port_forward(cluster: &Cluster, namespace: &str, tls: &TlsConnector) -> Attempt {
+    let found: Vec<Pod> = list_typed(&cluster.client, namespace, CONTROL_PLANE_SELECTOR).await.map_err(lost)?;
+    let pods: &Api<Pod> = &Api::namespaced(cluster.client.clone(), namespace);
+    let ready = found.iter().filter(|pod| is_ready(pod)).filter_map(|pod| pod.metadata.name.as_deref());
+    let attempts = ready.map(|name| async move {
+        let stream = pods.portforward(name, &[PORT.1]).await.map_err(lost)?.take_stream(PORT.1);
+        let stream = stream.ok_or_else(|| AttemptError::Lost("the port wasn't forwarded".to_owned()))?;
+        encrypt(Box::new(stream), tls).await
+    });
+    let none_is_ready = match found.len() {
+        0 => "the agent has no pods".to_owned(),
+        some => format!("none of its {some} pods is ready"),
     };
-    let pods: Api<Pod> = Api::namespaced(cluster.client.clone(), namespace);
-    let mut forwarded = pods.portforward(name, &[PORT.1]).await.map_err(|error| error_chain(&error))?;
-    let stream = forwarded.take_stream(PORT.1).ok_or_else(|| "the port wasn't forwarded".to_owned())?;
-    Ok(Box::new(stream))
+    first_success(attempts.collect(), AttemptError::Refused(none_is_ready)).await
 }
 
 /// Whether a pod is ready and not being deleted.
@@ -246,34 +316,42 @@ async fn authorization(config: &Config) -> Result<Option<HeaderValue>, Failure> 
     Ok(header.filter(|header| header.to_str().is_ok_and(|header| header.starts_with("Bearer "))))
 }
 
-/// Starts TLS to the agent, whose certificate is verified first.
-async fn encrypt(
-    stream: Box<dyn Bidirectional>,
-    ca_pem: &str,
-    certificate: Option<Arc<dyn ResolvesClientCert>>,
-) -> Result<Tunnel, Failure> {
-    let refused = |why: String| {
-        Failure::new(
-            Exit::Undetermined,
-            format!("TLS handshake with the agent failed (wrong server or invalid certificate): {why}"),
-        )
-        .hint("your credentials were not sent")
-        .hint("check the certificates: kubectl gateway upgrade creates missing ones")
-    };
+fn untrusted(why: &str) -> Failure {
+    Failure::new(
+        Exit::Undetermined,
+        format!("TLS handshake with the agent failed (wrong server or invalid certificate): {why}"),
+    )
+    .hint("your credentials were not sent")
+    .hint("check the certificates: kubectl gateway upgrade creates missing ones")
+}
+
+/// The TLS settings that trust only the agent's CA.
+fn connector(ca_pem: &str, certificate: Option<Arc<dyn ResolvesClientCert>>) -> Result<TlsConnector, Failure> {
     let mut roots = RootCertStore::empty();
     let known = CertificateDer::pem_slice_iter(ca_pem.as_bytes()).filter_map(Result::ok);
     roots.add_parsable_certificates(known);
     let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_protocol_versions(&[&TLS13])
-        .map_err(|error| refused(error.to_string()))?
+        .map_err(|error| untrusted(&error.to_string()))?
         .with_root_certificates(roots);
     let mut config = match certificate {
         Some(resolver) => builder.with_client_cert_resolver(resolver),
         None => builder.with_no_client_auth(),
     };
     config.alpn_protocols = vec![b"h2".to_vec()];
-    let name = ServerName::try_from(SERVICE).map_err(|error| refused(error.to_string()))?;
-    TlsConnector::from(Arc::new(config)).connect(name, stream).await.map_err(|error| refused(error.to_string()))
+    Ok(TlsConnector::from(Arc::new(config)))
+}
+
+/// Starts TLS to the agent, whose certificate is verified first.
+async fn encrypt(stream: Box<dyn Bidirectional>, tls: &TlsConnector) -> Attempt {
+    let name = ServerName::try_from(SERVICE).map_err(|error| AttemptError::Untrusted(error.to_string()))?;
+    tls.connect(name, stream).await.map_err(|error| {
+        if error.get_ref().is_some_and(|cause| cause.is::<tokio_rustls::rustls::Error>()) {
+            AttemptError::Untrusted(error.to_string())
+        } else {
+            AttemptError::Lost(format!("the connection closed before the agent responded ({})", error.kind()))
+        }
+    })
 }
 
 #[cfg(test)]
@@ -296,6 +374,43 @@ mod tests {
         let mut lines: Vec<String> = metadata.into_headers().iter().map(|(k, v)| format!("{k}: {v:?}")).collect();
         lines.sort();
         lines
+    }
+
+    #[tokio::test]
+    async fn closed_connection_is_lost_and_only_a_tls_error_is_untrusted() {
+        use tokio::io::AsyncWriteExt as _;
+        let handshake = async |reply: &[u8]| {
+            let (ours, mut theirs) = tokio::io::duplex(1 << 16);
+            theirs.write_all(reply).await.unwrap();
+            theirs.shutdown().await.unwrap();
+            encrypt(Box::new(ours), &connector("", None).unwrap()).await.map(drop)
+        };
+        assert!(matches!(handshake(b"").await, Err(AttemptError::Lost(_))));
+        assert!(matches!(handshake(b"HTTP/1.1 400 Bad Request").await, Err(AttemptError::Untrusted(_))));
+    }
+
+    #[tokio::test]
+    async fn attempt_is_repeated_after_a_lost_or_hanging_one_but_not_after_a_refusal() {
+        let run = async |outcomes: &[&'static str]| {
+            let mut started = 0;
+            let attempt = || {
+                let outcome = outcomes[started.min(outcomes.len() - 1)];
+                started += 1;
+                async move {
+                    match outcome {
+                        "hangs" => std::future::pending().await,
+                        "lost" => Err(AttemptError::Lost(String::new())),
+                        "refused" => Err(AttemptError::Refused(String::new())),
+                        _ => Ok(()),
+                    }
+                }
+            };
+            let is_ok = repeat(attempt, Duration::from_millis(1)).await.is_ok();
+            (is_ok, started)
+        };
+        assert_eq!(run(&["hangs", "lost", "hangs", "works"]).await, (true, 4));
+        assert_eq!(run(&["refused", "works"]).await, (false, 1));
+        assert_eq!(run(&["lost"]).await, (false, MAX_ATTEMPTS));
     }
 
     #[tokio::test]

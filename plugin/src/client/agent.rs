@@ -1,5 +1,6 @@
 //! The client of a running agent's gRPC API.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::ops::ControlFlow;
@@ -92,6 +93,7 @@ impl Queries for RunningAgent<'_> {
         request: StatusRequest,
         meanwhile: &mut dyn FnMut(StatusList),
     ) -> Result<StatusList, Failure> {
+        let meanwhile = &RefCell::new(meanwhile);
         let response = self.call(|mut client| async move {
             let (mut other, at_once) = (client.clone(), StatusRequest { at_once: true, ..request.clone() });
             let early = async {
@@ -99,7 +101,7 @@ impl Queries for RunningAgent<'_> {
                 if let Some(list) =
                     other.status(at_once).await.ok().and_then(|it| parse_response(&it.into_inner().list).ok())
                 {
-                    meanwhile(list);
+                    meanwhile.borrow_mut()(list);
                 }
                 std::future::pending().await
             };
@@ -225,7 +227,11 @@ impl RunningAgent<'_> {
         let milliseconds = u64::try_from(limit).unwrap_or(u64::MAX);
         let message =
             SendRequest { trace: Some(trace_request(request, gateway)?), all_proxies, milliseconds, tls: Some(tls) };
-        let response = self.call(|mut client| async move { client.send(message).await })?;
+        // It isn't repeated, because the backend may already have got the request.
+        let response = cluster::block_on(self.with_timeout(Duration::ZERO, async {
+            let mut client = AgentClient::new(self.connect().await?).max_decoding_message_size(MAX_RESPONSE_BYTES);
+            client.send(message).await.map_err(|status| self.failure_from_status(&status))
+        }))?;
         check_traced_request(request, parse_response(&response.into_inner().trace)?)
     }
 
@@ -242,12 +248,27 @@ impl RunningAgent<'_> {
     /// Connects and makes one call, within `--request-timeout`.
     fn call<T, F, A>(&self, rpc: F) -> Result<T, Failure>
     where
-        F: FnOnce(Client) -> A,
+        F: FnOnce(Client) -> A + Clone,
+        A: Future<Output = Result<T, Status>>,
+    {
+        self.call_any_replica(|service| {
+            rpc.clone()(AgentClient::new(service).max_decoding_message_size(MAX_RESPONSE_BYTES))
+        })
+    }
+
+    /// Connects and makes one call. If the replica dies before it responds, connects again and repeats the call once.
+    fn call_any_replica<T, A>(&self, rpc: impl Fn(Service) -> A) -> Result<T, Failure>
+    where
         A: Future<Output = Result<T, Status>>,
     {
         cluster::block_on(self.with_timeout(Duration::ZERO, async {
-            let client = AgentClient::new(self.connect().await?).max_decoding_message_size(MAX_RESPONSE_BYTES);
-            rpc(client).await.map_err(|status| self.failure_from_status(&status))
+            let mut may_repeat = matches!(self.location, AgentLocation::Cluster { .. });
+            loop {
+                match rpc(self.connect().await?).await {
+                    Err(status) if may_repeat && is_connection_error(&status) => may_repeat = false,
+                    result => return result.map_err(|status| self.failure_from_status(&status)),
+                }
+            }
         }))
     }
 
@@ -341,13 +362,12 @@ impl RunningAgent<'_> {
     /// Connects and makes one call, within `--request-timeout`.
     fn call_inspect<T, F, A>(&self, rpc: F) -> Result<T, Failure>
     where
-        F: FnOnce(InspectClient<Service>) -> A,
+        F: FnOnce(InspectClient<Service>) -> A + Clone,
         A: Future<Output = Result<T, Status>>,
     {
-        cluster::block_on(self.with_timeout(Duration::ZERO, async {
-            let client = InspectClient::new(self.connect().await?).max_decoding_message_size(MAX_RESPONSE_BYTES);
-            rpc(client).await.map_err(|status| self.failure_from_status(&status))
-        }))
+        self.call_any_replica(|service| {
+            rpc.clone()(InspectClient::new(service).max_decoding_message_size(MAX_RESPONSE_BYTES))
+        })
     }
 
     /// Passes streamed responses to `each`, until the stream ends or `each` breaks. Each response times out after
@@ -435,6 +455,11 @@ async fn tunnel_channel(tunnel: tunnel::Tunnel) -> Result<Channel, Failure> {
     })
 }
 
+/// Whether the connection failed. A status that the agent sent has no source.
+fn is_connection_error(status: &Status) -> bool {
+    std::error::Error::source(status).is_some()
+}
+
 /// Turns an error status from the agent into a failure with hints.
 fn refused(location: &AgentLocation, status: &Status) -> Failure {
     let message = status.message();
@@ -457,6 +482,10 @@ fn refused(location: &AgentLocation, status: &Status) -> Failure {
             .hint("log in again, or choose another user: --context, --user"),
         Code::Unimplemented => Failure::new(Exit::Undetermined, format!("{location} doesn't support this query"))
             .hint("the agent may be older than the plugin: check with `kubectl gateway version`"),
+        _ if is_connection_error(status) => {
+            Failure::new(Exit::Undetermined, format!("{location} closed the connection before it responded: {message}"))
+                .hint("it may be restarting: try again")
+        }
         _ => Failure::new(Exit::Undetermined, format!("{location}: {message}")),
     }
 }

@@ -1,6 +1,7 @@
 //! The client that commands query: a running agent, or in its place a support bundle or the cluster's objects.
 
 mod agent;
+mod backend_pods;
 mod direct;
 pub(crate) mod local;
 mod location;
@@ -10,6 +11,7 @@ use std::ops::Deref;
 
 use gateway_shared::reports::report;
 use gateway_shared::reports::words::list;
+use gateway_shared::trace::report::Trace;
 
 pub use self::agent::RunningAgent;
 pub(crate) use self::agent::{Freshness, target};
@@ -18,6 +20,7 @@ use self::direct::absence::{AgentAbsence, check_agent_installed};
 pub use self::location::AgentLocation;
 pub(crate) use self::location::local_agent_is_running;
 pub use self::queries::Queries;
+use crate::args::connection::ConnectionFlags;
 use crate::args::source::{AgentFlags, FileFlags};
 use crate::bundle::support_bundle::SupportBundle;
 use crate::cluster::{self, Cluster};
@@ -173,6 +176,20 @@ impl<'a> QueryClient<'a> {
         match &self.source {
             QuerySource::Agent(_) | QuerySource::Bundle(_) => None,
             QuerySource::Cluster(direct) => Some(direct),
+        }
+    }
+
+    /// Adds to `reports` why Services have no ready pods, if they are in a cluster.
+    pub(crate) fn add_pod_causes(&self, connection: &ConnectionFlags, reports: &mut [report::Report]) {
+        if matches!(self.location, AgentLocation::Cluster { .. }) {
+            backend_pods::add_to_reports(connection, reports);
+        }
+    }
+
+    /// Like [`QueryClient::add_pod_causes`], for a trace.
+    pub(crate) fn add_pod_causes_to_trace(&self, connection: &ConnectionFlags, trace: &mut Trace) {
+        if matches!(self.location, AgentLocation::Cluster { .. }) {
+            backend_pods::add_to_trace(connection, trace);
         }
     }
 

@@ -53,7 +53,8 @@ pub fn run(args: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
             )
         };
         let questions = named.map_or_else(searched, Ok)?;
-        let reports = client.explain(&questions)?;
+        let mut reports = client.explain(&questions)?;
+        client.add_pod_causes(&agent.connection, &mut reports);
         let at_least = report_gaps(reports.first().and_then(|report| report.source.as_ref()), printer);
         let files = files_of(&reports);
         match fix {

@@ -131,10 +131,13 @@ fn trace_request(
     printer: &mut Printer<'_>,
 ) -> CommandResult {
     let Trace { connection, live, all_proxies, all, expect, expect_route, output, .. } = args;
-    let found = match source {
+    let mut found = match source {
         TraceSource::Agent(client) if *live => client.agent()?.send(request, gateway, tls, *all_proxies)?,
         _ => source.trace(request, gateway)?,
     };
+    if let TraceSource::Agent(client) = source {
+        client.add_pod_causes_to_trace(&args.agent.connection, &mut found);
+    }
     print(&found, *output, *all, printer)?;
     if connection.cacert.is_some() && found.live.iter().any(|it| it.response.is_some() && it.chain.is_none()) {
         return Err(

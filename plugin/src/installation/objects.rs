@@ -9,6 +9,9 @@ use super::version::{Version, version};
 /// The label selector of the control plane's Deployment and pods.
 pub const CONTROL_PLANE_SELECTOR: &str = "control-plane=envoy-gateway";
 
+/// The name of the API's port in the agent's Service.
+pub const API_PORT_NAME: &str = "api";
+
 /// The Lease of the leader.
 pub const LEASE: &str = "5b9825d2.gateway.envoyproxy.io";
 
@@ -68,6 +71,12 @@ pub fn is_ours(document: &Value) -> bool {
 pub fn is_from_helm_chart(document: &Value) -> bool {
     let chart = document.pointer("/metadata/labels/helm.sh~1chart").and_then(Value::as_str);
     chart.is_some_and(|chart| chart.starts_with("gateway-agent-")) && !is_ours(document)
+}
+
+/// Whether `service` has the port of the agent's API, which Envoy Gateway's Service lacks.
+pub fn has_api_port(service: &Value) -> bool {
+    let mut ports = service.pointer("/spec/ports").and_then(Value::as_array).into_iter().flatten();
+    ports.any(|port| port.get("name").and_then(Value::as_str) == Some(API_PORT_NAME))
 }
 
 /// `v1.10` if `object`, a Deployment or ConfigMap, is of Envoy Gateway 1.10 or newer. Older ones need no setting.

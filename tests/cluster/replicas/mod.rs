@@ -1,6 +1,7 @@
 //! Two agent replicas and two proxies. A query reaches either replica, and must get the answer for both proxies.
 
 pub(crate) mod delivery;
+pub(crate) mod failover;
 pub(crate) mod requests;
 
 use std::net::SocketAddr;

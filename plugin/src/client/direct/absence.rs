@@ -3,12 +3,11 @@
 use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::names::{AUTHORITY_CONFIG_MAP, CONTROL_PLANE};
-use serde_json::Value;
 
 use crate::cluster::Cluster;
 use crate::exit::{Exit, Failure};
 use crate::installation::live::object;
-use crate::tunnel::PORT;
+use crate::installation::objects::has_api_port;
 
 /// Why no agent answers.
 #[derive(Debug)]
@@ -33,11 +32,7 @@ pub(in crate::client) async fn check_agent_installed(
         object(cluster, ObjectKind::Service, &service)
     );
     // After a rollback to Envoy Gateway the ConfigMap is left over, but the Service is Envoy Gateway's.
-    let lacks_our_port = |service: &Value| {
-        let mut ports = service.pointer("/spec/ports").and_then(Value::as_array).into_iter().flatten();
-        ports.all(|port| port.get("name").and_then(Value::as_str) != Some(PORT.0))
-    };
-    let is_theirs = service.is_ok_and(|service| service.as_ref().is_some_and(lacks_our_port));
+    let is_theirs = service.is_ok_and(|service| service.is_some_and(|service| !has_api_port(&service)));
     let message = match authority {
         // An installation lets its users read that ConfigMap.
         Err(failure) if failure.is_forbidden() && !is_theirs => {

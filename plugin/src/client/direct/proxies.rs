@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::kubernetes::metadata::{Object as _, ObjectKey};
+use gateway_shared::infra::rollout::pod_failure;
 use gateway_shared::inspect::admin::clusters::ClusterStatuses;
 use gateway_shared::inspect::admin::config_dump::{ALL_ROUTES, ConfigDump, LISTENERS, WARMING_CLUSTERS, admin_facts};
 use gateway_shared::names::{FLEET_COMPONENT, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE};
@@ -62,6 +63,8 @@ pub(super) async fn query_fleet(
     })?;
     pods.sort_by_key(|pod| !is_ready(pod));
     let ready = pods.iter().filter(|pod| is_ready(pod)).count();
+    let now = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs().cast_signed();
+    let rollout = pods.iter().filter_map(|pod| pod_failure(pod, &[], now)).min_by_key(|failure| failure.reason);
     let mut proxies = Vec::new();
     for (index, pod) in pods.iter().enumerate() {
         let key = ObjectKey::new(
@@ -86,7 +89,10 @@ pub(super) async fn query_fleet(
         });
     }
     let addresses = entries("addresses").map(|address| text(address, "value")).collect();
-    Ok((proxies, InfraFacts { wanted: pods.len(), ready, behind_service: true, addresses, trouble, remedy: None }))
+    Ok((
+        proxies,
+        InfraFacts { wanted: pods.len(), ready, behind_service: true, addresses, trouble, remedy: None, rollout },
+    ))
 }
 
 /// The pods of `fleet`. Unread objects decide where they run and how they are labelled, so each possibility is tried.

@@ -105,7 +105,9 @@ pub fn run(args: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> C
             };
             running.end(Mark::No, &how, printer);
             let missing = progress.iter().zip(reports).filter(|(standing, _)| **standing != WaitProgress::Reached);
-            print(&missing.map(|(_, report)| report.clone()).collect::<Vec<_>>(), *output, printer)?;
+            let mut missing: Vec<Report> = missing.map(|(_, report)| report.clone()).collect();
+            client.add_pod_causes(&agent.connection, &mut missing);
+            print(&missing, *output, printer)?;
             return Ok(if given_up { Exit::Problem } else { Exit::TimedOut });
         }
         std::thread::sleep(POLL_INTERVAL);

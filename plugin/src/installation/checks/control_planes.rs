@@ -1,10 +1,12 @@
 //! Checks for other control planes in our namespace, or with our controller name.
 
 use gateway_shared::api::envoy_gateway::behavior::Behavior;
-use gateway_shared::install::MANAGER;
+use gateway_shared::install::{InstallKind, MANAGER, NAME};
+use serde_json::Value;
 
 use super::{InstallCheck, InstallPlan, managers};
 use crate::installation::facts::{ClusterState, ControlPlane};
+use crate::installation::objects::{has_api_port, is_from_helm_chart};
 use crate::installation::version::{Version, version};
 
 pub(super) fn check(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
@@ -41,6 +43,34 @@ pub(super) fn check(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Install
         None => checks.push(InstallCheck::passed(format!("no other controller uses the name {name}"))),
     }
     checks
+}
+
+/// The only result of a health check if Envoy Gateway runs instead of an agent.
+pub(super) fn envoy_gateway_without_agent(facts: &ClusterState, plan: &InstallPlan<'_>) -> Option<InstallCheck> {
+    let running = facts.running.as_ref().filter(|running| running.agent_version.is_err())?;
+    let existing = |kind| facts.existing.get(&(kind, Some(plan.options.namespace.clone()), NAME.to_owned()));
+    // A tool may have replaced the agent's labels. After a rollback, the agent's CA is left over.
+    let has_agent_objects = facts.ca_published && existing(InstallKind::Service).is_none_or(has_api_port);
+    let is_theirs = |deployment: &&Value| !is_from_helm_chart(deployment) && !has_agent_objects;
+    let plane = match existing(InstallKind::Deployment) {
+        None if matches!(running.rollout, Ok(None)) => {
+            let mut planes = facts.control_planes.iter().flatten();
+            planes.find(|plane| image_name_and_tag(&plane.image).0 == "gateway").cloned()
+        }
+        deployment => deployment.filter(is_theirs).map(ControlPlane::of),
+    };
+    let ControlPlane { namespace, version, image, .. } = plane.filter(|plane| !plane.is_ours())?;
+    let version = version.as_deref().or_else(|| image_name_and_tag(&image).1).unwrap_or("(unknown version)");
+    Some(InstallCheck::failed(
+        format!("Envoy Gateway {version} runs in namespace {namespace}, and no agent is installed"),
+        "to migrate, see docs/getting-started/migrating.md",
+    ))
+}
+
+/// `gateway` and `v1.9.0` for `docker.io/envoyproxy/gateway:v1.9.0`.
+fn image_name_and_tag(image: &str) -> (&str, Option<&str>) {
+    let last = image.split('@').next().and_then(|name| name.rsplit('/').next()).unwrap_or_default();
+    last.split_once(':').map_or((last, None), |(name, tag)| (name, Some(tag)))
 }
 
 /// No control plane was found, but an accepted GatewayClass may point to one.

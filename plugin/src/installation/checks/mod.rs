@@ -109,6 +109,9 @@ const HEALTH: &[Checker] = &[
     running::fleet,
 ];
 
+/// The health checks if no agent is installed. The others would advise an upgrade, which needs one.
+const WITHOUT_AGENT: &[Checker] = &[server::check, running::gateway_api, running::agents];
+
 /// Runs the preflight checks.
 pub fn preflight(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
     PREFLIGHT.iter().flat_map(|check| check(facts, plan)).collect()
@@ -116,7 +119,12 @@ pub fn preflight(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallChe
 
 /// Runs the health checks of a running installation.
 pub fn health(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
-    HEALTH.iter().flat_map(|check| check(facts, plan)).collect()
+    if let Some(check) = control_planes::envoy_gateway_without_agent(facts, plan) {
+        return vec![check];
+    }
+    let has_no_agent = facts.running.as_ref().is_some_and(|running| matches!(running.rollout, Ok(None)));
+    let checks = if has_no_agent { WITHOUT_AGENT } else { HEALTH };
+    checks.iter().flat_map(|check| check(facts, plan)).collect()
 }
 
 /// The machine-readable result: the checks, and the objects that would be served differently.

@@ -104,13 +104,19 @@ pub(super) fn leader(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Instal
         )
     };
     vec![match &running.leader {
-        Ok(Some(Leader { holder, renewed, lease_seconds })) if !holder.is_empty() => {
+        Ok(Some(leader @ Leader { holder, renewed, lease_seconds, is_gone })) if !holder.is_empty() => {
             let since = running.now.saturating_sub(*renewed);
             if since > *lease_seconds {
                 let since = age(u64::try_from(since).unwrap_or_default());
                 no_leader(format!("the leader {holder} hasn't renewed its lease for {since}, and no replica took over"))
+            } else if *is_gone {
+                let left = age(u64::try_from(lease_seconds.saturating_sub(since)).unwrap_or_default().max(1));
+                InstallCheck::warning(
+                    format!("the Lease's holder, pod {}, is gone, and no replica leads yet", leader.pod()),
+                    format!("statuses and proxies are not updated until the Lease expires in {left}"),
+                )
             } else {
-                InstallCheck::passed(format!("{} is the leader", holder.split('_').next().unwrap_or(holder)))
+                InstallCheck::passed(format!("{} is the leader", leader.pod()))
             }
         }
         Ok(_) => no_leader("no agent is the leader".to_owned()),

@@ -133,7 +133,12 @@ fn health_check_failures_are_listed_in_causal_order() {
     };
     let running = InstallationHealth {
         rollout: Ok(Some(RolloutProgress::Ready("1 of 1 replicas ready".to_owned()))),
-        leader: Ok(Some(Leader { holder: "envoy-gateway-x_1".to_owned(), renewed: 1000, lease_seconds: 15 })),
+        leader: Ok(Some(Leader {
+            holder: "envoy-gateway-x_1".to_owned(),
+            renewed: 1000,
+            lease_seconds: 15,
+            is_gone: false,
+        })),
         certificates: vec![
             ("envoy-gateway", validity("2031-11-28", 9_000_000)),
             ("envoy", validity("2031-11-27", 8_000_000)),
@@ -153,6 +158,30 @@ fn health_check_failures_are_listed_in_causal_order() {
     assert!(well.iter().all(|line| line.starts_with("good: ")), "{well:#?}");
     assert!(well.contains(&"good: certificates are valid until 2031-11-27: ".to_owned()), "{well:#?}");
 
+    let leader = Ok(Some(Leader { is_gone: true, ..running.leader.clone().unwrap().unwrap() }));
+    let gone = there(InstallationHealth { leader, ..running.clone() });
+    assert_has_line(&gone, PlanFlags::default(), "doubtful: the Lease's holder, pod envoy-gateway-x, is gone");
+
+    let silent = InstallationHealth { agent_version: Err("no answer".to_owned()), ..running.clone() };
+    let with_deployment = |chart: &str| {
+        let labels = json!({MANAGED_BY: "Helm", "helm.sh/chart": chart, install::VERSION: "v1.9.0"});
+        let mut facts = there(silent.clone());
+        let deployment = (InstallKind::Deployment, Some(NAMESPACE.to_owned()), install::NAME.to_owned());
+        facts.existing.insert(deployment, json!({"metadata": {"namespace": "eg", "labels": labels}}));
+        facts
+    };
+    let theirs = ["bad: Envoy Gateway v1.9.0 runs in namespace eg, and no agent is installed: to migrate, see \
+                   docs/getting-started/migrating.md"];
+    assert_eq!(check_lines(&with_deployment("gateway-helm-v1.9.0"), PlanFlags::default()), theirs);
+    assert_has_line(&with_deployment("gateway-agent-1.0.0"), PlanFlags::default(), "bad: the agent doesn't respond");
+    let mut absent =
+        ClusterState { existing: BTreeMap::new(), ..there(InstallationHealth { rollout: Ok(None), ..silent }) };
+    let lines = check_lines(&absent, PlanFlags::default());
+    assert!(lines.last().unwrap().starts_with("bad: no agent is") && !lines.concat().contains("upgrade"), "{lines:#?}");
+    let image = "mirror:5000/envoyproxy/gateway:v1.9.0".to_owned();
+    absent.control_planes = Some(vec![ControlPlane { namespace: "eg".to_owned(), image, ..ControlPlane::default() }]);
+    assert_eq!(check_lines(&absent, PlanFlags::default()), theirs);
+
     let ill = InstallationHealth {
         rollout: Ok(Some(RolloutProgress::Waiting("0 of 1 replicas ready".to_owned()))),
         leader: Ok(Some(Leader { renewed: 100, ..running.leader.clone().unwrap().unwrap() })),
@@ -162,6 +191,7 @@ fn health_check_failures_are_listed_in_causal_order() {
         ..running
     };
     let mut ill = there(ill);
+    ill.existing.retain(|(kind, ..), _| *kind != InstallKind::Deployment);
     ill.existing.retain(|(kind, ..), _| *kind != InstallKind::ClusterRole);
     let bad: Vec<String> =
         check_lines(&ill, PlanFlags::default()).into_iter().filter(|line| line.starts_with("bad: ")).collect();

@@ -47,6 +47,8 @@ pub struct Leader {
     pub renewed: i64,
     /// The lease duration, in seconds.
     pub lease_seconds: i64,
+    /// Whether its pod is known to no longer run.
+    pub is_gone: bool,
 }
 
 impl InstallationHealth {
@@ -84,7 +86,15 @@ async fn agents(cluster: &Cluster, namespace: &str) -> Result<Option<RolloutProg
 
 async fn leader(cluster: &Cluster, namespace: &str) -> Result<Option<Leader>, Failure> {
     let found = live::get(cluster, InstallKind::Lease, Some(namespace), LEASE).await?;
-    Ok(found.as_ref().map(Leader::of))
+    let Some(leader) = found.as_ref().map(Leader::of) else { return Ok(None) };
+    // Listed after the Lease is read, so that a new holder is among them.
+    let pods = live::list_typed::<Pod>(&cluster.client, namespace, CONTROL_PLANE_SELECTOR);
+    let is_holder = |pod: &Pod| {
+        let phase = pod.status.as_ref().and_then(|status| status.phase.as_deref());
+        pod.metadata.name.as_deref() == Some(leader.pod()) && !matches!(phase, Some("Succeeded" | "Failed"))
+    };
+    let is_gone = cluster.request("list pods", pods).await.is_ok_and(|pods| !pods.iter().any(is_holder));
+    Ok(Some(Leader { is_gone, ..leader }))
 }
 
 impl Leader {
@@ -93,7 +103,12 @@ impl Leader {
         let text = |field: &str| lease.pointer(&format!("/spec/{field}")).and_then(Value::as_str).unwrap_or_default();
         let renewed = text("renewTime").parse::<Timestamp>().map_or(0, |time| time.unix_seconds());
         let lease_seconds = lease.pointer("/spec/leaseDurationSeconds").and_then(Value::as_i64).unwrap_or_default();
-        Self { holder: text("holderIdentity").to_owned(), renewed, lease_seconds }
+        Self { holder: text("holderIdentity").to_owned(), renewed, lease_seconds, is_gone: false }
+    }
+
+    /// The name of the holder's pod.
+    pub fn pod(&self) -> &str {
+        self.holder.split('_').next().unwrap_or_default()
     }
 }
 

@@ -6,7 +6,7 @@ use gateway_shared::api::envoy_gateway::defaults::CONTROLLER_NAME;
 use gateway_shared::api::kinds::{ENVOY_GATEWAY, GATEWAY_API};
 use gateway_shared::install::{
     AUTHORITY_CONFIG_MAP, AUTHORITY_KEY, CONFIG_KEY, CONFIG_MAP, InstallKind, InstallObject, InstallOptions,
-    MANAGED_BY, MANAGER, SECRETS, VERSION,
+    MANAGED_BY, MANAGER, REFUSED_CONFIG_MAP, SECRETS, VERSION,
 };
 use k8s_openapi::api::core::v1::Secret;
 use kube::api::Api;
@@ -329,7 +329,9 @@ async fn stale(cluster: &Cluster, namespace: &str, objects: &[InstallObject]) ->
 }
 
 fn unneeded(marked: &[(InstallKind, Value)], namespace: &str, objects: &[InstallObject]) -> Vec<Key> {
-    let wanted: BTreeSet<Key> = objects.iter().map(key).collect();
+    let mut wanted: BTreeSet<Key> = objects.iter().map(key).collect();
+    // The agent creates it with our label, and the next agent needs it.
+    wanted.insert((InstallKind::ConfigMap, Some(namespace.to_owned()), REFUSED_CONFIG_MAP.to_owned()));
     ownership::belonging_to(marked, namespace).into_iter().filter(|key| !wanted.contains(key)).collect()
 }
 
@@ -373,6 +375,13 @@ pub(super) mod tests {
             values,
             autoscaled: false,
         }
+    }
+
+    #[test]
+    fn quarantine_config_map_is_never_stale() {
+        let map = |name| (InstallKind::ConfigMap, serde_json::json!({"metadata": {"name": name, "namespace": "gw"}}));
+        let stale = unneeded(&[map(REFUSED_CONFIG_MAP), map("other")], "gw", &[]);
+        assert_eq!(stale, [(InstallKind::ConfigMap, Some("gw".to_owned()), "other".to_owned())]);
     }
 
     #[test]

@@ -1,0 +1,68 @@
+//! What `check` says about a control plane that isn't a running agent. Its objects are in a namespace of their own.
+
+use std::sync::Arc;
+
+use anyhow::{Context as _, ensure};
+use gateway_shared::api::kubernetes::metadata::Timestamp;
+use gateway_shared::install::MANAGER;
+use gateway_shared::reports::installation_check::{CheckResultState, InstallationCheck};
+
+use crate::cluster::Cluster;
+
+const NAMESPACE: &str = "other-control-plane";
+
+/// The objects of Envoy Gateway's chart that the plugin looks at.
+const ENVOY_GATEWAY: &str = "apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: envoy-gateway
+  namespace: other-control-plane
+  labels: {app.kubernetes.io/managed-by: Helm, app.kubernetes.io/version: v1.9.0, helm.sh/chart: gateway-helm-v1.9.0}
+spec:
+  replicas: 0
+  selector: {matchLabels: {app: other}}
+  template:
+    metadata: {labels: {app: other}}
+    spec: {containers: [{name: envoy-gateway, image: 'docker.io/envoyproxy/gateway:v1.9.0'}]}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: envoy-gateway, namespace: other-control-plane}
+spec: {ports: [{name: grpc, port: 18000}]}";
+
+pub(crate) async fn check_recognizes_envoy_gateway_and_a_lease_without_its_holder(
+    cluster: Arc<Cluster>,
+) -> anyhow::Result<()> {
+    cluster.create_namespace(NAMESPACE).await?;
+    let tested = check_both(&cluster).await;
+    cluster.kubectl.run(&["delete", "deployments,services", "--all", "-n", NAMESPACE]).await?;
+    cluster.delete_namespace(NAMESPACE).await?;
+    tested
+}
+
+async fn check_both(cluster: &Cluster) -> anyhow::Result<()> {
+    let check = async || {
+        let words = ["gateway", "check", "--control-plane-namespace", NAMESPACE, "-o", "json"];
+        let printed = cluster.kubectl.output(&words).await?;
+        ensure!(printed.code == 1, "{printed:#?}");
+        anyhow::Ok(serde_json::from_str::<InstallationCheck>(&printed.out)?.checks)
+    };
+    cluster.kubectl.apply(&[ENVOY_GATEWAY]).await?;
+    let checks = check().await?;
+    ensure!(checks.len() == 1 && checks[0].text.starts_with("Envoy Gateway v1.9.0 runs in"), "{checks:#?}");
+
+    let now = std::time::UNIX_EPOCH.elapsed()?.as_secs();
+    let renewed =
+        Timestamp::from_unix_seconds(now.try_into()?).context("no time")?.to_string().replace('Z', ".000000Z");
+    let lease = format!(
+        "apiVersion: coordination.k8s.io/v1
+kind: Lease
+metadata: {{name: 5b9825d2.gateway.envoyproxy.io, namespace: {NAMESPACE}}}
+spec: {{holderIdentity: envoy-gateway-gone_1, leaseDurationSeconds: 3600, renewTime: '{renewed}'}}"
+    );
+    cluster.kubectl.apply(&[&ENVOY_GATEWAY.replace("by: Helm", &format!("by: {MANAGER}")), &lease]).await?;
+    let checks = check().await?;
+    let leader = checks.iter().find(|it| it.text.contains("envoy-gateway-gone"));
+    ensure!(leader.is_some_and(|it| it.state == CheckResultState::Doubtful), "{checks:#?}");
+    Ok(())
+}
