@@ -8,6 +8,7 @@
 
 mod access;
 mod admission;
+mod backend_pods;
 mod certificates;
 mod cluster;
 mod commands;
@@ -17,6 +18,7 @@ mod drift;
 mod environments;
 mod extension_server;
 mod fleet;
+mod health_check;
 mod helm;
 mod install;
 mod kubectl;
@@ -27,10 +29,12 @@ mod namespace_mode;
 mod outage;
 mod rate_limit;
 mod replicas;
+mod rollout;
 mod security;
 mod suite;
 mod take_over;
 mod transcript;
+mod upgrade;
 mod without_agent;
 mod xds_equality;
 
@@ -67,12 +71,19 @@ const TESTS: &[Test] = &[
     Test::new("monitoring", |cluster| Box::pin(monitoring::dashboards_have_data(cluster))),
     Test::new("night", |cluster| Box::pin(transcript::troubleshooting_transcript_matches_real_output(cluster))),
     Test::new("mistakes", |cluster| Box::pin(mistakes::traffic_mistakes_are_diagnosed_and_fixed(cluster))),
+    Test::new("backend_pods", |cluster| {
+        Box::pin(backend_pods::cause_of_a_service_without_ready_endpoints_is_named(cluster))
+    }),
+    Test::new("other_control_plane", |cluster| {
+        Box::pin(health_check::check_recognizes_envoy_gateway_and_a_lease_without_its_holder(cluster))
+    }),
     Test::new("deployment_edited", |cluster| {
         Box::pin(drift::edited_proxy_deployment_is_reconciled_without_failed_requests(cluster))
     }),
     Test::new("foreign_service", |cluster| {
         Box::pin(drift::foreign_service_with_conflicting_name_is_untouched_and_reported(cluster))
     }),
+    Test::new("rollout", |cluster| Box::pin(rollout::proxies_that_do_not_start_are_reported_with_their_cause(cluster))),
     Test::new("merge_gateways", |cluster| Box::pin(fleet::merged_gateways_share_one_fleet(cluster))),
     Test::new("scaling", |cluster| Box::pin(fleet::replica_count_is_left_to_the_hpa(cluster))),
     Test::new("limits", |cluster| {
@@ -92,6 +103,9 @@ const TESTS: &[Test] = &[
         Box::pin(replicas::delivery::wait_returns_only_when_every_proxy_has_the_change(cluster))
     }),
     Test::new("all_requests", |cluster| Box::pin(replicas::requests::failures_at_any_proxy_are_shown(cluster))),
+    Test::new("replica_hangs", |cluster| {
+        Box::pin(replicas::failover::plugin_queries_the_other_replica_when_one_hangs_or_dies(cluster))
+    }),
     Test::new("agent_killed", |cluster| Box::pin(outage::killing_the_agent_repeatedly_fails_no_request(cluster))),
     Test::new("leader_killed", |cluster| Box::pin(outage::second_replica_takes_over_when_leader_is_killed(cluster))),
     Test::new("api_server_stopped", |cluster| Box::pin(outage::api_server_outage_fails_no_request(cluster))),
@@ -110,6 +124,7 @@ const TESTS: &[Test] = &[
     }),
     Test::new("helm", |cluster| Box::pin(helm::helm_install_upgrade_handover_and_uninstall_fail_no_request(cluster))),
     Test::new("take_over", |cluster| Box::pin(take_over::take_over_and_restore_fail_no_request(cluster))),
+    Test::new("upgrade", |cluster| Box::pin(upgrade::upgrade_from_a_release_keeps_quarantine_and_backup(cluster))),
     Test::new("uninstall", |cluster| Box::pin(install::uninstall_keeps_what_the_user_owns(cluster))),
 ];
 
