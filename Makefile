@@ -82,12 +82,29 @@ envoy-accepts: corpus ## Check that both Envoy versions accept the xDS of the go
 fuzz: ## Fuzz manifests or one parser, and fail on a panic ([CORPUS=DIR] [FUZZ="--minutes 60 --seed 2 --parser cel --envoy"])
 	@envoy=$$(hack/get-envoy.sh) && ENVOY_BINARY="$$envoy" $(TOOLS) fuzz $(CORPUS:%=%/translate) $(FUZZ)
 
+.PHONY: fuzz-guided
+fuzz-guided: ## Fuzz our own parsers with coverage guidance, ten minutes each ([TARGETS="bundle yaml_limits"] [MINUTES=10])
+	MINUTES=$(MINUTES) tests/fuzz/run.sh $(TARGETS)
+
 test-cluster: ## Run the cluster tests in a local cluster, or in the cluster in KUBECONFIG ([ONLY="NAME …"])
 	hack/test-cluster.sh $(ONLY)
 
 test-ipv6: ## Test install, traffic and explain in local IPv6-only and dual-stack clusters
 	GATEWAY_CLUSTER_FAMILY=ipv6 hack/test-cluster.sh install quickstart ip_families
 	GATEWAY_CLUSTER_FAMILY=dual hack/test-cluster.sh install quickstart ip_families
+
+.PHONY: test-migration migration-peer
+migration-peer:
+	@test -n "$(PEER_CHART)" -a -n "$(PEER_IMAGE)" || { echo "error: Envoy Gateway is not in the repository; pass its chart and image as PEER_CHART=CHART PEER_IMAGE=IMAGE (see tests/migration/README.md)" >&2; exit 1; }
+
+test-migration: migration-peer .venv/migration ## Migrate a real Envoy Gateway to the agent and back, under traffic (PEER_CHART=CHART PEER_IMAGE=IMAGE [BINARIES=DIR])
+	$(if $(BINARIES),,cargo build --locked --bin gateway-agent --bin kubectl-gateway)
+	hack/test-migration.sh "$(PEER_CHART)" "$(PEER_IMAGE)" "$(or $(BINARIES),$(TARGET)/debug)"
+
+.PHONY: chaos
+chaos: ## Inject faults under counted traffic in a local cluster ([CHAOS="--seed 2 --minutes 60"] [BINARIES=DIR])
+	$(if $(BINARIES),,cargo build --locked --bin gateway-agent --bin kubectl-gateway)
+	hack/chaos.sh "$(or $(BINARIES),$(TARGET)/debug)" $(CHAOS)
 
 conformance: ## Run the Gateway API conformance suite ([PROFILES=…] [TESTS=…] [FEATURES=all], see docs/reference/conformance.md)
 	tests/cluster-tools/conformance/run.sh
@@ -96,14 +113,15 @@ conformance: ## Run the Gateway API conformance suite ([PROFILES=…] [TESTS=…
 UNLINTED := .ci/run tests/cluster-tools/conformance/run.sh $(addprefix hack/,cluster.sh get-envoy.sh \
 	get-ratelimit.sh image.sh release.py size.py static-agent.sh test-cluster.sh test-krew.sh)
 SCRIPTS := $(filter-out $(UNLINTED),$(wildcard .ci/* hack/* hack/*/* tests/cluster-tools/* tests/cluster-tools/*/*))
-LINT_PYTHON := tests/cluster-tools/cluster tests/cluster-tools/bench tests/feature-pairs $(filter %.py,$(SCRIPTS))
-LINT_SHELL := $(filter %.sh,$(SCRIPTS))
+LINT_PYTHON := tests/chaos tests/cluster-tools/cluster tests/cluster-tools/bench tests/migration tests/feature-pairs tests/fuzz/seeds.py $(filter %.py,$(SCRIPTS))
+LINT_SHELL := $(wildcard tests/fuzz/*.sh) $(filter %.sh,$(SCRIPTS))
 
 .venv/linters: hack/lint-requirements.txt
 .venv/releasing: hack/releasing/requirements.txt
 .venv/cross: hack/releasing/cross-requirements.txt
 .venv/feature-pairs: tests/feature-pairs/requirements.txt
-.venv/linters .venv/releasing .venv/cross .venv/feature-pairs: | $(PYTHON)
+.venv/migration: tests/migration/requirements.txt
+.venv/migration .venv/linters .venv/releasing .venv/cross .venv/feature-pairs: | $(PYTHON)
 	$(PYTHON) -m pip install --quiet --disable-pip-version-check -r $^
 	touch $@
 
@@ -128,6 +146,7 @@ deny: ## Check the licenses and sources of all crates against deny.toml
 lint: lint-scripts lint-wording lint-workflows deny ## Check formatting, lints, wording and licenses; warnings are errors
 	cargo fmt --all --check
 	cargo clippy --workspace --all-targets --locked -- -D warnings
+	tests/fuzz/lint.sh
 
 .PHONY: bench-programs bench-cluster soak
 bench-programs:

@@ -1,0 +1,39 @@
+#!/usr/bin/env bash
+# Runs the chaos test in the local cluster. Starts the cluster if it is not up, and then also stops it.
+#
+#   hack/chaos.sh BINARIES [--seed N] [--minutes M] ...
+#
+# BINARIES is the directory of gateway-agent and kubectl-gateway. KEEP=1 leaves the cluster up.
+set -euo pipefail
+binaries=$(readlink -f "$1")
+shift
+cd "$(dirname "$0")/.."
+
+fail() {
+  echo "error: $1" >&2
+  exit 1
+}
+
+if [ -n "${KUBECONFIG:-}" ] && [ "$KUBECONFIG" != "$(tests/cluster-tools/cluster kubeconfig)" ]; then
+  fail "KUBECONFIG is $KUBECONFIG, but the chaos test signals processes of the local cluster: unset KUBECONFIG"
+fi
+where=$(hack/cluster.sh where 2>&1) || fail "cannot start the local cluster: $where"
+state=$(dirname "$(tests/cluster-tools/cluster kubeconfig)")
+# A tag of its own leaves the image of the cluster tests as it is.
+export AGENT_IMAGE=gateway-agent.example.com/gateway-agent:chaos
+
+was_up=$(hack/cluster.sh is-up)
+stripped=$(mktemp)
+finish() {
+  rm -f "$stripped"
+  [ "$was_up" = yes ] || [ -n "${KEEP:-}" ] || hack/cluster.sh down
+}
+trap finish EXIT
+
+hack/cluster.sh up
+hack/cluster.sh images
+strip -o "$stripped" "$binaries/gateway-agent" 2>/dev/null || cp "$binaries/gateway-agent" "$stripped"
+hack/cluster.sh agent "$stripped"
+crds=$(hack/cluster.sh definitions)
+hack/cluster.sh exec python3 -B tests/chaos/run_chaos.py \
+  --binaries "$binaries" --state "$state" --image "$AGENT_IMAGE" --crds "$crds" "$@"

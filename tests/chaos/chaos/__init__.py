@@ -1,0 +1,1 @@
+"""A seeded schedule of faults and changes under counted traffic."""

@@ -1,0 +1,1 @@
+"""Migrates a real Envoy Gateway to the agent and back, under traffic."""
