@@ -48,7 +48,7 @@ async fn diagnose_all(cluster: &Cluster) -> anyhow::Result<()> {
     }
     let trace = |name: &str| format!("trace http://{name}.example.com/ --gateway {NAMESPACE}/edge");
     prints(admin, &trace("selector"), 1, &["503", "matches no pod"]).await?;
-    prints(admin, "wait httproute/zero", 1, &["is scaled to zero"]).await?;
+    prints(admin, "wait httproute/zero --timeout=3s", 4, &["is scaled to zero"]).await?;
 
     // Envoy is in panic mode, and sends requests to the pod that isn't ready.
     wait_for_200(address, &get("unready.example.com/")).await?;

@@ -65,7 +65,8 @@ def identities() -> Json:
 
 def contents() -> Json:
     """The labels and contents of Envoy Gateway's objects, by kind and name. Helm's records and hooks are left out."""
-    found = items(NAMESPACED_KINDS, "-n", CONTROL_PLANE)
+    # The agent's certgen hook publishes the CA certificate, which is therefore not part of a release.
+    found = items(NAMESPACED_KINDS, "-n", CONTROL_PLANE, "--field-selector=metadata.name!=envoy-gateway-ca")
     found += [item for item in items(CLUSTER_KINDS) if "envoy-gateway" in item["metadata"]["name"]]
     return {
         f"{item['kind']} {item['metadata']['name']}": item

@@ -18,7 +18,7 @@ use crate::reference_grants::ReferenceFrom;
 
 const RATE_LIMIT_PORT: i32 = 8081;
 
-/// The ready pods of the rate limit service. Through its cluster IP, each proxy would keep one connection to one pod.
+/// The pods of the rate limit service. Through its cluster IP, each proxy would keep one connection to one pod.
 pub(crate) fn rate_limit_endpoints(view: &TrackedResources<'_>) -> Vec<DestinationEndpoint> {
     let config = view.config();
     let namespace = config.controller_namespace.as_str();
@@ -36,7 +36,13 @@ pub(crate) fn rate_limit_endpoints(view: &TrackedResources<'_>) -> Vec<Destinati
         let port = found.spec.ports.iter().flatten().find(|port| port.port == RATE_LIMIT_PORT)?;
         Some(service::setting(view, &referrer, found, port).ok()?.endpoints)
     };
-    endpoints().unwrap_or_default().into_iter().filter(|endpoint| !endpoint.draining).collect()
+    unless_replacing(endpoints().unwrap_or_default())
+}
+
+/// No endpoints while a pod starts or stops, so that proxies use the cluster IP. A pod closes its port as soon as it is
+/// deleted, and calls to its address would fail until the proxies have the new list.
+fn unless_replacing(pods: Vec<DestinationEndpoint>) -> Vec<DestinationEndpoint> {
+    if pods.iter().any(|pod| pod.draining) { Vec::new() } else { pods }
 }
 
 /// The settings of the rate limit service's cluster. The agent doesn't start with invalid ones.
@@ -70,4 +76,17 @@ pub(crate) fn destination(
         settings: vec![setting],
         ..RouteDestination::default()
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rate_limit_pods_are_used_only_while_all_are_ready() {
+        let ready = DestinationEndpoint::at("10.0.0.1", 8081);
+        let starting = DestinationEndpoint { draining: true, ..DestinationEndpoint::at("10.0.0.2", 8081) };
+        assert_eq!(unless_replacing(vec![ready.clone()]).len(), 1);
+        assert_eq!(unless_replacing(vec![ready, starting]), []);
+    }
 }
