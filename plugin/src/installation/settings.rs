@@ -128,6 +128,8 @@ pub struct PreviousInstall {
     pub config: Option<String>,
     /// The `behavior` of a running Envoy Gateway, if it isn't the default.
     pub behavior: Option<Behavior>,
+    /// The image of a running Envoy Gateway.
+    pub replaced_image: Option<String>,
     /// An autoscaler manages the number of agents.
     pub autoscaled: bool,
 }
@@ -143,21 +145,32 @@ impl PreviousInstall {
         let instance = text(deployment, &["spec", "selector", "matchLabels", "app.kubernetes.io/instance"]);
         let remembered = text(deployment, &["metadata", "annotations", VALUES_ANNOTATION]);
         let saved = remembered.and_then(|text| serde_json::from_str::<Values>(&text).ok());
+        let image = deployment.and_then(|it| it.pointer("/spec/template/spec/containers/0/image")?.as_str());
+        let mut replaced_image = None;
         let values = match deployment {
             Some(deployment) if is_from_helm_chart(deployment) => {
                 let mut values = saved.unwrap_or_else(|| values_from_deployment(deployment));
                 // A packaged chart has a default image of its own.
-                let image = deployment.pointer("/spec/template/spec/containers/0/image").and_then(Value::as_str);
                 if let Some(image) = image.filter(|image| *image != values.image()) {
                     values.image = Some(image.to_owned());
                 }
                 values
             }
-            Some(deployment) if !is_ours(deployment) => values_from_deployment(deployment),
+            Some(deployment) if !is_ours(deployment) => {
+                replaced_image = image.map(str::to_owned);
+                values_from_deployment(deployment)
+            }
             _ => saved.unwrap_or_default(),
         };
         let behavior = deployment.and_then(detect_behavior);
-        Self { instance, values, config: text(config_map, &["data", CONFIG_KEY]), behavior, autoscaled: false }
+        Self {
+            instance,
+            values,
+            config: text(config_map, &["data", CONFIG_KEY]),
+            behavior,
+            replaced_image,
+            autoscaled: false,
+        }
     }
 
     /// Leaves the replica count to the autoscaler, if one of `autoscalers` that isn't ours targets the agent's
@@ -222,12 +235,14 @@ pub fn options(namespace: &str, input: InstallInput, earlier: PreviousInstall) -
     let instance = earlier.instance_in(namespace);
     // A new configuration file without `behavior` must not change how the existing manifests are served.
     let behavior = earlier.config_file().file.behavior.or(earlier.behavior);
-    let PreviousInstall { instance: _, values: before, config: there, behavior: _, autoscaled } = earlier;
+    let PreviousInstall { instance: _, values: before, config: there, behavior: _, replaced_image, autoscaled } =
+        earlier;
     let values = before.clone().overlaid(values);
     let config = match (config, there) {
         (Some(named), _) => named,
         (None, Some(text)) => ConfigFile::read("ConfigMap envoy-gateway-config", &text)
             .and_then(|config| config.without_images(&before.chart, &values.chart))
+            .and_then(|config| config.without_shutdown_manager(replaced_image.as_deref()))
             .map_err(|findings| invalid_configuration(&findings))?,
         (None, None) => ConfigFile::default(),
     };
@@ -327,6 +342,18 @@ mod tests {
         assert_eq!(chosen(Some(stock("v1.10.0")), "", None), Some(Behavior::V1_10));
         assert_eq!(chosen(Some(stock("v1.10.0")), "", Some("behavior: v1.9")), Some(Behavior::V1_9));
         assert_eq!(chosen(None, "behavior: v1.10", Some("")), Some(Behavior::V1_10));
+    }
+
+    #[test]
+    fn take_over_drops_the_shutdown_manager_image_only_if_it_is_envoy_gateways_own() {
+        let stock = json!({"spec": {"template": {"spec": {"containers": [{"image": "r.example/gateway:v1.9.0"}]}}}});
+        for (image, is_kept) in [("r.example/gateway:v1.9.0", false), ("r.example/drain:v1", true)] {
+            let provider = json!({"type": "Kubernetes", "kubernetes": {"shutdownManager": {"image": image}}});
+            let map = json!({"data": {CONFIG_KEY: format!("kind: EnvoyGateway\nprovider: {provider}")}});
+            let earlier = PreviousInstall::of(Some(&stock), Some(&map));
+            let installed = options("gw", InstallInput { values: Values::default(), config: None }, earlier).unwrap();
+            assert_eq!(installed.config.text.contains(image), is_kept, "{}", installed.config.text);
+        }
     }
 
     #[test]

@@ -92,6 +92,20 @@ impl ConfigFile {
         }
     }
 
+    /// The file without the shutdown manager's image, if that is `image`. Envoy Gateway's chart writes its own image
+    /// there, on which the proxies would keep depending after a take-over.
+    ///
+    /// # Errors
+    /// The findings of the result, if it is invalid.
+    pub fn without_shutdown_manager(self, image: Option<&str>) -> Result<Self, Vec<ManifestFinding>> {
+        const PATH: &str = "provider.kubernetes.shutdownManager";
+        self.edited(|document| {
+            if image.is_some_and(|image| chart::find(document, PATH) == Some(&json!({ "image": image }))) {
+                chart::put(document, PATH, serde_json::Value::Null);
+            }
+        })
+    }
+
     /// The file without the image settings that the values `before` wrote to it, where `after` has other ones.
     ///
     /// # Errors

@@ -9,7 +9,11 @@ from pathlib import Path
 from .commands import CONTROL_PLANE, CheckError, attempt
 from .images import LocalImages
 from .steps import Migration
-from .traffic import Tally, Traffic
+from .traffic import FailureKind, Tally, Traffic
+
+# The rate limit pod closes its port as soon as it is deleted, and the limit fails open until Kubernetes has removed the
+# pod from its Service. This is one second of the limited client's requests.
+MAX_OVER_THE_LIMIT = 10
 
 
 def _problems(tally: Tally, migration: Migration) -> list[str]:
@@ -19,6 +23,7 @@ def _problems(tally: Tally, migration: Migration) -> list[str]:
     failed = [
         f"{len(times)} requests from {clock(times[0])} to {clock(times[-1])} UTC: {failure.description}"
         for failure, times in tally.failures.items()
+        if failure.kind is not FailureKind.OVER_THE_LIMIT or len(times) > MAX_OVER_THE_LIMIT
     ]
     return failed + [f"{client.name}: sent no request" for client in migration.clients if not tally.sent[client.name]]
 
@@ -26,7 +31,8 @@ def _problems(tally: Tally, migration: Migration) -> list[str]:
 def _run_steps(migration: Migration) -> list[str]:
     """Prints a row for each step, and returns the problems. Lost requests do not stop the test, a failed check does."""
     print(f"Envoy Gateway {migration.version}, image {migration.image}\n")
-    print("| Step | Seconds | Requests | Lost | Let through |\n|---|--:|--:|--:|--:|")
+    print(f"| Step | Seconds | Requests | {' | '.join(kind.value for kind in FailureKind)} |")
+    print("|---|--:|--:|" + "--:|" * len(FailureKind))
     traffic = Traffic(migration.clients, migration.address)
     problems: list[str] = []
     for name, step in migration.steps().items():
@@ -36,7 +42,7 @@ def _run_steps(migration: Migration) -> list[str]:
         except CheckError as problem:
             error = f"{name}: {problem}"
         tally = traffic.take()
-        counts = f"{tally.sent.total():,} | {tally.failed(let_through=False)} | {tally.failed(let_through=True)}"
+        counts = " | ".join(f"{count:,}" for count in (tally.sent.total(), *map(tally.failed, FailureKind)))
         print(f"| {name} | {time.monotonic() - started:.0f} | {counts} |")
         problems += [f"{name}: {problem}" for problem in _problems(tally, migration)]
         if error:

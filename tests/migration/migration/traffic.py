@@ -7,6 +7,7 @@ import time
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from enum import Enum
 
 PAUSE_SECONDS = 0.1
 RESPONSE_SECONDS = 10
@@ -27,13 +28,21 @@ class Client:
     body: str = '"pod": "echo"'
 
 
+class FailureKind(Enum):
+    """The columns of the table."""
+
+    LOST = "Lost"
+    # The request should have been refused or filtered, and it reached the backend as it was.
+    LET_THROUGH = "Let through"
+    OVER_THE_LIMIT = "Over the rate limit"
+
+
 @dataclass(frozen=True)
 class Failure:
     """A request that did not get the expected response."""
 
     description: str
-    # The request should have been refused or filtered, and it reached the backend as it was.
-    let_through: bool = False
+    kind: FailureKind = FailureKind.LOST
 
 
 class Connection:
@@ -61,7 +70,8 @@ class Connection:
         if response.status == client.status and client.body in body:
             return None
         if response.status == 200:
-            return Failure(f"{client.name}: 200, expected {client.status} {client.body}", let_through=True)
+            kind = FailureKind.OVER_THE_LIMIT if client.status == 429 else FailureKind.LET_THROUGH
+            return Failure(f"{client.name}: 200, expected {client.status} {client.body}", kind)
         return Failure(f"{client.name}: {response.status} {body[:100]!r}")
 
 
@@ -72,8 +82,8 @@ class Tally:
     sent: Counter[str] = field(default_factory=Counter)
     failures: dict[Failure, list[float]] = field(default_factory=dict)
 
-    def failed(self, *, let_through: bool) -> int:
-        return sum(len(times) for failure, times in self.failures.items() if failure.let_through == let_through)
+    def failed(self, kind: FailureKind) -> int:
+        return sum(len(times) for failure, times in self.failures.items() if failure.kind is kind)
 
 
 class Traffic:
