@@ -30,9 +30,8 @@ if [ "$source" != none ]; then
     http://* | https://*) curl --fail --silent --show-error --location --output "$work/bundle.yaml" "$source" ;;
     *) cp "$source" "$work/bundle.yaml" ;;
   esac || fail "can't get the Gateway API CRDs from $source; set GATEWAY_API_CRDS to a file, or to none"
-  # Flux accepts only CRDs in crds/, so the admission policy of the bundle is kept apart, for a template.
-  mkdir "$gateway_api/crds"
-  awk -v crds="$gateway_api/crds/gateway-api.yaml" -v policy="$gateway_api/safe-upgrades.yaml" '
+  # The CRDs and the admission policy each have a template, which checks what the cluster has.
+  awk -v crds="$gateway_api/definitions.yaml" -v policy="$gateway_api/safe-upgrades.yaml" '
     function flush() {
       if (kind == "CustomResourceDefinition") printf "---\n%s", text >crds
       else if (kind != "") printf "---\n%s", text >policy
@@ -42,7 +41,7 @@ if [ "$source" != none ]; then
     /^kind: / { kind = $2 }
     { text = text $0 "\n" }
     END { flush() }' "$work/bundle.yaml"
-  grep -qs 'name: gateways.gateway.networking.k8s.io' "$gateway_api/crds/gateway-api.yaml" ||
+  grep -qs 'name: gateways.gateway.networking.k8s.io' "$gateway_api/definitions.yaml" ||
     fail "$source does not contain the Gateway API CRDs"
 fi
 

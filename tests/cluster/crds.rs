@@ -38,7 +38,7 @@ pub(crate) async fn agent_starts_without_crds_and_serves_once_they_are_installed
     cluster.deploy_serving_route("quickstart").await.map(drop)
 }
 
-async fn delete_definitions(cluster: &Cluster) -> anyhow::Result<()> {
+pub(crate) async fn delete_definitions(cluster: &Cluster) -> anyhow::Result<()> {
     let kubectl = &cluster.kubectl;
     let all = kubectl.run(&["get", "crds", "-o", "name"]).await?;
     let definitions: Vec<&str> = all.lines().filter(|name| name.contains("gateway.networking")).collect();

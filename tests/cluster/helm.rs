@@ -6,7 +6,8 @@ use anyhow::{Context as _, ensure};
 use gateway_tests::load::Load;
 use serde_json::Value;
 
-use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, eventually, home_request, route, wait_for_version};
+use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, WAIT_TIMEOUT, eventually, home_request, route, wait_for_version};
+use crate::crds::delete_definitions;
 use crate::outage::none_failed;
 
 /// The release has the name of the plugin's installation, because the Deployment's selector includes it.
@@ -104,6 +105,66 @@ async fn exercise(cluster: &Cluster, values: &str, config: &str) -> anyhow::Resu
     kubectl.run(&["get", "httproute", "home", "-n", namespace]).await?;
     none_failed(load, "installed, upgraded, moved and uninstalled with Helm").await?;
     cluster.delete_namespace(namespace).await
+}
+
+/// Removes the Gateway API CRDs and the shared installation for a while, and then restores them.
+pub(crate) async fn packaged_chart_creates_missing_crds_and_changes_no_installed_one(
+    cluster: Arc<Cluster>,
+) -> anyhow::Result<()> {
+    let folder = tempfile::tempdir()?;
+    let file = |name: &str| folder.path().join(name).to_string_lossy().into_owned();
+    let (values, config) = (file("shared.json"), file("shared.yaml"));
+    export(&cluster, &values, &config).await?;
+    let mut package = tokio::process::Command::new(gateway_tests::helm::chart().join("../../hack/package-chart.sh"));
+    package.arg(folder.path()).args([env!("CARGO_PKG_VERSION"), "registry.example.com/agent"]);
+    let packaged = package.env("GATEWAY_API_CRDS", &cluster.gateway_api_crds).output().await?;
+    ensure!(packaged.status.success(), "{}", String::from_utf8_lossy(&packaged.stderr));
+
+    let result = install_packaged(&cluster, String::from_utf8_lossy(&packaged.stdout).trim()).await;
+    helm(&["uninstall", RELEASE, "--ignore-not-found", "--wait"]).await?;
+    cluster.install(&["--values", &values, "--config", &config]).await?;
+    result?;
+    // Deleting the CRDs deleted the quickstart's objects.
+    cluster.deploy_serving_route("quickstart").await.map(drop)
+}
+
+async fn install_packaged(cluster: &Cluster, chart: &str) -> anyhow::Result<()> {
+    let kubectl = &cluster.kubectl;
+    let values = format!("image={},gatewayClass={CLASS}", cluster.image);
+    let release = async |verb| helm(&[verb, RELEASE, chart, "--create-namespace", "--set", &values]).await;
+    let remove_all = async || {
+        kubectl.run(&["gateway", "uninstall", "--yes"]).await?;
+        delete_definitions(cluster).await
+    };
+
+    // Helm is the field manager, as if another chart had installed the CRDs. Then no conflict protects them.
+    remove_all().await?;
+    let standard = cluster.gateway_api_crds.replace(".yaml", "-standard-1.6.yaml");
+    kubectl.run(&["apply", "--server-side", "--field-manager=helm", "-f", &standard]).await?;
+    let before = gateway_api_definitions(cluster).await?;
+    release("install").await?;
+    helm(&["uninstall", RELEASE, "--wait"]).await?;
+    let after = gateway_api_definitions(cluster).await?;
+    ensure!(after == before, "the CRDs were {before:#?}, and are {after:#?}");
+
+    remove_all().await?;
+    release("install").await?;
+    let created = gateway_api_definitions(cluster).await?;
+    ensure!(created.len() > before.len() && created.iter().all(|it| it.contains("experimental")), "{created:#?}");
+    release("upgrade").await?;
+    helm(&["rollback", RELEASE, "--wait"]).await?;
+    kubectl.run(&["wait", "gatewayclass", CLASS, "--for=condition=Accepted", "--timeout=90s"]).await?;
+    helm(&["uninstall", RELEASE, "--wait"]).await?;
+    let after = gateway_api_definitions(cluster).await?;
+    ensure!(after == created, "the CRDs were {created:#?}, and are {after:#?}");
+    Ok(())
+}
+
+/// The name, UID, generation and channel of each Gateway API CRD.
+async fn gateway_api_definitions(cluster: &Cluster) -> anyhow::Result<Vec<String>> {
+    let columns = r"custom-columns=:.metadata.name,:.metadata.uid,:.metadata.generation,:.metadata.annotations.gateway\.networking\.k8s\.io/channel";
+    let all = cluster.kubectl.run(&["get", "crds", "-o", columns]).await?;
+    Ok(all.lines().filter(|line| line.contains("gateway.networking")).map(str::to_owned).collect())
 }
 
 async fn deployment(cluster: &Cluster) -> anyhow::Result<Value> {

@@ -123,6 +123,9 @@ const TESTS: &[Test] = &[
         Box::pin(crds::statuses_are_accepted_by_every_supported_crd_version(cluster))
     }),
     Test::new("helm", |cluster| Box::pin(helm::helm_install_upgrade_handover_and_uninstall_fail_no_request(cluster))),
+    Test::new("packaged_chart", |cluster| {
+        Box::pin(helm::packaged_chart_creates_missing_crds_and_changes_no_installed_one(cluster))
+    }),
     Test::new("take_over", |cluster| Box::pin(take_over::take_over_and_restore_fail_no_request(cluster))),
     Test::new("upgrade", |cluster| Box::pin(upgrade::upgrade_from_a_release_keeps_quarantine_and_backup(cluster))),
     Test::new("uninstall", |cluster| Box::pin(install::uninstall_keeps_what_the_user_owns(cluster))),

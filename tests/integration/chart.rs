@@ -160,6 +160,8 @@ fn the_chart_and_install_reject_the_same_keys() {
         (json!({ "replica": 2 }), "replica"),
         (json!({ "deployment": { "pod": { "lables": {} } } }), "lables"),
         (json!({ "global": { "imageRegistery": "example.com" } }), "imageRegistery"),
+        (json!({ "global": { "images": { "envoy": { "image": "example.com/envoy" } } } }), "envoy"),
+        (json!({ "enabled": false }), "enabled"),
         (json!({ "crds": { "enable": false } }), "enable"),
         (json!({ "hpa": { "maxReplicas": "many" } }), "maxReplicas"),
         (json!({ "commonLabels": { "a": 1 } }), "commonLabels"),
@@ -233,7 +235,7 @@ fn the_crds_are_installed_but_are_not_part_of_the_release() {
 }
 
 #[test]
-fn a_packaged_chart_has_its_image_and_the_gateway_api() {
+fn packaged_chart_without_a_cluster_renders_its_image_and_no_gateway_api_crd() {
     let folder = tempfile::tempdir().unwrap();
     let bundle = folder.path().join("bundle.yaml");
     let document = |kind: &str, name: &str| format!("---\napiVersion: v1\nkind: {kind}\nmetadata:\n  name: {name}\n");
@@ -247,13 +249,34 @@ fn a_packaged_chart_has_its_image_and_the_gateway_api() {
     };
     let parts = ["image: registry.example.com/agent:v1.2.3", "name: gateways.gateway", "name: policy\n"];
     for (set, expected) in [
-        ("crds.enabled=true", [true, true, true]),
-        ("crds.gatewayAPI.safeUpgradePolicy.enabled=false", [true, true, false]),
+        ("crds.enabled=true", [true, false, true]),
+        ("crds.gatewayAPI.safeUpgradePolicy.enabled=false", [true, false, false]),
         ("crds.gatewayAPI.enabled=false", [true, false, false]),
     ] {
         let text = rendered(set);
         assert_eq!(parts.map(|part| text.contains(part)), expected, "{set}");
     }
+}
+
+#[test]
+fn chart_as_a_dependency_accepts_the_parents_keys_and_has_its_alias_in_the_selector() {
+    let selector = |alias: Option<&str>, enabled: bool| {
+        let (parent, name) = (tempfile::tempdir().unwrap(), alias.unwrap_or("gateway-agent"));
+        let condition = format!("{name}.enabled");
+        let dependency = json!({"name": "gateway-agent", "version": "*", "alias": alias, "condition": condition});
+        let chart = json!({"apiVersion": "v2", "name": "platform", "version": "1.0.0", "dependencies": [dependency]});
+        let global = json!({"team": "shop", "images": {"shop": {"image": "registry.example.com/shop:v1"}}});
+        let values = json!({name: {"enabled": enabled}, "global": global});
+        std::fs::write(parent.path().join("Chart.yaml"), chart.to_string()).unwrap();
+        std::fs::write(parent.path().join("values.yaml"), values.to_string()).unwrap();
+        output(helm::command().arg("package").arg(helm::chart()).arg("-d").arg(parent.path().join("charts"))).unwrap();
+        let objects = documents(&output(helm::command().args(["template", RELEASE]).arg(parent.path())).unwrap());
+        let deployment = objects.iter().find(|object| object["kind"] == "Deployment")?;
+        Some(deployment["spec"]["selector"]["matchLabels"]["app.kubernetes.io/name"].clone())
+    };
+    assert_eq!(selector(Some("envoy-gateway"), true), Some(json!("envoy-gateway")));
+    assert_eq!(selector(None, true), Some(json!("gateway-helm")));
+    assert_eq!(selector(Some("envoy-gateway"), false), None);
 }
 
 /// The JSON schema of the keys that start with `prefix`.
@@ -294,7 +317,12 @@ fn schema(prefix: &str) -> Value {
     if ["crds.", "crds.gatewayAPI."].contains(&prefix) {
         properties.insert("global".to_owned(), json!({}));
     }
-    json!({ "type": ["object", "null"], "additionalProperties": prefix == "global.", "properties": properties })
+    // A parent chart's `condition` is a key in the values of its dependency.
+    if prefix.is_empty() {
+        properties.insert("enabled".to_owned(), json!({ "type": ["boolean", "null"] }));
+    }
+    let is_shared = ["global.", "global.images."].contains(&prefix);
+    json!({ "type": ["object", "null"], "additionalProperties": is_shared, "properties": properties })
 }
 
 #[test]

@@ -86,11 +86,15 @@ Helpers that take a dictionary as their first argument change it in place.
   {{- $config := include "agent.config" (list $values (.Values.config).envoyGateway $tables.images) | fromJson -}}
   {{- $kubernetes := ($config.provider).kubernetes -}}
 
-  {{- /* The schema allows any key in `global`, because a parent chart passes on its own. */ -}}
+  {{- /* The schema allows `enabled`, and any key in `global` and `global.images`, because a parent chart sets them. */ -}}
   {{- if .Chart.IsRoot -}}
     {{- range keys (omit (.Values.global | default dict) "imageRegistry" "imagePullSecrets" "images") -}}
       {{- fail (printf "global.%s is not a known key. Use imageRegistry, imagePullSecrets or images." .) -}}
     {{- end -}}
+    {{- range keys (omit ((.Values.global).images | default dict) "envoyGateway" "envoyProxy" "ratelimit") -}}
+      {{- fail (printf "global.images.%s is not a known key. Use envoyGateway, envoyProxy or ratelimit." .) -}}
+    {{- end -}}
+    {{- if hasKey .Values "enabled" }}{{ fail "enabled has an effect only in the condition of a parent chart. Remove it." }}{{ end -}}
   {{- end -}}
   {{- if hasKey $values "replicas" -}}
     {{- if $values.hpa.enabled }}{{ fail "replicas can't be combined with hpa.enabled. Set hpa.minReplicas instead." }}{{ end -}}
@@ -98,7 +102,13 @@ Helpers that take a dictionary as their first argument change it in place.
   {{- end -}}
 
   {{- /* Names and selector labels are those of Envoy Gateway's chart, so that either chart can replace the other. */ -}}
-  {{- $name := $values.nameOverride | default "gateway-helm" -}}
+  {{- /* That chart uses a parent's alias as its name. A selector is immutable, so an installed name takes precedence. */ -}}
+  {{- $namespace := $values.namespaceOverride | default .Release.Namespace -}}
+  {{- $name := eq .Chart.Name "gateway-agent" | ternary "gateway-helm" .Chart.Name -}}
+  {{- if not .Chart.IsRoot -}}
+    {{- $name = lookup "apps/v1" "Deployment" $namespace "envoy-gateway" | dig "spec" "selector" "matchLabels" "app.kubernetes.io/name" $name -}}
+  {{- end -}}
+  {{- $name = $values.nameOverride | default $name -}}
   {{- $fullName := contains $name .Release.Name | ternary .Release.Name (printf "%s-%s" .Release.Name $name) -}}
   {{- $identity := dict "app.kubernetes.io/name" ($name | trunc 63 | trimSuffix "-") "app.kubernetes.io/instance" .Release.Name -}}
   {{- $labels := deepCopy ($values.commonLabels | default dict) -}}
@@ -115,7 +125,7 @@ Helpers that take a dictionary as their first argument change it in place.
     "values" $values
     "config" $config
     "needs" $tables.needs
-    "namespace" ($values.namespaceOverride | default .Release.Namespace)
+    "namespace" $namespace
     "fullName" ($values.fullnameOverride | default $fullName | trunc 63 | trimSuffix "-")
     "labels" $labels
     "selector" (set $identity "control-plane" "envoy-gateway")

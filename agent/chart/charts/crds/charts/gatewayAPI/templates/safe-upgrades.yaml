@@ -5,7 +5,7 @@
 {{- end -}}
 
 {{- /* The lookup finds nothing without a cluster, so `helm template` succeeds. */ -}}
-{{- if not (or (.Files.Glob "crds/*") (.Capabilities.APIVersions.Has "gateway.networking.k8s.io/v1")) -}}
+{{- if not (or (.Files.Get "definitions.yaml") (.Capabilities.APIVersions.Has "gateway.networking.k8s.io/v1")) -}}
   {{- if lookup "v1" "Namespace" "" "kube-system" -}}
     {{- fail (printf "The cluster has no Gateway API CRDs, and this copy of the chart does not include them. Install them first:\n\n  kubectl apply --server-side -f https://github.com/kubernetes-sigs/gateway-api/releases/download/%s/experimental-install.yaml\n\nTo install them later, set crds.gatewayAPI.enabled=false." .Chart.AppVersion) -}}
   {{- end -}}
