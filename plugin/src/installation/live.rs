@@ -190,7 +190,7 @@ pub async fn apply(
     Ok((applied, after))
 }
 
-/// Restores an object, overwriting any later changes.
+/// Restores an object and its field managers, overwriting any later changes.
 ///
 /// # Errors
 /// When the API server doesn't answer or refuses.
@@ -219,7 +219,11 @@ pub async fn restore(cluster: &Cluster, object: &InstallObject) -> Result<(), Fa
             }
         }
     };
-    cluster.request(&what, put).await
+    cluster.request(&what, put).await?;
+    // The write made the plugin the manager of each field that it changed, which `helm upgrade` would meet as a conflict.
+    let Some(managers) = content.metadata.managed_fields.filter(|managers| !managers.is_empty()) else { return Ok(()) };
+    let patch = Patch::Merge(serde_json::json!({ "metadata": { "managedFields": managers } }));
+    cluster.request(&what, api.patch(&object.name, &PatchParams::default(), &patch)).await.map(drop)
 }
 
 /// How often a write is retried after a conflict.
