@@ -19,7 +19,7 @@
   differences: '^\S+\.containers\[0\]\.args\[5\]\.layered_runtime\.layers\[0\]\.static_layer\.envoy\.reloadable_features\.oauth2_use_gcm_encryption: not wanted, got true$'
 - why: 'compat: a proxy that loses its xDS connection'
   cases: ^infra/(?!\w+-(component-level|with-concurrency)|deployment-bootstrap$)
-  differences: '^\S+\.containers\[0\]\.args\[5\]\.dynamic_resources\.ads_config\.grpc_services\[0\]\.envoy_grpc\.retry_policy: not wanted, got \{"retry_back_off": \{"base_interval": "0\.1s", "max_interval": "3s"\}\}$'
+  differences: '^\S+\.containers\[0\]\.args\[5\]\.dynamic_resources\.ads_config\.grpc_services\[0\]\.envoy_grpc\.retry_policy: not wanted, got \{"retry_back_off": \{"base_interval": \["duration", 0\.1\], "max_interval": \["duration", 3\.0\]\}\}$'
 - why: 'compat: `securityContext` of the Envoy container'
   cases: |-
     (?x)^infra/(
