@@ -160,7 +160,8 @@ spec:
     let mut redis = redis(folder.path(), &["--port", &redis_port.to_string()]);
     let text = std::fs::read_to_string(host.configuration()).unwrap();
     let configure = |redis: &str, more: &str| {
-        let text = format!("{text}rateLimit: {{backend: {{type: Redis, redis: {{{redis}}}}}{more}}}\n");
+        // On a busy machine, a call takes longer than the default timeout of 20 ms, and is counted all the same.
+        let text = format!("{text}rateLimit: {{backend: {{type: Redis, redis: {{{redis}}}}}, timeout: 2s{more}}}\n");
         std::fs::write(host.configuration(), text).unwrap();
     };
     let accepted_configs = || host.log().matches("the rate limit service accepted its configuration").count();

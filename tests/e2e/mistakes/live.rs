@@ -83,7 +83,10 @@ impl<'a> LiveAgent<'a> {
             self.send(&case, if case.needs_traffic() { REQUESTS } else { 0 });
             match explain(&case, &agent, "")? {
                 (Exit::Success, report) if worst(&report).is_none() => {
-                    commands::ensure_no_problems(&commands::status_rows(&agent, "")?)
+                    // The Gateway can have a warning about requests that matched no Route before the fix.
+                    commands::ensure_no_problems(&commands::status_rows(&agent, "")?).inspect_err(|_| {
+                        self.send(&case, REQUESTS);
+                    })
                 }
                 (exit, report) => {
                     // Only successes end a warning about the requests that failed before the fix.
