@@ -6,27 +6,23 @@
 # `make image` builds this file. `make release` builds the same image without a container engine: keep
 # hack/releasing/oci.py equal to the last stage. `make test-release` compares the two.
 FROM --platform=$BUILDPLATFORM rust:1.95-slim-trixie AS build
-ARG BUILDARCH
 ARG TARGETARCH
 WORKDIR /src
 RUN apt-get update -qq \
- && apt-get install -y -qq --no-install-recommends make ca-certificates \
-      $([ "$TARGETARCH" = "$BUILDARCH" ] || case "$TARGETARCH" in \
-          arm64) echo gcc-aarch64-linux-gnu libc6-dev-arm64-cross ;; \
-          amd64) echo gcc-x86-64-linux-gnu libc6-dev-amd64-cross ;; \
-        esac) \
+ && apt-get install -y -qq --no-install-recommends make ca-certificates python3-venv \
  && rm -rf /var/lib/apt/lists/*
 COPY . .
 RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/src/target,sharing=locked \
-    hack/static-agent.sh "$TARGETARCH" /gateway-agent
+    hack/static-agent.sh "$TARGETARCH" /gateway-agent \
+ && .venv/bin/python hack/releasing/notices.py gateway-agent >/THIRD-PARTY-NOTICES
 RUN mkdir -p /root-of-image/tmp /root-of-image/etc && chmod 1777 /root-of-image/tmp \
- && printf 'root:x:0:0::/:/\nnonroot:x:65532:65532::/:/\n' >/root-of-image/etc/passwd \
- && printf 'hosts: files dns\n' >/root-of-image/etc/nsswitch.conf
+ && printf 'root:x:0:0::/:/\nnonroot:x:65532:65532::/:/\n' >/root-of-image/etc/passwd
 
 FROM scratch
 COPY --from=build /root-of-image /
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 COPY --from=build /gateway-agent /usr/local/bin/gateway-agent
+COPY --from=build /THIRD-PARTY-NOTICES /THIRD-PARTY-NOTICES
 COPY LICENSE /LICENSE
 ENV PATH=/usr/local/bin
 USER 65532:65532

@@ -29,13 +29,18 @@ size: build ## Show the size of the release binaries by crate
 image: ## Build the agent image with Docker, Podman or Buildah; without them, only its static binary ([AGENT_IMAGE=NAME])
 	hack/image.sh
 
-.PHONY: test-release check-platforms
+.PHONY: test-release test-arm64 check-platforms
 release: .venv/releasing ## Build all files of a release into dist/ ([REGISTRY=HOST] [REPOSITORY=PATH] [DOWNLOAD_URL=URL] [RELEASE="--binaries DIR --all"])
 	$(PYTHON) hack/releasing/dist.py $(REGISTRY:%=--registry %) $(REPOSITORY:%=--repository %) $(DOWNLOAD_URL:%=--url %) $(RELEASE)
 
 test-release: .venv/releasing ## Package the debug binaries as a release, and check the result ([BINARIES=DIR] or [DIST=dist] builds nothing)
 	$(if $(BINARIES)$(DIST),,cargo build --locked --bin gateway-agent --bin kubectl-gateway)
 	BINARIES="$(or $(BINARIES),$(TARGET)/debug)" DIST="$(DIST)" $(PYTHON) hack/releasing/test_dist.py
+
+test-arm64: ## Cross-build both binaries for arm64 without optimization, and run them under qemu-user ([BINARIES=DIR] builds nothing)
+	$(if $(BINARIES),,PROFILE=dev hack/releasing/build-linux.sh arm64 $(TARGET)/arm64 gateway-agent kubectl-gateway)
+	$(if $(BINARIES),,cargo build --locked --bin kubectl-gateway)
+	hack/releasing/test-arm64.sh $(or $(BINARIES),$(TARGET)/arm64) $(TARGET)/debug/kubectl-gateway
 
 PLATFORMS := aarch64-apple-darwin x86_64-pc-windows-gnu
 check-platforms: .venv/cross ## Check that the plugin compiles for macOS and Windows; links and runs nothing ([PLATFORMS="RUST_TARGET …"])
@@ -140,8 +145,8 @@ lint-wording: ## Check the Markdown files for words that the style guide rules o
 lint-workflows: .venv/linters ## Lint the GitHub workflows with actionlint
 	@tool=$$(hack/releasing/get-tool.sh actionlint) && "$$tool" -shellcheck .venv/bin/shellcheck .github/workflows/*.yml
 
-deny: ## Check the licenses and sources of all crates against deny.toml
-	@tool=$$(hack/releasing/get-tool.sh cargo-deny) && "$$tool" --locked check licenses sources
+deny: ## Check the licenses, sources and, if their database is reachable, security advisories of all crates
+	@hack/releasing/deny.sh
 
 lint: lint-scripts lint-wording lint-workflows deny ## Check formatting, lints, wording and licenses; warnings are errors
 	cargo fmt --all --check

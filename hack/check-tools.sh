@@ -55,6 +55,7 @@ if [ "$target" = test ]; then
   require promtool promtool "tests of the alert rules"
   require openssl openssl "tests of the JWT example"
   on_path kubectl kustomize || report kubectl kubernetes-client "tests of kustomizations"
+  require ip iproute2 "tests that run Envoy in a network namespace"
   require git git "tests of diff between revisions"
 fi
 

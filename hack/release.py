@@ -1,17 +1,20 @@
 #!/usr/bin/env python3
 """Builds a release of the plugin: one archive for each platform, checksums, and the krew manifests and index.
 
-    hack/release.py [--binaries DIR] [--out DIR] [--url URL] [--homepage URL] [--all] [--no-build]
+    hack/release.py [--binaries DIR] [--out DIR] [--url URL] [--homepage URL] [--all] [--no-build] [--notices FILE]
 
 --binaries is a directory of prebuilt binaries, named kubectl-gateway-OS-ARCH (.exe on Windows). Any other platform
 is built if its Rust target and C compiler are installed. Linux binaries are static and need the musl target.
 --all fails if a platform is missing. Without it, the platform is skipped with a message.
 --no-build compiles nothing: a platform that is not in --binaries is missing.
+--notices is a file with the third-party notices, which goes into each archive. `make release` generates it.
 
-The same input gives the same archives, byte for byte.
+The binaries are stripped, and their symbols are written beside the archives. The same input gives the same archives, byte for byte.
 """
 import argparse, gzip, hashlib, io, os, platform, re, shutil, subprocess, sys, tarfile, zipfile
 from pathlib import Path
+
+from releasing import symbols
 
 ROOT = Path(__file__).resolve().parent.parent
 HOME = "https://github.com/gateway-agent/gateway-agent"
@@ -37,7 +40,9 @@ def main():
     parser.add_argument("--homepage", default=HOME)
     parser.add_argument("--all", action="store_true")
     parser.add_argument("--no-build", action="store_true")
+    parser.add_argument("--notices", type=Path)
     asked = parser.parse_args()
+    documents = {"LICENSE": ROOT / "LICENSE", **({"THIRD-PARTY-NOTICES": asked.notices} if asked.notices else {})}
 
     version = "v" + re.search(r'^version = "(.+)"', (ROOT / "Cargo.toml").read_text(), re.M).group(1)
     url = asked.url or f"{asked.homepage}/releases/download/{version}"
@@ -49,7 +54,7 @@ def main():
         if why_not:
             missing.append(f"{target[0]}/{target[1]}: {why_not}")
             continue
-        archive = pack(target, version, program, asked.out)
+        archive = pack(target, version, program, documents, asked.out)
         released.append((target, archive, hashlib.sha256(archive.read_bytes()).hexdigest()))
         print(f"{archive.name}  {archive.stat().st_size / 1e6:.1f} MB")
     for reason in missing:
@@ -62,7 +67,7 @@ def main():
     plugins = asked.out / "index/plugins"
     plugins.mkdir(parents=True)
     for name, command, program in NAMES:
-        (plugins / f"{name}.yaml").write_text(manifest(name, command, program, version, url, asked.homepage, released))
+        (plugins / f"{name}.yaml").write_text(manifest(name, command, program, version, url, asked.homepage, released, documents))
     print(f"{asked.out}: {len(released)} archives, checksums.txt, index/plugins")
 
 
@@ -93,12 +98,13 @@ def find(target, binaries, no_build):
     return directory / triple / "release" / ("kubectl-gateway" + (".exe" if system == "windows" else "")), None
 
 
-def pack(target, version, program, out):
+def pack(target, version, program, documents, out):
     """One archive: .zip for windows, .tar.gz for others. Times and owners are left out."""
     system, arch, _, _ = target
     suffix = ".exe" if system == "windows" else ""
-    files = [("LICENSE", (ROOT / "LICENSE").read_bytes(), 0o644), (f"kubectl-gateway{suffix}", program.read_bytes(), 0o755)]
     base = f"kubectl-gateway-{version}-{system}-{arch}"
+    files = [(name, path.read_bytes(), 0o644) for name, path in documents.items()]
+    files.append((f"kubectl-gateway{suffix}", symbols.strip(program, base, out), 0o755))
     if system == "windows":
         path = out / f"{base}.zip"
         with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED, compresslevel=9) as archive:
@@ -121,7 +127,7 @@ def tar(path, files):
     return path
 
 
-def manifest(name, command, program, version, url, homepage, released):
+def manifest(name, command, program, version, url, homepage, released, documents):
     entries = []
     for (system, arch, _, _), archive, digest in released:
         suffix = ".exe" if system == "windows" else ""
@@ -135,9 +141,7 @@ def manifest(name, command, program, version, url, homepage, released):
       bin: {program}{suffix}
       files:
         - from: kubectl-gateway{suffix}
-          to: {program}{suffix}
-        - from: LICENSE
-          to: .""")
+          to: {program}{suffix}""" + "".join(f"\n        - from: {document}\n          to: ." for document in documents))
     text = (ROOT / "krew/plugin.yaml.in").read_text()
     text = text.split("\n", 1)[1]  # the comment is for its authors
     for key, value in {"name": name, "command": command, "version": version, "homepage": homepage, "platforms": "\n".join(entries)}.items():

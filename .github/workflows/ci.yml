@@ -21,19 +21,15 @@ env:
 
 jobs:
   check:
-    name: ${{ matrix.name }}
+    name: ${{ matrix.job }}
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     strategy:
       fail-fast: false
       matrix:
-        include:
-          - { name: lint, run: make lint crds }
-          - { name: test, run: make test values VALUES="--count 200" }
-          - { name: packaging, run: make test-krew test-release }
-          - { name: platforms, run: make check-platforms }
-          # The local cluster needs root.
-          - { name: cluster, run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" make test-cluster test-ipv6 }
+        job: [lint, test, packaging, platforms, cluster]
+    env:
+      REQUIRE_ADVISORIES: "1"
     steps:
       - uses: actions/checkout@v5
         with:
@@ -46,10 +42,5 @@ jobs:
         with:
           init-shell: none
           generate-run-shell: false
-      - name: Install Rust, Redis, a registry and Prometheus
-        run: |
-          rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
-          sudo apt-get update --quiet
-          sudo hack/get-debian.sh redis-server docker-registry prometheus promtool
-      - name: Run the checks
-        run: ${{ matrix.run }}
+      - run: hack/workflows/setup.sh ${{ matrix.job }}
+      - run: hack/workflows/check.sh ${{ matrix.job }}

@@ -34,14 +34,7 @@ jobs:
         id: names
         env:
           REPOSITORY: ${{ vars.REPOSITORY || github.repository }}
-        run: |
-          version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml)
-          if [ "$GITHUB_REF_NAME" != "v$version" ]; then
-            echo "::error::The tag is $GITHUB_REF_NAME, but Cargo.toml has version $version"
-            exit 1
-          fi
-          echo "repository=${REPOSITORY,,}" >>"$GITHUB_OUTPUT"
-          echo "image=$REGISTRY/${REPOSITORY,,}:v$version" >>"$GITHUB_OUTPUT"
+        run: hack/workflows/names.sh "$GITHUB_REF_NAME" "$REGISTRY" "$REPOSITORY" >>"$GITHUB_OUTPUT"
 
   build:
     name: build ${{ matrix.os }}/${{ matrix.arch }}
@@ -61,31 +54,12 @@ jobs:
           - { os: windows, arch: arm64, target: aarch64-pc-windows-gnullvm, runner: ubuntu-24.04 }
     env:
       GATEWAY_RELEASED_IMAGE: ${{ needs.names.outputs.image }}
-      SYSTEM: ${{ matrix.os }}
-      ARCH: ${{ matrix.arch }}
-      RUST_TARGET: ${{ matrix.target }}
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - name: Install Rust
-        run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --target "$RUST_TARGET"
-      - name: Install musl
-        if: matrix.os == 'linux'
-        run: sudo apt-get update --quiet && sudo apt-get install --yes musl-tools
-      - name: Install Zig
-        if: matrix.os == 'windows'
-        run: make .venv/cross && echo "$PWD/.venv/bin" >>"$GITHUB_PATH"
-      - name: Build the plugin
-        run: |
-          verb=build suffix=
-          if [ "$SYSTEM" = windows ]; then verb=zigbuild suffix=.exe; fi
-          cargo "$verb" --locked --release -p kubectl-gateway --target "$RUST_TARGET"
-          mkdir binaries
-          cp "target/$RUST_TARGET/release/kubectl-gateway$suffix" "binaries/kubectl-gateway-$SYSTEM-$ARCH$suffix"
-      - name: Build the agent
-        if: matrix.os == 'linux'
-        run: hack/static-agent.sh "$ARCH" "binaries/gateway-agent-linux-$ARCH"
+      - run: hack/workflows/setup.sh build
+      - run: hack/workflows/build.sh ${{ matrix.os }} ${{ matrix.arch }} ${{ matrix.target }} binaries
       - uses: actions/upload-artifact@v4
         with:
           name: binaries-${{ matrix.os }}-${{ matrix.arch }}
@@ -95,7 +69,7 @@ jobs:
   package:
     needs: [names, build]
     runs-on: ubuntu-24.04
-    timeout-minutes: 20
+    timeout-minutes: 30
     permissions:
       contents: read
     steps:
@@ -111,13 +85,11 @@ jobs:
           pattern: binaries-*
           path: binaries
           merge-multiple: true
+      - run: hack/workflows/setup.sh package
       - name: Package and check the release
         env:
           REPOSITORY: ${{ needs.names.outputs.repository }}
-        run: |
-          rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
-          make release RELEASE="--binaries binaries --no-build --all --homepage $GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
-          make test-release DIST=dist
+        run: hack/workflows/package.sh binaries --all --homepage "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
       - uses: actions/upload-artifact@v4
         with:
           name: dist
@@ -126,7 +98,7 @@ jobs:
             !dist/index
           if-no-files-found: error
 
-  # The only job that can write or sign. It does not check out the repository or run its code.
+  # The only job that can write or sign. It checks out one script, and runs no build tool or dependency.
   publish:
     needs: [ci, names, package]
     runs-on: ubuntu-24.04
@@ -142,6 +114,11 @@ jobs:
     env:
       REPOSITORY: ${{ needs.names.outputs.repository }}
     steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+          sparse-checkout: hack/workflows/push.sh
+          sparse-checkout-cone-mode: false
       - uses: actions/download-artifact@v5
         with:
           name: dist
@@ -154,22 +131,16 @@ jobs:
           PASSWORD: ${{ env.REGISTRY == 'ghcr.io' && github.token || secrets.REGISTRY_PASSWORD }}
         # skopeo, Helm, cosign and the attestation action all read Docker's credentials.
         run: docker login "$REGISTRY" --username "$USERNAME" --password-stdin <<<"$PASSWORD"
-      - name: Push and sign the image and the chart
-        id: push
-        working-directory: dist
+      - id: push
+        run: hack/workflows/push.sh dist >>"$GITHUB_OUTPUT"
+      - name: Sign the image, the chart and the checksums
+        env:
+          DIGEST: ${{ steps.push.outputs.digest }}
+          CHART: ${{ steps.push.outputs.chart }}@${{ steps.push.outputs.chart-digest }}
         run: |
-          sha256sum --check --strict checksums.txt
-          IFS=@ read -r image digest <image.txt
-          skopeo copy --all --preserve-digests "oci-archive:gateway-agent-$GITHUB_REF_NAME.oci.tar" "docker://$image"
-          cosign sign --yes "$REGISTRY/$REPOSITORY@$digest"
-
-          pushed=$(helm push ./*.tgz "oci://$REGISTRY/$REPOSITORY/charts" 2>&1) || { echo "$pushed"; exit 1; }
-          chart=$(sed -n 's/^Pushed: \(.*\):.*/\1/p' <<<"$pushed")
-          chart_digest=$(sed -n 's/^Digest: //p' <<<"$pushed")
-          cosign sign --yes "$chart@$chart_digest"
-
-          cosign sign-blob --yes --bundle checksums.txt.sigstore.json checksums.txt
-          printf '%s\n' "digest=$digest" "chart=$chart" "chart-digest=$chart_digest" >>"$GITHUB_OUTPUT"
+          cosign sign --yes "$REGISTRY/$REPOSITORY@$DIGEST"
+          cosign sign --yes "$CHART"
+          cosign sign-blob --yes --bundle dist/checksums.txt.sigstore.json dist/checksums.txt
       - name: Attest the provenance of the image
         uses: actions/attest-build-provenance@v3
         with:

@@ -1,14 +1,13 @@
 """Builds all files of a release. Run it with `make release`; see docs/contributing/releasing.md.
 
 hack/release.py makes the plugin archives and the krew manifests. This script adds the agent image, the Helm chart,
-install.yaml, the SBOMs and the checksums. It replaces the output directory only if every step succeeds.
+install.yaml, the notices, the SBOMs and the checksums. It replaces the output directory only if every step succeeds.
 """
 
 import argparse
 import gzip
 import hashlib
 import os
-import platform
 import re
 import shutil
 import subprocess
@@ -18,18 +17,15 @@ import tempfile
 import zipfile
 from pathlib import Path
 
+import notices
 import oci
 import sbom
+import symbols
+from platforms import HOST_ARCH, HOST_SYSTEM, ROOT, TARGETS, VERSION
 
-ROOT = Path(__file__).resolve().parents[2]
-VERSION: str = re.findall(r'^version = "(.+)"', (ROOT / "Cargo.toml").read_text(), re.MULTILINE)[0]
-CPUS = {"amd64": "x86_64", "arm64": "aarch64"}
-HOST_SYSTEM = platform.system().lower()
-HOST_ARCH = {cpu: arch for arch, cpu in CPUS.items()}.get(platform.machine(), platform.machine())
-# The rest of the plugin's Rust target after the CPU, as in hack/release.py.
-SYSTEMS = {"linux": "unknown-linux-musl", "darwin": "apple-darwin", "windows": "pc-windows-gnu"}
 # The variable that sets the default image of the binaries when they are compiled.
 IMAGE_VARIABLE = "GATEWAY_RELEASED_IMAGE"
+HOW_TO_BUILD = "build it with hack/releasing/build-linux.sh"
 
 
 def arguments() -> argparse.Namespace:
@@ -43,6 +39,7 @@ def arguments() -> argparse.Namespace:
     add("--no-build", action="store_true", help="compile nothing, and package only --binaries")
     add("--all", action="store_true", help="fail if the plugin is missing for a platform")
     add("--dynamic-agent", action="store_true", help="for tests: accept an agent that cannot start in the image")
+    add("--notices", type=Path, metavar="FILE", help="third-party notices to ship [default: generated]")
     add("--out", type=Path, default=ROOT / "dist", metavar="DIR", help="[default: dist]")
     asked = parser.parse_args()
 
@@ -55,6 +52,8 @@ def arguments() -> argparse.Namespace:
             parser.error(f"{flag} {url} is not an HTTP or HTTPS URL")
     if asked.binaries and not asked.binaries.is_dir():
         parser.error(f"--binaries {asked.binaries} is not a directory")
+    if asked.notices and not asked.notices.is_file():
+        parser.error(f"--notices {asked.notices} is not a file")
     asked.out = asked.out.resolve()
     if asked.binaries and asked.binaries.resolve().is_relative_to(asked.out):
         parser.error(f"--binaries is inside {asked.out}, which is replaced; move the binaries")
@@ -81,18 +80,33 @@ def chart(repository: str, work: Path) -> tuple[str, bytes]:
     return path.name, gzip.compress(oci.tar(files), mtime=0)
 
 
-def plugins(asked: argparse.Namespace, image: str, out: Path) -> dict[tuple[str, str], bytes]:
+def gather_binaries(asked: argparse.Namespace, work: Path) -> Path:
+    """A directory with the binaries of --binaries, and those that they lack for this Linux machine."""
+    directory = work / "binaries"
+    directory.mkdir()
+    for path in asked.binaries.iterdir() if asked.binaries else []:
+        (directory / path.name).symlink_to(path.resolve())
+    needed = {"gateway-agent": "gateway-agent-linux-*", "kubectl-gateway": f"kubectl-gateway-linux-{HOST_ARCH}"}
+    missing = [package for package, pattern in needed.items() if not any(directory.glob(pattern))]
+    if missing and HOST_SYSTEM == "linux" and not asked.no_build:
+        subprocess.run([ROOT / "hack/releasing/build-linux.sh", HOST_ARCH, directory, *missing], check=True)
+    return directory
+
+
+def plugins(
+    asked: argparse.Namespace, binaries: Path, notices_file: Path, image: str, out: Path
+) -> dict[tuple[str, str], bytes]:
     """Writes the archives and the krew manifests. Returns the binary in each archive, by OS and architecture."""
     command = [sys.executable, str(ROOT / "hack/release.py"), f"--out={out}"]
     command += [f"--homepage={asked.homepage.rstrip('/')}"]
     command += [f"--url={asked.url.rstrip('/')}"] if asked.url else []
-    command += [f"--binaries={asked.binaries}"] if asked.binaries else []
+    command += [f"--binaries={binaries}", f"--notices={notices_file}"]
     command += ["--all"] if asked.all else []
     command += ["--no-build"] if asked.no_build else []
     subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
 
     found = {}
-    for path in sorted(out.glob("kubectl-gateway-*")):
+    for path in sorted([*out.glob("kubectl-gateway-*.tar.gz"), *out.glob("kubectl-gateway-*.zip")]):
         system, arch = path.name.removesuffix(".zip").removesuffix(".tar.gz").split("-")[-2:]
         if system == "windows":
             binary = zipfile.Path(path, "kubectl-gateway.exe").read_bytes()
@@ -107,25 +121,21 @@ def plugins(asked: argparse.Namespace, image: str, out: Path) -> dict[tuple[str,
     return found
 
 
-def agents(asked: argparse.Namespace, work: Path) -> dict[str, bytes]:
-    """The agent for each architecture in --binaries. If there is none, builds it for this machine."""
-    paths = {arch: (asked.binaries or work) / f"gateway-agent-linux-{arch}" for arch in CPUS}
+def agents(asked: argparse.Namespace, binaries: Path) -> dict[str, Path]:
+    """The agent for each architecture."""
+    paths = {arch: binaries / f"gateway-agent-linux-{arch}" for arch in oci.MACHINES}
     paths = {arch: path for arch, path in paths.items() if path.is_file()}
     if not paths:
-        if asked.no_build or HOST_SYSTEM != "linux":
-            raise SystemExit("error: --binaries has no gateway-agent-linux-ARCH; build it with hack/static-agent.sh")
-        paths[HOST_ARCH] = work / "gateway-agent"
-        subprocess.run([ROOT / "hack/static-agent.sh", HOST_ARCH, paths[HOST_ARCH]], check=True)
-    found = {arch: path.read_bytes() for arch, path in paths.items()}
-    for arch, binary in found.items():
+        raise SystemExit(f"error: --binaries has no gateway-agent-linux-ARCH; {HOW_TO_BUILD}")
+    for arch, path in paths.items():
+        binary = path.read_bytes()
         if not oci.is_for(binary, arch):
-            raise SystemExit(f"error: {paths[arch]} is not a binary for linux/{arch}")
+            raise SystemExit(f"error: {path.name} is not a binary for linux/{arch}")
         if not oci.is_static(binary) and not asked.dynamic_agent:
-            raise SystemExit(
-                f"error: {paths[arch]} is linked dynamically and cannot start in the image; "
-                "build it with hack/static-agent.sh"
-            )
-    return found
+            raise SystemExit(f"error: {path.name} is linked dynamically and cannot start in the image; {HOW_TO_BUILD}")
+        if b"GNU C Library" in binary or b"GLIBC_TUNABLES" in binary:
+            raise SystemExit(f"error: {path.name} contains glibc, which the notices do not cover; {HOW_TO_BUILD}")
+    return paths
 
 
 def install_manifest(plugin: bytes | None, image: str, work: Path) -> bytes:
@@ -148,21 +158,30 @@ def build(asked: argparse.Namespace, work: Path) -> Path:
     os.environ[IMAGE_VARIABLE] = image
     out = work / "out"
 
-    # The chart is first, so that a missing Helm is reported before anything is compiled.
+    # The chart and the notices are first, so that a missing tool is reported before the long build.
     chart_name, chart_archive = chart(repository, work)
-    agent_binaries = agents(asked, work)
-    plugin_binaries = plugins(asked, image, out)
+    texts = {
+        name: asked.notices.read_bytes() if asked.notices else notices.generate(name) for name in notices.MANIFESTS
+    }
+    (work / notices.FILE_NAME).write_bytes(texts["kubectl-gateway"])
+    binaries = gather_binaries(asked, work)
+    agent_paths = agents(asked, binaries)
+    plugin_binaries = plugins(asked, binaries, work / notices.FILE_NAME, image, out)
+    agent_binaries = {
+        arch: symbols.strip(path, f"gateway-agent-v{VERSION}-linux-{arch}", out) for arch, path in agent_paths.items()
+    }
     (out / chart_name).write_bytes(chart_archive)
     (out / "install.yaml").write_bytes(install_manifest(plugin_binaries.get((HOST_SYSTEM, HOST_ARCH)), image, work))
-    digest = oci.write(out / f"gateway-agent-v{VERSION}.oci.tar", image, asked.homepage, agent_binaries)
+    archive = out / f"gateway-agent-v{VERSION}.oci.tar"
+    digest = oci.write(archive, image, asked.homepage, agent_binaries, texts["gateway-agent"])
     (out / "image.txt").write_text(f"{image}@{digest}\n")
 
     for (system, arch), binary in plugin_binaries.items():
-        target = f"{CPUS[arch]}-{SYSTEMS[system]}" + ("llvm" if (system, arch) == ("windows", "arm64") else "")
-        sbom.write(out / f"kubectl-gateway-v{VERSION}-{system}-{arch}.cdx.json", "kubectl-gateway", target, binary)
+        path = out / f"kubectl-gateway-v{VERSION}-{system}-{arch}.cdx.json"
+        sbom.write(path, "kubectl-gateway", TARGETS[system, arch], binary)
     for arch, binary in agent_binaries.items():
         path = out / f"gateway-agent-v{VERSION}-linux-{arch}.cdx.json"
-        sbom.write(path, "gateway-agent", f"{CPUS[arch]}-unknown-linux-gnu", binary, [sbom.ca_certificates()])
+        sbom.write(path, "gateway-agent", TARGETS["linux", arch], binary, [sbom.ca_certificates()])
 
     # A release page has no directories, so the manifests of the krew index are also files of their own.
     for manifest in out.glob("index/plugins/*.yaml"):

@@ -14,7 +14,8 @@ from pathlib import Path, PurePosixPath
 
 import certifi
 
-ROOT = Path(__file__).resolve().parents[2]
+from platforms import ROOT
+
 AGENT = "/usr/local/bin/gateway-agent"
 CONFIG = {"User": "65532:65532", "Env": ["PATH=/usr/local/bin"], "Entrypoint": [AGENT], "Cmd": ["server"]}
 MEDIA = "application/vnd.oci.image."
@@ -51,12 +52,12 @@ def tar(files: Files) -> bytes:
     return result.getvalue()
 
 
-def layer(agent: bytes) -> bytes:
+def layer(agent: bytes, notices: bytes) -> bytes:
     """The root file system of the image."""
     return tar(
         {
             "/LICENSE": ((ROOT / "LICENSE").read_bytes(), 0o644),
-            "/etc/nsswitch.conf": (b"hosts: files dns\n", 0o644),
+            "/THIRD-PARTY-NOTICES": (notices, 0o644),
             "/etc/passwd": (b"root:x:0:0::/:/\nnonroot:x:65532:65532::/:/\n", 0o644),
             # Not the bundle of the build machine, which can contain private CAs.
             "/etc/ssl/certs/ca-certificates.crt": (Path(certifi.where()).read_bytes(), 0o644),
@@ -70,7 +71,7 @@ def digest(content: bytes) -> str:
     return "sha256:" + hashlib.sha256(content).hexdigest()
 
 
-def write(path: Path, image: str, homepage: str, agents: Mapping[str, bytes]) -> str:
+def write(path: Path, image: str, homepage: str, agents: Mapping[str, bytes], notices: bytes) -> str:
     """Writes one image for each architecture in `agents`, and their index. Returns the digest of the index."""
     blobs: dict[str, bytes] = {}
 
@@ -87,14 +88,14 @@ def write(path: Path, image: str, homepage: str, agents: Mapping[str, bytes]) ->
     labels = {f"org.opencontainers.image.{key}": value for key, value in about.items()}
     manifests = []
     for arch, agent in sorted(agents.items()):
-        files = layer(agent)
+        files = layer(agent, notices)
         platform = {"architecture": arch, "os": "linux"}
         rootfs = {"type": "layers", "diff_ids": [digest(files)]}
         config = {**platform, "config": {**CONFIG, "Labels": labels}, "rootfs": rootfs}
         manifest = document(
             "manifest.v1+json",
             config=blob("config.v1+json", json.dumps(config).encode()),
-            layers=[blob("layer.v1.tar+gzip", gzip.compress(files, compresslevel=6, mtime=0))],
+            layers=[blob("layer.v1.tar+gzip", gzip.compress(files, compresslevel=9, mtime=0))],
         )
         manifests.append({**blob("manifest.v1+json", manifest), "platform": platform})
 

@@ -4,9 +4,11 @@ BINARIES names a directory with kubectl-gateway and gateway-agent, which are pac
 DIST names a finished release, which is checked instead.
 """
 
+import gzip
 import json
 import os
 import re
+import shutil
 import struct
 import subprocess
 import sys
@@ -16,8 +18,9 @@ import unittest
 from pathlib import Path
 from typing import Any
 
+import notices
 import oci
-from dist import HOST_ARCH, ROOT, VERSION
+from platforms import HOST_ARCH, ROOT, VERSION
 
 PLACEHOLDER = "ghcr.io/gateway-agent/gateway-agent"
 # As long as the placeholder, so that it can replace the default image in a compiled plugin.
@@ -32,6 +35,8 @@ TEMPORARY = tempfile.TemporaryDirectory()
 WORK = Path(TEMPORARY.name)
 IS_GIVEN = bool(os.environ.get("DIST"))
 DIST = Path(os.environ["DIST"]).resolve() if IS_GIVEN else WORK / "dist"
+# Generating the notices needs cargo-about, which takes minutes to compile.
+GIVEN_NOTICES = WORK / "notices.txt"
 
 
 def run(*command: str | Path, cwd: Path = ROOT) -> str:
@@ -40,7 +45,8 @@ def run(*command: str | Path, cwd: Path = ROOT) -> str:
 
 def package(binaries: Path, out: Path, *flags: str) -> subprocess.CompletedProcess[str]:
     command = [sys.executable, str(ROOT / "hack/releasing/dist.py"), "--no-build", f"--binaries={binaries}"]
-    command += [f"--out={out}", f"--registry={REGISTRY}", f"--repository={REPOSITORY}", f"--url={URL}", *flags]
+    command += [f"--out={out}", f"--registry={REGISTRY}", f"--repository={REPOSITORY}", f"--url={URL}"]
+    command += [f"--notices={GIVEN_NOTICES}", *flags]
     # The chart would download the Gateway API CRDs.
     return subprocess.run(command, capture_output=True, text=True, env={**os.environ, "GATEWAY_API_CRDS": "none"})
 
@@ -58,13 +64,20 @@ def directory(files: dict[str, bytes]) -> Path:
     return path
 
 
+def unpacked(archive: Path) -> Path:
+    path = directory({})
+    run("tar", "-xf", archive, "-C", path)
+    return path
+
+
 def setUpModule() -> None:
     unittest.addModuleCleanup(TEMPORARY.cleanup)
+    GIVEN_NOTICES.write_text("The notices that were given.\n")
     if IS_GIVEN:
         return
     binaries = directory({f"gateway-agent-linux-{OTHER_ARCH}": elf(OTHER_ARCH)})
     for name, copy in (("kubectl-gateway", PLUGIN), ("gateway-agent", AGENT)):
-        run("strip", "-o", binaries / copy, Path(os.environ["BINARIES"], name).resolve())
+        shutil.copy(Path(os.environ["BINARIES"], name), binaries / copy)
     plugin = binaries / PLUGIN
     plugin.write_bytes(plugin.read_bytes().replace(PLACEHOLDER.encode(), f"{REGISTRY}/{REPOSITORY}".encode()))
     result = package(binaries, DIST, "--dynamic-agent")
@@ -78,6 +91,40 @@ class Release(unittest.TestCase):
 
     def skopeo(self, *arguments: str) -> str:
         return run(run("hack/releasing/get-tool.sh", "skopeo").strip(), "--insecure-policy", *arguments)
+
+    def programs(self) -> dict[str, tuple[Path, Path]]:
+        """The directory that each program is shipped in for this machine, and its binary."""
+        plugin = unpacked(DIST / f"kubectl-gateway-v{VERSION}-linux-{HOST_ARCH}.tar.gz")
+        copy = directory({})
+        self.skopeo("copy", "--quiet", f"oci-archive:{DIST / OCI_ARCHIVE}", f"dir:{copy}")
+        (layer,) = json.loads((copy / "manifest.json").read_text())["layers"]
+        image = unpacked(copy / layer["digest"].split(":")[1])
+        return {
+            "kubectl-gateway": (plugin, plugin / "kubectl-gateway"),
+            "gateway-agent": (image, image / oci.AGENT.lstrip("/")),
+        }
+
+    def test_binaries_are_stripped_and_name_their_symbol_files(self) -> None:
+        for program, (_, binary) in self.programs().items():
+            with self.subTest(program):
+                name = f"{program}-v{VERSION}-linux-{HOST_ARCH}.debug"
+                self.assertNotIn(".symtab", run("readelf", "--sections", binary))
+                self.assertIn(name, run("readelf", "--string-dump=.gnu_debuglink", binary))
+                symbols = directory({name: gzip.decompress((DIST / f"{name}.gz").read_bytes())}) / name
+                self.assertIn("gateway_translate", run("nm", symbols))
+
+    def test_notices_are_shipped_and_cover_the_sbom(self) -> None:
+        for program, (root, _) in self.programs().items():
+            with self.subTest(program):
+                text = (root / notices.FILE_NAME).read_text()
+                if not IS_GIVEN:
+                    self.assertEqual(text, GIVEN_NOTICES.read_text())
+                    continue
+                for path in DIST.glob(f"{program}-*.cdx.json"):
+                    linked = {item["name"] for item in json.loads(path.read_text())["components"]}
+                    third_party = {name for name in linked if not name.startswith("gateway-")}
+                    self.assertEqual(third_party - notices.names(text), set())
+        self.assertIn(f"- from: {notices.FILE_NAME}\n", (DIST / "index/plugins/gateway.yaml").read_text())
 
     def test_checksums_cover_every_file(self) -> None:
         verified = re.findall(r"(.+): OK", run("sha256sum", "--check", "--strict", "checksums.txt", cwd=DIST))
@@ -158,9 +205,9 @@ class Release(unittest.TestCase):
             return {item["name"] for item in document["components"]}
 
         plugin, agent = names("kubectl-gateway"), names("gateway-agent")
-        self.assertLessEqual({"ring", "kube", "lua-src", "rust-std", "gateway-translate"}, plugin & agent)
-        self.assertLessEqual({"tikv-jemalloc-sys", "glibc", "certifi"}, agent - plugin)
-        self.assertLessEqual({"dialoguer", "musl"}, plugin - agent)
+        self.assertLessEqual({"ring", "kube", "lua-src", "rust-std", "musl", "gateway-translate"}, plugin & agent)
+        self.assertLessEqual({"notify", "certifi"}, agent - plugin)
+        self.assertLessEqual({"dialoguer"}, plugin - agent)
         # A test library, a build tool, a macro, and a crate for Windows.
         self.assertEqual({"proptest", "protox", "serde_derive", "windows-sys"} & (plugin | agent), set())
 
@@ -193,6 +240,8 @@ class Input(unittest.TestCase):
             ({}, [f"--out={notes}"], "is neither empty nor an earlier release"),
             ({AGENT: elf(OTHER_ARCH)}, [], f"is not a binary for linux/{HOST_ARCH}"),
             ({AGENT: elf(HOST_ARCH, oci.PT_INTERP)}, [], "is linked dynamically"),
+            ({AGENT: elf(HOST_ARCH) + b"GLIBC_TUNABLES"}, [], "contains glibc"),
+            ({}, ["--notices=missing.txt"], "is not a file"),
             ({AGENT: other_crate}, [], "has ring-0.1.0, which is not in Cargo.lock"),
         ]
         for files, flags, message in cases:

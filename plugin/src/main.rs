@@ -2,6 +2,11 @@
 
 use std::process::ExitCode;
 
+/// Translation makes many small allocations, and musl's allocator is slow at them.
+#[cfg(target_env = "musl")]
+#[global_allocator]
+static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+
 fn main() -> ExitCode {
     drop_empty_entries_of_no_proxy();
     kubectl_gateway::main().into()

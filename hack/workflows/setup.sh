@@ -1,0 +1,31 @@
+#!/usr/bin/env bash
+# Installs what a job of the GitHub workflows needs on a new Debian or Ubuntu machine. Run it as a user who has sudo.
+# The machine must have rustup, Go and micromamba.
+#
+#   hack/workflows/setup.sh lint|test|packaging|platforms|cluster|build|package
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+
+packages=(build-essential python3-venv python3-pip procps git curl)
+components=()
+case ${1:-} in
+  lint) components=(--component "clippy,rustfmt") ;;
+  test) packages+=(redis-server docker-registry prometheus promtool openssl iproute2) ;;
+  cluster) packages+=(redis-server prometheus promtool) ;;
+  platforms) packages+=(qemu-user) ;;
+  packaging | build | package) ;;
+  *) sed -n '2,5s/^# \{0,1\}//p' hack/workflows/setup.sh >&2; exit 64 ;;
+esac
+
+rustup toolchain install "${RUSTUP_TOOLCHAIN:?must name a Rust version}" --no-self-update --profile minimal "${components[@]}"
+[ "$(uname -s)" = Linux ] || exit 0
+
+# GitHub's image has these two. Ubuntu's own packages of them are snaps.
+if [ "$1" = test ] && ! type -P google-chrome >/dev/null; then packages+=(chromium); fi
+if [[ $1 =~ ^(test|packaging)$ ]] && ! type -P kubectl >/dev/null; then packages+=(kubernetes-client); fi
+sudo apt-get update --quiet
+sudo hack/get-debian.sh "${packages[@]}"
+
+# Some tests run Envoy in a network namespace, inside a user namespace. Ubuntu 24.04's AppArmor forbids that by default.
+restriction=/proc/sys/kernel/apparmor_restrict_unprivileged_userns
+if [ "$1" = test ] && [ -e "$restriction" ]; then echo 0 | sudo tee "$restriction" >/dev/null; fi
