@@ -3,7 +3,7 @@
 #
 #   hack/releasing/build-linux.sh amd64|arm64 DIR PACKAGE...
 #
-# PROFILE=dev builds without optimization.
+# It adds link-time optimization to the release profile. PROFILE=dev builds without any optimization.
 set -euo pipefail
 usage() { sed -n '2,6s/^# \{0,1\}//p' "${BASH_SOURCE[0]}" >&2; exit 64; }
 [ $# -ge 3 ] || usage
@@ -25,9 +25,9 @@ cd "$(dirname "$0")/../.."
 
 [ -d "$(rustc --print target-libdir --target "$target")" ] || rustup target add "$target"
 make --quiet .venv/cross
-# With Cargo's default, Zig's linker drops the symbols as well as the debug information.
+# With Cargo's default for `strip`, Zig's linker drops the symbols as well as the debug information.
 PATH=$PWD/.venv/bin:$PATH cargo-zigbuild zigbuild --locked --profile "$profile" --target "$target" \
-  --config "profile.$profile.strip=false" "${packages[@]/#/--package=}"
+  --config "profile.$profile.strip=false" --config 'profile.release.lto="fat"' "${packages[@]/#/--package=}"
 for package in "${packages[@]}"; do
   cp "${CARGO_TARGET_DIR:-target}/$target/${profile/#dev/debug}/$package" "$out/$package-linux-$arch"
 done

@@ -160,9 +160,7 @@ def build(asked: argparse.Namespace, work: Path) -> Path:
 
     # The chart and the notices are first, so that a missing tool is reported before the long build.
     chart_name, chart_archive = chart(repository, work)
-    texts = {
-        name: asked.notices.read_bytes() if asked.notices else notices.generate(name) for name in notices.MANIFESTS
-    }
+    texts = {name: asked.notices.read_bytes() if asked.notices else notices.generate(name) for name in notices.PACKAGES}
     (work / notices.FILE_NAME).write_bytes(texts["kubectl-gateway"])
     binaries = gather_binaries(asked, work)
     agent_paths = agents(asked, binaries)

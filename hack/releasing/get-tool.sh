@@ -18,7 +18,7 @@ esac
 command -v "$name" && exit
 prefix=$PWD/.envoy/$name-$version
 if [ ! -x "$prefix/bin/$name" ] && [ "$name" = cargo-about ]; then
-  # It runs for seconds, so full optimization would cost more than it saves.
+  # For the one run of a release, full optimization would cost more than it saves.
   CARGO_PROFILE_RELEASE_OPT_LEVEL=1 CARGO_PROFILE_RELEASE_LTO=off \
     cargo install --quiet --locked --features cli --root "$prefix" "$name@$version" >&2
 elif [ ! -x "$prefix/bin/$name" ]; then

@@ -3,6 +3,7 @@
 .venv/bin/python hack/releasing/notices.py gateway-agent|kubectl-gateway >THIRD-PARTY-NOTICES
 """
 
+import functools
 import html
 import json
 import re
@@ -17,7 +18,7 @@ from typing import Any
 from platforms import PLATFORMS, ROOT
 
 FILE_NAME = "THIRD-PARTY-NOTICES"
-MANIFESTS = {"gateway-agent": "agent/Cargo.toml", "kubectl-gateway": "plugin/Cargo.toml"}
+PACKAGES = ("gateway-agent", "kubectl-gateway")
 RULE = "=" * 100
 
 INTRODUCTION = """\
@@ -32,11 +33,12 @@ Gateway API (https://gateway-api.sigs.k8s.io) and OpenTelemetry (https://opentel
 Notice = tuple[list[str], str]
 
 
-def cargo_about(package: str) -> dict[str, Any]:
-    """The report for all platforms of the package. It accepts the licenses that deny.toml accepts."""
+@functools.cache
+def cargo_about() -> dict[str, Any]:
+    """The report for the workspace on all platforms. It accepts the licenses that deny.toml accepts."""
     policy = (ROOT / "deny.toml").read_text()
     allowed = [name for names in re.findall(r"allow = \[(.*?)\]", policy, re.S) for name in re.findall('"(.+)"', names)]
-    targets = [item.target for item in PLATFORMS if item.system == "linux" or package == "kubectl-gateway"]
+    targets = [item.target for item in PLATFORMS]
     tool = subprocess.check_output([ROOT / "hack/releasing/get-tool.sh", "cargo-about"], text=True).strip()
     subprocess.run(["cargo", "fetch", "--quiet", "--locked"], cwd=ROOT, check=True)
     with tempfile.TemporaryDirectory() as work:
@@ -44,19 +46,24 @@ def cargo_about(package: str) -> dict[str, Any]:
         config.write_text(
             f"accepted = {json.dumps(allowed)}\ntargets = {json.dumps(targets)}\n"
             "ignore-dev-dependencies = true\nignore-build-dependencies = true\n"
+            # License files are in a crate's root. Searching all source files takes minutes.
+            "max-depth = 1\n"
         )
         command = [tool, "generate", "--frozen", "--fail", "--format=json", f"--config={config}"]
-        subprocess.run([*command, f"--output-file={report}", "-m", MANIFESTS[package]], cwd=ROOT, check=True)
+        subprocess.run([*command, f"--output-file={report}", "--workspace"], cwd=ROOT, check=True)
         found: dict[str, Any] = json.loads(report.read_text())
         return found
 
 
-def crate_notices(report: dict[str, Any]) -> Iterator[Notice]:
-    for license in report["licenses"]:
+def crate_notices(package: str) -> Iterator[Notice]:
+    tree = ["cargo", "tree", "--quiet", "--locked", f"--package={package}", "--edges=normal", "--prefix=none"]
+    tree += [f"--target={item.target}" for item in PLATFORMS if item.system == "linux" or package == "kubectl-gateway"]
+    used = set(re.findall(r"^(\S+) v(\S+)", subprocess.check_output(tree, cwd=ROOT, text=True), re.MULTILINE))
+    for license in cargo_about()["licenses"]:
         # The crates of this repository have no source.
-        crates = [user["crate"] for user in license["used_by"] if user["crate"]["source"]]
-        if crates:
-            yield sorted(f"{crate['name']} {crate['version']}" for crate in crates), license["text"]
+        crates = {(it["name"], it["version"]) for user in license["used_by"] if (it := user["crate"])["source"]}
+        if crates & used:
+            yield sorted(" ".join(crate) for crate in crates & used), license["text"]
 
 
 def c_source_notices() -> Iterator[Notice]:
@@ -88,7 +95,7 @@ def toolchain_notices(package: str) -> Iterator[Notice]:
 
 def generate(package: str) -> bytes:
     subprocess.run(["make", "--quiet", ".venv/cross", ".venv/releasing"], cwd=ROOT, check=True, stdout=sys.stderr)
-    notices = [*crate_notices(cargo_about(package)), *c_source_notices(), *toolchain_notices(package)]
+    notices = [*crate_notices(package), *c_source_notices(), *toolchain_notices(package)]
     if package == "gateway-agent":
         license = distribution("certifi").read_text("licenses/LICENSE")
         if not license:
@@ -105,6 +112,6 @@ def names(text: str) -> set[str]:
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 2 or sys.argv[1] not in MANIFESTS:
+    if len(sys.argv) != 2 or sys.argv[1] not in PACKAGES:
         raise SystemExit(__doc__)
     sys.stdout.buffer.write(generate(sys.argv[1]))
