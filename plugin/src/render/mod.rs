@@ -13,6 +13,7 @@ pub mod sarif;
 #[cfg(test)]
 pub(crate) mod snapshots;
 pub mod status;
+pub mod streamed;
 pub mod style;
 mod table;
 pub mod text;

@@ -8,6 +8,7 @@ use gateway_shared::reports::report::ReportedObject;
 use serde::Serialize;
 
 use super::escape;
+use super::streamed::Streamed;
 use super::style::{Style, Tone};
 use super::yaml::yaml;
 use crate::args::output::DocumentFormat;
@@ -107,6 +108,14 @@ impl<'a> Printer<'a> {
             Ok(text) => self.data(&text),
             Err(error) => Err(Failure::new(Exit::Undetermined, format!("can't encode the output: {error}"))),
         }
+    }
+
+    /// Prints a document to stdout while it is being made.
+    ///
+    /// # Errors
+    /// When a part can't be encoded, or stdout can't be written. The output is then incomplete.
+    pub fn streamed(&mut self, format: DocumentFormat, document: Streamed<'_>) -> Result<(), Failure> {
+        document.write(format, self.out)
     }
 
     /// Prints a line to stderr. Write errors are ignored, since there is nowhere to report them.

@@ -29,7 +29,11 @@ pub fn yaml(value: &impl Serialize) -> Result<String, String> {
 /// # Errors
 /// When it can't be written as YAML.
 pub fn from_json(value: &Value) -> Result<String, String> {
-    let text = serde_yaml::to_string(&Marked(value)).map_err(|error| error.to_string())?;
+    unmarked(&serde_yaml::to_string(&Marked(value)).map_err(|error| error.to_string())?)
+}
+
+/// Whole lines of YAML, with each marked string in its final form.
+pub(super) fn unmarked(text: &str) -> Result<String, String> {
     let mut whole = String::with_capacity(text.len());
     for (index, part) in text.split(MARK).enumerate() {
         if index % 2 == 0 {
@@ -41,7 +45,8 @@ pub fn from_json(value: &Value) -> Result<String, String> {
     Ok(whole)
 }
 
-struct Marked<'v>(&'v Value);
+/// A value in which the strings that are quoted here are marked.
+pub(super) struct Marked<'v>(pub(super) &'v Value);
 
 impl Serialize for Marked<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -56,7 +61,7 @@ impl Serialize for Marked<'_> {
     }
 }
 
-fn mark(text: &str) -> Cow<'_, str> {
+pub(super) fn mark(text: &str) -> Cow<'_, str> {
     let is_truth = text.len() <= 3 && YAML_1_1_BOOLEANS.iter().any(|word| text.eq_ignore_ascii_case(word));
     let quoted = if is_truth {
         format!("'{text}'")

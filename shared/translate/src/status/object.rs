@@ -82,16 +82,27 @@ pub fn object_statuses(
     live: Option<&LiveFleets>,
     served: &XdsBuildReport,
 ) -> Vec<ObjectStatus> {
-    let held = HeldFleets::new();
-    let statuses = Statuses { resources, config, translation, live, held: &held, served };
-    let subjects = statuses.subjects();
+    each_object_status(resources, config, translation, live, served).collect()
+}
+
+/// Like [`object_statuses`], but makes each status only when it is taken.
+pub fn each_object_status<'a>(
+    resources: &'a Resources,
+    config: &'a Config,
+    translation: &'a Translation,
+    live: Option<&'a LiveFleets>,
+    served: &'a XdsBuildReport,
+) -> impl Iterator<Item = ObjectStatus> + 'a {
+    static NONE_HELD: HeldFleets = HeldFleets::new();
+    let statuses = Statuses { resources, config, translation, live, held: &NONE_HELD, served };
     // A policy that targets none of our objects gets no status in the cluster, but is listed here with an empty one.
     let nowhere = |subject: &StatusSubject| {
         matches!(subject.kind, StatusSubjectKind::Raw(_)).then(|| value(&PolicyStatus::default()))
     };
-    let with_status =
-        subjects.iter().filter_map(|subject| Some((subject, statuses.of(subject).or_else(|| nowhere(subject))?)));
-    with_status.map(|(subject, status)| object_status(resources, subject, status)).collect()
+    statuses.subjects().into_iter().filter_map(move |subject| {
+        let status = statuses.of(&subject).or_else(|| nowhere(&subject))?;
+        Some(object_status(resources, &subject, status))
+    })
 }
 
 impl Statuses<'_> {

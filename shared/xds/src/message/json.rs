@@ -64,6 +64,18 @@ pub fn to_named_json(kind: ResourceType, resource: &Resource, naming: FieldNamin
     message_json(&message, naming).map_err(|reason| error(&reason))
 }
 
+/// An encoded virtual host, as [`to_json`] writes it in a route configuration.
+///
+/// # Errors
+/// As for [`to_json`].
+pub fn virtual_host_json(encoded: &[u8]) -> Result<Value, JsonError> {
+    let error =
+        |reason: &dyn fmt::Display| JsonError { message: format!("a virtual host cannot be shown as JSON: {reason}") };
+    let descriptor = message_descriptor("envoy.config.route.v3.VirtualHost")?;
+    let message = DynamicMessage::decode(descriptor, encoded).map_err(|reason| error(&reason))?;
+    message_json(&message, FieldNaming::Json).map_err(|reason| error(&reason))
+}
+
 /// A packed message as JSON with its `@type`, and with field names as in Envoy's documentation.
 pub(crate) fn packed_json(packed: &super::pb::wkt::Any) -> Option<Value> {
     let descriptor = message_descriptor("google.protobuf.Any").ok()?;

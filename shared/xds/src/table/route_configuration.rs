@@ -40,6 +40,11 @@ pub(crate) fn config_tail(body: usize) -> Vec<u8> {
 pub struct EncodedHost<'b>(pub(crate) &'b [u8]);
 
 impl<'b> EncodedHost<'b> {
+    /// The encoded message.
+    pub fn bytes(self) -> &'b [u8] {
+        self.0
+    }
+
     /// Its name.
     pub fn name(self) -> &'b str {
         texts(self.0, NAME).next().unwrap_or_default()

@@ -1,23 +1,22 @@
 //! `translate`: translates manifests or an intermediate representation.
 
+mod document;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use gateway_shared::extension_server::{HookRequest, HookResponses};
 use gateway_shared::infra::render::render;
-use gateway_shared::inspect::representation::representation;
 use gateway_shared::reading::read;
 use gateway_shared::reports::facts::sources::Sources;
 use gateway_shared::translate::fleets::fleet::{Fleet, GatewayContext};
-use gateway_shared::translate::status::object::{ObjectStatus, object_statuses};
+use gateway_shared::translate::status::object::{ObjectStatus, each_object_status};
 use gateway_shared::translate::status::policies::patched_status;
 use gateway_shared::translate::translate::Translation;
-use gateway_shared::xds::message::json::to_json;
-use gateway_shared::xds::table::{ResourceType, XdsResources};
 use gateway_shared::{ir, pipeline, xds};
 use serde::Deserialize as _;
 use serde::de::DeserializeOwned;
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use crate::args::translate::{Translate, TranslateInput, TranslateOutput, XdsTypeFilter};
 use crate::bundle::support_bundle::SupportBundle;
@@ -25,6 +24,8 @@ use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::{Reader, SourceFile};
 use crate::offline::{self, Configuration, OfflineTranslation};
 use crate::render::printer::Printer;
+use crate::render::streamed::Streamed;
+use document::{envoy_resources, representation};
 
 /// Prints the translation of `-f`.
 ///
@@ -65,22 +66,22 @@ fn print_translation(args: &Translate, offline: &OfflineTranslation, printer: &m
         let what = "not fetched offline, so what depends on it fails closed";
         printer.warning(&format!("{url}: {what}; provide the response with --externals FILE"));
     }
-    let mut document = Map::new();
+    // Patch results are only reported if xDS output is requested.
+    let mut served = offline.outcome.xds_build_report();
+    served.patched.retain(|_| to.contains(&TranslateOutput::Xds));
+    let mut document = Vec::new();
     if to.contains(&TranslateOutput::Status) {
-        // Patch results are only reported if xDS output is requested.
-        let mut served = offline.outcome.xds_build_report();
-        served.patched.retain(|_| to.contains(&TranslateOutput::Xds));
-        let statuses = object_statuses(resources, &offline.configuration.settings, translation, None, &served);
-        document.insert("status".to_owned(), value(&statuses)?);
+        let statuses = each_object_status(resources, &offline.configuration.settings, translation, None, &served);
+        document.push(("status".to_owned(), Streamed::list(statuses.map(|status| Streamed::of(&status)))));
     }
     if to.contains(&TranslateOutput::Ir) {
-        document.extend(representation(translation, None).map_err(|error| encoding_error(&error))?);
+        document.extend(representation(translation).map_err(encoding_error)?);
     }
     let mut problems = false;
     if to.contains(&TranslateOutput::Xds) {
-        let mut tables = Map::new();
+        let mut tables = Vec::new();
         for (key, snapshot) in snapshots {
-            tables.insert(key.to_string(), envoy_resources(&snapshot.table, *only)?);
+            tables.push((key.to_string(), envoy_resources(&snapshot.table, *only)));
             problems |= !snapshot.problems.is_empty();
             snapshot.problems.iter().for_each(|problem| printer.error(&format!("{key}: {problem}"), &[]));
             warn_about_skipped_hooks(&format!("{key}: "), &snapshot.open, printer);
@@ -89,7 +90,7 @@ fn print_translation(args: &Translate, offline: &OfflineTranslation, printer: &m
                 faults.iter().for_each(|fault| printer.error(&format!("{key}: nothing can be served: {fault}"), &[]));
             }
         }
-        document.insert("xds".to_owned(), Value::Object(tables));
+        document.push(("xds".to_owned(), Streamed::Object(tables)));
     }
     if to.contains(&TranslateOutput::Infra) {
         let (refused, fleets): (Vec<_>, Vec<_>) =
@@ -108,10 +109,10 @@ fn print_translation(args: &Translate, offline: &OfflineTranslation, printer: &m
         }
         let fleets = fleets.into_iter().map(|fleet| (Some(&fleet.ir_key), fleet.infra.as_ref()));
         let (objects, rendered) = render_infra(fleets, &offline.configuration, printer);
-        document.insert("infra".to_owned(), objects);
+        document.push(("infra".to_owned(), Streamed::Value(objects)));
         problems |= !rendered;
     }
-    printer.document(*output, &document)?;
+    printer.streamed(*output, Streamed::Object(document))?;
     Ok(offline.exit(if problems { Exit::Problem } else { Exit::Success }))
 }
 
@@ -128,13 +129,13 @@ fn from_ir(args: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
     };
     let files = reader.manifests(files)?;
     let mut exit = Exit::Success;
-    let mut document = Map::new();
+    let mut document = Vec::new();
     if to.contains(&TranslateOutput::Xds) {
         let fleets: BTreeMap<_, Arc<ir::xds::Xds>> = representations(&files, ["xdsIR", "xdsIr"])?;
-        let (tables, patched, served) = translate_to_xds(&fleets, &configuration, *only, printer)?;
-        document.insert("xds".to_owned(), tables);
+        let (tables, patched, served) = translate_to_xds(&fleets, &configuration, *only, printer);
+        document.push(("xds".to_owned(), tables));
         if !patched.is_empty() {
-            document.insert("status".to_owned(), value(&patched)?);
+            document.push(("status".to_owned(), Streamed::of(&patched).map_err(encoding_error)?));
         }
         exit = if served { exit } else { Exit::Problem };
     }
@@ -142,10 +143,10 @@ fn from_ir(args: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
         let fleets: BTreeMap<_, ir::infra::Infra> = representations(&files, ["infraIR", "infraIr"])?;
         let fleets = fleets.iter().map(|(key, ir)| (key.as_ref(), ir));
         let (objects, rendered) = render_infra(fleets, &configuration, printer);
-        document.insert("infra".to_owned(), objects);
+        document.push(("infra".to_owned(), Streamed::Value(objects)));
         exit = if rendered { exit } else { Exit::Problem };
     }
-    printer.document(*output, &document)?;
+    printer.streamed(*output, Streamed::Object(document))?;
     Ok(exit)
 }
 
@@ -163,10 +164,10 @@ fn translate_to_xds(
     configuration: &Configuration,
     only: XdsTypeFilter,
     printer: &mut Printer<'_>,
-) -> Result<(Value, Vec<ObjectStatus>, bool), Failure> {
+) -> (Streamed<'static>, Vec<ObjectStatus>, bool) {
     let options = xds::XdsBuildOptions::from(&configuration.settings);
     let mut served = true;
-    let mut tables = Map::new();
+    let mut tables = Vec::new();
     let mut statuses = Vec::new();
     for (key, ir) in fleets {
         let place = key.as_ref().map(|key| format!("{key}: ")).unwrap_or_default();
@@ -181,7 +182,7 @@ fn translate_to_xds(
                     served = false;
                     printer.error(&format!("{place}{problem}"), &[]);
                 }
-                tables.insert(key.as_deref().unwrap_or_default().to_owned(), envoy_resources(&table, only)?);
+                tables.push((key.as_deref().unwrap_or_default().to_owned(), envoy_resources(&table, only)));
             }
             Err(faults) => {
                 served = false;
@@ -190,15 +191,8 @@ fn translate_to_xds(
         }
     }
     let bare = fleets.keys().all(Option::is_none);
-    let tables = match tables.remove("") {
-        Some(one) if bare => one,
-        Some(one) => {
-            tables.insert(String::new(), one);
-            Value::Object(tables)
-        }
-        None => Value::Object(tables),
-    };
-    Ok((tables, statuses, served))
+    let tables = tables.pop_if(|_| bare).map_or(Streamed::Object(tables), |(_, one)| one);
+    (tables, statuses, served)
 }
 
 /// The Kubernetes objects of fleets in the order they are applied, and whether every fleet could be rendered.
@@ -290,36 +284,6 @@ fn has_invalid_envoy_proxy(translation: &Translation, fleet: &Fleet) -> bool {
     fleet.keeps_current_config() && fleet.gateways.iter().any(|context| is_invalid(context))
 }
 
-/// The resources of a fleet as JSON, under the field names that scripts rely on.
-fn envoy_resources(table: &XdsResources, only: XdsTypeFilter) -> Result<Value, Failure> {
-    let table = xds::with_plain_names(table);
-    let mut document = Map::new();
-    for (name, kind, of) in [
-        ("listeners", ResourceType::Listener, XdsTypeFilter::Listener),
-        ("routes", ResourceType::Route, XdsTypeFilter::Route),
-        ("clusters", ResourceType::Cluster, XdsTypeFilter::Cluster),
-        ("endpoints", ResourceType::Endpoints, XdsTypeFilter::Endpoint),
-        ("secrets", ResourceType::Secret, XdsTypeFilter::Secret),
-        ("runtimes", ResourceType::Runtime, XdsTypeFilter::All),
-    ] {
-        if only != XdsTypeFilter::All && only != of {
-            continue;
-        }
-        let resources = table.of(kind).iter().map(|resource| to_json(kind, resource));
-        let resources: Vec<Value> =
-            resources.collect::<Result<_, _>>().map_err(|error| Failure::new(Exit::Undetermined, error.to_string()))?;
-        if kind != ResourceType::Runtime || !resources.is_empty() {
-            document.insert(name.to_owned(), Value::Array(resources));
-        }
-    }
-    Ok(Value::Object(document))
-}
-
-/// Anything as JSON.
-fn value(of: &impl serde::Serialize) -> Result<Value, Failure> {
-    serde_json::to_value(of).map_err(|error| encoding_error(&error))
-}
-
-fn encoding_error(error: &serde_json::Error) -> Failure {
+fn encoding_error(error: String) -> Failure {
     Failure::new(Exit::Undetermined, format!("can't encode the output as JSON: {error}"))
 }
