@@ -3,8 +3,12 @@
 use std::sync::Arc;
 
 use envoy_types::pb::google::protobuf::Any;
+use gateway_shared::ir::traffic::rate_limit::GlobalRateLimit;
+use gateway_shared::pipeline::PipelineOutput;
+use gateway_shared::translate::decision::{ListenerOutcome, ParentDecision, RouteFragment};
 use gateway_shared::translate::translate::Translation;
 use gateway_shared::xds::rate_limit_service;
+use imbl::ordmap::DiffItem;
 use tokio::sync::watch;
 use xxhash_rust::xxh3::Xxh3;
 
@@ -30,18 +34,48 @@ impl RateLimitConfiguration {
     }
 }
 
+/// Whether the two translations may have different configurations. It takes time in proportion to their difference.
+fn limits_may_differ(before: &Translation, after: &Translation) -> bool {
+    let has_same_listeners = before.fleets.len() == after.fleets.len()
+        && before.fleets.values().zip(after.fleets.values()).all(|(old, new)| Arc::ptr_eq(&old.frame, &new.frame));
+    !has_same_listeners
+        || before.routes.diff(&after.routes).any(|item| match item {
+            DiffItem::Add(_, route) | DiffItem::Remove(_, route) => global_limits(route).next().is_some(),
+            DiffItem::Update { old: (_, old), new: (_, new) } => global_limits(old).ne(global_limits(new)),
+        })
+}
+
+/// The global rate limits of a route, each with the names of its listener and its IR route.
+fn global_limits(route: &RouteFragment) -> impl Iterator<Item = (&str, &str, &GlobalRateLimit)> {
+    route.parents.iter().flat_map(ParentDecision::listeners).flat_map(|listener| {
+        let routes = match &listener.outcome {
+            ListenerOutcome::Attached { routes, .. } => &routes[..],
+            _ => &[],
+        };
+        routes.iter().filter_map(|route| {
+            Some((&*listener.ir_name, &*route.name, route.traffic.as_ref()?.rate_limit.as_ref()?.global.as_ref()?))
+        })
+    })
+}
+
 /// The current configuration, for the server; `None` until all objects have been loaded once.
 pub type ConfigurationWatch = watch::Receiver<Option<Arc<RateLimitConfiguration>>>;
 
 /// Publishes the configuration whenever a translation changes it.
 pub async fn follow(mut latest: LatestTranslation, sender: watch::Sender<Option<Arc<RateLimitConfiguration>>>) {
     latest.mark_changed();
+    let mut previous: Option<Arc<PipelineOutput>> = None;
     loop {
         changed(&mut latest).await;
         let translated = latest.borrow_and_update().clone();
         // An incomplete load would remove the limits of objects that haven't been read yet.
         let Some(translated) = translated.filter(|translated| translated.loaded.complete) else { continue };
-        let configuration = RateLimitConfiguration::of(&translated.outcome.translation);
+        let (translation, previous) =
+            (&translated.outcome.translation, previous.replace(Arc::clone(&translated.outcome)));
+        if previous.is_some_and(|previous| !limits_may_differ(&previous.translation, translation)) {
+            continue;
+        }
+        let configuration = RateLimitConfiguration::of(translation);
         sender.send_if_modified(|before| {
             let differs = before.as_deref() != Some(&configuration);
             if differs {
@@ -49,5 +83,97 @@ pub async fn follow(mut latest: LatestTranslation, sender: watch::Sender<Option<
             }
             differs
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use gateway_shared::config::Config;
+    use gateway_shared::pipeline;
+    use gateway_shared::resources::decode;
+    use proptest::prelude::*;
+
+    use super::*;
+
+    const SETTINGS: &str = "\
+apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: EnvoyGateway
+rateLimit: {backend: {type: Redis, redis: {url: 'redis:6379'}}}";
+    const BASE: &str = "\
+apiVersion: gateway.networking.k8s.io/v1
+kind: GatewayClass
+metadata: {name: eg}
+spec: {controllerName: gateway.envoyproxy.io/gatewayclass-controller}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: cart, namespace: shop}
+spec: {clusterIP: 10.0.0.1, ports: [{port: 80}]}";
+
+    /// One of three values for each of the listener, the endpoint, two routes and two policies.
+    type State = [u8; 6];
+
+    fn manifests([listener, endpoint, limited, other, route_limit, gateway_limit]: State) -> String {
+        let route = |name: &str, value: u8| {
+            format!(
+                "apiVersion: gateway.networking.k8s.io/v1\nkind: HTTPRoute\nmetadata: {{name: {name}, namespace: shop}}\n\
+                 spec: {{parentRefs: [{{name: edge}}], hostnames: [{name}{value}.example], \
+                 rules: [{{backendRefs: [{{name: cart, port: 80}}]}}]}}"
+            )
+        };
+        let policy = |kind: &str, name: &str, requests: u8| {
+            format!(
+                "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: BackendTrafficPolicy\n\
+                 metadata: {{name: {name}, namespace: shop}}\n\
+                 spec: {{targetRefs: [{{group: gateway.networking.k8s.io, kind: {kind}, name: {name}}}], \
+                 rateLimit: {{global: {{rules: [{{limit: {{requests: {requests}, unit: Second}}}}]}}}}}}"
+            )
+        };
+        let documents = [
+            Some(BASE.to_owned()),
+            Some(format!(
+                "apiVersion: gateway.networking.k8s.io/v1\nkind: Gateway\nmetadata: {{name: edge, namespace: shop}}\n\
+                 spec: {{gatewayClassName: eg, listeners: [{{name: http{listener}, port: 80, protocol: HTTP}}]}}"
+            )),
+            Some(format!(
+                "apiVersion: discovery.k8s.io/v1\nkind: EndpointSlice\n\
+                 metadata: {{name: cart, namespace: shop, labels: {{kubernetes.io/service-name: cart}}}}\n\
+                 addressType: IPv4\nports: [{{port: 80}}]\nendpoints: [{{addresses: [10.1.0.1{endpoint}]}}]"
+            )),
+            (limited > 0).then(|| route("limited", limited)),
+            (other > 0).then(|| route("other", other)),
+            (route_limit > 0).then(|| policy("HTTPRoute", "limited", route_limit)),
+            (gateway_limit > 0).then(|| policy("Gateway", "edge", gateway_limit)),
+        ];
+        documents.into_iter().flatten().collect::<Vec<_>>().join("\n---\n")
+    }
+
+    /// Whether the change is taken to affect the limits, and whether it does.
+    fn predicted_and_actual(before: State, after: State) -> (bool, bool) {
+        let config = Config::new(&decode::config("test", SETTINGS).unwrap().config);
+        let mut cache = pipeline::Cache::default();
+        let [before, after] = [before, after].map(|state| {
+            let objects = decode::manifests("test", &manifests(state)).objects;
+            pipeline::run(&objects.into_iter().map(|found| found.object).collect(), &config, &mut cache).translation
+        });
+        (limits_may_differ(&before, &after), RateLimitConfiguration::of(&before) != RateLimitConfiguration::of(&after))
+    }
+
+    #[test]
+    fn endpoints_and_unlimited_routes_do_not_rebuild_the_configuration() {
+        assert_eq!(predicted_and_actual([0, 0, 1, 1, 1, 0], [0, 1, 1, 2, 1, 0]), (false, false));
+        assert_eq!(predicted_and_actual([0, 0, 1, 1, 1, 0], [0, 0, 1, 1, 2, 0]), (true, true));
+    }
+
+    proptest! {
+        #[test]
+        fn change_that_alters_the_configuration_is_never_skipped(
+            before in proptest::array::uniform6(0..3_u8),
+            (index, value) in (0..6_usize, 0..3_u8),
+        ) {
+            let mut after = before;
+            *after.get_mut(index).unwrap() = value;
+            prop_assert_ne!(predicted_and_actual(before, after), (false, true));
+        }
     }
 }

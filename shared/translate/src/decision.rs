@@ -7,13 +7,14 @@ use gateway_api::diagnostic::Diagnostic;
 use gateway_api::gateway_api::references::ParentReference;
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::{ObjectKey, Timestamp};
+use gateway_api::raw_object::RawId;
 use gateway_ir::destination::{AppProtocol, BackendCluster};
 pub use gateway_ir::listener::layer4::Layer4Route;
 use gateway_ir::route::http::HttpRoute as IrRoute;
 
 use crate::parent::Parent;
 use crate::policies::attachment::applied::AppliedPolicy;
-use crate::policies::attachment::decision::PolicyDecision;
+use crate::policies::attachment::decision::{PolicyDecision, faults_of};
 use crate::policies::enforcement::FailClosedCause;
 
 /// The kinds of route, in the order they are translated.
@@ -286,6 +287,20 @@ impl RouteFragment {
         self.parents.iter().filter_map(|parent| match &parent.outcome {
             ParentOutcome::Ours { gateway, .. } => Some(gateway),
             _ => None,
+        })
+    }
+
+    /// The faults of the policies on the route and its backends.
+    pub(crate) fn policy_faults(&self) -> impl Iterator<Item = (&RawId, &Diagnostic)> {
+        faults_of(&self.policies)
+    }
+
+    /// The faults of policies that make rules fail closed. Some of them occur only at one listener.
+    pub(crate) fn closing_policy_faults(&self) -> impl Iterator<Item = (&RawId, &Diagnostic)> {
+        let closed = self.parents.iter().flat_map(ParentDecision::listeners).flat_map(|listener| &listener.closed);
+        closed.filter_map(|rule| {
+            let FailClosedCause { by, field: _, covered: _, fault } = &rule.because;
+            by.policy().zip(fault.as_deref())
         })
     }
 

@@ -219,12 +219,11 @@ fn update_routes(
     stale.dedup();
     for id in stale {
         let old = cache.routes.get(&id).cloned();
-        let decider = Decider::Route(id.clone());
         let view = TrackedResources::new(resources, &cache.attachments, config);
         let Some(mut fragment) = route_fragment(&view, resources, &id) else {
             if let Some(old) = old {
                 cache.assembly.remove(&old, touched);
-                cache.last.policies.remove(&decider, &old.policies);
+                cache.last.policies.remove_route(&id, &old);
                 cache.routes.remove(&id);
                 cache.last.routes.remove(&id);
             }
@@ -240,12 +239,12 @@ fn update_routes(
             }
             fragment.reuse_unchanged_routes(&old);
             cache.assembly.remove(&old, touched);
-            cache.last.policies.remove(&decider, &old.policies);
+            cache.last.policies.remove_route(&id, &old);
         }
         let fragment = Arc::new(fragment);
         let attachments = &cache.attachments;
         cache.assembly.insert(&fragment, |listener| keeps_order(attachments, &fragment, listener), touched);
-        cache.last.policies.add(&decider, &fragment.policies);
+        cache.last.policies.add_route(&id, &fragment);
         cache.last.routes.insert(id.clone(), Arc::clone(&fragment));
         cache.routes.put(id, fragment, &reads);
     }

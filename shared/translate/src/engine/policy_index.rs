@@ -7,6 +7,7 @@ use gateway_api::raw_object::{RawId, RawKind};
 use imbl::OrdSet;
 
 use super::assembly::RouteId;
+use crate::decision::RouteFragment;
 use crate::policies::attachment::decision::PolicyDecision;
 
 /// A fleet or route whose translation makes decisions about policies.
@@ -20,21 +21,44 @@ pub enum Decider {
 
 /// For every policy the fleets and routes that decided about it.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct PolicyIndex(OrdSet<(RawId, Decider)>);
+pub struct PolicyIndex {
+    deciders: OrdSet<(RawId, Decider)>,
+    /// The routes at which a policy has a fault.
+    faulty_routes: OrdSet<RouteId>,
+}
 
 impl PolicyIndex {
     /// Records that `decider` made these decisions.
     pub(crate) fn add(&mut self, decider: &Decider, decisions: &[PolicyDecision]) {
         for decision in decisions {
-            self.0.insert((decision.policy.clone(), decider.clone()));
+            self.deciders.insert((decision.policy.clone(), decider.clone()));
         }
     }
 
     /// Removes the record that `decider` made these decisions.
     pub(crate) fn remove(&mut self, decider: &Decider, decisions: &[PolicyDecision]) {
         for decision in decisions {
-            self.0.remove(&(decision.policy.clone(), decider.clone()));
+            self.deciders.remove(&(decision.policy.clone(), decider.clone()));
         }
+    }
+
+    /// Records the decisions and faults of the route `id`.
+    pub(crate) fn add_route(&mut self, id: &RouteId, fragment: &RouteFragment) {
+        self.add(&Decider::Route(id.clone()), &fragment.policies);
+        if fragment.policy_faults().chain(fragment.closing_policy_faults()).next().is_some() {
+            self.faulty_routes.insert(id.clone());
+        }
+    }
+
+    /// Removes what [`PolicyIndex::add_route`] recorded.
+    pub(crate) fn remove_route(&mut self, id: &RouteId, fragment: &RouteFragment) {
+        self.remove(&Decider::Route(id.clone()), &fragment.policies);
+        self.faulty_routes.remove(id);
+    }
+
+    /// The routes at which a policy has a fault, in order.
+    pub(crate) fn faulty_routes(&self) -> impl Iterator<Item = &RouteId> {
+        self.faulty_routes.iter()
     }
 
     /// The fleets, then the routes, that decided about `policy`.
@@ -53,6 +77,6 @@ impl PolicyIndex {
 
     /// The entries for `first` and all later entries.
     fn starting_at(&self, first: RawId) -> impl Iterator<Item = &(RawId, Decider)> {
-        self.0.range((first, Decider::Fleet(Arc::default()))..)
+        self.deciders.range((first, Decider::Fleet(Arc::default()))..)
     }
 }

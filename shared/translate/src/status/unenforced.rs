@@ -8,9 +8,7 @@ use serde_json::Value;
 
 use super::object::Statuses;
 use super::places::PolicyAncestors;
-use crate::decision::ParentDecision;
-use crate::policies::attachment::decision::PolicyDecision;
-use crate::policies::enforcement::FailClosedCause;
+use crate::policies::attachment::decision::faults_of;
 pub use crate::policies::enforcement::not_enforced;
 use crate::translate::Translation;
 
@@ -33,17 +31,11 @@ pub fn unenforced_policies(resources: &Resources, translation: &Translation) -> 
             messages.push(message);
         }
     };
-    let of_fleets = translation.fleets.values().flat_map(|fleet| &fleet.policies);
-    let of_routes = translation.routes.values().flat_map(|fragment| &fragment.policies);
-    for PolicyDecision { policy, faults, .. } in of_fleets.chain(of_routes) {
-        faults.iter().for_each(|fault| report(policy, fault.to_string()));
-    }
-    // Some faults occur only at one listener.
-    let parents = translation.routes.values().flat_map(|fragment| &fragment.parents);
-    for closed in parents.flat_map(ParentDecision::listeners).flat_map(|listener| &listener.closed) {
-        let FailClosedCause { by, field: _, covered: _, fault } = &closed.because;
-        by.policy().zip(fault.as_ref()).into_iter().for_each(|(policy, fault)| report(policy, fault.to_string()));
-    }
+    let routes = || translation.policies.faulty_routes().filter_map(|id| translation.routes.get(id));
+    let of_fleets = translation.fleets.values().flat_map(|fleet| faults_of(&fleet.policies));
+    let of_routes = routes().flat_map(|fragment| fragment.policy_faults());
+    let of_listeners = routes().flat_map(|fragment| fragment.closing_policy_faults());
+    of_fleets.chain(of_routes).chain(of_listeners).for_each(|(policy, fault)| report(policy, fault.to_string()));
     let places = PolicyAncestors { resources, translation };
     // Nearly all policies are fully enforced, so compute ancestors only for the rest.
     let unfinished = resources.raw_objects().iter().filter_map(|object| Some((object, not_enforced(object)?)));

@@ -46,6 +46,11 @@ impl PolicyDecision {
     }
 }
 
+/// The faults of `decisions`, each with its policy.
+pub(crate) fn faults_of(decisions: &[PolicyDecision]) -> impl Iterator<Item = (&RawId, &Diagnostic)> {
+    decisions.iter().flat_map(|decision| decision.faults.iter().map(|fault| (&decision.policy, fault)))
+}
+
 /// Stably sorts decisions by policy.
 pub(crate) fn sort(decisions: &mut [PolicyDecision]) {
     decisions.sort_by(|one, other| one.policy.cmp(&other.policy));
