@@ -118,7 +118,7 @@ conformance: ## Run the Gateway API conformance suite ([PROFILES=…] [TESTS=…
 UNLINTED := .ci/run tests/cluster-tools/conformance/run.sh $(addprefix hack/,cluster.sh get-envoy.sh \
 	get-ratelimit.sh image.sh release.py size.py static-agent.sh test-cluster.sh test-krew.sh)
 SCRIPTS := $(filter-out $(UNLINTED),$(wildcard .ci/* hack/* hack/*/* tests/cluster-tools/* tests/cluster-tools/*/*))
-LINT_PYTHON := tests/chaos tests/cluster-tools/cluster tests/cluster-tools/bench tests/migration tests/feature-pairs tests/fuzz/seeds.py $(filter %.py,$(SCRIPTS))
+LINT_PYTHON := tests/chaos tests/cluster-tools/cluster tests/cluster-tools/bench tests/cluster-tools/bench-table tests/migration tests/feature-pairs tests/fuzz/seeds.py $(filter %.py,$(SCRIPTS))
 LINT_SHELL := $(wildcard tests/fuzz/*.sh) $(filter %.sh,$(SCRIPTS))
 
 .venv/linters: hack/lint-requirements.txt

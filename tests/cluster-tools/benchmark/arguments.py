@@ -5,6 +5,8 @@ import os
 from dataclasses import dataclass
 from pathlib import Path
 
+from .scenarios import SCENARIOS
+
 DESCRIPTION = """\
 Measure a Gateway API control plane that runs on this machine, through Envoy. Run it inside `cluster exec`.
 
@@ -29,6 +31,7 @@ class Arguments:
     parallel: int
     label: str
     output: Path | None
+    scenarios: list[str]
 
 
 def positive(text: str) -> int:
@@ -44,6 +47,13 @@ def sizes(text: str) -> list[int]:
     if numbers[0] < 2:
         raise argparse.ArgumentTypeError(f"{numbers[0]} is too small: use 2 or more routes")
     return numbers
+
+
+def scenarios(text: str) -> list[str]:
+    names = list(SCENARIOS) if text == "all" else text.split(",")
+    if unknown := [name for name in names if name not in SCENARIOS]:
+        raise argparse.ArgumentTypeError(f"{unknown[0]!r} is not a scenario: use all, or {', '.join(SCENARIOS)}")
+    return [name for name in SCENARIOS if name in names]
 
 
 def writable(text: str) -> Path:
@@ -65,5 +75,12 @@ def parse() -> Arguments:
     add("--parallel", type=positive, default=1, metavar="N", help="concurrent `kubectl create` processes [default: 1]")
     add("--label", default="", metavar="TEXT", help="the label of the results [default: the process name]")
     add("--output", type=writable, metavar="FILE", help="also write the results to FILE as a JSON list")
+    add(
+        "--scenarios",
+        type=scenarios,
+        default=[],
+        metavar="all|NAME,...",
+        help=f"after the last size: {', '.join(SCENARIOS)}",
+    )
     a = parser.parse_args()
-    return Arguments(a.cls, a.process, a.routes, a.changes, a.parallel, a.label or a.process, a.output)
+    return Arguments(a.cls, a.process, a.routes, a.changes, a.parallel, a.label or a.process, a.output, a.scenarios)

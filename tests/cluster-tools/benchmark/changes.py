@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from .objects import change_route, writes
 from .traffic import SteadyClient, get
-from .usage import cpu, main_thread_cpu, pids, rss
+from .usage import cpu, main_thread_cpu, pids, rss, working_set
 from .waiting import settled, until
 
 
@@ -20,6 +20,7 @@ class Changes:
     envoy_median_cpu_s: float | None
     writes: float
     rss_mib: float
+    working_set_mib: float | None
     requests: int
     failures: int
     settled: bool
@@ -59,6 +60,7 @@ def measure_changes(address: str, processes: list[int], routes: int, changes: in
         envoy_median_cpu_s=statistics.median(envoy_costs) if envoy_costs else None,
         writes=writes_after - writes_before,
         rss_mib=rss(processes),
+        working_set_mib=working_set(processes),
         requests=client.requests,
         failures=client.failures,
         settled=is_settled,

@@ -4,10 +4,13 @@ import json
 import shutil
 import sys
 
-from .arguments import parse
+from . import api_server
+from .arguments import Arguments, parse
 from .changes import measure_changes
 from .load import measure_load, serve_first_route
-from .report import result, table
+from .report import Result, result, table
+from .scenarios import SCENARIOS
+from .scenarios.setup import Setup
 from .usage import pids, rss
 
 
@@ -16,6 +19,23 @@ def control_plane(name: str) -> list[int]:
     if not processes:
         sys.exit(f"error: no process named {name} runs on this machine: set --process to the control plane's binary")
     return processes
+
+
+def save(arguments: Arguments, results: list[Result]) -> None:
+    """Called after each step, so that a later failure does not lose these results."""
+    if arguments.output:
+        arguments.output.write_text(json.dumps(results, indent=1) + "\n")
+
+
+def run_scenarios(arguments: Arguments, address: str, results: list[Result]) -> None:
+    """Adds the figures of each scenario to the last result."""
+    with api_server.connect() as api:
+        setup = Setup(api, arguments.gateway_class, arguments.process, address, arguments.sizes[-1])
+        for name in arguments.scenarios:
+            print(f"scenario {name}", file=sys.stderr)
+            results[-1][name] = SCENARIOS[name](setup)
+            print(json.dumps({name: results[-1][name]}), flush=True)
+            save(arguments, results)
 
 
 def main() -> None:
@@ -36,7 +56,7 @@ def main() -> None:
         changes = measure_changes(address, processes, size, arguments.changes)
         results.append(result(arguments.label, size, idle_rss, loads, changes))
         print(json.dumps(results[-1], indent=1 if len(arguments.sizes) == 1 else None), flush=True)
-        # Written after each size, so that a later failure does not lose these results.
-        if arguments.output:
-            arguments.output.write_text(json.dumps(results, indent=1) + "\n")
+        save(arguments, results)
     print(table(results), file=sys.stderr)
+    if arguments.scenarios:
+        run_scenarios(arguments, address, results)

@@ -61,13 +61,13 @@ def gateway_and_backend(gateway_class: str) -> list[Manifest]:
     ]
 
 
-def route(i: int) -> Manifest:
+def route(i: int, namespace: str = "bench", gateway: str = "bench", service: str = "echo") -> Manifest:
     return {
         "apiVersion": "gateway.networking.k8s.io/v1",
         "kind": "HTTPRoute",
-        "metadata": {"name": f"r{i}", "namespace": "bench"},
+        "metadata": {"name": f"r{i}", "namespace": namespace},
         "spec": {
-            "parentRefs": [{"name": "bench"}],
+            "parentRefs": [{"name": gateway}],
             "hostnames": [f"r{i}.example.com"],
             "rules": [
                 {
@@ -78,7 +78,7 @@ def route(i: int) -> Manifest:
                             "responseHeaderModifier": {"set": [{"name": "x-bench", "value": "0"}]},
                         }
                     ],
-                    "backendRefs": [{"name": "echo", "port": 3000}],
+                    "backendRefs": [{"name": service, "port": 3000}],
                 }
             ],
         },

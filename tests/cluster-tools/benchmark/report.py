@@ -12,6 +12,7 @@ ROWS: dict[str, Callable[[Result], float | None]] = {
     "CPU per changed route (ms)": lambda r: r["cpu_ms_per_change"],
     "CPU per created route (ms)": lambda r: r["cpu_ms_per_created_route"],
     "resident memory (MiB)": lambda r: r["rss_mib"],
+    "working set (MiB)": lambda r: r["working_set_mib"],
     "change until served, median (ms)": lambda r: r["change_to_served_ms"]["p50"],
     "Envoy CPU per change (ms)": lambda r: r["envoy_cpu_ms_per_change"],
 }
@@ -32,6 +33,7 @@ def result(label: str, routes: int, idle_rss_mib: float, loads: list[Load], chan
         "rss_idle_mib": round(idle_rss_mib, 1),
         "rss_mib": round(load.rss_mib, 1),
         "rss_after_mib": round(changes.rss_mib, 1),
+        "working_set_mib": changes.working_set_mib,
         "change_to_served_ms": {
             "p50": round(latencies[count // 2] * 1e3),
             "p90": round(latencies[int(count * 0.9)] * 1e3),

@@ -61,3 +61,22 @@ def main_thread_cpu(pid: int) -> float:
 def rss(processes: list[int]) -> float:
     """Resident memory, in MiB."""
     return sum(int(kib) for pid in processes for kib in re.findall(r"VmRSS:\s+(\d+)", read(pid, "status"))) / 1024
+
+
+# The file with a container's usage, and the entry of memory.stat that the kubelet subtracts, for cgroup v2 and v1.
+CGROUP_FILES = [("memory.current", "inactive_file"), ("memory/memory.usage_in_bytes", "total_inactive_file")]
+
+
+def working_set(processes: list[int]) -> float | None:
+    """The memory of their containers as Kubernetes counts it, in MiB. None if a process is not in a pod."""
+
+    def of_container(pid: int) -> int | None:
+        for name, inactive in CGROUP_FILES if "kubepods" in read(pid, "cgroup") else []:
+            usage = Path(f"/proc/{pid}/root/sys/fs/cgroup", name)
+            if usage.exists():
+                stat = dict(line.split() for line in usage.with_name("memory.stat").read_text().splitlines())
+                return int(usage.read_text()) - int(stat[inactive])
+        return None
+
+    known = [size for size in map(of_container, processes) if size is not None]
+    return round(sum(known) / 2**20, 1) if len(known) == len(processes) else None

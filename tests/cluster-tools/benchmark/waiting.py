@@ -23,7 +23,7 @@ def until(condition: Callable[[], bool], seconds: float, step: float = 0.005) ->
     return False
 
 
-def settled(processes: list[int], last_route: int) -> bool:
+def settled(processes: list[int], last_route: int | None = None) -> bool:
     """Waits until `last_route` has a status and one window passes with no API write and almost no CPU time.
 
     Prints a warning and returns False if that does not happen in time.
@@ -38,7 +38,7 @@ def settled(processes: list[int], last_route: int) -> bool:
             last_write, reason = now, "it still writes to the API server"
         elif used >= IDLE_CPU_SECONDS:
             reason = f"it used {used * 1e3:.0f} ms of CPU in the last {WINDOW_SECONDS} s"
-        elif not has_status(last_route):
+        elif last_route is not None and not has_status(last_route):
             reason = f"HTTPRoute bench/r{last_route} has no current status"
         else:
             return True
