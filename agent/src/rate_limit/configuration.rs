@@ -150,7 +150,8 @@ spec: {clusterIP: 10.0.0.1, ports: [{port: 80}]}";
 
     /// Whether the change is taken to affect the limits, and whether it does.
     fn predicted_and_actual(before: State, after: State) -> (bool, bool) {
-        let config = Config::new(&decode::config("test", SETTINGS).unwrap().config);
+        let settings = Config::new(&decode::config("test", SETTINGS).unwrap().config);
+        let config = Config { input_lacks_control_plane: true, ..settings };
         let mut cache = pipeline::Cache::default();
         let [before, after] = [before, after].map(|state| {
             let objects = decode::manifests("test", &manifests(state)).objects;
