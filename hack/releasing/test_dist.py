@@ -40,7 +40,8 @@ GIVEN_NOTICES = WORK / "notices.txt"
 
 
 def run(*command: str | Path, cwd: Path = ROOT) -> str:
-    return subprocess.check_output(command, cwd=cwd, text=True)
+    # readelf prints the checksum after a symbol file's name as raw bytes.
+    return subprocess.check_output(command, cwd=cwd, text=True, errors="replace")
 
 
 def package(binaries: Path, out: Path, *flags: str) -> subprocess.CompletedProcess[str]:

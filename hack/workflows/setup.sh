@@ -20,11 +20,16 @@ esac
 rustup toolchain install "${RUSTUP_TOOLCHAIN:?must name a Rust version}" --no-self-update --profile minimal "${components[@]}"
 [ "$(uname -s)" = Linux ] || exit 0
 
-# GitHub's image has these two. Ubuntu's own packages of them are snaps.
+# GitHub's image has Chrome. Ubuntu's own package of Chromium is a snap.
 if [ "$1" = test ] && ! type -P google-chrome >/dev/null; then packages+=(chromium); fi
-if [[ $1 =~ ^(test|packaging)$ ]] && ! type -P kubectl >/dev/null; then packages+=(kubernetes-client); fi
 sudo apt-get update --quiet
 sudo hack/get-debian.sh "${packages[@]}"
+
+# Debian 12 has kubectl 1.20, and the completion of plugins needs 1.26.
+if [[ $1 =~ ^(test|packaging)$ ]] && ! type -P kubectl >/dev/null; then
+  micromamba create --quiet --yes --prefix "$PWD/.envoy/kubectl" --override-channels --channel conda-forge kubernetes-client
+  sudo install .envoy/kubectl/bin/kubectl /usr/local/bin/
+fi
 
 # Some tests run Envoy in a network namespace, inside a user namespace. Ubuntu 24.04's AppArmor forbids that by default.
 restriction=/proc/sys/kernel/apparmor_restrict_unprivileged_userns
