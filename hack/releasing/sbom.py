@@ -19,8 +19,8 @@ Component = dict[str, Any]
 
 # Build dependencies whose C code is linked, by the crate that compiles it.
 C_SOURCES = {"mlua-sys": ("lua-src", "MIT")}
-# The libraries that the linker adds, by the end of the target's name.
-C_LIBRARIES = {"linux-musl": {"musl": "MIT", "libunwind": "Apache-2.0 WITH LLVM-exception"}}
+# The libraries that the linker adds to a Linux binary, and their licenses.
+MUSL_LIBRARIES = {"musl": "MIT", "libunwind": "Apache-2.0 WITH LLVM-exception"}
 
 TREE_LINE = re.compile(r"(\d+)(\S+) v(\S+).*\|(.*?)(?: \(\*\))?")
 LOCK_ENTRY = re.compile(r'^name = "(.+)"\nversion = "(.+)"\n(?:source = .+\nchecksum = "(.+)")?', re.MULTILINE)
@@ -91,8 +91,8 @@ def write(path: Path, package: str, target: str, binary: bytes, more: Sequence[C
     root = ancestors[0]
     rustc = re.search(rb"rustc version (\d+\.\d+\.\d+)", binary)
     add(component("generic", "rust-std", rustc[1].decode() if rustc else None, "MIT OR Apache-2.0"), root)
-    for suffix, libraries in C_LIBRARIES.items():
-        for name, license in libraries.items() if target.endswith(suffix) else ():
+    if target.endswith("linux-musl"):
+        for name, license in MUSL_LIBRARIES.items():
             add(component("generic", name, None, license), root)
     for item in more:
         add(item, root)

@@ -93,13 +93,20 @@ class Release(unittest.TestCase):
     def skopeo(self, *arguments: str) -> str:
         return run(run("hack/releasing/get-tool.sh", "skopeo").strip(), "--insecure-policy", *arguments)
 
+    def image_parts(self) -> tuple[dict[str, Any], Path]:
+        """The configuration and the only layer of the image for this machine."""
+        copy = directory({})
+        self.skopeo("copy", "--quiet", f"oci-archive:{DIST / OCI_ARCHIVE}", f"dir:{copy}")
+        manifest = json.loads((copy / "manifest.json").read_text())
+        config = json.loads((copy / manifest["config"]["digest"].split(":")[1]).read_text())["config"]
+        (layer,) = (copy / item["digest"].split(":")[1] for item in manifest["layers"])
+        return config, layer
+
     def programs(self) -> dict[str, tuple[Path, Path]]:
         """The directory that each program is shipped in for this machine, and its binary."""
         plugin = unpacked(DIST / f"kubectl-gateway-v{VERSION}-linux-{HOST_ARCH}.tar.gz")
-        copy = directory({})
-        self.skopeo("copy", "--quiet", f"oci-archive:{DIST / OCI_ARCHIVE}", f"dir:{copy}")
-        (layer,) = json.loads((copy / "manifest.json").read_text())["layers"]
-        image = unpacked(copy / layer["digest"].split(":")[1])
+        _, layer = self.image_parts()
+        image = unpacked(layer)
         return {
             "kubectl-gateway": (plugin, plugin / "kubectl-gateway"),
             "gateway-agent": (image, image / oci.AGENT.lstrip("/")),
@@ -164,11 +171,7 @@ class Release(unittest.TestCase):
             self.assertEqual(json.loads(config)["architecture"], arch)
 
     def test_the_image_equals_the_dockerfile_and_its_agent_starts(self) -> None:
-        copy, root = WORK / "image", WORK / "root"
-        self.skopeo("copy", "--quiet", f"oci-archive:{DIST / OCI_ARCHIVE}", f"dir:{copy}")
-        manifest = json.loads((copy / "manifest.json").read_text())
-        config = json.loads((copy / manifest["config"]["digest"].split(":")[1]).read_text())["config"]
-        (layer,) = (copy / item["digest"].split(":")[1] for item in manifest["layers"])
+        config, layer = self.image_parts()
 
         build, last = (ROOT / "Dockerfile").read_text().split("\nFROM scratch\n")
         steps = [line.split(" ", 1) for line in last.splitlines()]
@@ -186,8 +189,7 @@ class Release(unittest.TestCase):
             self.assertEqual({member.name for member in archive if member.isfile()}, {*written, *copied})
             self.assertEqual({(member.uid, member.mtime, member.mode & 0o4) for member in archive}, {(0, 0, 0o4)})
             self.assertEqual(archive.getmember("tmp").mode, 0o1777)
-        root.mkdir()
-        run("tar", "-xzf", layer, "-C", root)
+        root = unpacked(layer)
         for path, text in written.items():
             self.assertEqual((root / path).read_text(), text.replace("\\n", "\n"))
         self.assertIn("BEGIN CERTIFICATE", (root / "etc/ssl/certs/ca-certificates.crt").read_text())
@@ -207,6 +209,7 @@ class Release(unittest.TestCase):
 
         plugin, agent = names("kubectl-gateway"), names("gateway-agent")
         self.assertLessEqual({"ring", "kube", "lua-src", "rust-std", "musl", "gateway-translate"}, plugin & agent)
+        self.assertIn("tikv-jemalloc-sys", plugin & agent)
         self.assertLessEqual({"notify", "certifi"}, agent - plugin)
         self.assertLessEqual({"dialoguer"}, plugin - agent)
         # A test library, a build tool, a macro, and a crate for Windows.
