@@ -8,7 +8,7 @@ use gateway_shared::reports::report::ReportedObject;
 use serde::Serialize;
 
 use super::escape;
-use super::streamed::Streamed;
+use super::streamed::StreamedValue;
 use super::style::{Style, Tone};
 use super::yaml::yaml;
 use crate::args::output::DocumentFormat;
@@ -114,7 +114,7 @@ impl<'a> Printer<'a> {
     ///
     /// # Errors
     /// When a part can't be encoded, or stdout can't be written. The output is then incomplete.
-    pub fn streamed(&mut self, format: DocumentFormat, document: Streamed<'_>) -> Result<(), Failure> {
+    pub fn streamed(&mut self, format: DocumentFormat, document: StreamedValue<'_>) -> Result<(), Failure> {
         document.write(format, self.out)
     }
 

@@ -29,7 +29,7 @@ pub fn yaml(value: &impl Serialize) -> Result<String, String> {
 /// # Errors
 /// When it can't be written as YAML.
 pub fn from_json(value: &Value) -> Result<String, String> {
-    unmarked(&serde_yaml::to_string(&Marked(value)).map_err(|error| error.to_string())?)
+    unmarked(&serde_yaml::to_string(&ValueWithQuoteMarks(value)).map_err(|error| error.to_string())?)
 }
 
 /// Whole lines of YAML, with each marked string in its final form.
@@ -46,15 +46,15 @@ pub(super) fn unmarked(text: &str) -> Result<String, String> {
 }
 
 /// A value in which the strings that are quoted here are marked.
-pub(super) struct Marked<'v>(pub(super) &'v Value);
+pub(super) struct ValueWithQuoteMarks<'v>(pub(super) &'v Value);
 
-impl Serialize for Marked<'_> {
+impl Serialize for ValueWithQuoteMarks<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self.0 {
             Value::String(text) => serializer.serialize_str(&mark(text)),
-            Value::Array(items) => serializer.collect_seq(items.iter().map(Marked)),
+            Value::Array(items) => serializer.collect_seq(items.iter().map(ValueWithQuoteMarks)),
             Value::Object(fields) => {
-                serializer.collect_map(fields.iter().map(|(name, value)| (mark(name), Marked(value))))
+                serializer.collect_map(fields.iter().map(|(name, value)| (mark(name), ValueWithQuoteMarks(value))))
             }
             other => other.serialize(serializer),
         }

@@ -24,7 +24,7 @@ use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::{Reader, SourceFile};
 use crate::offline::{self, Configuration, OfflineTranslation};
 use crate::render::printer::Printer;
-use crate::render::streamed::Streamed;
+use crate::render::streamed::StreamedValue;
 use document::{envoy_resources, representation};
 
 /// Prints the translation of `-f`.
@@ -72,7 +72,7 @@ fn print_translation(args: &Translate, offline: &OfflineTranslation, printer: &m
     let mut document = Vec::new();
     if to.contains(&TranslateOutput::Status) {
         let statuses = each_object_status(resources, &offline.configuration.settings, translation, None, &served);
-        document.push(("status".to_owned(), Streamed::list(statuses.map(|status| Streamed::of(&status)))));
+        document.push(("status".to_owned(), StreamedValue::list(statuses.map(|status| StreamedValue::of(&status)))));
     }
     if to.contains(&TranslateOutput::Ir) {
         document.extend(representation(translation).map_err(encoding_error)?);
@@ -90,7 +90,7 @@ fn print_translation(args: &Translate, offline: &OfflineTranslation, printer: &m
                 faults.iter().for_each(|fault| printer.error(&format!("{key}: nothing can be served: {fault}"), &[]));
             }
         }
-        document.push(("xds".to_owned(), Streamed::Object(tables)));
+        document.push(("xds".to_owned(), StreamedValue::Object(tables)));
     }
     if to.contains(&TranslateOutput::Infra) {
         let (refused, fleets): (Vec<_>, Vec<_>) =
@@ -109,10 +109,10 @@ fn print_translation(args: &Translate, offline: &OfflineTranslation, printer: &m
         }
         let fleets = fleets.into_iter().map(|fleet| (Some(&fleet.ir_key), fleet.infra.as_ref()));
         let (objects, rendered) = render_infra(fleets, &offline.configuration, printer);
-        document.push(("infra".to_owned(), Streamed::Value(objects)));
+        document.push(("infra".to_owned(), StreamedValue::Value(objects)));
         problems |= !rendered;
     }
-    printer.streamed(*output, Streamed::Object(document))?;
+    printer.streamed(*output, StreamedValue::Object(document))?;
     Ok(offline.exit(if problems { Exit::Problem } else { Exit::Success }))
 }
 
@@ -135,7 +135,7 @@ fn from_ir(args: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
         let (tables, patched, served) = translate_to_xds(&fleets, &configuration, *only, printer);
         document.push(("xds".to_owned(), tables));
         if !patched.is_empty() {
-            document.push(("status".to_owned(), Streamed::of(&patched).map_err(encoding_error)?));
+            document.push(("status".to_owned(), StreamedValue::of(&patched).map_err(encoding_error)?));
         }
         exit = if served { exit } else { Exit::Problem };
     }
@@ -143,10 +143,10 @@ fn from_ir(args: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
         let fleets: BTreeMap<_, ir::infra::Infra> = representations(&files, ["infraIR", "infraIr"])?;
         let fleets = fleets.iter().map(|(key, ir)| (key.as_ref(), ir));
         let (objects, rendered) = render_infra(fleets, &configuration, printer);
-        document.push(("infra".to_owned(), Streamed::Value(objects)));
+        document.push(("infra".to_owned(), StreamedValue::Value(objects)));
         exit = if rendered { exit } else { Exit::Problem };
     }
-    printer.streamed(*output, Streamed::Object(document))?;
+    printer.streamed(*output, StreamedValue::Object(document))?;
     Ok(exit)
 }
 
@@ -164,7 +164,7 @@ fn translate_to_xds(
     configuration: &Configuration,
     only: XdsTypeFilter,
     printer: &mut Printer<'_>,
-) -> (Streamed<'static>, Vec<ObjectStatus>, bool) {
+) -> (StreamedValue<'static>, Vec<ObjectStatus>, bool) {
     let options = xds::XdsBuildOptions::from(&configuration.settings);
     let mut served = true;
     let mut tables = Vec::new();
@@ -191,7 +191,7 @@ fn translate_to_xds(
         }
     }
     let bare = fleets.keys().all(Option::is_none);
-    let tables = tables.pop_if(|_| bare).map_or(Streamed::Object(tables), |(_, one)| one);
+    let tables = tables.pop_if(|_| bare).map_or(StreamedValue::Object(tables), |(_, one)| one);
     (tables, statuses, served)
 }
 

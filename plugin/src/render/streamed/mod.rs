@@ -16,22 +16,22 @@ use crate::args::output::DocumentFormat;
 use crate::exit::{Exit, Failure};
 use lines::LineFilter;
 
-/// An item of a list, or why it can't be encoded.
-pub type Item<'a> = Result<Streamed<'a>, String>;
+/// A value, or why it can't be encoded.
+pub type StreamedResult<'a> = Result<StreamedValue<'a>, String>;
 
 /// A JSON value that can be written once.
-pub enum Streamed<'a> {
+pub enum StreamedValue<'a> {
     /// A value that is in memory.
     Value(Value),
     /// An object with these fields, in order.
     Object(Vec<(String, Self)>),
     /// A list.
-    List(RefCell<Box<dyn Iterator<Item = Item<'a>> + 'a>>),
+    List(RefCell<Box<dyn Iterator<Item = StreamedResult<'a>> + 'a>>),
 }
 
-impl<'a> Streamed<'a> {
+impl<'a> StreamedValue<'a> {
     /// A list that takes each item from `items` when it writes it.
-    pub fn list(items: impl Iterator<Item = Item<'a>> + 'a) -> Self {
+    pub fn list(items: impl Iterator<Item = StreamedResult<'a>> + 'a) -> Self {
         Self::List(RefCell::new(Box::new(items)))
     }
 
@@ -39,7 +39,7 @@ impl<'a> Streamed<'a> {
     ///
     /// # Errors
     /// When it can't be encoded.
-    pub fn of(value: &impl Serialize) -> Item<'a> {
+    pub fn of(value: &impl Serialize) -> StreamedResult<'a> {
         serde_json::to_value(value).map(Self::Value).map_err(|error| error.to_string())
     }
 
@@ -47,7 +47,11 @@ impl<'a> Streamed<'a> {
     ///
     /// # Errors
     /// When there is no such field, or `replace` fails.
-    pub fn with_field(object: Value, name: &str, replace: impl FnOnce(Value) -> Item<'a>) -> Item<'a> {
+    pub fn with_field(
+        object: Value,
+        name: &str,
+        replace: impl FnOnce(Value) -> StreamedResult<'a>,
+    ) -> StreamedResult<'a> {
         let missing = || format!("the field {name} is missing");
         let Value::Object(mut fields) = object else { return Err(missing()) };
         let mut replacement = Some(replace(fields.get_mut(name).ok_or_else(missing)?.take())?);
@@ -76,7 +80,7 @@ impl<'a> Streamed<'a> {
 }
 
 struct Encoded<'v, 'a> {
-    value: &'v Streamed<'a>,
+    value: &'v StreamedValue<'a>,
     format: DocumentFormat,
 }
 
@@ -84,16 +88,18 @@ impl Serialize for Encoded<'_, '_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let Self { value, format } = *self;
         match (value, format) {
-            (Streamed::Value(value), DocumentFormat::Json) => value.serialize(serializer),
-            (Streamed::Value(value), DocumentFormat::Yaml) => yaml::Marked(value).serialize(serializer),
-            (Streamed::Object(fields), _) => serializer.collect_map(fields.iter().map(|(name, value)| {
+            (StreamedValue::Value(value), DocumentFormat::Json) => value.serialize(serializer),
+            (StreamedValue::Value(value), DocumentFormat::Yaml) => {
+                yaml::ValueWithQuoteMarks(value).serialize(serializer)
+            }
+            (StreamedValue::Object(fields), _) => serializer.collect_map(fields.iter().map(|(name, value)| {
                 let name = match format {
                     DocumentFormat::Json => name.into(),
                     DocumentFormat::Yaml => yaml::mark(name),
                 };
                 (name, Encoded { value, format })
             })),
-            (Streamed::List(items), _) => {
+            (StreamedValue::List(items), _) => {
                 let mut list = serializer.serialize_seq(None)?;
                 for item in &mut *items.borrow_mut() {
                     list.serialize_element(&Encoded { value: &item.map_err(S::Error::custom)?, format })?;
@@ -113,13 +119,13 @@ mod tests {
     use crate::render::style::Style;
 
     /// `value` with every list and object streamed.
-    fn streamed(value: &Value) -> Streamed<'_> {
+    fn streamed(value: &Value) -> StreamedValue<'_> {
         match value {
-            Value::Array(items) => Streamed::list(items.iter().map(|item| Ok(streamed(item)))),
+            Value::Array(items) => StreamedValue::list(items.iter().map(|item| Ok(streamed(item)))),
             Value::Object(fields) => {
-                Streamed::Object(fields.iter().map(|(name, value)| (name.clone(), streamed(value))).collect())
+                StreamedValue::Object(fields.iter().map(|(name, value)| (name.clone(), streamed(value))).collect())
             }
-            other => Streamed::Value(other.clone()),
+            other => StreamedValue::Value(other.clone()),
         }
     }
 
@@ -142,15 +148,15 @@ mod tests {
         let (reader, mut writer) = std::io::pipe().unwrap();
         drop(reader);
         for format in [DocumentFormat::Json, DocumentFormat::Yaml] {
-            let endless = Streamed::list(std::iter::repeat_with(|| Streamed::of(&"item")));
+            let endless = StreamedValue::list(std::iter::repeat_with(|| StreamedValue::of(&"item")));
             assert!(matches!(endless.write(format, &mut writer), Err(Failure::BrokenPipe)));
         }
     }
 
     #[test]
     fn item_that_cannot_be_encoded_fails_the_document() {
-        let list = Streamed::list([Streamed::of(&1), Err("broken".to_owned())].into_iter());
+        let list = StreamedValue::list([StreamedValue::of(&1), Err("broken".to_owned())].into_iter());
         assert!(list.write(DocumentFormat::Json, &mut Vec::new()).is_err());
-        assert!(Streamed::with_field(json!({"a": 1}), "b", |it| Streamed::of(&it)).is_err());
+        assert!(StreamedValue::with_field(json!({"a": 1}), "b", |it| StreamedValue::of(&it)).is_err());
     }
 }
