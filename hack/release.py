@@ -4,29 +4,27 @@
     hack/release.py [--binaries DIR] [--out DIR] [--url URL] [--homepage URL] [--all] [--no-build] [--notices FILE]
 
 --binaries is a directory of prebuilt binaries, named kubectl-gateway-OS-ARCH (.exe on Windows). Any other platform
-is built if its Rust target and C compiler are installed. Linux binaries are static and need the musl target.
+is built if its Rust target and C compiler are installed. Linux binaries come from hack/releasing/build-linux.sh.
 --all fails if a platform is missing. Without it, the platform is skipped with a message.
 --no-build compiles nothing: a platform that is not in --binaries is missing.
 --notices is a file with the third-party notices, which goes into each archive. `make release` generates it.
 
 The binaries are stripped, and their symbols are written beside the archives. The same input gives the same archives, byte for byte.
 """
-import argparse, gzip, hashlib, io, os, platform, re, shutil, subprocess, sys, tarfile, zipfile
+import argparse, gzip, hashlib, io, os, shutil, subprocess, sys, tarfile, zipfile
 from pathlib import Path
 
 from releasing import symbols
+from releasing.platforms import HOST_ARCH, HOST_SYSTEM, PLATFORMS, ROOT, VERSION
 
-ROOT = Path(__file__).resolve().parent.parent
 HOME = "https://github.com/gateway-agent/gateway-agent"
-# os, arch (Go's names), Rust's target, the linker it needs on another machine.
-PLATFORMS = [
-    ("linux", "amd64", "x86_64-unknown-linux-musl", "x86_64-linux-musl-gcc"),
-    ("linux", "arm64", "aarch64-unknown-linux-musl", "aarch64-linux-musl-gcc"),
-    ("darwin", "amd64", "x86_64-apple-darwin", "x86_64-apple-darwin-clang"),
-    ("darwin", "arm64", "aarch64-apple-darwin", "aarch64-apple-darwin-clang"),
-    ("windows", "amd64", "x86_64-pc-windows-gnu", "x86_64-w64-mingw32-gcc"),
-    ("windows", "arm64", "aarch64-pc-windows-gnullvm", "aarch64-w64-mingw32-clang"),
-]
+# The linker that a Rust target needs on another machine. Linux binaries are linked with Zig.
+LINKERS = {
+    "x86_64-apple-darwin": "x86_64-apple-darwin-clang",
+    "aarch64-apple-darwin": "aarch64-apple-darwin-clang",
+    "x86_64-pc-windows-gnu": "x86_64-w64-mingw32-gcc",
+    "aarch64-pc-windows-gnullvm": "aarch64-w64-mingw32-clang",
+}
 # The plugin's name, what people type, and the name its program has: `gateway` for our own index, the other one for an
 # index where `gateway` is taken.
 NAMES = [("gateway", "gateway", "kubectl-gateway"), ("envoy-gateway", "envoy-gateway", "kubectl-envoy_gateway")]
@@ -44,7 +42,7 @@ def main():
     asked = parser.parse_args()
     documents = {"LICENSE": ROOT / "LICENSE", **({"THIRD-PARTY-NOTICES": asked.notices} if asked.notices else {})}
 
-    version = "v" + re.search(r'^version = "(.+)"', (ROOT / "Cargo.toml").read_text(), re.M).group(1)
+    version = f"v{VERSION}"
     url = asked.url or f"{asked.homepage}/releases/download/{version}"
     shutil.rmtree(asked.out, ignore_errors=True)
     asked.out.mkdir(parents=True)
@@ -73,26 +71,27 @@ def main():
 
 def find(target, binaries, no_build):
     """The program for a platform, or why there is none."""
-    system, arch, triple, linker = target
+    system, arch, triple = target
     name = f"kubectl-gateway-{system}-{arch}{'.exe' if system == 'windows' else ''}"
     if binaries and (binaries / name).is_file():
         return binaries / name, None
     if no_build:
         return None, f"{name} is not in --binaries"
-    machine = {"x86_64": "x86_64", "amd64": "x86_64", "aarch64": "aarch64", "arm64": "aarch64"}.get(platform.machine().lower())
-    own = triple.startswith(f"{machine}-") and system == platform.system().lower()
+    own = (system, arch) == (HOST_SYSTEM, HOST_ARCH)
+    installed = subprocess.run(["rustc", "--print", "target-libdir", "--target", triple], capture_output=True, text=True)
+    if not own and (installed.returncode or not Path(installed.stdout.strip()).is_dir()):
+        return None, f"{name} is not in --binaries, and Rust's target {triple} isn't installed"
+    directory = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target") / "static"
+    if system == "linux":
+        subprocess.run([ROOT / "hack/releasing/build-linux.sh", arch, directory, "kubectl-gateway"], check=True)
+        return directory / name, None
     environment = dict(os.environ)
-    # Linux programs are static, with musl: a static glibc crashes when it resolves names on some distributions.
-    if not own or system == "linux":
-        installed = subprocess.run(["rustc", "--print", "target-libdir", "--target", triple], capture_output=True, text=True)
-        if installed.returncode or not Path(installed.stdout.strip()).is_dir():
-            return None, f"{name} is not in --binaries, and Rust's target {triple} isn't installed"
+    if not own:
+        linker = LINKERS[triple]
         if not shutil.which(linker):
             return None, f"{name} is not in --binaries, and the linker {linker} isn't installed"
-        if not own:
-            environment[f"CARGO_TARGET_{triple.upper().replace('-', '_')}_LINKER"] = linker
+        environment[f"CARGO_TARGET_{triple.upper().replace('-', '_')}_LINKER"] = linker
         environment[f"CC_{triple.replace('-', '_')}"] = linker
-    directory = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target") / "static"
     subprocess.run(["cargo", "build", "--locked", "--release", "-p", "kubectl-gateway", "--target", triple,
                     "--target-dir", directory], cwd=ROOT, env=environment, check=True)
     return directory / triple / "release" / ("kubectl-gateway" + (".exe" if system == "windows" else "")), None
@@ -100,7 +99,7 @@ def find(target, binaries, no_build):
 
 def pack(target, version, program, documents, out):
     """One archive: .zip for windows, .tar.gz for others. Times and owners are left out."""
-    system, arch, _, _ = target
+    system, arch, _ = target
     suffix = ".exe" if system == "windows" else ""
     base = f"kubectl-gateway-{version}-{system}-{arch}"
     files = [(name, path.read_bytes(), 0o644) for name, path in documents.items()]
@@ -129,7 +128,7 @@ def tar(path, files):
 
 def manifest(name, command, program, version, url, homepage, released, documents):
     entries = []
-    for (system, arch, _, _), archive, digest in released:
+    for (system, arch, _), archive, digest in released:
         suffix = ".exe" if system == "windows" else ""
         entries.append(f"""\
     - selector:
