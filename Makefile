@@ -91,7 +91,7 @@ fuzz: ## Fuzz manifests or one parser, and fail on a panic ([CORPUS=DIR] [FUZZ="
 fuzz-guided: ## Fuzz our own parsers with coverage guidance, ten minutes each ([TARGETS="bundle yaml_limits"] [MINUTES=10])
 	MINUTES=$(MINUTES) tests/fuzz/run.sh $(TARGETS)
 
-test-cluster: ## Run the cluster tests in a local cluster, or in the cluster in KUBECONFIG ([ONLY="NAME …"])
+test-cluster: ## Run the cluster tests in a local cluster, or in the cluster in KUBECONFIG ([ONLY="NAME …"] or [ONLY=--quick])
 	hack/test-cluster.sh $(ONLY)
 
 test-ipv6: ## Test install, traffic and explain in local IPv6-only and dual-stack clusters

@@ -2,7 +2,7 @@
 # The tests in a cluster, from nothing to nothing: brings it up where it isn't, builds, gives it the images, runs the
 # tests inside of it, and takes down what it brought up. Words choose tests by name.
 #
-#   hack/test-cluster.sh [NAME ...]
+#   hack/test-cluster.sh [--quick] [NAME ...]
 #
 # KEEP=1 leaves the cluster up. Where no cluster can be had, it says what is missing and fails.
 set -euo pipefail

@@ -2,7 +2,7 @@
 //!
 //! `make test-cluster` starts a cluster, loads the images and runs this program in it. Plain `cargo test` lists the tests
 //! as ignored. They run one after the other, in the order of [`TESTS`], and share one installation. Arguments select
-//! tests by name.
+//! tests by name, and `--quick` leaves out the long ones.
 
 #![expect(clippy::indexing_slicing, reason = "a field that isn't there fails the test")]
 
@@ -68,10 +68,10 @@ const TESTS: &[Test] = &[
     Test::new("own_objects", |cluster| {
         Box::pin(environments::existing_service_account_and_kube_root_ca_can_be_referenced(cluster))
     }),
-    Test::new("monitoring", |cluster| Box::pin(monitoring::dashboards_have_data(cluster))),
+    Test::long("monitoring", |cluster| Box::pin(monitoring::dashboards_have_data(cluster))),
     Test::new("night", |cluster| Box::pin(transcript::troubleshooting_transcript_matches_real_output(cluster))),
     Test::new("mistakes", |cluster| Box::pin(mistakes::traffic_mistakes_are_diagnosed_and_fixed(cluster))),
-    Test::new("backend_pods", |cluster| {
+    Test::long("backend_pods", |cluster| {
         Box::pin(backend_pods::cause_of_a_service_without_ready_endpoints_is_named(cluster))
     }),
     Test::new("other_control_plane", |cluster| {
@@ -83,9 +83,11 @@ const TESTS: &[Test] = &[
     Test::new("foreign_service", |cluster| {
         Box::pin(drift::foreign_service_with_conflicting_name_is_untouched_and_reported(cluster))
     }),
-    Test::new("rollout", |cluster| Box::pin(rollout::proxies_that_do_not_start_are_reported_with_their_cause(cluster))),
+    Test::long("rollout", |cluster| {
+        Box::pin(rollout::proxies_that_do_not_start_are_reported_with_their_cause(cluster))
+    }),
     Test::new("merge_gateways", |cluster| Box::pin(fleet::merged_gateways_share_one_fleet(cluster))),
-    Test::new("scaling", |cluster| Box::pin(fleet::replica_count_is_left_to_the_hpa(cluster))),
+    Test::long("scaling", |cluster| Box::pin(fleet::replica_count_is_left_to_the_hpa(cluster))),
     Test::new("limits", |cluster| {
         Box::pin(rate_limit::rate_limit_service_is_deployed_enforces_limit_and_is_removed(cluster))
     }),
@@ -96,19 +98,19 @@ const TESTS: &[Test] = &[
     Test::new("malformed", |cluster| {
         Box::pin(malformed::malformed_object_of_each_kind_is_logged_once_and_blocks_nothing(cluster))
     }),
-    Test::new("certificates", |cluster| {
+    Test::long("certificates", |cluster| {
         Box::pin(certificates::certificate_rotation_under_load_fails_no_request(cluster))
     }),
     Test::new("every_proxy", |cluster| {
         Box::pin(replicas::delivery::wait_returns_only_when_every_proxy_has_the_change(cluster))
     }),
-    Test::new("all_requests", |cluster| Box::pin(replicas::requests::failures_at_any_proxy_are_shown(cluster))),
-    Test::new("replica_hangs", |cluster| {
+    Test::long("all_requests", |cluster| Box::pin(replicas::requests::failures_at_any_proxy_are_shown(cluster))),
+    Test::long("replica_hangs", |cluster| {
         Box::pin(replicas::failover::plugin_queries_the_other_replica_when_one_hangs_or_dies(cluster))
     }),
-    Test::new("agent_killed", |cluster| Box::pin(outage::killing_the_agent_repeatedly_fails_no_request(cluster))),
+    Test::long("agent_killed", |cluster| Box::pin(outage::killing_the_agent_repeatedly_fails_no_request(cluster))),
     Test::new("leader_killed", |cluster| Box::pin(outage::second_replica_takes_over_when_leader_is_killed(cluster))),
-    Test::new("api_server_stopped", |cluster| Box::pin(outage::api_server_outage_fails_no_request(cluster))),
+    Test::long("api_server_stopped", |cluster| Box::pin(outage::api_server_outage_fails_no_request(cluster))),
     Test::new("without_agent", |cluster| {
         Box::pin(without_agent::plugin_explains_cluster_objects_without_an_agent(cluster))
     }),
@@ -119,11 +121,11 @@ const TESTS: &[Test] = &[
     Test::new("definitions", |cluster| {
         Box::pin(crds::agent_starts_without_crds_and_serves_once_they_are_installed(cluster))
     }),
-    Test::new("older_definitions", |cluster| {
+    Test::long("older_definitions", |cluster| {
         Box::pin(crds::statuses_are_accepted_by_every_supported_crd_version(cluster))
     }),
     Test::new("helm", |cluster| Box::pin(helm::helm_install_upgrade_handover_and_uninstall_fail_no_request(cluster))),
-    Test::new("packaged_chart", |cluster| {
+    Test::long("packaged_chart", |cluster| {
         Box::pin(helm::packaged_chart_creates_missing_crds_and_changes_no_installed_one(cluster))
     }),
     Test::new("take_over", |cluster| Box::pin(take_over::take_over_and_restore_fail_no_request(cluster))),
@@ -148,8 +150,11 @@ async fn main() -> ExitCode {
             return ExitCode::SUCCESS;
         }
     };
-    let chosen: Vec<&Test> =
-        TESTS.iter().filter(|test| words.is_empty() || words.iter().any(|word| word == test.name)).collect();
+    let is_quick = std::env::args().any(|flag| flag == "--quick");
+    let (left_out, chosen): (Vec<&Test>, Vec<&Test>) = TESTS
+        .iter()
+        .filter(|test| words.is_empty() || words.iter().any(|word| word == test.name))
+        .partition(|test| is_quick && test.is_long);
     if let Some(word) = words.iter().find(|word| TESTS.iter().all(|test| test.name != *word)) {
         let names: Vec<_> = TESTS.iter().map(|test| test.name).collect();
         println!("there is no test {word}; there are {}", names.join(", "));
@@ -183,6 +188,10 @@ async fn main() -> ExitCode {
     println!("{} of {} passed", chosen.len() - failed.len() - skipped.len(), chosen.len());
     if !skipped.is_empty() {
         println!("skipped: {}", skipped.join(", "));
+    }
+    if !left_out.is_empty() {
+        let names: Vec<_> = left_out.iter().map(|test| test.name).collect();
+        println!("not run, because of --quick: {}", names.join(", "));
     }
     if failed.is_empty() {
         return ExitCode::SUCCESS;

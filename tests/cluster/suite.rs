@@ -15,12 +15,19 @@ pub(crate) struct Test {
     pub(crate) name: &'static str,
     /// Runs it.
     pub(crate) run: fn(Arc<Cluster>) -> TestFuture,
+    /// Whether `--quick` leaves it out.
+    pub(crate) is_long: bool,
 }
 
 impl Test {
     /// A test.
     pub(crate) const fn new(name: &'static str, run: fn(Arc<Cluster>) -> TestFuture) -> Self {
-        Self { name, run }
+        Self { name, run, is_long: false }
+    }
+
+    /// A test that waits for rollouts, timeouts or scrapes. No other test may depend on it.
+    pub(crate) const fn long(name: &'static str, run: fn(Arc<Cluster>) -> TestFuture) -> Self {
+        Self { name, run, is_long: true }
     }
 }
 
