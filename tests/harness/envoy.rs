@@ -44,16 +44,17 @@ pub fn binary() -> PathBuf {
 }
 
 /// A free port on loopback. It is below the ephemeral range, so that no other test's connection takes it before it is
-/// bound.
+/// bound. The range is wide enough that no port is given out twice: a test may leave its port unbound for minutes.
 ///
 /// # Panics
 /// When there is none.
 pub fn free_port() -> u16 {
+    const PORTS: u16 = 12_000;
     static NEXT: AtomicU16 = AtomicU16::new(0);
-    // Processes begin at different places; a thousand ports are enough for one.
-    let first = 20_000 + u16::try_from(std::process::id() % 10).unwrap_or(0) * 1_000;
-    (0..1_000)
-        .map(|_| first + NEXT.fetch_add(1, Ordering::Relaxed) % 1_000)
+    // Processes begin at different places.
+    let offset = u16::try_from(std::process::id() % 12).unwrap_or(0) * 1_000;
+    (0..PORTS)
+        .map(|_| 20_000 + offset.wrapping_add(NEXT.fetch_add(1, Ordering::Relaxed)) % PORTS)
         .find(|port| std::net::TcpListener::bind(("127.0.0.1", *port)).is_ok())
         .expect("a free port")
 }

@@ -105,7 +105,9 @@ fn every_mistake_gets_the_expected_finding_and_its_fix_works() {
         .iter()
         .flat_map(|row| row.errors().into_iter().map(|fault| format!("{}: {fault}", row.case.name)))
         .collect();
-    assert!(wrong.is_empty(), "{} of {} cases:\n\n{}", wrong.len(), rows.len(), wrong.join("\n\n"));
+    // The names come last, where the end of a long log shows them.
+    let names: Vec<_> = rows.iter().filter(|row| !row.errors().is_empty()).map(|row| &row.case.name).collect();
+    assert!(wrong.is_empty(), "{}\n\n{} of {} cases failed: {names:?}", wrong.join("\n\n"), names.len(), rows.len());
 }
 
 #[test]
