@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs the arm64 binaries in DIR under qemu-user. The plugin must translate each example as NATIVE_PLUGIN does, and the
-# agent must start and report the routes of the quickstart.
+# agent must start, translate the quickstart's working route, and name the fault of its broken one.
 #
 #   hack/releasing/test-arm64.sh DIR NATIVE_PLUGIN
 set -euo pipefail
@@ -26,11 +26,16 @@ for example in examples/*/; do
   echo "same xDS: $example"
 done
 
-# Without the infrastructure provider, the agent starts no Envoy.
-sed '/^    infrastructure:/,/^      host:/d' examples/quickstart/envoy-gateway.yaml >"$work/config.yaml"
+# Without the infrastructure provider, the agent starts no Envoy, and refuses loopback backends. No request is sent.
+mkdir "$work/objects"
+cp examples/quickstart/{gateway,routes}.yaml "$work/objects"
+sed 's/127\.0\.0\.1/192.0.2.1/' examples/quickstart/backends.yaml >"$work/objects/backends.yaml"
+sed -e '/^    infrastructure:/,/^      host:/d' -e "s#\[examples/quickstart\]#[$work/objects]#" \
+  examples/quickstart/envoy-gateway.yaml >"$work/config.yaml"
 qemu-aarch64 "$binaries/gateway-agent-linux-arm64" --config "$work/config.yaml" --state-dir "$work/state" >"$work/log" 2>&1 &
 agent=$!
-has_routes() { grep -q '"parent": "default/quickstart"' "$work/status"; }
+# The working route passes every layer until delivery, which needs a proxy.
+has_routes() { grep -q '"layer": "delivery"' "$work/status" && grep -q '"code": "EGX-1203"' "$work/status"; }
 for _ in $(seq 60); do
   # The quickstart has a broken route, so `status` exits with 1.
   "${plugin[@]}" status httproute -A -o json --agent 127.0.0.1:19010 >"$work/status" 2>&1 || true
@@ -40,7 +45,7 @@ for _ in $(seq 60); do
 done
 if [ -z "$agent" ] || ! has_routes; then
   cat "$work/log" "$work/status" >&2
-  echo "error: the arm64 agent did not report the routes of the quickstart" >&2
+  echo "error: the arm64 agent did not translate the routes of the quickstart" >&2
   exit 1
 fi
-echo "the agent starts and reports the routes of the quickstart"
+echo "the agent starts and translates the routes of the quickstart"
