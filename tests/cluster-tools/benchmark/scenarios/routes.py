@@ -2,6 +2,7 @@
 
 import os
 import signal
+import time
 
 from ..changes import time_change
 from ..objects import Manifest, kubectl, route, submit
@@ -48,7 +49,9 @@ def restart(setup: Setup) -> Figures:
     for pid in old:
         os.kill(pid, signal.SIGKILL)
     milliseconds_until(lambda: bool(new := pids(setup.process)) and not {*old} & {*new}, "a restart", 0.02)
-    served_ms = round(time_change(setup.address, 1, "restarted") * 1e3)
+    started = time.monotonic()
+    time_change(setup.address, 1, "restarted")
+    served_ms = round((time.monotonic() - started) * 1e3)
     figures = setup.cost(lambda: {"served_ms": served_ms})
     client.finish()
     # All of the new process's time counts.
