@@ -24,7 +24,7 @@ pub(super) struct FileStore {
     files: BTreeMap<PathBuf, FileState>,
     /// The files that define each object, in order of precedence: a file that has it now before one that only had it,
     /// then the last by path, as if they were applied in turn.
-    definers: BTreeMap<ObjectIdentity, BTreeSet<(IsStale, Reverse<PathBuf>)>>,
+    definers: BTreeMap<ObjectIdentity, Vec<Definer>>,
     /// The objects that several files define.
     contested: BTreeSet<ObjectIdentity>,
     resources: Resources,
@@ -38,6 +38,9 @@ pub(super) struct FileStore {
 
 /// Whether the object is no longer in the file.
 type IsStale = bool;
+
+/// A file that defines an object. Nearly all objects have one, so they are kept in a sorted list and not in a tree.
+type Definer = (IsStale, Reverse<Arc<Path>>);
 
 /// The result of reading one file.
 #[derive(Debug, Default)]
@@ -254,20 +257,25 @@ impl FileStore {
     /// Replaces the entry for `path` with `file`, and updates the merged set.
     fn replace(&mut self, path: &Path, old: &BTreeMap<ObjectIdentity, FileObject>, file: FileState) {
         let mut touched: BTreeSet<ObjectIdentity> = BTreeSet::new();
+        let (shared_path, name): (Arc<Path>, Arc<str>) = (path.into(), path.display().to_string().into());
         for (identity, before) in old {
             let after = file.objects.get(identity);
             if after.is_none_or(|after| {
                 (after.presence, after.line, &after.object) != (before.presence, before.line, &before.object)
             }) {
                 if let Some(definers) = self.definers.get_mut(identity) {
-                    definers.remove(&(before.is_stale(), Reverse(path.to_owned())));
+                    definers.retain(|(_, Reverse(definer))| **definer != *path);
                 }
                 touched.insert(identity.clone());
             }
         }
         for (identity, entry) in &file.objects {
             if touched.contains(identity) || !old.contains_key(identity) {
-                self.definers.entry(identity.clone()).or_default().insert((entry.is_stale(), Reverse(path.to_owned())));
+                let definer = (entry.is_stale(), Reverse(Arc::clone(&shared_path)));
+                let definers = self.definers.entry(identity.clone()).or_insert_with(|| Vec::with_capacity(1));
+                if let Err(at) = definers.binary_search(&definer) {
+                    definers.insert(at, definer);
+                }
                 touched.insert(identity.clone());
             }
         }
@@ -279,11 +287,13 @@ impl FileStore {
             } else {
                 self.contested.remove(&identity);
             }
-            let definer = definers.and_then(BTreeSet::first);
-            match definer.and_then(|(_, Reverse(path))| Some((path, self.files.get(path)?.objects.get(&identity)?))) {
+            let definer = definers.and_then(|definers| definers.first());
+            match definer.and_then(|(_, Reverse(path))| Some((path, self.files.get(&**path)?.objects.get(&identity)?)))
+            {
                 Some((path, FileObject { object, line, presence, validation_errors: _ })) => {
                     self.resources.insert(object.clone());
-                    let (file, is_kept) = (path.display().to_string().into(), *presence == Presence::LastValid);
+                    let file = if *path == shared_path { Arc::clone(&name) } else { path.display().to_string().into() };
+                    let is_kept = *presence == Presence::LastValid;
                     self.origins.insert(identity, Origin { file, line: *line, is_kept });
                 }
                 None => {
@@ -308,7 +318,7 @@ impl FileStore {
             let Some(Origin { file, line, is_kept: _ }) = self.origins.get(identity) else { continue };
             let others = self.definers.get(identity).into_iter().flatten().skip(1);
             for (_, Reverse(path)) in others.filter(|(is_stale, _)| !is_stale) {
-                let entry = self.files.get(path).and_then(|file| file.objects.get(identity));
+                let entry = self.files.get(&**path).and_then(|file| file.objects.get(identity));
                 warnings.extend(entry.map(|entry| overruled(path, entry.line, identity, &format!("{file}:{line}"))));
             }
         }

@@ -67,7 +67,7 @@ impl ResourceCollector {
                 return;
             }
         }
-        self.contributions.push((kind, Arc::new(Resource::new(name, encoded))));
+        self.contributions.push((kind, Arc::new(Resource::new(name, encoded.into_boxed_slice()))));
     }
 
     /// Takes the validation errors collected since they were last taken.
