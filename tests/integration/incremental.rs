@@ -482,3 +482,34 @@ fn one_invalid_route_leaves_fifty_valid_routes_serving() {
         }
     }
 }
+
+#[test]
+fn new_service_of_one_fleet_retranslates_only_that_fleet() {
+    let gateway = |name: &str| {
+        decoded(&format!(
+            "{{apiVersion: gateway.networking.k8s.io/v1, kind: Gateway, metadata: {{name: {name}, namespace: infra}}, \
+             spec: {{gatewayClassName: eg, listeners: [{{name: http, protocol: HTTP, port: 80}}]}}}}"
+        ))
+    };
+    let class = decoded(
+        "{apiVersion: gateway.networking.k8s.io/v1, kind: GatewayClass, metadata: {name: eg}, \
+         spec: {controllerName: gateway.envoyproxy.io/gatewayclass-controller}}",
+    );
+    let service = |owner: &str| {
+        decoded(&format!(
+            "{{apiVersion: v1, kind: Service, spec: {{ports: [{{port: 80}}]}}, metadata: {{name: proxies, namespace: \
+             envoy-gateway-system, labels: {{gateway.envoyproxy.io/owning-gateway-namespace: infra, \
+             gateway.envoyproxy.io/owning-gateway-name: {owner}}}}}}}"
+        ))
+    };
+    let mut resources: Resources = [class, gateway("a"), gateway("b"), gateway("c")].into_iter().collect();
+    let mut cache = Cache::default();
+    let mut before = pipeline::run(&resources, &config(), &mut cache).translation.fleets;
+    for (owner, expected) in [("a", &["infra/a"][..]), ("b", &["infra/a", "infra/b"])] {
+        resources.insert(service(owner));
+        let after = pipeline::run(&resources, &config(), &mut cache).translation.fleets;
+        let changed = after.iter().filter(|(key, fleet)| !std::sync::Arc::ptr_eq(&before[*key], fleet));
+        assert_eq!(changed.map(|(key, _)| &**key).collect::<Vec<_>>(), expected);
+        before = after;
+    }
+}

@@ -13,7 +13,7 @@ pub mod schema;
 mod store;
 mod table;
 
-pub use lookup::{LookupKey, LookupKind};
+pub use lookup::{LookupKey, LookupKind, OWNER_LABELS};
 pub use raw_objects::RawObjects;
 pub use store::{Resources, ServiceOwner};
 pub use table::{Kind, TableChange};

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::names::{OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME};
 use gateway_api::raw_object::TargetKind;
 
 use super::fetch_requests::{Issuer, ModuleSource};
@@ -38,7 +39,12 @@ pub enum LookupKind {
     /// The policies that select objects of a kind in one namespace by labels. Cross-namespace selectors are stored
     /// under the empty name.
     Selecting(TargetKind),
+    /// The Services of one namespace that have a value in one of the [`OWNER_LABELS`], by the namespace and that value.
+    ServicesOfOwner,
 }
+
+/// The labels that name the Gateway or GatewayClass of a fleet's objects.
+pub const OWNER_LABELS: [&str; 2] = [OWNING_GATEWAY_NAME, OWNING_GATEWAY_CLASS];
 
 /// One look-up, hit or miss: a miss is also a dependency, since a new object changes the result.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]

@@ -14,7 +14,7 @@ use rustc_hash::FxHashSet;
 
 use super::envoy_versions::OlderProxies;
 use super::externals::Externals;
-use super::lookup::{LookupKey, LookupKind};
+use super::lookup::{LookupKey, LookupKind, OWNER_LABELS};
 use super::raw_objects::RawObjects;
 use super::table::{Kind, PointerFirstEq, TableChange};
 
@@ -294,8 +294,13 @@ impl Resources {
                 lookups.insert(LookupKey::named(LookupKind::GatewaysOfClass, &gateway.spec.gateway_class_name));
             }
         }
-        for change in self.services.changes(&newer.services) {
-            lookups.insert(LookupKey::named(LookupKind::ServicesOfNamespace, &change.key.namespace));
+        for TableChange { key, old, new } in self.services.changes(&newer.services) {
+            lookups.insert(LookupKey::named(LookupKind::ServicesOfNamespace, &key.namespace));
+            for service in old.into_iter().chain(new) {
+                for owner in OWNER_LABELS.into_iter().filter_map(|label| service.metadata.labels.get(label)) {
+                    lookups.insert(LookupKey::new(LookupKind::ServicesOfOwner, ObjectKey::new(&key.namespace, owner)));
+                }
+            }
         }
         for change in self.reference_grants.changes(&newer.reference_grants) {
             lookups.insert(LookupKey::named(LookupKind::Grants, &change.key.namespace));

@@ -25,7 +25,7 @@ use gateway_api::kubernetes::service_import::ServiceImport;
 use gateway_api::raw_object::{RawId, RawKind, RawObject, TargetKind, extension_key};
 use gateway_resources::externals::{FetchResult, OidcEndpoints, WasmModule};
 use gateway_resources::fetch_requests::{Issuer, ModuleSource};
-use gateway_resources::{Kind, LookupKey, LookupKind, Resources, ServiceOwner};
+use gateway_resources::{Kind, LookupKey, LookupKind, OWNER_LABELS, Resources, ServiceOwner};
 use rustc_hash::FxHashMap;
 
 use crate::fleets::fleet::GatewayContext;
@@ -163,7 +163,11 @@ impl<'a> TrackedResources<'a> {
 
     /// The first Service (by name) of `namespace` whose labels include all of `labels`.
     pub fn service_by_labels(&self, namespace: &str, labels: &BTreeMap<String, String>) -> Option<&'a Arc<Service>> {
-        self.reads.borrow_mut().push(LookupKey::named(LookupKind::ServicesOfNamespace, namespace));
+        // Fleets share a namespace, so a fleet that depended on all its Services would be stale after each new fleet.
+        self.reads.borrow_mut().push(match OWNER_LABELS.into_iter().find_map(|label| labels.get(label)) {
+            Some(owner) => LookupKey::new(LookupKind::ServicesOfOwner, ObjectKey::new(namespace, owner)),
+            None => LookupKey::named(LookupKind::ServicesOfNamespace, namespace),
+        });
         self.resources.services().in_namespace(namespace).find(|service| {
             labels.iter().all(|(name, value)| service.metadata.labels.get(name) == Some(value.as_str()))
         })
