@@ -1,6 +1,8 @@
 //! Merges our status into an object's current status: our entries are replaced, while other controllers' entries keep
 //! their content and position, as Gateway API requires.
 
+use std::collections::BTreeMap;
+
 use serde_json::{Map, Value, json};
 
 use crate::kinds::{ENVOY_GATEWAY, GATEWAY_API};
@@ -84,8 +86,10 @@ fn keep_transition_times(mut new: Value, old: Option<&Value>, now: &str) -> Valu
         conditions.extend(foreign);
     }
     for name in ["listeners", "ancestors"] {
+        // An EnvoyProxy has an ancestor for each of its Gateways, which can be hundreds.
+        let by_key: BTreeMap<_, _> = list(old, name).iter().rev().map(|old| (entry_key(old), old)).collect();
         for entry in elements(&mut new, name) {
-            let earlier = list(old, name).iter().find(|old| same_entry(entry, old));
+            let earlier = by_key.get(&entry_key(entry)).copied();
             if let (Some(reference), Some(earlier)) = (entry.get_mut("ancestorRef"), earlier) {
                 *reference = earlier.get("ancestorRef").cloned().unwrap_or_default();
             }
@@ -101,9 +105,9 @@ fn has_foreign_domain(condition: &Value) -> bool {
     domain.is_some_and(|(domain, _)| domain != ENVOY_GATEWAY)
 }
 
-/// Whether two entries have the same listener name or ancestor.
-fn same_entry(a: &Value, b: &Value) -> bool {
-    a.get("name") == b.get("name") && entry_identity(a, "ancestorRef") == entry_identity(b, "ancestorRef")
+/// The listener name and the ancestor of an entry.
+fn entry_key(entry: &Value) -> (Option<&str>, Option<ReferenceIdentity<'_>>) {
+    (entry.get("name").and_then(Value::as_str), entry_identity(entry, "ancestorRef"))
 }
 
 /// Keeps the conditions of `current` that aren't ours, in their original positions.
@@ -196,13 +200,16 @@ fn truncate(entries: &mut Vec<Option<Value>>, max_entries: usize) {
     }
 }
 
+/// The group, kind, namespace, name and section of a reference, and its port.
+type ReferenceIdentity<'a> = ([&'a str; 5], Option<i64>);
+
 /// The identity of the object that an entry refers to.
-fn entry_identity<'a>(entry: &'a Value, reference: &str) -> Option<([&'a str; 5], Option<i64>)> {
+fn entry_identity<'a>(entry: &'a Value, reference: &str) -> Option<ReferenceIdentity<'a>> {
     entry.get(reference).map(reference_identity)
 }
 
 /// The fields of a reference, with the API server's defaults applied.
-fn reference_identity(reference: &Value) -> ([&str; 5], Option<i64>) {
+fn reference_identity(reference: &Value) -> ReferenceIdentity<'_> {
     let text = |name, default| reference.get(name).and_then(Value::as_str).unwrap_or(default);
     let names = [
         text("group", DEFAULT_GROUP),

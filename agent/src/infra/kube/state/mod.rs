@@ -488,14 +488,13 @@ impl ReconcilerState {
         if !shown || (self.needs_nodes() && !self.nodes_synced) {
             return None;
         }
-        let first = !std::mem::replace(&mut self.has_published, true);
-        let before = self.live.clone();
+        let mut has_changed = !std::mem::replace(&mut self.has_published, true);
         for key in std::mem::take(&mut self.touched) {
             let there = self.store.of_fleet(&key).next().is_some();
             if !there && self.fleets.get(&key).is_none_or(|state| state.made_from.is_none() && !state.busy) {
                 self.fleets.remove(&key);
                 self.dirty.remove(&key);
-                self.live.remove(&key);
+                has_changed |= self.live.remove(&key).is_some();
                 continue;
             }
             let state = self.fleets.get(&key);
@@ -504,9 +503,10 @@ impl ReconcilerState {
             let own = state.and_then(|state| state.failure.clone().or_else(|| state.problem.clone()));
             let blind = || self.failing_watches.iter().find(|(source, _)| self.concerns(source, &key));
             live.problem = own.or_else(|| blind().map(|(_, words)| words.clone()));
+            has_changed |= self.live.get(&key) != Some(&live);
             self.live.insert(key, live);
         }
-        (first || before != self.live).then(|| self.live.clone())
+        has_changed.then(|| self.live.clone())
     }
 
     /// The unfinished workloads of our fleets.
