@@ -19,8 +19,8 @@ const MAX_PAUSE: Duration = Duration::from_secs(2);
 
 /// The initial cooldown after a write, so that a Gateway whose routes arrive one by one isn't written for each.
 const INITIAL_COOLDOWN: Duration = Duration::from_millis(100);
-/// The maximum cooldown of an object that keeps changing.
-const MAX_COOLDOWN: Duration = Duration::from_secs(1);
+/// The maximum cooldown of an object that keeps changing. Its last status is this late.
+const MAX_COOLDOWN: Duration = Duration::from_millis(250);
 /// The number of cooldown entries at which expired ones are pruned.
 const COOLDOWN_PRUNE_THRESHOLD: usize = 256;
 
@@ -357,7 +357,7 @@ mod tests {
         queue.next(start);
         queue.done(subject("a"), WriteResult::Written, start);
         let mut now = start;
-        for cooldown in [INITIAL_COOLDOWN, 2 * INITIAL_COOLDOWN, 4 * INITIAL_COOLDOWN] {
+        for cooldown in [INITIAL_COOLDOWN, 2 * INITIAL_COOLDOWN, MAX_COOLDOWN] {
             queue.push(subject("a"));
             assert_eq!(queue.next(now), None);
             queue.push(subject("a"));
