@@ -77,7 +77,7 @@ fn escaped(part: &str) -> Option<String> {
         let code = part.get(at + 1..at + 3).and_then(|digits| u8::from_str_radix(digits, 16).ok());
         match (byte, code) {
             (b'%', Some(0)) => return None,
-            (b'%', Some(code)) if code.is_ascii_alphanumeric() || b"-_~".contains(&code) => {
+            (b'%', Some(code)) if code.is_ascii_alphanumeric() || b"-._~".contains(&code) => {
                 new.push(char::from(code));
                 rest.nth(1);
             }
@@ -102,6 +102,7 @@ mod tests {
             ("/a/..", "/"),
             ("/a/b/..", "/a/"),
             ("/a/%2e%2E/c", "/c"),
+            ("/%2Egit/a%2eb", "/.git/a.b"),
             ("/%41%7e%20%2f", "/A~%20%2f"),
             ("/a//b", "/a//b"),
             ("/../../a", "/a"),
