@@ -1,12 +1,14 @@
 #!/usr/bin/env python3
 """Draw benchmark results as an SVG bar chart.
 
-RESULTS.json is a JSON list of results of tests/cluster-tools/bench. They must have different labels and the same size.
+RESULTS.json is a JSON list of results of tests/cluster-tools/bench. They must have the same size. A bar is the
+median of the results with its label.
 """
 
 import argparse
 import json
 import math
+import statistics
 import sys
 from dataclasses import dataclass
 from html import escape
@@ -49,7 +51,7 @@ def number(result: object, field: str) -> float:
     return value
 
 
-def read(path: Path) -> tuple[int, dict[str, object]]:
+def read(path: Path) -> tuple[int, dict[str, list[object]]]:
     """Returns the number of routes, and the results by label."""
     results = json.loads(path.read_text(encoding="utf-8"))
     if not isinstance(results, list) or not results:
@@ -58,17 +60,17 @@ def read(path: Path) -> tuple[int, dict[str, object]]:
     if len(sizes) > 1:
         raise ValueError(f"the results have the sizes {sizes}: keep only one size")
     labels = [result.get("label") for result in results]
-    if not all(isinstance(label, str) for label in labels) or len(set(labels)) < len(labels):
-        raise ValueError(f"the labels are {json.dumps(labels)}: give each result its own label")
-    return sizes[0], dict(zip(labels, results, strict=True))
+    if not all(isinstance(label, str) for label in labels):
+        raise ValueError(f"the labels are {json.dumps(labels)}: give each result a label")
+    return sizes[0], {label: [result for result in results if result["label"] == label] for label in labels}
 
 
 def text(x: float, y: float, content: str, attributes: str = "") -> str:
     return f'<text x="{x:.0f}" y="{y:.0f}"{attributes and " " + attributes}>{escape(content)}</text>'
 
 
-def draw_panel(panel: Panel, results: dict[str, object], left: int, top: int) -> list[str]:
-    values = {label: number(result, panel.field) for label, result in results.items()}
+def draw_panel(panel: Panel, results: dict[str, list[object]], left: int, top: int) -> list[str]:
+    values = {label: statistics.median(number(run, panel.field) for run in runs) for label, runs in results.items()}
     largest = max(values.values()) or 1
     elements = [text(MARGIN, top + 14, panel.title, 'font-weight="600"')]
     for row, (label, value) in enumerate(values.items()):
@@ -83,7 +85,7 @@ def draw_panel(panel: Panel, results: dict[str, object], left: int, top: int) ->
     return elements
 
 
-def draw(routes: int, results: dict[str, object]) -> str:
+def draw(routes: int, results: dict[str, list[object]]) -> str:
     left = MARGIN + round(max(map(len, results)) * CHARACTER_WIDTH) + 8
     panel_height = TITLE + len(results) * ROW + GAP
     width = left + LONGEST_BAR + VALUE_WIDTH + MARGIN
