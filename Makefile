@@ -84,6 +84,11 @@ envoy-accepts: corpus ## Check that both Envoy versions accept the xDS of the go
 	@envoy=$$(hack/get-envoy.sh) && ENVOY_BINARY="$$envoy" $(TOOLS) envoy-accepts $(CORPUS)/translate $(ACCEPTS)
 	@envoy=$$(hack/get-envoy.sh oldest) && ENVOY_BINARY="$$envoy" $(TOOLS) envoy-accepts $(CORPUS)/translate $(ACCEPTS)
 
+.PHONY: ingress-samples
+ingress-samples: ## Convert real Ingresses, and check the proof and that Envoy accepts each result (SAMPLES=DIR)
+	@envoy=$$(hack/get-envoy.sh) && ENVOY_BINARY="$$envoy" INGRESS_SAMPLES="$(abspath $(SAMPLES))" \
+	  cargo test --locked --workspace --test e2e -- --ignored --nocapture convert::samples
+
 fuzz: ## Fuzz manifests or one parser, and fail on a panic ([CORPUS=DIR] [FUZZ="--minutes 60 --seed 2 --parser cel --envoy"])
 	@envoy=$$(hack/get-envoy.sh) && ENVOY_BINARY="$$envoy" $(TOOLS) fuzz $(CORPUS:%=%/translate) $(FUZZ)
 

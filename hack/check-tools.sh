@@ -53,6 +53,7 @@ if [ "$target" = test ]; then
   require docker-registry docker-registry "tests of Wasm images"
   require prometheus prometheus "tests of the metrics"
   require promtool promtool "tests of the alert rules"
+  require nginx nginx "tests of the Ingress conversion"
   require openssl openssl "tests of the JWT example"
   on_path kubectl kustomize || report kubectl kubernetes-client "tests of kustomizations"
   require ip iproute2 "tests that run Envoy in a network namespace"

@@ -3,8 +3,8 @@
 #
 #   hack/get-debian.sh PACKAGE...
 #
-# For docker-registry, prometheus and promtool, it only unpacks the program into /usr/local/bin: their packages would
-# start servers that listen on all addresses.
+# For docker-registry, nginx, prometheus and promtool, it only unpacks the program into /usr/local/bin: their packages
+# would start servers that listen on all addresses.
 set -euo pipefail
 fail() { echo "error: $1" >&2; exit "${2:-1}"; }
 [ $# != 0 ] || fail "usage: hack/get-debian.sh PACKAGE..." 64
@@ -14,7 +14,7 @@ to_unpack=()
 for package in "$@"; do
   if type -P "$package" >/dev/null; then continue; fi
   case $package in
-    docker-registry | prometheus | promtool) to_unpack+=("$package") ;;
+    docker-registry | nginx | prometheus | promtool) to_unpack+=("$package") ;;
     chromium) to_install+=(chromium fonts-liberation) ;;
     *) to_install+=("$package") ;;
   esac
@@ -48,5 +48,5 @@ if [ "${#to_unpack[@]}" != 0 ]; then
   cd "$work"
   with_update download "${to_unpack[@]}" || fail "apt-get could not download ${to_unpack[*]}"
   for package in ./*.deb; do dpkg-deb --extract "$package" files; done
-  install "${to_unpack[@]/#/files/usr/bin/}" /usr/local/bin/
+  for program in "${to_unpack[@]}"; do install files/usr/*bin/"$program" /usr/local/bin/; done
 fi

@@ -3,6 +3,7 @@
 //! A crate is exported through its `aliases` module, which adds the earlier names of its renamed items.
 
 pub use gateway_api::aliases::{self as api, config, diagnostic, extension_server, isolation, names, status};
+pub use gateway_convert as convert;
 pub use gateway_documents::aliases::{reading, yaml};
 pub use gateway_documents::{archive_headers, similar};
 pub use gateway_explain::aliases::{assumed, inspect, preview, redaction, reports, trace};

@@ -13,6 +13,7 @@ mod certificates;
 mod cluster;
 mod commands;
 mod conformance;
+mod convert;
 mod crds;
 mod drift;
 mod environments;
@@ -92,6 +93,9 @@ const TESTS: &[Test] = &[
         Box::pin(rate_limit::rate_limit_service_is_deployed_enforces_limit_and_is_removed(cluster))
     }),
     Test::new("security", |cluster| Box::pin(security::authentication_and_tenant_isolation_are_enforced(cluster))),
+    Test::new("convert", |cluster| {
+        Box::pin(convert::converted_ingresses_authenticate_rewrite_and_split_traffic(cluster))
+    }),
     Test::new("extension_server", |cluster| {
         Box::pin(extension_server::extension_resources_change_traffic_and_get_status(cluster))
     }),

@@ -12,6 +12,7 @@ mod bodies;
 mod client_headers;
 mod client_traffic_policy;
 mod cluster_settings;
+mod convert;
 mod dashboard;
 mod dead_endpoints;
 mod envoy_versions;

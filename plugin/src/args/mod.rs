@@ -3,6 +3,7 @@
 pub mod bundle;
 pub mod completion;
 pub mod connection;
+pub mod convert;
 pub mod explain;
 pub mod inspect;
 pub mod installation;
@@ -135,6 +136,8 @@ pub enum Command {
     Analyze(Box<preview::Analyze>),
     /// Preview how manifests would change routing, statuses and Envoy configuration
     Diff(Box<preview::Diff>),
+    /// Convert the Ingresses of ingress-nginx to Gateway API manifests, and check that they behave alike
+    Convert(Box<convert::Convert>),
     /// Write a redacted support bundle that other commands can query offline
     Bundle(Box<bundle::Bundle>),
     /// Check the health of an installation, or run preflight checks

@@ -3,6 +3,7 @@
 pub mod bundle;
 mod cases;
 pub mod completion;
+pub mod convert;
 pub mod explain;
 mod explain_xds;
 mod fix;
@@ -47,6 +48,7 @@ pub fn dispatch(cli: Cli, program: &'static str, reader: &mut Reader<'_>, printe
         Command::Translate(args) => translate::run(&args, reader, printer),
         Command::Analyze(args) => preview::analyze(&args, reader, printer),
         Command::Diff(args) => preview::diff(&args, reader, printer),
+        Command::Convert(args) => convert::run(&args, reader, printer),
         Command::Bundle(args) => bundle::run(&args, reader, printer),
         Command::Check(args) => installation::check::run(&args, reader, printer),
         Command::Install(args) => installation::install::run(&args, reader, printer),

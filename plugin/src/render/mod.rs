@@ -1,5 +1,6 @@
 //! Output rendering: one printer for all output, the symbols, and each view.
 
+pub mod convert;
 pub mod escape;
 pub mod graph;
 pub mod inspect;

@@ -25,6 +25,7 @@ fn no_crate_depends_on_a_later_layer_or_on_io() {
         ("gateway-infra", 1, &["tokio", "tonic"]),
         ("gateway-pipeline", 1, &["gateway-explain", "tokio", "tonic"]),
         ("gateway-explain", 1, &["tokio", "tonic"]),
+        ("gateway-convert", 1, &["tokio", "tonic"]),
         ("gateway-agent", u8::MAX, &["kubectl-gateway"]),
         ("kubectl-gateway", u8::MAX, &["gateway-agent"]),
     ];

@@ -1,0 +1,146 @@
+//! The arguments of `convert`.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use gateway_shared::api::kubernetes::metadata::ObjectKey;
+
+use super::connection::ConnectionFlags;
+use super::output::DocumentFormat;
+
+/// The arguments of `convert`.
+#[derive(Debug, Args)]
+#[command(before_help = "\
+Examples:
+  # Convert the Ingresses of the cluster. Nothing in the cluster changes:
+  {name} convert > gateway.yaml
+
+  # Convert files, and write requests that test the result in CI:
+  {name} convert -f manifests/ --cases requests.yaml > gateway.yaml
+
+  # Send those requests to ingress-nginx and to the new Gateway before you switch DNS:
+  {name} convert --compare 203.0.113.10 203.0.113.20
+")]
+pub struct Convert {
+    /// Manifest file, directory or `-` for stdin, with the Ingresses and their Services. Can be repeated [default: the
+    /// Ingresses of all namespaces in the cluster]
+    #[arg(short = 'f', long = "filename", value_name = "PATH", group = "input")]
+    pub filename: Vec<PathBuf>,
+
+    /// Kustomization directory to build with `kubectl kustomize`
+    #[arg(short = 'k', long, value_name = "DIR", group = "input")]
+    pub kustomize: Option<PathBuf>,
+
+    /// Accepted for compatibility with kubectl. Directories are always read recursively
+    #[arg(short = 'R', long, requires = "filename")]
+    pub recursive: bool,
+
+    /// Namespace of the objects in files that have none [default: default]
+    #[arg(short, long, value_name = "NAMESPACE", value_parser = name)]
+    pub namespace: Option<String>,
+
+    /// Accepted for compatibility with kubectl. All namespaces are always read, because they share hosts
+    #[arg(short = 'A', long)]
+    pub all_namespaces: bool,
+
+    /// Convert only this Ingress class [default: all classes of ingress-nginx, each to its own Gateway]
+    #[arg(long, value_name = "NAME")]
+    pub ingress_class: Option<String>,
+
+    /// ConfigMap of the controller [default: the one with its name and labels]
+    #[arg(long, value_name = "NAMESPACE/NAME", value_parser = key)]
+    pub controller_config: Option<ObjectKey>,
+
+    /// Secret of the controller's --default-ssl-certificate, for the hosts without a certificate of their own
+    #[arg(long, value_name = "NAMESPACE/NAME", value_parser = key)]
+    pub default_certificate: Option<ObjectKey>,
+
+    /// Namespace of the new Gateways
+    #[arg(long, value_name = "NAMESPACE", default_value = "default", value_parser = name)]
+    pub gateway_namespace: String,
+
+    /// Existing GatewayClass to use [default: add the GatewayClass `ingress`]
+    #[arg(long, value_name = "NAME", value_parser = name)]
+    pub gateway_class: Option<String>,
+
+    /// Serve this Ingress even without a protection that can't be converted, instead of returning 500. Can be repeated
+    #[arg(long, value_name = "NAMESPACE/NAME", value_parser = key)]
+    pub allow_unprotected: Vec<ObjectKey>,
+
+    /// Write the derived requests to this file, for `trace --cases`
+    #[arg(long, value_name = "FILE")]
+    pub cases: Option<PathBuf>,
+
+    /// Send the derived GET requests to both gateways, and print the differences instead of the manifests. An address is
+    /// HOST or HOST:HTTP_PORT[:HTTPS_PORT]
+    #[arg(long, num_args = 2, value_names = ["OLD", "NEW"], value_parser = GatewayAddress::parse, action = clap::ArgAction::Set)]
+    pub compare: Vec<GatewayAddress>,
+
+    /// Also list the annotations that are converted or not needed
+    #[arg(long)]
+    pub all: bool,
+
+    /// Output format: `yaml` for the manifests, `json` for one report with the manifests and the summary
+    #[arg(short, long, value_enum, default_value_t = DocumentFormat::Yaml, value_name = "FORMAT")]
+    pub output: DocumentFormat,
+
+    /// The cluster to read.
+    #[command(flatten)]
+    pub connection: ConnectionFlags,
+}
+
+/// Where a gateway listens.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GatewayAddress {
+    /// Its name or IP address.
+    pub host: String,
+    /// Its port for HTTP.
+    pub http: u16,
+    /// Its port for HTTPS.
+    pub https: u16,
+}
+
+impl GatewayAddress {
+    fn parse(text: &str) -> Result<Self, &'static str> {
+        const FORM: &str = "use HOST or HOST:HTTP_PORT[:HTTPS_PORT], with an IPv6 address in brackets";
+        let (host, ports) = match text.strip_prefix('[') {
+            Some(rest) => rest.split_once(']').ok_or(FORM)?,
+            None => text.split_at(text.find(':').unwrap_or(text.len())),
+        };
+        let ports: Vec<u16> = ports.split(':').skip(1).map(str::parse).collect::<Result<_, _>>().map_err(|_| FORM)?;
+        let (http, https) = match ports.as_slice() {
+            _ if host.is_empty() || host.contains('/') => return Err(FORM),
+            [] => (80, 443),
+            [http] => (*http, 443),
+            [http, https] => (*http, *https),
+            _ => return Err(FORM),
+        };
+        Ok(Self { host: host.to_owned(), http, https })
+    }
+}
+
+fn name(text: &str) -> Result<String, &'static str> {
+    let is_valid =
+        !text.is_empty() && text.chars().all(|it| it.is_ascii_lowercase() || it.is_ascii_digit() || "-.".contains(it));
+    is_valid.then(|| text.to_owned()).ok_or("a name has only lowercase letters, digits, - and .")
+}
+
+fn key(text: &str) -> Result<ObjectKey, &'static str> {
+    let (namespace, object) = text.split_once('/').ok_or("use NAMESPACE/NAME")?;
+    Ok(ObjectKey::new(&name(namespace)?, &name(object)?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn gateway_address_takes_up_to_two_ports() {
+        let parsed = |text| GatewayAddress::parse(text).map(|it| (it.host, it.http, it.https));
+        assert_eq!(parsed("lb.example.com"), Ok(("lb.example.com".to_owned(), 80, 443)));
+        assert_eq!(parsed("[::1]:8080:8443"), Ok(("::1".to_owned(), 8080, 8443)));
+        for wrong in ["", "::1", "http://lb", "lb:1:2:3", "[::1"] {
+            assert!(parsed(wrong).is_err(), "{wrong}");
+        }
+    }
+}

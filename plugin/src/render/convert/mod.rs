@@ -1,0 +1,4 @@
+//! Renders a conversion.
+
+pub mod manifests;
+pub mod summary;

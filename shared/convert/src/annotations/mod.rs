@@ -1,0 +1,126 @@
+//! What the annotations of one Ingress ask for. Each file reads one group of them.
+
+pub(crate) mod address_lists;
+pub(crate) mod basic_auth;
+mod bodies;
+pub(crate) mod canary;
+pub(crate) mod client_certificates;
+mod cors;
+pub(crate) mod forward_auth;
+mod rate_limits;
+pub(crate) mod reader;
+pub(crate) mod redirects;
+pub(crate) mod remaining;
+pub(crate) mod rewrites;
+pub(crate) mod snippets;
+pub(crate) mod upstream;
+
+use serde_json::{Map, Value};
+
+use self::address_lists::AddressRule;
+use self::basic_auth::BasicAuth;
+use self::canary::Canary;
+use self::client_certificates::ClientCertificates;
+use self::forward_auth::ForwardAuth;
+use self::reader::{Annotations, Closure};
+use self::redirects::Redirects;
+use self::rewrites::Rewrites;
+use self::snippets::Snippet;
+use self::upstream::Upstream;
+use crate::controller::Controller;
+use crate::ingress::Ingress;
+use crate::input::Input;
+use crate::options::Options;
+use crate::summary::Notes;
+
+/// An Ingress with the meaning of its annotations.
+#[derive(Debug)]
+pub(crate) struct ConfiguredIngress<'a> {
+    pub(crate) ingress: &'a Ingress,
+    pub(crate) settings: Settings,
+    /// What returns 500, because a protection can't be converted.
+    pub(crate) closure: Closure,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Settings {
+    pub(crate) canary: Option<Canary>,
+    pub(crate) redirects: Redirects,
+    pub(crate) rewrites: Rewrites,
+    /// The first rule that matches a client decides. Without one, the client is allowed.
+    pub(crate) addresses: Vec<AddressRule>,
+    pub(crate) basic_auth: Option<BasicAuth>,
+    pub(crate) forward_auth: Option<ForwardAuth>,
+    pub(crate) client_certificates: Option<ClientCertificates>,
+    /// `cors` of a SecurityPolicy.
+    pub(crate) cors: Option<Value>,
+    /// Fields of a BackendTrafficPolicy.
+    pub(crate) traffic: Map<String, Value>,
+    pub(crate) upstream: Upstream,
+    /// What applies to each of its paths.
+    pub(crate) snippet: Snippet,
+    /// What applies to each of its hosts.
+    pub(crate) server_snippet: Option<Snippet>,
+    pub(crate) aliases: Vec<String>,
+    pub(crate) passes_tls_through: bool,
+}
+
+impl<'a> ConfiguredIngress<'a> {
+    pub(crate) fn read(
+        ingress: &'a Ingress,
+        input: &Input,
+        controller: &Controller,
+        options: &Options,
+    ) -> (Self, Notes) {
+        let mut annotations = Annotations::new(ingress, controller, options.allow_unprotected.contains(&ingress.key));
+        let settings = match canary::read(&mut annotations) {
+            Some(canary) => Settings { canary: Some(canary), ..Settings::default() },
+            None => settings(&mut annotations, input),
+        };
+        if input.is_duplicate(&ingress.key) {
+            let why = "the input has different Ingresses of this name; pass the files of one cluster";
+            annotations.close("metadata.name", why);
+        }
+        remaining::note(&mut annotations, settings.canary.is_some());
+        let (notes, closure) = annotations.finish();
+        (Self { ingress, settings, closure }, notes)
+    }
+
+    /// Whether it has a protection, converted or not.
+    pub(crate) fn is_protected(&self) -> bool {
+        let Settings { addresses, basic_auth, forward_auth, client_certificates, snippet, .. } = &self.settings;
+        let authenticates = basic_auth.is_some() || forward_auth.is_some() || client_certificates.is_some();
+        authenticates || !addresses.is_empty() || snippet.reply.is_some() || self.closure != Closure::Nothing
+    }
+}
+
+fn settings(annotations: &mut Annotations<'_>, input: &Input) -> Settings {
+    let mut traffic = Map::new();
+    let (snippet, server_snippet) = snippets::read(annotations);
+    let settings = Settings {
+        canary: None,
+        redirects: redirects::read(annotations),
+        rewrites: rewrites::read(annotations),
+        addresses: address_lists::read(annotations, &snippet.addresses),
+        basic_auth: basic_auth::read(annotations, input),
+        forward_auth: forward_auth::read(annotations, input),
+        client_certificates: client_certificates::read(annotations, input),
+        cors: cors::read(annotations),
+        upstream: upstream::read(annotations, input, &mut traffic),
+        snippet,
+        server_snippet,
+        aliases: redirects::aliases(annotations),
+        passes_tls_through: annotations.flag("ssl-passthrough", false),
+        traffic: Map::new(),
+    };
+    if annotations.take("satisfy").is_some_and(|it| it == "any") {
+        let kinds = [!settings.addresses.is_empty(), settings.basic_auth.is_some(), settings.forward_auth.is_some()];
+        if kinds.into_iter().filter(|is_set| *is_set).count() > 1 {
+            let closest = "a request has to pass all checks; give the trusted clients a hostname of their own";
+            annotations.notes.not_converted("satisfy", closest);
+        }
+    }
+    bodies::read(annotations);
+    rate_limits::read(annotations, &mut traffic);
+    Settings { traffic, ..settings }
+}

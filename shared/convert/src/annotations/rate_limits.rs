@@ -1,0 +1,28 @@
+//! Limits on the request rate of each client, as a local rate limit.
+
+use serde_json::{Map, Value, json};
+
+use super::reader::Annotations;
+
+pub(super) fn read(annotations: &mut Annotations<'_>, traffic: &mut Map<String, Value>) {
+    let mut limits = Vec::new();
+    // nginx lets a burst of five times the limit pass. Envoy's burst is the limit, so a limit per second would be too low.
+    for (name, factor) in [("limit-rps", 60), ("limit-rpm", 1)] {
+        let Some(per_minute) = annotations.number(name).filter(|it| *it > 0).map(|it| it.saturating_mul(factor)) else {
+            continue;
+        };
+        let difference = format!(
+            "a client can send {per_minute} requests a minute to each rule and proxy, also in one burst; the rest gets 429, not 503"
+        );
+        annotations.notes.approximated(name, &difference);
+        limits.push(per_minute);
+    }
+    let Some(requests) = limits.into_iter().min() else { return };
+    let rule = |range| {
+        json!({
+            "clientSelectors": [{"sourceCIDR": {"type": "Distinct", "value": range}}],
+            "limit": {"requests": requests, "unit": "Minute"},
+        })
+    };
+    traffic.insert("rateLimit".to_owned(), json!({"local": {"rules": [rule("0.0.0.0/0"), rule("::/0")]}}));
+}

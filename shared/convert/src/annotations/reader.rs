@@ -1,0 +1,117 @@
+//! Hands out the annotations of an Ingress, and makes sure that each gets a note.
+
+use std::collections::BTreeMap;
+
+use gateway_api::kubernetes::metadata::ObjectKey;
+
+use crate::controller::Controller;
+use crate::ingress::{Ingress, PREFIX};
+use crate::summary::Notes;
+use crate::syntax::boolean;
+
+/// What returns 500, because a protection can't be converted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Closure {
+    Nothing,
+    /// The paths of the Ingress.
+    Paths,
+    /// All paths of its hosts, also those of other Ingresses.
+    Hosts,
+}
+
+pub(crate) struct Annotations<'a> {
+    pub(super) ingress: &'a Ingress,
+    pub(super) controller: &'a Controller,
+    pub(super) notes: Notes,
+    /// The annotations of ingress-nginx that haven't been read, without their prefix.
+    pub(super) unread: BTreeMap<&'a str, &'a str>,
+    closure: Closure,
+    may_be_unprotected: bool,
+}
+
+impl<'a> Annotations<'a> {
+    pub(super) fn new(ingress: &'a Ingress, controller: &'a Controller, may_be_unprotected: bool) -> Self {
+        let own =
+            ingress.annotations.iter().filter_map(|(name, value)| Some((name.strip_prefix(PREFIX)?, value.trim())));
+        let (notes, closure) = (Notes::default(), Closure::Nothing);
+        Self { ingress, controller, notes, unread: own.collect(), closure, may_be_unprotected }
+    }
+
+    /// The value of the annotation `name`. Unless it gets another note, it counts as converted.
+    pub(super) fn take_own(&mut self, name: &str) -> Option<&'a str> {
+        let value = self.unread.remove(name)?;
+        if value.is_empty() {
+            self.notes.not_needed(name, "it is empty");
+        }
+        Some(value).filter(|value| !value.is_empty())
+    }
+
+    /// The value of the key `name` in the controller's ConfigMap.
+    pub(super) fn global(&self, name: &str) -> Option<&'a str> {
+        self.controller.for_ingresses.get(name).map(|value| value.trim())
+    }
+
+    /// Like [`Self::take_own`], with the controller's default.
+    pub(super) fn take(&mut self, name: &str) -> Option<&'a str> {
+        self.take_own(name).or_else(|| self.global(name))
+    }
+
+    /// The parsed value of `name`. ingress-nginx ignores an invalid one.
+    pub(super) fn parsed<T>(&mut self, name: &str, parse: impl Fn(&'a str) -> Option<T>) -> Option<T> {
+        let own = self.take_own(name).and_then(|text| {
+            let value = parse(text);
+            if value.is_none() {
+                self.notes.not_needed(name, &format!("ingress-nginx ignores the value {text:?}"));
+            }
+            value
+        });
+        own.or_else(|| parse(self.global(name)?))
+    }
+
+    pub(super) fn flag(&mut self, name: &str, default: bool) -> bool {
+        self.parsed(name, boolean).unwrap_or(default)
+    }
+
+    pub(super) fn number(&mut self, name: &str) -> Option<u32> {
+        self.parsed(name, |text| text.parse().ok())
+    }
+
+    /// The Secret that `name` refers to. An invalid reference closes `scope`.
+    pub(super) fn secret(&mut self, name: &str, scope: Closure) -> Option<ObjectKey> {
+        let secret = self.ingress.reference(self.take(name)?);
+        if secret.is_none() {
+            self.close_scope(scope, name, "it isn't the name of a Secret; use NAME or NAMESPACE/NAME");
+        }
+        secret
+    }
+
+    /// Notes that the unread annotations that begin with `beginning` have no effect.
+    pub(super) fn ignore(&mut self, beginning: &str, why: &str) {
+        for (name, _) in self.unread.extract_if(.., |name, _| name.starts_with(beginning)) {
+            self.notes.not_needed(name, why);
+        }
+    }
+
+    /// Makes the paths of the Ingress return 500, because the protection of `subject` can't be converted.
+    pub(super) fn close(&mut self, subject: &str, why: &str) {
+        self.close_scope(Closure::Paths, subject, why);
+    }
+
+    pub(super) fn close_scope(&mut self, scope: Closure, subject: &str, why: &str) {
+        if self.may_be_unprotected {
+            self.notes.unprotected(subject, why);
+        } else {
+            self.notes.closed(subject, why);
+            self.closure = self.closure.max(scope);
+        }
+    }
+
+    pub(super) fn finish(mut self) -> (Notes, Closure) {
+        for name in self.ingress.annotations.keys().filter_map(|name| name.strip_prefix(PREFIX)) {
+            if !self.notes.has(name) {
+                self.notes.converted(name);
+            }
+        }
+        (self.notes, self.closure)
+    }
+}

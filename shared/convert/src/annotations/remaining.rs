@@ -1,0 +1,139 @@
+//! The annotations that no other group reads.
+
+use super::reader::Annotations;
+use crate::ingress::{CLASS_ANNOTATION, PREFIX};
+use crate::syntax::boolean;
+
+/// The beginnings of annotations that only tune nginx.
+const TUNING: &str = "proxy-buffer proxy-busy-buffers-size proxy-request-buffering proxy-max-temp-file-size \
+    client-body-buffer-size proxy-http-version http2-push-preload enable-rewrite-log auth-keepalive auth-cache-duration \
+    use-port-in-redirects ssl-prefer-server-ciphers connection-proxy-header modsecurity-transaction-id relative-redirects \
+    disable-proxy-intercept-errors";
+
+/// The beginnings of annotations whose absence changes little, and the difference.
+const APPROXIMATED: &[(&str, &str)] = &[
+    (
+        "enable-access-log",
+        "the Gateway logs all routes; telemetry.accessLog.settings[].matches of an EnvoyProxy selects some",
+    ),
+    ("limit-burst-multiplier", "Envoy's burst is the limit for one minute"),
+    ("proxy-next-upstream", "Envoy tries twice more if a request wasn't sent; see retry of a BackendTrafficPolicy"),
+    ("service-upstream", "requests go to the pods; routingType: Service of a BackendTrafficPolicy uses the cluster IP"),
+    ("ssl-ciphers", "Envoy's default ciphers apply; see tls.ciphers of a ClientTrafficPolicy"),
+];
+
+/// The beginnings of annotations that aren't converted, and the closest option.
+const CLOSEST: &[(&str, &str)] = &[
+    (
+        "limit-connections",
+        "connection.connectionLimit of a ClientTrafficPolicy counts all clients of a listener together",
+    ),
+    ("limit-rate", "bandwidthLimit of a BackendTrafficPolicy is shared by all responses"),
+    (
+        "limit-whitelist limit-allowlist",
+        "these clients are limited too; sourceCIDR.invert of a rate limit exempts one range",
+    ),
+    ("custom-http-errors", "responseOverride of a BackendTrafficPolicy returns a fixed body"),
+    ("default-backend", "a Backend with `fallback: true` serves when no other endpoint is healthy"),
+    ("proxy-redirect- proxy-cookie-", "edit the response header with Lua in an EnvoyExtensionPolicy"),
+    ("mirror-", "use a RequestMirror filter"),
+    ("custom-headers", "use a ResponseHeaderModifier filter"),
+    ("enable-opentelemetry opentelemetry-", "set telemetry.tracing in an EnvoyProxy"),
+    ("auth-always-set-cookie auth-request-redirect", "extAuth of a SecurityPolicy has no such option"),
+    ("stream-snippet", "use a TCPRoute or a UDPRoute"),
+    ("upstream-hash-by-subset", "Envoy hashes to one endpoint"),
+    ("fastcgi-", "put an HTTP server in front of the backend"),
+];
+
+/// Annotations that protect an Ingress if the controller runs with another `--annotations-prefix`.
+const PROTECTIONS: &str = "auth-url auth-type auth-tls-secret whitelist-source-range allowlist-source-range \
+    denylist-source-range configuration-snippet server-snippet";
+
+/// Whether cert-manager issues the certificates of an object with the annotation `name`, or configures that.
+pub(crate) fn is_of_cert_manager(name: &str) -> bool {
+    name.starts_with("cert-manager.io/") || name == "kubernetes.io/tls-acme"
+}
+
+pub(super) fn note(annotations: &mut Annotations<'_>, is_canary: bool) {
+    if is_canary {
+        annotations.ignore("", "a canary has the settings of its main Ingress");
+    } else {
+        note_firewall(annotations);
+        note_unread(annotations);
+    }
+    let ingress = annotations.ingress;
+    for name in ingress.annotations.keys().filter(|name| !name.starts_with(PREFIX)) {
+        let (prefix, bare) = name.split_once('/').unwrap_or(("", name));
+        let is_protection = prefix.contains("ingress") && PROTECTIONS.split(' ').any(|it| it == bare);
+        let notes = &mut annotations.notes;
+        if is_protection && ingress.annotation(bare).is_none() {
+            annotations.close(
+                name,
+                &format!("it works only with --annotations-prefix; remove it, or use the prefix {PREFIX}"),
+            );
+        } else if name == CLASS_ANNOTATION {
+            notes.converted(name);
+        } else if is_of_cert_manager(name) {
+            notes.approximated(
+                name,
+                "it is copied to the ListenerSet; cert-manager has to watch those before you delete the Ingress",
+            );
+        } else if prefix == "acme.cert-manager.io" {
+            notes.approximated(name, "an HTTP-01 issuer needs a gatewayHTTPRoute solver for the new Gateway");
+        } else if prefix.starts_with("external-dns.") {
+            notes.approximated(name, "it isn't copied, so that the manifests don't move DNS; add it at the switch");
+        } else {
+            notes.not_needed(name, "ingress-nginx doesn't read it");
+        }
+    }
+}
+
+/// ModSecurity only logs, unless its snippet says otherwise.
+fn note_firewall(annotations: &mut Annotations<'_>) {
+    const CLOSEST: &str = "Envoy has no web application firewall; run Coraza with Wasm in an EnvoyExtensionPolicy";
+    let is_enabled = annotations.flag("enable-modsecurity", false);
+    let snippet = annotations.take("modsecurity-snippet").map(str::to_ascii_lowercase);
+    let is_off = annotations.ingress.annotation("enable-modsecurity").and_then(boolean) == Some(false);
+    if !is_enabled && (is_off || snippet.is_none()) {
+        snippet.iter().for_each(|_| annotations.notes.not_needed("modsecurity-snippet", "ModSecurity is off"));
+        return annotations.ignore("enable-owasp-", "ModSecurity is off");
+    }
+    let words: Vec<&str> = snippet.iter().flat_map(|it| it.split_whitespace()).collect();
+    let only_logs = words.windows(2).any(|it| matches!(it, ["secruleengine", "off" | "detectiononly"]))
+        && !words.windows(2).any(|it| matches!(it, ["secruleengine", "on"] | ["include", _]));
+    match snippet {
+        Some(_) if !only_logs => annotations.close("modsecurity-snippet", CLOSEST),
+        Some(_) => annotations.notes.not_converted("modsecurity-snippet", CLOSEST),
+        None => {}
+    }
+    if annotations.take("enable-owasp-core-rules").is_some() {
+        annotations.notes.not_converted("enable-owasp-core-rules", CLOSEST);
+    }
+    if is_enabled {
+        annotations.notes.not_converted("enable-modsecurity", CLOSEST);
+    }
+}
+
+fn note_unread(annotations: &mut Annotations<'_>) {
+    let mut unread = std::mem::take(&mut annotations.unread);
+    for name in ["custom-http-errors", "limit-rate"] {
+        annotations.global(name).into_iter().for_each(|value| _ = unread.entry(name).or_insert(value));
+    }
+    for (name, value) in unread {
+        let begins_with = |beginnings: &str| beginnings.split(' ').any(|it| name.starts_with(it));
+        let find = |table: &'static [(&str, &str)]| table.iter().find(|(it, _)| begins_with(it)).map(|(_, text)| *text);
+        let is_default = match name {
+            "enable-access-log" => boolean(value) == Some(true),
+            _ => ["", "0", "off", "false"].contains(&value) && !name.starts_with("proxy-next-upstream"),
+        };
+        let notes = &mut annotations.notes;
+        match (find(APPROXIMATED), find(CLOSEST)) {
+            _ if begins_with(TUNING) => notes.not_needed(name, "it only tunes nginx"),
+            (Some(_), _) | (_, Some(_)) if is_default => notes.not_needed(name, "this is the default"),
+            (Some(difference), _) => notes.approximated(name, difference),
+            (_, Some(closest)) => notes.not_converted(name, closest),
+            _ if name.starts_with("auth-") => notes.not_needed(name, "it has no effect without auth-url"),
+            _ => notes.not_needed(name, "ingress-nginx doesn't know it"),
+        }
+    }
+}

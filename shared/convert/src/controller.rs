@@ -1,0 +1,185 @@
+//! The controller's ConfigMap: defaults for annotations, and settings for all connections.
+
+use std::collections::BTreeMap;
+
+use crate::ranges::ranges;
+use crate::summary::{Notes, Summary};
+use crate::syntax::{boolean, list};
+
+pub(crate) const BODY_SIZE: &str = "proxy-body-size";
+
+/// Keys that are the default of the annotation of the same name.
+const DEFAULTS: &str = "allowlist-source-range custom-http-errors denylist-source-range enable-modsecurity \
+    enable-owasp-modsecurity-crs force-ssl-redirect limit-rate modsecurity-snippet preserve-trailing-slash ssl-redirect \
+    whitelist-source-range";
+
+/// Keys that are read for each Ingress, because they can restrict access.
+const RESTRICTIONS: &str = "block-cidrs block-referers block-user-agents http-snippet location-snippet server-snippet \
+    plugins global-auth-url global-auth-signin global-auth-signin-redirect-param global-auth-response-headers \
+    global-auth-method global-auth-snippet global-auth-request-redirect global-auth-cache-key global-auth-cache-duration";
+
+/// The beginnings of keys that only concern nginx's processes, buffers and admission checks.
+const NOT_NEEDED: &str = "allow-snippet-annotations allow-cross-namespace-resources annotation strict-validate-path-type \
+    worker- max-worker- enable-multi-accept reuse-port map-hash server-name-hash variables-hash proxy-headers-hash lua- \
+    client-body-buffer-size client-header-buffer-size proxy-buffer proxy-busy-buffers-size proxy-request-buffering \
+    proxy-max-temp-file-size upstream-keepalive- keep-alive-requests server-tokens ssl-session- ssl-buffer-size \
+    error-log- enable-serial-reloads main-snippet compute-full-forwarded-for use-http2 limit-conn-zone-variable";
+
+/// The closest option for keys with these beginnings.
+const CLOSEST: &[(&str, &str)] = &[
+    ("log-format access-log disable-access-log skip-access-log", "set telemetry.accessLog in an EnvoyProxy"),
+    ("use-gzip gzip- enable-brotli brotli-", "set compressor in the Gateway's BackendTrafficPolicy"),
+    ("enable-opentelemetry otel- otlp- opentelemetry-", "set telemetry.tracing in an EnvoyProxy"),
+    ("add-headers hide-headers", "set headers.lateResponseHeaders in the ClientTrafficPolicies"),
+    ("proxy-set-headers", "set headers.earlyRequestHeaders in the ClientTrafficPolicies"),
+    ("ssl-", "set tls in the ClientTrafficPolicies"),
+    ("use-geoip", "use clientIPGeoLocations of a SecurityPolicy"),
+    ("proxy-next-upstream retry-non-idempotent", "set retry in the Gateway's BackendTrafficPolicy"),
+];
+
+/// Where the client's address comes from.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum ClientAddress {
+    Connection,
+    ProxyProtocol,
+    /// X-Forwarded-For, if the peer is in one of these ranges.
+    ForwardedFor(Vec<String>),
+    /// A source that Envoy can't use in the same way.
+    Unconverted,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Controller {
+    /// The keys of [`DEFAULTS`] and [`RESTRICTIONS`].
+    pub(crate) for_ingresses: BTreeMap<String, String>,
+    pub(crate) client_address: ClientAddress,
+    /// Whether the X-Forwarded-* headers of a request are kept and trusted.
+    pub(crate) trusts_forwarded_headers: bool,
+    /// The value of Strict-Transport-Security.
+    pub(crate) hsts: Option<String>,
+    pub(crate) allows_underscores: bool,
+    pub(crate) redirect_status: u16,
+    pub(crate) connect_seconds: u32,
+    pub(crate) read_seconds: u32,
+    pub(crate) send_seconds: u32,
+    pub(crate) keep_alive_seconds: u32,
+}
+
+/// The keys that haven't been read yet.
+struct Keys<'a> {
+    unread: BTreeMap<String, String>,
+    notes: &'a mut Notes,
+}
+
+impl Keys<'_> {
+    /// The parsed value of `key`; `None` if it is absent or invalid.
+    fn take<T>(&mut self, key: &str, parse: impl Fn(&str) -> Option<T>) -> Option<T> {
+        let value = parse(&self.unread.remove(key)?);
+        match value {
+            Some(_) => self.notes.converted(key),
+            None => self.notes.not_needed(key, "ingress-nginx ignores this value"),
+        }
+        value
+    }
+
+    fn number(&mut self, key: &str, default: u32) -> u32 {
+        self.take(key, |text| text.parse().ok()).unwrap_or(default)
+    }
+
+    fn flag(&mut self, key: &str, default: bool) -> bool {
+        self.take(key, boolean).unwrap_or(default)
+    }
+}
+
+impl Controller {
+    pub(crate) fn read(data: Option<BTreeMap<String, String>>, summary: &mut Summary) -> Self {
+        let notes = &mut summary.controller;
+        if data.is_none() {
+            let text =
+                "none was found, so the defaults are assumed; add it to the input, or name it: --controller-config";
+            notes.approximated("ConfigMap", text);
+        }
+        let (for_ingresses, unread): (BTreeMap<_, _>, BTreeMap<_, _>) = (data.into_iter().flatten())
+            .filter(|(_, value)| !value.trim().is_empty())
+            .partition(|(key, _)| DEFAULTS.split(' ').chain(RESTRICTIONS.split(' ')).any(|it| it == key));
+        for_ingresses.keys().for_each(|key| notes.not_needed(key, "it is applied to each Ingress, and noted there"));
+        let mut keys = Keys { unread, notes };
+        let trusts_forwarded_headers = keys.flag("use-forwarded-headers", false);
+        let redirect_status = |text: &str| text.parse().ok().filter(|status| [301, 302, 307, 308].contains(status));
+        let controller = Self {
+            for_ingresses,
+            client_address: client_address(&mut keys, trusts_forwarded_headers),
+            trusts_forwarded_headers,
+            hsts: hsts(&mut keys),
+            allows_underscores: keys.flag("enable-underscores-in-headers", false),
+            redirect_status: keys.take("http-redirect-code", redirect_status).unwrap_or(308),
+            connect_seconds: keys.number("proxy-connect-timeout", 5),
+            read_seconds: keys.number("proxy-read-timeout", 60),
+            send_seconds: keys.number("proxy-send-timeout", 60),
+            keep_alive_seconds: keys.number("keep-alive", 75),
+        };
+        let Keys { mut unread, notes } = keys;
+        let limit = unread.remove(BODY_SIZE).unwrap_or_else(|| "1m".to_owned());
+        note_body_limit(&limit, notes);
+        for key in unread.keys() {
+            let begins_with = |beginnings: &str| beginnings.split(' ').any(|it| key.starts_with(it));
+            match CLOSEST.iter().find(|(beginnings, _)| begins_with(beginnings)) {
+                _ if begins_with(NOT_NEEDED) => notes.not_needed(key, "it only concerns nginx itself"),
+                Some((_, closest)) => notes.not_converted(key, closest),
+                None => notes.not_converted(key, "no matching setting is known"),
+            }
+        }
+        controller
+    }
+}
+
+/// Envoy can enforce a limit on request bodies only by keeping each in memory, so none is set.
+pub(crate) fn note_body_limit(limit: &str, notes: &mut Notes) {
+    if limit.trim_end_matches(char::is_alphabetic) == "0" {
+        return notes.converted(BODY_SIZE);
+    }
+    let difference = format!(
+        "bodies over {limit} are accepted; requestBuffer of a BackendTrafficPolicy sets a limit, but holds each body in \
+         memory and breaks WebSockets"
+    );
+    notes.approximated(BODY_SIZE, &difference);
+}
+
+fn hsts(keys: &mut Keys<'_>) -> Option<String> {
+    let age = keys.number("hsts-max-age", 31_536_000);
+    let subdomains = if keys.flag("hsts-include-subdomains", true) { "; includeSubDomains" } else { "" };
+    let preload = if keys.flag("hsts-preload", false) { "; preload" } else { "" };
+    keys.flag("hsts", true).then(|| format!("max-age={age}{subdomains}{preload}"))
+}
+
+fn client_address(keys: &mut Keys<'_>, trusts_forwarded_headers: bool) -> ClientAddress {
+    let text = |text: &str| Some(text.to_owned());
+    let uses_header = keys.flag("enable-real-ip", false) || trusts_forwarded_headers;
+    let header = keys.take("forwarded-for-header", text).filter(|it| !it.eq_ignore_ascii_case("x-forwarded-for"));
+    let trusted = keys.take("proxy-real-ip-cidr", text);
+    if keys.flag("use-proxy-protocol", false) {
+        let balancer = "the load balancer of the new Gateway has to send the PROXY protocol too";
+        keys.notes.approximated("use-proxy-protocol", balancer);
+        if trusted.is_some() {
+            keys.notes.approximated("proxy-real-ip-cidr", "Envoy trusts the PROXY protocol header of every peer");
+        }
+        return ClientAddress::ProxyProtocol;
+    }
+    match (header, ranges(list(trusted.as_deref().unwrap_or("0.0.0.0/0")))) {
+        _ if !uses_header => ClientAddress::Connection,
+        (None, Some(trusted)) => {
+            let subject = if trusts_forwarded_headers { "use-forwarded-headers" } else { "enable-real-ip" };
+            keys.notes.approximated(subject, "X-Real-IP has the peer's address; the client's is in X-Forwarded-For");
+            ClientAddress::ForwardedFor(trusted.iter().map(ToString::to_string).collect())
+        }
+        (None, None) => {
+            keys.notes.not_converted("proxy-real-ip-cidr", "it isn't a list of addresses and ranges; correct it");
+            ClientAddress::Unconverted
+        }
+        (Some(_), _) => {
+            let closest = "clientIPDetection.customHeader of a ClientTrafficPolicy trusts the header from every peer";
+            keys.notes.not_converted("forwarded-for-header", closest);
+            ClientAddress::Unconverted
+        }
+    }
+}

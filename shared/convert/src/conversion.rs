@@ -1,0 +1,49 @@
+//! The steps of a conversion, in order.
+
+use gateway_api::kubernetes::metadata::ObjectKey;
+
+use crate::annotations::ConfiguredIngress;
+use crate::controller::Controller;
+use crate::input::{Input, SelectionError};
+use crate::manifests::objects::{Manifest, Objects};
+use crate::options::Options;
+use crate::proof::requests::{self, Probe};
+use crate::summary::Summary;
+use crate::{manifests, nginx};
+
+/// The result of a conversion.
+#[derive(Clone, Debug)]
+pub struct Conversion {
+    /// The objects to apply.
+    pub manifests: Vec<Manifest>,
+    /// The Gateways among them, one for each Ingress class.
+    pub gateways: Vec<ObjectKey>,
+    /// What became of each Ingress and annotation.
+    pub summary: Summary,
+    /// Requests, with what ingress-nginx does with them.
+    pub probes: Vec<Probe>,
+}
+
+/// Converts the Ingresses of `input`. Each class gets its own Gateway, since classes often separate networks.
+///
+/// # Errors
+/// When `options` name something that `input` lacks, or it is unclear which ConfigMap belongs to a class.
+pub fn convert(input: &Input, options: &Options) -> Result<Conversion, SelectionError> {
+    let mut summary = Summary::default();
+    let classes = input.select(options, &mut summary)?;
+    let mut objects = Objects::default();
+    classes.values().flatten().for_each(|ingress| objects.reserve_name(&ingress.key));
+    let (mut gateways, mut probes) = (Vec::new(), Vec::new());
+    for (class, ingresses) in &classes {
+        let controller = Controller::read(input.controller_config(class, options)?, &mut summary);
+        let configure = |ingress| ConfiguredIngress::read(ingress, input, &controller, options);
+        let (configured, notes): (Vec<_>, Vec<_>) = ingresses.iter().copied().map(configure).unzip();
+        configured.iter().zip(notes).for_each(|(it, notes)| summary.add_ingress(&it.ingress.key, class, notes));
+        let servers = nginx::servers::merge(&configured, input, &mut summary);
+        let gateway = manifests::write(class, &servers, &controller, options, &mut objects, &mut summary);
+        probes.extend(requests::derive(&gateway, &servers, &controller));
+        gateways.push(gateway.key);
+    }
+    summary.finish();
+    Ok(Conversion { manifests: objects.into_manifests(), gateways, summary, probes })
+}

@@ -1,0 +1,161 @@
+//! Collects the objects of the output, and gives each a name of its own.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use gateway_api::kinds::{ENVOY_GATEWAY, GATEWAY_API};
+use gateway_api::kubernetes::metadata::ObjectKey;
+use serde_json::{Map, Value, json};
+
+/// The longest name before a number is appended.
+const MAX_NAME: usize = 240;
+
+/// One object of the output.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Manifest {
+    /// The lines of its comment: where it comes from, and what to know about it.
+    pub comments: Vec<String>,
+    /// The object.
+    pub object: Value,
+    /// For a Backend, the Service that it stands for: `namespace/name:port`.
+    pub(crate) stands_for: Option<String>,
+}
+
+/// The kinds of the output, in the order in which they are applied: a route comes after what protects it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Kind {
+    GatewayClass,
+    Gateway,
+    ReferenceGrant,
+    Secret,
+    ClientTrafficPolicy,
+    ListenerSet,
+    Backend,
+    HttpRouteFilter,
+    SecurityPolicy,
+    BackendTrafficPolicy,
+    HttpRoute,
+    TlsRoute,
+}
+
+impl Kind {
+    /// The group, version and name.
+    const fn names(self) -> (&'static str, &'static str, &'static str) {
+        match self {
+            Self::GatewayClass => (GATEWAY_API, "v1", "GatewayClass"),
+            Self::Gateway => (GATEWAY_API, "v1", "Gateway"),
+            Self::ReferenceGrant => (GATEWAY_API, "v1beta1", "ReferenceGrant"),
+            Self::Secret => ("", "v1", "Secret"),
+            Self::ClientTrafficPolicy => (ENVOY_GATEWAY, "v1alpha1", "ClientTrafficPolicy"),
+            Self::ListenerSet => (GATEWAY_API, "v1", "ListenerSet"),
+            Self::Backend => (ENVOY_GATEWAY, "v1alpha1", "Backend"),
+            Self::HttpRouteFilter => (ENVOY_GATEWAY, "v1alpha1", "HTTPRouteFilter"),
+            Self::SecurityPolicy => (ENVOY_GATEWAY, "v1alpha1", "SecurityPolicy"),
+            Self::BackendTrafficPolicy => (ENVOY_GATEWAY, "v1alpha1", "BackendTrafficPolicy"),
+            Self::HttpRoute => (GATEWAY_API, "v1", "HTTPRoute"),
+            Self::TlsRoute => (GATEWAY_API, "v1", "TLSRoute"),
+        }
+    }
+
+    /// A reference to an object of this kind in the referrer's namespace.
+    pub(crate) fn reference(self, name: &str) -> Value {
+        let (group, _, kind) = self.names();
+        json!({"group": group, "kind": kind, "name": name})
+    }
+}
+
+#[derive(Debug)]
+struct Entry {
+    /// The Ingress that it comes from; `None` for the objects of a Gateway.
+    source: Option<ObjectKey>,
+    manifest: Manifest,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Objects {
+    entries: BTreeMap<(Kind, ObjectKey), Entry>,
+    /// The names of Ingresses. Only an Ingress's own objects get its name.
+    reserved: BTreeSet<ObjectKey>,
+}
+
+impl Objects {
+    pub(crate) fn reserve_name(&mut self, ingress: &ObjectKey) {
+        self.reserved.insert(ingress.clone());
+    }
+
+    /// Adds an object with `spec` under the name `wanted`, or with a number if another one has that name. An equal object
+    /// is reused. Returns the name.
+    pub(crate) fn add(&mut self, kind: Kind, wanted: &ObjectKey, source: Option<&ObjectKey>, spec: Value) -> String {
+        let (group, version, kind_name) = kind.names();
+        let field = if kind == Kind::Secret { "data" } else { "spec" };
+        let base: String = wanted.name.chars().take(MAX_NAME).collect();
+        let base = base.trim_end_matches(['.', '-']);
+        let numbered = (2_u32..).map(|number| format!("{base}-{number}"));
+        let is_route = kind == Kind::HttpRoute;
+        let is_free = |key: &ObjectKey| match self.entries.get(&(kind, key.clone())) {
+            Some(entry) => entry.manifest.object.get(field) == Some(&spec),
+            None => !is_route || !self.reserved.contains(key) || source == Some(key),
+        };
+        let mut keys =
+            std::iter::once(base.to_owned()).chain(numbered).map(|name| ObjectKey::new(&wanted.namespace, &name));
+        let key = keys.find(is_free).unwrap_or_else(|| wanted.clone());
+        let metadata = match &*key.namespace {
+            "" => json!({"name": &*key.name}),
+            namespace => json!({"name": &*key.name, "namespace": namespace}),
+        };
+        let api_version = if group.is_empty() { version.to_owned() } else { format!("{group}/{version}") };
+        let object = json!({"apiVersion": api_version, "kind": kind_name, "metadata": metadata, field: spec});
+        let comments = source.map(|source| format!("From Ingress {source}")).into_iter().collect();
+        let manifest = Manifest { comments, object, stands_for: None };
+        self.entries.entry((kind, key.clone())).or_insert(Entry { source: source.cloned(), manifest });
+        key.name.to_string()
+    }
+
+    /// Changes an object that was added.
+    pub(crate) fn edit(&mut self, kind: Kind, namespace: &str, name: &str, edit: impl FnOnce(&mut Manifest)) {
+        if let Some(entry) = self.entries.get_mut(&(kind, ObjectKey::new(namespace, name))) {
+            edit(&mut entry.manifest);
+        }
+    }
+
+    /// A reference to the Service or Secret `target` from the object `referrer` of the kind `from`, with a ReferenceGrant
+    /// if their namespaces differ.
+    pub(crate) fn refer(
+        &mut self,
+        from: Kind,
+        referrer: &ObjectKey,
+        source: Option<&ObjectKey>,
+        target_kind: &str,
+        target: &ObjectKey,
+    ) -> Map<String, Value> {
+        let mut reference = Map::from_iter([("name".to_owned(), (*target.name).into())]);
+        if referrer.namespace != target.namespace {
+            let (group, _, kind) = from.names();
+            let spec = json!({
+                "from": [{"group": group, "kind": kind, "namespace": &*referrer.namespace}],
+                "to": [{"group": "", "kind": target_kind, "name": &*target.name}],
+            });
+            self.add(Kind::ReferenceGrant, &suffixed(target, &format!("for-{}", referrer.namespace)), source, spec);
+            reference.insert("namespace".to_owned(), (*target.namespace).into());
+        }
+        reference
+    }
+
+    /// The objects of the Gateways, and then those of each Ingress.
+    pub(crate) fn into_manifests(self) -> Vec<Manifest> {
+        let mut entries: Vec<Entry> = self.entries.into_values().collect();
+        entries.sort_by(|a, b| a.source.cmp(&b.source));
+        entries.into_iter().map(|entry| entry.manifest).collect()
+    }
+}
+
+/// The key of a further object of `ingress`.
+pub(crate) fn suffixed(ingress: &ObjectKey, suffix: &str) -> ObjectKey {
+    ObjectKey::new(&ingress.namespace, &format!("{}-{suffix}", ingress.name))
+}
+
+/// `fields` as an object, without those that are null or empty lists.
+pub(crate) fn without_empty(fields: Value) -> Value {
+    let Value::Object(mut fields) = fields else { return fields };
+    fields.retain(|_, value| !value.is_null() && value.as_array().is_none_or(|list| !list.is_empty()));
+    fields.into()
+}

@@ -1,0 +1,100 @@
+//! Splits a snippet into nginx directives.
+
+use std::fmt;
+use std::iter::Peekable;
+use std::str::Chars;
+
+/// The deepest nesting of blocks that is read.
+const MAX_DEPTH: usize = 8;
+
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Directive {
+    /// The name and the arguments, without quotes.
+    words: Vec<String>,
+    pub(crate) block: Option<Vec<Directive>>,
+}
+
+impl Directive {
+    pub(crate) fn words(&self) -> Vec<&str> {
+        self.words.iter().map(String::as_str).collect()
+    }
+}
+
+/// Its beginning, which is enough to find it.
+impl fmt::Display for Directive {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let text = self.words.join(" ");
+        let shown: String = text.chars().take(40).map(|it| if it.is_control() { ' ' } else { it }).collect();
+        write!(f, "{shown}{}", if shown.len() < text.len() || self.block.is_some() { " ..." } else { "" })
+    }
+}
+
+/// The directives of `text`; `None` if its syntax is invalid.
+pub(crate) fn parse(text: &str) -> Option<Vec<Directive>> {
+    block(&mut text.chars().peekable(), 0)
+}
+
+fn block(text: &mut Peekable<Chars<'_>>, depth: usize) -> Option<Vec<Directive>> {
+    let (mut directives, mut words) = (Vec::new(), Vec::new());
+    loop {
+        match text.next() {
+            None => return (depth == 0 && words.is_empty()).then_some(directives),
+            Some('}') => return (depth > 0 && words.is_empty()).then_some(directives),
+            Some(';' | '{') if words.is_empty() || depth > MAX_DEPTH => return None,
+            Some(end @ (';' | '{')) => {
+                let block = if end == '{' { Some(block(text, depth + 1)?) } else { None };
+                directives.push(Directive { words: std::mem::take(&mut words), block });
+            }
+            Some('#') => while text.next_if(|it| *it != '\n').is_some() {},
+            Some(quote @ ('"' | '\'')) => words.push(quoted(text, quote)?),
+            Some(first) if !first.is_whitespace() => {
+                let mut word = String::from(first);
+                // The brace of `${name}` starts no block.
+                while let Some(next) =
+                    text.next_if(|it| !it.is_whitespace() && *it != ';' && (*it != '{' || word.ends_with('$')))
+                {
+                    word.push(next);
+                }
+                words.push(word);
+            }
+            Some(_) => {}
+        }
+    }
+}
+
+fn quoted(text: &mut Peekable<Chars<'_>>, quote: char) -> Option<String> {
+    let mut word = String::new();
+    loop {
+        match text.next()? {
+            end if end == quote => return Some(word),
+            '\\' => match text.next()? {
+                'n' => word.push('\n'),
+                escaped @ ('"' | '\'' | '\\') => word.push(escaped),
+                other => word.extend(['\\', other]),
+            },
+            other => word.push(other),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quotes_comments_and_blocks_are_read_as_nginx_reads_them() {
+        let parsed =
+            parse("add_header A \"x; \\\"y\" ; # deny all;\nlocation = /a#b { return 200 '{}'; } set $a ${b}c;")
+                .unwrap();
+        let words: Vec<_> = parsed.iter().map(Directive::words).collect();
+        assert_eq!(words, [["add_header", "A", "x; \"y"], ["location", "=", "/a#b"], ["set", "$a", "${b}c"]]);
+        assert_eq!(parsed[1].block.as_ref().unwrap()[0].words(), ["return", "200", "{}"]);
+    }
+
+    #[test]
+    fn unfinished_or_deeply_nested_snippet_is_invalid() {
+        for text in ["deny all", "a { b;", "a; }", "a 'b;", ";", &"a {".repeat(100_000)] {
+            assert_eq!(parse(text), None);
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! A response that nginx makes itself.
+
+use super::url::{Url, is_hostname, is_plain_path};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Reply {
+    /// `url` is absolute, or a path.
+    Redirect {
+        status: u16,
+        url: String,
+        kept: Kept,
+    },
+    Respond {
+        status: u16,
+        body: Option<String>,
+        content_type: Option<String>,
+    },
+    /// It can't be converted, so the request gets 500.
+    Closed,
+}
+
+/// What of the request a redirect appends to its URL.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kept {
+    Nothing,
+    Query,
+    PathAndQuery,
+}
+
+/// The parts of a URL, as a RequestRedirect filter has them.
+pub(crate) struct RedirectParts {
+    /// The scheme, host and port; `None` for those of the request.
+    pub(crate) origin: Option<Url>,
+    /// `None` for that of the request.
+    pub(crate) path: Option<String>,
+}
+
+impl Reply {
+    /// `None` if it can't be converted.
+    pub(crate) fn redirect(status: u16, url: &str, kept: Kept) -> Option<Self> {
+        let is_fixed = !url.contains('$') && url.len() <= 1024 && url.chars().all(|it| it.is_ascii_graphic());
+        let reply = Self::Redirect { status, url: url.to_owned(), kept };
+        (is_fixed && !url.is_empty() && (kept == Kept::Nothing || reply.filter_parts().is_some())).then_some(reply)
+    }
+
+    pub(crate) const fn status(status: u16) -> Self {
+        Self::Respond { status, body: None, content_type: None }
+    }
+
+    /// The response of a `return` directive; `None` if it can't be converted.
+    pub(crate) fn of_return(arguments: &[&str], content_type: Option<&str>) -> Option<Self> {
+        let (status, text) = match arguments {
+            [url] if Url::parse(url).is_some() => (302, Some(*url)),
+            [status] => (status.parse().ok()?, None),
+            [status, text] => (status.parse().ok()?, Some(*text)),
+            _ => return None,
+        };
+        match (status, text) {
+            (301..=303 | 307 | 308, Some(url)) => match url.strip_suffix("$request_uri") {
+                Some(origin) => Self::redirect(status, origin, Kept::PathAndQuery),
+                None => Self::redirect(status, url, Kept::Nothing),
+            },
+            // nginx closes the connection without a response.
+            (444, _) => Some(Self::status(403)),
+            (200..=599, body) if body.is_none_or(|body| !body.contains(['$', '%']) && body.len() <= 4096) => {
+                Some(Self::Respond {
+                    status,
+                    body: body.map(str::to_owned),
+                    content_type: content_type.map(str::to_owned),
+                })
+            }
+            _ => None,
+        }
+    }
+
+    /// The fields of the RequestRedirect filter for it; `None` if it needs a direct response.
+    pub(crate) fn filter_parts(&self) -> Option<RedirectParts> {
+        let Self::Redirect { status: 301..=303 | 307 | 308, url, kept } = self else { return None };
+        let origin = Url::parse(url);
+        let path = origin.as_ref().map_or(url, |origin| &origin.rest).clone();
+        let path = match (kept, path.as_str()) {
+            (Kept::PathAndQuery, "") => None,
+            (Kept::PathAndQuery, _) => return None,
+            (_, "") => Some("/".to_owned()),
+            _ => Some(Some(path).filter(|path| is_plain_path(path))?),
+        };
+        let has_name = origin.as_ref().is_none_or(|it| is_hostname(&it.host) && !it.host.starts_with('*'));
+        has_name.then_some(RedirectParts { origin, path })
+    }
+
+    pub(crate) const fn denies(&self) -> bool {
+        matches!(self, Self::Respond { status: 400.., .. })
+    }
+
+    /// Whether Envoy appends the request's query, and nginx doesn't.
+    pub(crate) fn adds_query(&self) -> bool {
+        matches!(self, Self::Redirect { kept: Kept::Nothing, .. }) && self.filter_parts().is_some()
+    }
+}

@@ -1,0 +1,49 @@
+//! Turns text with nginx variables into an Envoy format string.
+
+/// The URL that the client requested.
+pub(crate) const ORIGINAL_URL: &str = "%REQ(X-FORWARDED-PROTO)%://%REQ(:AUTHORITY)%%REQ(:PATH)%";
+
+/// The format string for `text`; `None` if it has a variable that Envoy lacks, or can't be a header value.
+pub(crate) fn format(text: &str) -> Option<String> {
+    let (format, is_complete) = translate(text);
+    (is_complete && format.len() <= 4096 && !format.contains(char::is_control)).then_some(format)
+}
+
+/// Like [`format`], with nothing in place of an unknown variable.
+pub(crate) fn format_leniently(text: &str) -> String {
+    translate(text).0.replace(char::is_control, "")
+}
+
+/// The format string that yields `text`.
+pub(crate) fn literal(text: &str) -> String {
+    text.replace('%', "%%")
+}
+
+fn translate(text: &str) -> (String, bool) {
+    let mut parts = text.split('$');
+    let (mut format, mut is_complete) = (literal(parts.next().unwrap_or_default()), true);
+    for part in parts {
+        let end = part.find(|it: char| !it.is_ascii_alphanumeric() && it != '_').unwrap_or(part.len());
+        let (name, rest) =
+            part.strip_prefix('{').and_then(|it| it.split_once('}')).unwrap_or_else(|| part.split_at(end));
+        match command(name) {
+            Some(command) => format.push_str(&format!("%{command}%")),
+            None => is_complete = false,
+        }
+        format.push_str(&literal(rest));
+    }
+    (format, is_complete)
+}
+
+fn command(variable: &str) -> Option<String> {
+    let header = match variable {
+        "remote_addr" => return Some("DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT".to_owned()),
+        "host" | "http_host" | "best_http_host" => ":AUTHORITY",
+        "scheme" | "pass_access_scheme" => "X-FORWARDED-PROTO",
+        "request_uri" | "escaped_request_uri" => ":PATH",
+        "request_method" => ":METHOD",
+        "req_id" | "request_id" => "X-REQUEST-ID",
+        other => other.strip_prefix("http_").filter(|name| super::url::is_hostname(&name.replace('_', "-")))?,
+    };
+    Some(format!("REQ({})", header.replace('_', "-")))
+}

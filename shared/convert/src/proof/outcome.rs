@@ -1,0 +1,201 @@
+//! A request, and what becomes of it.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::net::{IpAddr, Ipv4Addr};
+
+use serde::Serialize;
+
+/// The client of a request that names none. The range is reserved for benchmarks (RFC 2544).
+const ANY_CLIENT: IpAddr = IpAddr::V4(Ipv4Addr::new(198, 19, 255, 254));
+
+/// A GET request without credentials.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct TestRequest {
+    /// Its host.
+    pub host: String,
+    /// Its path with the query.
+    pub target: String,
+    /// Whether it uses HTTPS.
+    pub is_secure: bool,
+    /// Its further headers.
+    pub headers: BTreeMap<String, String>,
+    /// Its client, where an address list depends on that.
+    pub from: Option<IpAddr>,
+}
+
+impl TestRequest {
+    /// Its URL.
+    pub fn url(&self) -> String {
+        format!("{}{}", self.origin(), self.target)
+    }
+
+    /// Its scheme and host.
+    pub fn origin(&self) -> String {
+        format!("{}://{}", if self.is_secure { "https" } else { "http" }, self.host)
+    }
+
+    /// The path, and the query with its `?`.
+    pub(crate) fn path_and_query(&self) -> (&str, &str) {
+        self.target.split_at(self.target.find('?').unwrap_or(self.target.len()))
+    }
+
+    pub(crate) fn client(&self) -> IpAddr {
+        self.from.unwrap_or(ANY_CLIENT)
+    }
+
+    pub(crate) const fn with_any_client(mut self) -> Self {
+        self.from = Some(ANY_CLIENT);
+        self
+    }
+}
+
+impl fmt::Display for TestRequest {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.url())?;
+        self.headers.iter().try_for_each(|(name, value)| write!(f, " with {name}: {value}"))?;
+        self.from.iter().try_for_each(|client| write!(f, " from {client}"))
+    }
+}
+
+/// The checks that a request has to pass, and whose result can't be predicted.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Protections {
+    /// An authorization service decides.
+    pub forward_auth: bool,
+    /// The connection needs a client certificate.
+    pub client_certificate: bool,
+}
+
+/// What becomes of a request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    /// It goes to a backend.
+    Forward {
+        /// The backends that may get it, sorted: `namespace/name:port`.
+        backends: Vec<String>,
+        /// The path and query that they get.
+        path: String,
+        /// What it has to pass first.
+        protections: Protections,
+    },
+    /// Its TLS connection goes to a backend.
+    Passthrough {
+        /// `namespace/name:port`.
+        backend: String,
+    },
+    /// It is redirected.
+    Redirect {
+        /// The status.
+        status: u16,
+        /// The absolute URL.
+        location: String,
+    },
+    /// The proxy responds itself.
+    Status {
+        /// The status.
+        status: u16,
+    },
+    /// What ingress-nginx does isn't converted, so it has to get 500.
+    Closed,
+    /// It gets no response.
+    Unanswered {
+        /// Why not.
+        cause: String,
+    },
+}
+
+impl fmt::Display for Outcome {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Forward { backends, path, protections: Protections { forward_auth, client_certificate } } => {
+                let forward_auth = if *forward_auth { ", after forward authentication" } else { "" };
+                let certificate = if *client_certificate { ", with a client certificate" } else { "" };
+                write!(f, "{path} at {}{forward_auth}{certificate}", backends.join(" or "))
+            }
+            Self::Passthrough { backend } => write!(f, "TLS passthrough to {backend}"),
+            Self::Redirect { status, location } => write!(f, "{status} to {location}"),
+            Self::Status { status } => write!(f, "{status}"),
+            Self::Closed => f.write_str("not converted, which requires 500"),
+            Self::Unanswered { cause } => f.write_str(cause),
+        }
+    }
+}
+
+/// A way in which Envoy can't behave like nginx.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub enum KnownDifference {
+    /// The redirect to HTTPS keeps a final slash.
+    TrailingSlash,
+    /// A fixed redirect keeps the query.
+    QueryInRedirect,
+    /// Backends and redirects get the normalized path.
+    NormalizedPath,
+    /// A wildcard covers several labels.
+    WildcardDepth,
+    /// An unknown host is redirected to HTTPS.
+    UnknownHost,
+    /// A request with escaped punctuation gets 400 on a host where it could bypass a protected path.
+    EscapedPunctuation,
+}
+
+impl fmt::Display for KnownDifference {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::TrailingSlash => "the redirect to HTTPS keeps a final slash",
+            Self::QueryInRedirect => "a fixed redirect keeps the query",
+            Self::NormalizedPath => "backends and redirects get the normalized path",
+            Self::WildcardDepth => "a wildcard covers several labels",
+            Self::UnknownHost => "an unknown host is redirected to HTTPS",
+            Self::EscapedPunctuation => "escaped punctuation gets 400, so that it can't bypass a protected path",
+        })
+    }
+}
+
+/// What ingress-nginx does with a request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Prediction {
+    /// The outcome.
+    pub outcome: Outcome,
+    /// Why the manifests may differ from it.
+    pub known_difference: Option<KnownDifference>,
+}
+
+impl From<Outcome> for Prediction {
+    fn from(outcome: Outcome) -> Self {
+        Self { outcome, known_difference: None }
+    }
+}
+
+impl Prediction {
+    /// The known difference that explains why the manifests give `actual`. It explains only its own part of the outcome.
+    pub(super) fn explanation(&self, request: &TestRequest, actual: &Outcome) -> Option<KnownDifference> {
+        if *actual == (Outcome::Status { status: 400 }) && request.target.contains('%') {
+            return Some(KnownDifference::EscapedPunctuation);
+        }
+        let explains = |known: &KnownDifference| match (known, &self.outcome, actual) {
+            (KnownDifference::WildcardDepth, _, _) | (KnownDifference::UnknownHost, _, Outcome::Redirect { .. }) => {
+                true
+            }
+            (
+                KnownDifference::TrailingSlash | KnownDifference::QueryInRedirect,
+                Outcome::Redirect { status, location },
+                Outcome::Redirect { status: actual_status, location: longer },
+            ) => status == actual_status && longer.starts_with(location),
+            (
+                KnownDifference::NormalizedPath,
+                Outcome::Forward { backends, path: _, protections },
+                Outcome::Forward { backends: actual_backends, path: _, protections: actual_protections },
+            ) => backends == actual_backends && protections == actual_protections,
+            (
+                KnownDifference::NormalizedPath,
+                Outcome::Redirect { status, .. },
+                Outcome::Redirect { status: actual, .. },
+            ) => status == actual,
+            _ => false,
+        };
+        self.known_difference.filter(explains)
+    }
+}

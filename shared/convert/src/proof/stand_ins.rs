@@ -1,0 +1,70 @@
+//! Objects in place of the Services and Secrets that the manifests refer to.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Value, json};
+
+use crate::manifests::objects::Manifest;
+
+/// The password file of a Secret for basic authentication.
+const USERS: &str = "nobody:{SHA}AAAAAAAAAAAAAAAAAAAAAAAAAAA=";
+
+/// Any certificate with its key, in PEM format.
+#[derive(Clone, Debug)]
+pub struct StandInCertificate {
+    /// The certificate.
+    pub certificate: String,
+    /// Its key.
+    pub key: String,
+}
+
+/// The Services and Secrets that make every reference of `manifests` valid.
+pub fn stand_ins(manifests: &[Manifest], StandInCertificate { certificate, key }: &StandInCertificate) -> Vec<Value> {
+    let mut references = References::default();
+    for Manifest { object, .. } in manifests {
+        references.collect(object, text(object, "/metadata/namespace"));
+    }
+    let metadata = |(namespace, name): (&str, &str)| json!({"name": name, "namespace": namespace});
+    let is_written = |id: &(&str, &str)| {
+        manifests
+            .iter()
+            .any(|it| text(&it.object, "/kind") == "Secret" && it.object.get("metadata") == Some(&metadata(*id)))
+    };
+    let data = json!({"tls.crt": certificate, "tls.key": key, "ca.crt": certificate, ".htpasswd": USERS});
+    let secrets = references.secrets.into_iter().filter(|id| !is_written(id)).map(
+        |id| json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata(id), "type": "kubernetes.io/tls", "stringData": data}),
+    );
+    let services = references.services.into_iter().map(|(id, ports)| {
+        let ports: Vec<_> = ports.into_iter().map(|port| json!({"name": format!("port-{port}"), "port": port})).collect();
+        json!({"apiVersion": "v1", "kind": "Service", "metadata": metadata(id), "spec": {"selector": {"app": id.1}, "ports": ports}})
+    });
+    secrets.chain(services).collect()
+}
+
+fn text<'v>(value: &'v Value, pointer: &str) -> &'v str {
+    value.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
+}
+
+#[derive(Default)]
+struct References<'m> {
+    /// The ports, by namespace and name.
+    services: BTreeMap<(&'m str, &'m str), BTreeSet<u64>>,
+    secrets: BTreeSet<(&'m str, &'m str)>,
+}
+
+impl<'m> References<'m> {
+    fn collect(&mut self, value: &'m Value, namespace: &'m str) {
+        for (field, value) in value.as_object().into_iter().flatten() {
+            for item in value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice) {
+                let id = (item.get("namespace").and_then(Value::as_str).unwrap_or(namespace), text(item, "/name"));
+                match (field.as_str(), item.get("port").and_then(Value::as_u64)) {
+                    ("backendRefs", Some(port)) => _ = self.services.entry(id).or_default().insert(port),
+                    ("certificateRefs" | "caCertificateRefs" | "clientCertificateRef" | "users", _) => {
+                        _ = self.secrets.insert(id)
+                    }
+                    _ => self.collect(item, namespace),
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! The whole result as one document, which `-o json` prints.
+
+use gateway_explain::reports::report::API_VERSION;
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::conversion::Conversion;
+use crate::proof::Proof;
+use crate::summary::Summary;
+
+/// The result of a conversion.
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct ConversionReport<'a> {
+    /// The version of the plugin's reports.
+    pub api_version: &'static str,
+    /// `Conversion`.
+    pub kind: &'static str,
+    /// Whether someone has to act before the switch.
+    pub needs_decision: bool,
+    /// What became of the input.
+    pub summary: &'a Summary,
+    /// The comparison with what ingress-nginx does.
+    pub proof: &'a Proof,
+    /// The objects to apply.
+    pub manifests: Vec<&'a Value>,
+}
+
+impl<'a> ConversionReport<'a> {
+    /// The report of `conversion` and its `proof`.
+    pub fn new(Conversion { manifests, gateways: _, summary, probes: _ }: &'a Conversion, proof: &'a Proof) -> Self {
+        Self {
+            api_version: API_VERSION,
+            kind: "Conversion",
+            needs_decision: summary.needs_decision() || !proof.holds(),
+            summary,
+            proof,
+            manifests: manifests.iter().map(|manifest| &manifest.object).collect(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn documented_json_schema_matches_the_report() {
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/schema/conversion.json");
+        let schema = serde_json::to_string_pretty(&schemars::schema_for!(ConversionReport<'_>)).unwrap() + "\n";
+        if std::env::var_os("BLESS").is_some() {
+            std::fs::write(path, &schema).unwrap();
+        }
+        assert!(
+            std::fs::read_to_string(path).unwrap_or_default() == schema,
+            "{path} is out of date; BLESS=1 writes it"
+        );
+    }
+}

@@ -1,0 +1,31 @@
+//! The simple values of annotations and manifests.
+
+/// The largest number in a Gateway API duration.
+const MAX_DURATION_NUMBER: u32 = 99_999;
+
+/// Parses a boolean as Go does.
+pub(crate) fn boolean(text: &str) -> Option<bool> {
+    match text.trim() {
+        "1" | "t" | "T" | "true" | "TRUE" | "True" => Some(true),
+        "0" | "f" | "F" | "false" | "FALSE" | "False" => Some(false),
+        _ => None,
+    }
+}
+
+/// The items of a list with commas.
+pub(crate) fn list(text: &str) -> impl Iterator<Item = &str> {
+    text.split(',').map(str::trim).filter(|item| !item.is_empty())
+}
+
+/// Whether `name` is a header name that policies accept.
+pub(crate) fn is_header_name(name: &str) -> bool {
+    (1..=256).contains(&name.len()) && name.chars().all(|it| it.is_ascii_alphanumeric() || "-_".contains(it))
+}
+
+/// A duration as Gateway API writes it, in the largest unit that fits.
+pub(crate) fn duration(seconds: u32) -> String {
+    let parts = [(seconds / 3600, 'h'), (seconds / 60 % 60, 'm'), (seconds % 60, 's')];
+    let used = parts.into_iter().filter(|(number, _)| *number > 0);
+    let text: String = used.map(|(number, unit)| format!("{}{unit}", number.min(MAX_DURATION_NUMBER))).collect();
+    if text.is_empty() { "0s".to_owned() } else { text }
+}

@@ -1,0 +1,50 @@
+//! `convert`: its model against a real nginx, and its manifests on a real Envoy.
+#![expect(clippy::indexing_slicing, reason = "a test may fail")]
+
+mod generated;
+mod nginx;
+mod samples;
+mod traffic;
+
+use gateway_shared::convert::conversion::{Conversion, convert};
+use gateway_shared::convert::input::Input;
+use gateway_shared::convert::options::Options;
+use gateway_shared::convert::proof::stand_ins::StandInCertificate;
+use gateway_tests::certificates::{CertAndKey, TestCa};
+use gateway_tests::envoy::{self, free_port};
+use gateway_tests::host::StandaloneAgent;
+
+use crate::mistakes::commands::plugin;
+
+const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
+
+fn conversion_of(manifests: &str) -> Conversion {
+    let mut input = Input::default();
+    input.add_file("input", manifests, "default").expect("the input is valid");
+    convert(&input, &Options::default()).expect("the input has Ingresses")
+}
+
+fn stand_in_certificate() -> StandInCertificate {
+    let CertAndKey { certificate, key } = TestCa::new().certificate("stand-in.invalid");
+    StandInCertificate { certificate, key }
+}
+
+/// A standalone agent that serves the output of `convert`, on free ports in place of 80 and 443.
+struct ConvertedGateway {
+    _agent: StandaloneAgent,
+    http: u16,
+    https: u16,
+}
+
+impl ConvertedGateway {
+    /// `others` are the Services and Secrets, which `convert` reads too.
+    fn start(ingresses: &str, others: &str) -> Self {
+        let (_, manifests, summary) = plugin(&["convert", "-f", "-"], &format!("{ingresses}\n---\n{others}"));
+        assert!(!manifests.is_empty(), "{summary}");
+        let (http, https) = (free_port(), free_port());
+        let manifests = manifests
+            .replace("HTTP\n    port: 80\n", &format!("HTTP\n    port: {http}\n"))
+            .replace("HTTPS\n    port: 443\n", &format!("HTTPS\n    port: {https}\n"));
+        Self { _agent: StandaloneAgent::start(AGENT, &envoy::binary(), &[&manifests, others]), http, https }
+    }
+}

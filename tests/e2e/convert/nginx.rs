@@ -1,0 +1,44 @@
+//! A real nginx.
+
+use std::process::{Child, Command};
+
+use gateway_tests::client::get;
+use gateway_tests::envoy::free_port;
+use gateway_tests::wait;
+use tempfile::TempDir;
+
+/// It is killed when this is dropped.
+pub(super) struct Nginx {
+    pub(super) port: u16,
+    process: Child,
+    _directory: TempDir,
+}
+
+impl Nginx {
+    /// Starts one with `servers`, in which `PORT` stands for its port. Unknown hosts get 404.
+    pub(super) async fn start(servers: &str) -> Self {
+        let (directory, port) = (tempfile::tempdir().expect("a temporary directory"), free_port());
+        let temporary =
+            ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(|it| format!("{it}_temp_path {it};")).concat();
+        let config = format!(
+            "daemon off; master_process off; pid pid; error_log stderr crit; events {{}}
+            http {{
+                {temporary} access_log off; port_in_redirect off; server_names_hash_bucket_size 128;
+                server {{ listen 127.0.0.1:PORT default_server; return 404; }}
+                {servers}
+            }}"
+        );
+        std::fs::write(directory.path().join("nginx.conf"), config.replace("PORT", &port.to_string())).expect("a file");
+        let mut command = Command::new("nginx");
+        command.args(["-e", "stderr", "-c", "nginx.conf", "-p"]).arg(directory.path());
+        let nginx = Self { port, process: command.spawn().expect("nginx is installed"), _directory: directory };
+        wait::until("nginx listens", async || get("unknown.invalid/").send(port).await).await;
+        nginx
+    }
+}
+
+impl Drop for Nginx {
+    fn drop(&mut self) {
+        let _ = (self.process.kill(), self.process.wait());
+    }
+}
