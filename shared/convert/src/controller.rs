@@ -10,20 +10,20 @@ pub(crate) const BODY_SIZE: &str = "proxy-body-size";
 
 /// Keys that are the default of the annotation of the same name.
 const DEFAULTS: &str = "allowlist-source-range custom-http-errors denylist-source-range enable-modsecurity \
-    enable-owasp-modsecurity-crs force-ssl-redirect limit-rate modsecurity-snippet preserve-trailing-slash ssl-redirect \
+    force-ssl-redirect limit-rate modsecurity-snippet preserve-trailing-slash ssl-redirect \
     whitelist-source-range";
 
 /// Keys that are read for each Ingress, because they can restrict access.
 const RESTRICTIONS: &str = "block-cidrs block-referers block-user-agents http-snippet location-snippet server-snippet \
     plugins global-auth-url global-auth-signin global-auth-signin-redirect-param global-auth-response-headers \
-    global-auth-method global-auth-snippet global-auth-request-redirect global-auth-cache-key global-auth-cache-duration";
+    global-auth-method global-auth-snippet global-auth-cache-key global-auth-cache-duration";
 
 /// The beginnings of keys that only concern nginx's processes, buffers and admission checks.
 const NOT_NEEDED: &str = "allow-snippet-annotations allow-cross-namespace-resources annotation strict-validate-path-type \
     worker- max-worker- enable-multi-accept reuse-port map-hash server-name-hash variables-hash proxy-headers-hash lua- \
     client-body-buffer-size client-header-buffer-size proxy-buffer proxy-busy-buffers-size proxy-request-buffering \
     proxy-max-temp-file-size upstream-keepalive- keep-alive-requests server-tokens ssl-session- ssl-buffer-size \
-    error-log- enable-serial-reloads main-snippet compute-full-forwarded-for use-http2 limit-conn-zone-variable";
+    error-log- enable-serial-reloads main-snippet compute-full-forwarded-for limit-conn-zone-variable";
 
 /// The closest option for keys with these beginnings.
 const CLOSEST: &[(&str, &str)] = &[
@@ -118,6 +118,9 @@ impl Controller {
             send_seconds: keys.number("proxy-send-timeout", 60),
             keep_alive_seconds: keys.number("keep-alive", 75),
         };
+        if !keys.flag("use-http2", true) {
+            keys.notes.not_converted("use-http2", "set tls.alpnProtocols in the ClientTrafficPolicies");
+        }
         let Keys { mut unread, notes } = keys;
         let limit = unread.remove(BODY_SIZE).unwrap_or_else(|| "1m".to_owned());
         note_body_limit(&limit, notes);

@@ -31,8 +31,6 @@ pub struct Input {
     pub(crate) secrets: BTreeMap<ObjectKey, BTreeMap<String, Vec<u8>>>,
     config_maps: BTreeMap<ObjectKey, ConfigMap>,
     classes: BTreeMap<String, IngressClass>,
-    /// The Ingresses that the input defines more than once, in different ways.
-    duplicates: BTreeSet<ObjectKey>,
 }
 
 /// Why the options don't fit the input.
@@ -93,7 +91,7 @@ impl Input {
             ("networking.k8s.io/v1", "Ingress") => {
                 let ingress = Ingress::new(key.clone(), typed(&object, &kind, &key)?);
                 if self.ingresses.insert(key.clone(), ingress.clone()).is_some_and(|earlier| earlier != ingress) {
-                    self.duplicates.insert(key);
+                    return Err(duplicate(&kind, &key));
                 }
             }
             ("networking.k8s.io/v1beta1" | "extensions/v1beta1" | "", "Ingress") => {
@@ -109,7 +107,14 @@ impl Input {
             ("v1", "Secret") => self.secrets.extend(read(&object).ok().map(|secret| (key, secret_data(secret)))),
             ("v1", "ConfigMap") => {
                 quote_scalars(object.get_mut("data"));
-                self.config_maps.insert(key.clone(), typed(&object, &kind, &key)?);
+                let mut map: ConfigMap = typed(&object, &kind, &key)?;
+                if let Some(earlier) = self.config_maps.remove(&key).filter(|earlier| earlier.data != map.data) {
+                    if is_controller_config(&key.name, earlier.metadata.labels.as_ref()) {
+                        return Err(duplicate(&kind, &key));
+                    }
+                    map.data = Some(earlier.data.into_iter().chain(map.data).flatten().collect());
+                }
+                self.config_maps.insert(key, map);
             }
             _ => {}
         }
@@ -178,10 +183,6 @@ impl Input {
         Ok(classes)
     }
 
-    pub(crate) fn is_duplicate(&self, ingress: &ObjectKey) -> bool {
-        self.duplicates.contains(ingress)
-    }
-
     fn default_class(&self) -> &str {
         let is_default = |class: &IngressClass| {
             let mut annotations = class.metadata.annotations.iter().flatten();
@@ -239,6 +240,13 @@ pub fn is_controller_config(name: &str, labels: Option<&BTreeMap<String, String>
     let is_of_controller = |text: &str| text.contains("nginx") && text.contains("ingress");
     let is_named = is_of_controller(name) || application.is_some_and(|it| is_of_controller(it));
     name == "nginx-configuration" || name == "ingress-nginx" || (is_named && name.ends_with("controller"))
+}
+
+/// Only one of two definitions may have a protection, so neither is chosen.
+fn duplicate(kind: &str, key: &ObjectKey) -> String {
+    format!(
+        "{kind} {key} has another definition in the input; pass the files of one cluster, or a kustomization with -k"
+    )
 }
 
 fn typed<T: DeserializeOwned>(object: &Value, kind: &str, key: &ObjectKey) -> Result<T, String> {

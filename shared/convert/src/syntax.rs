@@ -22,6 +22,12 @@ pub(crate) fn is_header_name(name: &str) -> bool {
     (1..=256).contains(&name.len()) && name.chars().all(|it| it.is_ascii_alphanumeric() || "-_".contains(it))
 }
 
+/// Whether Gateway API accepts `value` for a header: printable ASCII, with single spaces between words.
+pub(crate) fn is_header_value(value: &str) -> bool {
+    let is_word = |word: &str| !word.is_empty() && word.chars().all(|it| it.is_ascii_graphic());
+    value.len() <= 4096 && value.split(' ').all(is_word)
+}
+
 /// A duration as Gateway API writes it, in the largest unit that fits.
 pub(crate) fn duration(seconds: u32) -> String {
     let parts = [(seconds / 3600, 'h'), (seconds / 60 % 60, 'm'), (seconds % 60, 's')];

@@ -134,6 +134,52 @@ fn protected_path_that_re2_rejects_does_not_fall_to_the_open_root() {
 }
 
 #[test]
+fn path_that_re2_rejects_keeps_its_rank() {
+    for path in ["/(?!public).*", "/(?!public|static).*"] {
+        let guard = ingress("guard", &format!("a.example.com{path}"), &[("use-regex", "true")]);
+        assert_eq!(
+            outcome(&proven(&[guard, ingress("api", "a.example.com/api", &[])]), "http://a.example.com/api"),
+            "500"
+        );
+    }
+}
+
+#[test]
+fn settings_of_the_config_map_do_not_hide_a_server_snippet() {
+    let guard = ingress("a", "a.example.com/api", &[("server-snippet", "allow 10.0.0.0/8; deny all;")]);
+    let global = config(json!({"server-snippet": "server_tokens off;", "block-cidrs": "192.0.2.0/24"}));
+    let conversion = proven(&[global, guard.clone(), ingress("z", "a.example.com/", &[])]);
+    assert_eq!(outcome(&conversion, "http://a.example.com/"), "403");
+    let rival = ingress("z", "a.example.com/", &[("server-snippet", "server_tokens off;")]);
+    assert_eq!(outcome(&proven(&[guard, rival]), "http://a.example.com/"), "500");
+}
+
+#[test]
+fn application_never_becomes_its_own_authorization_service() {
+    let objects = [config(json!({"global-auth-url": "https://$host/verify"})), ingress("app", "a.example.com/", &[])];
+    assert_eq!(outcome(&proven(&objects), "http://a.example.com/"), "500");
+    let app = ingress("app", "a.example.com/", &[("auth-url", "https://b.example.com:9443/")]);
+    assert_eq!(outcome(&proven(&[app, ingress("other", "b.example.com/", &[])]), "http://a.example.com/"), "500");
+}
+
+#[test]
+fn host_with_client_certificates_shares_no_route() {
+    let annotations = [("auth-tls-secret", "ca"), ("server-alias", "b.example.com")];
+    let conversion = proven(&[with_tls(ingress("app", "a.example.com/", &annotations))]);
+    let hostnames = conversion.manifests.iter().filter_map(|it| it.object["spec"]["hostnames"].as_array());
+    assert_eq!(Vec::from_iter(hostnames.map(Vec::len)), [1, 1]);
+}
+
+#[test]
+fn second_definition_of_an_ingress_or_the_config_map_is_an_error() {
+    let ingresses = [ingress("app", "a.example.com/", &[]), ingress("app", "b.example.com/", &[])];
+    for [first, second] in [ingresses, [config(json!({"block-cidrs": "10.0.0.0/8"})), config(json!({}))]] {
+        let mut input = Input::default();
+        assert_eq!([first.clone(), first, second].map(|it| input.add(it, "default").is_ok()), [true, true, false]);
+    }
+}
+
+#[test]
 fn protections_of_the_config_map_apply_to_every_ingress_that_does_not_opt_out() {
     let objects = [
         config(json!({"global-auth-url": "http://auth.sso.svc/check", "whitelist-source-range": "10.0.0.0/8"})),
@@ -272,6 +318,7 @@ const GROUPS: &[&[(&str, &str)]] = &[
     &[("limit-rps", "5")],
     &[("proxy-read-timeout", "604800"), ("upstream-vhost", "inner.example.com")],
     &[("canary", "true"), ("canary-weight", "10"), ("canary-by-header", "X-Canary"), ("canary-by-cookie", "beta")],
+    &[("canary", "true"), ("canary-by-header", "X-Canary"), ("canary-by-header-value", "yes")],
     &[("canary", "true"), ("canary-by-header", "X-Canary"), ("canary-by-header-pattern", "^v[0-9]")],
     &[(
         "configuration-snippet",
@@ -294,6 +341,7 @@ const ODD_VALUES: &[&str] = &[
     "é",
     "%",
     "a b",
+    " a  b ",
     "/..",
     "//",
     "a/b/c",
@@ -340,12 +388,38 @@ proptest! {
 #[test]
 fn odd_annotation_value_gives_valid_manifests() {
     for (group, which) in GROUPS.iter().flat_map(|group| (0..group.len()).map(move |which| (group, which))) {
-        // Each value has its own host, so that one conversion checks them all.
-        let objects = Vec::from_iter(ODD_VALUES.iter().enumerate().map(|(index, value)| {
-            let mut annotations = group.to_vec();
-            annotations[which].1 = value;
-            with_tls(ingress(&format!("i{index}"), &format!("h{index}.example.com/a"), &annotations))
-        }));
-        proven(&objects);
+        prove_odd_values(group, which, "VALUE");
     }
+}
+
+#[test]
+fn odd_value_in_a_directive_or_a_url_gives_valid_manifests() {
+    let directives = [
+        "add_header X-A 'VALUE';",
+        "more_set_headers 'X-A: VALUE';",
+        "proxy_set_header X-A 'VALUE';",
+        "return 200 'VALUE';",
+        "return 302 'https://other.example.com/VALUE';",
+    ];
+    for template in directives {
+        prove_odd_values(&[("configuration-snippet", "")], 0, template);
+    }
+    prove_odd_values(&[("server-snippet", "")], 0, "location 'VALUE' { default_type 'VALUE'; return 200 ok; }");
+    prove_odd_values(&[("server-snippet", "")], 0, "location /b { default_type 'VALUE'; return 200 ok; }");
+    let sign_in = [("auth-url", "http://auth.sso.svc/"), ("auth-signin", "")];
+    prove_odd_values(&sign_in, 0, "http://auth.sso.svc/VALUE");
+    prove_odd_values(&sign_in, 1, "https://login.example.com/VALUE");
+}
+
+/// Proves `group` with each odd value in place of `VALUE` in `template`, as its annotation at `which`.
+fn prove_odd_values(group: &[(&str, &str)], which: usize, template: &str) {
+    // Each value has its own host, so that one conversion checks them all.
+    let objects = ODD_VALUES.iter().enumerate().flat_map(|(index, value)| {
+        let (path, value) = (format!("h{index}.example.com/a"), template.replace("VALUE", value));
+        let mut annotations = group.to_vec();
+        annotations[which].1 = &value;
+        let main = group.contains(&("canary", "true")).then(|| ingress(&format!("main{index}"), &path, &[]));
+        main.into_iter().chain([with_tls(ingress(&format!("i{index}"), &path, &annotations))])
+    });
+    proven(&Vec::from_iter(objects));
 }

@@ -3,7 +3,9 @@
 use gateway_ir::values::regular_expression::RegularExpression;
 
 use super::reader::Annotations;
-use crate::syntax::is_header_name;
+use crate::syntax::{is_header_name, is_header_value};
+
+const ONLY_ASCII: &str = "a header match takes only printable ASCII and single spaces; use escapes in a pattern";
 
 #[derive(Debug)]
 pub(crate) struct Canary {
@@ -32,7 +34,15 @@ pub(super) fn read(annotations: &mut Annotations<'_>) -> Option<Canary> {
     let name = |text: &str| is_header_name(text).then(|| text.to_owned());
     let header = annotations.parsed("canary-by-header", name);
     let value = match (annotations.take("canary-by-header-value"), annotations.take("canary-by-header-pattern")) {
-        (Some(value), _) => Some(HeaderValue::Exact(value.to_owned())),
+        (Some(value), _) if is_header_value(value) => Some(HeaderValue::Exact(value.to_owned())),
+        (Some(_), _) => {
+            annotations.notes.not_converted("canary-by-header-value", ONLY_ASCII);
+            None
+        }
+        (None, Some(pattern)) if !is_header_value(&format!(".*({pattern}).*")) => {
+            annotations.notes.not_converted("canary-by-header-pattern", ONLY_ASCII);
+            None
+        }
         (None, None) => Some(HeaderValue::AlwaysOrNever),
         (None, Some(pattern)) => RegularExpression::new(pattern)
             .inspect_err(|why| annotations.notes.not_converted("canary-by-header-pattern", &format!("RE2: {why}")))

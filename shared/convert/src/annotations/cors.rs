@@ -3,7 +3,6 @@
 use serde_json::{Map, Value, json};
 
 use super::reader::Annotations;
-use crate::nginx::url::{Url, is_hostname};
 use crate::syntax::{duration, is_header_name, list};
 
 const METHODS: &str = "GET, PUT, POST, DELETE, PATCH, OPTIONS";
@@ -50,5 +49,9 @@ pub(super) fn read(annotations: &mut Annotations<'_>) -> Option<Value> {
 }
 
 fn is_origin(text: &str) -> bool {
-    text == "*" || Url::parse(text).is_some_and(|url| url.rest.is_empty() && is_hostname(&url.host))
+    let Some((scheme, authority)) = text.split_once("://") else { return text == "*" };
+    let (host, port) = authority.split_once(':').unwrap_or((authority, "0"));
+    let is_scheme = scheme.starts_with(char::is_alphabetic)
+        && scheme.chars().all(|it| it.is_ascii_alphanumeric() || "+.-".contains(it));
+    is_scheme && port.parse::<u16>().is_ok() && host.strip_prefix("*.").unwrap_or(host).split('.').all(is_header_name)
 }

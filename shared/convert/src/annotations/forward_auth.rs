@@ -64,10 +64,16 @@ pub(super) fn read(annotations: &mut Annotations<'_>, input: &Input) -> Option<F
     let sign_in = sign_in.map(|url| {
         let difference = "the original URL isn't escaped, so its query can be cut at the first &";
         annotations.notes.approximated(&subject("auth-signin"), difference);
+        if variables::format(url) != Some(variables::format_leniently(url)) {
+            annotations.notes.not_converted(
+                &subject("auth-signin"),
+                "a variable or character that Envoy can't use is left out; edit the Location",
+            );
+        }
         sign_in_location(url, parameter.unwrap_or("rd"))
     });
     let name = subject("auth-url");
-    let endpoint = endpoint(url, annotations.ingress, input).inspect_err(|why| annotations.close(&name, why)).ok()?;
+    let endpoint = endpoint(url, annotations, input).inspect_err(|why| annotations.close(&name, why)).ok()?;
     let difference = "only 200 allows a request; the service gets the client's method and Host, and only the listed headers; \
                       its Set-Cookie doesn't reach an admitted client";
     annotations.notes.approximated(&name, difference);
@@ -80,7 +86,8 @@ pub(super) fn read(annotations: &mut Annotations<'_>, input: &Input) -> Option<F
 }
 
 /// The Service behind `url`. Envoy sends the client's Host, so a server that selects by Host could admit everyone.
-fn endpoint(url: &str, ingress: &Ingress, input: &Input) -> Result<ForwardAuth, String> {
+fn endpoint(url: &str, annotations: &Annotations<'_>, input: &Input) -> Result<ForwardAuth, String> {
+    let (ingress, has_global_auth) = (annotations.ingress, annotations.global("global-auth-url").is_some());
     let Url { is_secure, host, port, rest } =
         Url::parse(url).ok_or("it isn't a valid http:// or https:// URL; correct it")?;
     if rest.contains('$') {
@@ -97,7 +104,9 @@ fn endpoint(url: &str, ingress: &Ingress, input: &Input) -> Result<ForwardAuth, 
         None => {
             let is_own = ["$host", "$http_host", "$best_http_host"].contains(&host.as_str());
             let hosts = if is_own { ingress.rules.iter().map(|rule| &rule.host).collect() } else { vec![&host] };
-            let mut services = hosts.into_iter().map(|host| published_service(host, &path, input));
+            let mut services = hosts.into_iter().map(|host| {
+                published_service(host, &path, has_global_auth, input).filter(|_| matches!(port, None | Some(80 | 443)))
+            });
             let first = services.next().flatten().filter(|first| services.all(|it| it.as_ref() == Some(first)));
             let (service, port) = first.ok_or_else(|| {
                 format!(
@@ -112,7 +121,7 @@ fn endpoint(url: &str, ingress: &Ingress, input: &Input) -> Result<ForwardAuth, 
 }
 
 /// The Service that an Ingress publishes `path` of `host` with, if it passes the request on unchanged and unchecked.
-fn published_service(host: &str, path: &str, input: &Input) -> Option<(ObjectKey, u16)> {
+fn published_service(host: &str, path: &str, has_global_auth: bool, input: &Input) -> Option<(ObjectKey, u16)> {
     let path = path.split('?').next()?;
     let matches = |it: &Path| {
         let below = path.strip_prefix(it.path.trim_end_matches('/'));
@@ -127,8 +136,13 @@ fn published_service(host: &str, path: &str, input: &Input) -> Option<(ObjectKey
     if all.iter().any(|(it, _)| has_any(it, "use-regex rewrite-target server-snippet canary")) {
         return None;
     }
-    let (ingress, best) =
-        all.into_iter().filter(|(_, it)| matches(it)).max_by_key(|(_, it)| (it.is_exact, it.path.len()))?;
+    let rank = |path: &Path| (path.is_exact, path.path.len());
+    let matching = || all.iter().filter(|(_, it)| matches(it));
+    let (ingress, best) = matching().max_by_key(|(_, it)| rank(it))?;
+    let is_ambiguous = matching().any(|(_, it)| rank(it) == rank(best) && it.backend != best.backend);
+    if is_ambiguous || (has_global_auth && ingress.annotation("enable-global-auth") != Some("false")) {
+        return None;
+    }
     let changes = "auth-url auth-type configuration-snippet upstream-vhost permanent-redirect temporal-redirect";
     let is_plain = ingress.annotation("backend-protocol").is_none_or(|it| it.eq_ignore_ascii_case("http"));
     input.resolve(&best.backend).filter(|_| is_plain && !has_any(ingress, changes))

@@ -47,6 +47,7 @@ pub(crate) struct Settings {
     pub(crate) canary: Option<Canary>,
     pub(crate) redirects: Redirects,
     pub(crate) rewrites: Rewrites,
+    pub(crate) blocked: Option<AddressRule>,
     /// The first rule that matches a client decides. Without one, the client is allowed.
     pub(crate) addresses: Vec<AddressRule>,
     pub(crate) basic_auth: Option<BasicAuth>,
@@ -77,10 +78,6 @@ impl<'a> ConfiguredIngress<'a> {
             Some(canary) => Settings { canary: Some(canary), ..Settings::default() },
             None => settings(&mut annotations, input),
         };
-        if input.is_duplicate(&ingress.key) {
-            let why = "the input has different Ingresses of this name; pass the files of one cluster";
-            annotations.close("metadata.name", why);
-        }
         remaining::note(&mut annotations, settings.canary.is_some());
         let (notes, closure) = annotations.finish();
         (Self { ingress, settings, closure }, notes)
@@ -88,9 +85,14 @@ impl<'a> ConfiguredIngress<'a> {
 
     /// Whether it has a protection, converted or not.
     pub(crate) fn is_protected(&self) -> bool {
-        let Settings { addresses, basic_auth, forward_auth, client_certificates, snippet, .. } = &self.settings;
+        let Settings { blocked, addresses, basic_auth, forward_auth, client_certificates, snippet, .. } =
+            &self.settings;
         let authenticates = basic_auth.is_some() || forward_auth.is_some() || client_certificates.is_some();
-        authenticates || !addresses.is_empty() || snippet.reply.is_some() || self.closure != Closure::Nothing
+        authenticates
+            || blocked.is_some()
+            || !addresses.is_empty()
+            || snippet.reply.is_some()
+            || self.closure != Closure::Nothing
     }
 }
 
@@ -101,6 +103,7 @@ fn settings(annotations: &mut Annotations<'_>, input: &Input) -> Settings {
         canary: None,
         redirects: redirects::read(annotations),
         rewrites: rewrites::read(annotations),
+        blocked: address_lists::blocked(annotations),
         addresses: address_lists::read(annotations, &snippet.addresses),
         basic_auth: basic_auth::read(annotations, input),
         forward_auth: forward_auth::read(annotations, input),

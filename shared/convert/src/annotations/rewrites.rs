@@ -3,6 +3,7 @@
 use super::reader::Annotations;
 use crate::nginx::reply::{Kept, Reply};
 use crate::nginx::url::{Url, is_hostname};
+use crate::nginx::variables;
 
 #[derive(Debug, Default)]
 pub(crate) struct Rewrites {
@@ -12,6 +13,7 @@ pub(crate) struct Rewrites {
     /// The response, if the target is a URL or can't be converted.
     pub(crate) reply: Option<Reply>,
     pub(crate) host: Option<String>,
+    /// An Envoy format string.
     pub(crate) forwarded_prefix: Option<String>,
 }
 
@@ -39,12 +41,22 @@ pub(super) fn read(annotations: &mut Annotations<'_>) -> Rewrites {
         }
         None
     });
+    let forwarded_prefix = annotations.take("x-forwarded-prefix").and_then(|prefix| {
+        let format = variables::format(prefix);
+        if format.is_none() {
+            annotations.notes.not_converted(
+                "x-forwarded-prefix",
+                "a header filter takes only ASCII, and no groups; give each prefix its own rule",
+            );
+        }
+        format.filter(|format| !format.is_empty())
+    });
     Rewrites {
         uses_regex: annotations.flag("use-regex", false),
         target: target.map(str::to_owned),
         reply,
         host,
-        forwarded_prefix: annotations.take("x-forwarded-prefix").map(str::to_owned),
+        forwarded_prefix,
     }
 }
 

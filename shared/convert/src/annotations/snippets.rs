@@ -68,6 +68,12 @@ pub(crate) enum SnippetPath {
     },
 }
 
+impl Snippet {
+    pub(crate) const fn may_restrict(&self) -> bool {
+        self.reply.is_some() || !self.addresses.is_empty() || !self.locations.is_empty()
+    }
+}
+
 impl SnippetPath {
     /// Whether it is an expression that matches `path`.
     pub(crate) fn is_regex_for(&self, path: &str) -> bool {
@@ -206,7 +212,9 @@ impl SnippetReader<'_, '_> {
     fn format(&mut self, name: &str, value: &str) -> Option<String> {
         let format = variables::format(value);
         if format.is_none() {
-            let closest = format!("the header {name} has a variable that Envoy lacks; set it with a header filter");
+            let closest = format!(
+                "the header {name} isn't ASCII or has a variable that Envoy lacks; set it with a header filter"
+            );
             self.annotations.notes.not_converted(self.subject, &closest);
         }
         format.filter(|format| !format.is_empty())

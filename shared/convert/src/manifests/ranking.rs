@@ -1,9 +1,10 @@
 //! The path matches of a server, written so that Gateway API's precedence gives nginx's order.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use gateway_ir::values::regular_expression::quoted;
-use regex_syntax::hir::HirKind;
+use regex_syntax::hir::{Class, HirKind};
 use serde_json::{Value, json};
 
 use crate::annotations::snippets::SnippetPath;
@@ -55,7 +56,12 @@ pub(super) fn matches<'s, 'a>(server: &'s Server<'a>) -> Vec<(PathMatch, Handler
         let of_location = |(path, reply): &(SnippetPath, Reply)| {
             Some((of_snippet(path, server.is_regex)?, Handler::Reply(source, reply.clone())))
         };
-        all.extend(snippet.locations.iter().filter_map(of_location));
+        let mut locations: Vec<_> = snippet.locations.iter().collect();
+        // Expressions keep their order. Prefixes follow, the longest first.
+        locations.sort_by_key(
+            |(path, _)| if let SnippetPath::Beginning(it) = path { Some(Reverse(it.len())) } else { None },
+        );
+        all.extend(locations.into_iter().filter_map(of_location));
         // nginx also has an exact location for each prefix without a final slash, and that ranks above expressions.
         let is_hidden = |it: &&Location<'_>| {
             it.regex.is_none()
@@ -165,6 +171,11 @@ fn escape_guard<'s, 'a>(server: &Server<'a>) -> Option<(PathMatch, Handler<'s, '
 fn collect_literals(kind: &HirKind, bytes: &mut BTreeSet<u8>) {
     match kind {
         HirKind::Literal(literal) => bytes.extend(literal.0.iter()),
+        // A class with `%` matches the escape itself.
+        HirKind::Class(Class::Unicode(class)) => {
+            let has = |byte: &u8| class.iter().any(|range| (range.start()..=range.end()).contains(&char::from(*byte)));
+            bytes.extend((b' '..=b'~').filter(|byte| has(byte) && !has(&b'%')));
+        }
         other => other.subs().iter().for_each(|sub| collect_literals(sub.kind(), bytes)),
     }
 }

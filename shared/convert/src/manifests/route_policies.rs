@@ -35,7 +35,7 @@ pub(super) fn of<'a>(
     let authenticates = !location.is_acme_challenge();
     let forward_auth = settings.forward_auth.as_ref().filter(|_| authenticates);
     let security = [
-        ("authorization", authorization(server.addresses(location))),
+        ("authorization", authorization(&server.addresses(location))),
         ("basicAuth", settings.basic_auth.as_ref().filter(|_| authenticates).map(|it| basic_auth(it, source, objects))),
         ("extAuth", forward_auth.map(|it| ext_auth(it, source, objects, summary))),
         ("cors", settings.cors.clone()),

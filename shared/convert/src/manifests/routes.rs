@@ -60,7 +60,9 @@ pub(super) fn write(
         for (source, body) in bodies(rules) {
             let of_source = routes.entry(source).or_default();
             let fits = |(other, hosts): &&mut (RouteBody, Vec<&str>)| {
-                *other == body && hosts.len() < MAX_HOSTNAMES && !hosts.contains(&"")
+                *other == body
+                    && hosts.len() < MAX_HOSTNAMES
+                    && !hosts.iter().chain([&host.as_str()]).any(|it| needs_own_route(it, servers))
             };
             match of_source.iter_mut().find(fits) {
                 Some((_, hosts)) => hosts.push(host),
@@ -79,6 +81,12 @@ pub(super) fn write(
         routes.sort_by_key(|(body, _)| (!body.purposes.contains(&Purpose::Forward), body.schemes));
         write_routes(gateway, source, routes, objects, summary);
     }
+}
+
+/// Whether `host` must not share a route. While its listener is invalid, another listener of that route would serve it,
+/// and not ask for a client certificate.
+fn needs_own_route(host: &str, servers: &Servers<'_>) -> bool {
+    host.is_empty() || servers.get(host).is_some_and(|server| server.client_certificates().is_some())
 }
 
 /// Replaces the redirects of a host that does nothing else on port 80 by one, or by none if it `may_share` the

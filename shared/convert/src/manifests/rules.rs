@@ -155,7 +155,7 @@ impl RuleWriter<'_> {
         let target = location.rewrite_target();
         let mut request = settings.snippet.request.clone();
         let prefix = settings.rewrites.forwarded_prefix.as_deref().filter(|_| target.is_some());
-        request.set.extend(prefix.map(|prefix| ("X-Forwarded-Prefix".to_owned(), variables::format_leniently(prefix))));
+        request.set.extend(prefix.map(|prefix| ("X-Forwarded-Prefix".to_owned(), prefix.to_owned())));
         request.remove.extend(settings.basic_auth.iter().map(|_| "Authorization".to_owned()));
         let mut response = settings.snippet.response.clone();
         if let Some((_, of_server)) = server.snippet() {

@@ -112,7 +112,7 @@ fn at_location<'a>(
         return Prediction { outcome, known_difference };
     }
     let Target::Service(main) = &location.target else { return Outcome::Status { status: 404 }.into() };
-    if !admits(server.addresses(location), request.client()) {
+    if !admits(&server.addresses(location), request.client()) {
         return Outcome::Status { status: 403 }.into();
     }
     let authenticates = !location.is_acme_challenge();

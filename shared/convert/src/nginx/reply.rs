@@ -1,6 +1,7 @@
 //! A response that nginx makes itself.
 
 use super::url::{Url, is_hostname, is_plain_path};
+use crate::syntax::is_header_value;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Reply {
@@ -62,6 +63,7 @@ impl Reply {
             },
             // nginx closes the connection without a response.
             (444, _) => Some(Self::status(403)),
+            (200..=599, _) if content_type.is_some_and(|it| !is_header_value(it) || it.contains('%')) => None,
             (200..=599, body) if body.is_none_or(|body| !body.contains(['$', '%']) && body.len() <= 4096) => {
                 Some(Self::Respond {
                     status,

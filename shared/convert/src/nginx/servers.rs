@@ -10,12 +10,12 @@ use regex::bytes::Regex;
 use super::patterns::literal_beginning;
 use super::reply::{Kept, Reply};
 use super::url::{is_hostname, is_plain_path};
-use crate::annotations::ConfiguredIngress;
 use crate::annotations::address_lists::AddressRule;
 use crate::annotations::canary::Canary;
 use crate::annotations::client_certificates::ClientCertificates;
 use crate::annotations::reader::Closure;
 use crate::annotations::snippets::Snippet;
+use crate::annotations::{ConfiguredIngress, Settings};
 use crate::ingress::{Backend, Path};
 use crate::input::Input;
 use crate::summary::Summary;
@@ -40,8 +40,8 @@ pub(crate) struct Server<'a> {
     pub(crate) has_tls: bool,
     /// The Secret of its certificate, and the Ingress that names it.
     pub(crate) certificate: Option<(Source<'a>, ObjectKey)>,
-    /// The response to all requests of a host that only redirects to its name with or without `www.`.
-    pub(crate) redirect: Option<Reply>,
+    /// The response to all requests, if the host only redirects to its name with or without `www.`, or is closed.
+    only_reply: Option<Reply>,
 }
 
 #[derive(Clone, Debug)]
@@ -81,7 +81,7 @@ impl<'a> Server<'a> {
             is_regex: false,
             has_tls: false,
             certificate: None,
-            redirect: None,
+            only_reply: None,
         }
     }
 
@@ -91,7 +91,9 @@ impl<'a> Server<'a> {
     }
 
     pub(crate) fn snippet(&self) -> Option<(Source<'a>, &'a Snippet)> {
-        self.first(|it| it.settings.server_snippet.as_ref())
+        // Each has the ConfigMap's snippet, followed by its own.
+        let own = self.first(|it| it.ingress.annotation("server-snippet").and(it.settings.server_snippet.as_ref()));
+        own.or_else(|| self.first(|it| it.settings.server_snippet.as_ref()))
     }
 
     pub(crate) fn client_certificates(&self) -> Option<(Source<'a>, &'a ClientCertificates)> {
@@ -107,7 +109,7 @@ impl<'a> Server<'a> {
     pub(crate) fn reply(&self) -> Option<(Source<'a>, Reply)> {
         let closed = self.first(|it| (it.closure == Closure::Hosts).then_some(Reply::Closed));
         let of_snippet = || self.snippet().and_then(|(source, snippet)| Some((source, snippet.reply.clone()?)));
-        closed.or_else(|| self.first(|_| self.redirect.clone())).or_else(of_snippet)
+        closed.or_else(|| self.first(|_| self.only_reply.clone())).or_else(of_snippet)
     }
 
     /// The backend that gets the host's TLS connections. Passthrough would bypass any protection, so none may exist.
@@ -115,18 +117,16 @@ impl<'a> Server<'a> {
         let root = self.locations.iter().find(|it| it.path == "/" && it.source.settings.passes_tls_through)?;
         let Target::Service(endpoint) = &root.target else { return None };
         let is_protected = |it: &Source<'_>| {
-            let restricts = |snippet: &Snippet| {
-                snippet.reply.is_some() || !snippet.addresses.is_empty() || !snippet.locations.is_empty()
-            };
-            it.is_protected() || it.settings.server_snippet.as_ref().is_some_and(restricts)
+            it.is_protected() || it.settings.server_snippet.as_ref().is_some_and(Snippet::may_restrict)
         };
         (!self.sources.iter().any(is_protected)).then_some((root.source, endpoint))
     }
 
     /// The address rules for `location`. It inherits the server's only if it has none.
-    pub(crate) fn addresses(&self, location: &Location<'a>) -> &'a [AddressRule] {
-        let own = &location.source.settings.addresses;
-        self.snippet().filter(|_| own.is_empty()).map_or(own, |(_, snippet)| &snippet.addresses)
+    pub(crate) fn addresses(&self, location: &Location<'a>) -> Vec<AddressRule> {
+        let Settings { addresses: own, blocked, .. } = &location.source.settings;
+        let rules = self.snippet().filter(|_| own.is_empty()).map_or(own, |(_, snippet)| &snippet.addresses);
+        blocked.iter().chain(rules).cloned().collect()
     }
 
     /// Whether plain HTTP requests for `location` are redirected.
@@ -304,6 +304,7 @@ impl<'a> Merger<'a, '_> {
         let is_regex = server.is_regex;
         server.locations.retain_mut(|location| self.check_path(location, is_regex));
         self.choose_certificate(host, server);
+        self.check_host_settings(server);
         for source in server.sources.iter().filter(|it| it.settings.passes_tls_through) {
             let notes = self.summary.of(&source.ingress.key);
             match server.passthrough().filter(|_| !host.is_empty()) {
@@ -312,6 +313,40 @@ impl<'a> Merger<'a, '_> {
                     "ssl-passthrough",
                     "it needs a host with the path / and no protection, so TLS is terminated; a TLSRoute passes it through",
                 ),
+            }
+        }
+    }
+
+    /// Notes the settings for the whole host that lose to those of an older Ingress. If the ages are unknown and the
+    /// loser restricts access, the host is closed.
+    fn check_host_settings(&mut self, server: &mut Server<'a>) {
+        for name in ["server-snippet", "auth-tls-secret"] {
+            let value = |it: Source<'a>| {
+                let text = it.ingress.annotation(name)?;
+                Some(if name == "server-snippet" {
+                    text.trim().to_owned()
+                } else {
+                    it.ingress.reference(text)?.to_string()
+                })
+            };
+            let mut values = server.sources.iter().filter_map(|it| Some((*it, value(it)?)));
+            let Some((winner, used)) = values.next() else { continue };
+            for (loser, _) in values.filter(|(_, value)| *value != used) {
+                let (notes, other) = (self.summary.of(&loser.ingress.key), &winner.ingress.key);
+                let restricts = name != "server-snippet"
+                    || loser.settings.server_snippet.as_ref().is_some_and(Snippet::may_restrict);
+                let guess =
+                    format!("Ingress {other} has another one for the host, and the older one counts; keep one of them");
+                match (loser.ingress.created, restricts) {
+                    (Some(_), _) => {
+                        notes.approximated(name, &format!("it has no effect on a host of the older Ingress {other}"))
+                    }
+                    (None, false) => notes.not_converted(name, &guess),
+                    (None, true) => {
+                        notes.closed(name, &guess);
+                        server.only_reply = Some(Reply::Closed);
+                    }
+                }
             }
         }
     }
@@ -340,8 +375,7 @@ impl<'a> Merger<'a, '_> {
         let notes = self.summary.of(&location.source.ingress.key);
         if is_closed {
             notes.closed("spec.rules[].http.paths", &why);
-            let beginning = regex::escape(&literal_beginning(&location.path));
-            location.path = beginning;
+            location.path = format!("{}.*", literal_beginning(&location.path));
             location.regex = compile(&location.path).ok();
             location.target = Target::Unconverted;
         } else {
@@ -393,6 +427,13 @@ impl<'a> Merger<'a, '_> {
             let Some(endpoint) = self.endpoint(source, &path.backend) else { continue };
             let all = self.servers.values_mut().flat_map(|server| &mut server.locations);
             for location in all.filter(|it| it.target == main && it.target != Target::Unconverted) {
+                if location.source.ingress.annotation("affinity") == Some("cookie")
+                    && (1..canary.total).contains(&canary.weight)
+                {
+                    let closest =
+                        "a session can alternate between the versions; select the canary by a header or a cookie";
+                    self.summary.of(&source.ingress.key).not_converted("canary-weight", closest);
+                }
                 location.canary.get_or_insert_with(|| (canary, endpoint.clone()));
             }
         }
@@ -412,7 +453,8 @@ impl<'a> Merger<'a, '_> {
                 let difference =
                     format!("the redirect always goes to {scheme}://{host}, whatever the request's scheme");
                 self.summary.of(&source.ingress.key).approximated("from-to-www-redirect", &difference);
-                let redirecting = Server { sources: vec![source], locations: Vec::new(), redirect, ..server };
+                let redirecting =
+                    Server { sources: vec![source], locations: Vec::new(), only_reply: redirect, ..server };
                 self.servers.entry(other).or_insert(redirecting);
             }
         }

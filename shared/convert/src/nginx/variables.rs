@@ -1,17 +1,20 @@
 //! Turns text with nginx variables into an Envoy format string.
 
+use crate::syntax::is_header_value;
+
 /// The URL that the client requested.
 pub(crate) const ORIGINAL_URL: &str = "%REQ(X-FORWARDED-PROTO)%://%REQ(:AUTHORITY)%%REQ(:PATH)%";
 
-/// The format string for `text`; `None` if it has a variable that Envoy lacks, or can't be a header value.
+/// The format string for `text`, with one space for each run of whitespace; `None` if it has a variable that Envoy
+/// lacks, or can't be a header value.
 pub(crate) fn format(text: &str) -> Option<String> {
-    let (format, is_complete) = translate(text);
-    (is_complete && format.len() <= 4096 && !format.contains(char::is_control)).then_some(format)
+    let (format, is_complete) = translate(&Vec::from_iter(text.split_ascii_whitespace()).join(" "));
+    (is_complete && (format.is_empty() || is_header_value(&format))).then_some(format)
 }
 
-/// Like [`format`], with nothing in place of an unknown variable.
+/// Like [`format`], with nothing in place of an unknown variable or a character that a URL can't have.
 pub(crate) fn format_leniently(text: &str) -> String {
-    translate(text).0.replace(char::is_control, "")
+    translate(text).0.replace(|it: char| !it.is_ascii_graphic(), "")
 }
 
 /// The format string that yields `text`.

@@ -107,7 +107,8 @@ fn variants(path: &str, is_protected: bool) -> Vec<String> {
 /// The requests for `path` from each kind of listed client, and with each header that selects or avoids a canary.
 fn of_clients_and_canaries<'a>(server: &Server<'a>, location: &Location<'a>, path: &str) -> Vec<TestRequest> {
     let plain = TestRequest { target: path.to_owned(), ..TestRequest::default() };
-    let ranges = server.addresses(location).iter().filter_map(|rule| rule.ranges.as_ref());
+    let rules = server.addresses(location);
+    let ranges = rules.iter().filter_map(|rule| rule.ranges.as_ref());
     let edges = ranges.flat_map(|ranges| ranges.first().into_iter().chain(ranges.last()));
     let mut requests: Vec<_> = edges.map(|range| TestRequest { from: Some(range.first), ..plain.clone() }).collect();
     let Some((canary, _)) = &location.canary else { return requests };
