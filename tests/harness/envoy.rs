@@ -53,9 +53,16 @@ pub fn free_port() -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     // Processes begin at different places.
     let offset = u16::try_from(std::process::id() % 12).unwrap_or(0) * 1_000;
+    // It doesn't listen: a child process that another thread starts holds a copy of the socket until its exec, and a
+    // listening one would keep the port in use.
+    let can_bind = |port: u16| {
+        let socket = tokio::net::TcpSocket::new_v4()?;
+        socket.set_reuseaddr(true)?;
+        socket.bind(([127, 0, 0, 1], port).into())
+    };
     (0..PORTS)
         .map(|_| 20_000 + offset.wrapping_add(NEXT.fetch_add(1, Ordering::Relaxed)) % PORTS)
-        .find(|port| std::net::TcpListener::bind(("127.0.0.1", *port)).is_ok())
+        .find(|port| can_bind(*port).is_ok())
         .expect("a free port")
 }
 

@@ -3,6 +3,7 @@
 use std::cell::OnceCell;
 use std::time::{Duration, Instant};
 
+use gateway_shared::reports::report::Finding;
 use gateway_tests::catalogue_backends::CatalogueBackends;
 use gateway_tests::certificates::TestCa;
 use gateway_tests::client::get;
@@ -79,7 +80,6 @@ impl<'a> LiveAgent<'a> {
         }
         self.wait_until_request_succeeds(&case).map_err(|why| format!("live, after the fix, {why}"))?;
         retry_until_ok(|| {
-            // Many redirects to a login page and no other response would be a warning.
             self.send(&case, if case.needs_traffic() { REQUESTS } else { 0 });
             match explain(&case, &agent, "")? {
                 (Exit::Success, report) if worst(&report).is_none() => {
@@ -88,6 +88,8 @@ impl<'a> LiveAgent<'a> {
                         self.send(&case, REQUESTS);
                     })
                 }
+                // The test's client never logs in, so enough of its requests cause this warning.
+                (Exit::Success, report) if worst(&report).is_some_and(|(_, it)| is_missing_login(it)) => Ok(()),
                 (exit, report) => {
                     // Only successes end a warning about the requests that failed before the fix.
                     let is_of_traffic = worst(&report).is_some_and(|(_, it)| it.code.starts_with("EGX-5"));
@@ -203,6 +205,10 @@ impl<'a> LiveAgent<'a> {
             self.runtime.block_on(send_request(case, self.authority)).map_err(|why| format!("{url}: {why}"))
         })
     }
+}
+
+fn is_missing_login(finding: &Finding) -> bool {
+    finding.code == "EGX-5118" && finding.path.as_deref() == Some("spec.oidc")
 }
 
 /// Whether every command that judges the Route ends with `expected`.
