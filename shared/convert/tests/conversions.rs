@@ -361,6 +361,18 @@ fn generated_ingress() -> impl Strategy<Value = (String, Vec<(&'static str, &'st
     ((hosts, paths).prop_map(|(host, path)| format!("{host}{path}")), groups, any::<bool>(), prop::bool::weighted(0.2))
 }
 
+fn generated_options() -> impl Strategy<Value = Options> {
+    (select(&["default", "i0"][..]), any::<[bool; 3]>()).prop_map(|(namespace, [has_class, has_certificate, opens])| {
+        Options {
+            gateway_namespace: namespace.to_owned(),
+            gateway_class: has_class.then(|| "existing".to_owned()),
+            default_certificate: has_certificate.then(|| ObjectKey::new("pki", "fallback")),
+            allow_unprotected: Vec::from_iter(opens.then(|| ObjectKey::new("i0", "i0"))),
+            ..Options::default()
+        }
+    })
+}
+
 /// `PROPTEST_RNG_SEED` and `PROPTEST_CASES` try other cases.
 fn fixed_seed() -> ProptestConfig {
     ProptestConfig { cases: 128, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default() }
@@ -372,13 +384,15 @@ proptest! {
     #[test]
     fn generated_ingresses_behave_as_predicted_and_each_annotation_has_a_note(
         generated in prop::collection::vec(generated_ingress(), 1..4),
+        options in generated_options(),
     ) {
         let objects = Vec::from_iter(generated.iter().enumerate().map(|(index, (url, annotations, has_tls, is_exact))| {
             let object = ingress(&format!("i{index}"), url, annotations);
             let object = with(object, "/spec/rules/0/http/paths/0", "pathType", json!(if *is_exact { "Exact" } else { "Prefix" }));
             if *has_tls { with_tls(object) } else { object }
         }));
-        let conversion = proven(&objects);
+        let conversion = try_convert(&objects, &options).unwrap();
+        assert_holds(&proof_of(&conversion));
         for (index, (_, annotations, _, _)) in generated.iter().enumerate() {
             annotations.iter().for_each(|(name, _)| _ = note(&conversion, &format!("i{index}"), name));
         }

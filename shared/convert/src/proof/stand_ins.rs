@@ -1,7 +1,8 @@
-//! Objects in place of the Services and Secrets that the manifests refer to.
+//! Objects in place of the GatewayClass, Services and Secrets that the manifests refer to.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use gateway_api::config::Config;
 use serde_json::{Value, json};
 
 use crate::manifests::objects::Manifest;
@@ -18,7 +19,7 @@ pub struct StandInCertificate {
     pub key: String,
 }
 
-/// The Services and Secrets that make every reference of `manifests` valid.
+/// The objects that make every reference of `manifests` valid.
 pub fn stand_ins(manifests: &[Manifest], StandInCertificate { certificate, key }: &StandInCertificate) -> Vec<Value> {
     let mut references = References::default();
     for Manifest { object, .. } in manifests {
@@ -38,7 +39,12 @@ pub fn stand_ins(manifests: &[Manifest], StandInCertificate { certificate, key }
         let ports: Vec<_> = ports.into_iter().map(|port| json!({"name": format!("port-{port}"), "port": port})).collect();
         json!({"apiVersion": "v1", "kind": "Service", "metadata": metadata(id), "spec": {"selector": {"app": id.1}, "ports": ports}})
     });
-    secrets.chain(services).collect()
+    let has_class = manifests.iter().any(|it| text(&it.object, "/kind") == "GatewayClass");
+    let class = manifests.iter().find_map(|it| it.object.pointer("/spec/gatewayClassName")).filter(|_| !has_class).map(|name| {
+        let spec = json!({"controllerName": Config::default().controller_name});
+        json!({"apiVersion": "gateway.networking.k8s.io/v1", "kind": "GatewayClass", "metadata": {"name": name}, "spec": spec})
+    });
+    secrets.chain(services).chain(class).collect()
 }
 
 fn text<'v>(value: &'v Value, pointer: &str) -> &'v str {
