@@ -71,7 +71,7 @@ const TESTS: &[Test] = &[
     }),
     Test::long("monitoring", |cluster| Box::pin(monitoring::dashboards_have_data(cluster))),
     Test::new("night", |cluster| Box::pin(transcript::troubleshooting_transcript_matches_real_output(cluster))),
-    Test::new("mistakes", |cluster| Box::pin(mistakes::traffic_mistakes_are_diagnosed_and_fixed(cluster))),
+    Test::long("mistakes", |cluster| Box::pin(mistakes::traffic_mistakes_are_diagnosed_and_fixed(cluster))),
     Test::long("backend_pods", |cluster| {
         Box::pin(backend_pods::cause_of_a_service_without_ready_endpoints_is_named(cluster))
     }),
@@ -115,7 +115,7 @@ const TESTS: &[Test] = &[
     Test::long("agent_killed", |cluster| Box::pin(outage::killing_the_agent_repeatedly_fails_no_request(cluster))),
     Test::new("leader_killed", |cluster| Box::pin(outage::second_replica_takes_over_when_leader_is_killed(cluster))),
     Test::long("api_server_stopped", |cluster| Box::pin(outage::api_server_outage_fails_no_request(cluster))),
-    Test::new("without_agent", |cluster| {
+    Test::long("without_agent", |cluster| {
         Box::pin(without_agent::plugin_explains_cluster_objects_without_an_agent(cluster))
     }),
     Test::new("conformance", |cluster| Box::pin(conformance::conformance_subset_passes(cluster))),
