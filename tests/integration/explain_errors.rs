@@ -532,6 +532,34 @@ fn explain_and_status_cover_tls_tcp_and_udp_routes() {
 
 /// Backends that can't share a cluster have one each, and `explain` looks for those.
 #[test]
+fn layer4_route_without_a_valid_backend_is_found_in_a_listener_of_another_name() {
+    let listeners = "  listeners:
+  - {name: first, hostname: a.example.com, port: 443, protocol: TLS, tls: {mode: Passthrough}}
+  - {name: tls, hostname: b.example.com, port: 443, protocol: TLS, tls: {mode: Passthrough}}
+  - {name: tcp, port: 9000, protocol: TCP}
+  - {name: udp, port: 9001, protocol: UDP}
+";
+    let mut manifests = with_replacements(GOOD, &[("  listeners:\n", listeners)]);
+    for (kind, section) in [("TLSRoute", "tls"), ("TCPRoute", "tcp"), ("UDPRoute", "udp")] {
+        manifests += &format!(
+            "---
+apiVersion: gateway.networking.k8s.io/v1alpha2
+kind: {kind}
+metadata: {{name: stream, namespace: infra}}
+spec: {{parentRefs: [{{name: edge, sectionName: {section}}}], rules: [{{backendRefs: [{{name: missing, port: 1}}]}}]}}
+"
+        );
+    }
+    let config = tempfile::NamedTempFile::new().unwrap();
+    for flags in ["", "XDSNameSchemeV2"] {
+        let header = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: EnvoyGateway";
+        std::fs::write(&config, format!("{header}\nruntimeFlags: {{enabled: [{flags}]}}")).unwrap();
+        let (_, out, err) = run(&["analyze", "-o", "json", "--config", config.path().to_str().unwrap()], &manifests);
+        assert_eq!((out.matches("EGX-2201").count(), out.matches("EGX-3102").count()), (3, 0), "{out}{err}");
+    }
+}
+
+#[test]
 fn explain_finds_per_backend_clusters_in_the_snapshot() {
     let backend = |name: &str, endpoint: &str| {
         format!(

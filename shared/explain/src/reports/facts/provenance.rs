@@ -65,7 +65,9 @@ pub(in crate::reports) fn of_route(context: &ExplainContext<'_>, parents: &[&Par
             if let Some(destination) = layer4.as_ref().and_then(Layer4Route::destination) {
                 let generated = provenance.entry(Arc::clone(ir_key)).or_default();
                 let clusters = only_cluster(destination);
-                let listeners = clusters.iter().filter_map(|name| index.proxied.get(name)).flatten();
+                // Without a valid backend, the listener still refers to a cluster with the destination's name.
+                let listeners =
+                    index.proxied.get(clusters.as_deref().unwrap_or(&destination.name)).into_iter().flatten();
                 generated.listeners.extend(listeners.cloned());
                 if generated.listeners.is_empty() {
                     // If no listener is in the index, fall back to the IR listener's name.
