@@ -45,6 +45,7 @@ pub fn binary() -> PathBuf {
 
 /// A free port on loopback. It is below the ephemeral range, so that no other test's connection takes it before it is
 /// bound. The range is wide enough that no port is given out twice: a test may leave its port unbound for minutes.
+/// The next port is never given out, because the fix for a listener conflict moves a listener there.
 ///
 /// # Panics
 /// When there is none.
@@ -60,8 +61,8 @@ pub fn free_port() -> u16 {
         socket.set_reuseaddr(true)?;
         socket.bind(([127, 0, 0, 1], port).into())
     };
-    (0..PORTS)
-        .map(|_| 20_000 + offset.wrapping_add(NEXT.fetch_add(1, Ordering::Relaxed)) % PORTS)
+    (0..PORTS / 2)
+        .map(|_| 20_000 + offset.wrapping_add(NEXT.fetch_add(2, Ordering::Relaxed)) % PORTS)
         .find(|port| can_bind(*port).is_ok())
         .expect("a free port")
 }
