@@ -15,6 +15,7 @@ use serde_json::Value;
 use crate::ingress::{Backend, Ingress, PREFIX};
 use crate::options::Options;
 use crate::summary::Summary;
+use crate::syntax::text_at;
 
 /// The class of Ingresses that name none, unless an IngressClass is the default.
 const DEFAULT_CLASS: &str = "nginx";
@@ -70,7 +71,7 @@ impl Input {
     /// # Errors
     /// The object and the field that is invalid.
     pub fn add(&mut self, mut object: Value, namespace: &str) -> Result<(), String> {
-        let text = |pointer| object.pointer(pointer).and_then(Value::as_str).unwrap_or_default().to_owned();
+        let text = |pointer| text_at(&object, pointer).to_owned();
         let (version, kind, own_namespace) = (text("/apiVersion"), text("/kind"), text("/metadata/namespace"));
         let key =
             ObjectKey::new(if own_namespace.is_empty() { namespace } else { &own_namespace }, &text("/metadata/name"));

@@ -1,5 +1,7 @@
 //! The simple values of annotations and manifests.
 
+use serde_json::Value;
+
 /// The largest number in a Gateway API duration.
 const MAX_DURATION_NUMBER: u32 = 99_999;
 
@@ -10,6 +12,11 @@ pub(crate) fn boolean(text: &str) -> Option<bool> {
         "0" | "f" | "F" | "false" | "FALSE" | "False" => Some(false),
         _ => None,
     }
+}
+
+/// The string at `pointer` in `object`; empty if there is none.
+pub(crate) fn text_at<'v>(object: &'v Value, pointer: &str) -> &'v str {
+    object.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
 }
 
 /// The items of a list with commas.

@@ -20,6 +20,8 @@ const MAX_HOSTNAMES: usize = 16;
 const MAX_RULES: usize = 16;
 const MAX_MATCHES: usize = 8;
 
+const MAX_POLICY_TARGETS: usize = 16;
+
 /// The rules of one Ingress that have the same listeners and policies.
 #[derive(Debug, PartialEq)]
 struct RouteBody {
@@ -114,11 +116,9 @@ fn bodies<'a>(rules: Vec<Rule<'a>>) -> Vec<(&'a ObjectKey, RouteBody)> {
             Some(body)
                 if body.rules.last().is_some_and(|(matches, last)| *last == action && matches.len() < MAX_MATCHES) =>
             {
-                body.rules
-                    .last_mut()
-                    .into_iter()
-                    .zip([matched])
-                    .for_each(|((matches, _), matched)| matches.push(matched));
+                if let Some((matches, _)) = body.rules.last_mut() {
+                    matches.push(matched);
+                }
             }
             Some(body) if body.rules.len() < MAX_RULES => {
                 body.purposes.push(purpose);
@@ -177,7 +177,7 @@ fn write_routes(
             let target = Kind::HttpRoute.reference(&name);
             match policies
                 .iter_mut()
-                .find(|(other, same, targets)| *other == kind && *same == fields && targets.len() < MAX_HOSTNAMES)
+                .find(|(other, same, targets)| *other == kind && *same == fields && targets.len() < MAX_POLICY_TARGETS)
             {
                 _ if fields.is_empty() => {}
                 Some((_, _, targets)) => targets.push(target),

@@ -16,12 +16,12 @@ use gateway_explain::trace::request::Request;
 use gateway_pipeline::{Cache, PipelineOutput};
 use gateway_resources::{Resources, decode};
 use serde::Serialize;
-use serde_json::Value;
 
 use self::outcome::{KnownDifference, Outcome, Protections, TestRequest};
 use self::requests::Probe;
 use self::stand_ins::{StandInCertificate, stand_ins};
 use crate::conversion::Conversion;
+use crate::syntax::text_at;
 
 const EXT_AUTHZ_FILTER: &str = "envoy.filters.http.ext_authz";
 
@@ -99,11 +99,10 @@ pub fn prove(conversion: &Conversion, certificate: &StandInCertificate) -> Proof
     let (output, invalid) = translate(conversion, certificate);
     let sources = Sources::default();
     let context = ExplainContext::new(&output, &sources, None);
-    let name = |object: &Value, field| object.pointer(field).and_then(Value::as_str).unwrap_or_default().to_owned();
     let services: BTreeMap<String, &str> = (conversion.manifests.iter())
         .filter_map(|it| {
             Some((
-                format!("{}/{}", name(&it.object, "/metadata/namespace"), name(&it.object, "/metadata/name")),
+                format!("{}/{}", text_at(&it.object, "/metadata/namespace"), text_at(&it.object, "/metadata/name")),
                 it.stands_for.as_deref()?,
             ))
         })

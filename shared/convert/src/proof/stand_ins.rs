@@ -6,6 +6,7 @@ use gateway_api::config::Config;
 use serde_json::{Value, json};
 
 use crate::manifests::objects::Manifest;
+use crate::syntax::text_at;
 
 /// The password file of a Secret for basic authentication.
 const USERS: &str = "nobody:{SHA}AAAAAAAAAAAAAAAAAAAAAAAAAAA=";
@@ -23,13 +24,13 @@ pub struct StandInCertificate {
 pub fn stand_ins(manifests: &[Manifest], StandInCertificate { certificate, key }: &StandInCertificate) -> Vec<Value> {
     let mut references = References::default();
     for Manifest { object, .. } in manifests {
-        references.collect(object, text(object, "/metadata/namespace"));
+        references.collect(object, text_at(object, "/metadata/namespace"));
     }
     let metadata = |(namespace, name): (&str, &str)| json!({"name": name, "namespace": namespace});
     let is_written = |id: &(&str, &str)| {
         manifests
             .iter()
-            .any(|it| text(&it.object, "/kind") == "Secret" && it.object.get("metadata") == Some(&metadata(*id)))
+            .any(|it| text_at(&it.object, "/kind") == "Secret" && it.object.get("metadata") == Some(&metadata(*id)))
     };
     let data = json!({"tls.crt": certificate, "tls.key": key, "ca.crt": certificate, ".htpasswd": USERS});
     let secrets = references.secrets.into_iter().filter(|id| !is_written(id)).map(
@@ -39,16 +40,12 @@ pub fn stand_ins(manifests: &[Manifest], StandInCertificate { certificate, key }
         let ports: Vec<_> = ports.into_iter().map(|port| json!({"name": format!("port-{port}"), "port": port})).collect();
         json!({"apiVersion": "v1", "kind": "Service", "metadata": metadata(id), "spec": {"selector": {"app": id.1}, "ports": ports}})
     });
-    let has_class = manifests.iter().any(|it| text(&it.object, "/kind") == "GatewayClass");
+    let has_class = manifests.iter().any(|it| text_at(&it.object, "/kind") == "GatewayClass");
     let class = manifests.iter().find_map(|it| it.object.pointer("/spec/gatewayClassName")).filter(|_| !has_class).map(|name| {
         let spec = json!({"controllerName": Config::default().controller_name});
         json!({"apiVersion": "gateway.networking.k8s.io/v1", "kind": "GatewayClass", "metadata": {"name": name}, "spec": spec})
     });
     secrets.chain(services).chain(class).collect()
-}
-
-fn text<'v>(value: &'v Value, pointer: &str) -> &'v str {
-    value.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
 }
 
 #[derive(Default)]
@@ -62,7 +59,7 @@ impl<'m> References<'m> {
     fn collect(&mut self, value: &'m Value, namespace: &'m str) {
         for (field, value) in value.as_object().into_iter().flatten() {
             for item in value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice) {
-                let id = (item.get("namespace").and_then(Value::as_str).unwrap_or(namespace), text(item, "/name"));
+                let id = (item.get("namespace").and_then(Value::as_str).unwrap_or(namespace), text_at(item, "/name"));
                 match (field.as_str(), item.get("port").and_then(Value::as_u64)) {
                     ("backendRefs", Some(port)) => _ = self.services.entry(id).or_default().insert(port),
                     ("certificateRefs" | "caCertificateRefs" | "clientCertificateRef" | "users", _) => {
