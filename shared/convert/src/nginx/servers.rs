@@ -231,7 +231,11 @@ impl<'a> Merger<'a, '_> {
                 server.sources.push(source);
             }
             for location in locations {
-                match server.locations.iter().find(|it| it.path == location.path && it.is_exact == location.is_exact) {
+                match server
+                    .locations
+                    .iter_mut()
+                    .find(|it| it.path == location.path && it.is_exact == location.is_exact)
+                {
                     None => server.locations.push(location),
                     Some(first) => {
                         let why = format!("Ingress {} has {}{} first", first.source.ingress.key, rule.host, first.path);
@@ -245,10 +249,7 @@ impl<'a> Merger<'a, '_> {
                             false => notes.not_needed(subject, &why),
                         }
                         // If the protected Ingress is the older one, the other must not serve the path.
-                        let is_doubtful = is_guess && source.is_protected();
-                        let is_same =
-                            |it: &&mut Location<'_>| it.path == location.path && it.is_exact == location.is_exact;
-                        for first in server.locations.iter_mut().filter(is_same).filter(|_| is_doubtful) {
+                        if is_guess && source.is_protected() {
                             first.target = Target::Unconverted;
                             notes.closed(subject, "");
                         }
