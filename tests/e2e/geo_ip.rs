@@ -1,17 +1,13 @@
 //! Rules about where clients are, with a database that the real Envoy looks them up in.
 
 use gateway_tests::client::get;
+use gateway_tests::manifests::http_route;
+use tempfile::TempDir;
 
+use crate::client_headers::client_policy;
 use crate::{GatewayFixture, gateway_with_envoy_proxy, route_with_policy};
 
-const BEHIND_A_PROXY: &str = "
-apiVersion: gateway.envoyproxy.io/v1alpha1
-kind: ClientTrafficPolicy
-metadata: {name: edge, namespace: infra}
-spec:
-  targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: edge}]
-  clientIPDetection: {xForwardedFor: {numTrustedHops: 1}}
-";
+const COUNTRY: &str = "x-eg-internal-geoip-country";
 
 /// A MaxMind database in which 0.0.0.0/1 is Norway and 128.0.0.0/1 is Chile.
 fn database() -> Vec<u8> {
@@ -38,18 +34,26 @@ fn database() -> Vec<u8> {
     [tree, vec![0; 16], norway, chile, b"\xab\xcd\xefMaxMind.com".to_vec(), metadata].concat()
 }
 
-#[tokio::test]
-async fn geo_ip_rule_allows_one_country_and_ignores_a_spoofed_country_header() {
-    let folder = tempfile::tempdir().unwrap();
+/// Serves `north.example.com` to Norway only, and `www.example.com` to all on another listener of the port. The folder
+/// has the database.
+async fn start(detection: &str) -> (GatewayFixture, TempDir) {
+    let folder = tempfile::tempdir().expect("a temporary directory");
     let path = folder.path().join("countries.mmdb");
-    std::fs::write(&path, database()).unwrap();
+    std::fs::write(&path, database()).expect("the file can be written");
     let databases = format!("{{countryDbSource: {{local: {{path: '{}'}}}}}}", path.display());
     let gateway = gateway_with_envoy_proxy(&format!("geoIP: {{provider: {{type: MaxMind, maxMind: {databases}}}}}"));
     let rules = "  authorization: {defaultAction: Deny, rules: [{action: Allow, principal: {clientIPGeoLocations: [{country: 'NO'}]}}]}";
-    let documents = [BEHIND_A_PROXY, &route_with_policy("SecurityPolicy", "north", rules)];
-    let fixture = GatewayFixture::with_gateway(&gateway, &documents).await;
+    let www = "  - {name: www, protocol: HTTP, port: PORT, hostname: www.example.com, allowedRoutes: {namespaces: {from: All}}}\n";
+    let gateway = gateway.replace("  listeners:\n", &format!("  listeners:\n{www}"));
+    let open = http_route("www", "  hostnames: [www.example.com]\n  rules: [{backendRefs: [{name: cart, port: 80}]}]");
+    let clients = client_policy(&format!("clientIPDetection: {detection}"));
+    let north = route_with_policy("SecurityPolicy", "north", rules);
+    (GatewayFixture::with_gateway(&gateway, &[&clients, &north, &open]).await, folder)
+}
 
-    const COUNTRY: &str = "x-eg-internal-geoip-country";
+#[tokio::test]
+async fn geo_ip_rule_allows_one_country_and_ignores_a_spoofed_country_header() {
+    let (fixture, _folder) = start("{xForwardedFor: {numTrustedHops: 1}}").await;
     let from = |address| get("north.example.com/").header("x-forwarded-for", address);
     assert_eq!(fixture.wait_for_success(&from("10.1.2.3")).await.seen_header(COUNTRY), None);
     // Of the second one the database knows nothing.
@@ -58,4 +62,27 @@ async fn geo_ip_rule_allows_one_country_and_ignores_a_spoofed_country_header() {
         let claiming = from(address).header(COUNTRY, "NO");
         assert_eq!(claiming.send(fixture.port).await.unwrap().status, 403, "{address}, by its own word in Norway");
     }
+}
+
+#[tokio::test]
+async fn geo_ip_rule_locates_the_detected_client() {
+    // The peer, 127.0.0.1, is in Norway.
+    for (detection, header, allowed, denied) in [
+        ("{xForwardedFor: {numTrustedHops: 2}}", "x-forwarded-for", "10.1.2.3, 192.0.2.1", Some("192.0.2.1, 10.1.2.3")),
+        ("{xForwardedFor: {numTrustedHops: 0}}", "x-forwarded-for", "192.0.2.1", None),
+        ("{customHeader: {name: x-real-ip}}", "x-real-ip", "10.1.2.3", Some("192.0.2.1")),
+    ] {
+        let (fixture, _folder) = start(detection).await;
+        let request = |value| get("north.example.com/").header(header, value);
+        fixture.wait_for_success(&request(allowed)).await;
+        if let Some(denied) = denied {
+            assert_eq!(request(denied).send(fixture.port).await.unwrap().status, 403, "{detection}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn backends_of_another_listener_on_the_port_get_no_geo_ip_header() {
+    let (fixture, _folder) = start("{directSourceIP: {}}").await;
+    assert_eq!(fixture.wait_for_success(&get("www.example.com/")).await.seen_header(COUNTRY), None);
 }

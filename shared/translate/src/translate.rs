@@ -10,7 +10,6 @@ use gateway_api::gateway_api::gateway_class::GatewayClass;
 use gateway_api::kubernetes::metadata::{Object, ObjectKey};
 use gateway_ir as ir;
 use gateway_ir::destination::BackendCluster;
-use gateway_ir::listener::client_settings::GrpcSettings;
 use gateway_ir::xds::GlobalResources;
 use gateway_resources::externals::FetchRequests;
 use gateway_resources::{LookupKey, LookupKind, Resources};
@@ -25,6 +24,7 @@ use super::engine::view::{Attachments, TrackedResources};
 use super::fleets::classes::{self, ClassDecision};
 use super::fleets::fleet::{Fleet, GatewayContext};
 use super::fleets::{self, FleetPlan};
+use super::listeners::grpc;
 use super::policies::client_traffic::default_host;
 use super::policies::security::geo_ip;
 use super::routes::http::request_route;
@@ -293,7 +293,10 @@ fn assemble(
             let traffic = |fleet: &Fleet| fleet.gateways.first().and_then(|gateway| gateway.traffic.clone());
             Arc::ptr_eq(&old.frame, &fleet.frame) && (Arc::ptr_eq(old, fleet) || traffic(old) == traffic(fleet))
         });
-        let untouched = || fleet.frame.listeners().all(|listener| !touched.contains(listener.name.as_str()));
+        let untouched = || {
+            fleet.frame.listeners().all(|listener| !touched.contains(listener.name.as_str()))
+                && fleet.frame.unready_listeners.iter().all(|listener| !touched.contains(listener.name.as_str()))
+        };
         let assembled = match last.xds.get(key) {
             Some(old) if unchanged && untouched() => Arc::clone(old),
             _ => Arc::new(with_routes(fleet, &cache.assembly)),
@@ -321,11 +324,10 @@ fn with_routes(fleet: &Fleet, assembly: &Assembly) -> ir::xds::Xds {
         listener.routes = assembly.routes(&listener.core.name);
         geo_ip::remove_unused_provider(listener);
         default_host::take_from_routes(listener);
-        if assembly.has_grpc(&listener.core.name) {
-            let GrpcSettings { enable_grpc_web, enable_grpc_stats } = listener.grpc.get_or_insert_default();
-            enable_grpc_web.get_or_insert(true);
-            enable_grpc_stats.get_or_insert(true);
-        }
+    }
+    grpc::enable_filters(&mut xds.http, |listener| assembly.has_grpc(listener));
+    for listener in &mut xds.unready_listeners {
+        listener.is_protected |= assembly.has_unserved_protection(&listener.name);
     }
     keep_client_certificate_if_used(&mut xds, assembly);
     for listener in &mut xds.tcp {

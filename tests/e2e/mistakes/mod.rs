@@ -19,6 +19,7 @@ const WITHOUT_A_MISTAKE: &[(&str, &str)] = &[
     ("EGX-2212", "a moment until somebody outside has answered"),
     ("EGX-2219", "only `diff` reports it"),
     ("EGX-2223", "only in a tree of files; the integration tests of trees cover it"),
+    ("EGX-2226", "only behind a Kubernetes Service; the integration tests of client addresses cover it"),
     ("EGX-2277", "a logout, which no request of a case makes; the integration tests of SecurityPolicy cover it"),
     ("EGX-2290", "only with `behavior: v1.10`; the integration tests of EnvoyProxy settings cover it"),
     ("EGX-2291", "advice about a field that works"),

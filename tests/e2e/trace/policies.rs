@@ -83,6 +83,11 @@ async fn forwarded_for_is_shown_as_ignored_without_client_ip_detection() {
     let forwarded = [URL, "-H", "X-Forwarded-For: 203.0.113.7"];
     let texts = ["X-Forwarded-For is ignored", "and the client is 127.0.0.1", "answer · 403", "numTrustedHops"];
     fixture.expect_trace(&[&forwarded[..], &["--client", "127.0.0.1"]].concat(), Success, &texts).await;
+    let no_hops =
+        policy("ClientTrafficPolicy", &format!("{}, healthCheck: {{path: /up}}", TRUST_BALANCER.replace('1', "0")));
+    fixture.apply(HTTP, &[&routed, &policy("SecurityPolicy", rules), &no_hops]);
+    fixture.expect_trace(&["http://shop.test:PORT/up"], Success, &["health checks"]).await;
+    fixture.expect_trace(&[&forwarded[..], &["--client", "127.0.0.1"]].concat(), Success, &texts).await;
     fixture.apply(HTTP, &[&routed, &policy("SecurityPolicy", rules), &policy("ClientTrafficPolicy", TRUST_BALANCER)]);
     let output = fixture.expect_trace(&[&forwarded[..], &["--live"]].concat(), Success, &["live ✓ 200"]).await;
     assert!(!output.contains("ignored"), "{output}");

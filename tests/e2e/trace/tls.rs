@@ -131,3 +131,13 @@ async fn terminating_tls_route_needs_its_backend_after_the_handshake() {
     server.restart(Behavior::Closed).await;
     fixture.expect_trace(&live, Problem, &["live ✗"]).await;
 }
+
+#[tokio::test]
+async fn live_trace_uses_http2_if_the_listener_serves_no_other_version() {
+    let server = Server::start(Behavior::always(Reply::Success)).await;
+    let certificate = secret("n", "shop", &TestCa::new().certificate("shop.test"));
+    let only_http2 = policy("ClientTrafficPolicy", "tls: {alpnProtocols: [h2]}");
+    let fixture =
+        TraceFixture::start(HTTPS, &[&route("HTTPRoute", &[TO_APP]), &app(&[server.port]), &certificate, &only_http2]);
+    fixture.expect_trace(&[URL, "--live", "--insecure"], Success, &["live ✓ 200"]).await;
+}

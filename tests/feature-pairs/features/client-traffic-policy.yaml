@@ -52,7 +52,8 @@ tls-parameters:
   probe: [{request: {quic: false}, expect: {tls: {version: TLSv1.2, cipher: ECDHE-ECDSA-CHACHA20-POLY1305}}}]
 tls-alpn:
   with: [https]
-  set: {ClientTrafficPolicy: {tls: {alpnProtocols: [h2]}}}
+  # With h2 alone, the listener would refuse the HTTP/1 probes of other features.
+  set: {ClientTrafficPolicy: {tls: {alpnProtocols: [h2, http/1.0]}}}
   needs: {version: '2'}
   probe:
   - {request: {quic: false}, expect: {alpn: h2}}

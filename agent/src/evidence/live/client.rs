@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use gateway_shared::proto::v1::ClientTls;
-use gateway_shared::trace::live::{LiveProbe, Reply};
+use gateway_shared::trace::live::{LiveProbe, LiveTarget, Reply};
 use gateway_shared::trace::report::ServedChain;
 use gateway_shared::trace::request::Request;
 use tokio::io::AsyncWriteExt as _;
@@ -65,12 +65,12 @@ impl<'r> ProbeClient<'r> {
     pub(super) async fn handshake(
         &self,
         stream: Box<dyn ByteStream>,
-        probe: &LiveProbe,
+        target: &LiveTarget,
     ) -> Result<(Box<dyn ByteStream>, Option<ServedChain>), Reply> {
-        let request = self.request;
+        let (request, probe) = (self.request, &target.probe);
         let is_call = *probe == LiveProbe::Request && request.is_grpc();
         let protocols: &[&[u8]] = match probe {
-            LiveProbe::Request if is_call => &[HTTP2],
+            LiveProbe::Request if target.uses_http2 => &[HTTP2],
             LiveProbe::Request => &[HTTP1],
             _ if request.protocol.is_http() => &[HTTP2, HTTP1],
             _ => &[],

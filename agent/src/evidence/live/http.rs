@@ -32,13 +32,14 @@ const CLOSE_FRAME: &[u8] = &[0x88, 0x82, 0, 0, 0, 0, 0x03, 0xe8];
 pub(super) async fn exchange(
     stream: Box<dyn ByteStream>,
     traced: &Asked,
+    uses_http2: bool,
     mark: &str,
     deadline: Instant,
 ) -> Result<Option<Response>, Reply> {
     let connection_failure = |error: hyper::Error| failure("the connection closed without a response", &error);
-    let (request, io) = (request(traced, mark)?, TokioIo::new(stream));
+    let (request, io) = (request(traced, uses_http2, mark)?, TokioIo::new(stream));
     let started = Instant::now();
-    let (answer, connection) = if traced.is_grpc() {
+    let (answer, connection) = if uses_http2 {
         let (mut sender, connection) = http2::handshake(TokioExecutor::new(), io).await.map_err(connection_failure)?;
         let connection = AbortOnDropHandle::new(tokio::spawn(connection));
         (timeout_at(deadline, sender.send_request(request)).await, connection)
@@ -79,14 +80,15 @@ pub(super) async fn exchange(
     Ok(Some(Response { unfinished, ..response }))
 }
 
-fn request(traced: &Asked, mark: &str) -> Result<Request<Full<Bytes>>, Reply> {
+fn request(traced: &Asked, uses_http2: bool, mark: &str) -> Result<Request<Full<Bytes>>, Reply> {
     let request = Request::builder().method(traced.method.as_str());
-    let (mut request, body) = if traced.is_grpc() {
+    let mut request = if uses_http2 {
         let scheme = if traced.secure { "https" } else { "http" };
-        (request.uri(format!("{scheme}://{}{}", traced.authority, traced.path)), EMPTY_MESSAGE)
+        request.uri(format!("{scheme}://{}{}", traced.authority, traced.path))
     } else {
-        (request.uri(&traced.path).header(HOST, &traced.authority), [].as_slice())
+        request.uri(&traced.path).header(HOST, &traced.authority)
     };
+    let body = if traced.is_grpc() { EMPTY_MESSAGE } else { &[] };
     for (name, value) in &traced.headers {
         request = request.header(name, value);
     }

@@ -109,7 +109,7 @@ async fn probe(
         marks.push(client.send_proxy_header(&mut stream).await?);
     }
     if client.request.secure {
-        let handshake = timeout_at(deadline, client.handshake(stream, &target.probe)).await;
+        let handshake = timeout_at(deadline, client.handshake(stream, target)).await;
         (stream, *chain) = handshake.map_err(|_| late("the TLS handshake didn't complete"))??;
     }
     match &target.probe {
@@ -117,8 +117,9 @@ async fn probe(
             let mark = unique_user_agent();
             marks.push(mark.clone());
             *has_sent_request = true;
-            let response =
-                http::exchange(stream, client.request, &mark, deadline).await?.ok_or_else(|| late("no response"))?;
+            let response = http::exchange(stream, client.request, target.uses_http2, &mark, deadline)
+                .await?
+                .ok_or_else(|| late("no response"))?;
             let certificate = chain.as_ref().map(|chain| chain.certificate.clone());
             Ok(Reply::Response(Response { certificate, ..response }))
         }

@@ -251,8 +251,8 @@ pub struct Http3Settings {
 /// gRPC options.
 #[apply(crd_struct!)]
 pub struct GrpcSettings {
-    /// Enables gRPC-Web, which browsers use to call gRPC backends. When absent, it is enabled only on listeners with
-    /// GRPCRoutes.
+    /// Enables gRPC-Web, which browsers use to call gRPC backends. When absent, it is enabled only for the requests
+    /// that GRPCRoutes match.
     pub enable_web: Option<bool>,
 }
 

@@ -94,8 +94,8 @@ pub struct DirectSourceIpSettings {}
     ),
 ])))]
 pub struct XForwardedForSettings {
-    /// Uses the address at this position, counted from the right: 1 is the last one, 2 the one before it. Can't be
-    /// combined with `trustedCIDRs`.
+    /// Uses the address at this position, counted from the right: 1 is the last one, 2 the one before it. 0 ignores
+    /// the header. Can't be combined with `trustedCIDRs`.
     #[cfg_attr(feature = "crds", schemars(extend("minimum" = null)))]
     pub num_trusted_hops: Option<u32>,
     /// Address ranges of proxies you trust, such as `10.0.0.0/8`. For a connection from one of them, the client's

@@ -11,18 +11,18 @@ use envoy_types::pb::envoy::extensions::filters::network::http_connection_manage
 use envoy_types::pb::envoy::extensions::http::early_header_mutation::header_mutation::v3::HeaderMutation;
 use envoy_types::pb::envoy::extensions::http::original_ip_detection::custom_header::v3::CustomHeaderConfig;
 use envoy_types::pb::envoy::extensions::http::original_ip_detection::xff::v3::XffConfig;
+use gateway_ir::listener::client_trust::{ClientTrust, EXTERNAL_ADDRESS, FORWARDED_FOR};
+use gateway_ir::values::AddressRange;
 use prost::Message as _;
 
 use super::request::Request;
 use super::string_match::string_matches;
 use crate::reports::traffic::request_headers::DEFAULT_HEADER_LIMIT_KIB;
 
-const FORWARDED_FOR: &str = "x-forwarded-for";
 const FORWARDED_PROTO: &str = "x-forwarded-proto";
-const EXTERNAL_ADDRESS: &str = "x-envoy-external-address";
 
 /// Why Envoy doesn't trust the headers of a load balancer.
-const UNTRUSTED: &str = "no ClientTrafficPolicy sets `clientIPDetection`";
+const UNTRUSTED: &str = "no ClientTrafficPolicy trusts a proxy in `clientIPDetection`";
 
 /// A request as routes see it.
 #[derive(Clone, Debug)]
@@ -56,8 +56,8 @@ pub(super) fn prepare_request(
 ) -> Result<PreparedRequest, LocalRejection> {
     let mut request = request.clone();
     apply_early_mutations(manager, &mut request);
-    let is_edge = manager.use_remote_address.is_some_and(|it| it.value);
-    let given = request.header(FORWARDED_PROTO).filter(|_| !is_edge);
+    let detection = Detection::of(manager);
+    let given = request.header(FORWARDED_PROTO).filter(|_| detection.trust != ClientTrust::Nobody);
     let proto = given.unwrap_or_else(|| connection_protocol(manager, &request).to_owned());
     request.secure = match proto.to_ascii_lowercase().as_str() {
         "https" => true,
@@ -67,25 +67,38 @@ pub(super) fn prepare_request(
     let replaced = request.header(FORWARDED_PROTO).filter(|given| !given.eq_ignore_ascii_case(&proto));
     let changes = replaced.map(|given| format!("replaces {FORWARDED_PROTO} {given} with {proto}, because {UNTRUSTED}"));
     set(&mut request, FORWARDED_PROTO, proto);
-    let client;
-    let mut address = request.from;
-    if is_edge {
-        client = request
-            .header(FORWARDED_FOR)
-            .map(|_| format!("{}; X-Forwarded-For is ignored, because {UNTRUSTED}", of_connection(&request)));
+    let DetectedClient { description: client, address } = detect_client(&detection, &request)?;
+    if detection.appends_peer {
         append_client(&mut request);
-        match request.from {
-            Some(from) => set(&mut request, EXTERNAL_ADDRESS, from.to_string()),
-            None => request.hidden.push(EXTERNAL_ADDRESS.to_owned()),
-        }
-    } else {
-        let DetectedClient { description, address: detected, keeps_header } = detect_client(manager, &request)?;
-        (client, address) = (Some(description), detected);
-        if !keeps_header {
-            append_client(&mut request);
-        }
+    }
+    if is_edge(manager) {
+        set_external_address(&mut request, address);
     }
     Ok(PreparedRequest { request, client, address, changes: changes.into_iter().collect() })
+}
+
+/// `request` as filters see it. If Envoy doesn't set `x-envoy-external-address` before routing, a filter does.
+pub(super) fn with_external_address(request: &Request, client: Option<IpAddr>) -> Request {
+    let mut request = request.clone();
+    set_external_address(&mut request, client);
+    request
+}
+
+/// Whether `action` is the mutation that [`with_external_address`] predicts.
+pub(super) fn writes_external_address(action: &Action) -> bool {
+    matches!(action, Action::Append(option) if option.header.as_ref().is_some_and(|it| it.key == EXTERNAL_ADDRESS))
+}
+
+fn set_external_address(request: &mut Request, client: Option<IpAddr>) {
+    remove(request, |name| name == EXTERNAL_ADDRESS);
+    match client {
+        Some(client) => set(request, EXTERNAL_ADDRESS, client.to_string()),
+        None => request.hidden.push(EXTERNAL_ADDRESS.to_owned()),
+    }
+}
+
+fn is_edge(manager: &HttpConnectionManager) -> bool {
+    manager.use_remote_address.is_some_and(|it| it.value)
 }
 
 /// The client's address, if it is that of the connection.
@@ -156,93 +169,92 @@ fn append_client(request: &mut Request) {
     }
 }
 
-/// A description of the client that an extension detects, and whether it leaves `x-forwarded-for` unchanged.
-struct DetectedClient {
-    description: String,
-    address: Option<IpAddr>,
-    keeps_header: bool,
+/// The client IP detection of a connection manager. It is read from xDS, so it includes the effect of patches.
+struct Detection {
+    trust: ClientTrust,
+    /// Whether Envoy appends the connection's source address to `x-forwarded-for`.
+    appends_peer: bool,
+    /// The status for a request without a required header.
+    rejection_status: u32,
 }
 
-fn detect_client(manager: &HttpConnectionManager, request: &Request) -> Result<DetectedClient, LocalRejection> {
-    let connection = of_connection(request);
-    let unknown = |header: &str, keeps_header| {
-        let description = format!("depends on the value that `earlyRequestHeaders` writes to {header}");
-        request.hidden.iter().any(|it| it.eq_ignore_ascii_case(header)).then_some(DetectedClient {
-            description,
-            address: None,
-            keeps_header,
-        })
-    };
-    let config = manager.original_ip_detection_extensions.first().and_then(|it| it.typed_config.as_ref());
-    let Some(config) = config else {
-        return Ok(DetectedClient { description: connection, address: request.from, keeps_header: false });
-    };
-    if let Some(CustomHeaderConfig { header_name, reject_with_status, .. }) = config
-        .type_url
-        .ends_with(".CustomHeaderConfig")
-        .then(|| CustomHeaderConfig::decode(&*config.value).ok())
-        .flatten()
-    {
-        if let Some(unknown) = unknown(&header_name, false) {
-            return Ok(unknown);
+impl Detection {
+    fn of(manager: &HttpConnectionManager) -> Self {
+        let new = |trust, appends_peer| Self { trust, appends_peer, rejection_status: 403 };
+        if is_edge(manager) {
+            return new(ClientTrust::of_hops(manager.xff_num_trusted_hops), !manager.skip_xff_append);
         }
-        let named = request.header(&header_name).and_then(|value| value.trim().parse::<IpAddr>().ok());
-        return match (named, reject_with_status) {
-            (Some(address), _) => Ok(DetectedClient {
-                description: format!("{address}, from the header {header_name}"),
-                address: Some(address),
-                keeps_header: false,
-            }),
-            (None, Some(status)) => Err(LocalRejection {
-                status: u32::try_from(status.code).unwrap_or(403),
-                why: format!("the request has no {header_name} header with the client's address"),
-                fix: "send the header that `spec.clientIPDetection.customHeader` of the ClientTrafficPolicy names",
-            }),
-            (None, None) => Ok(DetectedClient { description: connection, address: request.from, keeps_header: false }),
+        // Without `use_remote_address`, Envoy's count of hops doesn't include the peer.
+        let with_peer = |hops: u32| ClientTrust::of_hops(hops.saturating_add(1));
+        let Some(config) = manager.original_ip_detection_extensions.first().and_then(|it| it.typed_config.as_ref())
+        else {
+            return new(with_peer(manager.xff_num_trusted_hops), false);
         };
-    }
-    let XffConfig { xff_num_trusted_hops, skip_xff_append, xff_trusted_cidrs } =
-        XffConfig::decode(&*config.value).unwrap_or_default();
-    let keeps_header = skip_xff_append.is_none_or(|it| it.value);
-    if let Some(unknown) = unknown(FORWARDED_FOR, keeps_header) {
-        return Ok(unknown);
-    }
-    let header = request.header(FORWARDED_FOR).unwrap_or_default();
-    let addresses = || header.rsplit(',').map(|address| address.trim().parse::<IpAddr>().ok());
-    let description = match &xff_trusted_cidrs {
-        None => addresses().nth(usize::try_from(xff_num_trusted_hops).unwrap_or(usize::MAX)).flatten(),
-        Some(trusted) => {
-            let is_trusted = |address: IpAddr| trusted.cidrs.iter().any(|range| cidr_contains(range, address));
-            match request.from {
-                None => {
-                    let description = "depends on the source address: set it with --client".to_owned();
-                    return Ok(DetectedClient { description, address: None, keeps_header });
-                }
-                Some(from) if !is_trusted(from) => None,
-                Some(_) => {
-                    let mut readable = addresses().map_while(|address| address);
-                    let first = readable.clone().last();
-                    readable.find(|address| !is_trusted(*address)).or(first)
-                }
-            }
+        if config.type_url.ends_with(".CustomHeaderConfig") {
+            let CustomHeaderConfig { header_name, reject_with_status, .. } =
+                CustomHeaderConfig::decode(&*config.value).unwrap_or_default();
+            let status = reject_with_status.and_then(|status| u32::try_from(status.code).ok());
+            return Self {
+                trust: ClientTrust::Header { name: header_name, is_required: status.is_some() },
+                appends_peer: false,
+                rejection_status: status.unwrap_or(403),
+            };
         }
+        let XffConfig { xff_num_trusted_hops, skip_xff_append, xff_trusted_cidrs } =
+            XffConfig::decode(&*config.value).unwrap_or_default();
+        let trust = match xff_trusted_cidrs {
+            Some(trusted) => ClientTrust::Ranges(trusted.cidrs.iter().filter_map(address_range).collect()),
+            None => with_peer(xff_num_trusted_hops),
+        };
+        new(trust, skip_xff_append.is_some_and(|it| !it.value))
+    }
+}
+
+/// The client that Envoy detects.
+struct DetectedClient {
+    /// Where the address comes from, if a header is involved.
+    description: Option<String>,
+    address: Option<IpAddr>,
+}
+
+fn detect_client(detection: &Detection, request: &Request) -> Result<DetectedClient, LocalRejection> {
+    let trust = &detection.trust;
+    let connection = of_connection(request);
+    let Some(header) = trust.header() else {
+        let ignored = format!("{connection}; X-Forwarded-For is ignored, because {UNTRUSTED}");
+        return Ok(DetectedClient {
+            description: request.header(FORWARDED_FOR).map(|_| ignored),
+            address: request.from,
+        });
     };
-    let address = description.or(request.from);
-    let description = description.map_or(connection, |address| format!("{address}, from the header {FORWARDED_FOR}"));
-    Ok(DetectedClient { description, address, keeps_header })
+    let detected = |description, address| Ok(DetectedClient { description: Some(description), address });
+    if request.hidden.iter().any(|it| it.eq_ignore_ascii_case(header)) {
+        return detected(format!("depends on the value that `earlyRequestHeaders` writes to {header}"), None);
+    }
+    if matches!(trust, ClientTrust::Ranges(_)) && request.from.is_none() {
+        return detected("depends on the source address: set it with --client".to_owned(), None);
+    }
+    if let Some(address) = trust.client_in(&request.header(header).unwrap_or_default(), request.from) {
+        return detected(format!("{address}, from the header {header}"), Some(address));
+    }
+    if matches!(trust, ClientTrust::Header { is_required: true, .. }) {
+        return Err(LocalRejection {
+            status: detection.rejection_status,
+            why: format!("the request has no {header} header with the client's address"),
+            fix: "send the header that `spec.clientIPDetection.customHeader` of the ClientTrafficPolicy names",
+        });
+    }
+    detected(connection, request.from)
 }
 
 /// Whether `address` lies in `range`.
 pub(super) fn cidr_contains(range: &CidrRange, address: IpAddr) -> bool {
-    let length = range.prefix_len.map_or(0, |it| it.value);
-    let differs = |a: u128, b: u128, bits: u32| (a ^ b).checked_shr(bits.saturating_sub(length)).unwrap_or(0) != 0;
-    match (range.address_prefix.parse(), address) {
-        (Ok(IpAddr::V4(prefix)), IpAddr::V4(address)) => {
-            !differs(u32::from(prefix).into(), u32::from(address).into(), 32)
-        }
-        (Ok(IpAddr::V6(prefix)), IpAddr::V6(address)) => !differs(prefix.into(), address.into(), 128),
-        _ => false,
-    }
+    address_range(range).is_some_and(|range| range.contains(address))
+}
+
+fn address_range(range: &CidrRange) -> Option<AddressRange> {
+    let length = u8::try_from(range.prefix_len.map_or(0, |it| it.value)).ok()?;
+    Some(AddressRange { address: range.address_prefix.parse().ok()?, length })
 }
 
 /// Applies the listener's early header mutations, which run before Envoy detects the client and sets its own headers.

@@ -13,6 +13,7 @@ use crate::listener::client_settings::{
     GrpcSettings, HeaderSettings, HostSettings, Http1Settings, Http2Settings, Http3Settings, PathSettings,
     ProxyProtocolSettings,
 };
+use crate::listener::client_trust::ClientTrust;
 use crate::listener::geo_ip::GeoIpProvider;
 use crate::route::http::HttpRoute;
 use crate::serialization::absence::{is_default, null_as_default};
@@ -48,7 +49,7 @@ pub struct HttpListener {
     pub proxy_protocol: Option<ProxyProtocolSettings>,
     /// How the destination port in the PROXY header sets `x-forwarded-proto`.
     pub forward_proto_config: Option<ForwardProtoConfig>,
-    /// How the client's IP address is detected.
+    /// How the client's IP address is detected, as written. [`Self::client_trust`] interprets it.
     #[serde(rename = "clientIPDetection")]
     pub client_ip_detection: Option<ClientIpDetectionSettings>,
     /// The GeoIP provider for client addresses.
@@ -69,6 +70,9 @@ pub struct HttpListener {
     pub http3: Option<Http3Settings>,
     /// gRPC filters.
     pub grpc: Option<GrpcSettings>,
+    /// Whether only a GRPCRoute enables gRPC-Web in its filter chain, and it has other routes, which don't convert it.
+    #[serde(rename = "grpcWebForGRPCRoutesOnly", skip_serializing_if = "is_default")]
+    pub grpc_web_for_grpc_routes_only: bool,
     /// A path on which the proxy itself answers health checks.
     pub health_check: Option<HealthCheckSettings>,
     /// Timeouts of client connections and requests.
@@ -84,4 +88,14 @@ pub struct HttpListener {
     /// How the request ID extension takes part in tracing.
     #[serde(rename = "requestID")]
     pub request_id: Option<RequestIdExtensionAction>,
+}
+
+impl HttpListener {
+    /// Which proxies it trusts to name the client.
+    ///
+    /// # Errors
+    /// The first trusted range that is invalid.
+    pub fn client_trust(&self) -> Result<ClientTrust, &str> {
+        ClientTrust::of(self.client_ip_detection.as_ref())
+    }
 }

@@ -2,6 +2,7 @@
 
 pub mod client_connection;
 pub mod client_settings;
+pub mod client_trust;
 pub mod geo_ip;
 pub mod header_mutation;
 pub mod http;

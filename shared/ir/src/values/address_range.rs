@@ -22,6 +22,16 @@ impl AddressRange {
         let (address, length): (IpAddr, u8) = (address.parse().ok()?, length.parse().ok()?);
         (length <= if address.is_ipv4() { 32 } else { 128 }).then_some(Self { address, length })
     }
+
+    /// Whether `address` lies in the range.
+    pub fn contains(&self, address: IpAddr) -> bool {
+        let (difference, bits): (u128, u32) = match (self.address, address) {
+            (IpAddr::V4(own), IpAddr::V4(other)) => ((own.to_bits() ^ other.to_bits()).into(), 32),
+            (IpAddr::V6(own), IpAddr::V6(other)) => (own.to_bits() ^ other.to_bits(), 128),
+            _ => return false,
+        };
+        difference.checked_shr(bits.saturating_sub(self.length.into())).unwrap_or(0) == 0
+    }
 }
 
 #[cfg(test)]

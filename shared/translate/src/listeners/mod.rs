@@ -4,6 +4,7 @@ mod allowed_routes;
 pub(super) mod candidate;
 mod conflicts;
 mod faults;
+pub(super) mod grpc;
 mod hostnames;
 pub(super) mod ir_listener;
 mod overlaps;
@@ -11,6 +12,7 @@ pub(super) mod parents;
 mod ports;
 mod tls;
 mod unknown_fields;
+mod unready;
 
 use std::sync::Arc;
 
@@ -111,6 +113,9 @@ pub(super) fn translate(view: &TrackedResources<'_>, gateways: &[GatewayInput<'_
                 http1 = http_listener.http1.clone().filter(|_| !http_listener.http1_for_clients_only);
             }
             frame.add_to(&mut listeners.xds);
+        }
+        if !validity.ready {
+            listeners.xds.unready_listeners.extend(unready::ir_listener(candidate, input, &parents));
         }
         if let Some(of_gateway) = listeners.gateways.get_mut(candidate.gateway_index) {
             of_gateway

@@ -1,22 +1,35 @@
 //! gRPC-Web and gRPC method statistics. Listeners that share a connection manager share these filters.
 
 use gateway_ir::listener::client_settings::GrpcSettings;
+use gateway_ir::listener::http::HttpListener;
+use gateway_ir::route::http::HttpRoute;
 
 use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
+use crate::message::encode::pack;
 use crate::message::pb::extensions::filters::http::grpc_stats::v3::FilterConfig;
 use crate::message::pb::extensions::filters::http::grpc_stats::v3::filter_config::PerMethodStatSpecifier;
 use crate::message::pb::extensions::filters::http::grpc_web::v3::GrpcWeb;
 use crate::message::pb::hcm::HttpFilter;
+use crate::message::pb::route::{FilterConfig as RouteFilterConfig, Route};
 use crate::message::values::boolean;
 use crate::problem::BuildError;
 
-pub(super) const WEB: HttpFilterKind = HttpFilterKind::new("envoy.filters.http.grpc_web", web);
+pub(super) const WEB: HttpFilterKind =
+    HttpFilterKind { route: exempt_from_web, ..HttpFilterKind::new("envoy.filters.http.grpc_web", web) };
 pub(super) const STATS: HttpFilterKind = HttpFilterKind::new("envoy.filters.http.grpc_stats", stats);
 
 fn web(source: &HcmSource<'_>, _: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let wanted = is_enabled(source, |grpc| grpc.enable_grpc_web);
     Ok(wanted.then(|| kind::filter(WEB.name, &GrpcWeb {})).into_iter().collect())
+}
+
+/// The backend of an HTTPRoute may speak gRPC-Web itself, so a GRPCRoute next to it must not convert its requests.
+fn exempt_from_web(route: &mut Route, source: &HttpRoute, listener: &HttpListener) {
+    if listener.grpc_web_for_grpc_routes_only && !source.is_http2 {
+        let disabled = RouteFilterConfig { disabled: true, ..RouteFilterConfig::default() };
+        route.typed_per_filter_config.insert(WEB.name.to_owned(), pack(&disabled));
+    }
 }
 
 fn stats(source: &HcmSource<'_>, _: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {

@@ -1,70 +1,115 @@
-//! Client IP detection.
+//! Client IP detection, and the headers that only Envoy may set.
+//!
+//! With `use_remote_address`, Envoy acts as an edge proxy: it replaces the request ID and the `x-envoy-*` headers that
+//! backends trust. It can then only count hops. Trusted ranges and a header need a detection extension, which excludes
+//! that setting, so header mutations do the same work.
 
-use gateway_api::client_traffic_policy::requests::{
-    ClientIpDetectionSettings, CustomHeaderExtensionSettings, XForwardedForSettings,
-};
+use gateway_api::client_traffic_policy::requests::RequestIdAction;
+use gateway_ir::listener::client_trust::{ClientTrust, EXTERNAL_ADDRESS};
+use gateway_ir::listener::http::HttpListener;
 use gateway_ir::values::{AddressRange, address_range};
 
-use crate::message::pb::core::{CidrRange, TypedExtensionConfig};
+use crate::message::pb::core::header_value_option::HeaderAppendAction;
+use crate::message::pb::core::{CidrRange, HeaderValue, HeaderValueOption};
 use crate::message::pb::extensions::http::original_ip_detection::custom_header::v3::CustomHeaderConfig;
 use crate::message::pb::extensions::http::original_ip_detection::xff::v3::{XffConfig, XffTrustedCidrs};
+use crate::message::pb::hcm::HttpConnectionManager;
+use crate::message::pb::mutation_rules::{HeaderMutation, header_mutation};
 use crate::message::pb::types::{HttpStatus, StatusCode};
 use crate::message::values::{boolean, extension, uint32};
 use crate::problem::BuildError;
 
-/// The original IP detection extensions. If there are none, the connection's address is used.
-pub(super) fn original_ip_detection(
-    source: Option<&ClientIpDetectionSettings>,
-) -> Result<Vec<TypedExtensionConfig>, BuildError> {
-    let Some(ClientIpDetectionSettings { x_forwarded_for, custom_header, direct_source_ip: _ }) = source else {
-        return Ok(Vec::new());
-    };
-    if let Some(CustomHeaderExtensionSettings { name, fail_closed }) = custom_header {
-        let config = CustomHeaderConfig {
-            header_name: name.clone(),
-            reject_with_status: fail_closed
-                .unwrap_or_default()
-                .then(|| HttpStatus { code: StatusCode::Forbidden.into() }),
-            allow_extension_to_set_address_as_trusted: true,
-        };
-        return Ok(vec![extension("envoy.extensions.http.original_ip_detection.custom_header", &config)]);
+/// The headers that Envoy removes from requests only as an edge proxy.
+const EDGE_HEADERS: [&str; 6] = [
+    EXTERNAL_ADDRESS,
+    "x-envoy-decorator-operation",
+    "x-envoy-downstream-service-cluster",
+    "x-envoy-downstream-service-node",
+    "x-envoy-original-host",
+    "x-envoy-original-path",
+];
+
+const REQUEST_ID: &str = "x-request-id";
+
+/// Sets how `manager` detects the client address.
+pub(super) fn detect_client(manager: &mut HttpConnectionManager, listener: &HttpListener) -> Result<(), BuildError> {
+    let trust = client_trust(listener)?;
+    let forwarded = listener.client_ip_detection.as_ref().and_then(|it| it.x_forwarded_for.as_ref());
+    let skip_append = forwarded.is_some_and(|it| it.disable_x_forwarded_for_append == Some(true));
+    manager.use_remote_address = Some(boolean(is_edge(&trust)));
+    match trust {
+        ClientTrust::Nobody => manager.skip_xff_append = skip_append,
+        ClientTrust::Hops(count) => {
+            manager.xff_num_trusted_hops = count.get();
+            manager.skip_xff_append = skip_append;
+        }
+        ClientTrust::Ranges(ranges) => {
+            let config = XffConfig {
+                xff_trusted_cidrs: Some(XffTrustedCidrs { cidrs: ranges.iter().map(cidr_range).collect() }),
+                skip_xff_append: Some(boolean(skip_append)),
+                ..XffConfig::default()
+            };
+            manager.original_ip_detection_extensions =
+                vec![extension("envoy.extensions.http.original_ip_detection.xff", &config)];
+        }
+        ClientTrust::Header { name, is_required } => {
+            let config = CustomHeaderConfig {
+                header_name: name,
+                reject_with_status: is_required.then(|| HttpStatus { code: StatusCode::Forbidden.into() }),
+                allow_extension_to_set_address_as_trusted: true,
+            };
+            manager.original_ip_detection_extensions =
+                vec![extension("envoy.extensions.http.original_ip_detection.custom_header", &config)];
+        }
     }
-    let Some(xff) = x_forwarded_for else { return Ok(Vec::new()) };
-    // Without trusted hops or CIDRs, no proxy is trusted and the connection's address is used.
-    let config = xff_config(xff)?;
-    Ok(config.map(|config| extension("envoy.extensions.http.original_ip_detection.xff", &config)).into_iter().collect())
+    Ok(())
 }
 
-/// Whether to skip appending the client's address to `x-forwarded-for`, when no XFF extension carries that setting.
-pub(super) fn keeps_forwarded_for(source: Option<&ClientIpDetectionSettings>) -> bool {
-    let forwarded = source.and_then(|source| source.x_forwarded_for.as_ref());
-    forwarded.is_some_and(|it| {
-        it.num_trusted_hops.is_none() && it.trusted_cidrs.is_empty() && it.disable_x_forwarded_for_append == Some(true)
+/// The headers to remove before client IP detection, because Envoy doesn't remove them itself.
+pub(super) fn untrusted_headers(listener: &HttpListener) -> Result<Vec<&'static str>, BuildError> {
+    let trust = client_trust(listener)?;
+    if is_edge(&trust) {
+        return Ok(Vec::new());
+    }
+    let mut names = EDGE_HEADERS.to_vec();
+    // Envoy generates an ID for a request without one.
+    if matches!(listener.headers.as_ref().and_then(|it| it.request_id), None | Some(RequestIdAction::Generate)) {
+        names.push(REQUEST_ID);
+    }
+    // An Envoy in front can name the client in one of them.
+    names.retain(|name| !trust.header().is_some_and(|trusted| trusted.eq_ignore_ascii_case(name)));
+    Ok(names)
+}
+
+/// The mutation that writes the detected address to `x-envoy-external-address`, unless Envoy does that itself.
+pub(super) fn external_address(listener: &HttpListener) -> Result<Option<HeaderMutation>, BuildError> {
+    if is_edge(&client_trust(listener)?) {
+        return Ok(None);
+    }
+    let header = HeaderValue {
+        key: EXTERNAL_ADDRESS.to_owned(),
+        value: "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%".to_owned(),
+        ..HeaderValue::default()
+    };
+    let write = HeaderValueOption {
+        header: Some(header),
+        append_action: HeaderAppendAction::OverwriteIfExistsOrAdd.into(),
+        ..HeaderValueOption::default()
+    };
+    Ok(Some(HeaderMutation { action: Some(header_mutation::Action::Append(write)) }))
+}
+
+/// Whether Envoy can detect the client as an edge proxy.
+const fn is_edge(trust: &ClientTrust) -> bool {
+    matches!(trust, ClientTrust::Nobody | ClientTrust::Hops(_))
+}
+
+fn client_trust(listener: &HttpListener) -> Result<ClientTrust, BuildError> {
+    listener.client_trust().map_err(|cidr| {
+        BuildError::new("clientIPDetection", format!("{cidr:?} {}", address_range::INVALID_CIDR_MESSAGE))
     })
 }
 
-fn xff_config(source: &XForwardedForSettings) -> Result<Option<XffConfig>, BuildError> {
-    let XForwardedForSettings { num_trusted_hops, trusted_cidrs, disable_x_forwarded_for_append } = source;
-    let skip_xff_append = Some(boolean(disable_x_forwarded_for_append.unwrap_or_default()));
-    if !trusted_cidrs.is_empty() {
-        let cidrs = trusted_cidrs.iter().map(|cidr| cidr_range(cidr)).collect::<Result<_, _>>()?;
-        return Ok(Some(XffConfig {
-            xff_trusted_cidrs: Some(XffTrustedCidrs { cidrs }),
-            skip_xff_append,
-            ..XffConfig::default()
-        }));
-    }
-    // The setting counts the proxy itself, the extension doesn't (envoyproxy/envoy#34241).
-    Ok(num_trusted_hops.map(|hops| XffConfig {
-        xff_num_trusted_hops: hops.saturating_sub(1),
-        skip_xff_append,
-        ..XffConfig::default()
-    }))
-}
-
-fn cidr_range(cidr: &str) -> Result<CidrRange, BuildError> {
-    let AddressRange { address, length } = AddressRange::read(cidr).ok_or_else(|| {
-        BuildError::new("clientIPDetection", format!("{cidr:?} {}", address_range::INVALID_CIDR_MESSAGE))
-    })?;
-    Ok(CidrRange { address_prefix: address.to_string(), prefix_len: Some(uint32(length.into())) })
+fn cidr_range(range: &AddressRange) -> CidrRange {
+    CidrRange { address_prefix: range.address.to_string(), prefix_len: Some(uint32(range.length.into())) }
 }

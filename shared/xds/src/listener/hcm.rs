@@ -8,7 +8,7 @@ use gateway_api::envoy_proxy::RequestIdExtensionAction;
 use gateway_ir::listener::client_settings::{HeaderSettings, Http1Settings, MAX_HTTP2_FIELD_KIB};
 use gateway_ir::listener::http::HttpListener;
 
-use super::client_ip::{keeps_forwarded_for, original_ip_detection};
+use super::client_ip::{detect_client, untrusted_headers};
 use super::header_mutation::early_mutations;
 use super::late_headers;
 use super::source::HcmSource;
@@ -36,13 +36,13 @@ use crate::telemetry::tracing::listener_tracing;
 pub(super) fn connection_manager(source: &HcmSource<'_>, quic: bool) -> Result<HttpConnectionManager, BuildError> {
     let listener = source.listener;
     let headers = listener.headers.as_ref();
-    let detection = original_ip_detection(listener.client_ip_detection.as_ref())?;
+    let mut removed_headers = untrusted_headers(listener)?;
     // Strip geolocation headers from requests, or a client could spoof them when its address isn't in the database.
     let routes = source.listeners.iter().flat_map(|chained| &chained.routes).copied();
-    let location_headers = geo_ip::headers(routes);
+    removed_headers.extend(geo_ip::headers(routes));
     let mut manager = HttpConnectionManager {
         access_log: access_logs(source.access_log, AccessLogSite::Route)?,
-        codec_type: if quic { CodecType::Http3 } else { CodecType::Auto }.into(),
+        codec_type: if quic { CodecType::Http3 } else { tcp_codec(listener) }.into(),
         http3_protocol_options: quic.then(Http3ProtocolOptions::default),
         stat_prefix: stat_prefix(listener, source.options),
         route_specifier: Some(http_connection_manager::RouteSpecifier::Rds(Rds {
@@ -57,9 +57,6 @@ pub(super) fn connection_manager(source: &HcmSource<'_>, quic: bool) -> Result<H
         local_reply_config: late_headers::local_reply_config(source)?,
         // Don't set `server: envoy`.
         server_header_transformation: http_connection_manager::ServerHeaderTransformation::PassThrough.into(),
-        use_remote_address: Some(boolean(detection.is_empty())),
-        skip_xff_append: keeps_forwarded_for(listener.client_ip_detection.as_ref()),
-        original_ip_detection_extensions: detection,
         forward_proto_config: listener.forward_proto_config.as_ref().map(forward_proto),
         max_request_headers_kb: headers.and_then(|headers| headers.max_request_headers_kb).map(uint32),
         normalize_path: Some(boolean(true)),
@@ -70,7 +67,7 @@ pub(super) fn connection_manager(source: &HcmSource<'_>, quic: bool) -> Result<H
             ..HttpProtocolOptions::default()
         }),
         tracing: source.tracing.map(listener_tracing).transpose()?,
-        early_header_mutation_extensions: early_mutations(headers, &location_headers)?,
+        early_header_mutation_extensions: early_mutations(headers, &removed_headers)?,
         request_id_extension: listener.request_id.and_then(request_id_extension),
         strip_trailing_host_dot: listener.host.as_ref().is_some_and(|host| host.strip_trailing_host_dot),
         scheme_header_transformation: listener
@@ -79,10 +76,26 @@ pub(super) fn connection_manager(source: &HcmSource<'_>, quic: bool) -> Result<H
         http_filters: http_filters(source)?,
         ..HttpConnectionManager::default()
     };
+    detect_client(&mut manager, listener)?;
     forward_client_certificate(&mut manager, headers);
     request_ids(&mut manager, headers);
     timeouts_and_limits(&mut manager, listener);
     Ok(manager)
+}
+
+/// The HTTP versions that the listener serves over TCP. Envoy completes a handshake without a common ALPN protocol, so
+/// only the codec keeps a client from using a version that the listener doesn't offer.
+fn tcp_codec(listener: &HttpListener) -> CodecType {
+    let Some(offered) = listener.tls.as_ref().and_then(|tls| tls.alpn_protocols.as_ref()) else {
+        return CodecType::Auto;
+    };
+    let has_http1 = offered.iter().any(|name| name == "http/1.1" || name == "http/1.0");
+    let has_http2 = offered.iter().any(|name| name == "h2");
+    match (has_http1, has_http2) {
+        (true, false) => CodecType::Http1,
+        (false, true) => CodecType::Http2,
+        (true, true) | (false, false) => CodecType::Auto,
+    }
 }
 
 /// The HTTP/1 settings. Listeners that share a connection manager differ only in the default host for HTTP/1.0, which

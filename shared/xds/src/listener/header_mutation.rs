@@ -7,6 +7,7 @@ use gateway_ir::route::header::AddHeader;
 use gateway_ir::route::string_match::StringMatch;
 
 use crate::http_filters::kind::{self, HttpFilterKind};
+use crate::listener::client_ip;
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::pb::core::header_value_option::HeaderAppendAction;
 use crate::message::pb::core::{HeaderValue, HeaderValueOption, TypedExtensionConfig};
@@ -43,15 +44,16 @@ pub(super) fn early_mutations(
     Ok(vec![extension("envoy.http.early_header_mutation.header_mutation", &EarlyMutation { mutations })])
 }
 
-/// The filter that changes response headers last.
+/// The filter that changes response headers last. It also writes the detected client address to requests.
 pub(crate) const KIND: HttpFilterKind = HttpFilterKind::new("envoy.filters.http.header_mutation", late_mutations);
 
 fn late_mutations(_: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
     let response_mutations = late_response_mutations(chained.listener)?;
-    if response_mutations.is_empty() {
+    let request_mutations = Vec::from_iter(client_ip::external_address(chained.listener)?);
+    if response_mutations.is_empty() && request_mutations.is_empty() {
         return Ok(Vec::new());
     }
-    let mutations = Some(Mutations { response_mutations, ..Mutations::default() });
+    let mutations = Some(Mutations { request_mutations, response_mutations, ..Mutations::default() });
     Ok(vec![kind::filter(KIND.name, &Filter { mutations, ..Filter::default() })])
 }
 

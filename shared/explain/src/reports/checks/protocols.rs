@@ -53,7 +53,7 @@ fn grpc_over_http1(rule: &ServedRule<'_>, xds: &Xds, listener: &HttpListener) ->
     if !follows_client {
         return None;
     }
-    // A GRPCRoute enables gRPC-Web for its whole listener, which doesn't show that any client uses it.
+    // A GRPCRoute has gRPC-Web by default, which doesn't show that any client uses it.
     let what = match transcodes {
         true => "transcoded",
         false => rule.setting(ClientTrafficPolicy, "spec.grpc.enableWeb").map(|_| "gRPC-Web")?,

@@ -47,6 +47,7 @@ pub(super) use self::cors::{PREFLIGHT_FIX, rejected_preflight};
 use self::credentials::{has_basic_credentials, has_key};
 use self::effect::FilterEffect;
 use super::action::weighted_clusters;
+use super::client::{with_external_address, writes_external_address};
 use super::matching::header_mismatch;
 use super::report::FilterStep;
 use super::request::Request;
@@ -126,6 +127,7 @@ const EVALUATORS: &[(&str, Evaluator)] = &[
     ("rbac", Evaluator::PerRoute(rbac)),
     ("pre_auth_rbac", Evaluator::PerRoute(pre_auth_rbac)),
     ("misdirected", Evaluator::Always(misdirected)),
+    ("malformed_host", Evaluator::Always(malformed_host)),
     (
         "stateful_session",
         Evaluator::PerRoute(|_| {
@@ -136,7 +138,7 @@ const EVALUATORS: &[(&str, Evaluator)] = &[
     ("geoip", Evaluator::Unreported),
     ("local_ratelimit", Evaluator::PerRoute(local_limit)),
     ("bandwidth_limit", Evaluator::PerRoute(bandwidth)),
-    ("grpc_web", Evaluator::Unreported),
+    ("grpc_web", Evaluator::Always(grpc_web)),
     ("grpc_stats", Evaluator::Unreported),
     ("credential_injector", Evaluator::PerRoute(|_| vec![FilterEffect::certain("adds a credential for the backend")])),
     (
@@ -150,7 +152,9 @@ const EVALUATORS: &[(&str, Evaluator)] = &[
 
 /// Runs the filters of `manager` on a request, stopping at the first local reply.
 pub(super) fn run_chain(manager: &HttpConnectionManager, input: ChainInput<'_>) -> ChainResult {
-    let ChainInput { request, route, rule, client: _, now } = input;
+    let request = &with_external_address(input.request, input.client);
+    let input = ChainInput { request, ..input };
+    let ChainInput { route, rule, now, .. } = input;
     let (mut result, mut claims) = (ChainResult::default(), HashMap::new());
     for filter in &manager.http_filters {
         let of_route = route.and_then(|route| route.typed_per_filter_config.get(&filter.name));
@@ -291,7 +295,7 @@ fn cors(context: &FilterContext<'_>) -> Vec<FilterEffect> {
 fn rbac(context: &FilterContext<'_>) -> Vec<FilterEffect> {
     let ChainInput { request, route: _, rule, client, now: _ } = context.input;
     let keeps_headers =
-        |it: &FilterStep| matches!(owner::kind_of(&it.filter), "cors" | "fault" | "buffer" | "misdirected");
+        |it: &FilterStep| matches!(owner::kind_of(&it.filter), "cors" | "fault" | "buffer" | "misdirected" | "malformed_host");
     let subject = authorization::AuthorizationInput {
         request,
         client,
@@ -312,6 +316,13 @@ fn pre_auth_rbac(context: &FilterContext<'_>) -> Vec<FilterEffect> {
         }
         Some((AuthorizationAction::Allow, _)) | None => Vec::new(),
     }
+}
+
+fn malformed_host(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    if gateway_xds::is_well_formed_host(&context.input.request.authority) {
+        return Vec::new();
+    }
+    vec![FilterEffect::local_reply(421, "rejects a malformed Host, which a backend could take for a protected one")]
 }
 
 /// A trace is of an HTTP/1.1 request.
@@ -342,9 +353,16 @@ fn header_mutation(context: &FilterContext<'_>) -> Vec<FilterEffect> {
             Mutation::RemoveOnMatch(_) => format!("removes matching headers from the {where_to}"),
         })
     };
-    let requests = mutations.request_mutations.into_iter().map(|it| (it, "request"));
+    let requests = mutations.request_mutations.into_iter();
+    let requests =
+        requests.filter(|it| !it.action.as_ref().is_some_and(writes_external_address)).map(|it| (it, "request"));
     let responses = mutations.response_mutations.into_iter().map(|it| (it, "response"));
     requests.chain(responses).filter_map(|(it, where_to)| Some((it.action?, where_to))).map(describe).collect()
+}
+
+fn grpc_web(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    let is_web = context.input.request.header("content-type").is_some_and(|it| it.starts_with("application/grpc-web"));
+    is_web.then(|| FilterEffect::certain("converts gRPC-Web to gRPC")).into_iter().collect()
 }
 
 fn api_key(context: &FilterContext<'_>) -> Vec<FilterEffect> {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::http_connection_manager::CodecType;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use http::uri::{Authority, PathAndQuery};
 use http::{HeaderName, HeaderValue};
@@ -30,6 +31,8 @@ pub struct LiveTarget {
     pub port: u16,
     /// What to send.
     pub probe: LiveProbe,
+    /// Whether a request uses HTTP/2: it is a gRPC call, or the listener serves no other version.
+    pub uses_http2: bool,
     /// The access log, or why none can identify a request.
     pub log: Result<AccessLog, String>,
 }
@@ -67,7 +70,14 @@ pub fn target(
     let port = u16::try_from(entry.port).map_err(|_| format!("{} is not a valid port", entry.port))?;
     let table = context.table(&entry.ir_key)?;
     let unlogged = || Err("the connection closes before a request is sent".to_owned());
-    let (probe, log) = match connection::match_listener(table, entry.port, request) {
+    let listener = connection::match_listener(table, entry.port, request);
+    let is_http2_only = listener.as_ref().is_ok_and(
+        |matched| matches!(&matched.handler, Handler::Http(manager) if manager.codec_type() == CodecType::Http2),
+    );
+    if is_http2_only && let Some(name) = HTTP1_ONLY_HEADERS.into_iter().find(|name| request.header(name).is_some()) {
+        return Err(format!("the listener serves only HTTP/2 (`tls.alpnProtocols`), which has no {name} header"));
+    }
+    let (probe, log) = match listener {
         Ok(matched) if matched.requires.iter().any(|it| it.kind == RequirementKind::ProxyHeader && !it.met) => {
             return Err("the listener requires a PROXY protocol header; pass --haproxy-protocol".to_owned());
         }
@@ -98,7 +108,7 @@ pub fn target(
             return Err(format!("the listener on port {} expects another protocol", request.port));
         }
     };
-    Ok(LiveTarget { ir_key: entry.ir_key, port, probe, log })
+    Ok(LiveTarget { ir_key: entry.ir_key, port, probe, uses_http2: is_http2_only || request.is_grpc(), log })
 }
 
 /// Checks that a request can be sent unchanged and that a proxy will parse it as we do, since authorization to send it

@@ -5,6 +5,7 @@ use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::envoy_proxy::EnvoyProxy;
 use gateway_api::envoy_proxy::geo_ip::{GeoIpMaxMind, GeoIpdbSource};
 use gateway_api::security_policy::authorization::ClientIpGeoLocation;
+use gateway_ir::listener::client_trust::ClientTrust;
 use gateway_ir::listener::geo_ip::{GeoIpMaxMindProvider, GeoIpProvider};
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::security::authorization::Authorization;
@@ -23,7 +24,7 @@ pub(crate) fn databases(envoy_proxy: Option<&EnvoyProxy>, detection: Option<&Cli
     if ways.iter().filter(|is_set| **is_set).count() != 1 {
         return Err("geolocation requires exactly one method in clientIPDetection of the ClientTrafficPolicy");
     }
-    if x_forwarded_for.as_ref().is_some_and(|it| !it.trusted_cidrs.is_empty()) {
+    if matches!(ClientTrust::of(detection), Ok(ClientTrust::Ranges(_)) | Err(_)) {
         return Err("geolocation does not support clientIPDetection.xForwardedFor.trustedCIDRs; use numTrustedHops");
     }
     let geo_ip = envoy_proxy.and_then(|proxy| proxy.spec.geo_ip.as_ref());

@@ -1,7 +1,6 @@
 //! Client geolocation. The filter writes it into internal headers, which authorization rules match on and backends
 //! never see.
 
-use gateway_api::client_traffic_policy::requests::ClientIpDetectionSettings;
 use gateway_api::security_policy::authorization::{ClientIpGeoLocation, GeoIpAnonymousMatch};
 use gateway_ir::listener::geo_ip::GeoIpMaxMindProvider;
 use gateway_ir::listener::http::HttpListener;
@@ -11,7 +10,7 @@ use gateway_ir::security::authorization::Authorization;
 use crate::http_filters::kind::{self, HttpFilterKind};
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::pb::cncf::r#type::matcher::v3::matcher::matcher_list::Predicate;
-use crate::message::pb::extensions::filters::http::geoip::v3::{Geoip, geoip};
+use crate::message::pb::extensions::filters::http::geoip::v3::Geoip;
 use crate::message::pb::extensions::geoip_providers::common::v3::CommonGeoipProviderConfig;
 use crate::message::pb::extensions::geoip_providers::common::v3::common_geoip_provider_config::GeolocationFieldKeys;
 use crate::message::pb::extensions::geoip_providers::maxmind::v3::MaxMindConfig;
@@ -117,19 +116,9 @@ fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<Http
             ..CommonGeoipProviderConfig::default()
         }),
     };
-    let mut config =
-        Geoip { provider: Some(extension("envoy.geoip_providers.maxmind", &provider)), ..Geoip::default() };
-    // Without either, the connection's address is used.
-    if let Some(ClientIpDetectionSettings { x_forwarded_for, custom_header, direct_source_ip: _ }) =
-        &chained.listener.client_ip_detection
-    {
-        if let Some(header) = custom_header {
-            config.custom_header_config = Some(geoip::CustomHeaderConfig { header_name: header.name.clone() });
-        } else if let Some(hops) = x_forwarded_for.as_ref().and_then(|forwarded| forwarded.num_trusted_hops) {
-            // The setting counts the proxy itself, the filter doesn't.
-            config.xff_config = Some(geoip::XffConfig { xff_num_trusted_hops: hops.saturating_sub(1) });
-        }
-    }
+    // Without settings of its own, the filter uses the client address that the listener's `ClientTrust` gives. They
+    // would make it read `X-Forwarded-For` again, after Envoy has appended to it.
+    let config = Geoip { provider: Some(extension("envoy.geoip_providers.maxmind", &provider)), ..Geoip::default() };
     Ok(vec![kind::filter(KIND.name, &config)])
 }
 

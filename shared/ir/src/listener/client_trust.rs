@@ -1,0 +1,107 @@
+//! Which proxies a listener trusts to name the client.
+//!
+//! Envoy detects one client address for each request from this. Authorization rules, rate limits, GeoIP and access logs
+//! all use that address, and never read a forwarding header themselves.
+
+use std::net::IpAddr;
+use std::num::NonZeroU32;
+
+use gateway_api::client_traffic_policy::requests::ClientIpDetectionSettings;
+
+use crate::values::AddressRange;
+
+/// The header to which each proxy appends the address of its peer.
+pub const FORWARDED_FOR: &str = "x-forwarded-for";
+
+/// The header in which backends get the client address.
+pub const EXTERNAL_ADDRESS: &str = "x-envoy-external-address";
+
+/// The source of the client address. If a header has no usable address, the client is the peer: the source address of
+/// the connection, or that of its PROXY protocol header.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ClientTrust {
+    /// No proxy is trusted, so the client is the peer.
+    Nobody,
+    /// This many proxies each append to `X-Forwarded-For`.
+    Hops(NonZeroU32),
+    /// The proxies in these ranges append to `X-Forwarded-For`.
+    Ranges(Vec<AddressRange>),
+    /// The peer writes the address to a header.
+    Header {
+        /// The header's name.
+        name: String,
+        /// Whether a request without an address in it is rejected.
+        is_required: bool,
+    },
+}
+
+impl ClientTrust {
+    /// Reads the `clientIPDetection` of a listener.
+    ///
+    /// # Errors
+    /// The first of `trustedCIDRs` that is invalid.
+    pub fn of(settings: Option<&ClientIpDetectionSettings>) -> Result<Self, &str> {
+        let Some(ClientIpDetectionSettings { x_forwarded_for, custom_header, direct_source_ip: _ }) = settings else {
+            return Ok(Self::Nobody);
+        };
+        if let Some(header) = custom_header {
+            return Ok(Self::Header { name: header.name.clone(), is_required: header.fail_closed == Some(true) });
+        }
+        let Some(forwarded) = x_forwarded_for else { return Ok(Self::Nobody) };
+        if forwarded.trusted_cidrs.is_empty() {
+            return Ok(Self::of_hops(forwarded.num_trusted_hops.unwrap_or(0)));
+        }
+        let mut ranges = Vec::new();
+        for text in &forwarded.trusted_cidrs {
+            ranges.push(AddressRange::read(text).ok_or(text.as_str())?);
+        }
+        Ok(Self::Ranges(ranges))
+    }
+
+    /// Trust in `count` proxies, which can be none.
+    pub fn of_hops(count: u32) -> Self {
+        NonZeroU32::new(count).map_or(Self::Nobody, Self::Hops)
+    }
+
+    /// The header that names the client.
+    pub fn header(&self) -> Option<&str> {
+        match self {
+            Self::Nobody => None,
+            Self::Hops(_) | Self::Ranges(_) => Some(FORWARDED_FOR),
+            Self::Header { name, .. } => Some(name),
+        }
+    }
+
+    /// The client address in the `value` of [`Self::header`]; `None` if the client is `peer`. An unknown peer is in no
+    /// trusted range.
+    pub fn client_in(&self, value: &str, peer: Option<IpAddr>) -> Option<IpAddr> {
+        let mut from_right = value.rsplit(',').map(|entry| entry.trim().parse::<IpAddr>().ok());
+        match self {
+            Self::Nobody => None,
+            Self::Hops(count) => from_right.nth(usize::try_from(count.get() - 1).ok()?)?,
+            Self::Header { .. } => value.trim().parse().ok(),
+            Self::Ranges(ranges) => {
+                let is_trusted = |address: IpAddr| ranges.iter().any(|range| range.contains(address));
+                if !peer.is_some_and(is_trusted) {
+                    return None;
+                }
+                let mut client = None;
+                for address in from_right.map_while(|entry| entry) {
+                    client = Some(address);
+                    if !is_trusted(address) {
+                        break;
+                    }
+                }
+                client
+            }
+        }
+    }
+
+    /// Whether every client is a trusted proxy, and so can name any address, even through a load balancer.
+    pub fn trusts_every_address(&self) -> bool {
+        match self {
+            Self::Ranges(ranges) => ranges.iter().any(|range| range.length == 0),
+            Self::Nobody | Self::Hops(_) | Self::Header { .. } => false,
+        }
+    }
+}
