@@ -121,7 +121,7 @@ async fn over_http2(authority: &TestCa, port: u16, name: &str, host: &str) -> an
 }
 
 #[tokio::test]
-async fn only_http2_requests_for_the_host_of_another_listener_get_421() {
+async fn only_http2_requests_for_the_host_of_an_unprotected_listener_get_421() {
     let (port, authority) = (free_port(), TestCa::new());
     let rest = format!("protocol: HTTPS, port: {port}, tls: {{certificateRefs: [{{name: web}}]}}, {ALL}");
     let listeners = [("a", "a"), ("b", "b"), ("any", "*")].map(|(name, label)| {

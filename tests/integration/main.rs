@@ -13,6 +13,7 @@ mod findings_page;
 mod incremental;
 mod ir_round_trip;
 mod manifest_forms;
+mod neighbors;
 mod plugin;
 mod policy_fields;
 mod reference;

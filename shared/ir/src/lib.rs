@@ -21,6 +21,7 @@ pub mod listener;
 pub mod merge;
 pub mod metadata;
 pub mod patch;
+pub mod protection;
 pub mod route;
 pub mod security;
 pub mod serialization;

@@ -10,6 +10,7 @@ use crate::listener::tcp::TcpListener;
 use crate::listener::udp::UdpListener;
 use crate::listener::{CoreListenerDetails, ReadyListener};
 use crate::patch::EnvoyPatchPolicy;
+use crate::protection::UnreadyListener;
 use crate::route::extension_ref::UnstructuredRef;
 use crate::telemetry::access_log::AccessLog;
 use crate::telemetry::metrics::Metrics;
@@ -48,6 +49,10 @@ pub struct Xds {
     pub extension_server_policies: Vec<UnstructuredRef>,
     /// Clusters that several routes share; `backendClusterRefs` name them.
     pub backend_clusters: Vec<BackendCluster>,
+    /// The listeners that aren't ready, and whose hostnames no other listener may serve if they are protected.
+    #[serde(skip)]
+    #[serde_with(skip_apply)]
+    pub unready_listeners: Vec<UnreadyListener>,
 }
 
 /// Resources that belong to no listener or route.

@@ -168,6 +168,8 @@ pub struct ListenerDecision {
     pub policies: Vec<RulePolicies>,
     /// The clusters the route shares with other routes on this listener (`mergeBackends`).
     pub clusters: Vec<Arc<BackendCluster>>,
+    /// Whether the listener isn't ready, and a rule would be protected there.
+    pub has_unserved_protection: bool,
 }
 
 /// The effective policies of one rule on one listener, at most one of each kind.

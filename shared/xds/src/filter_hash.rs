@@ -33,8 +33,8 @@ pub(super) struct ListenerAdditions {
     grpc_logs: Vec<AccessLog>,
     /// More access logs for the TCP listeners that serve routes.
     listener_logs: Vec<AccessLog>,
-    /// By route configuration: a filter that runs before all others.
-    pub(super) first_filters: BTreeMap<String, HttpFilter>,
+    /// By route configuration: the filters that run before all others.
+    pub(super) first_filters: BTreeMap<String, Vec<HttpFilter>>,
 }
 
 impl ListenerAdditions {
@@ -125,7 +125,9 @@ fn rename_reference(filter: &mut Filter, additions: &ListenerAdditions, new_name
     }
     let mut manager = HttpConnectionManager::decode(config.value.as_slice()).ok()?;
     let Some(RouteSpecifier::Rds(rds)) = &mut manager.route_specifier else { return None };
-    manager.http_filters.splice(0..0, additions.first_filters.get(&rds.route_config_name).cloned());
+    if let Some(first) = additions.first_filters.get(&rds.route_config_name) {
+        manager.http_filters.splice(0..0, first.iter().cloned());
+    }
     let new = new_name(&rds.route_config_name, &manager.http_filters);
     let old = std::mem::replace(&mut rds.route_config_name, new.clone());
     let serves_grpc = manager.http_filters.iter().any(|filter| filter.name.starts_with("envoy.filters.http.grpc_"));

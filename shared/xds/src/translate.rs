@@ -1,6 +1,6 @@
 //! Translates one fleet's IR to its xDS table incrementally: only what changed is rebuilt.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
@@ -22,6 +22,7 @@ use super::options::XdsBuildOptions;
 use super::patches;
 use super::problem::XdsProblem;
 use super::route::alt_svc;
+use super::route::host_guards::{PortNeighbors, host_guards};
 use super::route::misdirected::{self, misdirected_hostnames};
 use super::route::virtual_host::VirtualHostTemplate;
 use super::table::cache::{
@@ -44,6 +45,8 @@ pub struct DraftXds {
     ir: Arc<Xds>,
     table: XdsResources,
     problems: Vec<XdsProblem>,
+    /// The route configurations whose connection managers reject a malformed Host.
+    strict_route_configs: BTreeSet<Arc<str>>,
 }
 
 /// What a fleet is served.
@@ -88,7 +91,13 @@ pub fn translate(
         cache.fleet_settings = fleet;
     }
     changes.apply(cache);
-    Ok(DraftXds { ir: Arc::clone(ir), table: cache.registry.table().clone(), problems: problems(cache) })
+    let strict = cache.listeners.iter().filter(|state| state.guards.rejects_malformed);
+    Ok(DraftXds {
+        ir: Arc::clone(ir),
+        table: cache.registry.table().clone(),
+        problems: problems(cache),
+        strict_route_configs: strict.map(|state| Arc::clone(&state.route_config)).collect(),
+    })
 }
 
 impl DraftXds {
@@ -100,7 +109,7 @@ impl DraftXds {
         responses: &HookResponses,
         validation_cache: &mut ValidationCache,
     ) -> TranslatedXds {
-        let Self { ir, table, problems } = self;
+        let Self { ir, table, problems, strict_route_configs } = self;
         let (mut table, mut patched) = (table.clone(), Vec::new());
         let patch = |table: &mut XdsResources| patched = patches::apply(&ir.envoy_patch_policies, table);
         let mut heard = extension_hooks::apply(ir, options, responses, validation_cache, &mut table, patch);
@@ -109,8 +118,14 @@ impl DraftXds {
             additions.add_request_log(options.is_envoy_outdated, log_cluster::add(options, &mut table));
         }
         for port in listeners_by_port(ir).values() {
-            let filter = |it: &&HttpListener| Some((it.core.name.clone(), misdirected::filter(it, &port.http)?));
-            additions.first_filters.extend(port.http.iter().filter(|it| it.tls_overlaps).filter_map(filter));
+            for listener in &port.http {
+                if let Some(filter) = misdirected::filter(listener, &port.http) {
+                    additions.first_filters.entry(listener.core.name.clone()).or_default().push(filter);
+                }
+            }
+        }
+        for name in strict_route_configs {
+            additions.first_filters.entry(name.to_string()).or_default().push(misdirected::malformed_host_filter());
         }
         add_filter_hashes(&mut table, &additions);
         let problems = problems.iter().cloned().chain(std::mem::take(&mut heard.problems)).collect();
@@ -225,14 +240,14 @@ fn update_listeners(
     let mut updated = Vec::with_capacity(ir.http.len());
     let has_host_stats = ir.metrics.as_ref().is_some_and(|metrics| metrics.enable_virtual_host_stats);
     let compressors = compressors(ir, &old);
-    for (listener, compressors) in ir.http.iter().zip(compressors) {
+    let location_headers = location_headers(ir, &old);
+    for ((listener, compressors), location_headers) in ir.http.iter().zip(compressors).zip(location_headers) {
         let port = ports.get(&(listener.core.address.as_str(), listener.core.port));
         let route_config: Arc<str> =
             port.map_or_else(|| listener.core.name.clone(), |port| port.route_config(listener, options)).into();
         let mut previous = old.remove(&listener.core.name);
         let header = HttpListener { routes: Arc::default(), ..listener.clone() };
         let same_header = previous.as_ref().is_some_and(|state| state.header == header);
-        let location_headers = location_headers(listener, previous.as_ref());
         let keeps_fragments = (same_header
             || previous.as_ref().is_some_and(|it| only_secrets_differ(&it.header, &header)))
             && same_routes_context
@@ -245,7 +260,11 @@ fn update_listeners(
             }
         }
         let misdirected = port.map(|port| misdirected_hostnames(listener, &port.http)).unwrap_or_default();
-        let same_misdirected = previous.as_ref().is_some_and(|state| state.misdirected == misdirected);
+        let neighbors =
+            port.map(|port| PortNeighbors { http: &port.http, tcp: &port.tcp, unready: &ir.unready_listeners });
+        let guards = neighbors.map(|neighbors| host_guards(listener, neighbors)).unwrap_or_default();
+        let same_misdirected =
+            previous.as_ref().is_some_and(|state| state.misdirected == misdirected && state.guards == guards);
         let secrets = match &mut previous {
             Some(state) if same_header => std::mem::take(&mut state.secrets),
             previous => {
@@ -299,6 +318,7 @@ fn update_listeners(
             problems,
             hosts,
             misdirected,
+            guards,
             route_config,
         });
     }
@@ -323,9 +343,31 @@ fn only_secrets_differ(old: &HttpListener, new: &HttpListener) -> bool {
     without_secrets(old) == without_secrets(new)
 }
 
-/// The geolocation headers that the listener's routes match on.
-fn location_headers(listener: &HttpListener, previous: Option<&ListenerState>) -> Vec<&'static str> {
-    geo_ip::headers(candidate_routes(listener, previous.filter(|previous| previous.location_headers.is_empty())))
+/// For each HTTP listener, the geolocation headers that the routes of its filter chain match on.
+fn location_headers(ir: &Xds, old: &FxHashMap<String, ListenerState>) -> Vec<Vec<&'static str>> {
+    let mut used = Vec::new();
+    for listener in &ir.http {
+        let without = old.get(&listener.core.name).filter(|previous| previous.location_headers.is_empty());
+        used.extend(geo_ip::headers(candidate_routes(listener, without)).into_iter().map(|name| (listener, name)));
+    }
+    let of_chain = |listener: &HttpListener| {
+        let mut names = Vec::new();
+        for (other, name) in &used {
+            if share_filter_chain(listener, other) && !names.contains(name) {
+                names.push(*name);
+            }
+        }
+        names
+    };
+    ir.http.iter().map(of_chain).collect()
+}
+
+/// Whether they are the same listener, or plain HTTP listeners on one port.
+fn share_filter_chain(one: &HttpListener, other: &HttpListener) -> bool {
+    match (&one.tls, &other.tls) {
+        (None, None) => (&one.core.address, one.core.port) == (&other.core.address, other.core.port),
+        _ => one.core.name == other.core.name,
+    }
 }
 
 /// For each HTTP listener, the compressors of its filter chain that have plain names.
@@ -336,11 +378,9 @@ fn compressors(ir: &Xds, old: &FxHashMap<String, ListenerState>) -> Vec<Vec<Comp
     };
     let with_some: Vec<_> = ir.http.iter().map(|it| (it, own(it))).filter(|(_, own)| !own.is_empty()).collect();
     let of_chain = |listener: &HttpListener| {
-        let shares = |other: &HttpListener| match (&listener.tls, &other.tls) {
-            (None, None) => (&other.core.address, other.core.port) == (&listener.core.address, listener.core.port),
-            _ => other.core.name == listener.core.name,
-        };
-        first_of_each_type(with_some.iter().filter(|(other, _)| shares(other)).flat_map(|(_, own)| own))
+        first_of_each_type(
+            with_some.iter().filter(|(other, _)| share_filter_chain(listener, other)).flat_map(|(_, own)| own),
+        )
     };
     ir.http.iter().map(of_chain).collect()
 }
@@ -405,6 +445,10 @@ fn join_route_configs(updated: &[ListenerUpdate], cache: &mut XdsBuildCache, cha
                 put_field(&mut body, VIRTUAL_HOSTS, &encode(&misdirected::host(&state.header, foreign)));
             }
         }
+        let guarded = guarded_domains(&members);
+        if !guarded.is_empty() {
+            put_field(&mut body, VIRTUAL_HOSTS, &encode(&misdirected::guard_host(&name, guarded)));
+        }
         let longest_response = members.iter().map(|(state, _)| state.hosts.longest_response()).max();
         body.extend(config_tail(longest_response.unwrap_or_default()));
         let resource = Arc::new(Resource::new(Arc::clone(&name), body));
@@ -413,6 +457,15 @@ fn join_route_configs(updated: &[ListenerUpdate], cache: &mut XdsBuildCache, cha
         cache.route_configs.insert(name, RouteConfig { members: names, resource });
     }
     changes.removed.extend(old.into_values().map(|gone| (ResourceType::Route, gone.resource)));
+}
+
+/// The domains that get 421 in the route configuration of `members`. Envoy rejects a domain that occurs twice.
+fn guarded_domains(members: &[(&ListenerState, &ListenerUpdate)]) -> Vec<String> {
+    let mut domains: BTreeSet<&String> = members.iter().flat_map(|(state, _)| &state.guards.domains).collect();
+    for (state, _) in members {
+        domains.retain(|domain| !state.hosts.has_domain(domain));
+    }
+    domains.into_iter().cloned().collect()
 }
 
 /// Makes Envoy's listeners on ports where something changed.

@@ -15,7 +15,7 @@ use kubectl_gateway::render::style::Environment;
 use super::{AGENT, base_manifests, base_manifests_with_services};
 
 /// Runs the plugin against the agent at `api`, and returns its exit code and both output streams.
-pub(super) async fn run_plugin(api: String, args: &str) -> (Exit, String) {
+pub(crate) async fn run_plugin(api: String, args: &str) -> (Exit, String) {
     let args = format!("kubectl-gateway {args} --agent {api}").split(' ').map(OsString::from).collect();
     let task = tokio::task::spawn_blocking(move || {
         let (mut out, mut err) = (Vec::new(), Vec::new());

@@ -3,7 +3,7 @@
 #![expect(clippy::expect_used, reason = "a test that can't go on has failed")]
 
 mod bundle;
-mod commands;
+pub(crate) mod commands;
 mod connections;
 mod fixture;
 mod generated;

@@ -329,12 +329,8 @@ fn trace_from_virtual_host(
             None => trace,
         };
     }
-    if misdirected.is_some() {
-        return trace.with_rejection(LocalRejection {
-            status: 404,
-            why: format!("the connection uses this listener, but another listener serves {}", request.host()),
-            fix: "open a separate connection for that name (--tls-sni)",
-        });
+    if let (Some(_), Some(route)) = (misdirected, route) {
+        return trace.with_rejection(misdirected_rejection(fleet, route, request));
     }
     let Some(route) = route else { return trace_without_route(fleet.context, configuration, request, trace) };
     trace.changes.extend(action::changes(route));
@@ -356,6 +352,40 @@ fn trace_from_virtual_host(
             let forward = action::with_backend_routes(forward, &shares, request);
             trace_to_backends(fleet, rule.as_ref(), &forward, request, trace)
         }
+    }
+}
+
+/// Why `route`, the route of a virtual host for misdirected requests, refuses `request`.
+fn misdirected_rejection(fleet: &TracedFleet<'_>, route: &Route, request: &Request) -> LocalRejection {
+    let host = request.host();
+    let ActionOutcome::DirectResponse(status @ 421) = action::evaluate(route, request) else {
+        return LocalRejection {
+            status: 404,
+            why: format!("the connection uses this listener, but another listener serves {host}"),
+            fix: "open a separate connection for that name (--tls-sni)",
+        };
+    };
+    if host.ends_with('.') {
+        let why = format!("{host} has a trailing dot, and a Route for all hosts must not serve a protected host");
+        let fix = "remove the dot, or set `host.stripTrailingHostDot` in a ClientTrafficPolicy";
+        return LocalRejection { status, why, fix };
+    }
+    let xds = fleet.context.outcome.translation.xds.get(fleet.ir_key);
+    let is_unready = xds.iter().flat_map(|xds| &xds.unready_listeners).any(|listener| {
+        let matches = match listener.hostname.strip_prefix('*') {
+            Some(suffix) => host.ends_with(suffix),
+            None => host.eq_ignore_ascii_case(&listener.hostname),
+        };
+        matches && listener.is_protected && listener.external_port == request.port
+    });
+    if is_unready {
+        let why = format!("{host} belongs to a protected listener that isn't ready");
+        return LocalRejection { status, why, fix: "fix that listener; `kubectl gateway status -A` shows its error" };
+    }
+    LocalRejection {
+        status,
+        why: format!("{host} belongs to a more specific listener, which is protected differently from this one"),
+        fix: "send the host as the server name (--tls-sni), or protect both listeners alike",
     }
 }
 

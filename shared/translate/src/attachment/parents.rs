@@ -83,6 +83,7 @@ fn listener_decisions(
         closed: Vec::new(),
         policies: Vec::new(),
         clusters: Vec::new(),
+        has_unserved_protection: false,
     };
     let mut decisions: Vec<_> = listeners.map(decide).collect();
     // The decisions are cached for the lifetime of the route.

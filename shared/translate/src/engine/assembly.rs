@@ -61,6 +61,8 @@ struct ListenerRoutes {
     attached: i32,
     /// How many of the attached ones are GRPCRoutes.
     grpc_routes: i32,
+    /// How many of the attached ones would be protected, if the listener isn't ready.
+    unserved_protections: i32,
     /// How many of the entries call a service of the control plane.
     control_plane_callers: i32,
     /// The routes grouped by identical matches, with one element for each IR route.
@@ -113,6 +115,7 @@ impl Assembly {
         for contribution in contributions(fragment) {
             let Some(listener) = self.listeners.get_mut(contribution.listener) else { continue };
             listener.attached -= 1;
+            listener.unserved_protections -= i32::from(contribution.has_unserved_protection);
             listener.grpc_routes -= i32::from(fragment.kind == RouteKind::Grpc);
             for (index, route) in contribution.routes.iter().enumerate() {
                 if listener.entries.remove(&contribution.position(index, route, listener.keep_order)).is_some() {
@@ -147,6 +150,7 @@ impl Assembly {
                 ..ListenerRoutes::default()
             });
             listener.attached += 1;
+            listener.unserved_protections += i32::from(contribution.has_unserved_protection);
             listener.grpc_routes += i32::from(fragment.kind == RouteKind::Grpc);
             for (index, route) in contribution.routes.iter().enumerate() {
                 listener.entries.insert(contribution.position(index, route, listener.keep_order), Arc::clone(route));
@@ -204,6 +208,11 @@ impl Assembly {
     /// Whether GRPCRoutes are attached to the listener.
     pub(crate) fn has_grpc(&self, listener: &str) -> bool {
         self.listeners.get(listener).is_some_and(|listener| listener.grpc_routes > 0)
+    }
+
+    /// Whether the listener isn't ready, and one of its routes would be protected.
+    pub(crate) fn has_unserved_protection(&self, listener: &str) -> bool {
+        self.listeners.get(listener).is_some_and(|listener| listener.unserved_protections > 0)
     }
 
     /// Whether a route of the listener calls a service of the control plane.
@@ -299,6 +308,7 @@ struct ListenerContribution<'a> {
     routes: &'a [Arc<ir::route::http::HttpRoute>],
     layer4: Option<&'a Layer4Route>,
     clusters: &'a [Arc<BackendCluster>],
+    has_unserved_protection: bool,
 }
 
 impl ListenerContribution<'_> {
@@ -335,6 +345,7 @@ fn contributions(fragment: &RouteFragment) -> impl Iterator<Item = ListenerContr
                     routes,
                     layer4: layer4.as_ref(),
                     clusters: &decision.clusters,
+                    has_unserved_protection: decision.has_unserved_protection,
                 })
             }
             _ => None,

@@ -50,11 +50,17 @@ where
                     counting: &decision.policies,
                     apart: apart.into_iter().map(|(rule, _)| rule).collect(),
                 };
-                if let ListenerOutcome::Attached { hostnames, listener_ready: true, routes, layer4: _ } =
-                    &mut decision.outcome
-                {
-                    *routes = fan_out.on(hostnames, decision.port, policies);
+                let ListenerOutcome::Attached { hostnames, listener_ready, routes, layer4: _ } = &mut decision.outcome
+                else {
+                    continue;
+                };
+                let built = fan_out.on(hostnames, decision.port, policies);
+                if *listener_ready {
+                    *routes = built;
                     decision.clusters = sharing.into_iter().flat_map(|(_, shared)| shared.clusters.clone()).collect();
+                } else {
+                    decision.has_unserved_protection =
+                        built.iter().any(|route| route.is_protected() || route.may_be_closed());
                 }
             }
             None

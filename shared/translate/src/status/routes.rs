@@ -263,6 +263,7 @@ mod tests {
                 closed: Vec::new(),
                 policies: Vec::new(),
                 clusters: Vec::new(),
+                has_unserved_protection: false,
             })
             .collect();
         ParentDecision {

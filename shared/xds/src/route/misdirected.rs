@@ -1,6 +1,6 @@
 //! Misdirected requests, which arrive on another listener's connection. Clients reuse an HTTP/2 connection for every
 //! name in its certificate; a 421 makes them open a new one (Gateway API, GEP-3567). HTTP/1.1 clients don't share
-//! connections, so their requests are routed as usual.
+//! connections, so their requests are routed as usual, unless `host_guards` forbids that.
 //!
 //! Routes can't match on the protocol, so a filter answers the 421. A changed filter drains the listener's connections.
 //! Therefore most names of other listeners are in a virtual host, and the filter only lists those that the listener's own
@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 
 use gateway_ir::listener::http::HttpListener;
 
+use super::host_guards::WELL_FORMED_HOST;
 use crate::http_filters::kind;
 use crate::message::encode::pack;
 use crate::message::pb::cncf::r#type::matcher::v3::Matcher;
@@ -28,6 +29,7 @@ use crate::message::values::{self, hundredths};
 /// The name of the route for other listeners' names. It can't collide: names of routes made from objects have slashes.
 const NAME: &str = "misdirected";
 const FILTER: &str = "envoy.filters.http.misdirected";
+const MALFORMED_HOST_FILTER: &str = "envoy.filters.http.malformed_host";
 
 /// The hostnames of the port's other TLS listeners, if the certificates of `listener` overlap with theirs.
 fn overlapping_hostnames<'a>(listener: &HttpListener, port: &[&'a HttpListener]) -> BTreeSet<&'a String> {
@@ -50,11 +52,20 @@ pub(crate) fn misdirected_hostnames(listener: &HttpListener, port: &[&HttpListen
 
 /// The virtual host for `domains`. Only HTTP/1.1 requests get as far as its 404.
 pub(crate) fn host(listener: &HttpListener, domains: Vec<String>) -> VirtualHost {
+    refusing_host(format!("{}/misdirected", listener.core.name), domains, 404)
+}
+
+/// The virtual host of the route configuration `route_config` for the `domains` that get 421 in every HTTP version.
+pub(crate) fn guard_host(route_config: &str, domains: Vec<String>) -> VirtualHost {
+    refusing_host(format!("{route_config}/guarded"), domains, 421)
+}
+
+fn refusing_host(name: String, domains: Vec<String>, status: u32) -> VirtualHost {
     let everything =
         RouteMatch { path_specifier: Some(PathSpecifier::Prefix("/".to_owned())), ..RouteMatch::default() };
-    let away = DirectResponseAction { status: 404, ..DirectResponseAction::default() };
+    let away = DirectResponseAction { status, ..DirectResponseAction::default() };
     VirtualHost {
-        name: format!("{}/misdirected", listener.core.name),
+        name,
         domains,
         routes: vec![Route {
             name: NAME.to_owned(),
@@ -66,7 +77,7 @@ pub(crate) fn host(listener: &HttpListener, domains: Vec<String>) -> VirtualHost
     }
 }
 
-/// Whether `host` is the virtual host for misdirected requests.
+/// Whether `host` is a virtual host for misdirected requests.
 pub fn is_misdirected_host(host: &VirtualHost) -> bool {
     host.routes.first().is_some_and(|route| route.name == NAME)
 }
@@ -79,9 +90,19 @@ pub(crate) fn filter(listener: &HttpListener, port: &[&HttpListener]) -> Option<
     let covered = host_is(others.into_iter().filter(|name| covers(listener, name)));
     let shares_connections = cel_predicate("request.protocol in ['HTTP/2', 'HTTP/3']").ok()?;
     let misdirected = all(vec![shares_connections, any(foreign.into_iter().chain(covered).collect())?])?;
+    Some(refusing_filter(FILTER, not(misdirected)))
+}
+
+/// The filter that answers requests with a malformed Host.
+pub(crate) fn malformed_host_filter() -> HttpFilter {
+    refusing_filter(MALFORMED_HOST_FILTER, header_matches_regex(":authority", WELL_FORMED_HOST.to_owned()))
+}
+
+/// A filter that returns 421, except to the requests that match `passes`.
+fn refusing_filter(name: &str, passes: Predicate) -> HttpFilter {
     let skip = on_match::OnMatch::Action(extension("skip", pack(&SkipFilter {})));
     let matchers = vec![FieldMatcher {
-        predicate: Some(not(misdirected)),
+        predicate: Some(passes),
         on_match: Some(OnMatch { on_match: Some(skip), ..OnMatch::default() }),
     }];
     let abort = FaultAbort {
@@ -94,10 +115,10 @@ pub(crate) fn filter(listener: &HttpListener, port: &[&HttpListener]) -> Option<
             matcher_type: Some(MatcherType::MatcherList(MatcherList { matchers })),
             on_no_match: None,
         }),
-        extension_config: Some(values::extension(FILTER, &HttpFault { abort: Some(abort), ..HttpFault::default() })),
+        extension_config: Some(values::extension(name, &HttpFault { abort: Some(abort), ..HttpFault::default() })),
         ..ExtensionWithMatcher::default()
     };
-    Some(kind::filter(FILTER, &config))
+    kind::filter(name, &config)
 }
 
 /// Whether the request's host, with any port, is one of these hostnames.

@@ -5,6 +5,7 @@ pub(super) mod backend_paths;
 pub(super) mod direct_response;
 pub(super) mod hash_policy;
 pub(super) mod headers;
+pub(super) mod host_guards;
 pub(super) mod matches;
 pub(super) mod mirror;
 pub(super) mod misdirected;

@@ -24,6 +24,7 @@ use super::slots::RouteSlot;
 use super::virtual_hosts::VirtualHosts;
 use crate::problem::XdsProblem;
 use crate::route::action::SharedClusters;
+use crate::route::host_guards::HostGuards;
 
 /// What is kept from one translation of a fleet to the next. An empty one gives the same result, only slower.
 #[derive(Clone, Debug, Default)]
@@ -83,6 +84,7 @@ impl FleetWideSettings {
             global_resources,
             extension_server_policies: _,
             backend_clusters: _,
+            unready_listeners: _,
         } = ir;
         Self {
             ready_listener: ready_listener.clone(),
@@ -124,6 +126,8 @@ pub(crate) struct ListenerState {
     pub(crate) hosts: VirtualHosts,
     /// Hostnames of other listeners, whose requests may be misdirected here.
     pub(crate) misdirected: Vec<String>,
+    /// The requests that its wildcard routes must not serve.
+    pub(crate) guards: HostGuards,
     /// The route configuration its virtual hosts are in.
     pub(crate) route_config: Arc<str>,
 }

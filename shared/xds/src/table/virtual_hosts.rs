@@ -84,9 +84,14 @@ impl VirtualHosts {
         hosts.for_each(|host| buffer.extend_from_slice(&host.encoded));
     }
 
+    /// Whether `domain` is that of a host.
+    pub(crate) fn has_domain(&self, domain: &str) -> bool {
+        self.by_domain.contains_key(domain)
+    }
+
     /// The `names` that aren't the domain of any host.
     pub(crate) fn unserved_domains(&self, names: &[String]) -> Vec<String> {
-        names.iter().filter(|name| !self.by_domain.contains_key(name.as_str())).cloned().collect()
+        names.iter().filter(|name| !self.has_domain(name)).cloned().collect()
     }
 
     /// The longest direct response body among the routes, in bytes.

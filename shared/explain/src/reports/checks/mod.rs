@@ -1,6 +1,7 @@
 //! Finds mistakes that translation accepts: the configuration is valid, and can't do what its author means.
 
 pub(super) mod backends;
+mod bypass;
 pub(super) mod certificate;
 mod client_certificates;
 pub(super) mod extensions;
@@ -31,6 +32,8 @@ pub(super) fn of_route(context: &ExplainContext<'_>, route: &RouteFragment, pare
     let Some(gateway) = context.outcome.translation.gateway(gateway) else { return Vec::new() };
     let mut findings = certificate::of_route(context, gateway, parent);
     findings.extend(backends::empty_backend_findings(context, route, parent));
+    findings.extend(ports::container_port(context, route, parent));
+    findings.extend(bypass::findings(context, route, parent, ir_key));
     for rule in ServedRule::under(context, route, parent) {
         findings.extend(paths::literal_star(&rule));
         findings.extend(backends::split_cluster_finding(&rule));
@@ -65,8 +68,10 @@ pub(super) fn of_policy(context: &ExplainContext<'_>, subject: &ReportedObject, 
 fn of_settings(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Finding> {
     let checks = [
         security::findings,
+        paths::unmatched_oidc_paths,
         unreachable::findings,
         protocols::findings,
+        ports::chosen_client_address,
         http3::excluded,
         filters::rate_limit,
         response_override::findings,
@@ -80,7 +85,8 @@ fn of_policies(context: &ExplainContext<'_>) -> BTreeMap<ReportedObject, Vec<Fin
     for route in context.outcome.translation.routes.values() {
         for parent in &route.parents {
             let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else { continue };
-            for finding in ServedRule::under(context, route, parent).flat_map(|rule| of_settings(&rule, ir_key)) {
+            let of_rules = ServedRule::under(context, route, parent).flat_map(|rule| of_settings(&rule, ir_key));
+            for finding in of_rules.chain(ports::container_port(context, route, parent)) {
                 let known = all.entry(finding.object.clone()).or_default();
                 if known.iter().all(|it| (&it.code, &it.path) != (&finding.code, &finding.path)) {
                     known.push(finding);

@@ -278,6 +278,26 @@ catalogue! {
         "Only reported for files. The Service isn't in them. Its namespace has a Helm release whose chart wasn't \
          rendered, and nothing in the release's name or values suggests this Service.",
         "Check the Service's name. To render the chart, pass --download or --chart-dir.";
+    OPEN_BY_PATH_SPELLING = 2224, Warning, "Another spelling of a protected path needs no credentials",
+        "A rule requires authentication or authorization for a path, and an open rule of the same host leads to the same \
+         backend. Gateway API treats `/admin;x` and `/ADMIN` as other paths than `/admin`, so the open rule serves them. \
+         Many backends ignore path parameters or case.",
+        "Protect the whole host and list the open paths in their own rules, or use another backend for them. Keep the \
+         default `escapedSlashesAction`. If the backend compares paths exactly, suppress the finding.";
+    OPEN_ON_ANOTHER_PORT = 2225, Warning, "Another port serves a protected host and path without credentials",
+        "A rule requires authentication, authorization or a client certificate on one port. On another port of the same \
+         proxies, an open rule sends the same host and path to the same backend.",
+        "Apply the policy on both ports, or only redirect on the open one. If clients can't reach that port, suppress \
+         the finding.";
+    CONTAINER_PORT_SENT = 2226, Warning, "A backend gets the container port instead of the listener's port",
+        "Behind the Service, Envoy binds another port than the listener's, such as 10080 for 80. The PROXY header for \
+         a backend and `%DOWNSTREAM_LOCAL_PORT%` have that port, so a backend can build wrong URLs from it.",
+        "If the backend uses the port, set `provider.kubernetes.useListenerPortAsContainerPort` in the EnvoyProxy. \
+         A port below 1024 then needs the sysctl `net.ipv4.ip_unprivileged_port_start` in the pod's `securityContext`.";
+    CLIENT_CHOOSES_ADDRESS = 2227, Warning, "A client can choose the address that a policy checks",
+        "An authorization rule or a rate limit depends on the client address, and the listener accepts that address \
+         from every client: `trustedCIDRs` contains all addresses, or the PROXY protocol header is optional.",
+        "List only the load balancers in `trustedCIDRs`. Require the PROXY header, on a port that only the load balancer can reach.";
     UNREACHABLE_SETTING = 2230, Warning, "Another setting keeps a setting from taking effect",
         "Both settings are valid, but Envoy applies the other one first. For example, a per-try timeout is longer than \
          the request timeout, or a request buffer turns off WebSockets. The other setting can be a default.",
@@ -303,6 +323,10 @@ catalogue! {
         "The redirect is a parameter of the provider's end session endpoint. None is set or discovered, so a logout only \
          deletes the cookies.",
         "Set `oidc.provider.endSessionEndpoint`, or remove `postLogoutRedirect`.";
+    OIDC_PATH_NOT_MATCHED = 2278, Warning, "An OIDC path isn't matched as written",
+        "Envoy compares only a request's path with `logoutPath` and with the path of `redirectURL`. It ignores a query \
+         or a fragment, and doesn't expand command operators.",
+        "Use a literal path that starts with `/` and that the application doesn't use.";
     PROXY_SETTING_IGNORED = 2290, Warning, "An invalid setting of an EnvoyProxy is ignored",
         "With `behavior: v1.10`, proxies run without a telemetry setting or `filterOrder` that is invalid. The rest of \
          the EnvoyProxy applies.",

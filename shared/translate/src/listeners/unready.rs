@@ -1,0 +1,53 @@
+//! Listeners that aren't ready. Another listener must not serve their hostnames without their protection.
+
+use gateway_api::gateway_api::gateway::listener::ProtocolType;
+use gateway_api::raw_object::RawKind;
+use gateway_ir::protection::UnreadyListener;
+
+use super::candidate::{GatewayInput, ListenerCandidate};
+use super::parents::ListenerParent;
+use crate::parent::ParentKind;
+
+/// The IR of an HTTP or HTTPS listener with a hostname, before its routes are known.
+pub(super) fn ir_listener(
+    candidate: &ListenerCandidate<'_>,
+    input: &GatewayInput<'_>,
+    parents: &[ListenerParent<'_>],
+) -> Option<UnreadyListener> {
+    let listener = candidate.listener;
+    let is_protected = match listener.protocol {
+        ProtocolType::Https => {
+            input.frontend.on_port(listener.port).is_some() || has_client_validation_policy(candidate, parents)
+        }
+        ProtocolType::Http => false,
+        ProtocolType::Tls | ProtocolType::Tcp | ProtocolType::Udp | ProtocolType::Other(_) => return None,
+    };
+    Some(UnreadyListener {
+        name: candidate.ir_name(),
+        external_port: u32::try_from(listener.port).ok()?,
+        hostname: listener.hostname.clone()?,
+        is_protected,
+    })
+}
+
+/// Whether a ClientTrafficPolicy on the listener, its ListenerSet or its Gateway validates client certificates.
+fn has_client_validation_policy(candidate: &ListenerCandidate<'_>, parents: &[ListenerParent<'_>]) -> bool {
+    for parent in parents {
+        let is_own = parent.name == *candidate.parent;
+        let is_gateway = parent.name.kind == ParentKind::Gateway && parent.gateway_index == candidate.gateway_index;
+        for attached in &parent.attached {
+            let applies = match attached.section {
+                Some(section) => is_own && section == candidate.listener.name,
+                None => is_own || is_gateway,
+            };
+            let policy = attached.policy;
+            if applies
+                && policy.id.kind == RawKind::ClientTrafficPolicy
+                && policy.spec.pointer("/tls/clientValidation").is_some()
+            {
+                return true;
+            }
+        }
+    }
+    false
+}
