@@ -97,7 +97,7 @@ impl<'a> Reader<'a> {
 }
 
 /// The output of `kubectl kustomize`, or of `kustomize build` where there is no kubectl.
-pub(crate) fn kustomized(folder: &Path) -> Result<SourceFile, Failure> {
+fn kustomized(folder: &Path) -> Result<SourceFile, Failure> {
     let name = format!("kustomize {}", folder.display());
     let run = |program, verb| Command::new(program).args([verb, "--"]).arg(folder).stdin(Stdio::null()).output();
     let output = run("kubectl", "kustomize").or_else(|_| run("kustomize", "build"));
@@ -144,6 +144,10 @@ fn manifests_below(folder: &Path) -> Result<Vec<PathBuf>, Failure> {
             if entry.file_type().map_err(|error| fault(&error))?.is_dir() {
                 open.push(path);
             } else if has_manifest_extension(&path) {
+                // Opening a named pipe would block.
+                if path.metadata().is_ok_and(|metadata| !metadata.is_file()) {
+                    return Err(bad_input(format!("{}: it isn't a regular file", path.display())));
+                }
                 found.push(path);
             }
         }

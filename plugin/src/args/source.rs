@@ -1,8 +1,10 @@
 //! The source of a query: files (`-f`, `--config`), a running agent (`--agent`), or a support bundle (`--from`).
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::Args;
+use gateway_shared::api::duration;
 use gateway_shared::api::kubernetes::metadata::Timestamp;
 
 use super::connection::ConnectionFlags;
@@ -60,6 +62,10 @@ pub struct TreeFlags {
     /// Download remote charts and remote bases of kustomizations
     #[arg(long)]
     pub download: bool,
+
+    /// Time limit for reading and rendering the files [default: 2m, or 10m with --download]
+    #[arg(long, value_name = "DURATION", value_parser = duration::from_flag)]
+    pub render_timeout: Option<Duration>,
 }
 
 fn variable(text: &str) -> Result<(String, String), String> {

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use gateway_shared::reports::words::list;
 
+use super::budget::{RenderBudget, VALUE_BYTES};
 use super::content::Content;
 use super::document::Document;
 
@@ -56,11 +57,14 @@ fn differ(a: &Document, b: &Document) -> bool {
 /// For each name, the names that exclude it, with an object that both define.
 type Rivals = BTreeMap<String, BTreeMap<String, Option<String>>>;
 
-fn rivals(parts: &[Part], steps: &[Vec<String>]) -> Rivals {
+fn rivals(parts: &[Part], steps: &[Vec<String>], budget: &RenderBudget) -> Rivals {
     let mut rivals = Rivals::new();
     let mut add = |a: &String, b: &String, object: Option<String>| {
-        for (name, other) in [(a, b), (b, a)].into_iter().filter(|_| a != b) {
-            rivals.entry(name.clone()).or_default().entry(other.clone()).or_insert_with(|| object.clone());
+        for (name, other) in [(a, b), (b, a)].into_iter().filter(|_| a != b && !budget.is_spent()) {
+            rivals.entry(name.clone()).or_default().entry(other.clone()).or_insert_with(|| {
+                budget.spend_bytes(VALUE_BYTES + other.len() + object.as_ref().map_or(0, String::len));
+                object.clone()
+            });
         }
     };
     let in_clusters = steps.iter().zip(parts).filter(|(_, part)| part.content.is_gitops || part.content.has_gateway());
@@ -77,6 +81,9 @@ fn rivals(parts: &[Part], steps: &[Vec<String>]) -> Rivals {
     }
     for all in definitions.values() {
         for (index, (steps, document)) in all.iter().enumerate() {
+            if budget.is_spent() {
+                break;
+            }
             for (other_steps, _) in all.iter().take(index).filter(|(_, other)| differ(document, other)) {
                 if let Some((a, b)) = steps.iter().zip(*other_steps).find(|(a, b)| a != b) {
                     add(a, b, Some(document.reported().to_string()));
@@ -101,10 +108,18 @@ fn companions<'r>(name: &'r String, rivals: &'r Rivals) -> BTreeSet<&'r String> 
     chosen
 }
 
-/// The clusters of `parts`. There is at least one.
-pub(super) fn clusters(parts: &[Part]) -> Vec<ClusterContent> {
+/// Spends what it costs to copy `content` to one more cluster, and to decode it there.
+fn spend_for_cluster(content: &Content, budget: &RenderBudget) {
+    content.spend_copy(budget);
+    for document in content.documents.iter().filter(|it| it.known_kind().is_some() || it.kind.ends_with("List")) {
+        budget.spend_bytes(document.parsed_bytes());
+    }
+}
+
+/// The clusters of `parts`. There is at least one, unless `budget` is spent.
+pub(super) fn clusters(parts: &[Part], budget: &RenderBudget) -> Vec<ClusterContent> {
     let steps: Vec<Vec<String>> = parts.iter().map(Part::steps).collect();
-    let rivals = rivals(parts, &steps);
+    let rivals = rivals(parts, &steps, budget);
     let has_routing = |part: &&Part| part.content.documents.iter().any(Document::is_of_gateway);
     let mut destinations: BTreeSet<&str> = parts.iter().filter(has_routing).map(|it| it.destination.as_str()).collect();
     if destinations.is_empty() {
@@ -118,19 +133,25 @@ pub(super) fn clusters(parts: &[Part]) -> Vec<ClusterContent> {
         let is_in =
             |steps: &Vec<String>| steps.iter().filter(|it| rivals.contains_key(*it)).all(|it| chosen.contains(it));
         for destination in &destinations {
+            if budget.is_spent() {
+                return clusters;
+            }
             let is_member = |(part, steps): (&Part, _)| {
                 is_in(steps) && (part.destination == *destination || part.content.documents.is_empty())
             };
             let members: Vec<bool> = parts.iter().zip(&steps).map(is_member).collect();
+            budget.spend_bytes(members.len());
             if !seen.insert(members.clone()) {
                 continue;
             }
             let mut content = Content::default();
-            parts
-                .iter()
-                .zip(members)
-                .filter(|(_, is_member)| *is_member)
-                .for_each(|(part, _)| content.extend(part.content.clone()));
+            for (part, _) in parts.iter().zip(members).filter(|(_, is_member)| *is_member) {
+                // Rendering has paid for one cluster.
+                if !clusters.is_empty() {
+                    spend_for_cluster(&part.content, budget);
+                }
+                content.extend(part.content.clone());
+            }
             let place = if destination.is_empty() { OWN_DESTINATION } else { destination };
             let names = [name.as_str(), if destinations.len() > 1 { place } else { "" }];
             let guessed = rivals.get(name).into_iter().flatten().find_map(|(_, object)| object.as_ref());

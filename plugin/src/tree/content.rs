@@ -7,6 +7,7 @@ use std::sync::Arc;
 use gateway_shared::reports::report::{Finding, ReportedObject};
 use serde_json::Value;
 
+use super::budget::{RenderBudget, VALUE_BYTES};
 use super::document::Document;
 use crate::input::SourceFile;
 
@@ -35,6 +36,8 @@ pub(crate) struct Content {
     pub(crate) has_unknown_paths: bool,
     /// Whether a kustomization names something outside the tree.
     pub(crate) leaves_tree: bool,
+    /// Whether a kustomization has a part whose references the plugin doesn't check, such as a plugin or a validator.
+    pub(crate) has_unread_parts: bool,
 }
 
 impl Content {
@@ -52,6 +55,7 @@ impl Content {
             is_gitops,
             has_unknown_paths,
             leaves_tree,
+            has_unread_parts,
         } = other;
         self.documents.extend(documents);
         self.unchecked.extend(unchecked);
@@ -66,6 +70,30 @@ impl Content {
         self.is_gitops |= is_gitops;
         self.has_unknown_paths |= has_unknown_paths;
         self.leaves_tree |= leaves_tree;
+        self.has_unread_parts |= has_unread_parts;
+    }
+
+    /// Spends what a copy of it costs. Copies of a document share its value.
+    pub(crate) fn spend_copy(&self, budget: &RenderBudget) {
+        budget.spend_objects(self.documents.len() + self.unchecked.len() + self.releases.len() + self.findings.len());
+        for document in self.documents.iter().chain(&self.unchecked) {
+            budget.spend_bytes(size_of::<Document>() + document.api_version.len() + document.kind.len());
+            for (path, variable) in &document.unknown_fields {
+                budget.spend_bytes(VALUE_BYTES + path.len() + variable.len());
+            }
+        }
+        for release in &self.releases {
+            release.spend_copy(budget);
+        }
+        for finding in &self.findings {
+            budget.spend_bytes(size_of::<Finding>() + finding.cause.len());
+        }
+        for (why, what) in &self.not_checked {
+            budget.spend_bytes(VALUE_BYTES + why.len() + what.len());
+        }
+        for name in self.remote.iter().map(String::len).chain(self.used.iter().map(|it| it.as_os_str().len())) {
+            budget.spend_bytes(VALUE_BYTES + name);
+        }
     }
 
     /// Notes that `what` wasn't checked.
@@ -112,6 +140,16 @@ pub(crate) struct Release {
     pub(crate) unrendered: Option<Unrendered>,
 }
 
+impl Release {
+    /// Spends what a copy of it costs.
+    pub(crate) fn spend_copy(&self, budget: &RenderBudget) {
+        let Chart { name, version, repository, directory: _ } = &self.chart;
+        let texts = [&self.name, &self.namespace, name, version, repository].map(String::len);
+        budget.spend_bytes(size_of::<Self>() + size_of_val(self.inputs.as_slice()) + texts.iter().sum::<usize>());
+        budget.spend_value(&self.values);
+    }
+}
+
 /// Why a chart wasn't rendered.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Unrendered {
@@ -144,8 +182,12 @@ pub(crate) fn merge_values(values: &mut Value, over: &Value) {
 }
 
 /// Sets `value` at `path` in `values`. The path has the form of `helm --set`: `a.b[0].c`.
-pub(crate) fn set_value(values: &mut Value, path: &str, value: Value) {
+pub(crate) fn set_value(values: &mut Value, path: &str, value: Value, budget: &RenderBudget) {
     const LONGEST_LIST: usize = 1000;
+    budget.spend_value(&value);
+    if budget.is_spent() {
+        return;
+    }
     let escaped = path.replace("\\.", "\0");
     let mut place = values;
     for step in escaped.split(['.', '[']).filter(|step| !step.is_empty()).take(64) {
@@ -157,6 +199,7 @@ pub(crate) fn set_value(values: &mut Value, path: &str, value: Value) {
         }
         let next = match (place, index) {
             (Value::Array(items), Some(index)) => {
+                budget.spend_bytes((index + 1).saturating_sub(items.len()) * VALUE_BYTES);
                 items.resize(items.len().max(index + 1), Value::Null);
                 items.get_mut(index)
             }

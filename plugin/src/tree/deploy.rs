@@ -7,6 +7,7 @@ use gateway_shared::reports::findings::BUILD_FAILS;
 use gateway_shared::reports::report::{Finding, ReportedObject, Severity};
 use serde_json::Value;
 
+use super::budget::{RenderBudget, VALUE_BYTES};
 use super::content::{Content, Unrendered};
 use super::document::Document;
 use super::gitops::source::{Repository, Source, Target, Unfollowed};
@@ -16,10 +17,7 @@ use super::render::kustomize::{KustomizeJob, Stage};
 use super::render::tool::{ToolError, in_parallel};
 use super::variables::Variables;
 
-/// How many Flux and Argo CD objects of one entry point are followed.
-const MAX_DECLARATIONS: usize = 10_000;
-
-/// How long a chain of those may be. One that deploys itself with a name prefix never ends.
+/// How long a chain of Flux and Argo CD objects may be. One that deploys itself with a name prefix never ends.
 const MAX_DEPTH: usize = 16;
 
 /// Renders the entry points of one tree.
@@ -56,6 +54,7 @@ pub(super) fn is_declaration(document: &Document) -> bool {
 /// What `document` deploys, unless it is a HelmRelease.
 pub(super) fn sources_of(document: &Document, repository: &Repository<'_>) -> Vec<Result<Source, Unfollowed>> {
     match document {
+        _ if repository.files.budget.is_spent() => Vec::new(),
         _ if flux::is_kustomization(document) => vec![flux::source(document, repository)],
         _ if argo::is_application(document) => argo::sources(document, repository),
         _ => Vec::new(),
@@ -63,13 +62,12 @@ pub(super) fn sources_of(document: &Document, repository: &Repository<'_>) -> Ve
 }
 
 /// The job for `documents` that no tool changes.
-fn as_written(documents: Vec<Document>) -> Job {
+fn as_written(documents: Vec<Document>, budget: &RenderBudget) -> Job {
     let applied = documents.iter().filter(|it| it.is_manifest() || it.is_of_gateway());
-    Job::Done(Content {
-        used: applied.filter_map(|it| it.file.path.clone()).collect(),
-        documents,
-        ..Content::default()
-    })
+    let used = applied.filter_map(|it| it.file.path.clone()).collect();
+    let content = Content { used, documents, ..Content::default() };
+    content.spend_copy(budget);
+    Job::Done(content)
 }
 
 /// The namespace that most objects of `content` name.
@@ -117,6 +115,7 @@ fn note_unfollowed(document: &Document, why: Unfollowed, content: &mut Content) 
 impl Deployer<'_> {
     /// Renders `first`, and all that it deploys.
     pub(super) fn deploy(&mut self, first: Source) -> Deployed {
+        let budget = &*self.repository.files.budget;
         let (mut deployed, mut followed) = (Deployed::new(), BTreeSet::new());
         let (mut queue, mut releases) = (vec![first], Vec::<(String, Document)>::new());
         for _ in 0..MAX_DEPTH {
@@ -128,7 +127,7 @@ impl Deployer<'_> {
                 });
                 queue.extend(each);
             }
-            if queue.is_empty() {
+            if queue.is_empty() || budget.is_spent() {
                 break;
             }
             let rendered = self.render(&queue);
@@ -138,13 +137,14 @@ impl Deployer<'_> {
             for ((source, mut content), variables) in queue.into_iter().zip(rendered).zip(variables) {
                 let namespace = source.namespace.unwrap_or_else(|| likely_namespace(&content));
                 for document in std::mem::take(&mut content.documents) {
-                    let document = variables.substitute(document, &mut content).with_default_namespace(&namespace);
+                    if budget.is_spent() {
+                        return deployed;
+                    }
+                    let document = variables.substitute(document, &mut content, budget);
+                    let document = document.with_default_namespace(&namespace, budget);
                     let is_followed = is_declaration(&document) || flux::is_release(&document);
                     let identity = || (source.destination.clone(), document.kind.clone(), document.reported().key());
-                    if is_followed
-                        && followed.len() < MAX_DECLARATIONS
-                        && followed.insert((identity(), document.location("")))
-                    {
+                    if is_followed && followed.insert((identity(), document.location(""))) {
                         releases.extend(
                             flux::is_release(&document).then(|| (source.destination.clone(), document.clone())),
                         );
@@ -177,11 +177,12 @@ impl Deployer<'_> {
 
     /// Renders `sources` alone.
     pub(super) fn render(&mut self, sources: &[Source]) -> Vec<Content> {
+        let budget = &*self.repository.files.budget;
         let jobs: Vec<Job> = sources.iter().map(|source| self.prepare(&source.target)).collect();
         let outputs = in_parallel(&jobs, |job| match job {
             Job::Done(_) => Output::None,
-            Job::Kustomize(job) => Output::Kustomize(job.run()),
-            Job::Helm(job) => Output::Helm(job.run()),
+            Job::Kustomize(job) => Output::Kustomize(job.run(budget)),
+            Job::Helm(job) => Output::Helm(job.run(budget)),
         });
         let each = jobs.into_iter().zip(outputs).zip(sources).map(|(result, source)| match result {
             (Job::Kustomize(job), Output::Kustomize(output)) => {
@@ -200,11 +201,14 @@ impl Deployer<'_> {
 
     fn prepare(&mut self, target: &Target) -> Job {
         let files = self.repository.files;
+        let budget = &*files.budget;
         match target {
-            Target::Documents(documents) => as_written(documents.clone()),
+            _ if budget.is_spent() => Job::Done(Content::default()),
+            Target::Documents(documents) => as_written(documents.clone(), budget),
             Target::Chart(release) => Job::Helm(self.charts.prepare((**release).clone())),
             Target::Directory { path, resources, added } => {
                 if let Some(content) = self.built.get(&(path.clone(), added.to_string())) {
+                    content.spend_copy(budget);
                     return Job::Done(content.clone());
                 }
                 let is_changed = added.as_object().is_some_and(|it| !it.is_empty());
@@ -215,7 +219,7 @@ impl Deployer<'_> {
                     let resources: Vec<PathBuf> = resources.iter().filter(is_used).cloned().collect();
                     return Job::Kustomize(self.stage.prepare(path, &resources, added));
                 }
-                as_written(resources.iter().flat_map(|file| files.documents(file)).collect())
+                as_written(resources.iter().flat_map(|file| files.documents(file)).collect(), budget)
             }
         }
     }
@@ -223,7 +227,13 @@ impl Deployer<'_> {
     /// The variables for `source`. Their ConfigMap may be deployed already, beside it, or only be in the tree.
     fn variables_of(&self, source: &Source, deployed: &Deployed, rendered: &[Content]) -> Variables {
         let files = self.repository.files;
+        if files.budget.is_spent() {
+            return Variables::default();
+        }
         let find = |kind: &str, namespace: &str, name: &str| {
+            if files.budget.is_spent() {
+                return None;
+            }
             let mut contents = deployed.get(&source.destination).into_iter().chain(rendered);
             contents.find_map(|content| content.find(kind, namespace, name)).cloned().or_else(|| {
                 let written = files.listed.iter().filter_map(|path| files.read(path).ok());
@@ -235,6 +245,9 @@ impl Deployer<'_> {
         };
         let of_flux = source.declaration.as_ref().and_then(|it| flux::variables(it, find));
         let mut variables = of_flux.unwrap_or_default();
+        for (name, value) in &variables.values {
+            files.budget.spend_bytes(VALUE_BYTES + name.len() + value.as_ref().map_or(0, String::len));
+        }
         variables.values.extend(self.variables.values.clone());
         variables
     }

@@ -9,6 +9,7 @@ use gateway_shared::reports::report::ReportedObject;
 use gateway_shared::resources::decode;
 use serde_json::Value;
 
+use super::budget::{RenderBudget, parsed_bytes, value_bytes};
 use crate::input::SourceFile;
 
 /// One document. Clones share their content.
@@ -88,6 +89,17 @@ pub(crate) fn parse(text: &str) -> Option<Value> {
     serde_json::to_value(value).ok()
 }
 
+/// Like [`parse`], for a text that rendering made. The result is spent from `budget`.
+pub(crate) fn parse_within(text: &str, budget: &RenderBudget) -> Option<Value> {
+    budget.require_bytes(parsed_bytes(text));
+    if budget.is_spent() {
+        return None;
+    }
+    let value = parse(text)?;
+    budget.spend_value(&value);
+    Some(value)
+}
+
 /// The value of a field at the top of a block mapping, found without parsing.
 fn top_level<'t>(text: &'t str, field: &str) -> Option<&'t str> {
     let value = text.trim_start_matches('\u{feff}').lines().find_map(|it| it.strip_prefix(field)?.strip_prefix(':'))?;
@@ -161,6 +173,20 @@ impl Document {
         self.rendered.as_deref().or_else(|| self.source()).unwrap_or(&Value::Null)
     }
 
+    /// An estimate of the memory of [`Self::value`].
+    pub(crate) fn parsed_bytes(&self) -> usize {
+        if self.rendered.is_some() || self.may_have_aliases() {
+            value_bytes(self.value())
+        } else {
+            parsed_bytes(self.source_text())
+        }
+    }
+
+    /// Whether its value can be much larger than its text.
+    pub(crate) fn may_have_aliases(&self) -> bool {
+        self.source_text().contains('&') && self.source_text().contains('*')
+    }
+
     /// The string at `pointer`; empty if there is none.
     pub(crate) fn text(&self, pointer: &str) -> &str {
         text(self.value(), pointer)
@@ -217,8 +243,16 @@ impl Document {
     }
 
     /// The same object, in `namespace` unless it has one.
-    pub(crate) fn with_default_namespace(self, namespace: &str) -> Self {
+    pub(crate) fn with_default_namespace(self, namespace: &str, budget: &RenderBudget) -> Self {
         if namespace.is_empty() || self.kind == "CustomResourceDefinition" || !self.namespace().is_empty() {
+            return self;
+        }
+        // A value that only this document has is replaced, so its copy needs no more memory.
+        if self.rendered.as_ref().is_none_or(|value| Arc::strong_count(value) > 1) {
+            budget.spend_value(self.value());
+        }
+        budget.spend_bytes(namespace.len());
+        if budget.is_spent() {
             return self;
         }
         let mut value = self.value().clone();

@@ -40,6 +40,9 @@ impl<'t> Graph<'t> {
         let charts: BTreeSet<&Path> =
             files.listed.iter().filter(|it| it.ends_with("Chart.yaml")).filter_map(|it| it.parent()).collect();
         for path in &files.listed {
+            if files.budget.is_spent() {
+                break;
+            }
             let directory = path.parent().unwrap_or(path);
             let chart =
                 path.ancestors().filter(|it| charts.contains(it) && files.kustomization_in(it).is_none()).last();
@@ -51,6 +54,7 @@ impl<'t> Graph<'t> {
                 }
                 None => (path.as_path(), documents.iter().flat_map(|it| deployed(it, repository)).collect()),
             };
+            files.budget.blame(&files.name(path));
             if documents.iter().any(is_declaration) {
                 graph.declaring.insert(node.to_path_buf());
             }
@@ -63,7 +67,7 @@ impl<'t> Graph<'t> {
     /// `start` and all that it leads to.
     fn reach<'g>(&'g self, start: &'g PathBuf) -> BTreeSet<&'g PathBuf> {
         let (mut seen, mut open) = (BTreeSet::from([start]), vec![start]);
-        while let Some(node) = open.pop() {
+        while let Some(node) = open.pop().filter(|_| !self.files.budget.is_spent()) {
             open.extend(self.edges.get(node).into_iter().flatten().filter(|it| seen.insert(it)));
         }
         seen
@@ -155,9 +159,14 @@ struct Rendered {
 
 impl Rendered {
     fn add<'p>(&mut self, roots: impl Iterator<Item = &'p PathBuf>, graph: &Graph<'_>, deployer: &mut Deployer<'_>) {
+        let budget = &graph.files.budget;
         for root in roots {
+            if budget.is_spent() {
+                return;
+            }
             let Some(source) = (!self.used.contains(root)).then(|| graph.source(root)).flatten() else { continue };
             let deployed = deployer.deploy(source);
+            budget.blame(&graph.files.name(root));
             let used: BTreeSet<PathBuf> = deployed.values().flat_map(|it| it.used.clone()).collect();
             // A chart can deploy what seemed to be an entry point.
             if used.len() > 1 {

@@ -8,10 +8,11 @@ use std::sync::Arc;
 use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::resources::decode;
 use gateway_shared::yaml::Budget;
-use ignore::WalkBuilder;
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
 
+use super::budget::{RenderBudget, VALUE_BYTES, parsed_bytes};
 use super::document::Document;
+use super::ignores::Ignores;
 use crate::exit::{Exit, Failure};
 use crate::input::{self, SourceFile};
 
@@ -58,7 +59,12 @@ pub(super) struct Files {
     /// The YAML and JSON files in `directory` that aren't hidden, ignored or excluded.
     pub(super) listed: BTreeSet<PathBuf>,
     read: RefCell<BTreeMap<PathBuf, Result<Arc<ParsedFile>, Unreadable>>>,
-    budget: RefCell<Budget>,
+    /// Texts to read instead of the files on disk, by canonical path.
+    edited: BTreeMap<PathBuf, String>,
+    ignores: Ignores,
+    /// What the aliases in all files may still expand to.
+    aliases: RefCell<Budget>,
+    pub(super) budget: Arc<RenderBudget>,
 }
 
 /// `path` without `.` and `..`, as far as its text allows.
@@ -93,7 +99,13 @@ pub(super) fn private_directory() -> std::io::Result<tempfile::TempDir> {
 
 impl Files {
     /// Lists the directory `written`. `root` overrides the tree that it is in.
-    pub(super) fn open(written: &Path, root: Option<&Path>, excludes: &[String]) -> Result<Self, Failure> {
+    pub(super) fn open(
+        written: &Path,
+        root: Option<&Path>,
+        excludes: &[String],
+        edited: &BTreeMap<PathBuf, String>,
+        budget: &Arc<RenderBudget>,
+    ) -> Result<Self, Failure> {
         let directory = written.canonicalize().map_err(|error| input::unreadable(written, &error))?;
         let root = root.map_or_else(|| root_of(&directory, written), Path::to_path_buf);
         let invalid = |error: ignore::Error| Failure::new(Exit::Usage, format!("invalid --exclude: {error}"));
@@ -105,33 +117,44 @@ impl Files {
                 excluded.add_line(None, line).map_err(invalid)?;
             }
         }
-        let (excluded, read, budget) = (excluded.build().map_err(invalid)?, RefCell::default(), Budget::of_files());
-        let (written, listed) = (written.to_path_buf(), BTreeSet::new());
-        let files = Self { directory, written, root, excluded, listed, read, budget: budget.into() };
+        let files = Self {
+            directory,
+            written: written.to_path_buf(),
+            root,
+            excluded: excluded.build().map_err(invalid)?,
+            listed: BTreeSet::new(),
+            read: RefCell::default(),
+            edited: edited.clone(),
+            ignores: Ignores::default(),
+            aliases: Budget::of_files().into(),
+            budget: Arc::clone(budget),
+        };
         Ok(Self { listed: files.manifests_below(&files.directory).into_iter().collect(), ..files })
     }
 
     /// The files in `directory` and below, without those that are hidden, ignored by Git or excluded. Links to
     /// directories aren't followed.
     pub(super) fn below(&self, directory: &Path) -> Vec<PathBuf> {
-        let mut walk = WalkBuilder::new(directory);
-        // Without a repository, the .gitignore of some parent directory has nothing to do with the tree.
-        let is_in_repository = self.root.join(".git").exists();
-        walk.ignore(false).git_global(false).require_git(is_in_repository).parents(is_in_repository);
-        // A negated pattern in .gitignore would bring a hidden file back.
-        walk.filter_entry(|entry| !entry.file_name().as_encoded_bytes().starts_with(b"."));
-        let entries = walk.sort_by_file_name(Ord::cmp).build().flatten().map(ignore::DirEntry::into_path);
-        entries.filter(|path| path.is_file() && !self.is_excluded(path)).collect()
+        let mut found = self.ignores.files_below(directory, &self.root, &self.budget);
+        found.retain(|path| !self.is_excluded(path));
+        found
     }
 
     /// The YAML and JSON files among those [below](Self::below) `directory`.
     pub(super) fn manifests_below(&self, directory: &Path) -> Vec<PathBuf> {
         let is_wanted = |path: &PathBuf| input::has_manifest_extension(path) || Self::is_kustomization(path);
-        self.below(directory).into_iter().filter(is_wanted).collect()
+        let found: Vec<PathBuf> = self.below(directory).into_iter().filter(is_wanted).collect();
+        self.budget.spend_bytes(found.iter().map(|path| VALUE_BYTES + path.as_os_str().len()).sum());
+        found
     }
 
     fn is_excluded(&self, path: &Path) -> bool {
         path.starts_with(&self.directory) && self.excluded.matched_path_or_any_parents(path, path.is_dir()).is_ignore()
+    }
+
+    /// Whether the canonical path `target` is in the work tree. Git's own directory isn't, and may hold credentials.
+    pub(super) fn contains(&self, target: &Path) -> bool {
+        target.strip_prefix(&self.root).is_ok_and(|rest| !rest.iter().any(|step| step.eq_ignore_ascii_case(".git")))
     }
 
     /// The path that `reference` in the directory `base` names.
@@ -141,7 +164,7 @@ impl Files {
             return Err(Unreadable::Outside);
         }
         match path.canonicalize() {
-            Ok(target) if !target.starts_with(&self.root) => Err(Unreadable::Outside),
+            Ok(target) if !self.contains(&target) => Err(Unreadable::Outside),
             Ok(_) if self.is_excluded(&path) => Err(Unreadable::Excluded),
             Ok(_) => Ok(path),
             Err(_) => Err(Unreadable::Missing),
@@ -167,7 +190,20 @@ impl Files {
         if !path.is_file() {
             return Err(Unreadable::Invalid("it isn't a file".to_owned()));
         }
-        input::bytes_of(&path).map_err(Unreadable::Invalid)
+        self.within_budget()?;
+        let bytes = match path.canonicalize().ok().and_then(|target| self.edited.get(&target)) {
+            Some(text) => text.clone().into_bytes(),
+            None => input::bytes_of(&path).map_err(Unreadable::Invalid)?,
+        };
+        self.budget.spend_bytes(bytes.len());
+        Ok(bytes)
+    }
+
+    fn within_budget(&self) -> Result<(), Unreadable> {
+        match self.budget.exceeded() {
+            Some(limit) => Err(Unreadable::Invalid(limit.to_string())),
+            None => Ok(()),
+        }
     }
 
     /// The file `path`, split into documents.
@@ -181,7 +217,13 @@ impl Files {
         let source = Arc::new(SourceFile { name: self.name(path), path: Some(path.to_path_buf()), text });
         let texts: Vec<&str> = decode::documents(&source.text).iter().map(|document| document.text).collect();
         let mut kinds = source.text.lines().filter_map(|line| line.strip_prefix("kind:"));
-        let documents = match self.budget.borrow_mut().admit(&texts) {
+        for text in &texts {
+            // Definitions, and files without objects, are rarely parsed.
+            let is_parsed = text.contains("apiVersion") && !text.contains("kind: CustomResourceDefinition");
+            self.budget.spend_bytes(size_of::<Document>() + if is_parsed { parsed_bytes(text) } else { 0 });
+        }
+        self.within_budget()?;
+        let documents = match self.aliases.borrow_mut().admit(&texts) {
             Ok(()) => Document::all(&source),
             // The decoder reports the limit as an error.
             Err(_) if kinds.any(|kind| ObjectKind::named(kind.trim()).is_some()) => {
@@ -189,11 +231,20 @@ impl Files {
             }
             Err((_, limit)) => return Err(Unreadable::Invalid(limit.to_string())),
         };
+        for document in documents.iter().filter(|it| it.is_manifest() && it.kind != "CustomResourceDefinition") {
+            if document.may_have_aliases() {
+                self.budget.spend_value(document.value());
+                self.within_budget()?;
+            }
+        }
         Ok(ParsedFile { documents, source })
     }
 
     /// The documents of the file `path`; none if it can't be read.
     pub(super) fn documents(&self, path: &Path) -> Vec<Document> {
+        if self.budget.is_spent() {
+            return Vec::new();
+        }
         self.read(path).map(|file| file.documents.clone()).unwrap_or_default()
     }
 

@@ -3,6 +3,7 @@
 //! `entry_points` finds what is deployed first, `deploy` renders it, and `clusters` sorts the results. `cluster` decodes
 //! the objects of one cluster, and `expected` adds those that something in the tree will create.
 
+mod budget;
 pub(crate) mod cluster;
 mod clusters;
 mod configuration;
@@ -14,6 +15,7 @@ mod expected;
 mod files;
 pub(crate) mod fixes;
 mod gitops;
+mod ignores;
 mod render;
 pub(crate) mod revision;
 pub(crate) mod translation;
@@ -27,6 +29,7 @@ use gateway_shared::resources::decode;
 use gateway_shared::yaml::Budget;
 use serde_json::Value;
 
+use self::budget::RenderBudget;
 use self::cluster::TreeCluster;
 use self::clusters::Part;
 use self::content::Content;
@@ -35,11 +38,13 @@ use self::document::Document;
 use self::files::Files;
 use self::gitops::source::{Repository, Source, Target};
 use self::render::helm::Charts;
-use self::render::kustomize::Stage;
+use self::render::kustomize::{self, Stage};
+use self::render::sandbox::Network;
+use self::render::tool::ToolError;
 use self::variables::Variables;
 use crate::args::source::{FileFlags, TreeFlags};
 use crate::exit::{Exit, Failure};
-use crate::input::{self, Reader, SourceFile};
+use crate::input::{Reader, SourceFile};
 use crate::offline::Configuration;
 
 /// What to read.
@@ -53,6 +58,8 @@ pub(crate) struct TreeRequest<'a> {
     pub(crate) configuration: Option<&'a Configuration>,
     /// The directory that references may not leave, if the files are a copy.
     pub(crate) root: Option<&'a Path>,
+    /// Texts to read instead of the files on disk, by canonical path.
+    pub(crate) edited: &'a BTreeMap<PathBuf, String>,
 }
 
 /// The result of reading.
@@ -68,28 +75,40 @@ pub(crate) struct Tree {
 impl Tree {
     /// Reads what `request` names.
     pub(crate) fn read(request: TreeRequest<'_>, reader: &mut Reader<'_>) -> Result<Self, Failure> {
-        let TreeRequest { files, flags, namespace, configuration, root: _ } = request;
+        let TreeRequest { files, flags, namespace, configuration, root: _, edited } = request;
+        let default_time = if flags.download { budget::TIME_WITH_DOWNLOADS } else { budget::TIME };
         let values = flags.var.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
         let mut loader = Loader {
             request,
             variables: Variables { values, ..Variables::default() },
             parts: Vec::new(),
             skipped: Vec::new(),
+            budget: Arc::new(RenderBudget::new(flags.render_timeout.unwrap_or(default_time))),
         };
-        let (mut piped, mut budget) = (None, Budget::of_files());
+        let (mut piped, mut aliases) = (None, Budget::of_files());
         for path in &files.filename {
             if path.is_dir() && path.as_os_str() != "-" {
                 loader.add_directory(path)?;
             } else {
-                let file = Arc::new(reader.file(path)?);
-                loader.add_file(&file, &mut budget);
+                let mut file = reader.file(path)?;
+                let target = file.path.as_ref().and_then(|it| it.canonicalize().ok());
+                if let Some(text) = target.and_then(|it| edited.get(&it)) {
+                    text.clone_into(&mut file.text);
+                }
+                let file = Arc::new(file);
+                loader.add_file(&file, &mut aliases);
                 piped = piped.or(Some(file).filter(|it| it.path.is_none()));
             }
         }
         files.kustomize.iter().try_for_each(|path| loader.add_kustomization(path))?;
-        let each = clusters::clusters(&loader.parts).into_iter();
-        let clusters = each.map(|content| TreeCluster::decode(content, files.as_stored, namespace, configuration));
-        Ok(Self { clusters: clusters.collect::<Result<_, _>>()?, skipped: loader.skipped, piped })
+        let contents = clusters::clusters(&loader.parts, &loader.budget);
+        loader.budget.check()?;
+        let mut clusters = Vec::new();
+        for content in contents {
+            loader.budget.check()?;
+            clusters.push(TreeCluster::decode(content, files.as_stored, namespace, configuration)?);
+        }
+        Ok(Self { clusters, skipped: loader.skipped, piped })
     }
 
     /// Keeps only the cluster `name`, if one is given.
@@ -112,14 +131,28 @@ struct Loader<'a> {
     variables: Variables,
     parts: Vec<Part>,
     skipped: Vec<String>,
+    budget: Arc<RenderBudget>,
 }
 
 impl Loader<'_> {
+    fn open(&self, path: &Path) -> Result<Files, Failure> {
+        let TreeRequest { flags, root, edited, .. } = self.request;
+        let files = Files::open(path, root, &flags.exclude, edited, &self.budget)?;
+        self.check_budget(path)?;
+        Ok(files)
+    }
+
+    /// Refuses the tree if reading `path` has exceeded a limit.
+    fn check_budget(&self, path: &Path) -> Result<(), Failure> {
+        self.budget.blame(&path.display().to_string());
+        self.budget.check()
+    }
+
     /// Adds a file that is named directly. Its paths aren't followed, since it is no tree.
-    fn add_file(&mut self, file: &Arc<SourceFile>, budget: &mut Budget) {
+    fn add_file(&mut self, file: &Arc<SourceFile>, aliases: &mut Budget) {
         let texts: Vec<&str> = decode::documents(&file.text).iter().map(|document| document.text).collect();
         // The decoder says what is wrong with a file that is empty or too large.
-        let documents = if texts.is_empty() || budget.admit(&texts).is_err() {
+        let documents = if texts.is_empty() || aliases.admit(&texts).is_err() {
             vec![Document::unparsed(file)]
         } else {
             Document::all(file)
@@ -127,20 +160,23 @@ impl Loader<'_> {
         let mut content = Content::default();
         for document in documents {
             let document = Document { is_named: true, ..document };
-            let document =
-                if self.request.files.as_stored { document } else { self.variables.substitute(document, &mut content) };
+            let document = if self.request.files.as_stored {
+                document
+            } else {
+                self.variables.substitute(document, &mut content, &self.budget)
+            };
             if deploy::is_declaration(&document) {
                 content.leave_unchecked(document.reported(), "to follow paths, pass the directory of the tree");
             }
             content.documents.push(document);
         }
         let releases = content.documents.iter().filter(|it| gitops::flux::is_release(it));
-        content.releases = releases.map(|it| gitops::flux::unrendered_release(it, &content)).collect();
+        content.releases = releases.map(|it| gitops::flux::unrendered_release(it, &content, &self.budget)).collect();
         self.parts.push(Part { path: PathBuf::new(), is_file: true, destination: String::new(), content });
     }
 
     fn add_directory(&mut self, path: &Path) -> Result<(), Failure> {
-        let files = Files::open(path, self.request.root, &self.request.flags.exclude)?;
+        let files = self.open(path)?;
         if files.listed.is_empty() && self.request.root.is_none() {
             return Err(Failure::new(
                 Exit::BadInput,
@@ -176,27 +212,52 @@ impl Loader<'_> {
         };
         self.skipped.extend(files.listed.iter().filter(is_skipped).map(|path| files.name(path)));
         self.parts.extend(parts);
-        Ok(())
+        self.check_budget(path)
     }
 
-    /// Adds the kustomization of `-k`. As with kubectl, it may have a remote base, or one outside its own directory.
+    /// Adds the kustomization of `-k`. Without Git, it may have a base outside its own directory, as with kubectl.
     fn add_kustomization(&mut self, path: &Path) -> Result<(), Failure> {
-        let files = Files::open(path, self.request.root, &self.request.flags.exclude)?;
+        let files = self.open(path)?;
         let deployed = self.with_deployer(&files, |deployer| {
             let target = Target::Directory { path: files.directory.clone(), resources: Vec::new(), added: Value::Null };
             let alone = deployer.render(&[Source::plain(target.clone())]).pop().unwrap_or_default();
             let fails = !alone.findings.is_empty() || (alone.documents.is_empty() && alone.releases.is_empty());
-            let needs_more = !alone.remote.is_empty() || (alone.leaves_tree && !files.root.join(".git").exists());
-            let target = match (fails || needs_more).then(|| input::kustomized(path)) {
+            let is_in_repository = self.request.root.is_some() || files.root.join(".git").exists();
+            let needs_original = if alone.leaves_tree { !is_in_repository } else { fails && !alone.has_unread_parts };
+            let target = match (needs_original && alone.remote.is_empty()).then(|| self.build_in_place(&files, path)) {
                 Some(Ok(output)) => Target::Documents(Document::all(&Arc::new(output))),
                 Some(Err(failure)) if fails => return Err(failure),
                 Some(Err(_)) | None => target,
             };
             Ok(deployer.deploy(Source::plain(target)))
-        })?;
+        });
+        self.check_budget(path)?;
         let part = |(destination, content)| Part { path: PathBuf::new(), is_file: false, destination, content };
-        self.parts.extend(deployed.into_iter().map(part));
+        self.parts.extend(deployed?.into_iter().map(part));
         Ok(())
+    }
+
+    /// The output of kustomize for the directory `written` itself, instead of for a copy.
+    fn build_in_place(&self, files: &Files, written: &Path) -> Result<SourceFile, Failure> {
+        let name = format!("kustomize {}", written.display());
+        let network = if self.request.flags.download { Network::Allowed } else { Network::Blocked };
+        match kustomize::build(&files.directory, network, &self.budget) {
+            Ok(text) => {
+                self.budget.spend_bytes(budget::parsed_bytes(&text));
+                self.budget.check()?;
+                Ok(SourceFile { name, path: None, text })
+            }
+            Err(ToolError::NotInstalled) => {
+                Err(Failure::new(Exit::BadInput, "-k needs kubectl or kustomize in the PATH"))
+            }
+            Err(ToolError::Failed(message)) => {
+                let failure = Failure::new(Exit::BadInput, format!("{name}: {message}"));
+                match network {
+                    Network::Allowed => Err(failure),
+                    Network::Blocked => Err(failure.hint("if the kustomization names a URL, pass --download")),
+                }
+            }
+        }
     }
 
     fn with_deployer<T>(
@@ -204,7 +265,7 @@ impl Loader<'_> {
         files: &Files,
         work: impl FnOnce(&mut Deployer<'_>) -> Result<T, Failure>,
     ) -> Result<T, Failure> {
-        let TreeFlags { var: _, exclude: _, chart_dir, download } = self.request.flags;
+        let TreeFlags { var: _, exclude: _, chart_dir, download, render_timeout: _ } = self.request.flags;
         let failed =
             |error| Failure::new(Exit::Undetermined, format!("a temporary directory can't be created: {error}"));
         let temporary = files::private_directory().map_err(failed)?;

@@ -5,14 +5,18 @@ use std::collections::BTreeMap;
 use gateway_shared::resources::decode;
 use serde_json::{Value, json};
 
+use super::budget::{RenderBudget, VALUE_BYTES};
 use super::content::{Content, MissingVariable};
-use super::document::{Document, child_path, field_name, parse};
+use super::document::{Document, child_path, field_name, parse_within};
 
 /// The annotation or label with which an object turns substitution off.
 const SWITCH: &str = "kustomize.toolkit.fluxcd.io~1substitute";
 
 /// How deeply defaults may be nested.
 const MAX_DEPTH: usize = 8;
+
+/// How many copies of a substituted text exist at one time, while it is parsed and passed on.
+const COPIES: usize = 8;
 
 /// The variables of one Flux Kustomization, or of the command line alone.
 #[derive(Clone, Debug, Default)]
@@ -56,14 +60,20 @@ fn closing_brace(text: &str) -> Option<usize> {
 }
 
 /// `value` after an operation of the shell's parameter expansion, such as `/./-`; `None` for one that Flux lacks.
-fn transformed(value: &str, operation: &str) -> Option<String> {
+fn transformed(value: &str, operation: &str, budget: &RenderBudget) -> Option<String> {
+    budget.spend_bytes(value.len().saturating_mul(COPIES));
+    if budget.is_spent() {
+        return None;
+    }
     let mut characters = operation.chars();
     let (Some(operator), rest) = (characters.next(), characters.as_str()) else { return Some(value.to_owned()) };
     let (is_doubled, rest) = rest.strip_prefix(operator).map_or((false, rest), |rest| (true, rest));
     let kept = match (operator, rest.split_once('*')) {
         ('/', _) => {
             let (from, to) = rest.split_once('/').unwrap_or((rest, ""));
-            return Some(value.replacen(from, to, if is_doubled { usize::MAX } else { 1 }));
+            let count = if is_doubled { value.matches(from).count() } else { 1 };
+            budget.spend_bytes(count.saturating_mul(to.len()).saturating_mul(COPIES));
+            return (!budget.is_spent()).then(|| value.replacen(from, to, count));
         }
         ('^', _) if is_doubled => return Some(value.to_uppercase()),
         (',', _) if is_doubled => return Some(value.to_lowercase()),
@@ -87,6 +97,7 @@ fn transformed(value: &str, operation: &str) -> Option<String> {
 /// The substitution in one document.
 struct Substitution<'v> {
     variables: &'v Variables,
+    budget: &'v RenderBudget,
     /// The fields with a placeholder, each with its variable.
     unknown: Vec<(String, String)>,
 }
@@ -97,7 +108,8 @@ impl Substitution<'_> {
             Value::String(written) if written.contains("${") => {
                 let text = self.text(written, path, 0);
                 // Flux substitutes in YAML text, where such a string has no quotes.
-                let typed = (written.starts_with("${") && text != *written).then(|| parse(&text)).flatten();
+                let may_be_typed = written.starts_with("${") && text != *written;
+                let typed = if may_be_typed { parse_within(&text, self.budget) } else { None };
                 *value = typed.filter(|it| it.is_number() || it.is_boolean() || it.is_array()).unwrap_or(text.into());
             }
             Value::Array(all) => {
@@ -117,6 +129,9 @@ impl Substitution<'_> {
     fn text(&mut self, written: &str, path: &str, depth: usize) -> String {
         let (mut result, mut rest) = (String::new(), written);
         while let Some((before, after)) = rest.split_once("${") {
+            if self.budget.is_spent() {
+                break;
+            }
             let Some((inside, tail)) = closing_brace(after).and_then(|end| after.split_at_checked(end)) else { break };
             let escaped = before.strip_suffix('$').filter(|_| self.variables.is_post_build);
             let value = escaped.is_none().then(|| self.expand(inside, path, written, depth)).flatten();
@@ -142,12 +157,15 @@ impl Substitution<'_> {
         let default = [":=", ":-", "=", "-"].into_iter().find_map(|it| operation.strip_prefix(it));
         let operation = if default.is_some() { "" } else { operation };
         match (known, default) {
-            (Some(Some(value)), _) if !value.is_empty() || default.is_none() => transformed(value, operation),
+            (Some(Some(value)), _) if !value.is_empty() || default.is_none() => {
+                transformed(value, operation, self.budget)
+            }
             (Some(Some(_)) | None, Some(default)) if depth < MAX_DEPTH => Some(self.text(default, path, depth + 1)),
             _ => {
+                self.budget.spend_bytes(VALUE_BYTES + path.len());
                 self.unknown.push((path.to_owned(), name.to_owned()));
                 let text = placeholder_at(name, path, written);
-                Some(transformed(&text, operation).unwrap_or(text))
+                Some(transformed(&text, operation, self.budget).unwrap_or(text))
             }
         }
     }
@@ -173,19 +191,20 @@ fn fit_types(manifest: &mut Value, fields: &[(String, String)]) {
 
 impl Variables {
     /// `document` with its variables replaced. Those without a value are noted in `content` if they affect the result.
-    pub(super) fn substitute(&self, document: Document, content: &mut Content) -> Document {
+    pub(super) fn substitute(&self, document: Document, content: &mut Content, budget: &RenderBudget) -> Document {
         let may_have_any = document.rendered.is_some() || document.source_text().contains("${");
         let is_off = |place| document.text(&format!("/metadata/{place}/{SWITCH}")) == "disabled";
         if !may_have_any || document.kind == "CustomResourceDefinition" || is_off("annotations") || is_off("labels") {
             return document;
         }
         let (mut value, mut substitution) =
-            (document.value().clone(), Substitution { variables: self, unknown: Vec::new() });
+            (document.value().clone(), Substitution { variables: self, budget, unknown: Vec::new() });
         substitution.value(&mut value, "");
-        if value == *document.value() {
+        if value == *document.value() || budget.is_spent() {
             return document;
         }
-        let Substitution { variables: _, unknown } = substitution;
+        budget.spend_value(&value);
+        let Substitution { variables: _, budget: _, unknown } = substitution;
         let is_checked = document.is_of_gateway() || document.is("", "Service");
         if is_checked && !unknown.is_empty() {
             fit_types(&mut value, &unknown);
@@ -213,6 +232,7 @@ mod tests {
         let values = [("DOMAIN", Some("a.example.com")), ("EMPTY", Some("")), ("SEALED", None)];
         let values = values.into_iter().map(|(name, value)| (name.to_owned(), value.map(str::to_owned))).collect();
         let variables = Variables { values, is_post_build: true, is_complete: true };
+        let budget = RenderBudget::new(crate::tree::budget::TIME);
         for (written, expected) in [
             ("shop.${DOMAIN}", "shop.a.example.com"),
             ("${DOMAIN/./-}", "a-example.com"),
@@ -223,7 +243,7 @@ mod tests {
             ("${SEALED:=b} ${MY_HOST}", "var-sealed my-host.invalid"),
         ] {
             assert_eq!(
-                Substitution { variables: &variables, unknown: Vec::new() }.text(written, "spec.a", 0),
+                Substitution { variables: &variables, budget: &budget, unknown: Vec::new() }.text(written, "spec.a", 0),
                 expected
             );
         }

@@ -6,7 +6,7 @@ use super::argo::{application, infra};
 use super::{ROUTE, Repository, SERVICE, joined, without_namespace};
 
 /// A release of the remote chart `app`, version 1.0.0.
-fn release(name: &str, namespace: &str, values: &str) -> String {
+pub(super) fn release(name: &str, namespace: &str, values: &str) -> String {
     format!(
         "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {{name: {name}, namespace: {namespace}}}\n\
          spec:\n  chart: {{spec: {{chart: app, version: 1.0.0, sourceRef: {{kind: HelmRepository, name: charts}}}}}}\n  \
@@ -15,7 +15,7 @@ fn release(name: &str, namespace: &str, values: &str) -> String {
 }
 
 /// Writes the chart `app`, whose Route has the port in the value `port`.
-fn write_chart(repository: &Repository, directory: &str) {
+pub(super) fn write_chart(repository: &Repository, directory: &str) {
     let template = without_namespace(&joined(&[&ROUTE.replace("port: 80", "port: {{ .Values.port }}"), SERVICE]));
     repository.write(&format!("{directory}/Chart.yaml"), "apiVersion: v2\nname: app\nversion: 1.0.0\n");
     repository.write(&format!("{directory}/values.yaml"), "port: 80\n");

@@ -1,8 +1,10 @@
 //! Repositories as people have them, read with the real kustomize, Helm and Git.
 
 mod argo;
+mod budget;
 mod charts;
 mod clusters;
+mod containment;
 mod expected;
 mod files;
 mod fixes;

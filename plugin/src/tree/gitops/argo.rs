@@ -9,7 +9,7 @@ use serde_json::{Map, Value, json};
 use super::application_set;
 use super::source::{Repository, Source, Target, Unfollowed};
 use crate::tree::content::{Chart, Release, merge_values, set_value};
-use crate::tree::document::{Document, first_set, items, parse, text, walk};
+use crate::tree::document::{Document, first_set, items, parse_within, text, walk};
 use crate::tree::files::Files;
 
 /// Whether `document` is an Application or an ApplicationSet.
@@ -56,7 +56,10 @@ fn of_application(
         first_set([text(application, "/spec/destination/name"), text(application, "/spec/destination/server")]);
     let is_own =
         destination == "in-cluster" || destination.contains("kubernetes.default") || destination.contains("{{");
-    let each = all.map(|source| {
+    let budget = &repository.files.budget;
+    let each = all.take_while(|_| !budget.is_spent()).map(|source| {
+        budget.spend_objects(1);
+        budget.spend_bytes(size_of::<Source>() + namespace.len() + destination.len());
         let [name, version, url] = ["/chart", "/targetRevision", "/repoURL"].map(|it| text(source, it).to_owned());
         let chart = |chart| Target::Chart(Box::new(release(document, application, source, chart, repository)));
         let target = match url.strip_prefix("oci://").and_then(|it| it.rsplit_once('/')) {
@@ -132,18 +135,19 @@ fn release(
         };
         for found in path.iter().flat_map(|path| files.documents(path)).filter(|it| it.value().is_object()) {
             merge_values(&mut values, found.value());
+            files.budget.spend_objects(1);
             inputs.insert(0, found.file);
         }
     }
-    let inline = helm.get("valuesObject").cloned().or_else(|| parse(text(helm, "/values")));
+    let inline = helm.get("valuesObject").cloned().or_else(|| parse_within(text(helm, "/values"), &files.budget));
     inline.filter(Value::is_object).iter().for_each(|more| merge_values(&mut values, more));
     for parameter in items(helm, "/parameters") {
         let written = text(parameter, "/value");
-        let typed =
-            parse(written).filter(|it| (it.is_boolean() || it.is_i64()) && parameter.get("forceString").is_none());
-        set_value(&mut values, text(parameter, "/name"), typed.unwrap_or_else(|| written.into()));
+        let typed = parse_within(written, &files.budget)
+            .filter(|it| (it.is_boolean() || it.is_i64()) && parameter.get("forceString").is_none());
+        set_value(&mut values, text(parameter, "/name"), typed.unwrap_or_else(|| written.into()), &files.budget);
     }
-    Release {
+    let release = Release {
         name: first_set([text(helm, "/releaseName"), text(application, "/metadata/name")]).to_owned(),
         namespace: Some(first_set([text(helm, "/namespace"), text(application, "/spec/destination/namespace")]))
             .filter(|it| !it.contains("{{"))
@@ -154,5 +158,7 @@ fn release(
         inputs,
         declaration: document.clone(),
         unrendered: None,
-    }
+    };
+    release.spend_copy(&files.budget);
+    release
 }

@@ -6,8 +6,9 @@ use base64::Engine as _;
 use serde_json::{Map, Value, json};
 
 use super::source::{Repository, Source, Target, Unfollowed};
+use crate::tree::budget::RenderBudget;
 use crate::tree::content::{Chart, Content, Release, Unrendered, merge_values, set_value};
-use crate::tree::document::{Document, first_set, items, parse, text};
+use crate::tree::document::{Document, first_set, items, parse_within, text};
 use crate::tree::files::Files;
 use crate::tree::variables::Variables;
 
@@ -112,32 +113,50 @@ pub(crate) fn release(document: &Document, content: &Content, repository: &Repos
     let (chart, files) = (chart(document, content, Some(repository)), repository.files);
     let paths = items(document.value(), "/spec/chart/spec/valuesFiles").iter().filter_map(Value::as_str);
     let paths = paths.filter(|_| chart.directory.is_some()).filter_map(|it| files.resolve(&repository.base, it).ok());
-    let values_files: Vec<Document> = paths.flat_map(|path| files.documents(&path)).collect();
-    let release = with_values(document, chart, values_files, content);
+    let mut values_files = Vec::new();
+    for path in paths {
+        let documents = files.documents(&path);
+        files.budget.spend_objects(documents.len());
+        values_files.extend(documents);
+    }
+    let release = with_values(document, chart, values_files, content, &files.budget);
     Source { declaration: Some(document.clone()), ..Source::plain(Target::Chart(Box::new(release))) }
 }
 
 /// The release of a HelmRelease that is in no tree, so that its chart isn't looked for.
-pub(crate) fn unrendered_release(document: &Document, content: &Content) -> Release {
-    let release = with_values(document, chart(document, content, None), Vec::new(), content);
+pub(crate) fn unrendered_release(document: &Document, content: &Content, budget: &RenderBudget) -> Release {
+    let release = with_values(document, chart(document, content, None), Vec::new(), content, budget);
     Release { unrendered: Some(Unrendered::Remote), ..release }
 }
 
-fn with_values(document: &Document, chart: Chart, values_files: Vec<Document>, content: &Content) -> Release {
+fn with_values(
+    document: &Document,
+    chart: Chart,
+    values_files: Vec<Document>,
+    content: &Content,
+    budget: &RenderBudget,
+) -> Release {
     let (mut values, mut inputs) = (json!({}), vec![Arc::clone(&document.file)]);
-    for found in values_files.into_iter().filter(|it| it.value().is_object()) {
+    for found in values_files.into_iter().filter(|it| !budget.is_spent() && it.value().is_object()) {
         merge_values(&mut values, found.value());
         inputs.push(found.file);
     }
     for reference in items(document.value(), "/spec/valuesFrom") {
+        if budget.is_spent() {
+            break;
+        }
         let Some(found) = content.find(text(reference, "/kind"), document.namespace(), text(reference, "/name")) else {
             continue;
         };
         let key = first_set([text(reference, "/valuesKey"), "values.yaml"]);
         let Some((_, Some(value))) = entries(found).find(|(name, _)| *name == key) else { continue };
         match text(reference, "/targetPath") {
-            "" => parse(&value).filter(Value::is_object).iter().for_each(|more| merge_values(&mut values, more)),
-            path => set_value(&mut values, path, value.into()),
+            "" => {
+                if let Some(more) = parse_within(&value, budget).filter(Value::is_object) {
+                    merge_values(&mut values, &more);
+                }
+            }
+            path => set_value(&mut values, path, value.into(), budget),
         }
         inputs.push(Arc::clone(&found.file));
     }
@@ -150,7 +169,7 @@ fn with_values(document: &Document, chart: Chart, values_files: Vec<Document>, c
     let target = document.text("/spec/targetNamespace");
     let default_name =
         if target.is_empty() { document.name().to_owned() } else { format!("{target}-{}", document.name()) };
-    Release {
+    let release = Release {
         name: first_set([document.text("/spec/releaseName"), &default_name]).to_owned(),
         namespace: first_set([target, document.namespace()]).to_owned(),
         chart,
@@ -158,5 +177,7 @@ fn with_values(document: &Document, chart: Chart, values_files: Vec<Document>, c
         inputs,
         declaration: document.clone(),
         unrendered: None,
-    }
+    };
+    release.spend_copy(budget);
+    release
 }

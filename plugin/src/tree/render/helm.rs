@@ -9,11 +9,13 @@ use std::sync::Arc;
 use gateway_shared::resources::decode;
 use serde_json::{Value, json};
 
+use super::sandbox::Network;
 use super::tool::{self, ToolError};
 use crate::input::SourceFile;
+use crate::tree::budget::{FILE_BYTES, RenderBudget};
 use crate::tree::content::{Chart, Content, Release, Unrendered, merge_values};
-use crate::tree::document::{Document, first_set, items, parse, text};
-use crate::tree::files::Files;
+use crate::tree::document::{Document, first_set, items, parse_within, text};
+use crate::tree::files::{Files, Unreadable, normalized};
 
 /// The API versions that charts look for before they render a Route.
 const API_VERSIONS: &str = "gateway.networking.k8s.io/v1,gateway.networking.k8s.io/v1/HTTPRoute,\
@@ -58,8 +60,12 @@ fn failed(error: impl std::fmt::Display) -> Unrendered {
     Unrendered::Failed(error.to_string())
 }
 
-fn helm(arguments: impl FnOnce(&mut Command) -> &mut Command) -> Result<String, Unrendered> {
-    tool::run(arguments(&mut Command::new("helm"))).map_err(|error| match error {
+fn helm(
+    network: Network,
+    budget: &RenderBudget,
+    arguments: impl FnOnce(&mut Command) -> &mut Command,
+) -> Result<String, Unrendered> {
+    tool::render(arguments(&mut Command::new("helm")), network, budget).map_err(|error| match error {
         ToolError::NotInstalled => failed("helm isn't in the PATH"),
         ToolError::Failed(message) => failed(format!("helm fails: {message}")),
     })
@@ -108,6 +114,10 @@ impl<'t> Charts<'t> {
                 |it: &&PathBuf| it.file_name().is_some_and(|it| *it == *chart.name) && Files::is_chart(it);
             if let Some(path) = entries.iter().find(|it| is_archive_of(it, chart)).or(entries.iter().find(is_unpacked))
             {
+                // The user chose the directory. If that is in the tree, the tree chose what it has.
+                if self.is_in_tree(directory) && !self.stays_in_tree(path) {
+                    return Err(failed(format!("{} has a link that isn't followed", path.display())));
+                }
                 return Ok(Copy::Ready(path.clone()));
             }
         }
@@ -130,6 +140,25 @@ impl<'t> Charts<'t> {
         self.downloads.borrow_mut().entry(key).or_insert_with(|| self.download(chart)).clone().map(Copy::Ready)
     }
 
+    /// Whether `directory`, or a link to it, is in the tree.
+    fn is_in_tree(&self, directory: &Path) -> bool {
+        let is_in = |path: &Path| path.canonicalize().is_ok_and(|it| it.starts_with(&self.files.root));
+        let written = normalized(&std::path::absolute(directory).unwrap_or_default());
+        written.ancestors().any(is_in)
+    }
+
+    /// Whether all that Helm would read at `path` is a regular file in the tree.
+    fn stays_in_tree(&self, path: &Path) -> bool {
+        if !path.canonicalize().is_ok_and(|target| self.files.contains(&target)) {
+            return false;
+        }
+        if path.is_symlink() || !path.is_dir() {
+            return path.is_file();
+        }
+        let mut entries = path.read_dir().into_iter().flatten().flatten();
+        entries.all(|entry| self.stays_in_tree(&entry.path()))
+    }
+
     fn download(&self, Chart { name, version, repository, directory: _ }: &Chart) -> Result<PathBuf, Unrendered> {
         let destination = self.new_path();
         std::fs::create_dir_all(&destination).map_err(failed)?;
@@ -143,20 +172,29 @@ impl<'t> Charts<'t> {
             Some(_) => return Err(Unrendered::Remote),
         };
         let version = (!version.is_empty()).then(|| format!("--version={version}"));
-        helm(|command| command.args(["pull", "--destination"]).arg(&destination).args(version).args(source))?;
+        helm(Network::Allowed, &self.files.budget, |command| {
+            command.args(["pull", "--destination"]).arg(&destination).args(version).args(source)
+        })?;
         let archive = destination.read_dir().map_err(failed)?.flatten().next();
-        archive.map(|it| it.path()).ok_or_else(|| failed("helm pull wrote no archive"))
+        let archive = archive.ok_or_else(|| failed("helm pull wrote no archive"))?.path();
+        spend_file(&archive, &self.files.budget).map_err(failed)?;
+        Ok(archive)
     }
 
     /// Copies the chart in `directory` to `target` with its dependencies. Returns those that can't be found, which are
     /// removed from the copy.
     fn copy(&self, directory: &Path, target: &Path, depth: usize) -> std::io::Result<Vec<Value>> {
+        let budget = &self.files.budget;
         let vendored = directory.join("charts");
-        let vendored_entries: Vec<_> =
-            vendored.read_dir().into_iter().flatten().flatten().map(|it| it.path()).collect();
+        let mut vendored_entries = Vec::new();
+        if self.files.resolve(directory, "charts") != Err(Unreadable::Outside) {
+            vendored_entries.extend(vendored.read_dir().into_iter().flatten().flatten().map(|it| it.path()));
+        }
+        budget.spend_bytes(FILE_BYTES);
         // Git usually ignores the archives of dependencies.
         for path in self.files.below(directory).into_iter().chain(vendored_entries.clone()) {
             let (Ok(bytes), Ok(relative)) = (self.files.bytes(&path), path.strip_prefix(directory)) else { continue };
+            budget.spend_bytes(FILE_BYTES);
             let copy = target.join(relative);
             copy.parent().map(std::fs::create_dir_all).transpose()?;
             std::fs::write(copy, bytes)?;
@@ -164,6 +202,9 @@ impl<'t> Charts<'t> {
         let (mut metadata, mut missing) = (self.read(directory, "Chart.yaml"), Vec::new());
         std::fs::create_dir_all(target.join("charts"))?;
         for dependency in items(&metadata, "/dependencies") {
+            if budget.is_spent() {
+                break;
+            }
             let mut chart = dependency_chart(dependency);
             let is_vendored = |it: &PathBuf| *it == vendored.join(&chart.name) || is_archive_of(it, &chart);
             if vendored_entries.iter().any(is_vendored) {
@@ -174,8 +215,11 @@ impl<'t> Charts<'t> {
             let place = target.join("charts").join(self.new_path().file_name().unwrap_or_default());
             match self.find(&chart).ok().filter(|_| depth < MAX_DEPTH) {
                 Some(Copy::InTree(path)) => drop(self.copy(&path, &place, depth + 1)?),
-                Some(Copy::Ready(path)) if path.is_file() => drop(std::fs::copy(path, place.with_extension("tgz"))?),
-                Some(Copy::Ready(path)) => copy_directory(&path, &place)?,
+                Some(Copy::Ready(path)) if path.is_file() => {
+                    spend_file(&path, budget)?;
+                    std::fs::copy(path, place.with_extension("tgz"))?;
+                }
+                Some(Copy::Ready(path)) => copy_directory(&path, &place, budget)?,
                 None => missing.push(dependency.clone()),
             }
         }
@@ -188,6 +232,7 @@ impl<'t> Charts<'t> {
 
     /// Finds the chart of `release`, and writes its values.
     pub(crate) fn prepare(&self, mut release: Release) -> HelmJob {
+        let budget = &self.files.budget;
         let mut missing = Vec::new();
         let chart = self.find(&release.chart).and_then(|copy| match copy {
             Copy::Ready(path) => Ok(path),
@@ -198,7 +243,12 @@ impl<'t> Charts<'t> {
                 merge_values(&mut values, &release.values);
                 release.inputs.extend(self.files.read(&directory.join("values.yaml")).map(|it| Arc::clone(&it.source)));
                 release.chart.directory = Some(directory);
-                missing = dependencies.iter().filter_map(|it| dependency_release(&release, it, &values)).collect();
+                for dependency in dependencies.iter().take_while(|_| !budget.is_spent()) {
+                    if let Some(unrendered) = dependency_release(&release, dependency, &values) {
+                        unrendered.spend_copy(budget);
+                        missing.push(unrendered);
+                    }
+                }
                 Ok(path)
             }
         });
@@ -223,8 +273,12 @@ impl<'t> Charts<'t> {
         content.used.extend(release.chart.directory.clone());
         content.used.extend(release.inputs.iter().filter_map(|file| file.path.clone()));
         let inputs: Arc<[Arc<SourceFile>]> = release.inputs.clone().into();
+        let budget = &self.files.budget;
         release.unrendered = output.as_ref().err().cloned();
         for (template, value) in output.unwrap_or_default() {
+            if budget.is_spent() {
+                break;
+            }
             let template = release.chart.directory.as_ref().zip(template.split_once('/'));
             let template = template.and_then(|(directory, (_, name))| self.files.read(&directory.join(name)).ok());
             let (file, line) = match &template {
@@ -238,7 +292,7 @@ impl<'t> Charts<'t> {
                 None => (&release.declaration.file, release.declaration.file_and_line("").1),
             };
             let document = Document { inputs: Arc::clone(&inputs), ..Document::generated(file, line, value) };
-            content.documents.push(document.with_default_namespace(&release.namespace));
+            content.documents.push(document.with_default_namespace(&release.namespace, budget));
         }
         content.releases.push(release);
         content
@@ -247,21 +301,27 @@ impl<'t> Charts<'t> {
 
 impl HelmJob {
     /// Runs `helm template`. Returns each object with the path of its template.
-    pub(crate) fn run(&self) -> Result<Vec<(String, Value)>, Unrendered> {
+    pub(crate) fn run(&self, budget: &RenderBudget) -> Result<Vec<(String, Value)>, Unrendered> {
         let [chart, values] = self.paths.as_ref().map_err(Clone::clone)?;
         let Release { name, namespace, .. } = &self.release;
-        let output = helm(|command| {
+        let output = helm(Network::Blocked, budget, |command| {
             // A schema can refer to any file or URL.
             command.args(["template", "--skip-schema-validation", "--skip-tests", "--api-versions", API_VERSIONS]);
             command.arg(format!("--namespace={}", first_set([namespace, "default"])));
             command.arg("--values").arg(values).arg("--").arg(name).arg(chart)
         })?;
-        let objects = decode::documents(&output).into_iter().filter_map(|document| {
-            let is_definition = document.text.lines().any(|line| line == "kind: CustomResourceDefinition");
+        let mut objects = Vec::new();
+        for document in decode::documents(&output) {
+            if document.text.lines().any(|line| line == "kind: CustomResourceDefinition") {
+                continue;
+            }
             let template = document.text.lines().find_map(|line| line.strip_prefix("# Source: ")).unwrap_or_default();
-            Some((template.to_owned(), (!is_definition).then(|| parse(document.text))?.filter(Value::is_object)?))
-        });
-        Ok(objects.collect())
+            if let Some(object) = parse_within(document.text, budget).filter(Value::is_object) {
+                budget.spend_objects(1);
+                objects.push((template.to_owned(), object));
+            }
+        }
+        Ok(objects)
     }
 }
 
@@ -282,14 +342,26 @@ fn dependency_release(parent: &Release, dependency: &Value, values: &Value) -> O
     })
 }
 
+/// Spends the size of the file `path`, which isn't in the tree.
+fn spend_file(path: &Path, budget: &RenderBudget) -> std::io::Result<()> {
+    let length = usize::try_from(path.metadata()?.len()).unwrap_or(usize::MAX);
+    budget.spend_bytes(length.saturating_add(FILE_BYTES));
+    match budget.exceeded() {
+        Some(limit) => Err(std::io::Error::other(limit.to_string())),
+        None => Ok(()),
+    }
+}
+
 /// Copies the files in a directory that the user named.
-fn copy_directory(from: &Path, to: &Path) -> std::io::Result<()> {
+fn copy_directory(from: &Path, to: &Path, budget: &RenderBudget) -> std::io::Result<()> {
     std::fs::create_dir_all(to)?;
     for entry in from.read_dir()? {
         let entry = entry?;
-        match entry.file_type()?.is_dir() {
-            true => copy_directory(&entry.path(), &to.join(entry.file_name()))?,
-            false => drop(std::fs::copy(entry.path(), to.join(entry.file_name()))?),
+        spend_file(&entry.path(), budget)?;
+        if entry.file_type()?.is_dir() {
+            copy_directory(&entry.path(), &to.join(entry.file_name()), budget)?;
+        } else {
+            std::fs::copy(entry.path(), to.join(entry.file_name()))?;
         }
     }
     Ok(())

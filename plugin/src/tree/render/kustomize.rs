@@ -15,34 +15,18 @@ use gateway_shared::reports::words::list;
 use gateway_shared::resources::decode;
 use serde_json::{Map, Value, json};
 
+use super::allowed::{self, Reference};
 use super::helm::Charts;
+use super::sandbox::Network;
 use super::tool::{self, ToolError};
 use crate::input::SourceFile;
+use crate::tree::budget::{FILE_BYTES, RenderBudget, VALUE_BYTES, value_bytes};
 use crate::tree::content::{Chart, Content, Release, merge_values};
-use crate::tree::document::{Document, field_name, first_set, items, parse, text, walk};
+use crate::tree::document::{Document, first_set, items, parse, parse_within, text};
 use crate::tree::files::{Files, Unreadable};
 
 /// The annotation with the index of an object's source.
 const ORIGIN: &str = "kubectl-gateway.io/origin";
-
-/// The fields of a kustomization that name no file.
-const PLAIN_FIELDS: [&str; 12] = [
-    "apiVersion",
-    "kind",
-    "namespace",
-    "namePrefix",
-    "nameSuffix",
-    "commonLabels",
-    "commonAnnotations",
-    "labels",
-    "generatorOptions",
-    "images",
-    "replicas",
-    "vars",
-];
-
-/// The fields of a ConfigMap or Secret generator that name no file.
-const GENERATOR_FIELDS: [&str; 6] = ["name", "namespace", "behavior", "literals", "type", "options"];
 
 /// The fields that list files and directories with objects.
 pub(crate) const RESOURCE_FIELDS: [&str; 3] = ["/resources", "/bases", "/components"];
@@ -66,6 +50,10 @@ pub(crate) struct KustomizeJob {
     missing: Vec<String>,
     /// The names of the ConfigMaps and Secrets that it generates.
     generated: BTreeSet<String>,
+    /// The network is allowed only if it has a remote base to download.
+    network: Network,
+    /// Why kustomize isn't run: it, or one of its bases, has a field that isn't allowed.
+    refusal: Option<String>,
 }
 
 /// Writes kustomizations to the temporary directory.
@@ -84,9 +72,13 @@ pub(crate) struct Stage<'t> {
     sources: Vec<(PathBuf, String)>,
 }
 
-/// Whether a resource of a kustomization is a URL.
-fn is_remote(reference: &str) -> bool {
-    reference.contains("://") || ["git@", "github.com/", "git::"].iter().any(|it| reference.starts_with(it))
+/// Runs `kubectl kustomize`, or `kustomize build` where there is no kubectl.
+pub(crate) fn build(directory: &Path, network: Network, budget: &RenderBudget) -> Result<String, ToolError> {
+    let run = |program, verb| tool::render(Command::new(program).arg(verb).arg(directory), network, budget);
+    match run("kubectl", "kustomize") {
+        Err(ToolError::NotInstalled) => run("kustomize", "build"),
+        other => other,
+    }
 }
 
 fn pick(value: &Value, fields: &[&str]) -> Map<String, Value> {
@@ -131,6 +123,9 @@ impl<'t> Stage<'t> {
         if written.is_some_and(|it| !it.value().is_object()) {
             job.problem(Severity::Error, "the kustomization isn't a YAML mapping".to_owned(), "");
         }
+        Self::note_unread_fields(&kustomization, &mut job);
+        self.files.budget.spend_bytes(FILE_BYTES);
+        self.files.budget.spend_value(&kustomization);
         self.open.push(directory.to_path_buf());
         let written = self.write(directory, &kustomization, written, &mut job);
         self.open.pop();
@@ -144,6 +139,16 @@ impl<'t> Stage<'t> {
         job
     }
 
+    /// Notes the fields of `kustomization` that kustomize doesn't get.
+    fn note_unread_fields(kustomization: &Value, job: &mut KustomizeJob) {
+        job.content.has_unread_parts |= !items(kustomization, "/validators").is_empty();
+        let (Some(fields), Some(file)) = (kustomization.as_object(), &job.file) else { return };
+        for name in fields.keys().filter(|name| !allowed::is_kustomization_field(name)) {
+            job.content.has_unread_parts = true;
+            job.content.leave_unchecked(format!("`{name}` of {}", file.name), "the field is unknown");
+        }
+    }
+
     fn write(
         &mut self,
         base: &Path,
@@ -151,8 +156,9 @@ impl<'t> Stage<'t> {
         written: Option<&Document>,
         job: &mut KustomizeJob,
     ) -> std::io::Result<()> {
+        let budget = &*self.files.budget;
         std::fs::create_dir_all(&job.directory)?;
-        let mut result = pick(source, &PLAIN_FIELDS);
+        let mut result = pick(source, &allowed::plain_fields());
         let mut documents = Vec::new();
         let (mut resources, mut components) = (Vec::new(), Vec::new());
         for pointer in RESOURCE_FIELDS {
@@ -163,8 +169,13 @@ impl<'t> Stage<'t> {
             self.generator(base, reference, &mut documents, job);
         }
         for (chart, written) in items(source, "/helmCharts").iter().filter_map(|chart| Some((chart, written?))) {
-            let helm = self.charts.prepare(self.release(base, source, chart, written));
-            let output = helm.run();
+            if budget.is_spent() {
+                break;
+            }
+            let release = self.release(base, source, chart, written);
+            release.spend_copy(budget);
+            let helm = self.charts.prepare(release);
+            let output = helm.run(budget);
             job.is_partial |= output.is_err();
             let mut content = self.charts.finish(helm, output);
             documents.append(&mut content.documents);
@@ -180,8 +191,13 @@ impl<'t> Stage<'t> {
         let configurations: Vec<_> =
             strings(source, "/configurations").filter_map(|it| self.file(base, it, job)).collect();
         let configurations = configurations.iter().map(|it| job.add_file(&it.text)).collect::<Result<Vec<_>, _>>()?;
-        let transformers: Vec<_> =
-            strings(source, "/transformers").filter_map(|it| self.transformer(base, it, job)).collect();
+        let mut transformers = Vec::new();
+        for reference in strings(source, "/transformers") {
+            // Kustomize takes an inline text that it can't decode for a path or a URL, so each gets a file.
+            if let Some(copy) = self.transformer(base, reference, job) {
+                transformers.push(job.add_file(copy)?);
+            }
+        }
         let lists = json!({
             "resources": resources,
             "components": components,
@@ -193,9 +209,15 @@ impl<'t> Stage<'t> {
         result.extend(lists.as_object().cloned().unwrap_or_default());
         // Like the objects of a chart, its release is in the namespace of the outermost kustomization.
         for release in job.content.releases.iter_mut().filter(|_| !text(source, "/namespace").is_empty()) {
+            budget.spend_bytes(text(source, "/namespace").len());
             text(source, "/namespace").clone_into(&mut release.namespace);
         }
-        std::fs::write(job.directory.join("kustomization.yaml"), Value::Object(result).to_string())
+        let result = Value::Object(result);
+        if let Some(path) = allowed::unknown_in_copy(&result) {
+            job.refusal = Some(format!("`{path}` in {} is unknown or has the wrong type", self.files.name(base)));
+            return Ok(());
+        }
+        std::fs::write(job.directory.join("kustomization.yaml"), result.to_string())
     }
 
     /// The file that `reference` names. If it can't be read, `job` says why.
@@ -203,7 +225,9 @@ impl<'t> Stage<'t> {
         let file = self.files.resolve(base, reference).and_then(|path| self.files.read(&path));
         let source = file.map_err(|why| job.leave_out(reference, &why)).ok()?.source.clone();
         job.content.used.extend(source.path.clone());
-        Some(source)
+        // Each reference makes a copy.
+        self.files.budget.spend_bytes(VALUE_BYTES + source.text.len());
+        (!self.files.budget.is_spent()).then_some(source)
     }
 
     /// Adds the objects of a file to `documents`, or returns the reference to the copy of a directory.
@@ -214,15 +238,30 @@ impl<'t> Stage<'t> {
         documents: &mut Vec<Document>,
         job: &mut KustomizeJob,
     ) -> Option<String> {
-        if is_remote(reference) && !reference.starts_with("file:") {
-            job.is_partial |= !self.may_download;
-            job.content.remote.extend((!self.may_download).then(|| reference.to_owned()));
-            return self.may_download.then(|| reference.to_owned());
+        let budget = &*self.files.budget;
+        match Reference::of(reference) {
+            _ if budget.is_spent() => return None,
+            Reference::Path => {}
+            Reference::Remote if self.may_download => {
+                job.network = Network::Allowed;
+                return Some(reference.to_owned());
+            }
+            Reference::Remote => {
+                job.is_partial = true;
+                job.content.remote.insert(reference.to_owned());
+                return None;
+            }
+            Reference::Refused => {
+                let why = "it is no plain HTTP, HTTPS or SSH URL, and could name a path outside the tree";
+                job.leave_out(reference, &Unreadable::Invalid(why.to_owned()));
+                return None;
+            }
         }
         let path = self.files.resolve(base, reference).map_err(|why| job.leave_out(reference, &why)).ok()?;
         if !path.is_dir() {
             self.file(base, reference, job)?;
             for document in self.files.documents(&path) {
+                budget.spend_objects(1);
                 if document.is_manifest()
                     && (document.kind == "CustomResourceDefinition"
                         || !document.name().is_empty()
@@ -241,7 +280,18 @@ impl<'t> Stage<'t> {
             return None;
         }
         let inner = self.staged.get(&path).cloned().unwrap_or_else(|| self.prepare(&path, &[], &Value::Null));
-        self.staged.insert(path, inner.clone());
+        inner.content.spend_copy(budget);
+        // Kustomize builds a base again for each reference, also one without objects.
+        budget.spend_objects(inner.patches.len());
+        budget.spend_bytes(inner.generated.iter().map(|name| VALUE_BYTES + name.len()).sum());
+        if budget.is_spent() {
+            return None;
+        }
+        self.staged.entry(path).or_insert_with(|| inner.clone());
+        if inner.network == Network::Allowed {
+            job.network = Network::Allowed;
+        }
+        job.refusal = job.refusal.take().or(inner.refusal);
         job.content.extend(inner.content);
         job.patches.extend(inner.patches);
         job.generated.extend(inner.generated);
@@ -254,11 +304,14 @@ impl<'t> Stage<'t> {
         let path = self.files.resolve(base, reference).ok();
         let configurations = path.as_ref().map(|path| self.files.documents(path)).unwrap_or_default();
         job.content.used.extend(path);
+        job.content.has_unread_parts = true;
         if configurations.is_empty() || configurations.iter().any(|it| it.kind != "ksops") {
             job.leave_out(reference, &Unreadable::Invalid("plugins aren't run".to_owned()));
         }
         for configuration in configurations.iter().filter(|it| it.kind == "ksops") {
             strings(configuration.value(), "/files").for_each(|it| drop(self.resource(base, it, documents, job)));
+            self.files.budget.spend_objects(items(configuration.value(), "/secretFrom").len());
+            self.files.budget.spend_value(configuration.value());
             let secrets = items(configuration.value(), "/secretFrom").iter().filter_map(|it| it.get("metadata"));
             let secrets = secrets.map(|it| json!({"apiVersion": "v1", "kind": "Secret", "metadata": it, "sops": {}}));
             documents
@@ -266,31 +319,22 @@ impl<'t> Stage<'t> {
         }
     }
 
-    /// The text of a transformer, if it is built in and names no file.
+    /// The text of the transformers in `reference`, if they are built in and have only allowed fields.
     fn transformer(&self, base: &Path, reference: &str, job: &mut KustomizeJob) -> Option<String> {
         let written =
             if reference.contains('\n') { reference.to_owned() } else { self.file(base, reference, job)?.text.clone() };
-        let all: Option<Vec<Value>> = decode::documents(&written).iter().map(|it| parse(it.text)).collect();
-        let is_safe = |transformer: &Value| {
-            let mut names_file = false;
-            walk(transformer, "", &mut |path, _| {
-                let is_field_spec = path.contains("fieldSpec") || path.contains("FieldSpec");
-                names_file |=
-                    !is_field_spec && matches!(&*field_name(path).to_lowercase(), "path" | "paths" | "targetfilepath");
-            });
-            transformer.get("apiVersion") == Some(&json!("builtin"))
-                && text(transformer, "/kind").ends_with("Transformer")
-                && !names_file
-        };
-        let safe = all.filter(|all| all.iter().all(is_safe));
-        if safe.is_none() {
-            let name = reference.lines().next().unwrap_or_default();
-            job.leave_out(
-                name,
-                &Unreadable::Invalid("plugins, and transformers that read files, aren't run".to_owned()),
-            );
+        let mut copy = String::new();
+        for document in decode::documents(&written) {
+            let parsed = parse_within(document.text, &self.files.budget).ok_or_else(|| "it isn't YAML".to_owned());
+            match parsed.and_then(|it| allowed::transformer(&it)) {
+                Ok(transformer) => copy.push_str(&format!("---\n{transformer}\n")),
+                Err(why) => {
+                    job.leave_out(reference.lines().next().unwrap_or_default(), &Unreadable::Invalid(why));
+                    return None;
+                }
+            }
         }
-        Some(safe?.iter().map(|it| serde_yaml::to_string(it).unwrap_or_default()).collect::<Vec<_>>().join("---\n"))
+        Some(copy)
     }
 
     /// All patches, inline.
@@ -303,6 +347,12 @@ impl<'t> Stage<'t> {
             let file = entry.get("path").and_then(Value::as_str).and_then(|path| self.file(base, path, job));
             let patch = file.as_ref().map_or(text(entry, "/patch"), |file| &file.text);
             for document in decode::documents(patch) {
+                // Each document gets a copy of the entry's target.
+                self.files.budget.spend_bytes(VALUE_BYTES + entry.get("target").map_or(0, value_bytes));
+                self.files.budget.spend_bytes(entry.get("options").map_or(0, value_bytes));
+                if self.files.budget.is_spent() {
+                    return all;
+                }
                 let mut inline = pick(entry, &["target", "options"]);
                 // Without a target, kustomize fails if the object is one of those that were left out.
                 if let Some(value) =
@@ -324,7 +374,10 @@ impl<'t> Stage<'t> {
     /// All replacements, inline.
     fn replacements(&self, base: &Path, source: &Value, job: &mut KustomizeJob) -> Vec<Value> {
         let each = items(source, "/replacements").iter().flat_map(|entry| {
-            let file = entry.get("path").and_then(Value::as_str).map(|path| parse(&self.file(base, path, job)?.text));
+            let file = entry
+                .get("path")
+                .and_then(Value::as_str)
+                .map(|path| parse_within(&self.file(base, path, job)?.text, &self.files.budget));
             match file {
                 Some(Some(Value::Array(several))) => several,
                 Some(one) => one.into_iter().collect(),
@@ -342,7 +395,8 @@ impl<'t> Stage<'t> {
         entry: &Value,
         job: &mut KustomizeJob,
     ) -> std::io::Result<Value> {
-        let (mut result, mut files, mut envs) = (pick(entry, &GENERATOR_FIELDS), Vec::new(), Vec::new());
+        let (mut result, mut files, mut envs) =
+            (pick(entry, &allowed::plain_generator_fields()), Vec::new(), Vec::new());
         let of_envs = strings(entry, "/envs").chain(entry.get("env").and_then(Value::as_str)).map(|it| (None, it));
         let of_files = strings(entry, "/files").map(|it| {
             let (key, reference) = it.split_once('=').unwrap_or((it.rsplit('/').next().unwrap_or(it), it));
@@ -352,6 +406,7 @@ impl<'t> Stage<'t> {
         for (key, reference) in of_files.chain(of_envs) {
             let path = self.files.resolve(base, reference);
             job.content.used.extend(path.clone());
+            self.files.budget.spend_bytes(FILE_BYTES);
             let bytes = path.and_then(|path| self.files.bytes(&path)).ok();
             let bytes = bytes.filter(|it| !it.starts_with(b"\0GITCRYPT") && !it.windows(8).any(|it| it == b"ENC[AES2"));
             match (bytes, key) {
@@ -386,7 +441,8 @@ impl<'t> Stage<'t> {
         let files: Vec<_> = files.filter_map(|it| self.files.read(&self.files.resolve(base, it).ok()?).ok()).collect();
         let mut values = json!({});
         let all = files.iter().flat_map(|it| &it.documents).map(Document::value).chain(entry.get("valuesInline"));
-        all.filter(|it| it.is_object()).for_each(|more| merge_values(&mut values, more));
+        all.filter(|it| !self.files.budget.is_spent() && it.is_object())
+            .for_each(|more| merge_values(&mut values, more));
         Release {
             name: first_set([text(entry, "/releaseName"), &name]).to_owned(),
             namespace: first_set([text(entry, "/namespace"), text(source, "/namespace")]).to_owned(),
@@ -402,6 +458,9 @@ impl<'t> Stage<'t> {
     fn annotated(&mut self, documents: &[Document]) -> String {
         let mut text = String::new();
         for document in documents.iter().filter(|it| it.kind != "CustomResourceDefinition") {
+            if self.files.budget.is_spent() {
+                break;
+            }
             let listed =
                 document.value().get("items").and_then(Value::as_array).filter(|_| document.kind.ends_with("List"));
             for mut object in listed.cloned().unwrap_or_else(|| vec![document.value().clone()]) {
@@ -410,7 +469,9 @@ impl<'t> Stage<'t> {
                     &json!({"metadata": {"annotations": {ORIGIN: self.origins.len().to_string()}}}),
                 );
                 self.origins.push(document.clone());
-                text.push_str(&format!("---\n{object}\n"));
+                let copy = format!("---\n{object}\n");
+                self.files.budget.spend_bytes(size_of::<Document>() + copy.len());
+                text.push_str(&copy);
             }
         }
         text
@@ -425,12 +486,16 @@ impl<'t> Stage<'t> {
     ) -> Content {
         let mut job = KustomizeJob { file: job.file.or_else(|| declaration.map(|it| Arc::clone(&it.file))), ..job };
         let objects = match output {
+            _ if self.files.budget.is_spent() => return Content::default(),
             Ok(objects) => objects,
             Err(error) => return self.failure(job, error),
         };
         job.content.unchecked.clear();
         let inputs: Arc<[_]> = declaration.map(|it| Arc::clone(&it.file)).into_iter().chain(job.patches).collect();
         for mut object in objects {
+            if self.files.budget.is_spent() {
+                break;
+            }
             let annotations = object.pointer_mut("/metadata/annotations").and_then(Value::as_object_mut);
             let origin = annotations.and_then(|it| it.shift_remove(ORIGIN)).unwrap_or_default();
             let source = origin.as_str().map(str::parse::<usize>);
@@ -445,6 +510,7 @@ impl<'t> Stage<'t> {
             let inputs = if document.inputs.is_empty() {
                 Arc::clone(&inputs)
             } else {
+                self.files.budget.spend_bytes(size_of_val(&*inputs) + size_of_val(&*document.inputs));
                 [&*inputs, &*document.inputs].concat().into()
             };
             job.content.documents.push(Document { inputs, ..document });
@@ -499,6 +565,7 @@ impl KustomizeJob {
     fn leave_out(&mut self, reference: &str, why: &Unreadable) {
         self.is_partial = true;
         self.content.leaves_tree |= *why == Unreadable::Outside;
+        self.content.has_unread_parts |= matches!(why, Unreadable::Invalid(_) | Unreadable::Excluded);
         let name = self.file.as_ref().map_or_else(String::new, |it| format!(" of {}", it.name));
         match why {
             Unreadable::Excluded => {}
@@ -507,13 +574,14 @@ impl KustomizeJob {
         }
     }
 
-    /// Runs `kubectl kustomize`, or `kustomize build` where there is no kubectl.
-    pub(crate) fn run(&self) -> Result<Vec<Value>, ToolError> {
-        let run = |program, verb| tool::run(Command::new(program).arg(verb).arg(&self.directory));
-        let output = match run("kubectl", "kustomize") {
-            Err(ToolError::NotInstalled) => run("kustomize", "build"),
-            other => other,
-        };
-        Ok(decode::documents(&output?).iter().filter_map(|document| parse(document.text)).collect())
+    /// Runs kustomize, and returns the objects that it prints.
+    pub(crate) fn run(&self, budget: &RenderBudget) -> Result<Vec<Value>, ToolError> {
+        if let Some(refusal) = &self.refusal {
+            return Err(ToolError::Failed(refusal.clone()));
+        }
+        let output = build(&self.directory, self.network, budget)?;
+        let documents = decode::documents(&output);
+        budget.spend_objects(documents.len());
+        Ok(documents.iter().filter_map(|document| parse_within(document.text, budget)).collect())
     }
 }

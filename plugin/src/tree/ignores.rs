@@ -1,0 +1,117 @@
+//! Lists a directory without the files that Git ignores. As in Git, an ignore file that is a link isn't read.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use ignore::gitignore::{Gitignore, GitignoreBuilder};
+
+use super::budget::RenderBudget;
+use crate::input;
+
+/// The memory of compiled patterns, for each byte of their text.
+const PATTERN_BYTES: usize = 200;
+
+/// The ignore files that apply in a directory, the outermost first.
+type Rules = Vec<Arc<Gitignore>>;
+
+/// The ignore files of one tree.
+#[derive(Default)]
+pub(super) struct Ignores {
+    /// The patterns in each file that was read.
+    read: RefCell<BTreeMap<PathBuf, Arc<Gitignore>>>,
+}
+
+/// Whether `name` in `directory` is a regular file, and no step to it is a link.
+fn is_plain_file(directory: &Path, name: &str) -> bool {
+    let mut path = directory.to_path_buf();
+    for step in name.split('/') {
+        path.push(step);
+        if path.is_symlink() {
+            return false;
+        }
+    }
+    path.is_file()
+}
+
+fn is_ignored(rules: &Rules, path: &Path, is_directory: bool) -> bool {
+    for patterns in rules.iter().rev() {
+        let found = patterns.matched(path, is_directory);
+        if !found.is_none() {
+            return found.is_ignore();
+        }
+    }
+    false
+}
+
+impl Ignores {
+    /// The files in `directory` and below that aren't hidden or ignored, sorted. `root` is the top of the tree.
+    pub(super) fn files_below(&self, directory: &Path, root: &Path, budget: &RenderBudget) -> Vec<PathBuf> {
+        if directory.is_file() {
+            return vec![directory.to_path_buf()];
+        }
+        let mut outer = Rules::new();
+        // Without a repository, the .gitignore of some parent directory has nothing to do with the tree.
+        if root.join(".git").exists() {
+            let parents: Vec<&Path> = directory.ancestors().skip(1).take_while(|it| it.starts_with(root)).collect();
+            for parent in parents.into_iter().rev() {
+                self.enter(parent, &mut outer, budget);
+            }
+        }
+        let (mut found, mut open) = (Vec::new(), vec![(directory.to_path_buf(), outer)]);
+        while let Some((directory, mut rules)) = open.pop() {
+            self.enter(&directory, &mut rules, budget);
+            for entry in directory.read_dir().into_iter().flatten().flatten() {
+                if budget.is_spent() {
+                    return Vec::new();
+                }
+                // The type of a link is not that of its target, so links to directories aren't followed.
+                let (path, is_directory) = (entry.path(), entry.file_type().is_ok_and(|it| it.is_dir()));
+                if entry.file_name().as_encoded_bytes().starts_with(b".") || is_ignored(&rules, &path, is_directory) {
+                    continue;
+                }
+                if is_directory {
+                    open.push((path, rules.clone()));
+                } else if path.is_file() {
+                    found.push(path);
+                }
+            }
+        }
+        found.sort();
+        found
+    }
+
+    /// Adds the ignore files of `directory` to `rules`. A nested repository has only its own.
+    fn enter(&self, directory: &Path, rules: &mut Rules, budget: &RenderBudget) {
+        if directory.join(".git").exists() {
+            rules.clear();
+            rules.extend(self.patterns(directory, ".git/info/exclude", budget));
+        }
+        rules.extend(self.patterns(directory, ".gitignore", budget));
+    }
+
+    /// The patterns in the file `name` of `directory`.
+    fn patterns(&self, directory: &Path, name: &str, budget: &RenderBudget) -> Option<Arc<Gitignore>> {
+        let path = directory.join(name);
+        if let Some(known) = self.read.borrow().get(&path) {
+            return Some(Arc::clone(known));
+        }
+        if !is_plain_file(directory, name) {
+            return None;
+        }
+        let bytes = input::bytes_of(&path).ok()?;
+        budget.spend_bytes(bytes.len().saturating_mul(PATTERN_BYTES));
+        if budget.is_spent() {
+            return None;
+        }
+        let mut builder = GitignoreBuilder::new(directory);
+        for line in String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').lines() {
+            // An invalid pattern matches nothing.
+            let _ = builder.add_line(None, line);
+        }
+        let patterns = Arc::new(builder.build().ok()?);
+        self.read.borrow_mut().insert(path, Arc::clone(&patterns));
+        Some(patterns)
+    }
+}

@@ -1,0 +1,238 @@
+//! What kustomize may be given: the known fields of kustomizations and built-in transformers, and the URLs of bases.
+//!
+//! No field here names a file or a URL, except those that the plugin fills with the names of its own copies.
+
+use serde_json::{Value, json};
+
+use self::Shape::{Fields, List, Map, Scalar};
+use crate::tree::document::{child_path, text};
+
+/// The allowed form of a value.
+#[derive(Clone, Copy)]
+enum Shape {
+    Scalar,
+    /// Any keys with scalar values, as labels have.
+    Map,
+    List(&'static Shape),
+    /// The fields of several groups.
+    Fields(&'static [Group]),
+}
+
+type Group = &'static [(&'static str, Shape)];
+
+const TEXTS: Shape = List(&Scalar);
+const TYPE: Group = &[("group", Scalar), ("version", Scalar), ("kind", Scalar)];
+const NAME: Group = &[("name", Scalar), ("namespace", Scalar)];
+const HEADER: Group = &[("apiVersion", Scalar), ("kind", Scalar)];
+const SELECTOR: Shape = Fields(&[TYPE, NAME, &[("labelSelector", Scalar), ("annotationSelector", Scalar)]]);
+
+/// This `path` is that of a field in an object.
+const FIELD_SPECS: Shape = List(&Fields(&[TYPE, &[("path", Scalar), ("create", Scalar)]]));
+
+const IMAGE: Shape =
+    Fields(&[&[("name", Scalar), ("newName", Scalar), ("newTag", Scalar), ("tagSuffix", Scalar), ("digest", Scalar)]]);
+const REPLICA: Shape = Fields(&[&[("name", Scalar), ("count", Scalar)]]);
+const PATCH: Group = &[("patch", Scalar), ("target", SELECTOR), ("options", Map)];
+
+const FIELD_OPTIONS: Shape =
+    Fields(&[&[("delimiter", Scalar), ("index", Scalar), ("encoding", Scalar), ("create", Scalar)]]);
+const REPLACEMENT_SOURCE: Shape = Fields(&[TYPE, NAME, &[("fieldPath", Scalar), ("options", FIELD_OPTIONS)]]);
+const REPLACEMENT_TARGET: Shape =
+    Fields(&[&[("select", SELECTOR), ("reject", List(&SELECTOR)), ("fieldPaths", TEXTS), ("options", FIELD_OPTIONS)]]);
+const REPLACEMENTS: Shape = List(&Fields(&[&[
+    ("source", REPLACEMENT_SOURCE),
+    ("sourceValue", Scalar),
+    ("targets", List(&REPLACEMENT_TARGET)),
+]]));
+
+const LABEL: Shape = Fields(&[&[
+    ("pairs", Map),
+    ("includeSelectors", Scalar),
+    ("includeTemplates", Scalar),
+    ("includeVolumeClaimTemplates", Scalar),
+    ("fields", FIELD_SPECS),
+]]);
+const VARIABLE: Shape = Fields(&[&[
+    ("name", Scalar),
+    ("objref", Fields(&[TYPE, NAME, HEADER])),
+    ("fieldref", Fields(&[&[("fieldPath", Scalar)]])),
+]]);
+const GENERATOR_OPTIONS: Shape =
+    Fields(&[&[("labels", Map), ("annotations", Map), ("disableNameSuffixHash", Scalar), ("immutable", Scalar)]]);
+const VALUE_TARGET: Shape = Fields(&[&[("selector", SELECTOR), ("fieldPath", Scalar), ("filePathPosition", Scalar)]]);
+
+/// The fields of a ConfigMap or Secret generator that are copied as they are.
+const PLAIN_GENERATOR: Group = &[
+    ("name", Scalar),
+    ("namespace", Scalar),
+    ("behavior", Scalar),
+    ("literals", TEXTS),
+    ("type", Scalar),
+    ("options", GENERATOR_OPTIONS),
+];
+const GENERATORS: Shape = List(&Fields(&[PLAIN_GENERATOR, &[("files", TEXTS), ("envs", TEXTS)]]));
+
+/// The fields of a kustomization that are copied as they are.
+const PLAIN: Group = &[
+    ("apiVersion", Scalar),
+    ("kind", Scalar),
+    ("namespace", Scalar),
+    ("namePrefix", Scalar),
+    ("nameSuffix", Scalar),
+    ("commonLabels", Map),
+    ("commonAnnotations", Map),
+    ("labels", List(&LABEL)),
+    ("generatorOptions", GENERATOR_OPTIONS),
+    ("images", List(&IMAGE)),
+    ("replicas", List(&REPLICA)),
+    ("vars", List(&VARIABLE)),
+];
+
+/// The fields of a kustomization that the plugin writes again.
+const REWRITTEN: Group = &[
+    ("resources", TEXTS),
+    ("components", TEXTS),
+    ("configurations", TEXTS),
+    ("transformers", TEXTS),
+    ("patches", List(&Fields(&[PATCH]))),
+    ("replacements", REPLACEMENTS),
+    ("configMapGenerator", GENERATORS),
+    ("secretGenerator", GENERATORS),
+];
+
+/// The other fields of a kustomization. The plugin applies them itself, or leaves them out.
+const WITHHELD: [&str; 14] = [
+    "bases",
+    "patchesStrategicMerge",
+    "patchesJson6902",
+    "generators",
+    "helmCharts",
+    "helmGlobals",
+    "helmChartInflationGenerator",
+    "imageTags",
+    "validators",
+    "crds",
+    "openapi",
+    "metadata",
+    "buildMetadata",
+    "sortOptions",
+];
+
+/// The fields of each built-in transformer, besides `apiVersion`, `kind` and `metadata`.
+const TRANSFORMERS: [(&str, Group); 14] = [
+    ("AnnotationsTransformer", &[("annotations", Map), ("fieldSpecs", FIELD_SPECS)]),
+    ("HashTransformer", &[]),
+    ("ImageTagTransformer", &[("imageTag", IMAGE), ("fieldSpecs", FIELD_SPECS)]),
+    ("LabelTransformer", &[("labels", Map), ("fieldSpecs", FIELD_SPECS)]),
+    ("NamespaceTransformer", &[("fieldSpecs", FIELD_SPECS), ("unsetOnly", Scalar), ("setRoleBindingSubjects", Scalar)]),
+    ("PatchJson6902Transformer", &[("target", SELECTOR), ("jsonOp", Scalar)]),
+    ("PatchStrategicMergeTransformer", &[("patches", Scalar)]),
+    ("PatchTransformer", PATCH),
+    ("PrefixSuffixTransformer", &[("prefix", Scalar), ("suffix", Scalar), ("fieldSpecs", FIELD_SPECS)]),
+    ("PrefixTransformer", &[("prefix", Scalar), ("fieldSpecs", FIELD_SPECS)]),
+    ("ReplacementTransformer", &[("replacements", REPLACEMENTS)]),
+    ("ReplicaCountTransformer", &[("replica", REPLICA), ("fieldSpecs", FIELD_SPECS)]),
+    ("SuffixTransformer", &[("suffix", Scalar), ("fieldSpecs", FIELD_SPECS)]),
+    ("ValueAddTransformer", &[("value", Scalar), ("targets", List(&VALUE_TARGET))]),
+];
+
+/// The path of the first part of `value` that `shape` doesn't allow. Kustomize reports scalars of the wrong type itself.
+fn first_unknown(value: &Value, shape: Shape, path: &str) -> Option<String> {
+    match (value, shape) {
+        (Value::Array(items), List(item_shape)) => {
+            items.iter().enumerate().find_map(|(at, item)| first_unknown(item, *item_shape, &format!("{path}[{at}]")))
+        }
+        (Value::Object(fields), Map) => {
+            fields.iter().find_map(|(name, field)| first_unknown(field, Scalar, &child_path(path, name)))
+        }
+        (Value::Object(fields), Fields(groups)) => first_unknown_field(fields, groups, path),
+        (Value::Array(_) | Value::Object(_), _) => Some(path.to_owned()),
+        _ => None,
+    }
+}
+
+fn first_unknown_field(fields: &serde_json::Map<String, Value>, groups: &[Group], path: &str) -> Option<String> {
+    for (name, field) in fields {
+        let path = child_path(path, name);
+        // Kustomize ignores the case of field names.
+        let Some((_, shape)) = groups.iter().copied().flatten().find(|(known, _)| known.eq_ignore_ascii_case(name))
+        else {
+            return Some(path);
+        };
+        if let Some(unknown) = first_unknown(field, *shape, &path) {
+            return Some(unknown);
+        }
+    }
+    None
+}
+
+/// The names of the fields of a kustomization that are copied as they are.
+pub(super) fn plain_fields() -> Vec<&'static str> {
+    PLAIN.iter().map(|(name, _)| *name).collect()
+}
+
+/// The names of the fields of a ConfigMap or Secret generator that are copied as they are.
+pub(super) fn plain_generator_fields() -> Vec<&'static str> {
+    PLAIN_GENERATOR.iter().map(|(name, _)| *name).collect()
+}
+
+/// Whether `name` is a field at the top of a kustomization.
+pub(super) fn is_kustomization_field(name: &str) -> bool {
+    PLAIN.iter().chain(REWRITTEN).any(|(known, _)| *known == name) || WITHHELD.contains(&name)
+}
+
+/// The path of the first field that isn't allowed in the `copy` of a kustomization.
+pub(super) fn unknown_in_copy(copy: &Value) -> Option<String> {
+    first_unknown(copy, Fields(&[PLAIN, REWRITTEN]), "")
+}
+
+/// The copy of the transformer `written` for kustomize, or why it isn't run.
+pub(super) fn transformer(written: &Value) -> Result<Value, String> {
+    let known = TRANSFORMERS.iter().find(|(kind, _)| *kind == text(written, "/kind"));
+    let (Some(fields), Some((_, own)), "builtin") = (written.as_object(), known, text(written, "/apiVersion")) else {
+        return Err("plugins aren't run".to_owned());
+    };
+    let mut copy = fields.clone();
+    copy.shift_remove("metadata");
+    if let Some(path) = first_unknown_field(&copy, &[HEADER, own], "") {
+        return Err(format!("the transformer isn't run, because its field `{path}` is unknown or names a file"));
+    }
+    let name = text(written, "/metadata/name");
+    if name.is_empty() {
+        return Err("the transformer isn't run, because it has no `metadata.name`".to_owned());
+    }
+    // Annotations can declare a plugin.
+    let metadata = match text(written, "/metadata/namespace") {
+        "" => json!({"name": name}),
+        namespace => json!({"name": name, "namespace": namespace}),
+    };
+    copy.insert("metadata".to_owned(), metadata);
+    Ok(Value::Object(copy))
+}
+
+/// What an entry of `resources` or `components` names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Reference {
+    /// A file or directory.
+    Path,
+    /// A file or Git repository on a server.
+    Remote,
+    /// It looks like a URL, but kustomize could read a local path for it, or pass an option to Git.
+    Refused,
+}
+
+impl Reference {
+    pub(super) fn of(reference: &str) -> Self {
+        let lower = reference.to_ascii_lowercase();
+        let url = lower.strip_prefix("git::").unwrap_or(&lower);
+        if !["https://", "http://", "ssh://", "git@", "github.com/"].iter().any(|it| url.starts_with(it)) {
+            let looks_remote = lower.contains("://") || lower.starts_with("git::");
+            return if looks_remote { Self::Refused } else { Self::Path };
+        }
+        // Kustomize joins a URL that it can't parse to the directory of the kustomization.
+        let leads_up = url.split(['/', '\\']).any(|step| step.trim_end() == "..");
+        // It also passes the value of `?ref=` to `git fetch` as an argument.
+        let has_option = url.contains("=-") || url.contains("=%2d");
+        if leads_up || has_option { Self::Refused } else { Self::Remote }
+    }
+}
