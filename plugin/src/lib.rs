@@ -17,6 +17,7 @@ mod credentials;
 pub mod dashboard_proxy;
 pub mod egctl;
 pub mod exit;
+mod fix_check;
 pub mod input;
 pub mod installation;
 pub mod offline;

@@ -2,6 +2,7 @@
 //! same. Effects on other objects are only shown if the caller may read those.
 
 use gateway_shared::api::any_object::AnyObject;
+use gateway_shared::preview::access::AccessEffect;
 use gateway_shared::preview::report::Preview;
 use gateway_shared::trace::request::Request;
 use tonic::Status;
@@ -76,6 +77,20 @@ pub async fn redact(mut preview: Preview, requester: &Requester) -> Result<Previ
                 (ending.route, ending.rule) = (None, None);
                 "the response of a Route that you are not allowed to get".clone_into(&mut ending.answer);
                 ending.differs.clear();
+            }
+        }
+    }
+    for change in preview.access.iter_mut().flatten() {
+        if let Some(route) = &change.route
+            && !requester.may_get(route).await?
+        {
+            // The effect is still reported, so that a fix which has it can be refused.
+            (change.route, change.requests) = (None, "requests".to_owned());
+            change.protections.retain(|_| change.effect == AccessEffect::Unprotected);
+        }
+        for object in std::mem::take(&mut change.through) {
+            if requester.may_get(&object).await? {
+                change.through.push(object);
             }
         }
     }

@@ -15,12 +15,14 @@ use crate::args::explain::{Explain, FixMode};
 use crate::args::output::{DocumentFormat, FailOn, Format};
 use crate::args::selection::{ObjectArgument, targets_with_extension_kinds};
 use crate::client::{QueryClient, local, report_gaps};
+use crate::commands::fix::live::LiveCheck;
 use crate::commands::{explain_xds, fix, status};
 use crate::exit::{CommandResult, Exit, Failure};
+use crate::fix_check::PlannedFix;
 use crate::input::Reader;
 use crate::render::printer::Printer;
 use crate::render::report::report as as_text;
-use crate::tree::fixes;
+use crate::tree::fixes::TreeFixer;
 use crate::tree::translation::{TranslatedCluster, TreeInput};
 
 /// The word used instead of a type before the name of an Envoy resource.
@@ -61,7 +63,7 @@ pub fn run(args: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
             Some(FixMode::Apply) if files.is_empty() => {
                 let unfixed = reports.iter().filter(|report| report.source.is_some() && report.fix().is_none());
                 let at_least = unfixed.map(|report| exit(report, true, *fail_on)).fold(at_least, Exit::and);
-                return Ok(fix::apply_to_cluster(&reports, &agent.connection, *yes, printer)?.max(at_least));
+                return Ok(fix::apply_to_cluster(&reports, &client, &agent.connection, *yes, printer)?.max(at_least));
             }
             Some(FixMode::Apply) => {
                 let files = reader.all(&files).map_err(|failure| {
@@ -70,11 +72,16 @@ pub fn run(args: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
                          and make it by hand",
                     )
                 })?;
-                return fix::apply_to_files(&reports, files, printer);
+                return fix::apply_to_files(&reports, &client, files, printer);
             }
             Some(FixMode::Print) => {
                 let flags = (!files.is_empty()).then_some(agent);
-                fix::print(&reports, *output, flags, printer)?;
+                // For files, the printed command is `--fix=apply`, which makes the check.
+                let check = |fix: &PlannedFix<'_>| match flags {
+                    Some(_) => Ok(Vec::new()),
+                    None => LiveCheck::new(&client).in_cluster(fix, &agent.connection).map(|it| it.reachable),
+                };
+                fix::print(&reports, *output, flags, check, printer)?;
             }
             None => print(&reports, *output, printer)?,
         }
@@ -109,18 +116,13 @@ pub fn run(args: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
             questions(cluster)?.iter().map(|question| reports::explain(question, &context)).collect();
         let findings = reports.iter_mut().flat_map(|report| &mut report.layers).flat_map(|layer| &mut layer.findings);
         findings.for_each(|finding| cluster.cluster.locate(finding));
+        let mut fixer = TreeFixer::new(&input, &cluster.cluster, tree.piped.as_deref());
         match fix {
             Some(FixMode::Apply) => {
-                let applied = fixes::apply(
-                    &fix::fixes(&reports, printer),
-                    &input,
-                    &cluster.cluster,
-                    tree.piped.as_deref(),
-                    printer,
-                )?;
+                let applied = fixer.apply(&fix::fixes(&reports, printer), printer)?;
                 of_fixes = Some(applied.and(fix::exit_for_unfixed(&reports)));
             }
-            Some(FixMode::Print) => fix::print(&reports, *output, None, printer)?,
+            Some(FixMode::Print) => fix::print(&reports, *output, None, |fix| fixer.check(fix), printer)?,
             None => print(&reports, *output, printer)?,
         }
         Ok(reports.iter().map(|report| exit(report, false, *fail_on)).fold(Exit::Success, Exit::and))

@@ -1,37 +1,45 @@
-//! Writes fixes to the source files of a tree. A fix may not rest on an assumption, and is undone if it breaks anything.
+//! Writes fixes to the source files of a tree. Each is checked in memory first. It may not rest on an assumption,
+//! break anything or open anything.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
+use gateway_shared::pipeline::PipelineOutput;
+use gateway_shared::preview::access::{self, review::review};
 use gateway_shared::reports::filter::Filter;
-use gateway_shared::reports::fix::{Action, Fix, Patch, edit};
-use gateway_shared::reports::report::{Report, Severity};
+use gateway_shared::reports::fix::{Action, Patch, edit};
+use gateway_shared::reports::report::{ReportedObject, Severity};
 use gateway_shared::reports::status::{ObjectState, status};
 use serde_json::{Value, json};
 
 use super::cluster::TreeCluster;
 use super::document::{Document, field_name, walk};
-use super::translation::TreeInput;
+use super::translation::{TreeInput, assuming_fetches};
 use crate::exit::{CommandResult, Exit, Failure};
+use crate::fix_check::{CheckResult, PlannedFix, Refusal, print_reachable};
 use crate::input::{Reader, SourceFile};
 use crate::render::printer::Printer;
 
 /// How well all clusters of a tree are.
-#[derive(Default, PartialEq)]
+#[derive(Default)]
 struct Health {
     /// The number of errors in files and builds.
     errors: usize,
     /// By cluster, object and parent: whether it is broken, and why.
     objects: BTreeMap<[String; 3], (bool, String)>,
+    /// The translation of each cluster.
+    outcomes: BTreeMap<String, PipelineOutput>,
 }
 
 impl Health {
-    /// Reads the tree again. `piped` stands for stdin.
-    fn of(input: &TreeInput<'_>, piped: &str) -> Result<Self, Failure> {
+    /// Reads the tree again, with `edits` instead of what is on disk. `piped` is the input from stdin.
+    fn of(input: &TreeInput<'_>, edits: &Edits, piped: Option<&SourceFile>) -> Result<Self, Failure> {
         let mut health = Self::default();
-        for cluster in input.read_from(input.files, None, &mut Reader::new(&mut piped.as_bytes()))?.clusters {
+        let mut piped = piped.map(|file| edits.text(file)).unwrap_or_default().as_bytes();
+        for cluster in input.read_edited(&edits.by_path, &mut Reader::new(&mut piped))?.clusters {
             health.errors += cluster.sources.faults.len()
                 + cluster.findings.iter().filter(|it| it.severity == Severity::Error).count();
             let translated = input.translate(cluster);
@@ -39,12 +47,29 @@ impl Health {
                 let key = [translated.cluster.name.clone(), row.object.to_string(), row.parent];
                 health.objects.insert(key, (row.state == ObjectState::Broken, row.why));
             }
+            // An OIDC policy fails closed until its issuer responds, which would hide what it protects.
+            let outcome = assuming_fetches(translated.outcome);
+            health.outcomes.insert(translated.cluster.name, outcome);
         }
         Ok(health)
     }
 
+    /// The requests that are reachable now and weren't `before`, if nothing but the objects `own` has changed.
+    fn review(&self, before: &Self, own: &[ReportedObject]) -> CheckResult {
+        if !self.outcomes.keys().eq(before.outcomes.keys()) {
+            return Err(Refusal::Unchecked("it changes which clusters the files have".to_owned()));
+        }
+        let mut reachable = Vec::new();
+        for ((cluster, new), old) in self.outcomes.iter().zip(before.outcomes.values()) {
+            let located = |text: String| if cluster.is_empty() { text } else { format!("{text} in cluster {cluster}") };
+            let requests = review(&access::changes(old, new), own).map_err(|why| Refusal::Harmful(located(why)))?;
+            reachable.extend(requests.into_iter().map(located));
+        }
+        Ok(reachable)
+    }
+
     /// What is worse than `before`.
-    fn worse_than(&self, before: &Self) -> Option<String> {
+    fn worse_than(&self, before: &Self) -> Option<Refusal> {
         let states = |health: &'_ Self, broken| -> BTreeSet<[String; 2]> {
             let keys = health.objects.iter().filter(|(_, (is_broken, _))| *is_broken == broken).map(|(key, _)| key);
             keys.map(|[cluster, object, _]| [cluster.clone(), object.clone()]).collect()
@@ -55,7 +80,8 @@ impl Health {
                 "" => format!("it breaks {object}"),
                 cluster => format!("it breaks {object} in cluster {cluster}"),
             });
-        of_object.or_else(|| (self.errors > before.errors).then(|| "it makes a file invalid".to_owned()))
+        let of_file = || Refusal::Unchecked("it makes a file invalid".to_owned());
+        of_object.map(Refusal::Harmful).or_else(|| (self.errors > before.errors).then(of_file))
     }
 }
 
@@ -115,20 +141,31 @@ fn obstacle(document: &Document, patch: &Patch) -> Option<String> {
     pointers.any(differs).then(|| "a patch or a variable sets the field".to_owned())
 }
 
-/// The files that have been changed, by name.
-#[derive(Default)]
-struct Edits(BTreeMap<String, String>);
+/// The new texts of files.
+#[derive(Clone, Default)]
+struct Edits {
+    /// By canonical path.
+    by_path: BTreeMap<PathBuf, String>,
+    piped: Option<String>,
+}
 
 impl Edits {
     fn text<'t>(&'t self, file: &'t SourceFile) -> &'t str {
-        self.0.get(&file.name).unwrap_or(&file.text)
+        let edited = match &file.path {
+            Some(path) => path.canonicalize().ok().and_then(|path| self.by_path.get(&path)),
+            None => self.piped.as_ref(),
+        };
+        edited.unwrap_or(&file.text)
     }
 
-    fn write(&mut self, file: &SourceFile, text: String) -> Result<(), Failure> {
-        let written = file.path.iter().try_for_each(|path| std::fs::write(path, &text));
-        written.map_err(|error| Failure::new(Exit::BadInput, format!("{} can't be written: {error}", file.name)))?;
-        self.0.insert(file.name.clone(), text);
-        Ok(())
+    /// These edits, and `text` for `file`.
+    fn with(&self, file: &SourceFile, text: String) -> Result<Self, Failure> {
+        let mut edits = self.clone();
+        match &file.path {
+            Some(path) => drop(edits.by_path.insert(path.canonicalize().map_err(|it| unwritable(file, &it))?, text)),
+            None => edits.piped = Some(text),
+        }
+        Ok(edits)
     }
 
     /// The file that `patch` changes and its new text, or why there is none.
@@ -168,59 +205,112 @@ impl Edits {
     }
 }
 
-/// Applies `fixes` for objects of `cluster`. The input from stdin, `piped`, goes to stdout.
-pub(crate) fn apply(
-    fixes: &[(&Report, &Fix)],
-    input: &TreeInput<'_>,
-    cluster: &TreeCluster,
-    piped: Option<&SourceFile>,
-    printer: &mut Printer<'_>,
-) -> CommandResult {
-    let (mut exit, mut edits) = (Exit::Success, Edits::default());
-    let health = |edits: &Edits| Health::of(input, piped.map(|file| edits.text(file)).unwrap_or_default());
-    let mut before = if fixes.is_empty() { Health::default() } else { health(&edits)? };
-    for (report, fix) in fixes {
-        let beside = cluster.document_of(&report.object);
-        let edit = match (
-            fix.action.as_ref().and_then(|it| assumption(it, cluster, input.namespace.is_some())),
-            &fix.action,
-            beside,
-        ) {
-            (Some(why), ..) => Err(why),
-            (None, Some(Action::Patch(patch)), _) => edits.patched(patch, cluster)?,
-            (None, Some(Action::Create(manifest)), Some(document)) if !document.is_generated => {
-                edit::with_object(edits.text(&document.file), manifest).map(|text| (&document.file, text))
-            }
-            (None, ..) => Err("it doesn't apply to these files".to_owned()),
-        };
-        let why = match edit {
-            Err(why) => why,
-            Ok((file, text)) => {
-                let old = edits.text(file).to_owned();
-                edits.write(file, text)?;
-                // Kustomize may move a new object to another namespace.
-                let may_miss =
-                    matches!(fix.action, Some(Action::Create(_))) && beside.is_some_and(|it| it.rendered.is_some());
-                let checked = health(&edits).map_err(|failure| failure.to_string()).and_then(|after| {
-                    match after.worse_than(&before) {
-                        Some(why) => Err(why),
-                        None if may_miss && after == before => Err(format!("it has no effect in {}", file.name)),
-                        None => Ok(after),
+fn unwritable(file: &SourceFile, error: &std::io::Error) -> Failure {
+    Failure::new(Exit::BadInput, format!("{} can't be written: {error}", file.name))
+}
+
+/// A fix that has passed its check, and the tree as it leaves it.
+struct CheckedEdit<'a> {
+    file: &'a SourceFile,
+    edits: Edits,
+    health: Health,
+    reachable: Vec<String>,
+}
+
+/// Checks and applies the fixes for objects of one cluster.
+pub(crate) struct TreeFixer<'a> {
+    input: &'a TreeInput<'a>,
+    cluster: &'a TreeCluster,
+    /// The input from stdin.
+    piped: Option<&'a SourceFile>,
+    /// The fixes that were applied.
+    edits: Edits,
+    /// The health with `edits`, once a check has needed it.
+    health: Option<Health>,
+}
+
+impl<'a> TreeFixer<'a> {
+    pub(crate) fn new(input: &'a TreeInput<'a>, cluster: &'a TreeCluster, piped: Option<&'a SourceFile>) -> Self {
+        Self { input, cluster, piped, edits: Edits::default(), health: None }
+    }
+
+    /// Checks `planned`, and changes no file.
+    pub(crate) fn check(&mut self, planned: &PlannedFix<'_>) -> CheckResult {
+        let checked = self.try_in_memory(planned).map_err(|failure| Refusal::Unchecked(failure.short_reason()))?;
+        checked.map(|edit| edit.reachable)
+    }
+
+    /// Applies those of `fixes` that pass their check. The input from stdin goes to stdout.
+    pub(crate) fn apply(&mut self, fixes: &[PlannedFix<'_>], printer: &mut Printer<'_>) -> CommandResult {
+        let mut exit = Exit::Success;
+        for planned in fixes {
+            match self.try_in_memory(planned)? {
+                Ok(CheckedEdit { file, edits, health, reachable }) => {
+                    if let Some(path) = &file.path {
+                        std::fs::write(path, edits.text(file)).map_err(|error| unwritable(file, &error))?;
                     }
-                });
-                match checked {
-                    Ok(after) => {
-                        before = after;
-                        printer.note(&format!("{}: {}", file.name, fix.text));
-                        continue;
-                    }
-                    Err(why) => edits.write(file, old).map(|()| why)?,
+                    printer.note(&format!("{}: {}", file.name, planned.fix.text));
+                    print_reachable(&reachable, printer);
+                    (self.edits, self.health) = (edits, Some(health));
+                }
+                Err(refusal) => {
+                    refusal.print(planned.fix, printer);
+                    exit = Exit::Problem;
                 }
             }
-        };
-        printer.note(&format!("the fix isn't applied, because {why}. Check it, and make it by hand: {}", fix.text));
-        exit = Exit::Problem;
+        }
+        self.piped.iter().try_for_each(|file| printer.manifests(self.edits.text(file)))?;
+        Ok(exit)
     }
-    piped.iter().try_for_each(|file| printer.manifests(edits.text(file)))?;
-    Ok(exit)
+
+    /// The file that `planned` changes and its new text, or why there is none. A new object goes into the file of `beside`.
+    fn edit(
+        &self,
+        planned: &PlannedFix<'_>,
+        beside: Option<&'a Document>,
+    ) -> Result<Result<(&'a Arc<SourceFile>, String), String>, Failure> {
+        let action = planned.fix.action.as_ref();
+        if let Some(why) = action.and_then(|it| assumption(it, self.cluster, self.input.namespace.is_some())) {
+            return Ok(Err(why));
+        }
+        match (action, beside) {
+            (Some(Action::Patch(patch)), _) => self.edits.patched(patch, self.cluster),
+            (Some(Action::Create(manifest)), Some(document)) if !document.is_generated => {
+                Ok(edit::with_object(self.edits.text(&document.file), manifest).map(|text| (&document.file, text)))
+            }
+            _ => Ok(Err("it doesn't apply to these files".to_owned())),
+        }
+    }
+
+    fn try_in_memory(&mut self, planned: &PlannedFix<'_>) -> Result<Result<CheckedEdit<'a>, Refusal>, Failure> {
+        let beside = planned.objects.first().and_then(|object| self.cluster.document_of(object));
+        let (file, text) = match self.edit(planned, beside)? {
+            Ok(edit) => edit,
+            Err(why) => return Ok(Err(Refusal::Unchecked(why))),
+        };
+        if file.path.is_none() && self.piped != Some(&**file) {
+            return Ok(Err(Refusal::Unchecked("the object comes from the output of a tool".to_owned())));
+        }
+        let edits = self.edits.with(file, text)?;
+        let before = match self.health.take() {
+            Some(health) => health,
+            None => Health::of(self.input, &self.edits, self.piped)?,
+        };
+        let before = self.health.insert(before);
+        let health = match Health::of(self.input, &edits, self.piped) {
+            Ok(health) => health,
+            Err(failure) => return Ok(Err(Refusal::Unchecked(failure.to_string()))),
+        };
+        if let Some(refusal) = health.worse_than(before) {
+            return Ok(Err(refusal));
+        }
+        // Kustomize may move a new object to another namespace.
+        let may_miss =
+            matches!(planned.fix.action, Some(Action::Create(_))) && beside.is_some_and(|it| it.rendered.is_some());
+        if may_miss && (health.errors, &health.objects) == (before.errors, &before.objects) {
+            return Ok(Err(Refusal::Unchecked(format!("it has no effect in {}", file.name))));
+        }
+        let reviewed = health.review(before, &planned.own());
+        Ok(reviewed.map(|reachable| CheckedEdit { file, edits, health, reachable }))
+    }
 }

@@ -1,6 +1,7 @@
 //! Translates the clusters of a tree for the commands that answer from files, and runs a command on each.
 
-use std::path::Path;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use gateway_shared::assumed;
@@ -64,7 +65,18 @@ impl<'a> TreeInput<'a> {
         reader: &mut Reader<'_>,
     ) -> Result<Tree, Failure> {
         let (flags, namespace, configuration) = (self.flags, self.namespace, self.configuration.as_ref());
-        Tree::read(TreeRequest { files, flags, namespace, configuration, root }, reader)
+        Tree::read(TreeRequest { files, flags, namespace, configuration, root, edited: &BTreeMap::new() }, reader)
+    }
+
+    /// Reads the tree with the texts `edited`, by canonical path, instead of those on disk.
+    pub(super) fn read_edited(
+        &self,
+        edited: &BTreeMap<PathBuf, String>,
+        reader: &mut Reader<'_>,
+    ) -> Result<Tree, Failure> {
+        let (files, flags, namespace, configuration) =
+            (self.files, self.flags, self.namespace, self.configuration.as_ref());
+        Tree::read(TreeRequest { files, flags, namespace, configuration, root: None, edited }, reader)
     }
 
     /// Reads the tree. It has to have an object, or something that says why not.
@@ -135,6 +147,14 @@ impl<'a> TreeInput<'a> {
             exit = exit.and(if translated.cluster.sources.faults.is_empty() { result } else { Exit::BadInput });
         }
         Ok(exit)
+    }
+}
+
+/// `outcome` as it is once everything that the agent fetches has responded.
+pub(super) fn assuming_fetches(outcome: PipelineOutput) -> PipelineOutput {
+    match with_assumed_fetches(&outcome, &mut Vec::new()) {
+        Some(answered) => pipeline::run(&answered, &outcome.config, &mut pipeline::Cache::default()),
+        None => outcome,
     }
 }
 

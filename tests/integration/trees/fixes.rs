@@ -2,7 +2,7 @@
 
 use kubectl_gateway::exit::Exit;
 
-use super::{CLASS, GATEWAY, ROUTE, Repository, SERVICE, joined, without_namespace, wrong_port};
+use super::{CLASS, GATEWAY, Output, ROUTE, Repository, SERVICE, joined, without_namespace, wrong_port};
 
 const FIX: &str = "explain httproute/shop -n shop -f TREE --fix=apply";
 
@@ -28,7 +28,7 @@ fn namespace_that_is_only_assumed_is_not_written() {
 }
 
 #[test]
-fn fix_that_breaks_another_overlay_is_undone() {
+fn fix_that_breaks_another_overlay_is_refused() {
     let patch =
         "patches:\n  - target: {kind: Service}\n    patch: '- {op: replace, path: /spec/ports/0/port, value: 81}'\n";
     let base = joined(&[ROUTE, SERVICE, CLASS, GATEWAY]);
@@ -42,4 +42,262 @@ fn fix_that_breaks_another_overlay_is_undone() {
         .run(&format!("{FIX} --cluster prod"))
         .is(Exit::Problem, &["it breaks HTTPRoute shop/shop in cluster dev"]);
     assert_eq!(repository.read("base/all.yaml"), base);
+}
+
+const OFFICE_ONLY: &str =
+    "authorization: {defaultAction: Deny, rules: [{action: Allow, principal: {clientCIDRs: [10.0.0.0/8]}}]}";
+const HTTP: &str = "{name: http, protocol: HTTP, port: 80, allowedRoutes: {namespaces: {from: All}}}";
+const ONLY_ADMIN: &str = "{from: Selector, selector: {matchLabels: {kubernetes.io/metadata.name: admin}}}";
+const EDGE: &str = "{name: edge, namespace: infra}";
+
+fn object(kind: &str, key: &str, spec: &str) -> String {
+    let api_version = match kind {
+        "Service" => "v1",
+        "Certificate" => "cert-manager.io/v1",
+        "SecurityPolicy" | "ClientTrafficPolicy" | "EnvoyProxy" => "gateway.envoyproxy.io/v1alpha1",
+        _ => "gateway.networking.k8s.io/v1",
+    };
+    let (namespace, name) = key.split_once('/').unwrap_or_default();
+    format!(
+        "apiVersion: {api_version}\nkind: {kind}\nmetadata: {{name: {name}, namespace: {namespace}}}\nspec: {{{spec}}}\n"
+    )
+}
+
+fn gateway(name: &str, listeners: &[&str]) -> String {
+    object("Gateway", &format!("infra/{name}"), &format!("gatewayClassName: eg, listeners: [{}]", listeners.join(", ")))
+}
+
+fn https(namespaces: &str) -> String {
+    let tls = "tls: {certificateRefs: [{name: edge-tls}]}";
+    format!("{{name: https, protocol: HTTPS, port: 443, {tls}, allowedRoutes: {{namespaces: {namespaces}}}}}")
+}
+
+fn certificate(secret: &str, hostname: &str) -> String {
+    object("Certificate", &format!("infra/{secret}"), &format!("secretName: {secret}, dnsNames: ['{hostname}']"))
+}
+
+fn service(key: &str) -> String {
+    object("Service", key, "selector: {app: any}, ports: [{port: 80}]")
+}
+
+/// An HTTPRoute for NAME.example.com, and its Service.
+fn route(key: &str, parents: &str) -> String {
+    let (_, name) = key.split_once('/').unwrap_or_default();
+    let rules = format!("rules: [{{backendRefs: [{{name: {name}, port: 80}}]}}]");
+    let spec = format!("parentRefs: [{parents}], hostnames: [{name}.example.com], {rules}");
+    joined(&[&object("HTTPRoute", key, &spec), &service(key)])
+}
+
+fn policy(key: &str, target: &str, settings: &str) -> String {
+    object("SecurityPolicy", key, &format!("targetRefs: [{{group: gateway.networking.k8s.io, {target}}}], {settings}"))
+}
+
+fn repository(documents: &[&str]) -> Repository {
+    Repository::with(&[("class.yaml", CLASS), ("all.yaml", &joined(documents))])
+}
+
+/// Runs `--fix=apply` for `object`, and requires that the file stays as it is.
+#[track_caller]
+fn not_fixed(object: &str, documents: &[&str]) -> Output {
+    let repository = repository(documents);
+    let output = repository.run(&format!("explain {object} -f TREE --fix=apply"));
+    assert_eq!(repository.read("all.yaml"), joined(documents), "{}", output.1);
+    output
+}
+
+#[track_caller]
+fn assert_in_order(output: &Output, first: &str, second: &str) {
+    let (first, second) = (output.1.find(first), output.1.find(second));
+    assert!(first.is_some() && first < second, "{}", output.1);
+}
+
+#[test]
+fn missing_gateway_with_two_candidates_names_the_nearest_first_and_applies_none() {
+    let (external, internal) = (gateway("envoy-external", &[HTTP]), gateway("envoy-internal", &[HTTP]));
+    let admin = route("admin/admin", "{name: internal, namespace: kube-system}");
+    let output = not_fixed("httproute/admin -n admin", &[&external, &internal, &admin]);
+    assert_in_order(output.is(Exit::Problem, &[]), "Gateway infra/envoy-internal", "Gateway infra/envoy-external");
+    let analysis = repository(&[&external, &internal, &admin]).analyze();
+    assert_in_order(&analysis, "Gateway infra/envoy-internal", "Gateway infra/envoy-external");
+}
+
+#[test]
+fn only_gateway_with_another_name_is_a_guess_and_is_not_applied() {
+    for (wanted, existing) in [("internal", "external"), ("edge-1", "edge-2"), ("edge-a", "edge-b"), ("vpn", "public")]
+    {
+        let admin = route("admin/admin", &format!("{{name: {wanted}, namespace: infra}}"));
+        not_fixed("httproute/admin -n admin", &[&gateway(existing, &[HTTP]), &admin])
+            .is(Exit::Problem, &[&format!("if you meant Gateway infra/{existing}")]);
+    }
+}
+
+#[test]
+fn several_candidates_of_any_kind_are_all_named_and_none_is_applied() {
+    let (edge, shop) = (gateway("edge", &[HTTP]), route("shop/shop", EDGE));
+    let explain = "httproute/shop -n shop";
+
+    let misspelled = shop.replace("{name: shop, port", "{name: shops, port");
+    not_fixed(explain, &[&edge, &misspelled, &service("shop/shoes")])
+        .is(Exit::Problem, &["Service shop?", "Service shoes?"]);
+
+    let two_ports = shop.replace("ports: [{port: 80}]", "ports: [{name: a, port: 9000}, {name: b, port: 81}]");
+    assert_in_order(&not_fixed(explain, &[&edge, &two_ports]), "port: 81", "port: 9000");
+
+    let two_listeners = gateway("edge", &[HTTP, &HTTP.replace("http,", "inner,").replace("80", "81")]);
+    for parent in ["sectionName: web", "port: 82"] {
+        let shop = route("shop/shop", &format!("{{name: edge, namespace: infra, {parent}}}"));
+        let output = not_fixed(explain, &[&two_listeners, &shop]);
+        assert_eq!(output.is(Exit::Problem, &[]).1.matches("by hand: set").count(), 2, "{}", output.1);
+    }
+
+    let namesake = edge.replace("namespace: infra", "namespace: vpn");
+    not_fixed(explain, &[&edge, &namesake, &route("shop/shop", "{name: edge}")])
+        .is(Exit::Problem, &["infra/edge", "vpn/edge"]);
+    not_fixed(explain, &[&edge, &namesake, &route("shop/shop", "")]).is(Exit::Problem, &["infra/edge", "vpn/edge"]);
+
+    let classes = [&CLASS.replace("name: eg", "name: inner"), &edge.replace("ClassName: eg", "ClassName: old"), &shop];
+    not_fixed(explain, &classes.map(String::as_str)).is(Exit::Problem, &["ClassName: eg", "ClassName: inner"]);
+
+    let guard = policy("shop/guard", "kind: HTTPRoute, name: shops", OFFICE_ONLY);
+    not_fixed("securitypolicy/guard -n shop", &[&edge, &shop, &route("shop/shoes", EDGE), &guard])
+        .is(Exit::Success, &["HTTPRoute shop?", "HTTPRoute shoes?"]);
+}
+
+#[test]
+fn route_is_not_moved_to_a_listener_with_less_protection() {
+    let shop = route("shop/shop", "{name: edge, namespace: infra, sectionName: https}");
+    not_fixed("httproute/shop -n shop", &[&gateway("edge", &[HTTP]), &shop]).is(Exit::Problem, &["by hand"]);
+
+    let inner = format!("{{name: https, protocol: HTTP, port: 81, allowedRoutes: {{namespaces: {ONLY_ADMIN}}}}}");
+    let guard = policy("infra/guard", "kind: Gateway, name: edge, sectionName: https", OFFICE_ONLY);
+    let repository = repository(&[&gateway("edge", &[HTTP, &inner]), &guard, &shop]);
+    repository.run(FIX).is(Exit::Success, &["values: [admin, shop]", "with authorization"]).lacks("sectionName: http`");
+}
+
+/// A Gateway with a protected HTTPS listener for namespace admin and a TCP listener, and a Route in namespace blog.
+fn blog_outside_the_selector() -> String {
+    joined(&[
+        &gateway("edge", &[&https(ONLY_ADMIN), "{name: sftp, port: 2222, protocol: TCP}"]),
+        &certificate("edge-tls", "*.example.com"),
+        &policy("infra/office", "kind: Gateway, name: edge, sectionName: https", OFFICE_ONLY),
+        &route("admin/admin", EDGE),
+        &route("blog/blog", EDGE),
+    ])
+}
+
+#[test]
+fn namespace_outside_the_selector_gives_one_finding_whose_fix_adds_it() {
+    let repository = repository(&[&blog_outside_the_selector()]);
+    let analysis = repository.analyze();
+    assert_eq!(analysis.is(Exit::Problem, &["EGX-1204"]).1.matches("EGX-").count(), 1, "{}", analysis.1);
+    let reachable =
+        "https://blog.example.com:443/ (HTTPRoute blog/blog at Gateway infra/edge), with TLS and authorization";
+    repository.run("explain httproute/blog -n blog -f TREE --fix").is(Exit::Problem, &["kubectl patch", reachable]);
+    repository.run("explain httproute/blog -n blog -f TREE --fix=apply").is(Exit::Success, &[reachable]);
+    repository.analyze().is(Exit::Success, &["no findings"]);
+    repository.run("trace http://admin.example.com/ -f TREE").is(Exit::Problem, &["no connection"]);
+}
+
+#[test]
+fn fix_that_makes_another_route_reachable_needs_that_route_named() {
+    let documents = [&*blog_outside_the_selector(), &route("blog/drafts", EDGE)];
+    not_fixed("httproute/blog -n blog", &documents).is(Exit::Problem, &["also makes HTTPRoute blog/drafts reachable"]);
+    let repository = repository(&documents);
+    repository.run("explain httproute/blog -n blog -f TREE --fix").lacks("kubectl patch");
+    repository
+        .run("explain httproute/blog httproute/drafts -n blog -f TREE --fix=apply")
+        .is(Exit::Success, &["https://blog.example.com", "https://drafts.example.com"]);
+}
+
+#[test]
+fn unknown_field_like_one_that_is_set_is_removed_and_overwrites_nothing() {
+    let (edge, shop, admin) = (gateway("edge", &[HTTP]), route("shop/shop", EDGE), route("shop/admin", EDGE));
+    let guard = |more: &str| policy("shop/office", &format!("kind: HTTPRoute, name: admin{more}"), OFFICE_ONLY);
+    let repository = repository(&[&edge, &shop, &admin, &guard(", namespace: shop")]);
+    repository
+        .run("explain securitypolicy/office -n shop -f TREE --fix=apply")
+        .is(Exit::Success, &["remove"])
+        .lacks("did you mean");
+    assert_eq!(repository.read("all.yaml"), joined(&[&edge, &shop, &admin, &guard("")]));
+}
+
+#[test]
+fn fix_that_overrides_the_authorization_of_the_gateway_is_refused() {
+    let office = policy("infra/office", "kind: Gateway, name: edge", OFFICE_ONLY);
+    let by_expression = "rules: [{matches: [{path: {type: RegularExpression, value: '/a.*'}}], ";
+    let shop = route("shop/shop", EDGE).replace("rules: [{", by_expression);
+    for settings in ["cors: {allowOrigins: ['https://a.example.com']}", "authorization: {defaultAction: Allow}"] {
+        let own = policy("shop/own", "kind: HTTPRoute, name: shpo", settings);
+        not_fixed("securitypolicy/own -n shop", &[&gateway("edge", &[HTTP]), &office, &shop, &own])
+            .is(Exit::Problem, &["would lose authorization"]);
+    }
+}
+
+#[test]
+fn fix_that_overrides_the_authorization_of_a_tcp_listener_is_refused() {
+    let edge = gateway("edge", &["{name: db, port: 5432, protocol: TCP}"]);
+    let db =
+        object("TCPRoute", "infra/data", "parentRefs: [{name: edge}], rules: [{backendRefs: [{name: db, port: 80}]}]");
+    let office = policy("infra/office", "kind: Gateway, name: edge", OFFICE_ONLY);
+    let own = policy("infra/own", "kind: TCPRoute, name: dtaa", "authorization: {defaultAction: Allow}");
+    not_fixed("securitypolicy/own -n infra", &[&edge, &db, &service("infra/db"), &office, &own])
+        .is(Exit::Problem, &["tcp://*:5432 (TCPRoute infra/data) would lose authorization"]);
+}
+
+#[test]
+fn fix_that_adds_a_plain_way_to_a_route_with_tls_is_refused() {
+    let parents = "{name: edge, namespace: infra, sectionName: https}, {name: plian, namespace: infra}";
+    let (edge, tls) = (gateway("edge", &[&https("{from: All}")]), certificate("edge-tls", "*.example.com"));
+    not_fixed("httproute/shop -n shop", &[&edge, &tls, &gateway("plain", &[HTTP]), &route("shop/shop", parents)])
+        .is(Exit::Problem, &["would lose TLS"]);
+}
+
+#[test]
+fn fix_that_takes_requests_from_another_route_is_refused_unless_that_one_keeps_precedence() {
+    let with_path = |route: String, path: &str| {
+        let matches = format!("rules: [{{matches: [{{path: {{value: {path}}}}}], ");
+        route.replace("rules: [{", &matches).replace("site.example", "shop.example")
+    };
+    let (edge, misspelled) = (gateway("edge", &[HTTP]), "{name: egde, namespace: infra}");
+    let documents =
+        |own, other| [with_path(route("shop/shop", misspelled), own), with_path(route("shop/site", EDGE), other)];
+    let [own, other] = documents("/cart", "/");
+    not_fixed("httproute/shop -n shop", &[&edge, &own, &other]).is(Exit::Problem, &["from HTTPRoute shop/site"]);
+    let [own, other] = documents("/", "/cart");
+    repository(&[&edge, &own, &other]).run(FIX).is(Exit::Success, &["without TLS or authentication"]);
+}
+
+#[test]
+fn fix_that_makes_an_allow_list_trust_a_header_is_refused() {
+    let target = "targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: egde}]";
+    let trust = format!("{target}, clientIPDetection: {{xForwardedFor: {{numTrustedHops: 1}}}}");
+    let clients = object("ClientTrafficPolicy", "infra/clients", &trust);
+    let office = policy("infra/office", "kind: Gateway, name: edge", OFFICE_ONLY);
+    not_fixed(
+        "clienttrafficpolicy/clients -n infra",
+        &[&gateway("edge", &[HTTP]), &office, &route("shop/shop", EDGE), &clients],
+    )
+    .is(Exit::Problem, &["would lose authorization"]);
+}
+
+#[test]
+fn certificate_for_other_hostnames_is_not_offered() {
+    let (edge, shop) = (gateway("edge", &[&https("{from: All}")]), route("shop/shop", EDGE));
+    let user = gateway("other", &[&https("{from: Same}").replace("edge-tls", "edge-tlz")]);
+    not_fixed("httproute/shop -n shop", &[&edge, &user, &shop, &certificate("edge-tlz", "www.example.org")])
+        .is(Exit::Problem, &["kubectl create secret tls"])
+        .lacks("did you mean");
+    repository(&[&edge, &user, &shop, &certificate("edge-tlz", "*.example.com")])
+        .run("explain httproute/shop -n shop -f TREE")
+        .is(Exit::Problem, &["fix did you mean Secret edge-tlz?"]);
+}
+
+#[test]
+fn source_range_without_a_length_is_completed_and_not_removed() {
+    let service = "provider: {type: Kubernetes, kubernetes: {envoyService: {loadBalancerSourceRanges: [10.0.0.1]}}}";
+    let parameters = "infrastructure: {parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: proxy}}, ";
+    let edge = gateway("edge", &[HTTP]).replace("listeners:", &format!("{parameters}listeners:"));
+    let repository = repository(&[&edge, &object("EnvoyProxy", "infra/proxy", service), &route("shop/shop", EDGE)]);
+    repository.run(FIX).is(Exit::Success, &[]);
+    assert!(repository.read("all.yaml").contains("10.0.0.1/32"));
 }

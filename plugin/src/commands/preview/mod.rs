@@ -167,7 +167,7 @@ fn against_agent(
     cluster.assumed.retain(|it| cluster.assumed_variables.contains(it));
     warn_of_configuration(&cluster, printer);
     let (objects, findings) = files::admit(&cluster);
-    let mut preview = Preview { skipped, ..client.preview(&objects)? };
+    let mut preview = Preview { skipped, access: None, ..client.preview(&objects)? };
     preview.migration =
         client.direct().filter(|_| is_analysis).and_then(|direct| direct.migration().transpose()).map(migration);
     files::complete(&mut preview, &cluster, findings);

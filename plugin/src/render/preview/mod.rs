@@ -108,6 +108,10 @@ fn block(group: &[&PreviewFinding], compared: bool, page: &mut Page<'_>) {
     }
     if let Some(fix) = finding.fix.first().filter(|_| *state == FindingState::New) {
         page.line(4, &format!("fix: {}", fix.text));
+        // If no fix can be applied, the user has to choose.
+        if finding.fix.iter().all(|fix| fix.action.is_none()) {
+            finding.fix.iter().skip(1).for_each(|other| page.line(4, &format!("or: {}", other.text)));
+        }
     }
 }
 

@@ -1,6 +1,7 @@
 //! Previews the effect of applying manifests: findings, changes to statuses and proxy resources, and requests that
 //! would get a different response. Both states are translated by the same code that serves.
 
+pub mod access;
 mod findings;
 mod overlay;
 pub mod report;
@@ -81,6 +82,7 @@ pub(crate) fn preview_from(
         resources: resource_changes::changes(current.outcome, proposed.outcome),
         requests,
         untried,
+        access: Some(access::changes(current.outcome, proposed.outcome)),
         assumed,
         ..Preview::new()
     }

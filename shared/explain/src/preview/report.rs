@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::access::AccessChange;
 use crate::reports::installation_check::MigrationDifference;
 use crate::reports::report::{API_VERSION, Fact, Finding, ReportSource, ReportedObject, Severity};
 use crate::reports::words::list;
@@ -43,6 +44,9 @@ pub struct Preview {
     pub not_checked: Vec<String>,
     /// The files in directories that are no Kubernetes manifests, or can't be read.
     pub skipped: Vec<String>,
+    /// What changes for each match of a Route, for the check of a fix. An older agent omits it, and no command prints it.
+    #[cfg_attr(test, schemars(skip))]
+    pub access: Option<Vec<AccessChange>>,
 }
 
 /// What was checked of one cluster in the files.
@@ -265,6 +269,7 @@ impl Preview {
             checked: Vec::new(),
             not_checked: Vec::new(),
             skipped: Vec::new(),
+            access: None,
         }
     }
 

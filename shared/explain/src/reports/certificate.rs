@@ -56,3 +56,35 @@ pub fn certificate(der: &[u8]) -> Option<Certificate> {
         fingerprint: fingerprint.join(":"),
     })
 }
+
+/// Whether a certificate for `name` is valid for `hostname`, or for some host that the wildcard `hostname` matches. A
+/// certificate's wildcard stands for one label, and that of the Gateway API for several.
+pub(super) fn covers(name: &str, hostname: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    match (name.strip_prefix("*."), hostname.strip_prefix('*')) {
+        (_, Some(suffix)) => name.ends_with(suffix),
+        (Some(domain), None) => hostname.split_once('.').is_some_and(|(_, rest)| rest == domain),
+        (None, None) => name == hostname,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn certificate_wildcard_matches_exactly_one_dns_label() {
+        for (name, hostname, fits) in [
+            ("*.a.test", "www.a.test", true),
+            ("*.a.test", "a.test", false),
+            ("*.a.test", "x.y.a.test", false),
+            ("*.a.test", "*.a.test", true),
+            ("*.a.test", "*.b.a.test", false),
+            ("WWW.a.test", "*.a.test", true),
+            ("www.b.test", "*.a.test", false),
+            ("www.b.test", "*", true),
+        ] {
+            assert_eq!(covers(name, hostname), fits, "{name} {hostname}");
+        }
+    }
+}

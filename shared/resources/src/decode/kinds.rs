@@ -116,9 +116,12 @@ pub(super) fn classify(api_version: &str, kind: &str) -> KindSupport {
     let in_other_case = of_group.iter().find(|name| name.eq_ignore_ascii_case(kind)).copied();
     // Other groups have many kinds beside ours, such as ServiceAccount and ServiceExport.
     let is_typo = |intended: &&str| is_ours || (group.is_empty() && intended.len().abs_diff(kind.len()) < 2);
-    let intended = in_other_case.or_else(|| similar(kind, of_group).first().copied().filter(is_typo));
-    let suggestion = intended.map(|intended| Suggestion { path: "kind".to_owned(), value: intended.into() });
-    let typo = match (is_ours, intended) {
+    let mut near = in_other_case.map_or_else(|| similar(kind, of_group), |name| vec![name]);
+    near.retain(|name| in_other_case.is_some() || is_typo(name));
+    let only = near.first().filter(|_| near.len() == 1);
+    let suggestion = only.map(|only| Suggestion { path: "kind".to_owned(), value: (*only).into() });
+    let intended = Some(near.join(" or ")).filter(|_| !near.is_empty());
+    let typo = match (is_ours, &intended) {
         (true, _) => TypoLikelihood::Certain,
         (false, Some(_)) => TypoLikelihood::Possible,
         (false, None) => TypoLikelihood::None,

@@ -136,13 +136,22 @@ fn abbreviated(value: &Value) -> String {
     if text.chars().count() <= LONGEST { text } else { text.chars().take(LONGEST).chain("…".chars()).collect() }
 }
 
+/// The `names` that `written` may stand for, the nearest first. One that differs only in case is certain.
+pub(super) fn candidates<'a>(written: &str, names: impl IntoIterator<Item = &'a str>) -> Vec<&'a str> {
+    let mut near = similar(written, names);
+    if near.first().is_some_and(|name| name.eq_ignore_ascii_case(written)) {
+        near.truncate(1);
+    }
+    near
+}
+
 /// The message for a value outside the enum, and the value that may have been meant.
 fn not_allowed(allowed: &[Value], found: &Value) -> (String, Option<Value>) {
     let words: Vec<String> =
         allowed.iter().map(|it| it.as_str().map_or_else(|| it.to_string(), str::to_owned)).collect();
-    let near = found.as_str().and_then(|text| similar(text, words.iter().map(String::as_str)).first().copied());
-    let instead = near.map(Value::from);
-    let near = near.map(|near| format!("; did you mean {near}?")).unwrap_or_default();
+    let near = found.as_str().map(|text| candidates(text, words.iter().map(String::as_str))).unwrap_or_default();
+    let instead = near.first().filter(|_| near.len() == 1).map(|only| Value::from(*only));
+    let near = if near.is_empty() { String::new() } else { format!("; did you mean {}?", near.join(" or ")) };
     let words = match words.split_last() {
         Some((last, rest)) if !rest.is_empty() => format!("{} or {last}", rest.join(", ")),
         _ => words.concat(),

@@ -59,7 +59,7 @@ pub struct FieldError {
 pub struct Suggestion {
     /// The field that was meant: the one at fault, or a sibling.
     pub path: String,
-    /// The value to set.
+    /// The value to set; `null` to remove the field.
     pub value: Value,
 }
 

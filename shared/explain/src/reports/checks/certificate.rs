@@ -4,7 +4,7 @@ use gateway_api::gateway_api::gateway::listener::ProtocolType;
 use gateway_translate::decision::ParentDecision;
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 
-use crate::reports::certificate::in_pem;
+use crate::reports::certificate::{covers, in_pem};
 use crate::reports::facts::ExplainContext;
 use crate::reports::findings::CERTIFICATE_FOR_ANOTHER_NAME;
 use crate::reports::report::Finding;
@@ -22,17 +22,6 @@ fn certificate_names(context: &ExplainContext<'_>, listener: &ListenerContext) -
     }
     let each = context.certificates_of(listener).map(|(_, pem)| in_pem(pem?).into_iter().next().map(|leaf| leaf.names));
     Some(each.collect::<Option<Vec<_>>>()?.concat()).filter(|names| !names.is_empty())
-}
-
-/// Whether a certificate for `name` is valid for `hostname`, or for some host that the wildcard `hostname` matches. A
-/// certificate's wildcard stands for one label, and that of the Gateway API for several.
-fn covers(name: &str, hostname: &str) -> bool {
-    let name = name.to_ascii_lowercase();
-    match (name.strip_prefix("*."), hostname.strip_prefix('*')) {
-        (_, Some(suffix)) => name.ends_with(suffix),
-        (Some(domain), None) => hostname.split_once('.').is_some_and(|(_, rest)| rest == domain),
-        (None, None) => name == hostname,
-    }
 }
 
 /// The finding for a listener whose certificates aren't valid for `hostname`.
@@ -85,25 +74,4 @@ pub(super) fn of_route(
         hostnames.find_map(|hostname| finding(context, gateway, listener, &names, hostname))
     });
     each.collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn certificate_wildcard_matches_exactly_one_dns_label() {
-        for (name, hostname, fits) in [
-            ("*.a.test", "www.a.test", true),
-            ("*.a.test", "a.test", false),
-            ("*.a.test", "x.y.a.test", false),
-            ("*.a.test", "*.a.test", true),
-            ("*.a.test", "*.b.a.test", false),
-            ("WWW.a.test", "*.a.test", true),
-            ("www.b.test", "*.a.test", false),
-            ("www.b.test", "*", true),
-        ] {
-            assert_eq!(covers(name, hostname), fits, "{name} {hostname}");
-        }
-    }
 }

@@ -6,7 +6,7 @@ use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 
 use super::paths::{PathLookup, has_conditions, route_for_path};
 use crate::reports::findings::USELESS_REDIRECT;
-use crate::reports::fix::Fix;
+use crate::reports::fix::{Fix, candidates};
 use crate::reports::report::Finding;
 use crate::reports::traffic::rule::ServedRule;
 
@@ -52,13 +52,13 @@ pub(super) fn finding(rule: &ServedRule<'_>, gateway: &GatewayContext) -> Option
         }
         let is_http = |it: &&ListenerContext| matches!(it.listener.protocol, ProtocolType::Http | ProtocolType::Https);
         let meant =
-            gateway.listeners.iter().filter(is_http).find(|it| scheme_of(it) == scheme && it.ir_name != here.ir_name);
+            gateway.listeners.iter().filter(is_http).filter(|it| scheme_of(it) == scheme && it.ir_name != here.ir_name);
         let patch = meant.map(|it| Fix::set(&rule.subject(), &format!("{field}.port"), it.listener.port));
         let finding =
             found(format!("the redirect leads to {scheme} on port {port}, and no Gateway has such a listener"));
         return Some(
             finding
-                .fixes(patch)
+                .fixes(candidates::one_of(patch))
                 .fix(format!("add an {} listener, and set `{field}.port` to its port", scheme.to_uppercase())),
         );
     }

@@ -2,7 +2,6 @@
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::RawKind::SecurityPolicy;
-use gateway_documents::similar::similar;
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::security::SecurityFeatures;
 use serde_json::Value;
@@ -12,9 +11,10 @@ use crate::reports::findings::{
     CALLBACK_NOT_ROUTED, ISSUER_WITHOUT_TLS, NO_END_SESSION_ENDPOINT, PREFLIGHT_NOT_ROUTED, UNKNOWN_PROVIDER,
     UNUSABLE_SECRET_VALUE,
 };
-use crate::reports::fix::Fix;
+use crate::reports::fix::{Fix, candidates};
 use crate::reports::report::{Finding, ReportedObject};
 use crate::reports::traffic::rule::ServedRule;
+use crate::reports::words::list;
 
 pub(super) fn findings(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Finding> {
     let Some(security) = rule.ir.security.as_deref() else { return Vec::new() };
@@ -34,15 +34,23 @@ fn unknown_providers(rule: &ServedRule<'_>, security: &SecurityFeatures) -> Vec<
     let finding = |(index, name): (usize, &str)| {
         let setting =
             rule.setting(SecurityPolicy, &format!("spec.authorization.rules[{index}].principal.jwt.provider"))?;
-        let meant = similar(name, known.iter().copied())
-            .first()
-            .copied()
-            .or_else(|| known.first().copied().filter(|_| known.len() == 1));
-        let hint = meant.map(|meant| format!("; did you mean {meant}?")).unwrap_or_default();
-        let fix =
-            meant.map_or_else(|| UNKNOWN_PROVIDER.fix.into(), |meant| Fix::set(&setting.object, &setting.path, meant));
-        let cause = format!("there is no JWT provider {name}, so the rule never matches{hint}");
-        Some(UNKNOWN_PROVIDER.found(setting.object, cause).at(setting.path).fix(fix))
+        let mut meant = known.clone();
+        meant.sort_by_key(|provider| candidates::distance(name, provider));
+        let set = |provider: &str| Fix::set(&setting.object, &setting.path, provider);
+        let similar = candidates::similar_names(name, known.iter().copied());
+        let mut fixes = if similar.is_empty() || known.len() == 1 {
+            candidates::one_of(meant.iter().copied().map(set))
+        } else {
+            meant = similar;
+            candidates::for_misspelled(name, meant.iter().copied(), set)
+        };
+        let mut cause = format!("there is no JWT provider {name}, so the rule never matches");
+        if meant.is_empty() {
+            fixes.push(UNKNOWN_PROVIDER.fix.into());
+        } else {
+            cause = format!("{cause}; did you mean {}?", list(meant, "or"));
+        }
+        Some(UNKNOWN_PROVIDER.found(setting.object, cause).at(setting.path).fixes(fixes))
     };
     named.filter(|(_, name)| !known.contains(name)).filter_map(finding).collect()
 }

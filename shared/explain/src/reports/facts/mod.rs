@@ -25,7 +25,6 @@ use extension_uses::{ExtensionUseIndex, ExtensionUses};
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::{Object, ObjectKey, ObjectMeta, manifest};
 use gateway_api::raw_object::{RawObject, of_extension_key};
-use gateway_documents::similar::similar;
 use gateway_translate::decision::RouteKind;
 use gateway_translate::fleets::fleet::ListenerContext;
 use gateway_xds::table::XdsResources;
@@ -137,13 +136,11 @@ impl<'a> ExplainContext<'a> {
         ObjectKind::named(&object.kind).is_some_and(|kind| self.may_name(kind, &object.object_key()))
     }
 
-    /// The object whose name is most similar to the missing `key`, among those of the same kind and namespace that
-    /// suggestions may name.
-    pub(super) fn similar_object(&self, kind: &str, key: &ObjectKey) -> Option<ObjectKey> {
-        let resource = ObjectKind::named(kind)?.names().plural;
-        let keys = self.visible(resource, self.outcome.resources.keys_in(kind, &key.namespace).into_iter());
-        let near = similar(&key.name, keys.iter().map(|key| &*key.name)).first().map(|name| (*name).to_owned());
-        keys.into_iter().find(|key| Some(&*key.name) == near.as_deref())
+    /// The names of the objects of `kind` in `namespace` that suggestions may name.
+    pub(super) fn names_in(&self, kind: &str, namespace: &str) -> Vec<String> {
+        let Some(known) = ObjectKind::named(kind) else { return Vec::new() };
+        let keys = self.visible(known.names().plural, self.outcome.resources.keys_in(kind, namespace).into_iter());
+        keys.iter().map(|key| key.name.to_string()).collect()
     }
 
     /// The message for when there is no object of `kind` that suggestions may name.

@@ -50,7 +50,8 @@ impl Sources {
 
     /// The object's first unknown field, at `within` or below, that has an obvious correction.
     pub(in crate::reports) fn unknown_field(&self, kind: &str, key: &ObjectKey, within: &str) -> Option<&Remark> {
-        let of_it = self.warnings.iter().filter(|it| it.instead.is_some() && it.is_about(kind, key));
+        let has_correction = |it: &Remark| it.instead.as_ref().is_some_and(|instead| !instead.value.is_null());
+        let of_it = self.warnings.iter().filter(|it| has_correction(it) && it.is_about(kind, key));
         of_it.into_iter().find(|it| it.field().strip_prefix(within).is_some_and(|rest| rest.starts_with('.')))
     }
 }

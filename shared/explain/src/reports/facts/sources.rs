@@ -197,6 +197,9 @@ pub(in crate::reports) fn remark_finding(
     let finding = what.found(subject.clone(), remark.message.clone());
     let finding = if field.is_empty() { finding } else { finding.at(field) };
     let Some(Suggestion { path, value }) = remark.instead.as_deref() else { return finding };
+    if value.is_null() {
+        return finding.fix(Fix::remove(&subject, path));
+    }
     let wrong = (path != field && !field.is_empty()).then(|| fix::remove(field));
     // The kind itself may be wrong, and the patch must use the kind as written in the file.
     let written = remark.object.as_deref().and_then(|object| object.split(' ').next());

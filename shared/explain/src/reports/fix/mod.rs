@@ -1,7 +1,9 @@
 //! Fixes for faults, as executable data: a patch, an object to create or a command. Descriptions are generated from the
 //! data.
 
+pub(crate) mod candidates;
 pub mod edit;
+pub(crate) mod namespaces;
 
 use gateway_api::kinds::ObjectKind;
 use gateway_ir::patch::{JsonPatchOp, JsonPatchOperation};
@@ -136,6 +138,12 @@ impl Fix {
         let first: String = words.next().into_iter().flat_map(char::to_uppercase).collect();
         self.text = format!("did you mean {name}? {first}{}", words.as_str());
         self
+    }
+
+    /// Only the description, for a change that the user has to decide on.
+    #[must_use]
+    pub fn by_hand(self) -> Self {
+        self.text.into()
     }
 
     /// The shell script that applies the fix to a cluster, if the fix is executable.

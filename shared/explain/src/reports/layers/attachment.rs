@@ -1,7 +1,6 @@
 //! Layer 1 of a Route: which parents and listeners accept it, and why the others don't.
 
 use gateway_api::kubernetes::metadata::ObjectKey;
-use gateway_documents::similar::similar;
 use gateway_translate::decision::{ListenerDecision, ListenerOutcome, ParentDecision, ParentOutcome, RouteFragment};
 use gateway_translate::fleets::fleet::ListenerContext;
 
@@ -10,7 +9,7 @@ use super::parent_fault::{attach_to_gateway_fixes, failed_gateway, foreign_class
 use super::reference_fault::{first_not_permitted, not_permitted};
 use crate::reports::facts::ExplainContext;
 use crate::reports::findings as catalogue;
-use crate::reports::fix::Fix;
+use crate::reports::fix::{Fix, candidates};
 use crate::reports::report::{Fact, Finding, Layer, LayerCode, LayerName, ReportedObject, Severity};
 use crate::reports::words::{count, list};
 
@@ -109,9 +108,9 @@ fn attachment_refusal(
                     catalogue::NO_SUCH_GATEWAY.found(subject.clone(), words.clone()).at(format!("{path}.name"));
                 let sets = context.outcome.resources.listener_sets();
                 let known = sets.in_namespace(&set.namespace).map(|it| it.metadata.name.as_str());
-                let near = similar(&set.name, known)
-                    .first()
-                    .map(|name| Fix::set(subject, &format!("{path}.name"), *name).did_you_mean(name));
+                let near = candidates::for_misspelled(&set.name, known, |name| {
+                    Fix::set(subject, &format!("{path}.name"), name).did_you_mean(name)
+                });
                 (words, finding.fixes(near).fix(format!("create ListenerSet {set}")))
             });
             one(summary, finding)

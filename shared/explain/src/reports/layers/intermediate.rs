@@ -20,12 +20,13 @@ use serde_json::Value;
 use super::attachment::{is_conflict, listener_owner};
 use super::remedy::create_grant;
 use super::{reference_fault, shadow, weights};
+use crate::reports::certificate::{covers, in_pem};
 use crate::reports::checks;
 use crate::reports::facts::localities::panic_threshold_in;
 use crate::reports::facts::provenance::destinations;
 use crate::reports::facts::{ExplainContext, value_at};
 use crate::reports::findings as catalogue;
-use crate::reports::fix::Fix;
+use crate::reports::fix::{Fix, candidates};
 use crate::reports::report::{Fact, Finding, Layer, LayerName, REFERS_TO, ReportedObject, Severity};
 use crate::reports::shell::ShellCommand;
 use crate::reports::subjects::policy;
@@ -334,16 +335,53 @@ fn listener_fault(
         )),
         None => {
             let ObjectKey { namespace, name } = &secret;
-            let near = context.similar_object("Secret", &secret);
-            let near = near.map(|near| {
-                Fix::set(&on_parent, &format!("{path}.name"), &*near.name)
-                    .did_you_mean(&format!("Secret {}", near.name))
-            });
             let create = ShellCommand::new("kubectl create secret tls").argument(name).namespace(namespace);
-            found(catalogue::NO_SUCH_CERTIFICATE).fixes(near).fix(create.words("--cert=FILE --key=FILE").to_string())
+            let create = Fix::from(create.words("--cert=FILE --key=FILE").to_string());
+            found(catalogue::NO_SUCH_CERTIFICATE).fixes(certificate_fixes(context, listener, &path, &secret, create))
         }
     };
     finding.fact(REFERS_TO, format!("Secret {secret}"))
+}
+
+/// The fixes for the `missing` Secret at `path`: `create`, and Secrets with a similar name. One whose certificate isn't
+/// valid for the listener's hostnames is no candidate, and one that can't be read comes after `create`.
+fn certificate_fixes(
+    context: &ExplainContext<'_>,
+    listener: &ListenerContext,
+    path: &str,
+    missing: &ObjectKey,
+    create: Fix,
+) -> Vec<Fix> {
+    let hostnames = hostnames_of(context, listener);
+    let is_valid = |name: &str| {
+        let secret = context.outcome.resources.secrets().get(&ObjectKey::new(&missing.namespace, name))?;
+        let leaf = in_pem(secret.value("tls.crt")?).into_iter().next()?;
+        Some(hostnames.iter().all(|hostname| leaf.names.iter().any(|name| covers(name, hostname))))
+    };
+    let all = context.names_in("Secret", &missing.namespace);
+    let mut names = candidates::similar_names(&missing.name, all.iter().map(String::as_str));
+    names.retain(|name| is_valid(name) != Some(false));
+    let verified = names.iter().take_while(|name| is_valid(name) == Some(true)).count();
+    let owner = listener_owner(context, listener);
+    let set = |name: &str| Fix::set(&owner, &format!("{path}.name"), name).did_you_mean(&format!("Secret {name}"));
+    let mut fixes = match names.as_slice() {
+        // Its certificate shows that it is meant.
+        [only] if verified == 1 && hostnames.iter().any(|hostname| *hostname != "*") => vec![set(only)],
+        _ => candidates::for_misspelled(&missing.name, names.iter().copied(), set),
+    };
+    fixes.insert(verified.min(fixes.len()), create);
+    fixes
+}
+
+/// The hostnames that the Routes of `listener` serve there, and its own.
+fn hostnames_of<'a>(context: &'a ExplainContext<'_>, listener: &'a ListenerContext) -> BTreeSet<&'a str> {
+    let mut hostnames: BTreeSet<&str> = listener.listener.hostname.as_deref().into_iter().collect();
+    for parent in context.outcome.translation.routes.values().flat_map(|route| &route.parents) {
+        for (_, names, _) in parent.attachments().filter(|(decision, ..)| decision.ir_name == listener.ir_name) {
+            hostnames.extend(names.iter().map(String::as_str));
+        }
+    }
+    hostnames
 }
 
 /// The Secret that the certificate reference at `path` of a Gateway or ListenerSet names.

@@ -5,8 +5,7 @@ use std::collections::BTreeSet;
 use gateway_api::gateway_api::gateway::listener::{Listener, ProtocolType};
 use gateway_api::gateway_api::gateway::tls::TlsModeType;
 use gateway_api::kubernetes::metadata::ObjectKey;
-use gateway_api::kubernetes::namespace::Namespace;
-use gateway_documents::similar::similar;
+use gateway_api::raw_object::{RawId, RawKind};
 use gateway_ir::infra::PORTS_OF_THE_PROXY;
 use gateway_translate::attachment::{hostnames, kinds};
 use gateway_translate::decision::{
@@ -16,10 +15,11 @@ use gateway_translate::fleets::fleet::{AllowedNamespaces, ListenerContext, Merge
 use gateway_translate::parent::Parent;
 use serde_json::{Value, json};
 
+use super::parent_fault::allow_only;
 use super::reference_fault;
 use crate::reports::facts::ExplainContext;
 use crate::reports::findings as catalogue;
-use crate::reports::fix::{self, Fix};
+use crate::reports::fix::{self, Fix, candidates, namespaces};
 use crate::reports::report::{Fact, Finding, ReportedObject};
 use crate::reports::words::list;
 
@@ -48,8 +48,20 @@ struct AttachmentContext<'a> {
     path: String,
 }
 
-/// Why no listener accepts the Route. Listeners that failed a later check come first, since they are closest to
-/// accepting it. `place` is the parentRef's target and its Gateway.
+/// What keeps a listener from accepting a Route, the smallest obstacle first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Obstacle {
+    /// It has the Route's protocol and hostname, and uses TLS.
+    AllowedRoutes,
+    /// The same without TLS. Such a listener is often closed on purpose.
+    AllowedRoutesWithoutTls,
+    Hostname,
+    AllowedRoutesAndHostname,
+    Protocol,
+}
+
+/// Why no listener accepts the Route: one finding, for the listener that is closest to accepting it. `place` is the
+/// parentRef's target and its Gateway.
 pub(super) fn no_listener(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
@@ -59,9 +71,9 @@ pub(super) fn no_listener(
     subject: &ReportedObject,
 ) -> AttachmentRefusal {
     let attachment = AttachmentContext::new(context, route, parent, place, subject);
-    let mut found: Vec<(u8, String, Finding)> = Vec::new();
+    let mut found: Vec<(Obstacle, String, Finding)> = Vec::new();
     for (index, decision) in decisions.iter().enumerate() {
-        let (rank, (summary, finding)) = match &decision.outcome {
+        let (summary, finding) = match &decision.outcome {
             ListenerOutcome::Attached { .. } | ListenerOutcome::OtherSection | ListenerOutcome::OtherPort => continue,
             ListenerOutcome::NotOneRule { rules } => {
                 let summary = format!("a {} must have exactly one rule, but has {rules}", route.kind.kind());
@@ -76,25 +88,30 @@ pub(super) fn no_listener(
                 let summary = "none of its rules can be used".to_owned();
                 return AttachmentRefusal { summary, findings: reference_fault::others(context, route, parent) };
             }
-            ListenerOutcome::NoHostname { listener: _, left_to: Some(closer) } => {
-                (0, attachment.hostname_taken_by(closer))
-            }
+            ListenerOutcome::NoHostname { listener: _, left_to: Some(closer) } => attachment.hostname_taken_by(closer),
             ListenerOutcome::NoHostname { listener, left_to: None } => {
-                (0, attachment.no_hostname(index, decision, listener.as_deref()))
+                attachment.no_hostname(index, decision, listener.as_deref())
             }
             ListenerOutcome::NamespaceNotAllowed { allowed } => {
-                (1, attachment.namespace_not_allowed(index, decision, allowed))
+                attachment.namespace_not_allowed(index, decision, allowed)
             }
-            ListenerOutcome::KindNotAllowed { allowed } => (2, attachment.kind_not_allowed(index, decision, allowed)),
+            ListenerOutcome::KindNotAllowed { allowed } => attachment.kind_not_allowed(index, decision, allowed),
         };
-        found.push((rank, summary, finding));
+        found.push((attachment.obstacle(index, decision), summary, finding));
     }
-    if found.is_empty() {
-        return attachment.no_such_listener(decisions);
+    found.sort_by_key(|(obstacle, _, _)| *obstacle);
+    let mut found = found.into_iter();
+    let Some((smallest, summary, mut finding)) = found.next() else { return attachment.no_such_listener(decisions) };
+    // Listeners that are equally close are candidates, unless one change serves them all.
+    let rivals =
+        found.filter(|(obstacle, _, _)| *obstacle == smallest).filter_map(|(_, _, it)| it.fix.into_iter().next());
+    let rivals: Vec<Fix> = rivals.filter(|fix| finding.fix.first() != Some(fix)).collect();
+    if !rivals.is_empty() || smallest == Obstacle::AllowedRoutesAndHostname {
+        let mut own = std::mem::take(&mut finding.fix).into_iter().map(Fix::by_hand);
+        let first: Vec<Fix> = own.next().into_iter().chain(rivals.into_iter().map(Fix::by_hand)).collect();
+        finding.fix = candidates::one_of(first.into_iter().chain(own));
     }
-    found.sort_by_key(|(rank, _, _)| *rank);
-    let summary = found.first().map(|(_, summary, _)| summary.clone()).unwrap_or_default();
-    AttachmentRefusal { summary, findings: found.into_iter().map(|(_, _, finding)| finding).collect() }
+    AttachmentRefusal { summary, findings: vec![finding] }
 }
 
 /// For a Route that some of the parentRef's listeners accept: the others that reject it only for its namespace. These
@@ -150,6 +167,27 @@ impl<'a> AttachmentContext<'a> {
         })
     }
 
+    fn obstacle(&self, index: usize, decision: &ListenerDecision) -> Obstacle {
+        let Some(listener) = self.listeners.get(index) else { return Obstacle::Protocol };
+        let has_protocol = match &listener.listener.protocol {
+            ProtocolType::Other(word) => !candidates::similar_names(word, PROTOCOLS).is_empty(),
+            _ => {
+                kinds::supported_route_kinds(&listener.listener).is_some_and(|it| it.contains(&self.route.kind.kind()))
+            }
+        };
+        if !has_protocol {
+            Obstacle::Protocol
+        } else if matches!(decision.outcome, ListenerOutcome::NoHostname { .. }) {
+            Obstacle::Hostname
+        } else if !self.has_common_hostnames(index) {
+            Obstacle::AllowedRoutesAndHostname
+        } else if tls_mode(listener).is_some() {
+            Obstacle::AllowedRoutes
+        } else {
+            Obstacle::AllowedRoutesWithoutTls
+        }
+    }
+
     /// The parentRef's target, as reports name it.
     fn named_subject(&self) -> ReportedObject {
         self.context.subject(self.target.kind.kind(), &self.target.key)
@@ -167,20 +205,59 @@ impl<'a> AttachmentContext<'a> {
             && self.has_common_hostnames(index)
     }
 
-    /// A fix that points the parentRef at another listener that accepts the Route.
-    fn other_listener(&self) -> Option<Fix> {
+    /// The listeners that accept the Route and can replace the one that the parentRef names, the nearest name first.
+    fn replacements(&self) -> Vec<&'a ListenerContext> {
         // Without a `sectionName`, every listener was already tried.
-        let name = self.parent.parent.section_name.as_ref()?;
-        let named = self.listeners.iter().find(|it| it.listener.name == *name);
-        let index = (0..self.listeners.len()).find(|index| {
-            let other = self.listeners.get(*index);
-            // A TLS listener may only be replaced by one with the same TLS mode.
-            let is_as_safe = named
-                .zip(other)
-                .is_none_or(|(named, other)| tls_mode(named).is_none_or(|wanted| Some(wanted) == tls_mode(other)));
-            is_as_safe && self.would_accept(*index)
-        })?;
-        Some(self.attach_to(self.listeners.get(index)?))
+        let Some(name) = &self.parent.parent.section_name else { return Vec::new() };
+        let named = self.listeners.iter().chain(self.gateway_listeners).find(|it| it.listener.name == *name);
+        let mut others = Vec::new();
+        for (index, other) in self.listeners.iter().enumerate() {
+            if self.would_accept(index) && named.is_none_or(|named| is_as_protected(self.context, other, named)) {
+                others.push(other);
+            }
+        }
+        let has_protocol =
+            |other: &&ListenerContext| named.is_some_and(|it| it.listener.protocol == other.listener.protocol);
+        if others.iter().any(has_protocol) {
+            others.retain(has_protocol);
+        }
+        others.sort_by_key(|other| candidates::distance(name, &other.listener.name));
+        others
+    }
+
+    /// Fixes that point the parentRef at another listener that accepts the Route.
+    fn other_listeners(&self) -> Vec<Fix> {
+        candidates::one_of(self.replacements().into_iter().map(|listener| self.attach_to(listener)))
+    }
+
+    /// The fixes for a `sectionName` that no listener has.
+    fn section_fixes(&self, section: &str) -> Vec<Fix> {
+        let names = self.listeners.iter().map(|it| it.listener.name.as_str());
+        let asks_for_tls = ["https", "tls", "ssl", "secure", "443"].iter().any(|word| section.contains(word));
+        let is_downgrade = |it: &ListenerContext| asks_for_tls && tls_mode(it).is_none();
+        let near = candidates::similar_names(section, names);
+        if let [name] = near.as_slice()
+            && candidates::is_typo(section, name)
+            && !self.listeners.iter().any(|it| it.listener.name == *name && is_downgrade(it))
+        {
+            return vec![Fix::set(self.subject, &format!("{}.sectionName", self.path), *name).did_you_mean(name)];
+        }
+        let mut others = self.replacements();
+        // The listener that was meant may have a similar name, and be closed to the Route.
+        let is_open = |name: &&str| others.iter().any(|it| it.listener.name == *name);
+        let closed: Vec<&str> = near.iter().copied().filter(|name| !is_open(name)).collect();
+        others.extend(self.listeners.iter().filter(|it| closed.contains(&it.listener.name.as_str())));
+        others.sort_by_key(|it| (is_downgrade(it), candidates::distance(section, &it.listener.name)));
+        let is_weaker = |it: &ListenerContext| {
+            let mut rivals = self.listeners.iter().filter(|rival| kinds::allows_kind(rival, self.route.kind));
+            let is_named = self.gateway_listeners.iter().any(|named| named.listener.name == section);
+            is_downgrade(it) || (!is_named && rivals.any(|rival| !is_as_protected(self.context, it, rival)))
+        };
+        candidates::one_of(others.into_iter().map(|listener| {
+            let fix = self.attach_to(listener);
+            let is_guess = is_weaker(listener) || closed.contains(&listener.listener.name.as_str());
+            if is_guess { fix.by_hand() } else { fix }
+        }))
     }
 
     /// A fix that points the parentRef at `listener`, also changing its port if that differs.
@@ -217,7 +294,7 @@ impl<'a> AttachmentContext<'a> {
             )
             .at("spec.hostnames")
             .fact("asked", wanted)
-            .fixes(self.other_listener());
+            .fixes(self.other_listeners());
         (format!("listener {closer} takes precedence for its hostnames"), finding)
     }
 
@@ -243,14 +320,14 @@ impl<'a> AttachmentContext<'a> {
             .at("spec.hostnames")
             .fact("allowed", format!("{asked} ({place}.hostname of {target})"))
             .fact("asked", wanted)
-            .fixes(self.other_listener());
+            .fixes(self.other_listeners());
         let finding = match hostname {
             Some(hostname) => {
                 let names: Vec<Value> =
                     self.hostnames().iter().map(|name| closest_hostname_within(name, hostname).into()).collect();
-                finding.fix(Fix::set(subject, "spec.hostnames", names)).fix(
-                    Fix::remove(&self.named_subject(), &format!("{place}.hostname")).with("to accept every hostname"),
-                )
+                let every = Fix::remove(&self.named_subject(), &format!("{place}.hostname"));
+                with_alternatives(finding, [Fix::set(subject, "spec.hostnames", names)])
+                    .fix(every.with("to accept every hostname").by_hand())
             }
             None => finding,
         };
@@ -273,41 +350,21 @@ impl<'a> AttachmentContext<'a> {
             .at(path.clone())
             .fact("allowed", allows)
             .fact("asked", format!("namespace {namespace}"))
-            .fixes(self.other_listener());
-        let finding = match self.listeners.get(index).map(|listener| &listener.namespaces) {
-            // The API server owns the name label, so relabeling the namespace can't help.
-            Some(AllowedNamespaces::Selector(selector))
-                if selector.match_labels.contains_key(Namespace::NAME_LABEL)
-                    || selector.match_expressions.iter().any(|expression| expression.key == Namespace::NAME_LABEL) =>
-            {
-                finding.fix(format!("move the Route to an allowed namespace, or change `{path}` in {}", self.target))
-            }
+            .fixes(self.other_listeners());
+        let owner = self.named_subject();
+        let fixes = match self.listeners.get(index).map(|listener| &listener.namespaces) {
             Some(AllowedNamespaces::Selector(selector)) => {
-                let labels = selector.match_labels.iter().map(|(name, value)| fix::label(name, value)).collect();
-                let labels = Fix::patch(&context.subject("Namespace", &ObjectKey::cluster(namespace)), labels);
-                if selector.match_expressions.is_empty() {
-                    finding.fix(labels)
-                } else {
-                    finding.fix(format!("label namespace {namespace} so that it matches {allowed}"))
-                }
+                let namespace = context.subject("Namespace", &ObjectKey::cluster(namespace));
+                namespaces::select(&owner, &path, selector, &namespace, "Route")
             }
-            _ => {
-                let every = Fix::set(&self.named_subject(), &path, json!({"from": "All"}));
-                let every = every.with("to allow every namespace");
-                let keeps = if allowed == "Same" { vec![&*gateway.namespace, namespace] } else { vec![&**namespace] };
-                finding.fixes(self.allow_only(&path, &keeps)).fix(every)
+            others => {
+                let keeps_own = matches!(others, Some(AllowedNamespaces::Same));
+                let names = if keeps_own { vec![&*gateway.namespace, namespace] } else { vec![&**namespace] };
+                let every = Fix::set(&owner, &path, json!({"from": "All"})).with("to allow every namespace");
+                vec![allow_only(context, &names, |value| Fix::set(&owner, &path, value)), every.by_hand()]
             }
         };
-        (summary, finding)
-    }
-
-    /// A fix that allows Routes from `namespaces` only; `None` if one of them is unknown.
-    fn allow_only(&self, path: &str, namespaces: &[&str]) -> Option<Fix> {
-        let known = self.context.outcome.resources.namespaces();
-        let is_named = |name: &&str| known.get(&ObjectKey::cluster(name)).is_some();
-        let expression = json!([{"key": Namespace::NAME_LABEL, "operator": "In", "values": namespaces}]);
-        let only = json!({"from": "Selector", "selector": {"matchExpressions": expression}});
-        namespaces.iter().all(is_named).then(|| Fix::set(&self.named_subject(), path, only))
+        (summary, with_alternatives(finding, fixes))
     }
 
     fn kind_not_allowed(&self, index: usize, decision: &ListenerDecision, allowed: &[String]) -> (String, Finding) {
@@ -322,21 +379,34 @@ impl<'a> AttachmentContext<'a> {
                 .found(on_gateway.clone(), summary.clone())
                 .at(path.clone())
                 .fact("allowed", PROTOCOLS.join(", "));
-            let finding = match similar(word, PROTOCOLS).first() {
-                Some(protocol) => finding.fix(Fix::set(&on_gateway, &path, *protocol).did_you_mean(protocol)),
-                None => finding.fix(Fix::set(&on_gateway, &path, protocol_for(self.route.kind))),
-            };
+            let set = |protocol: &str| Fix::set(&on_gateway, &path, protocol);
+            let mut near = candidates::similar_names(word, PROTOCOLS);
+            // A listener with certificates is meant for TLS, and one without can't terminate it.
+            let has_tls = listener.is_some_and(|listener| listener.tls.is_some());
+            near.retain(|protocol| matches!(*protocol, "HTTPS" | "TLS") == has_tls);
+            if near.iter().any(|protocol| candidates::is_typo(word, protocol)) {
+                near.retain(|protocol| candidates::is_typo(word, protocol));
+            }
+            let mut fixes = candidates::for_misspelled(word, near, |protocol| set(protocol).did_you_mean(protocol));
+            if fixes.is_empty() {
+                fixes.push(
+                    set(if has_tls && self.route.kind.is_http() { "HTTPS" } else { protocol_for(self.route.kind) })
+                        .by_hand(),
+                );
+            }
+            let finding = finding.fixes(fixes);
             return (summary, finding);
         }
         let allows = if allowed.is_empty() { "no kind".to_owned() } else { list(allowed, "and") };
         let summary = format!("listener {name} of {} doesn't allow the kind {kind}", self.target.key);
         let (allows, asked) = (Fact::new("allowed", allows), Fact::new("asked", kind));
-        if let Some(other) = self.other_listener() {
+        let others = self.other_listeners();
+        if !others.is_empty() {
             // Another listener accepts this kind, so the Route names the wrong one.
             let finding = catalogue::KIND_NOT_ALLOWED
                 .found(self.subject.clone(), summary.clone())
                 .at(format!("{}.sectionName", self.path))
-                .fix(other);
+                .fixes(others);
             return (summary, Finding { evidence: vec![allows, asked], ..finding });
         }
         let finding = catalogue::KIND_NOT_ALLOWED.found(on_gateway.clone(), summary.clone());
@@ -351,12 +421,18 @@ impl<'a> AttachmentContext<'a> {
             finding.at(path).fix(Fix::patch(&on_gateway, vec![change]))
         } else {
             // Listing the kind there would only detach the listener's existing Routes.
-            finding.at(format!("{place}.protocol")).fixes(self.new_listener())
+            let fitting = self.listeners.iter().filter(|it| serves(&it.listener));
+            let mut fixes: Vec<Fix> = fitting.map(|it| self.attach_to(it).by_hand()).collect();
+            if fixes.is_empty() {
+                fixes.extend(self.new_listener());
+            }
+            finding.at(format!("{place}.protocol")).fixes(fixes)
         };
         (summary, finding)
     }
 
-    /// A fix that adds a listener for the Route's kind to the Gateway or ListenerSet.
+    /// A fix that adds a listener for the Route's kind to the Gateway or ListenerSet. It opens a port, so the user has
+    /// to make it.
     fn new_listener(&self) -> Option<Fix> {
         let protocol = protocol_for(self.route.kind);
         let port = match self.route.kind {
@@ -381,9 +457,23 @@ impl<'a> AttachmentContext<'a> {
             fields.insert("tls".to_owned(), json!({"mode": "Passthrough"}));
         }
         if self.route.key.namespace != self.target.key.namespace {
-            fields.insert("allowedRoutes".to_owned(), json!({"namespaces": {"from": "All"}}));
+            let only = json!({"from": "Selector", "selector": namespaces::by_name(&[&self.route.key.namespace])});
+            fields.insert("allowedRoutes".to_owned(), json!({"namespaces": only}));
         }
-        Some(Fix::patch(&self.named_subject(), vec![fix::append("spec.listeners", listener)]))
+        Some(Fix::patch(&self.named_subject(), vec![fix::append("spec.listeners", listener)]).by_hand())
+    }
+
+    /// The fixes for the port `wanted` at `path`, which none of `listeners` has.
+    fn port_fixes(&self, path: &str, wanted: i32, listeners: &[&ListenerDecision]) -> Vec<Fix> {
+        let is_listed = |it: &&ListenerContext| listeners.iter().any(|decision| decision.ir_name == it.ir_name);
+        let mut others: Vec<&ListenerContext> = self.listeners.iter().filter(is_listed).collect();
+        others.retain(|it| kinds::allows_kind(it, self.route.kind));
+        others.sort_by_key(|it| it.listener.port.abs_diff(wanted));
+        candidates::one_of(others.into_iter().map(|listener| {
+            let fix = Fix::set(self.subject, path, listener.listener.port);
+            let is_downgrade = matches!(wanted, 443 | 8443) && tls_mode(listener).is_none();
+            if is_downgrade { fix.by_hand() } else { fix }
+        }))
     }
 
     /// No listener has the name and port that the parentRef gives.
@@ -401,12 +491,8 @@ impl<'a> AttachmentContext<'a> {
                 let finding = catalogue::NO_SUCH_SECTION
                     .found((*subject).clone(), format!("{summary}, which the parentRef names"))
                     .at(path.clone());
-                let near = similar(section, decisions.iter().map(|listener| listener.listener.as_str()));
-                let finding = match near.first() {
-                    Some(name) => finding.fix(Fix::set(subject, &path, *name).did_you_mean(name)),
-                    None => finding.fixes(self.other_listener()),
-                };
-                (summary, finding.fix(Fix::remove(subject, &path).with("to attach to every listener")))
+                let every = Fix::remove(subject, &path).with("to attach to every listener").by_hand();
+                (summary, finding.fixes(self.section_fixes(section)).fix(every))
             }
             (section, Some(port), _) => {
                 let summary = match section {
@@ -417,8 +503,8 @@ impl<'a> AttachmentContext<'a> {
                 let finding = catalogue::NO_SUCH_PORT
                     .found((*subject).clone(), format!("{summary}, which the parentRef specifies"))
                     .at(path.clone())
-                    .fixes(of_section.iter().take(3).map(|listener| Fix::set(subject, &path, listener.port)))
-                    .fix(Fix::remove(subject, &path).with("to attach on every port"));
+                    .fixes(self.port_fixes(&path, port, &of_section))
+                    .fix(Fix::remove(subject, &path).with("to attach on every port").by_hand());
                 (summary, finding)
             }
             (_, None, _) => {
@@ -432,6 +518,33 @@ impl<'a> AttachmentContext<'a> {
         };
         AttachmentRefusal { summary, findings: vec![finding.fact("seen", seen)] }
     }
+}
+
+/// Adds `fixes` to `finding`. If it has a fix that moves the Route, the user has to choose, so none can be applied.
+fn with_alternatives(mut finding: Finding, fixes: impl IntoIterator<Item = Fix>) -> Finding {
+    let has_choice = !finding.fix.is_empty();
+    finding.fix.extend(fixes);
+    if has_choice {
+        finding.fix = finding.fix.into_iter().map(Fix::by_hand).collect();
+    }
+    finding
+}
+
+/// Whether `other` has the TLS mode of `named`, its client certificate validation, and all its policies that can restrict clients.
+fn is_as_protected(context: &ExplainContext<'_>, other: &ListenerContext, named: &ListenerContext) -> bool {
+    let policies = |listener: &ListenerContext| -> Vec<RawId> {
+        let all = listener.above.iter().map(|it| it.policy.id.clone());
+        all.filter(|id| id.kind != RawKind::BackendTrafficPolicy).collect()
+    };
+    let requires_certificate = |listener: &ListenerContext| {
+        let mut served = context.outcome.translation.xds.values().flat_map(|xds| &xds.http);
+        let served = served.find(|it| *it.core.name == *listener.ir_name);
+        served.and_then(|it| it.tls.as_ref()).is_some_and(|tls| tls.require_client_certificate)
+    };
+    let of_other = policies(other);
+    tls_mode(named).is_none_or(|wanted| Some(wanted) == tls_mode(other))
+        && (requires_certificate(other) || !requires_certificate(named))
+        && policies(named).iter().all(|policy| of_other.contains(policy))
 }
 
 /// The protocols a listener can have.

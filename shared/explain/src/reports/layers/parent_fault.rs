@@ -1,7 +1,10 @@
 //! Faults of a Route's parent Gateway or its class, found before any listener is considered.
 
+use std::net::IpAddr;
+
 use gateway_api::diagnostic::Diagnostic;
 use gateway_api::gateway_api::gateway::Gateway;
+use gateway_api::gateway_api::gateway::listener::FromNamespaces;
 use gateway_api::gateway_api::gateway::listener_set::ListenerSet;
 use gateway_api::gateway_api::references::ParentReference;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
@@ -10,15 +13,15 @@ use gateway_translate::fleets::classes::ClassDecision;
 use gateway_translate::parent::Parent;
 use serde_json::{Value, json};
 
-use crate::reports::facts::ExplainContext;
+use crate::reports::facts::{ExplainContext, manifest_of, value_at};
 use crate::reports::findings::{self as catalogue, FindingType};
-use crate::reports::fix::Fix;
+use crate::reports::fix::{self, Fix, candidates, namespaces};
 use crate::reports::question::ExplainKind;
 use crate::reports::report::{Finding, ReportedObject};
 use crate::reports::words::list;
 
-/// The maximum number of candidate objects to suggest.
-const MAX_SUGGESTIONS: usize = 3;
+/// The field of a Gateway that names its EnvoyProxy.
+const PARAMETERS: &str = "spec.infrastructure.parametersRef";
 
 /// Fixes that attach a Route to a candidate Gateway, through the parentRef at `index` or a new one.
 pub(super) fn attach_to_gateway_fixes(
@@ -40,7 +43,7 @@ pub(super) fn attach_to_gateway_fixes(
     if ours.is_empty() {
         return vec!["create a Gateway, and add it to `spec.parentRefs`".into()];
     }
-    ours.iter().take(MAX_SUGGESTIONS).map(named).collect()
+    candidates::one_of(ours.iter().map(named))
 }
 
 /// The finding, with suggestions, that the Gateway named by `reference` at `path` of `subject` doesn't exist.
@@ -71,31 +74,43 @@ fn gateway_hints(
         return finding.fix(Fix::set(route, &kind, ListenerSet::KIND).did_you_mean(ListenerSet::KIND));
     }
     let all = context.outcome.resources.gateways().iter().map(|gateway| gateway.key());
-    let gateways = context.visible(ExplainKind::Gateway.plural(), all);
-    let elsewhere = gateways.iter().find(|other| other.name == gateway.name);
-    if let Some(other) = elsewhere {
-        let mismatch = if reference.namespace.is_some() { "names another namespace" } else { "names no namespace" };
-        let namespace = Fix::set(route, &format!("{path}.namespace"), &*other.namespace);
-        return finding
-            .at(format!("{path}.namespace"))
-            .fact("seen", format!("Gateway {other}; the parentRef {mismatch}"))
-            .fix(namespace.with(&format!("if you meant Gateway {other}")));
+    let mut gateways = context.visible(ExplainKind::Gateway.plural(), all);
+    gateways
+        .sort_by_cached_key(|it| (candidates::distance(&gateway.name, &it.name), it.namespace != gateway.namespace));
+    let near = candidates::similar_names(&gateway.name, gateways.iter().map(|it| &*it.name));
+    let is_candidate =
+        |it: &&ObjectKey| it.name == gateway.name || (it.namespace == gateway.namespace && near.contains(&&*it.name));
+    let likely: Vec<&ObjectKey> = gateways.iter().filter(is_candidate).collect();
+    match likely.as_slice() {
+        [other] if other.name == gateway.name => {
+            let mismatch = if reference.namespace.is_some() { "names another namespace" } else { "names no namespace" };
+            let namespace = Fix::set(route, &format!("{path}.namespace"), &*other.namespace);
+            return finding
+                .at(format!("{path}.namespace"))
+                .fact("seen", format!("Gateway {other}; the parentRef {mismatch}"))
+                .fix(namespace.with(&format!("to attach it to Gateway {other}")));
+        }
+        [other] if candidates::is_typo(&gateway.name, &other.name) => {
+            let name = format!("{path}.name");
+            return finding.fix(Fix::set(route, &name, &*other.name).did_you_mean(&other.name)).at(name);
+        }
+        _ => {}
     }
-    let finding = finding.at(format!("{path}.name"));
-    let near = similar(&gateway.name, gateways.iter().filter(|o| o.namespace == gateway.namespace).map(|o| &*o.name));
-    if let Some(name) = near.first() {
-        return finding.fix(Fix::set(route, &format!("{path}.name"), *name).did_you_mean(name));
-    }
+    let is_name_known = likely.first().is_some_and(|it| it.name == gateway.name);
+    let finding = finding.at(format!("{path}.{}", if is_name_known { "namespace" } else { "name" }));
     let finding = match gateways.len() {
         0 => finding.fact("seen", context.no_object_message("Gateway")),
         _ => finding.fact("seen", format!("Gateway {}", list(gateways.iter().map(ToString::to_string), "and"))),
     };
-    let other = |key: &ObjectKey| {
-        let reference = json!({"name": &*key.name, "namespace": &*key.namespace});
-        Fix::set(route, path, reference).with(&format!("if you meant Gateway {key}"))
+    // Another Gateway may be reachable for other clients, so even the only one is a guess.
+    let guess = |key: &ObjectKey| {
+        let changes = vec![
+            fix::set(&format!("{path}.name"), &*key.name),
+            fix::set(&format!("{path}.namespace"), &*key.namespace),
+        ];
+        Fix::patch(route, changes).with(&format!("if you meant Gateway {key}")).by_hand()
     };
-    let others: Vec<Fix> = gateways.iter().take(MAX_SUGGESTIONS).map(other).collect();
-    finding.fixes(others).fix(format!("create Gateway {gateway}"))
+    finding.fixes(candidates::one_of(gateways.iter().map(guess))).fix(format!("create Gateway {gateway}"))
 }
 
 /// Why the ListenerSet `key` isn't attached to a Gateway; `None` if it is.
@@ -122,14 +137,32 @@ pub(in crate::reports) fn unattached_set(context: &ExplainContext<'_>, key: &Obj
     let words = format!("Gateway {gateway} doesn't allow ListenerSets from namespace {}", key.namespace);
     let on_gateway = context.subject(Gateway::KIND, &gateway);
     let path = "spec.allowedListeners.namespaces";
-    let from = if key.namespace == gateway.namespace { "Same" } else { "All" };
-    let allow = Fix::set(&on_gateway, path, json!({"from": from}));
-    let finding = catalogue::NAMESPACE_NOT_ALLOWED.found(on_gateway, words.clone()).at(path);
-    let finding = finding.fact("asked", format!("namespace {}, of ListenerSet {key}", key.namespace));
-    Some((
-        words,
-        finding.fix(if from == "All" { allow.with("to allow ListenerSets from every namespace") } else { allow }),
-    ))
+    let allowed = gateway_context.gateway.spec.allowed_listeners.as_ref().and_then(|it| it.namespaces.as_ref());
+    let manifest = manifest_of(gateway_context.gateway.as_ref());
+    let set = |value: Value| Fix::set_within(&on_gateway, &manifest, path, value);
+    let fixes = match allowed.map(|it| (&it.from, &it.selector)) {
+        Some((Some(FromNamespaces::Selector), Some(selector))) => {
+            let namespace = context.subject("Namespace", &ObjectKey::cluster(&key.namespace));
+            namespaces::select(&on_gateway, path, selector, &namespace, ListenerSet::KIND)
+        }
+        Some((Some(FromNamespaces::Same), _)) => vec![allow_only(context, &[&gateway.namespace, &key.namespace], set)],
+        _ if key.namespace == gateway.namespace => vec![set(json!({"from": "Same"}))],
+        _ => vec![allow_only(context, &[&key.namespace], set)],
+    };
+    let finding = catalogue::NAMESPACE_NOT_ALLOWED.found(on_gateway.clone(), words.clone()).at(path);
+    Some((words, finding.fact("asked", format!("namespace {}, of ListenerSet {key}", key.namespace)).fixes(fixes)))
+}
+
+/// The fix that allows only the namespaces `names`. `set` writes the value.
+pub(super) fn allow_only(context: &ExplainContext<'_>, names: &[&str], set: impl Fn(Value) -> Fix) -> Fix {
+    let fix = set(json!({"from": "Selector", "selector": namespaces::by_name(names)}));
+    // A selector needs Namespace objects. Those of files are assumed, but a standalone agent has only those it reads.
+    let is_known = |name: &&str| context.outcome.resources.namespaces().get(&ObjectKey::cluster(name)).is_some();
+    if context.live.is_none() || names.iter().all(is_known) {
+        fix
+    } else {
+        fix.with("and add a Namespace object for each of these names").by_hand()
+    }
 }
 
 /// Why a Gateway's class isn't served: it belongs to another controller, doesn't exist, or is ours but not accepted.
@@ -142,22 +175,26 @@ pub(in crate::reports) fn foreign_class(
     let on_gateway = context.subject("Gateway", gateway);
     let path = "spec.gatewayClassName";
     let is_real = |name: &&str| !context.is_stand_in(ExplainKind::GatewayClass.row(), &ObjectKey::cluster(name));
-    let classes: Vec<&str> = context.outcome.translation.classes.keys().map(|name| &**name).filter(is_real).collect();
-    let near = similar(class, classes.iter().copied());
+    let mut classes: Vec<&str> =
+        context.outcome.translation.classes.keys().map(|name| &**name).filter(is_real).collect();
+    classes.sort_by_cached_key(|name| candidates::distance(class, name));
     let Some(object) = resources.gateway_classes().get(&ObjectKey::new("", class)) else {
         let finding = catalogue::NO_SUCH_CLASS
             .found(on_gateway.clone(), format!("Gateway {gateway} refers to GatewayClass {class}, which doesn't exist"))
             .at(path);
-        let finding = match near.first() {
-            Some(name) => finding.fix(Fix::set(&on_gateway, path, *name).did_you_mean(name)),
-            None => finding.fixes(classes.iter().take(MAX_SUGGESTIONS).map(|name| Fix::set(&on_gateway, path, *name))),
-        };
-        let finding = finding.fix(Fix::create(json!({
+        let set = |name: &str| Fix::set(&on_gateway, path, name);
+        let mut fixes = candidates::for_misspelled(class, classes.iter().copied(), |it| set(it).did_you_mean(it));
+        if fixes.is_empty() {
+            fixes = candidates::one_of(classes.iter().copied().map(set));
+        }
+        let create = Fix::create(json!({
             "apiVersion": "gateway.networking.k8s.io/v1",
             "kind": "GatewayClass",
             "metadata": {"name": class},
             "spec": {"controllerName": context.outcome.config.controller_name},
-        })));
+        }));
+        // A new class lacks the settings of the existing ones, such as an internal load balancer.
+        let finding = finding.fixes(fixes).fix(if classes.is_empty() { create } else { create.by_hand() });
         return (format!("Gateway {gateway} has a class that doesn't exist: {class}"), finding);
     };
     if context.outcome.translation.classes.contains_key(class) {
@@ -201,12 +238,9 @@ pub(in crate::reports) fn foreign_class(
             ),
         )
         .at(path)
-        .fixes(
-            classes
-                .iter()
-                .take(MAX_SUGGESTIONS)
-                .map(|name| Fix::set(&on_gateway, path, *name).with("to serve it with this controller")),
-        )
+        .fixes(candidates::one_of(
+            classes.iter().map(|name| Fix::set(&on_gateway, path, *name).with("to serve it with this controller")),
+        ))
         .fix(format!("otherwise check {controller}: the agent writes no status for objects of other controllers"));
     (format!("Gateway {gateway} belongs to another controller: {controller}"), finding)
 }
@@ -235,9 +269,34 @@ fn invalid_envoy_proxy(
     let finding = what
         .found(subject.clone(), format!("EnvoyProxy {proxy} can't be used: {fault}"))
         .at(path.clone())
-        .fix(format!("correct `{path}` of EnvoyProxy {proxy}"))
-        .fix(Fix::remove(&subject, &path).with("if it isn't needed"));
-    Some(finding)
+        .fix(format!("correct `{path}` of EnvoyProxy {proxy}"));
+    let manifest = context.outcome.resources.envoy_proxies().get(&proxy).map(|it| manifest_of(&**it));
+    let written = manifest.as_ref().and_then(|it| value_at(it, &path)?.as_str());
+    let address = written.and_then(|text| text.parse::<IpAddr>().ok());
+    if let Some(address) = address.filter(|_| path.contains(".loadBalancerSourceRanges[")) {
+        let length = if address.is_ipv4() { 32 } else { 128 };
+        return Some(finding.fix(Fix::set(&subject, &path, format!("{address}/{length}"))));
+    }
+    let remove = Fix::remove(&subject, &path).with("if it isn't needed");
+    // The infrastructure and the bootstrap decide who can connect, and no request shows that.
+    let is_visible = !["spec.provider", "spec.bootstrap", "spec.backendTLS"].iter().any(|it| path.starts_with(it));
+    Some(finding.fix(if is_visible { remove } else { remove.by_hand() }))
+}
+
+/// Fixes that point the reference at `path` of `subject` at one of the EnvoyProxies `keys`, if `wanted` is like its name.
+fn similar_envoy_proxies(subject: &ReportedObject, path: &str, wanted: &str, keys: &[ObjectKey]) -> Vec<Fix> {
+    let mut fixes = Vec::new();
+    for name in candidates::similar_names(wanted, keys.iter().map(|key| &*key.name)) {
+        for key in keys.iter().filter(|key| *key.name == *name) {
+            let mut reference = json!({"group": "gateway.envoyproxy.io", "kind": "EnvoyProxy", "name": name});
+            if let Some(fields) = reference.as_object_mut().filter(|_| subject.namespace.is_empty()) {
+                fields.insert("namespace".to_owned(), json!(&*key.namespace));
+            }
+            let fix = Fix::set(subject, path, reference).did_you_mean(&format!("EnvoyProxy {key}"));
+            fixes.push(if candidates::is_typo(wanted, name) { fix } else { fix.by_hand() });
+        }
+    }
+    candidates::one_of(fixes)
 }
 
 /// The finding on a class of ours that isn't accepted.
@@ -260,18 +319,14 @@ pub(in crate::reports) fn refused_class(context: &ExplainContext<'_>, class: &st
     // The EnvoyProxy may exist but be referenced with the wrong group or kind.
     if let Some(wanted) = wanted {
         let there = context.visible("envoyproxies", proxies.iter().map(|proxy| proxy.key()));
-        let near = similar(&wanted.name, there.iter().map(|key| &*key.name));
-        if let Some(key) = near.first().and_then(|name| there.iter().find(|key| &*key.name == *name)) {
-            let reference = json!({
-                "group": "gateway.envoyproxy.io", "kind": "EnvoyProxy", "name": &*key.name, "namespace": &*key.namespace,
-            });
-            let fix = Fix::set(&subject, "spec.parametersRef", reference);
-            return finding.fix(fix.did_you_mean(&format!("EnvoyProxy {key}")));
+        let near = similar_envoy_proxies(&subject, "spec.parametersRef", &wanted.name, &there);
+        if !near.is_empty() {
+            return finding.fixes(near);
         }
     }
     finding
         .fix("correct the EnvoyProxy that `spec.parametersRef` refers to")
-        .fix(Fix::remove(&subject, "spec.parametersRef").with("to use the default settings"))
+        .fix(Fix::remove(&subject, "spec.parametersRef").with("to use the default settings").by_hand())
 }
 
 /// The finding on a Gateway of ours that can't be used.
@@ -300,10 +355,19 @@ pub(in crate::reports) fn failed_gateway(context: &ExplainContext<'_>, gateway: 
         return finding.fix("correct the Gateway, or the EnvoyProxy it refers to");
     };
     let finding = finding.at(path.clone()).fix(format!("correct `{path}` of Gateway {gateway}"));
-    let manifest = gateway_context
-        .map_or(Value::Null, |gateway_context| crate::reports::facts::manifest_of(gateway_context.gateway.as_ref()));
-    match crate::reports::facts::value_at(&manifest, &path) {
-        Some(_) => finding.fix(Fix::remove(&subject, &path).with("if it isn't needed")),
-        None => finding,
+    let manifest = gateway_context.map_or(Value::Null, |it| manifest_of(it.gateway.as_ref()));
+    if value_at(&manifest, &path).is_none() {
+        return finding;
     }
+    let remove = Fix::remove(&subject, &path).with("if it isn't needed");
+    if path.starts_with(PARAMETERS) {
+        let wanted = value_at(&manifest, &format!("{PARAMETERS}.name")).and_then(Value::as_str).unwrap_or_default();
+        let proxies = context.outcome.resources.keys_in("EnvoyProxy", &gateway.namespace);
+        let near =
+            similar_envoy_proxies(&subject, PARAMETERS, wanted, &context.visible("envoyproxies", proxies.into_iter()));
+        return finding.fixes(near).fix(remove.by_hand());
+    }
+    // Without its TLS settings or an address, the Gateway may accept other clients.
+    let is_harmless = path.starts_with("spec.addresses[") && path.ends_with(".type");
+    finding.fix(if is_harmless { remove } else { remove.by_hand() })
 }

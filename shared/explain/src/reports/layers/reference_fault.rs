@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use super::remedy::{self, create_grant};
 use crate::reports::facts::{ExplainContext, manifest_of, reference_at, value_at};
 use crate::reports::findings::{self as catalogue, FindingType};
-use crate::reports::fix::{self, Fix};
+use crate::reports::fix::{self, Fix, candidates};
 use crate::reports::report::{Finding, REFERS_TO};
 use crate::reports::shell::ShellCommand;
 
@@ -202,14 +202,28 @@ fn reference_fixes(
             .into(),
         ],
         _ if [catalogue::NO_SUCH_BACKEND, catalogue::FILTER_NOT_RESOLVED].contains(&definition) => {
-            let near = context.similar_object(kind, key);
-            let near = near.map(|near| {
-                Fix::set(&subject, &format!("{path}.name"), &*near.name).did_you_mean(&format!("{kind} {}", near.name))
-            });
+            let near = match mirrored_backend(context, route, reference) {
+                Some(name) => vec![
+                    Fix::set(&subject, &format!("{path}.name"), name.as_str()).did_you_mean(&format!("{kind} {name}")),
+                ],
+                None => remedy::similar_objects(context, &subject, path, (kind.as_str(), key)),
+            };
             near.into_iter().chain([format!("create {kind} {key}, or refer to one that exists").into()]).collect()
         }
         _ => Vec::new(),
     }
+}
+
+/// For a mirror to a missing object: the only similar name, if that is a backend of the rule, which has the requests anyway.
+fn mirrored_backend(context: &ExplainContext<'_>, route: &RouteFragment, mirror: &FaultyReference) -> Option<String> {
+    let (rule, _) = mirror.path.split_once(".filters[").filter(|_| mirror.path.contains(".requestMirror."))?;
+    let names = context.names_in(&mirror.kind, &mirror.key.namespace);
+    let near = candidates::similar_names(&mirror.key.name, names.iter().map(String::as_str));
+    let [only] = near.as_slice() else { return None };
+    let manifest = context.route_manifest(route.kind, &route.key);
+    let backend = reference(&manifest, &format!("{rule}.backendRefs[0]"), &route.key.namespace)?;
+    (backend.kind == mirror.kind && backend.key == ObjectKey::new(&mirror.key.namespace, only))
+        .then(|| (*only).to_owned())
 }
 
 /// Whether the field is part of a reference.
@@ -226,7 +240,9 @@ fn port_fixes(context: &ExplainContext<'_>, route: &RouteFragment, reference: &F
     let transport = route.kind.upstream_protocol().transport();
     let (subject, service_subject) = (context.subject(route.kind.kind(), &route.key), context.subject(kind, key));
     let mut fixes = Vec::new();
-    for (index, other) in service.spec.ports.iter().flatten().enumerate() {
+    let mut ports: Vec<_> = service.spec.ports.iter().flatten().enumerate().collect();
+    ports.sort_by_key(|(_, other)| port.map(|port| port.abs_diff(i64::from(other.port))));
+    for (index, other) in ports {
         let number = other.port;
         if other.protocol.as_deref().unwrap_or("TCP") == transport {
             fixes.push(Fix::set(&subject, &format!("{path}.port"), number));
@@ -235,7 +251,7 @@ fn port_fixes(context: &ExplainContext<'_>, route: &RouteFragment, reference: &F
             fixes.push(protocol.with(&format!("if port {number} uses {transport}")));
         }
     }
-    fixes
+    candidates::one_of(fixes)
 }
 
 /// The reference at `path` in a Route's manifest, if there is one.

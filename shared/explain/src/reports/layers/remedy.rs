@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::reports::facts::{ExplainContext, reference_at, value_at};
 use crate::reports::findings::NOT_ASKED;
-use crate::reports::fix::{self, Fix};
+use crate::reports::fix::{self, Fix, candidates};
 use crate::reports::report::ReportedObject;
 
 /// The fixes for `fault` of `subject`; never empty.
@@ -24,7 +24,9 @@ pub(in crate::reports) fn fixes(
     let object = context.outcome.resources.get(&subject.kind, &key);
     let manifest = object.and_then(|object| object.manifest().ok()).unwrap_or(Value::Null);
     let place = FaultSite { context, subject, manifest, path: path.to_string() };
+    let providers = place.provider_fixes();
     let fixes = match remedy.as_deref() {
+        _ if !providers.is_empty() => providers,
         // With merged policies, the field may be in another policy.
         Some(Remedy::Instead(value)) if value_at(&place.manifest, &place.path).is_some() => {
             vec![Fix::set(&place.subject, &place.path, value.clone())]
@@ -37,6 +39,19 @@ pub(in crate::reports) fn fixes(
         Some(Remedy::Instead(_)) | None => place.inferred_fixes(reason),
     };
     if fixes.is_empty() { vec![place.generic_advice().into()] } else { fixes }
+}
+
+/// Fixes that point the reference at `path` of `subject` at an object with a name like that of the missing `key`.
+pub(in crate::reports) fn similar_objects(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    path: &str,
+    (kind, key): (&str, &ObjectKey),
+) -> Vec<Fix> {
+    let names = context.names_in(kind, &key.namespace);
+    candidates::for_misspelled(&key.name, names.iter().map(String::as_str), |name| {
+        Fix::set(subject, &format!("{path}.name"), name).did_you_mean(&format!("{kind} {name}"))
+    })
 }
 
 /// A fix that creates the missing ReferenceGrant in `namespace`.
@@ -107,9 +122,20 @@ impl FaultSite<'_> {
     }
 
     fn inferred_fixes(&self, reason: &str) -> Vec<Fix> {
-        let only =
-            self.without_mirrors(reason).or_else(|| self.rewritten_host()).or_else(|| self.similar_http_route_filter());
-        only.map_or_else(|| self.missing_object_fixes(), |fix| vec![fix])
+        if let Some(fix) = self.without_mirrors(reason).or_else(|| self.rewritten_host()) {
+            return vec![fix];
+        }
+        let filters = self.similar_http_route_filters();
+        if filters.is_empty() { self.missing_object_fixes() } else { filters }
+    }
+
+    /// Fixes for an authorization rule that names a JWT provider which its policy doesn't have.
+    fn provider_fixes(&self) -> Vec<Fix> {
+        let wanted = value_at(&self.manifest, &self.path).filter(|_| self.path.ends_with(".principal.jwt.provider"));
+        let Some(wanted) = wanted.and_then(Value::as_str) else { return Vec::new() };
+        let providers = value_at(&self.manifest, "spec.jwt.providers").and_then(Value::as_array);
+        let names = providers.into_iter().flatten().filter_map(|provider| provider.get("name")?.as_str());
+        candidates::for_misspelled(wanted, names, |name| Fix::set(&self.subject, &self.path, name))
     }
 
     /// A fix that removes mirror filters, since a request that is answered directly can't be mirrored.
@@ -137,14 +163,16 @@ impl FaultSite<'_> {
         is_all.then(|| Fix::set(&self.subject, filter, rewrite))
     }
 
-    /// A fix for an extensionRef with another implementation's kind, if a similarly named HTTPRouteFilter exists.
-    fn similar_http_route_filter(&self) -> Option<Fix> {
-        self.path.strip_suffix(".extensionRef.kind")?;
-        let FieldReference { path, group: _, kind: _, key } = self.reference()?;
+    /// Fixes for an extensionRef with another implementation's kind, if HTTPRouteFilters have a similar name.
+    fn similar_http_route_filters(&self) -> Vec<Fix> {
+        let reference = self.reference().filter(|_| self.path.ends_with(".extensionRef.kind"));
+        let Some(FieldReference { path, group: _, kind: _, key }) = reference else { return Vec::new() };
         let (group, kind) = (HttpRouteFilterResource::GROUP, HttpRouteFilterResource::KIND);
-        let near = self.context.similar_object(kind, &key)?;
-        let reference = json!({"group": group, "kind": kind, "name": &*near.name});
-        Some(Fix::set(&self.subject, path, reference).did_you_mean(&format!("{kind} {}", near.name)))
+        let names = self.context.names_in(kind, &key.namespace);
+        candidates::for_misspelled(&key.name, names.iter().map(String::as_str), |name| {
+            let reference = json!({"group": group, "kind": kind, "name": name});
+            Fix::set(&self.subject, path, reference).did_you_mean(&format!("{kind} {name}"))
+        })
     }
 
     /// Fixes for a reference to a missing object.
@@ -153,9 +181,7 @@ impl FaultSite<'_> {
         if self.context.outcome.resources.get(kind, &key).is_some() {
             return Vec::new();
         }
-        let near = self.context.similar_object(kind, &key).map(|near| {
-            Fix::set(&self.subject, &format!("{path}.name"), &*near.name).did_you_mean(&format!("{kind} {}", near.name))
-        });
+        let near = similar_objects(self.context, &self.subject, path, (kind, &key));
         near.into_iter().chain([format!("create {kind} {key}, or refer to one that exists").into()]).collect()
     }
 }

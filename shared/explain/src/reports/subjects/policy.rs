@@ -4,7 +4,6 @@
 use gateway_api::diagnostic::Diagnostic;
 use gateway_api::gateway_api::references::ParentReference;
 use gateway_api::raw_object::{RawKind, RawObject};
-use gateway_documents::similar::similar;
 use gateway_ir::patch::PatchResult;
 use gateway_translate::decision::{ClosedRule, ParentDecision, ParentOutcome};
 use gateway_translate::policies::attachment::decision::reason;
@@ -17,7 +16,7 @@ use super::{extension, target};
 use crate::reports::checks;
 use crate::reports::facts::{ExplainContext, provenance, sources, value_at};
 use crate::reports::findings as catalogue;
-use crate::reports::fix::Fix;
+use crate::reports::fix::{Fix, candidates};
 use crate::reports::layers::{delivery, remedy, snapshot, warming};
 use crate::reports::question::ExplainKind;
 use crate::reports::report::{Finding, Layer, LayerName, ReportedObject, Severity};
@@ -126,19 +125,19 @@ fn patch_layer(context: &ExplainContext<'_>, policy: &RawObject) -> Option<Layer
     let words = format!("none of its patches is applied: {}", fault.message);
     let definition = catalogue::POLICY_UNFIT;
     let subject = context.subject_of(ExplainKind::Raw(policy.id.kind), &policy.id.key);
-    let meant = similar_resource_fix(context, &subject, policy, fault);
-    let fixes = meant.map_or_else(|| remedy::fixes(context, &subject, fault), |fix| vec![fix]);
+    let meant = similar_resource_fixes(context, &subject, policy, fault);
+    let fixes = meant.unwrap_or_else(|| remedy::fixes(context, &subject, fault));
     let finding = definition.found(subject, words.clone()).at(fault.path.to_string()).fixes(fixes);
     Some(Layer::no(LayerName::Snapshot, words, vec![finding]))
 }
 
-/// A fix that suggests a similar resource name, if no served resource has the name in the patch.
-fn similar_resource_fix(
+/// Fixes that suggest similar resource names, if no served resource has the name in the patch.
+fn similar_resource_fixes(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
     policy: &RawObject,
     fault: &Diagnostic,
-) -> Option<Fix> {
+) -> Option<Vec<Fix>> {
     let (manifest, path) = (policy.manifest(), fault.path.to_string());
     let patch = path.strip_suffix(".name").filter(|_| fault.reason == "ResourceNotFound")?;
     let text = |field: &str| value_at(&manifest, &format!("{patch}.{field}"))?.as_str();
@@ -146,8 +145,8 @@ fn similar_resource_fix(
     let fleets = provenance::fleets_of(context, policy);
     let tables = fleets.iter().filter_map(|ir_key| context.table(ir_key).ok());
     let names = tables.flat_map(|table| table.of(kind).iter()).map(|resource| &*resource.name);
-    let near = similar(wrong, names).first().copied()?;
-    Some(Fix::set(subject, &path, near).did_you_mean(near))
+    let fixes = candidates::for_misspelled(wrong, names, |name| Fix::set(subject, &path, name).did_you_mean(name));
+    Some(fixes).filter(|fixes| !fixes.is_empty())
 }
 
 /// The layer of a policy that isn't accepted somewhere, with a finding for each thing that is wrong.
@@ -184,7 +183,7 @@ fn fixes(context: &ExplainContext<'_>, subject: &ReportedObject, policy: &RawObj
             vec!["merge this policy into the older one, or attach it to a different target".into()]
         }
         reason::TARGET_NOT_FOUND => {
-            let meant = target::similar_section_fix(context, subject, policy);
+            let meant = target::similar_section_fixes(context, subject, policy).unwrap_or_default();
             meant.into_iter().chain(["correct or remove the `sectionName` of its target".into()]).collect()
         }
         _ => sources::suggested_fixes(context, subject, &fault.path.to_string())

@@ -3,12 +3,12 @@
 use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::{RawKind, RawObject};
-use gateway_documents::similar::similar;
 use serde_json::Value;
 
 use crate::reports::facts::ExplainContext;
 use crate::reports::findings as catalogue;
-use crate::reports::fix::Fix;
+use crate::reports::fix::{Fix, candidates};
+use crate::reports::layers::remedy;
 use crate::reports::report::{Finding, ReportedObject};
 
 /// A target as written in the policy.
@@ -76,9 +76,7 @@ fn missing_target(
     let resources = &context.outcome.resources;
     let (words, NamedTarget { path, kind, key, section: _ }) = (missing.describe(), missing);
     let names = kind.names();
-    let near = context.similar_object(names.kind, key).map(|near| {
-        Fix::set(subject, &format!("{path}.name"), &*near.name).did_you_mean(&format!("{} {}", names.kind, near.name))
-    });
+    let near = remedy::similar_objects(context, subject, path, (names.kind, key));
     let namesakes = resources.keys(names.kind).into_iter().filter(|other| other.name == key.name);
     let elsewhere = context.visible(names.plural, namesakes).into_iter().next().map(|other| {
         let text = format!("{} {other} exists, but a policy must be in the same namespace as its target", names.kind);
@@ -92,19 +90,19 @@ fn missing_target(
         .fix(format!("create {words}, or refer to an existing target"))
 }
 
-/// A fix for a `sectionName` that doesn't exist: the most similar listener, rule or port name.
-pub(super) fn similar_section_fix(
+/// Fixes for a `sectionName` that doesn't exist: the similar listener, rule or port names.
+pub(super) fn similar_section_fixes(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
     policy: &RawObject,
-) -> Option<Fix> {
+) -> Option<Vec<Fix>> {
     named_targets(policy).iter().find_map(|NamedTarget { path, kind, key, section }| {
         let manifest = context.outcome.resources.get(kind.names().kind, key)?.manifest().ok()?;
         let parts = ["/spec/listeners", "/spec/rules", "/spec/ports"].iter().filter_map(|list| manifest.pointer(list));
         let names = parts.filter_map(Value::as_array).flatten().filter_map(|part| part.get("name")?.as_str());
         let names: Vec<&str> = names.collect();
         let wrong = section.filter(|section| !names.contains(section))?;
-        let near = similar(wrong, names).first().copied()?;
-        Some(Fix::set(subject, &format!("{path}.sectionName"), near).did_you_mean(near))
+        let set = |name: &str| Fix::set(subject, &format!("{path}.sectionName"), name).did_you_mean(name);
+        Some(candidates::for_misspelled(wrong, names, set)).filter(|fixes| !fixes.is_empty())
     })
 }

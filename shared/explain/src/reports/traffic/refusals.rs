@@ -14,8 +14,8 @@ use crate::reports::words::list;
 
 const RECEIVED_TIMEOUT: &str = "spec.timeout.http.requestReceivedTimeout";
 const CLIENT_IP_DETECTION: &str = "spec.clientIPDetection";
-const CLIENT_IP_DETECTION_FIX: &str = "if a load balancer is in front of the Gateway, set `spec.clientIPDetection.xForwardedFor.numTrustedHops` \
-                      in a ClientTrafficPolicy";
+const CLIENT_IP_DETECTION_FIX: &str = "only if every client passes a load balancer that sets X-Forwarded-For, set \
+    `spec.clientIPDetection.xForwardedFor` in a ClientTrafficPolicy; a client that connects directly can forge the header";
 
 /// The first filter of the rule that sets `field`, such as `urlRewrite`.
 pub(crate) fn filter_setting(rule: &ServedRule<'_>, field: &str) -> Option<Setting> {
@@ -75,6 +75,9 @@ pub(super) fn denied(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutco
         let fix = Fix::remove(object, &place.path).with("if clients send the token in the Authorization header");
         finding = Finding { cause, ..finding }.at(place.path).fix(fix);
     }
+    finding = finding.fix(format!(
+        "if that isn't intended, correct `{path}`; `kubectl gateway trace` with a client's headers shows what differs"
+    ));
     let text = value.to_string();
     if (text.contains("\"clientCIDRs\"") || text.contains("\"sourceCIDR\""))
         && rule.setting(ClientTrafficPolicy, CLIENT_IP_DETECTION).is_none()
@@ -82,9 +85,7 @@ pub(super) fn denied(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutco
         let used = "that of the connection; X-Forwarded-For is ignored without `clientIPDetection`";
         finding = finding.fact("address", used).fix(CLIENT_IP_DETECTION_FIX);
     }
-    Some(finding.fix(format!(
-        "if that isn't intended, correct `{path}`; `kubectl gateway trace` with a client's headers shows what differs"
-    )))
+    Some(finding)
 }
 
 /// The finding for preflight requests whose response doesn't allow their origin.
@@ -139,6 +140,7 @@ pub(super) fn no_success(
             if is_plain && rule.setting(ClientTrafficPolicy, CLIENT_IP_DETECTION).is_none() {
                 finding
                     .fact("scheme", "Envoy sets x-forwarded-proto to http, whatever the client sent")
+                    .fix("if the backend redirects to HTTPS, serve the Route on an HTTPS listener")
                     .fix(CLIENT_IP_DETECTION_FIX)
             } else {
                 finding

@@ -85,8 +85,9 @@ fn forwarded_client(rules: &[AuthorizationRule], input: &AuthorizationInput<'_>)
     let mut others = forwarded.filter(|address| Some(*address) != input.client);
     let allowing = || rules.iter().filter(|rule| rule.action == AuthorizationAction::Allow);
     others.any(|address| allowing().any(|rule| has_address(&rule.principal, address))).then(|| {
-        "if a load balancer sets X-Forwarded-For, set `clientIPDetection.xForwardedFor.numTrustedHops` in a \
-         ClientTrafficPolicy to the number of load balancers"
+        "allow the address of the connection in `clientCIDRs`, if it is the client's. Only if every client passes a load \
+         balancer that sets X-Forwarded-For, set `clientIPDetection.xForwardedFor.numTrustedHops` in a \
+         ClientTrafficPolicy; a client that connects directly can forge the header"
             .to_owned()
     })
 }

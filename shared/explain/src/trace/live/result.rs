@@ -132,8 +132,8 @@ fn of_response(trace: &Trace, response: &Response) -> Option<(String, &'static s
     let cause = format!("the redirect loops: the backend redirects to {location}, which the client has just requested");
     let fix = match forwarded.as_deref() {
         Some("https") if !request.secure => {
-            "if a load balancer terminates TLS, set `clientIPDetection` in a ClientTrafficPolicy, so that Envoy keeps \
-             x-forwarded-proto"
+            "serve the Route on an HTTPS listener. Only if every client passes a load balancer that terminates TLS, set \
+             `clientIPDetection` in a ClientTrafficPolicy, so that Envoy keeps x-forwarded-proto"
         }
         _ => "make the application trust x-forwarded-proto, and check the rule's rewrites",
     };

@@ -1,23 +1,28 @@
 //! `explain --fix`: prints or applies the first fix for each object.
 
+pub(super) mod live;
+mod objects;
+
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::reports::fix::{Action, Fix, Patch, edit};
 use gateway_shared::reports::report::{Report, Verdict};
 use gateway_shared::reports::words::list;
-use kube::api::{DynamicObject, GroupVersionKind, Patch as KubePatch, PatchParams, PostParams};
-use serde_json::{Value, json};
+use serde_json::Value;
 
+use self::live::LiveCheck;
 use crate::args::connection::ConnectionFlags;
 use crate::args::output::{DocumentFormat, Format};
 use crate::args::source::AgentFlags;
-use crate::cluster::{self, Cluster};
+use crate::client::QueryClient;
 use crate::exit::{CommandResult, Exit, Failure};
+use crate::fix_check::{CheckResult, PlannedFix, Refusal, print_reachable};
 use crate::input::SourceFile;
 use crate::installation::prompt;
 use crate::render::printer::Printer;
 
 /// Prints the fixes as a script, with their descriptions as comments. `kubectl patch` can't reach the objects of a
 /// standalone agent, so for those the script runs `--fix=apply`, with the flags in `in_files` that select that agent.
+/// A fix that `check` finds harmful is left out.
 ///
 /// # Errors
 /// When the output can't be written.
@@ -25,14 +30,26 @@ pub(super) fn print(
     reports: &[Report],
     format: Format,
     in_files: Option<&AgentFlags>,
+    mut check: impl FnMut(&PlannedFix<'_>) -> CheckResult,
     printer: &mut Printer<'_>,
 ) -> Result<(), Failure> {
     let mut fixes = Vec::new();
-    for (report, fix) in self::fixes(reports, printer) {
-        let mut fix = fix.clone();
-        if let (Some(flags), Some(Action::Patch(_) | Action::Create(_))) = (in_files, &fix.action) {
-            let again =
-                flags.agent.iter().fold(report.object.explain_command(), |it, agent| it.option("--agent", agent));
+    for planned in self::fixes(reports, printer) {
+        let mut fix = planned.fix.clone();
+        if matches!(fix.action, Some(Action::Patch(_) | Action::Create(_))) {
+            match check(&planned) {
+                Ok(reachable) => print_reachable(&reachable, printer),
+                Err(Refusal::Unchecked(why)) => printer.note(&format!("the fix isn't checked, because {why}")),
+                Err(Refusal::Harmful(why)) => {
+                    printer.note(&format!("no command is printed, because {why}. The fix was: {}", fix.text));
+                    continue;
+                }
+            }
+        }
+        if let (Some(flags), Some(Action::Patch(_) | Action::Create(_)), Some(object)) =
+            (in_files, &fix.action, planned.objects.first())
+        {
+            let again = flags.agent.iter().fold(object.explain_command(), |it, agent| it.option("--agent", agent));
             fix.action = Some(Action::Command(again.words("--fix=apply").into()));
         }
         fixes.push(fix);
@@ -48,17 +65,24 @@ pub(super) fn print(
     }
 }
 
-/// The first fix of each report. Prints a note for a report that has none.
-pub(super) fn fixes<'r>(reports: &'r [Report], printer: &mut Printer<'_>) -> Vec<(&'r Report, &'r Fix)> {
-    let mut fixes = Vec::new();
+/// The first fix of each report, each once. For a report that has none, prints what the user can do.
+pub(super) fn fixes<'r>(reports: &'r [Report], printer: &mut Printer<'_>) -> Vec<PlannedFix<'r>> {
+    let mut fixes: Vec<PlannedFix<'r>> = Vec::new();
     for report in reports {
         match report.fix() {
-            Some(fix) => fixes.push((report, fix)),
+            Some(fix) => match fixes.iter_mut().find(|planned| planned.fix.action == fix.action) {
+                Some(planned) => planned.objects.push(report.object.clone()),
+                None => fixes.push(PlannedFix { fix, objects: vec![report.object.clone()] }),
+            },
             None if report.has_findings() => {
                 printer.note(&format!(
                     "{}: no automatic fix is available; run without --fix to see the findings",
                     report.object
                 ));
+                let findings = report.layers.iter().flat_map(|layer| &layer.findings);
+                if let Some(worst) = findings.min_by_key(|finding| finding.severity) {
+                    worst.fix.iter().for_each(|fix| printer.note(&format!("  by hand: {}", fix.text)));
+                }
             }
             None if report.source.is_some() && report.verdict == Verdict::Unknown => {
                 printer.note(&format!("{}: its state is unknown; run without --fix to see why", report.object));
@@ -81,15 +105,17 @@ pub(super) fn exit_for_unfixed(reports: &[Report]) -> Exit {
 /// When a file can't be changed or written. Earlier files stay changed.
 pub(super) fn apply_to_files(
     reports: &[Report],
+    client: &QueryClient<'_>,
     mut files: Vec<SourceFile>,
     printer: &mut Printer<'_>,
 ) -> CommandResult {
-    let mut exit = exit_for_unfixed(reports);
-    for (report, fix) in fixes(reports, printer) {
+    let (mut exit, mut check) = (exit_for_unfixed(reports), LiveCheck::new(client));
+    for planned in fixes(reports, printer) {
+        let fix = planned.fix;
         let changed = match &fix.action {
             Some(Action::Patch(patch)) => patch_file(&files, patch)?,
             Some(Action::Create(manifest)) => {
-                let origin = report.object.origin.as_deref().and_then(|origin| origin.rsplit_once(':'));
+                let origin = planned.objects.first().and_then(|it| it.origin.as_deref()?.rsplit_once(':'));
                 let index =
                     files.iter().position(|file| origin.is_some_and(|(name, _)| name == file.name)).unwrap_or(0);
                 let text =
@@ -104,11 +130,21 @@ pub(super) fn apply_to_files(
             continue;
         };
         let Some(file) = files.get_mut(index) else { continue };
+        let checked = match check.in_file(&planned, file, &text) {
+            Ok(checked) => checked,
+            Err(refusal) => {
+                refusal.print(fix, printer);
+                exit = Exit::Problem;
+                continue;
+            }
+        };
         if let Some(path) = &file.path {
             std::fs::write(path, &text)
                 .map_err(|error| Failure::new(Exit::BadInput, format!("{} can't be written: {error}", file.name)))?;
         }
         printer.note(&format!("{}: {}", file.name, fix.text));
+        print_reachable(&checked.reachable, printer);
+        check.record(checked);
         file.text = text;
     }
     Ok(exit)
@@ -138,23 +174,35 @@ fn manual_fix_error(fix: &Fix, why: &str) -> Failure {
 /// When there is no terminal to confirm on, or the API server refuses.
 pub(super) fn apply_to_cluster(
     reports: &[Report],
+    client: &QueryClient<'_>,
     connection: &ConnectionFlags,
     yes: bool,
     printer: &mut Printer<'_>,
 ) -> CommandResult {
-    let mut exit = exit_for_unfixed(reports);
-    for (_, fix) in fixes(reports, printer) {
+    let (mut exit, mut check) = (exit_for_unfixed(reports), LiveCheck::new(client));
+    for planned in fixes(reports, printer) {
+        let fix = planned.fix;
         printer.note(&fix.text);
         let Some(action @ (Action::Patch(_) | Action::Create(_))) = &fix.action else {
             printer.note("this fix can't be applied automatically: run it yourself");
             exit = Exit::Problem;
             continue;
         };
+        let checked = match check.in_cluster(&planned, connection) {
+            Ok(checked) => checked,
+            Err(refusal) => {
+                refusal.print(fix, printer);
+                exit = Exit::Problem;
+                continue;
+            }
+        };
+        print_reachable(&checked.reachable, printer);
         if !prompt::confirm("Apply this fix?", yes, false)? {
             exit = Exit::Problem;
             continue;
         }
-        cluster::block_on(async { run(&Cluster::connect(connection).await?, action).await })?;
+        objects::write(connection, action, checked.generation)?;
+        check.record(checked);
         printer.note(&match action {
             Action::Patch(patch) => {
                 let fields = list(patch.operations.iter().filter_map(|operation| operation.path.as_ref()), "and");
@@ -172,36 +220,4 @@ pub(super) fn apply_to_cluster(
         });
     }
     Ok(exit)
-}
-
-/// Applies `action` through the API server.
-async fn run(cluster: &Cluster, action: &Action) -> Result<(), Failure> {
-    let manifest = match action {
-        Action::Patch(patch) => json!({
-            "apiVersion": patch.api_version,
-            "kind": patch.kind,
-            "metadata": {"name": patch.name, "namespace": patch.namespace},
-        }),
-        Action::Create(manifest) => manifest.clone(),
-        Action::Command(_) => return Ok(()),
-    };
-    let text = |pointer: &str| manifest.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
-    let (group, version) = text("/apiVersion").rsplit_once('/').unwrap_or(("", text("/apiVersion")));
-    let (kind, namespace, name) = (text("/kind"), text("/metadata/namespace"), text("/metadata/name"));
-    let what = format!("{kind} {name}");
-    let kind_of_object = GroupVersionKind::gvk(group, version, kind);
-    let known = kube::discovery::pinned_kind(&cluster.client, &kind_of_object);
-    let (resource, _) = cluster.request(&format!("discover the API for {kind}"), known).await?;
-    let api = cluster.objects(&resource, namespace);
-    let unreadable =
-        |error: serde_json::Error| Failure::new(Exit::Undetermined, format!("the fix can't be read: {error}"));
-    if let Action::Patch(patch) = action {
-        let operations = serde_json::from_value(json!(patch.operations)).map_err(unreadable)?;
-        let patch = KubePatch::Json::<()>(operations);
-        cluster.request(&format!("change {what}"), api.patch(name, &PatchParams::default(), &patch)).await?;
-    } else {
-        let object: DynamicObject = serde_json::from_value(manifest.clone()).map_err(unreadable)?;
-        cluster.request(&format!("create {what}"), api.create(&PostParams::default(), &object)).await?;
-    }
-    Ok(())
 }

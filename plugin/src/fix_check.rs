@@ -1,0 +1,60 @@
+//! What every way to apply a fix shares: the fixes to apply, and how the result of their check is reported.
+
+use gateway_shared::reports::fix::{Action, Fix};
+use gateway_shared::reports::report::ReportedObject;
+
+use crate::render::printer::Printer;
+
+/// How many of the requests that a fix makes reachable are printed.
+const MAX_PRINTED_REQUESTS: usize = 50;
+
+/// A fix, and the objects that have it as their first one.
+pub(crate) struct PlannedFix<'r> {
+    pub(crate) fix: &'r Fix,
+    pub(crate) objects: Vec<ReportedObject>,
+}
+
+impl PlannedFix<'_> {
+    /// The objects whose requests the fix is meant to change. A Route that it edits is one of them.
+    pub(crate) fn own(&self) -> Vec<ReportedObject> {
+        let mut own = self.objects.clone();
+        if let Some(Action::Patch(patch)) = &self.fix.action
+            && patch.kind.ends_with("Route")
+        {
+            let (kind, namespace, name) = (patch.kind.clone(), patch.namespace.clone(), patch.name.clone());
+            own.push(ReportedObject { kind, namespace, name, generation: None, origin: None });
+        }
+        own
+    }
+}
+
+/// Why a fix isn't applied.
+pub(crate) enum Refusal {
+    /// It opens or breaks something.
+    Harmful(String),
+    /// Its effect is unknown.
+    Unchecked(String),
+}
+
+/// The requests that a fix makes reachable, or why it isn't applied.
+pub(crate) type CheckResult = Result<Vec<String>, Refusal>;
+
+impl Refusal {
+    pub(crate) fn print(&self, fix: &Fix, printer: &mut Printer<'_>) {
+        let (Self::Harmful(why) | Self::Unchecked(why)) = self;
+        printer.note(&format!("the fix isn't applied, because {why}. Check it, and make it by hand: {}", fix.text));
+    }
+}
+
+/// Lists the requests that a fix makes reachable.
+pub(crate) fn print_reachable(requests: &[String], printer: &mut Printer<'_>) {
+    if !requests.is_empty() {
+        printer.note("the fix makes these requests reachable:");
+    }
+    for request in requests.iter().take(MAX_PRINTED_REQUESTS) {
+        printer.note(&format!("  {request}"));
+    }
+    if requests.len() > MAX_PRINTED_REQUESTS {
+        printer.note(&format!("  and {} more", requests.len() - MAX_PRINTED_REQUESTS));
+    }
+}

@@ -1,0 +1,63 @@
+//! Fixes for a name that doesn't exist. Only the correction of a typo can be applied, and only if it has one candidate.
+
+use super::Fix;
+
+/// The maximum number of candidates that get a fix each.
+const MAX_CANDIDATES: usize = 20;
+
+/// The number of inserted, removed, replaced or swapped characters between two names.
+pub(crate) fn distance(wanted: &str, name: &str) -> usize {
+    strsim::osa_distance(&wanted.to_lowercase(), &name.to_lowercase())
+}
+
+/// All `names` that are similar to `wanted`, the nearest first.
+pub(crate) fn similar_names<'a>(wanted: &str, names: impl IntoIterator<Item = &'a str>) -> Vec<&'a str> {
+    let is_similar = |name: &&str| !gateway_documents::similar::similar(wanted, [*name]).is_empty();
+    let mut near: Vec<&str> = names.into_iter().filter(is_similar).collect();
+    near.sort_by_cached_key(|name| (distance(wanted, name), *name));
+    near.dedup();
+    near
+}
+
+/// Whether `wanted` is a slip of the keyboard for `name`. Names that differ in a number or in a one-letter part, such
+/// as `api-v1` and `api-v2`, are names of different things.
+pub(crate) fn is_typo(wanted: &str, name: &str) -> bool {
+    let marks = |text: &str| -> String {
+        let letters = text.split(['-', '.', '/']).filter(|part| part.len() == 1).flat_map(str::chars);
+        letters.chain(text.chars().filter(char::is_ascii_digit)).collect::<String>().to_lowercase()
+    };
+    distance(wanted, name) <= 1 && marks(wanted) == marks(name)
+}
+
+/// The fix that `make` returns for each of `names` that is similar to `wanted`, the nearest first.
+pub(crate) fn for_misspelled<'a>(
+    wanted: &str,
+    names: impl IntoIterator<Item = &'a str>,
+    make: impl Fn(&str) -> Fix,
+) -> Vec<Fix> {
+    let mut fixes = Vec::new();
+    for name in similar_names(wanted, names) {
+        fixes.push(if is_typo(wanted, name) { make(name) } else { make(name).by_hand() });
+    }
+    one_of(fixes)
+}
+
+/// Fixes of which only one is right. If there are several, the user has to choose, so none can be applied.
+pub(crate) fn one_of(fixes: impl IntoIterator<Item = Fix>) -> Vec<Fix> {
+    let mut distinct: Vec<Fix> = Vec::new();
+    let mut omitted = 0_usize;
+    for fix in fixes {
+        if distinct.contains(&fix) {
+            continue;
+        }
+        if distinct.len() < MAX_CANDIDATES {
+            distinct.push(fix);
+        } else {
+            omitted += 1;
+        }
+    }
+    if omitted > 0 {
+        distinct.push(format!("or choose one of {omitted} more candidates").into());
+    }
+    if distinct.len() == 1 { distinct } else { distinct.into_iter().map(Fix::by_hand).collect() }
+}
