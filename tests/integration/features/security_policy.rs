@@ -112,11 +112,12 @@ fn a_merged_policy_has_one_ancestor_for_each_parent_since_1_10() {
 }
 
 #[test]
-fn oidc_cookie_chunking_needs_its_flag_or_behavior_and_envoy_1_40() {
+fn oidc_cookie_chunking_is_on_with_envoy_1_40_unless_disabled() {
     let enabled = "runtimeFlags: {enabled: [OIDCTokenCookieChunking]}";
     let disabled = "behavior: v1.10\nruntimeFlags: {disabled: [OIDCTokenCookieChunking]}";
     for (configuration, envoy, chunks) in [
-        (V1_9, "1.40.2", false),
+        (V1_9, "1.40.2", true),
+        (V1_9, "1.39.6", false),
         (V1_10, "1.40.2", true),
         (enabled, "1.40.2", true),
         (disabled, "1.40.2", false),

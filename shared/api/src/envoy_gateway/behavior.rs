@@ -78,7 +78,8 @@ impl Conventions {
             jwt_requirements_by_policy: since_1_10,
             claim_headers_guard: !since_1_10 && envoy.has(EnvoyFeature::ListenerWideClaimHeaders),
             known_jwt_providers: since_1_10,
-            token_cookie_chunking: since_1_10,
+            // Otherwise a user with a large token can't log in.
+            token_cookie_chunking: true,
             merges_reported_on_parent: since_1_10,
             retry_after: since_1_10 && envoy.has(EnvoyFeature::RetryAfter),
             route_buffer_limits: since_1_10,

@@ -169,7 +169,7 @@ pub struct RuntimeFlags {
     /// `patch` fields of EnvoyProxies; `DynamicResolverProtection` keeps DynamicResolver Backends from loopback and
     /// cloud metadata addresses; `RequestLog` has proxies report the outcome of requests; `FixedUser` runs pods as user
     /// 65532; `EndpointSliceIndex` has no effect in this agent.
-    /// `OIDCTokenCookieChunking` splits large OIDC tokens across cookies, and is on by default with `behavior: v1.10`.
+    /// `OIDCTokenCookieChunking` splits large OIDC tokens across cookies, and is also on when absent.
     pub disabled: Vec<RuntimeFlag>,
 }
 

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use gateway_api::raw_object::RawKind;
 use gateway_ir::route::http::HttpRoute;
 
 use crate::reports::facts::ExplainContext;
-use crate::reports::findings::LITERAL_STAR;
+use crate::reports::findings::{LITERAL_STAR, OIDC_PATH_NOT_MATCHED};
 use crate::reports::fix::Fix;
 use crate::reports::report::Finding;
 use crate::reports::traffic::rule::ServedRule;
@@ -17,6 +18,33 @@ pub(super) enum PathLookup<'f> {
     None,
     /// It depends on more than the path.
     Unknown,
+}
+
+/// The paths of an OIDC policy that Envoy doesn't match as they are written.
+pub(super) fn unmatched_oidc_paths(rule: &ServedRule<'_>, _: &str) -> Vec<Finding> {
+    let Some(oidc) = rule.ir.security.as_ref().and_then(|security| security.oidc.as_deref()) else { return Vec::new() };
+    let mut causes = Vec::new();
+    if oidc.redirect_path.contains("%REQ(") {
+        causes.push(("spec.oidc.redirectURL", format!("logins fail: no request has the path {}", oidc.redirect_path)));
+    }
+    let (field, path) = ("spec.oidc.logoutPath", &oidc.logout_path);
+    if !path.starts_with('/') || path.contains(['?', '#']) {
+        causes.push((field, format!("users can't log out: no request has the path {path}")));
+    } else if rule
+        .setting(RawKind::SecurityPolicy, field)
+        .is_some_and(|written| written.value.as_str() != Some(path.as_str()))
+    {
+        causes.push((field, format!("every request for {path} ends the session, with any query")));
+    }
+    let mut findings = Vec::new();
+    for (field, cause) in causes {
+        if let Some(setting) = rule.setting(RawKind::SecurityPolicy, field) {
+            findings.push(
+                OIDC_PATH_NOT_MATCHED.found(setting.object, cause).at(setting.path).fix(OIDC_PATH_NOT_MATCHED.fix),
+            );
+        }
+    }
+    findings
 }
 
 /// The routes with `hostname` at the listener `ir_name`, in order of precedence.

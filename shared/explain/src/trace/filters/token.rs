@@ -72,6 +72,8 @@ fn locations(provider: &JwtProvider) -> Vec<String> {
     let JwtProvider { from_headers, from_params, from_cookies, .. } = provider;
     let headers = from_headers.iter().map(|it| match it.value_prefix.as_str() {
         "" => format!("the header {}", it.name),
+        // A provider lists each spelling of the end of the scheme's name.
+        prefix if prefix.eq_ignore_ascii_case("arer ") => format!("the header {} after \"Bearer \"", it.name),
         prefix => format!("the header {} after {prefix:?}", it.name),
     });
     let parameters = from_params.iter().map(|name| format!("the query parameter {name}"));
@@ -89,7 +91,7 @@ fn locations(provider: &JwtProvider) -> Vec<String> {
 /// Where `request` has what looks like a token.
 fn misplaced_token(request: &Request) -> Option<String> {
     // A JWT begins with `{"` in Base64.
-    let is_token = |value: &str| value.contains("eyJ") || value.starts_with("Bearer ");
+    let is_token = |value: &str| value.contains("eyJ") || value.to_ascii_lowercase().starts_with("bearer ");
     let named = |pairs: &str| {
         let mut pairs = pairs.split([';', '&']).filter_map(|pair| pair.trim().split_once('='));
         pairs.find(|(_, value)| is_token(value)).map(|(name, _)| name.to_owned())

@@ -74,7 +74,7 @@ pub(super) fn oidc(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Result<Oidc,
         input.secret(owner, client_secret, CLIENT_SECRET).map_err(|fault| fault.within("clientSecret"))?;
     let redirect_path = match redirect_url {
         Some(url) => redirect_path(url).map_err(|error| invalid(error).within("redirectURL"))?,
-        None => REDIRECT_PATH,
+        None => REDIRECT_PATH.to_owned(),
     };
     let redirect_url = redirect_url.as_deref().unwrap_or(REDIRECT_URL);
     SubstitutionFormat::new(redirect_url).map_err(|error| invalid(error).within("redirectURL"))?;
@@ -117,8 +117,8 @@ pub(super) fn oidc(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Result<Oidc,
         scopes,
         resources: resources.clone(),
         redirect_url: redirect_url.to_owned(),
-        redirect_path: redirect_path.to_owned(),
-        logout_path: logout_path.clone().unwrap_or_else(|| LOGOUT_PATH.to_owned()),
+        redirect_path,
+        logout_path: self::logout_path(logout_path.as_deref().unwrap_or(LOGOUT_PATH)).to_owned(),
         post_logout_redirect,
         forward_access_token: forward_access_token.unwrap_or_default(),
         forward_id_token_header: forward_id_token.as_ref().map(|forwarding| forwarding.header.clone()),
@@ -229,6 +229,7 @@ fn provider(input: &PolicyInput<'_, '_, '_>, spec: &ProviderSpec) -> Result<Oidc
         external_service::check_destination(&token_endpoint, input.view.config())
             .map_err(|error| invalid(error).within(field))?;
     }
+    cluster_settings::check_service_health_check(backend_settings.as_ref(), destination.as_ref())?;
     Ok(OidcProvider {
         destination: destination.map(Into::into),
         traffic: cluster_settings::backend_settings_features(backend_settings.as_ref())?,
@@ -258,14 +259,39 @@ fn discover<'v>(
     }
 }
 
-/// The path of a redirect URL, which may contain command operators. `/` is rejected: it can't be distinguished from the
-/// application's pages.
-fn redirect_path(url: &str) -> Result<&str, String> {
+/// The path of a redirect URL as a browser requests it. Envoy matches it without the query and the fragment. `/` is
+/// rejected: it can't be distinguished from the application's pages.
+fn redirect_path(url: &str) -> Result<String, String> {
     let error = || format!("{url:?} must be a URL with a path, such as https://example.com/oauth2/callback");
-    let (scheme, rest) = url.split_once("://").ok_or_else(error)?;
+    let (scheme, rest) = without_query(url).split_once("://").ok_or_else(error)?;
     let start = rest.find('/').filter(|start| *start > 0).ok_or_else(error)?;
     let path = rest.get(start..).filter(|path| *path != "/").ok_or_else(error)?;
-    if matches!(scheme, "http" | "https" | "%REQ(x-forwarded-proto)%") { Ok(path) } else { Err(error()) }
+    if !matches!(scheme, "http" | "https" | "%REQ(x-forwarded-proto)%") {
+        return Err(error());
+    }
+    Ok(path.replace("%%", "%"))
+}
+
+/// A format string up to its query or fragment. A `?` in a command operator, as in `%REQ(a?b)%`, starts no query.
+fn without_query(url: &str) -> &str {
+    let mut is_in_operator = false;
+    for (index, character) in url.char_indices() {
+        match character {
+            '%' => is_in_operator = !is_in_operator,
+            '?' | '#' if !is_in_operator => return url.get(..index).unwrap_or(url),
+            _ => {}
+        }
+    }
+    url
+}
+
+/// `logoutPath` without its query and fragment, with which Envoy would never match it. A value such as `/?logout` is
+/// kept, because every visit to the home page would end the session.
+fn logout_path(written: &str) -> &str {
+    match written.split_once(['?', '#']) {
+        Some(("" | "/", _)) | None => written,
+        Some((path, _)) => path,
+    }
 }
 
 /// A suffix that keeps the cookies of different policies apart (FNV-1a, as in Envoy Gateway).
@@ -307,9 +333,24 @@ mod tests {
 
     #[test]
     fn redirect_path_is_extracted_from_valid_redirect_url() {
-        assert_eq!(redirect_path("https://a.com/x/callback"), Ok("/x/callback"));
-        assert_eq!(redirect_path(REDIRECT_URL), Ok(REDIRECT_PATH));
-        for bad in ["a.com/x", "https://a.com", "https://a.com/", "https:///x", "ftp://a.com/x"] {
+        for (url, path) in [
+            ("https://a.com/x/callback", "/x/callback"),
+            (REDIRECT_URL, REDIRECT_PATH),
+            ("https://a.com/back?next=/a%%2Fb#top", "/back"),
+            ("https://a.com/back#a?b", "/back"),
+            ("https://%REQ(x-forwarded-host?:authority)%/a%%20b?c", "/a%20b"),
+        ] {
+            assert_eq!(redirect_path(url).as_deref(), Ok(path));
+        }
+        for bad in [
+            "a.com/x",
+            "https://a.com",
+            "https://a.com/",
+            "https:///x",
+            "ftp://a.com/x",
+            "https://a.com/?a",
+            "https://a.com?a=/b",
+        ] {
             assert!(redirect_path(bad).is_err(), "{bad}");
         }
     }

@@ -31,6 +31,15 @@ use crate::problem::BuildError;
 pub(in crate::http_filters) const NAME: &str = "envoy.filters.http.jwt_authn";
 /// The length limit of generated names, which join any number of user-supplied provider names.
 const MAX_NAME_LENGTH: usize = 256;
+/// The header of a token, and the text before it, if a provider has no `extractFrom`.
+pub(super) const AUTHORIZATION: &str = "Authorization";
+pub(super) const BEARER: &str = "Bearer ";
+/// Envoy searches for a token's prefix case-sensitively, anywhere in the value. These 16 endings therefore find all 64
+/// spellings of [`BEARER`], with fewer searches for each request. Shorter ones would occur in other credentials.
+const BEARER_ENDINGS: [&str; 16] = [
+    "arer ", "areR ", "arEr ", "arER ", "aRer ", "aReR ", "aREr ", "aRER ", "Arer ", "AreR ", "ArEr ", "ArER ",
+    "ARer ", "AReR ", "AREr ", "ARER ",
+];
 
 pub(crate) const KIND: HttpFilterKind = HttpFilterKind { route, validate, ..HttpFilterKind::new(NAME, chain) };
 
@@ -81,10 +90,40 @@ fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<Http
         last = Some(tokens);
         // Routes whose provider config can't be built are closed.
         let Ok(Requirement { name, providers, requirement }) = requirement(tokens) else { continue };
-        config.providers.extend(providers);
+        for (provider_name, provider) in providers {
+            config.providers.entry(provider_name).or_insert_with(|| with_bearer_in_any_case(provider));
+        }
         config.requirement_map.insert(name, requirement);
     }
     Ok((!config.providers.is_empty()).then(|| kind::filter(NAME, &config)).into_iter().collect())
+}
+
+/// Whether tokens in this location follow the Bearer scheme, whose name is case-insensitive (RFC 9110, section 11.1).
+pub(super) fn is_bearer(header: &str, prefix: &str) -> bool {
+    let has_scheme = header.eq_ignore_ascii_case(AUTHORIZATION) || header.eq_ignore_ascii_case("proxy-authorization");
+    has_scheme && prefix.eq_ignore_ascii_case(BEARER)
+}
+
+/// Makes the provider read every spelling of the Bearer scheme. This doesn't change the provider's name.
+fn with_bearer_in_any_case(mut provider: EnvoyProvider) -> EnvoyProvider {
+    if provider.from_headers.is_empty() && provider.from_params.is_empty() && provider.from_cookies.is_empty() {
+        // Envoy's default locations, which apply only if none is listed.
+        provider.from_headers.push(JwtHeader { name: AUTHORIZATION.to_owned(), value_prefix: BEARER.to_owned() });
+        provider.from_params.push("access_token".to_owned());
+    }
+    for header in std::mem::take(&mut provider.from_headers) {
+        if !is_bearer(&header.name, &header.value_prefix) {
+            provider.from_headers.push(header);
+            continue;
+        }
+        for ending in BEARER_ENDINGS {
+            let spelled = JwtHeader { name: header.name.clone(), value_prefix: ending.to_owned() };
+            if !provider.from_headers.contains(&spelled) {
+                provider.from_headers.push(spelled);
+            }
+        }
+    }
+    provider
 }
 
 fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {

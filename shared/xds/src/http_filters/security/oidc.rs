@@ -13,6 +13,7 @@ use gateway_ir::values::RegularExpression;
 
 use crate::cluster::external_service::ExternalService;
 use crate::http_filters::kind::{self, HttpFilterKind};
+use crate::http_filters::security::jwt;
 use crate::listener::source::{ChainListener, HcmSource};
 use crate::message::encode::pack;
 use crate::message::newer_fields::pack_with_token_cookie_chunking;
@@ -227,31 +228,37 @@ fn header(source: &OidcDenyRedirectHeader) -> Result<HeaderMatcher, BuildError> 
         }
         Some(StringMatchType::Exact) | None => MatchPattern::Exact(value),
     };
-    Ok(matches(name, Some(pattern)))
+    Ok(matches(name, Some(StringMatcher { match_pattern: Some(pattern), ignore_case: false })))
 }
 
-/// Matches requests with a token in a header that the JWT filter reads. These skip the login.
+/// Matches requests with a token in a header that the JWT filter reads. These skip the login, so a request must not
+/// match unless that filter finds its token.
 fn token_header_matchers(source: &Jwt) -> Vec<HeaderMatcher> {
     let mut headers = Vec::new();
     for provider in &source.providers {
-        match &provider.extract_from {
-            None => headers.push(matches("Authorization", Some(MatchPattern::Prefix("Bearer ".to_owned())))),
-            Some(places) => headers.extend(
-                places
-                    .headers
-                    .iter()
-                    .map(|header| matches(&header.name, header.value_prefix.clone().map(MatchPattern::Prefix))),
-            ),
+        let Some(places) = &provider.extract_from else {
+            headers.push(token_header(jwt::AUTHORIZATION, Some(jwt::BEARER)));
+            continue;
+        };
+        for header in &places.headers {
+            headers.push(token_header(&header.name, header.value_prefix.as_deref()));
         }
     }
     headers
 }
 
-fn matches(name: &str, pattern: Option<MatchPattern>) -> HeaderMatcher {
-    let matcher = |pattern| StringMatcher { match_pattern: Some(pattern), ..StringMatcher::default() };
+fn token_header(name: &str, prefix: Option<&str>) -> HeaderMatcher {
+    let matcher = prefix.map(|prefix| StringMatcher {
+        match_pattern: Some(MatchPattern::Prefix(prefix.to_owned())),
+        ignore_case: jwt::is_bearer(name, prefix),
+    });
+    matches(name, matcher)
+}
+
+fn matches(name: &str, matcher: Option<StringMatcher>) -> HeaderMatcher {
     HeaderMatcher {
         name: name.to_owned(),
-        header_match_specifier: pattern.map(|pattern| HeaderMatchSpecifier::StringMatch(matcher(pattern))),
+        header_match_specifier: matcher.map(HeaderMatchSpecifier::StringMatch),
         ..HeaderMatcher::default()
     }
 }

@@ -1,0 +1,136 @@
+//! Logins and tokens as real clients send them: URLs with a query, large tokens, and the Bearer scheme in any case.
+
+#![expect(clippy::unwrap_used, reason = "a test that can't go on has failed")]
+
+use std::net::Ipv4Addr;
+
+use axum::Router;
+use axum::routing::post;
+use gateway_tests::client::{TestResponse, get};
+use gateway_tests::oidc::{ANN_TOKEN, JWKS};
+use tokio::net::TcpListener;
+
+use crate::authentication::LOGIN_SECRETS;
+use crate::{GatewayFixture, route_with_security_policy};
+
+/// The size of the largest cookie that browsers store.
+const MAX_COOKIE_BYTES: usize = 4096;
+
+/// A token endpoint that logs every user in with this access token. Returns its port.
+async fn token_endpoint(access_token: &str) -> u16 {
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+    let port = listener.local_addr().unwrap().port();
+    let tokens = format!(r#"{{"access_token": "{access_token}", "id_token": "{ANN_TOKEN}", "expires_in": 600}}"#);
+    let app = Router::new().route("/token", post(move || std::future::ready(tokens.clone())));
+    tokio::spawn(async move { axum::serve(listener, app).await });
+    port
+}
+
+fn oidc(port: u16, more: &str) -> String {
+    let endpoints =
+        format!("authorizationEndpoint: 'https://id.example.com/auth', tokenEndpoint: 'http://127.0.0.1:{port}/token'");
+    let provider = format!("provider: {{issuer: 'https://id.example.com', {endpoints}}}");
+    format!("  oidc: {{clientID: shop, clientSecret: {{name: client}}, {provider}, {more}}}\n")
+}
+
+fn jwt(optional: bool, more: &str) -> String {
+    let provider = format!("name: id, localJWKS: {{type: Inline, inline: '{JWKS}'}}, {more}");
+    format!("  jwt: {{optional: {optional}, providers: [{{{provider}}}]}}\n")
+}
+
+/// The cookies of a response that a browser sends back.
+fn stored_cookies(response: &TestResponse) -> String {
+    let mut stored = Vec::new();
+    for (name, value) in &response.headers {
+        let cookie = value.split(';').next().unwrap();
+        if name == "set-cookie" && cookie.len() <= MAX_COOKIE_BYTES {
+            stored.push(cookie);
+        }
+    }
+    stored.join("; ")
+}
+
+/// Logs in at `host`, and returns the session's cookies. `callback` ends where the provider appends its parameters.
+async fn log_in(fixture: &GatewayFixture, host: &str, callback: &str) -> String {
+    let page = format!("{host}/cart");
+    let redirect = fixture.wait_for_success(&get(&page)).await;
+    let location = redirect.header("location").unwrap();
+    let state = location.split(['?', '&']).find_map(|part| part.strip_prefix("state=")).unwrap();
+    let back = get(&format!("{host}{callback}code=c&state={state}")).header("cookie", &stored_cookies(&redirect));
+    let logged_in = fixture.wait_for_success(&back).await;
+    assert_eq!(logged_in.header("location"), Some(&*format!("http://{page}")), "{logged_in:?}");
+    let session = stored_cookies(&logged_in);
+    assert_eq!(get(&page).header("cookie", &session).send(fixture.port).await.unwrap().status, 200, "{host}");
+    session
+}
+
+#[tokio::test]
+async fn oidc_login_and_logout_work_when_their_urls_have_a_query_or_fragment() {
+    let port = token_endpoint(ANN_TOKEN).await;
+    // The route's name, the redirect URL, the callback that a browser requests, and the logout path.
+    let cases = [
+        ("query", "http://query.example.com/back?tenant=a", "/back?tenant=a&", "/out?tenant=a"),
+        ("fragment", "http://fragment.example.com/back#top", "/back?", "/out#top"),
+        ("operator", "http://%REQ(x-host?:authority)%/a%%20b?next=%%2F", "/a%20b?next=%2F&", "/out"),
+    ];
+    let mut documents = vec![LOGIN_SECRETS.to_owned()];
+    for (name, url, _, logout) in cases {
+        let spec = oidc(port, &format!("redirectURL: '{url}', logoutPath: '{logout}'"));
+        documents.push(route_with_security_policy(name, &spec));
+    }
+    let fixture = GatewayFixture::start(&documents.iter().map(String::as_str).collect::<Vec<_>>()).await;
+    for (name, _, callback, _) in cases {
+        let host = format!("{name}.example.com");
+        let session = log_in(&fixture, &host, callback).await;
+        let logout = get(&format!("{host}/out?tenant=a")).header("cookie", &session).send(fixture.port).await.unwrap();
+        assert_eq!(logout.status, 302, "{name}");
+        assert!(stored_cookies(&logout).contains("=deleted"), "{name}: {logout:?}");
+    }
+}
+
+#[tokio::test]
+async fn oidc_login_with_a_token_larger_than_a_cookie_completes_by_default() {
+    let token = "a".repeat(5000);
+    let spec = oidc(token_endpoint(&token).await, "forwardAccessToken: true");
+    let fixture = GatewayFixture::start(&[LOGIN_SECRETS, &route_with_security_policy("page", &spec)]).await;
+    let session = log_in(&fixture, "page.example.com", "/oauth2/callback?").await;
+    let response = fixture.wait_for_success(&get("page.example.com/").header("cookie", &session)).await;
+    assert_eq!(response.seen_header("authorization"), Some(format!("Bearer {token}")));
+}
+
+#[tokio::test]
+async fn jwt_is_verified_with_every_spelling_of_the_bearer_scheme() {
+    let subject = "claimToHeaders: [{claim: sub, header: x-subject}]";
+    let listed = format!("{subject}, extractFrom: {{headers: [{{name: authorization, valuePrefix: 'Bearer '}}]}}");
+    let login = oidc(1, "passThroughAuthHeader: true");
+    // The route's name, its policy, and the status of a request with other credentials.
+    let routes = [
+        ("alone", jwt(false, subject), 401),
+        ("listed", jwt(false, &listed), 401),
+        ("optional", jwt(true, subject), 200),
+        ("login", login.clone() + &jwt(false, subject), 302),
+        ("login-listed", login + &jwt(true, &listed), 302),
+    ];
+    let mut documents = vec![LOGIN_SECRETS.to_owned()];
+    documents.extend(routes.iter().map(|(name, spec, _)| route_with_security_policy(name, spec)));
+    let fixture = GatewayFixture::start(&documents.iter().map(String::as_str).collect::<Vec<_>>()).await;
+    fixture.wait_for_success(&get(&format!("alone.example.com/?access_token={ANN_TOKEN}"))).await;
+    for (name, _, without_token) in routes {
+        let send = async |value: &str| {
+            get(&format!("{name}.example.com/")).header("authorization", value).send(fixture.port).await.unwrap()
+        };
+        for capitals in 0..64 {
+            let mut scheme = String::new();
+            for (index, letter) in "bearer".chars().enumerate() {
+                scheme.push(if (capitals >> index) & 1 == 1 { letter.to_ascii_uppercase() } else { letter });
+            }
+            let valid = send(&format!("{scheme} {ANN_TOKEN}")).await;
+            assert_eq!(valid.status, 200, "{name} {scheme}");
+            assert_eq!(valid.seen_header("x-subject").as_deref(), Some("ann"), "{name} {scheme}");
+            assert_eq!(send(&format!("{scheme} {ANN_TOKEN}x")).await.status, 401, "{name} {scheme}");
+        }
+        for other in [format!("Other {ANN_TOKEN}"), "Digest realm=\"Server one\"".to_owned(), "bearer".to_owned()] {
+            assert_eq!(send(&other).await.status, without_token, "{name} {other}");
+        }
+    }
+}
