@@ -66,6 +66,18 @@ pub fn fleet_object(name: &str) -> String {
     format!("envoy-{}", hashed(name, 48))
 }
 
+/// The most characters in a label's value, and in the name of a Service.
+pub const MAX_LABEL_LENGTH: usize = 63;
+
+/// The name of a Gateway or GatewayClass as a label's value. A name that is too long is cut, and gets `_` and its hash.
+/// No name contains `_`, so the result can't be another object's name.
+pub fn label_value(name: &str) -> String {
+    match name.get(..MAX_LABEL_LENGTH - 17) {
+        Some(start) if name.len() > MAX_LABEL_LENGTH => format!("{start}_{}", hash(name.as_bytes(), 8)),
+        _ => name.to_owned(),
+    }
+}
+
 /// At most `length` characters of `name`, with `-` for `/`, and eight digits of the whole name's hash.
 fn hashed(name: &str, length: usize) -> String {
     let hash = hash(name.as_bytes(), 4);

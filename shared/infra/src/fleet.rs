@@ -122,7 +122,7 @@ impl<'a> FleetSpec<'a> {
         let mut labels: BTreeMap<String, String> =
             FLEET_LABELS.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
         if self.in_gateway_namespace {
-            labels.insert(GATEWAY_NAME.to_owned(), self.name.clone());
+            labels.insert(GATEWAY_NAME.to_owned(), names::label_value(&self.name));
         }
         labels.extend(more.iter().map(|(name, value)| (name.clone(), value.clone())));
         labels

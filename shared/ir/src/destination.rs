@@ -35,6 +35,8 @@ pub struct RouteDestination {
 pub struct BackendCluster {
     /// Its name; references use it.
     pub name: Arc<str>,
+    /// The name used in its statistics.
+    pub stat_name: Option<Arc<str>>,
     /// The backend with its endpoints.
     pub setting: Option<DestinationSetting>,
     /// The object it was made from.
@@ -273,6 +275,7 @@ impl RouteDestination {
             || (self.settings.len() > 1 && self.has_prefer_local_zone())
             || self.has_mixed_upstream_protocols()
             || self.has_mixed_auto_sni()
+            || self.has_mixed_request_sni()
     }
 
     /// Whether domain names are mixed with other address types. IP addresses and sockets don't count as mixed.
@@ -295,8 +298,21 @@ impl RouteDestination {
 
     /// Whether some backends need HTTP/1.1 and others HTTP/2.
     pub fn has_mixed_upstream_protocols(&self) -> bool {
-        self.settings.iter().any(|setting| setting.force_http1_upstream)
-            && self.settings.iter().any(DestinationSetting::speaks_http2)
+        let settings = || self.settings.iter();
+        let used = || settings().filter(|setting| !setting.endpoints.is_empty());
+        if settings().any(DestinationSetting::speaks_http2) {
+            return settings().any(|it| it.force_http1_upstream) || used().any(|it| !it.speaks_http2());
+        }
+        // One backend that can't negotiate makes the whole cluster use HTTP/1.1.
+        used().any(|it| it.can_use_http2() && it.alpn_protocols().is_some()) && used().any(|it| !it.can_use_http2())
+    }
+
+    /// Whether some backends, but not all, take the server name from the request's host. Envoy does that for a whole
+    /// cluster or not at all, and without a server name it accepts a certificate for any name.
+    pub fn has_mixed_request_sni(&self) -> bool {
+        let used = || self.settings.iter().filter(|setting| !setting.endpoints.is_empty());
+        used().any(DestinationSetting::takes_sni_from_request)
+            && !used().all(DestinationSetting::takes_sni_from_request)
     }
 
     /// Whether some backends, but not all, take the server name from the endpoint's hostname.
@@ -328,6 +344,22 @@ impl DestinationSetting {
             (before_1_3, "its maximum TLS version is below 1.3"),
         ];
         obstacles.into_iter().find_map(|(applies, why)| applies.then_some(why))
+    }
+
+    /// Whether it uses TLS without a server name of its own.
+    pub fn takes_sni_from_request(&self) -> bool {
+        self.tls.as_ref().is_some_and(|tls| tls.sni.is_none() && !tls.auto_sni_from_endpoint_hostname)
+    }
+
+    /// Whether it speaks HTTP/2, or can negotiate it with ALPN.
+    pub fn can_use_http2(&self) -> bool {
+        let offers_h2 = self.alpn_protocols().is_none_or(|offered| offered.iter().any(|name| name == "h2"));
+        !self.force_http1_upstream && (self.speaks_http2() || (self.tls.is_some() && offers_h2))
+    }
+
+    /// The ALPN protocols that its TLS settings list.
+    fn alpn_protocols(&self) -> Option<&[String]> {
+        self.tls.as_ref()?.tls.alpn_protocols.as_deref()
     }
 
     /// Whether its endpoints speak HTTP/2.

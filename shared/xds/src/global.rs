@@ -89,7 +89,7 @@ pub(super) fn add_shared_cluster(
     health_check_log: Option<&ProxyHealthCheckLog>,
     resources: &mut ResourceCollector,
 ) -> Result<(), BuildError> {
-    let BackendCluster { name, setting, metadata, traffic, use_client_protocol } = source;
+    let BackendCluster { name, stat_name, setting, metadata, traffic, use_client_protocol } = source;
     let Some(setting) = setting else {
         return Err(BuildError::new("backendClusters", "the shared cluster has no backend"));
     };
@@ -102,6 +102,7 @@ pub(super) fn add_shared_cluster(
             use_client_protocol: use_client_protocol.unwrap_or_default(),
             ip_family: ip_family(settings),
             metadata: metadata.as_deref(),
+            stat_name: stat_name.as_deref(),
             ..ClusterSource::new(name, settings)
         },
         resources,

@@ -45,7 +45,7 @@ typedPerFilterConfig:
         onNoMatch: {action: {typedConfig: {action: DENY}}}
         matcherList:
           matchers:
-          - onMatch: {action: {typedConfig: {name: ALLOW, action: null}}}
+          - onMatch: {action: {typedConfig: {name: securitypolicy/shop/route/authorization/rule/0, action: null}}}
             predicate:
               andMatcher:
                 predicate:

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use gateway_shared::infra::object::InfraKind;
 use gateway_shared::infra::rollout::UnfinishedWorkload;
 use gateway_shared::names::{
-    FLEET_COMPONENT, FLEET_MANAGED_BY, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE,
+    FLEET_COMPONENT, FLEET_MANAGED_BY, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE, label_value,
 };
 use gateway_shared::status::live::{LiveAddress, LiveWorkload};
 use kube::core::DynamicObject;
@@ -67,16 +67,22 @@ pub(super) struct ServiceFacts {
 
 /// The IR key of the fleet these labels name. The owning-Gateway labels take precedence, because the Gateway's author
 /// could have added the owning-GatewayClass label.
-pub(super) fn fleet_of(label: impl Fn(&str) -> Option<String>) -> Option<Arc<str>> {
-    match (label(OWNING_GATEWAY_NAMESPACE), label(OWNING_GATEWAY_NAME)) {
+fn fleet_of(label: impl Fn(&str) -> Option<String>, annotation: impl Fn(&str) -> Option<String>) -> Option<Arc<str>> {
+    // A name that is too long for its label is in an annotation with the same key.
+    let full_name = |key: &str| {
+        let value = label(key)?;
+        Some(annotation(key).filter(|name| label_value(name) == value).unwrap_or(value))
+    };
+    match (label(OWNING_GATEWAY_NAMESPACE), full_name(OWNING_GATEWAY_NAME)) {
         (Some(namespace), Some(name)) => Some(format!("{namespace}/{name}").into()),
-        _ => label(OWNING_GATEWAY_CLASS).map(Into::into),
+        _ => full_name(OWNING_GATEWAY_CLASS).map(Into::into),
     }
 }
 
 /// The IR key of the fleet that the labels of a rendered object name.
 pub(super) fn fleet_of_content(content: &Value) -> Option<Arc<str>> {
-    fleet_of(|name| content.pointer("/metadata/labels")?.get(name)?.as_str().map(ToOwned::to_owned))
+    let entry = |map: &str, name: &str| content.pointer(map)?.get(name)?.as_str().map(ToOwned::to_owned);
+    fleet_of(|name| entry("/metadata/labels", name), |name| entry("/metadata/annotations", name))
 }
 
 impl LiveObject {
@@ -110,7 +116,7 @@ impl LiveObject {
         let existing = Self {
             uid: metadata.uid.unwrap_or_default().into(),
             version: metadata.resource_version.and_then(|version| version.parse().ok()).unwrap_or_default(),
-            fleet: fleet_of(|name| labels.get(name).cloned()),
+            fleet: fleet_of(|name| labels.get(name).cloned(), |name| annotations.get(name).cloned()),
             deleting: metadata.deletion_timestamp.is_some(),
             document: Value::Object(document).to_string().into(),
             facts,
@@ -136,7 +142,7 @@ pub(super) fn is_owned_by_fleet(object: &DynamicObject, fleet: &str) -> bool {
             .into_iter()
             .any(|entry| entry.manager.as_deref() == Some(FIELD_MANAGER) && entry.operation.as_deref() == Some("Apply"))
     };
-    match fleet_of(label) {
+    match fleet_of(label, |name| object.metadata.annotations.as_ref()?.get(name).cloned()) {
         Some(owner) => {
             *owner == *fleet && (label(FLEET_MANAGED_BY.0).as_deref() == Some(FLEET_MANAGED_BY.1) || applied_by_us())
         }
@@ -149,7 +155,7 @@ pub(super) fn is_adoptable(object: &DynamicObject) -> bool {
     let label = |name: &str| object.metadata.labels.as_ref()?.get(name).cloned();
     label(FLEET_MANAGED_BY.0).as_deref() == Some(FLEET_MANAGED_BY.1)
         && label(FLEET_COMPONENT.0).is_none_or(|component| component == FLEET_COMPONENT.1)
-        && fleet_of(label).is_none()
+        && fleet_of(label, |_| None).is_none()
 }
 
 fn status_fields(kind: InfraKind, data: &Value) -> StatusFields {
@@ -335,6 +341,17 @@ mod tests {
         assert!(!adoptable(json!({})) && !adoptable(json!({managed_by: "Helm"})));
         assert!(!adoptable(json!({managed_by: us, FLEET_COMPONENT.0: "ratelimit"})));
         assert!(!adoptable(json!({managed_by: us, OWNING_GATEWAY_CLASS: "other"})));
+    }
+
+    #[test]
+    fn long_gateway_name_is_read_from_the_annotation_that_fits_the_label() {
+        let name = "g".repeat(70);
+        let fleet = |label: &str| {
+            let labels = json!({OWNING_GATEWAY_NAMESPACE: "n", OWNING_GATEWAY_NAME: label});
+            fleet_of_content(&json!({"metadata": {"labels": labels, "annotations": {OWNING_GATEWAY_NAME: name}}}))
+        };
+        assert_eq!(fleet(&label_value(&name)), Some(format!("n/{name}").into()));
+        assert_eq!(fleet("other"), Some("n/other".into()));
     }
 
     #[test]

@@ -7,7 +7,9 @@ use gateway_shared::api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_shared::infra::rollout::pod_failure;
 use gateway_shared::inspect::admin::clusters::ClusterStatuses;
 use gateway_shared::inspect::admin::config_dump::{ALL_ROUTES, ConfigDump, LISTENERS, WARMING_CLUSTERS, admin_facts};
-use gateway_shared::names::{FLEET_COMPONENT, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE};
+use gateway_shared::names::{
+    FLEET_COMPONENT, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE, label_value,
+};
 use gateway_shared::reports::direct::presence::with_our_resource_names;
 use gateway_shared::reports::direct::translation::key_of;
 use gateway_shared::reports::facts::evidence::{AdminFacts, DetachedProxy, InfraFacts, MaybeKnown, ProxyFacts};
@@ -119,8 +121,12 @@ async fn pods(
         namespaces.reverse();
     }
     let mut owners = [
-        format!("{OWNING_GATEWAY_NAMESPACE}={},{OWNING_GATEWAY_NAME}={}", gateway.namespace, gateway.name),
-        format!("{OWNING_GATEWAY_CLASS}={}", fleet.class),
+        format!(
+            "{OWNING_GATEWAY_NAMESPACE}={},{OWNING_GATEWAY_NAME}={}",
+            gateway.namespace,
+            label_value(&gateway.name)
+        ),
+        format!("{OWNING_GATEWAY_CLASS}={}", label_value(&fleet.class)),
     ];
     if fleet.ir_key == fleet.class {
         owners.reverse();

@@ -2,6 +2,7 @@
 
 use gateway_api::envoy_proxy::IpFamily;
 use gateway_api::envoy_proxy::kubernetes_infra::{KubernetesServiceSpec, ServiceExternalTrafficPolicy, ServiceType};
+use gateway_api::names::{MAX_LABEL_LENGTH, fleet_object};
 use gateway_ir::infra::{ListenerPort, ProtocolType, ProxyListener};
 use k8s_openapi::api::core::v1::{Service, ServicePort, ServiceSpec};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
@@ -24,7 +25,9 @@ pub(crate) fn service(fleet: &FleetSpec<'_>, configured: &KubernetesServiceSpec)
         name,
     } = configured;
     let pod_labels = pod_labels(fleet);
-    let mut metadata = fleet.object_meta(name.as_deref());
+    // In GatewayNamespace mode, objects have the Gateway's name, which can be too long for a Service.
+    let shortened = (fleet.name.len() > MAX_LABEL_LENGTH).then(|| fleet_object(&fleet.name));
+    let mut metadata = fleet.object_meta(name.as_deref().or(shortened.as_deref()));
     metadata.labels = Some(pod_labels.iter().chain(configured_labels).map(|(n, v)| (n.clone(), v.clone())).collect());
     let all = fleet.metadata.annotations.iter().chain(annotations);
     metadata.annotations = non_empty_map(all.map(|(name, value)| (name.clone(), value.clone())).collect());

@@ -37,10 +37,25 @@ pub(super) fn mapping() -> Value {
             "match": "ratelimit_server.*.response_time",
             "name": "ratelimit_service_response_time_seconds",
             "timer_type": "histogram",
+            // The service measures milliseconds.
+            "scale": 0.001,
             "labels": {"grpc_method": "$1"},
         }),
         counter("ratelimit.service.config_load_success", "config_load_success", None),
         counter("ratelimit.service.config_load_error", "config_load_error", None),
     ];
     json!({"mappings": exact.into_iter().chain(deeper).chain(of_service).collect::<Vec<_>>()})
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn response_time_is_converted_from_milliseconds_to_seconds() {
+        let mapping = mapping();
+        let mut entries = mapping["mappings"].as_array().unwrap().iter();
+        let time = entries.find(|it| it["name"] == "ratelimit_service_response_time_seconds").unwrap();
+        assert_eq!(time["scale"], 0.001);
+    }
 }

@@ -12,7 +12,7 @@ use gateway_ir::metadata::ResourceMetadata;
 
 use super::FleetPlan;
 use super::fleet_gateway::FleetGateway;
-use super::labels::owner_labels;
+use super::labels::{owner_annotations, owner_labels};
 use crate::engine::view::TrackedResources;
 use crate::status::gateways;
 use crate::telemetry::FleetTelemetry;
@@ -59,13 +59,15 @@ fn metadata(plan: &FleetPlan, gateway: &Gateway, own_namespace: bool) -> InfraMe
     let own = owner_labels(&plan.class, gateway);
     labels.retain(|key, value| own_namespace || !is_foreign_label(&own, key, value));
     labels.extend(own);
+    let mut annotations = infrastructure.map(|it| it.annotations.clone()).unwrap_or_default();
+    annotations.extend(owner_annotations(&plan.class, gateway));
     let (kind, name) = if own_namespace {
         (Gateway::KIND, gateway.key().name.to_string())
     } else {
         (GatewayClass::KIND, plan.class.name.to_string())
     };
     InfraMetadata {
-        annotations: infrastructure.map(|it| it.annotations.clone()).unwrap_or_default(),
+        annotations,
         labels,
         owner_reference: Some(Arc::new(ResourceMetadata {
             kind: kind.to_owned(),

@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use gateway_api::diagnostic::Diagnostic;
-use gateway_api::envoy_proxy::access_log::ProxyAccessLogSink;
-use gateway_api::envoy_proxy::{EnvoyProxySpec, ProxyTelemetry};
+use gateway_api::envoy_proxy::EnvoyProxySpec;
 
 use super::envoy_proxy;
 use super::fleet_gateway::FleetGateway;
@@ -37,33 +36,5 @@ pub(super) fn without_invalid(view: &TrackedResources<'_>, mut member: FleetGate
 fn remove(spec: &mut EnvoyProxySpec, fault: &Diagnostic) {
     let path = fault.path.to_string();
     let Some(path) = path.strip_prefix("spec.telemetry.") else { return spec.filter_order.clear() };
-    if spec.telemetry.as_mut().and_then(|telemetry| remove_from_telemetry(telemetry, path)).is_none() {
-        spec.telemetry = None;
-    }
-}
-
-/// `None` if `path` is in no known setting. A sink is emptied, so that later paths keep their indexes.
-fn remove_from_telemetry(telemetry: &mut ProxyTelemetry, path: &str) -> Option<()> {
-    let index = |text: &str| text.parse::<usize>().ok();
-    let steps: Vec<&str> = path.split(['.', '[', ']']).filter(|step| !step.is_empty()).collect();
-    match steps.as_slice() {
-        ["tracing", ..] => telemetry.tracing = None,
-        ["metrics", "clusterStatName"] => telemetry.metrics.as_mut()?.cluster_stat_name = None,
-        ["metrics", "matches", ..] => telemetry.metrics.as_mut()?.matches.clear(),
-        ["metrics", "prometheus", ..] => telemetry.metrics.as_mut()?.prometheus.as_mut()?.compression = None,
-        ["metrics", "sinks", sink, ..] => {
-            telemetry.metrics.as_mut()?.sinks.get_mut(index(sink)?)?.open_telemetry = None
-        }
-        ["accessLog", "settings", setting, inside @ ..] => {
-            let setting = telemetry.access_log.as_mut()?.settings.get_mut(index(setting)?)?;
-            match inside {
-                ["format", ..] => setting.format = None,
-                ["matches", ..] => setting.matches.clear(),
-                ["sinks", sink, ..] => *setting.sinks.get_mut(index(sink)?)? = ProxyAccessLogSink::default(),
-                _ => return None,
-            }
-        }
-        _ => return None,
-    }
-    Some(())
+    telemetry::invalid::remove(spec, path);
 }

@@ -6,12 +6,25 @@ use gateway_api::diagnostic::Diagnostic;
 use gateway_api::gateway_api::gateway::Gateway;
 use gateway_api::isolation::{foreign_label, is_foreign_label};
 use gateway_api::kubernetes::metadata::Object as _;
-use gateway_api::names::{OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE};
+use gateway_api::names::{
+    MAX_LABEL_LENGTH, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE, label_value,
+};
 
 use super::classes::ClassDecision;
 
 /// The labels by which a fleet's objects are found.
 pub(super) fn owner_labels(class: &ClassDecision, gateway: &Gateway) -> BTreeMap<String, String> {
+    owner_names(class, gateway).into_iter().map(|(key, name)| (key, label_value(&name))).collect()
+}
+
+/// The names that are too long for their labels, under the same keys.
+pub(super) fn owner_annotations(class: &ClassDecision, gateway: &Gateway) -> BTreeMap<String, String> {
+    let mut names = owner_names(class, gateway);
+    names.retain(|_, name| name.len() > MAX_LABEL_LENGTH);
+    names
+}
+
+fn owner_names(class: &ClassDecision, gateway: &Gateway) -> BTreeMap<String, String> {
     let key = gateway.key();
     if class.merge_gateways {
         [(OWNING_GATEWAY_CLASS.to_owned(), class.name.to_string())].into()

@@ -20,20 +20,23 @@ pub(super) fn find(candidates: &[ListenerCandidate<'_>], merged: bool) -> Vec<Ve
     let valid: Vec<usize> = (0..candidates.len()).filter(|index| is_conflict_candidate(candidates, *index)).collect();
     find_protocol_conflicts(candidates, &group(&valid, |index| gateway_and_port(candidates, index)), &mut faults);
     if merged {
-        find_protocol_conflicts(
-            candidates,
-            &group(&valid, |index| at(candidates, index).map(|it| it.listener.port)),
-            &mut faults,
-        );
+        let ports =
+            group(&without_conflicts(&valid, &faults), |index| at(candidates, index).map(|it| it.listener.port));
+        find_protocol_conflicts(candidates, &ports, &mut faults);
     }
     find_hostname_conflicts(candidates, &valid, &mut faults);
     for protocol in [ProtocolType::Tcp, ProtocolType::Udp] {
         find_layer4_conflicts(candidates, &valid, &protocol, &mut faults);
     }
     if merged {
-        find_merged_duplicates(candidates, &valid, &mut faults);
+        find_merged_duplicates(candidates, &without_conflicts(&valid, &faults), &mut faults);
     }
     faults
+}
+
+/// A listener that has a conflict isn't served, so it must not displace a listener of another Gateway.
+fn without_conflicts(indexes: &[usize], faults: &[Vec<ListenerFault>]) -> Vec<usize> {
+    indexes.iter().copied().filter(|index| faults.get(*index).is_some_and(Vec::is_empty)).collect()
 }
 
 fn at<'c, 'a>(candidates: &'c [ListenerCandidate<'a>], index: usize) -> Option<&'c ListenerCandidate<'a>> {

@@ -11,7 +11,7 @@ use gateway_ir::destination::RouteDestination;
 use gateway_ir::metadata::ResourceMetadata;
 
 use crate::backends::BackendTarget;
-use crate::decision::{Layer4Route, ListenerDecision, ListenerOutcome, RouteFault, RouteKind};
+use crate::decision::{FaultCondition, Layer4Route, ListenerDecision, ListenerOutcome, RouteFault, RouteKind};
 use crate::fleets::fleet::{GatewayContext, ListenerContext};
 use crate::routes::fragment::TranslatedRules;
 use crate::routes::reason;
@@ -34,7 +34,7 @@ pub struct Forwarding {
 }
 
 /// The backends of all `rules` as one destination. Layer 4 has no way to send an error response, so an unusable backend
-/// is left out and its fault is reported in `ResolvedRefs`.
+/// is left out and its fault is reported in `ResolvedRefs`, or in `BackendsAvailable` if it only lacks endpoints.
 pub fn forwarding<'r>(
     scope: &RouteScope<'_, '_>,
     rules: impl Iterator<Item = &'r [BackendRef]>,
@@ -55,9 +55,12 @@ pub fn forwarding<'r>(
             }
             let Destination { setting, fault } = destination(scope, &target, format!("{name}/backend/{index}").into());
             match fault {
-                Some(fault) => faults.push(
-                    fault.as_reference().within_item("backendRefs", index).within_item("rules", rule).within("spec"),
-                ),
+                Some(mut fault) => {
+                    if fault.condition != FaultCondition::BackendsAvailable {
+                        fault = fault.as_reference();
+                    }
+                    faults.push(fault.within_item("backendRefs", index).within_item("rules", rule).within("spec"));
+                }
                 None if setting.weight == Some(0) => {}
                 None => {
                     clusters.push(shared_clusters::name(scope, &target, &setting));
@@ -341,7 +344,7 @@ spec: {type: DynamicResolver}
         );
         assert_eq!(
             conditions(&it, RouteKind::Tls, "s"),
-            ["Accepted=True Accepted", "ResolvedRefs=False EndpointsNotFound"]
+            ["Accepted=True Accepted", "ResolvedRefs=True ResolvedRefs", "BackendsAvailable=False EndpointsNotFound"]
         );
         let [setting] = &*served_routes(&it, "tcp")[0].destination.as_ref().unwrap().settings else {
             panic!("one setting")

@@ -3,6 +3,7 @@
 mod access_log;
 mod collector;
 pub(super) mod health_check_log;
+pub(super) mod invalid;
 mod metrics;
 mod tracing;
 
@@ -21,7 +22,7 @@ use super::engine::view::TrackedResources;
 use super::fleets::envoy_proxy::INVALID_PARAMETERS;
 use super::fleets::fleet_gateway::FleetGateway;
 
-/// The translated telemetry. Translation stops at the first invalid part.
+/// The translated telemetry, without its invalid settings.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct FleetTelemetry {
     pub(super) access_log: Option<AccessLog>,
@@ -41,6 +42,7 @@ pub(super) fn translate(view: &TrackedResources<'_>, member: &FleetGateway, merg
         return observability;
     };
     if let Err(fault) = fill(view, member, proxy, merged, &mut observability) {
+        observability = valid_settings(view, member, proxy.clone(), merged);
         observability.fault = Some(Diagnostic::new(
             FieldPath::field("parametersRef").within("infrastructure").within("spec"),
             INVALID_PARAMETERS,
@@ -48,6 +50,24 @@ pub(super) fn translate(view: &TrackedResources<'_>, member: &FleetGateway, merg
         ));
     }
     observability
+}
+
+/// Translates the telemetry again after each fault, without the setting that has it.
+fn valid_settings(
+    view: &TrackedResources<'_>,
+    member: &FleetGateway,
+    mut proxy: EnvoyProxy,
+    merged: bool,
+) -> FleetTelemetry {
+    loop {
+        let mut observability = FleetTelemetry::default();
+        let Err(fault) = fill(view, member, &proxy, merged, &mut observability) else { return observability };
+        let before = proxy.spec.telemetry.clone();
+        invalid::remove(&mut proxy.spec, &fault.path.to_string());
+        if proxy.spec.telemetry == before {
+            return observability;
+        }
+    }
 }
 
 /// The first fault in the telemetry of a Gateway's EnvoyProxy, with its path in the EnvoyProxy.
@@ -75,7 +95,7 @@ fn unusable(text: &str, fault: &str) -> Diagnostic {
     Diagnostic::new(FieldPath::root(), INVALID_PARAMETERS, format!("{text:?} can't be used: {fault}"))
 }
 
-/// Translates each part in turn.
+/// Translates each part in turn, up to the first fault.
 fn fill(
     view: &TrackedResources<'_>,
     member: &FleetGateway,
@@ -202,7 +222,7 @@ mod tests {
         );
         let place = "spec.telemetry.metrics.sinks[0].openTelemetry.backendRefs[0]";
         assert!(fault.message.contains(place) && fault.message.contains("infra/none"), "{}", fault.message);
-        assert!(observability.access_log.is_some() && observability.metrics.is_none());
+        assert!(observability.access_log.is_some() && observability.metric_sinks.is_empty());
     }
 
     #[test]
@@ -239,10 +259,10 @@ mod tests {
     }
 
     #[test]
-    fn access_log_match_with_invalid_cel_is_rejected() {
+    fn access_log_match_with_invalid_cel_is_reported_and_dropped() {
         let telemetry = r#"{"accessLog":{"settings":[{"matches":["response.code >= 400",")+"]}]}}"#;
         let observability = translated(telemetry, vec![]);
-        assert_eq!(observability.access_log, None);
+        assert_eq!(observability.access_log.unwrap().json[0].cel_matches, ["response.code >= 400"]);
         assert!(observability.fault.unwrap().message.contains("accessLog.settings[0].matches[1]"));
     }
 }

@@ -6,6 +6,7 @@ mod provider;
 mod telemetry;
 #[cfg(test)]
 mod tests;
+mod workload;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -110,7 +111,9 @@ fn merge(
         invalid(FieldPath::field("mergeType"), format!("the merged EnvoyProxy can't be used: {error}")).within("spec")
     };
     let to_json = |proxy: &EnvoyProxy| serde_json::to_value(proxy).map_err(|error| unusable(&error));
-    let (mut merged, over) = (to_json(base)?, to_json(over)?);
+    let mut base = EnvoyProxy::clone(base);
+    workload::adopt_kind(&mut base.spec, &over.spec);
+    let (mut merged, over) = (to_json(&base)?, to_json(over)?);
     merge::merge(&mut merged, &over, how, &strategic::ENVOY_PROXY).map_err(|fault| unusable(&fault))?;
     read(&merged).map(|proxy| Some(Arc::new(proxy))).map_err(|misfit| unusable(&misfit))
 }

@@ -77,13 +77,10 @@ impl AppliedPolicy {
         self.closing.clone().or_else(here)
     }
 
-    /// Whether the rules it closes also get the parent policy, as in Envoy Gateway. Never true for a SecurityPolicy.
+    /// Whether the rules it closes also get the parent policy, as in Envoy Gateway. The filters of a SecurityPolicy or
+    /// an extension could respond in place of the 500.
     pub(super) fn falls_back_to_parent(&self) -> bool {
-        match self.policy.kind {
-            RawKind::BackendTrafficPolicy => !self.faults.is_empty(),
-            RawKind::EnvoyExtensionPolicy => self.effect.is_none(),
-            _ => false,
-        }
+        self.policy.kind == RawKind::BackendTrafficPolicy && !self.faults.is_empty()
     }
 
     /// Applies it to a route of an HTTP listener.
@@ -160,13 +157,18 @@ pub struct InheritedPolicy {
 
 /// Whether a BackendTrafficPolicy configures backend connections rather than only requests.
 pub(super) fn has_cluster_settings(policy: &RawObject) -> bool {
+    policy.spec.get("http1").is_some_and(|http1| !http1.is_null()) || has_cluster_settings_besides_http1(policy)
+}
+
+/// [`has_cluster_settings`] for routes that don't use HTTP/1.
+pub(super) fn has_cluster_settings_besides_http1(policy: &RawObject) -> bool {
     let BackendTrafficPolicySpec {
         admission_control,
         circuit_breaker,
         connection,
         dns,
         health_check,
-        http1,
+        http1: _,
         http2,
         http3,
         load_balancer,
@@ -195,7 +197,6 @@ pub(super) fn has_cluster_settings(policy: &RawObject) -> bool {
         || connection.is_some()
         || dns.is_some()
         || health_check.is_some()
-        || http1.is_some()
         || http2.is_some()
         || http3.is_some()
         || load_balancer.is_some()

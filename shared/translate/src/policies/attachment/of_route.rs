@@ -6,6 +6,7 @@ use std::sync::Arc;
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::envoy_gateway::behavior::Conventions;
 use gateway_api::envoy_proxy::RoutingType;
+use gateway_api::gateway_api::references::ParentReference;
 use gateway_api::kubernetes::labels::Labels;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::{RawKind, RawObject, TargetKind};
@@ -14,7 +15,7 @@ use crate::decision::{ClosedRule, ParentDecision, ParentOutcome, RouteKind};
 use crate::engine::view::TrackedResources;
 use crate::fleets::fleet::{GatewayContext, ListenerContext};
 use crate::parent::{Parent, ParentKind};
-use crate::policies::attachment::applied::{AppliedPolicy, KINDS, is_merged};
+use crate::policies::attachment::applied::{AppliedPolicy, KINDS, has_cluster_settings_besides_http1, is_merged};
 use crate::policies::attachment::apply::apply;
 use crate::policies::attachment::attached::{AttachedPolicy, TargetObject, attached, attachment_fault, winner};
 use crate::policies::attachment::decision::{PolicyDecision, reason};
@@ -108,7 +109,7 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
         effective
     }
 
-    /// The `routingType` that policies set under `parent`, at `section` if the route names one.
+    /// The `routingType` that policies set under `parent`, at its listener `section`.
     pub fn routing(
         &self,
         names: &[Option<&str>],
@@ -118,7 +119,7 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
     ) -> Routing {
         let default = gateway.traffic.as_ref().and_then(|above| routing_type(&above.policy));
         let listener = section.and_then(|name| gateway.listeners_of(parent).iter().find(|it| it.listener.name == name));
-        let of_listener = listener.and_then(|it| it.above.iter().find_map(|above| routing_type(&above.policy)));
+        let of_listener = listener.and_then(routing_type_at);
         let above = of_listener.or_else(|| self.routing_of_set(gateway, parent)).or(default);
         let kind = RawKind::BackendTrafficPolicy;
         let of = |name: Option<&str>| {
@@ -159,7 +160,11 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
         if let Some((_, cached)) = cached {
             return Arc::clone(cached);
         }
-        let new = Arc::new(apply(self.view, PolicyContext::of(gateway, !self.kind.is_http()), policy, above));
+        let mut new = apply(self.view, PolicyContext::of(gateway, !self.kind.is_http()), policy, above);
+        if is_merged(policy) && self.unused_http1(policy).is_some() {
+            new.shapes_clusters = has_cluster_settings_besides_http1(policy);
+        }
+        let new = Arc::new(new);
         applied.push((place, Arc::clone(&new)));
         new
     }
@@ -237,7 +242,8 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
                     continue;
                 };
                 let context = self.view.attachment(gateway).map(|context| &**context);
-                let place = named.ancestor(parent.parent.section_name.as_deref());
+                let port = parent.parent.port;
+                let place = ParentReference { port, ..named.ancestor(parent.parent.section_name.as_deref()) };
                 let mut decision = PolicyDecision::accepted(policy.id.clone(), place);
                 decision.faults.extend(refusal.clone());
                 // On a non-HTTP route, a SecurityPolicy must be valid even without merging.
@@ -272,7 +278,7 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
                     let applied = self.apply(context, policy, above.map(|above| &*above.policy));
                     let section =
                         if on_parent { parent.parent.section_name.as_deref() } else { Some(&*listener.listener) };
-                    let place = named.ancestor(section);
+                    let place = ParentReference { port, ..named.ancestor(section) };
                     let mut decision = PolicyDecision::accepted(policy.id.clone(), place);
                     decision.faults.clone_from(&applied.faults);
                     decision.faults.extend(here.and_then(|listener| applied.fault_at(&listener.geo_ip)));
@@ -308,6 +314,11 @@ impl<'v, 'a> RoutePolicies<'v, 'a> {
         let own: Vec<&str> = own.filter(|section| has_section(section)).collect();
         (!own.is_empty()).then(|| format!("rules {} have their own policies", own.join(", ")))
     }
+}
+
+/// The `routingType` that routes inherit at a listener.
+pub(crate) fn routing_type_at(listener: &ListenerContext) -> Option<RoutingType> {
+    listener.above.iter().find_map(|above| routing_type(&above.policy))
 }
 
 /// The policy target kind for a route kind.

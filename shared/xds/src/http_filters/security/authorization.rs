@@ -180,9 +180,11 @@ fn first_match(
 
 fn action(name: &str, source: AuthorizationAction) -> matcher::OnMatch {
     let action = match source {
-        AuthorizationAction::Allow => Action { name: "ALLOW".to_owned(), action: rbac::Action::Allow.into() },
-        AuthorizationAction::Deny => Action { name: "DENY".to_owned(), action: rbac::Action::Deny.into() },
+        AuthorizationAction::Allow => rbac::Action::Allow,
+        AuthorizationAction::Deny => rbac::Action::Deny,
     };
+    // Envoy logs this name as the matched policy.
+    let action = Action { name: name.to_owned(), action: action.into() };
     matcher::OnMatch {
         on_match: Some(matcher::on_match::OnMatch::Action(extension(name, pack(&action)))),
         ..matcher::OnMatch::default()
