@@ -1,5 +1,6 @@
 mistake: The OIDC logout path has no leading slash
 edit: {right: "logoutPath: /cart/logout", wrong: "logoutPath: cart/logout"}
+repair: by hand
 answer:
   layer: IR
   code: EGX-2278
