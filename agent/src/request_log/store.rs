@@ -146,7 +146,8 @@ impl FleetTraffic {
     fn add_request(&mut self, current: FleetTranslation<'_>, line: RequestLogLine<'_>, at: u64) {
         let event = FinishedRequest { line, cause: Cause::of(&line), class: LogClass::of_request(&line), at };
         let listener = ListenerId { counts_connections: false, port: line.port, chain: line.chain };
-        if !line.route.is_empty() {
+        // The route for the Host of another listener belongs to no Route.
+        if !line.route.is_empty() && event.cause != Some(Cause::NoRoute) {
             self.add_to_rule(current, RuleId::prefix(line.route), &event);
             let line = RequestLogLine { milliseconds: line.milliseconds, ..RequestLogLine::default() };
             self.add_to_listener(current, listener, &FinishedRequest { line, cause: None, ..event });

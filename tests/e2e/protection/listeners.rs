@@ -1,5 +1,11 @@
 //! Which requests get 421 for the Host of a more specific listener, and which keep working.
 
+use gateway_tests::backend::EchoBackend;
+use gateway_tests::envoy::{self, free_port};
+use gateway_tests::host::StandaloneAgent;
+use gateway_tests::manifests::service;
+use gateway_tests::wait;
+
 use super::client::{Probe, Version};
 use super::{ADMIN, BASIC_AUTH, CLIENT_CERTIFICATES, PASSWORD, PUBLIC, Site, wait_for_status};
 use crate::trace::commands::run_plugin;
@@ -29,6 +35,24 @@ async fn host_of_a_protected_listener_gets_421_in_every_version_with_any_other_s
     let arguments = format!("trace https://{ADMIN}:{port}/ --tls-sni {PUBLIC}");
     let (_, trace) = run_plugin(fixture.agent.api(), &arguments).await;
     assert!(trace.contains("421") && trace.contains("--tls-sni"), "{trace}");
+}
+
+#[tokio::test]
+async fn load_balancer_that_gets_421_is_reported_at_the_gateway() {
+    let (mut site, port) = two_listeners();
+    site.security_policy(&format!("admin-{port}"), BASIC_AUTH);
+    let backend = EchoBackend::start("cart").await;
+    let gateway = site.gateway().replace("PORT", &free_port().to_string());
+    let cart = service("shop", "cart", &[("127.0.0.1", backend.port)]);
+    let documents = [gateway, cart, site.other_manifests()];
+    let program = env!("CARGO_BIN_EXE_agent_under_test");
+    let agent = StandaloneAgent::start(program, &envoy::binary(), &documents.each_ref().map(String::as_str));
+    wait::until("the finding", async || {
+        wait_for_status(&through_load_balancer(&site), port, 421).await;
+        let report = agent.explain("Gateway", "infra", "edge").await.map_err(|error| error.to_string())?.to_string();
+        if report.contains("EGX-5122") && report.contains("got 421") { Ok(()) } else { Err(report) }
+    })
+    .await;
 }
 
 #[tokio::test]

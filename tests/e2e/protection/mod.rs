@@ -112,11 +112,18 @@ spec: {{targetRefs: [{{group: gateway.networking.k8s.io, {target}}}], {spec}}}
         ));
     }
 
-    async fn start(&self) -> GatewayFixture {
+    /// The Gateway. `PORT` stands for the port of one more plain listener.
+    fn gateway(&self) -> String {
         let listeners = format!("  listeners:\n{}", self.listeners.concat());
-        let gateway = GATEWAY.replace("port: 8080,", "port: PORT,").replace("  listeners:\n", &listeners);
-        let documents: Vec<&str> = self.documents.iter().map(String::as_str).collect();
-        GatewayFixture::with_gateway(&gateway, &[&file(&documents)]).await
+        GATEWAY.replace("port: 8080,", "port: PORT,").replace("  listeners:\n", &listeners)
+    }
+
+    fn other_manifests(&self) -> String {
+        file(&self.documents.iter().map(String::as_str).collect::<Vec<_>>())
+    }
+
+    async fn start(&self) -> GatewayFixture {
+        GatewayFixture::with_gateway(&self.gateway(), &[&self.other_manifests()]).await
     }
 
     /// TLS without a client certificate. Without a server name, the client expects the certificate for [`PUBLIC`].

@@ -27,7 +27,7 @@ use crate::message::predicate::{all, any, cel_predicate, extension, header_match
 use crate::message::values::{self, hundredths};
 
 /// The name of the route for other listeners' names. It can't collide: names of routes made from objects have slashes.
-const NAME: &str = "misdirected";
+pub const MISDIRECTED_ROUTE: &str = "misdirected";
 const FILTER: &str = "envoy.filters.http.misdirected";
 const MALFORMED_HOST_FILTER: &str = "envoy.filters.http.malformed_host";
 
@@ -68,7 +68,7 @@ fn refusing_host(name: String, domains: Vec<String>, status: u32) -> VirtualHost
         name,
         domains,
         routes: vec![Route {
-            name: NAME.to_owned(),
+            name: MISDIRECTED_ROUTE.to_owned(),
             r#match: Some(everything),
             action: Some(route::Action::DirectResponse(away)),
             ..Route::default()
@@ -79,13 +79,13 @@ fn refusing_host(name: String, domains: Vec<String>, status: u32) -> VirtualHost
 
 /// Whether `host` is a virtual host for misdirected requests.
 pub fn is_misdirected_host(host: &VirtualHost) -> bool {
-    host.routes.first().is_some_and(|route| route.name == NAME)
+    host.routes.first().is_some_and(|route| route.name == MISDIRECTED_ROUTE)
 }
 
 /// The filter that answers misdirected HTTP/2 and HTTP/3 requests; `None` if `listener` can't get any.
 pub(crate) fn filter(listener: &HttpListener, port: &[&HttpListener]) -> Option<HttpFilter> {
     let others = Some(overlapping_hostnames(listener, port)).filter(|names| !names.is_empty())?;
-    let in_host = cel_predicate(&format!("xds.route_name == '{NAME}'")).ok()?;
+    let in_host = cel_predicate(&format!("xds.route_name == '{MISDIRECTED_ROUTE}'")).ok()?;
     let foreign = all([in_host].into_iter().chain(host_is(listener.hostnames.iter()).map(not)).collect());
     let covered = host_is(others.into_iter().filter(|name| covers(listener, name)));
     let shares_connections = cel_predicate("request.protocol in ['HTTP/2', 'HTTP/3']").ok()?;

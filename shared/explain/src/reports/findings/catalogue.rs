@@ -448,7 +448,8 @@ catalogue! {
          handshake. Any client can cause this, so it is never an error.",
         "Correct the clients or the load balancer, or change the field that the finding names.";
     NO_ROUTE_MATCHES = 5122, Warning, "Requests match no Route",
-        "Most recent requests to the listener got status 404 from Envoy, because no Route has their hostname and path.",
+        "Most recent requests to the listener got status 404 from Envoy, because no Route has their hostname and path. \
+         Or some got 421, because their Host belongs to another listener or Route with other protection.",
         "Run `kubectl gateway trace` with a client's URL. It shows the closest Route and what differs.";
     NO_SUCCESS = 5123, Warning, "No request succeeds",
         "All or nearly all recent requests stopped at one stage, or got only redirects or a status from 400 to 499. The \

@@ -1,6 +1,7 @@
 //! The table from Envoy's response flags and response code details to a cause. Only a known success has no cause, so an
 //! outcome that is in no row is still counted.
 
+use gateway_xds::MISDIRECTED_ROUTE;
 use gateway_xds::request_log::{ConnectionLine, RequestLogLine};
 use serde::{Deserialize, Serialize};
 
@@ -262,6 +263,7 @@ impl Cause {
         };
         match (line.details, status) {
             ("direct_response", ..400) => return None,
+            ("direct_response", _) if line.route == MISDIRECTED_ROUTE => return Some(Self::NoRoute),
             // An earlier layer reports a rule without endpoints.
             ("direct_response", _) | ("cluster_not_found", 503) => return Some(Self::DirectResponse),
             // A client repeats a misdirected request by itself.

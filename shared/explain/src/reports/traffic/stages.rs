@@ -93,6 +93,7 @@ pub(super) fn stop(responses: &OutcomeGroup) -> Stop {
         (_, Cause::Silent) if responses.outcome.status > 0 => format!("got {}", describe_response(responses)),
         (Stage::Connection | Stage::ProxyHeader, _)
         | (_, Cause::NoRequest | Cause::ShortReply | Cause::IdleConnection) => words.to_owned(),
+        (_, Cause::NoRoute) if responses.outcome.status == 421 => "got 421 (misdirected)".to_owned(),
         (Stage::Handshake, _) => format!("failed the TLS handshake ({words})"),
         (_, Cause::Denied | Cause::RateLimited) if responses.clients.count() == 1 => {
             format!("got {} ({words}, all from one client address)", describe_response(responses))

@@ -202,12 +202,19 @@ fn unrouted(
     let (_, listener) = listeners.first()?;
     let parent = context.subject(listener.parent.kind.kind(), &listener.parent.key);
     let name = list(listeners.iter().map(|(_, it)| it.listener.name.as_str()), "and");
+    let is_notable =
+        is_at_least_percent(responses.count, requests.total(), NOTABLE_PERCENT) && !requests.has_recovered();
     match responses.cause() {
         // Large cookies affect a few users, so a small share matters.
-        Cause::RequestHeaders
-            if is_at_least_percent(responses.count, requests.total(), NOTABLE_PERCENT) && !requests.has_recovered() =>
-        {
+        Cause::RequestHeaders if is_notable => {
             request_headers::too_large(context, listeners.iter().copied(), &responses.outcome)
+        }
+        // So does one host among the many of a load balancer.
+        Cause::NoRoute if responses.outcome.status == 421 && (is_notable || is_main) => {
+            let cause = format!("requests to listener {name} have a protected Host that it must not serve");
+            let fix = "make clients and load balancers send the Host as the server name (SNI) and without a trailing \
+                       dot, or protect the listeners of the port alike";
+            Some(NO_ROUTE_MATCHES.found(parent, cause).fix(fix))
         }
         _ if !is_main => None,
         Cause::NoRoute => {
