@@ -208,3 +208,104 @@ async fn header_and_match_filters_after_a_direct_response_apply_to_it() {
     fixture.agent.expect_status("HTTPRoute", "shop/missing", unresolved).await;
     assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
+
+#[tokio::test]
+async fn transcoded_response_is_compressed_like_any_other() {
+    let calls = GrpcServices::start().await;
+    let source = "protoDescriptor: {valueRef: {group: '', kind: ConfigMap, name: get}}";
+    let gzip = "  compressor: [{type: Gzip, gzip: {}}]";
+    let documents = [
+        service("shop", "calls", &[("127.0.0.1", calls.port)]),
+        config_map("get", "binaryData", "api.pb", &authorization(&[(GET, "/v1/check/{note}")], &[])),
+        route_filter("json", &format!("grpcJSONTranscoder: {{{source}}}")),
+        route("json", &filter_ref("json"), "{name: calls, port: 80}"),
+        route("plain", "", "{name: cart, port: 80}"),
+        policy("BackendTrafficPolicy", "json", gzip),
+        policy("BackendTrafficPolicy", "plain", gzip),
+    ];
+    let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
+    for url in ["json/v1/check/a", "plain/"] {
+        let response = fixture.wait_for_success(&get(url).header("accept-encoding", "gzip")).await;
+        let headers = [response.header("content-type"), response.header("content-encoding")];
+        assert_eq!(headers, [Some("application/json"), Some("gzip")], "{url}");
+        assert_eq!(fixture.wait_for_success(&get(url)).await.header("content-encoding"), None, "{url}");
+    }
+}
+
+#[tokio::test]
+async fn broken_rule_takes_only_the_requests_that_its_filters_match() {
+    let (beta, gamma, gone) = (filter_ref("beta"), filter_ref("gamma"), filter_ref("gone"));
+    let rules = [
+        ("before", format!("filters: [{gone}, {beta}]")),
+        ("after", format!("filters: [{beta}, {gone}]")),
+        ("secret", format!("filters: [{}, {beta}]", filter_ref("secret"))),
+        ("twice", format!("filters: [{gamma}, {beta}]")),
+        ("session", format!("filters: [{beta}], sessionPersistence: {{cookie: {{path: '/a;b'}}}}")),
+    ];
+    let mut documents = vec![
+        route_filter("beta", "matches: [{cookies: [{name: beta, value: '1'}]}]"),
+        route_filter("gamma", "matches: [{cookies: [{name: gamma, value: '1'}]}]"),
+        route_filter("secret", "credentialInjection: {credential: {valueRef: {name: gone}}}"),
+    ];
+    let to_cart = "backendRefs: [{name: cart, port: 80}]";
+    for (name, rule) in &rules {
+        documents
+            .push(http_route(name, &format!("  hostnames: [{name}]\n  rules: [{{{rule}, {to_cart}}}, {{{to_cart}}}]")));
+    }
+    // The only rule of a GRPCRoute keeps its requests too, instead of leaving them to the route for all hosts.
+    documents.push(route("grpc", &filter_ref("secret"), "{name: cart, port: 80}").replacen(
+        "HTTPRoute",
+        "GRPCRoute",
+        1,
+    ));
+    documents.push(http_route("others", &format!("  rules: [{{{to_cart}}}]")));
+    let fixture = GatewayFixture::start(&documents.iter().map(String::as_str).collect::<Vec<_>>()).await;
+    fixture.wait_for_success(&get("any/")).await;
+    for (name, _) in rules {
+        let request = get(&format!("{name}/"));
+        assert_eq!(request.send(fixture.port).await.unwrap().status, 200, "{name}");
+        assert_eq!(request.header("cookie", "beta=1").send(fixture.port).await.unwrap().status, 500, "{name}");
+    }
+    assert_eq!(get("grpc/").send(fixture.port).await.unwrap().status, 500);
+}
+
+#[tokio::test]
+async fn injected_credential_loses_its_final_line_break_and_one_inside_closes_the_rule() {
+    let credential = |name: &str, value: &str| {
+        let filter =
+            route_filter(name, &format!("credentialInjection: {{credential: {{valueRef: {{name: {name}}}}}}}"));
+        format!(
+            "{filter}---\napiVersion: v1\nkind: Secret\nmetadata: {{name: {name}, namespace: shop}}\n\
+             stringData: {{credential: {value:?}}}"
+        )
+    };
+    let documents = [
+        credential("end", "Bearer abc\r\n"),
+        credential("inside", "Bearer abc\ndef"),
+        route("rule", &filter_ref("end"), "{name: cart, port: 80}"),
+        route("backend", "", &format!("{{name: cart, port: 80, filters: [{}]}}", filter_ref("end"))),
+        route("inside", &filter_ref("inside"), "{name: cart, port: 80}"),
+    ];
+    let fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
+    for url in ["rule/", "backend/"] {
+        let response = fixture.wait_for_success(&get(url)).await;
+        assert_eq!(response.seen_header("authorization").as_deref(), Some("Bearer abc"), "{url}");
+    }
+    assert_eq!(get("inside/").send(fixture.port).await.unwrap().status, 500);
+    let status = fixture.agent.status("HTTPRoute", "shop/inside").to_string();
+    assert!(status.contains("contains a line break") && !status.contains("Bearer"), "{status}");
+}
+
+#[tokio::test]
+async fn session_cookie_with_a_path_outside_the_match_is_set_and_honored() {
+    let rule = "{matches: [{path: {value: /internal/shop}}], sessionPersistence: {cookie: {name: s, path: /shop}}, \
+                backendRefs: [{name: cart, port: 80}, {name: stock, port: 80}]}";
+    let fixture = GatewayFixture::with_route(&format!("  rules: [{rule}]")).await;
+    let first = fixture.wait_for_success(&get("shop/internal/shop")).await;
+    let (cookie, attributes) = first.header("set-cookie").unwrap().split_once("; ").unwrap();
+    assert_eq!(attributes, "Path=/shop; HttpOnly");
+    for _ in 0..20 {
+        let response = get("shop/internal/shop").header("cookie", cookie).send(fixture.port).await.unwrap();
+        assert_eq!(response.backend(), first.backend());
+    }
+}

@@ -1,6 +1,7 @@
 //! Traces of gRPC calls, WebSockets, PROXY headers, and TCP and UDP routes.
 
 use gateway_tests::certificates::{TestCa, secret};
+use gateway_tests::client::get;
 use gateway_tests::traffic::server::{Behavior, Reply, Server};
 use kubectl_gateway::exit::Exit::{Problem, Success, Undetermined};
 
@@ -106,4 +107,15 @@ async fn udp_route_succeeds_only_with_a_reply() {
     fixture.expect_trace(&[url, "--live"], Undetermined, &["live ?", "no reply came"]).await;
     server.restart(Behavior::Closed).await;
     fixture.expect_trace(&[url, "--live"], Problem, &["live ✗", "EGX-5130"]).await;
+}
+
+#[tokio::test]
+async fn trace_counts_an_endpoint_of_two_backends_as_envoy_does() {
+    let echo = Server::start(Behavior::always(Reply::Success)).await;
+    let twin = app(&[echo.port]).replace("name: app", "name: twin");
+    let to_both = TO_APP.replace("}]", "}, {group: gateway.envoyproxy.io, kind: Backend, name: twin}]");
+    let fixture = TraceFixture::start(HTTP, &[&app(&[echo.port]), &twin, &route("HTTPRoute", &[&to_both])]);
+    get("shop.test/").send_until(fixture.port, |it| it.status == 200, || fixture.log()).await;
+    let output = fixture.expect_trace(&["http://shop.test:PORT/"], Success, &["n/app", "n/twin"]).await;
+    assert!(!output.contains("endpoints are healthy"), "{output}");
 }

@@ -1,6 +1,6 @@
 //! The backends of a cluster: their objects, their endpoints, and whether those can take requests.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use envoy_types::pb::envoy::config::cluster::v3::Cluster;
 use envoy_types::pb::envoy::config::core::v3::address::Address;
@@ -44,6 +44,7 @@ pub(super) fn backends(
     let sent = table.of(ResourceType::Endpoints).get(name);
     let sent = sent.and_then(|resource| ClusterLoadAssignment::decode(resource.body.as_ref()).ok());
     let threshold = panic_threshold(&cluster);
+    let uses_eds = cluster.load_assignment.is_none();
     let Some(assignment) = cluster.load_assignment.or(sent) else {
         // The cluster resolves its endpoints at request time.
         return vec![bare];
@@ -80,7 +81,9 @@ pub(super) fn backends(
         }
     }
     let total: u32 = found.iter().map(|(_, weight, _)| weight).sum();
-    let count = found.iter().map(|(.., endpoints)| endpoints.len()).sum();
+    let addresses = found.iter().flat_map(|(.., endpoints)| endpoints);
+    // From EDS, Envoy keeps one endpoint for each address.
+    let count = if uses_eds { addresses.collect::<BTreeSet<_>>().len() } else { addresses.count() };
     let admins = admins(context, ir_key);
     let trouble = match count {
         0 => Some("no endpoint is ready".to_owned()),

@@ -45,7 +45,17 @@ pub fn destination(
         let message = "the backends mix FQDNs and IP addresses: all must have the same address type";
         return Err(RouteFault::reference(field(), reason::UNSUPPORTED_ADDRESS_TYPE, message));
     }
+    if destination.has_mixed_request_sni() && destination.settings.iter().any(is_verified_by_request_host) {
+        let message = "a backend has TLS without a server name, and shares a cluster with backends that differ, so Envoy \
+                       can't check the name in its certificate: set tls.sni in that Backend";
+        return Err(RouteFault::reference(field(), reason::INVALID_BACKEND_TLS, message));
+    }
     Ok(destination)
+}
+
+/// Whether the backend's certificate must match the host of the request.
+fn is_verified_by_request_host(setting: &DestinationSetting) -> bool {
+    setting.takes_sni_from_request() && setting.tls.as_ref().is_some_and(|tls| !tls.insecure_skip_verify)
 }
 
 #[cfg(test)]

@@ -15,8 +15,8 @@ use crate::engine::view::TrackedResources;
 use crate::fleets::fleet::GatewayContext;
 use crate::policies::attachment::attached::TargetObject;
 use crate::policies::attachment::decision::{self, PolicyDecision};
-use crate::policies::attachment::of_backend;
-use crate::policies::attachment::of_route::{PoliciesAtListener, RoutePolicies, target_kind};
+use crate::policies::attachment::of_route::{PoliciesAtListener, RoutePolicies, routing_type_at, target_kind};
+use crate::policies::attachment::{grpc_health_check, of_backend};
 use crate::policies::extension_server::ExtensionServerPolicies;
 use crate::policies::routing::Routing;
 use crate::routes::cluster_variants;
@@ -80,45 +80,54 @@ pub fn fragment<'a, T>(
             let allowed = listeners.iter().any(|decision| is_allowed(&decision.outcome));
             let context = if allowed { view.attachment(gateway) } else { None };
             record_effective_policies(listeners, context.map(|context| &**context), &policies, names);
-            let routing = context
-                .map(|context| policies.routing(names, context, named, parent.section_name.as_deref()))
-                .unwrap_or_default();
-            let cache_index = cache.iter().position(|(other, of_other, _)| {
-                other.map(Arc::as_ptr) == context.map(Arc::as_ptr) && *of_other == routing
-            });
-            let cache_index = cache_index.unwrap_or_else(|| {
-                let extension_policies = &extension_policies;
-                let scope = RouteScope {
-                    view,
-                    kind,
-                    route: key,
-                    gateway: context,
-                    routing: &routing,
-                    extension_policies,
-                    rule: None,
-                };
-                let rules = rules(&scope);
-                cache.push((context, routing, rules));
-                cache.len() - 1
-            });
-            if let Some((.., rules)) = cache.get(cache_index) {
-                match place(&rules.pieces, context.map(|context| &**context), listeners) {
+            for group in by_routing_type(listeners, context.map(|context| &**context)) {
+                let section = group.first().map(|decision| &*decision.listener);
+                let routing =
+                    context.map(|context| policies.routing(names, context, named, section)).unwrap_or_default();
+                let cache_index = cache.iter().position(|(other, of_other, _)| {
+                    other.map(Arc::as_ptr) == context.map(Arc::as_ptr) && *of_other == routing
+                });
+                let cache_index = cache_index.unwrap_or_else(|| {
+                    let extension_policies = &extension_policies;
+                    let scope = RouteScope {
+                        view,
+                        kind,
+                        route: key,
+                        gateway: context,
+                        routing: &routing,
+                        extension_policies,
+                        rule: None,
+                    };
+                    let rules = rules(&scope);
+                    cache.push((context, routing, rules));
+                    cache.len() - 1
+                });
+                let Some((.., rules)) = cache.get(cache_index) else { continue };
+                let context = context.map(|context| &**context);
+                let mut refusal = place(&rules.pieces, context, group);
+                if kind.is_http() && grpc_health_check::close_rules(group, context) {
+                    refusal = place(&rules.pieces, context, group);
+                }
+                match refusal {
                     Some(fault) => {
                         if fault.condition == FaultCondition::Accepted {
-                            dropped_rules.extend(0..number);
+                            dropped_rules = (0..number).collect();
                         }
-                        faults.push(fault);
+                        add_faults(&mut faults, &[fault]);
                     }
-                    None => faults.clone_from(&rules.faults),
+                    None => add_faults(&mut faults, &rules.faults),
                 }
                 if dropped_rules.is_empty() {
                     dropped_rules.clone_from(&rules.dropped);
                 }
-                // Rules with unknown fields keep their requests, which another route would serve unprotected.
-                let is_unusable = !dropped_rules.is_empty() && dropped_rules.len() == number;
-                if kind == RouteKind::Grpc && is_unusable && metadata.unknown_fields.first().is_none() {
-                    detach_unusable(listeners);
-                }
+            }
+            // Rules with unknown fields or unresolved filters keep their requests, which another route would serve
+            // unprotected.
+            let is_unusable = !dropped_rules.is_empty() && dropped_rules.len() == number;
+            let is_unresolved = || faults.iter().any(is_of_extension_ref) && listeners.iter().any(has_routes);
+            let keeps_requests = || metadata.unknown_fields.first().is_some() || is_unresolved();
+            if kind == RouteKind::Grpc && is_unusable && !keeps_requests() {
+                detach_unusable(listeners);
             }
         }
         decisions.push(ParentDecision {
@@ -149,6 +158,40 @@ pub fn fragment<'a, T>(
         parents: decisions,
         policies,
     }
+}
+
+/// Whether the fault is at the `extensionRef` of a rule's filter.
+fn is_of_extension_ref(fault: &RouteFault) -> bool {
+    fault.diagnostic.path.to_string().split('.').nth(3) == Some("extensionRef")
+}
+
+/// The listeners in groups whose policies set the same `routingType`. There is at least one group, so that the faults of
+/// a route without listeners are found too.
+fn by_routing_type<'d>(
+    decisions: &'d mut [ListenerDecision],
+    gateway: Option<&GatewayContext>,
+) -> Vec<&'d mut [ListenerDecision]> {
+    let Some(gateway) = gateway.filter(|_| decisions.len() > 1) else { return vec![decisions] };
+    let routing_type = |decision: &ListenerDecision| {
+        routing_type_at(gateway.listeners.iter().find(|listener| listener.ir_name == decision.ir_name)?)
+    };
+    let has_attached = |group: &[ListenerDecision]| group.iter().any(ListenerDecision::is_attached);
+    let is_attached = has_attached(decisions);
+    let mut groups: Vec<_> = decisions.chunk_by_mut(|one, next| routing_type(one) == routing_type(next)).collect();
+    if is_attached {
+        groups.retain(|group| has_attached(group));
+    }
+    groups
+}
+
+/// Adds the faults that an earlier group of listeners doesn't have.
+fn add_faults(faults: &mut Vec<RouteFault>, found: &[RouteFault]) {
+    let new: Vec<RouteFault> = found.iter().filter(|fault| !faults.contains(fault)).cloned().collect();
+    faults.extend(new);
+}
+
+fn has_routes(decision: &ListenerDecision) -> bool {
+    matches!(&decision.outcome, ListenerOutcome::Attached { routes, .. } if !routes.is_empty())
 }
 
 /// Detaches a route without a usable rule from every listener that allowed it.

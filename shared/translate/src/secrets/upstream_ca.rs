@@ -1,8 +1,9 @@
 //! The CAs that verify backend certificates, as secrets that clusters share.
 
+use gateway_api::backend::Backend;
 use gateway_api::diagnostic::Diagnostic;
 use gateway_api::gateway_api::references::{LocalObjectReference, ObjectReference};
-use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::names::SYSTEM_TRUST_STORE;
 use gateway_ir::serialization::bytes::Bytes;
 use gateway_ir::tls::TlsCaCertificate;
@@ -40,7 +41,17 @@ pub(crate) fn referenced(
         CaCertificates::Pem(pem) => (Bytes::from(pem), None),
         CaCertificates::Sds(sds) => (Bytes::default(), Some(sds)),
     };
-    Ok(TlsCaCertificate { name: name(owner), certificate, sds })
+    let mut name = name(owner);
+    if from.kind != Backend::KIND && backend_has_own_ca(view, owner) {
+        name.push_str("/policy");
+    }
+    Ok(TlsCaCertificate { name, certificate, sds })
+}
+
+/// Whether there is a Backend `key` with CAs. A policy with the same name must not share their secret.
+fn backend_has_own_ca(view: &TrackedResources<'_>, key: &ObjectKey) -> bool {
+    let tls = view.backend(key).and_then(|backend| backend.spec.tls.as_ref());
+    tls.is_some_and(|tls| !tls.ca_certificate_refs.is_empty())
 }
 
 fn name(owner: &ObjectKey) -> String {

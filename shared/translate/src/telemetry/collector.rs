@@ -84,11 +84,20 @@ impl<'p, 'a> Collectors<'p, 'a> {
     ) -> Result<Collector, Diagnostic> {
         let setting_name: Arc<str> = Arc::from(format!("{name}/backend/-1"));
         let mut settings = Vec::new();
+        let is_ranked = have_different_shares(refs);
         for (index, reference) in refs.iter().enumerate() {
             let setting = self.setting(reference, app_protocol).map_err(|fault| {
                 Diagnostic { reason: INVALID_PARAMETERS, ..fault.diagnostic }.within_item("backendRefs", index)
             })?;
-            settings.extend(setting.map(|setting| DestinationSetting { name: Arc::clone(&setting_name), ..setting }));
+            let Some(mut setting) = setting else { continue };
+            setting.name = Arc::clone(&setting_name);
+            if is_ranked {
+                // Envoy has one weight for all backends with the same name.
+                setting.name = format!("{name}/backend/{index}").into();
+                setting.weight = reference.weight;
+                setting.priority = if reference.fallback == Some(true) { Some(1) } else { setting.priority };
+            }
+            settings.push(setting);
         }
         let authority = settings.first().map(authority).unwrap_or_default();
         let destination = RouteDestination {
@@ -97,6 +106,8 @@ impl<'p, 'a> Collectors<'p, 'a> {
             metadata: Some(Arc::new(resource_metadata(self.proxy, None))),
             ..RouteDestination::default()
         };
+        cluster_settings::check_service_health_check(settings_of_cluster, Some(&destination))
+            .map_err(|fault| Diagnostic { reason: INVALID_PARAMETERS, ..fault })?;
         let traffic = cluster_settings::backend_settings_features(settings_of_cluster)
             .map_err(|fault| Diagnostic { reason: INVALID_PARAMETERS, ..fault })?;
         let traffic = traffic.filter(|traffic| **traffic != TrafficFeatures::default());
@@ -141,6 +152,14 @@ impl<'p, 'a> Collectors<'p, 'a> {
         );
         Err(RouteFault::reference(FieldPath::field("namespace"), INVALID_PARAMETERS, message))
     }
+}
+
+/// Whether the references that get traffic differ in weight, or in being a fallback.
+fn have_different_shares(refs: &[EnvoyBackendRef]) -> bool {
+    let used = refs.iter().filter(|it| it.weight != Some(0));
+    let mut shares = used.map(|it| (it.weight.unwrap_or(1), it.fallback == Some(true)));
+    let first = shares.next();
+    shares.any(|share| Some(share) != first)
 }
 
 /// Whether `settings` have a reference with the name of `object`. A merge may supply the other fields of the reference.

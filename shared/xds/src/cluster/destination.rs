@@ -11,6 +11,8 @@ pub(crate) enum EndpointType {
     Dns,
     /// Addresses sent by EDS.
     Static,
+    /// Addresses in the cluster itself.
+    Inline,
     /// The host of each request.
     DynamicResolver,
 }

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use gateway_api::backend::health_check::HttpHealthCheckProtocol as Protocol;
 use gateway_api::duration::Duration;
-use gateway_ir::destination::DestinationSetting;
+use gateway_ir::destination::{AppProtocol, DestinationSetting};
 use gateway_ir::traffic::health_check::{
     ActiveHealthCheck, GrpcHealthChecker, HealthCheckPayload, HttpHealthChecker, ProxyHealthCheckLog, TcpHealthChecker,
 };
@@ -97,6 +97,16 @@ pub(super) fn health_check(
 pub(super) fn check_negotiates_alpn(cluster: &ClusterSource<'_>, requirements: ProtocolRequirements) -> bool {
     let http = cluster.traffic.health_check.and_then(|check| check.active.as_ref()?.http.as_ref());
     http.is_some_and(|http| http.may_negotiate) && alpn_decides(cluster, requirements)
+}
+
+/// Whether the cluster has a gRPC check, but gets no HTTP requests. Envoy rejects it unless it is set to HTTP/2.
+pub(super) fn only_check_needs_http2(cluster: &ClusterSource<'_>) -> bool {
+    let active = cluster.traffic.health_check.and_then(|check| check.active.as_ref());
+    let gets_no_requests = |setting: &DestinationSetting| {
+        let is_empty = setting.endpoints.is_empty() && !setting.is_dynamic_resolver && !setting.is_custom_backend;
+        is_empty || setting.protocol == Some(AppProtocol::Tcp)
+    };
+    active.is_some_and(|active| active.grpc.is_some()) && cluster.settings.iter().all(gets_no_requests)
 }
 
 /// The HTTP version of a check, and the ALPN protocols that it offers instead of the backend's. By itself, Envoy sends

@@ -13,6 +13,7 @@ pub(super) mod load_balancing;
 pub(super) mod outlier_detection;
 pub(super) mod protocol_options;
 pub(super) mod proxy_protocol;
+mod shared_addresses;
 pub(super) mod source;
 
 use std::borrow::Cow;
@@ -25,7 +26,7 @@ use gateway_ir::listener::client_connection::TcpKeepalive;
 use gateway_ir::telemetry::metrics::Metrics;
 use gateway_ir::tls::TlsUpstreamConfig;
 use gateway_ir::traffic::connection::Preconnect;
-use health_check::{check_negotiates_alpn, health_check};
+use health_check::{check_negotiates_alpn, health_check, only_check_needs_http2};
 use load_balancing::{cluster_provided, load_balancing};
 use outlier_detection::outlier_detection;
 use protocol_options::ProtocolRequirements;
@@ -60,7 +61,11 @@ const LOAD_ASSIGNMENT: u32 = 33;
 /// Adds the cluster, its endpoints and its secrets. If any of them is invalid, adds an empty cluster instead, so
 /// that references to it still resolve.
 pub(super) fn add_cluster(source: &ClusterSource<'_>, resources: &mut ResourceCollector) -> Result<(), BuildError> {
-    let made = try_add_cluster(source, resources);
+    let mut source = *source;
+    if source.endpoint_type == EndpointType::Static && shared_addresses::need_inline_endpoints(source.settings) {
+        source.endpoint_type = EndpointType::Inline;
+    }
+    let made = try_add_cluster(&source, resources);
     if !source.name.is_empty() && !resources.has(ResourceType::Cluster, source.name) {
         resources.cluster(&empty::cluster(source.name));
     }
@@ -87,7 +92,9 @@ fn try_add_cluster(source: &ClusterSource<'_>, resources: &mut ResourceCollector
                 return Ok(());
             }
         }
-        EndpointType::Dns => insert_field(&mut cluster, LOAD_ASSIGNMENT, &assignment, |other| other < LOAD_ASSIGNMENT),
+        EndpointType::Dns | EndpointType::Inline => {
+            insert_field(&mut cluster, LOAD_ASSIGNMENT, &assignment, |other| other < LOAD_ASSIGNMENT);
+        }
         EndpointType::DynamicResolver => {}
     }
     resources.add_encoded(ResourceType::Cluster, source.name, cluster);
@@ -131,6 +138,7 @@ fn build(
             (dns::dynamic_resolver(source.ip_family, traffic.dns, source.dynamic_resolver_protection), None)
         }
         EndpointType::Dns => (dns::dns_cluster(family, traffic.dns), None),
+        EndpointType::Inline => (ClusterDiscoveryType::Type(cluster::DiscoveryType::Static.into()), None),
         EndpointType::Static => (
             ClusterDiscoveryType::Type(cluster::DiscoveryType::Eds.into()),
             Some(cluster::EdsClusterConfig {
@@ -205,7 +213,7 @@ fn protocol_requirements(source: &ClusterSource<'_>) -> ProtocolRequirements {
         .iter()
         .filter_map(|setting| setting.tls.as_ref())
         .any(|tls| tls.sni.is_some() || tls.auto_sni_from_endpoint_hostname);
-    let http2 = settings.iter().any(DestinationSetting::speaks_http2);
+    let http2 = settings.iter().any(DestinationSetting::speaks_http2) || only_check_needs_http2(source);
     // When Envoy negotiates the version, it treats an empty ALPN list as unset and offers both versions.
     let mut lists = settings.iter().filter_map(|setting| setting.tls.as_ref()?.tls.alpn_protocols.as_ref());
     let without_alpn = negotiation && !http2 && lists.any(Vec::is_empty);

@@ -34,20 +34,33 @@ use crate::problem::BuildError;
 const ACCEPT_ENCODING: &str = "accept-encoding";
 
 pub(super) const KIND: HttpFilterKind = HttpFilterKind::new("envoy.filters.http.compressor", chain);
+/// The compressors of transcoded routes. Responses pass the filters in reverse order, so these see JSON instead of gRPC.
+pub(super) const BEFORE_TRANSCODER: HttpFilterKind =
+    HttpFilterKind::new("envoy.filters.http.compressor/transcoded", chain_before_transcoder);
 
 fn chain(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
+    Ok(filters(source, chained, false))
+}
+
+fn chain_before_transcoder(source: &HcmSource<'_>, chained: &ChainListener<'_>) -> Result<Vec<HttpFilter>, BuildError> {
+    Ok(filters(source, chained, true))
+}
+
+/// The compressors of the routes that are `transcoded`, or of the others.
+fn filters(source: &HcmSource<'_>, chained: &ChainListener<'_>, transcoded: bool) -> Vec<HttpFilter> {
     let mut used: Vec<&Compression> = Vec::new();
-    for compression in chained.routes.iter().flat_map(|route| compressions(route)) {
+    let own_routes = chained.routes.iter().filter(|route| route.grpc_json_transcoder.is_some() == transcoded);
+    for compression in own_routes.flat_map(|route| compressions(route)) {
         if !used.contains(&compression) {
             used.push(compression);
         }
     }
     if used.is_empty() {
-        return Ok(Vec::new());
+        return Vec::new();
     }
     let routes = source.listeners.iter().flat_map(|chained| chained.listener.routes.iter());
     let firsts = first_of_each_type(routes.flat_map(|route| compressions(route)));
-    Ok(used.into_iter().map(|compression| filter(compression, &firsts)).collect())
+    used.into_iter().map(|compression| filter(compression, &name(compression, &firsts, transcoded))).collect()
 }
 
 /// The first options of each algorithm.
@@ -71,7 +84,8 @@ pub(crate) fn enable(route: &mut Route, source: &HttpRoute, firsts: &[Compressio
         })),
     };
     for compression in compressions {
-        route.typed_per_filter_config.insert(name(compression, firsts), pack(&config));
+        let name = name(compression, firsts, source.grpc_json_transcoder.is_some());
+        route.typed_per_filter_config.insert(name, pack(&config));
     }
     // If the upstream compressed the response, Envoy wouldn't apply the policy's compression.
     let removed = &mut route.request_headers_to_remove;
@@ -85,9 +99,10 @@ pub(crate) fn compressions(source: &HttpRoute) -> &[Compression] {
     source.traffic.as_ref().map_or(&[], |traffic| &traffic.compression)
 }
 
-fn name(source: &Compression, firsts: &[Compression]) -> String {
+fn name(source: &Compression, firsts: &[Compression], transcoded: bool) -> String {
     let Compression { r#type, choose_first, min_content_length, brotli: _, gzip: _, zstd: _ } = source;
-    let name = format!("envoy.filters.http.compressor.{}", r#type.as_str().to_lowercase());
+    let position = if transcoded { "/transcoded" } else { "" };
+    let name = format!("envoy.filters.http.compressor.{}{position}", r#type.as_str().to_lowercase());
     if firsts.contains(source) {
         return name;
     }
@@ -99,7 +114,7 @@ fn name(source: &Compression, firsts: &[Compression]) -> String {
     format!("{name}/{}{length}{separator}{settings}", if *choose_first { "preferred" } else { "other" })
 }
 
-fn filter(source: &Compression, firsts: &[Compression]) -> HttpFilter {
+fn filter(source: &Compression, name: &str) -> HttpFilter {
     let Compression { r#type: _, choose_first, min_content_length, brotli: _, gzip: _, zstd: _ } = source;
     let config = Compressor {
         compressor_library: Some(library(source)),
@@ -113,7 +128,7 @@ fn filter(source: &Compression, firsts: &[Compression]) -> HttpFilter {
         }),
         ..Compressor::default()
     };
-    kind::disabled(&name(source, firsts), &config)
+    kind::disabled(name, &config)
 }
 
 fn library(source: &Compression) -> TypedExtensionConfig {

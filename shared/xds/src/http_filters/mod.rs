@@ -91,6 +91,7 @@ const ORDER: &[HttpFilterKind] = &[
     rate_limit::global::KIND,
     bandwidth_limit::KIND,
     grpc::WEB,
+    compression::BEFORE_TRANSCODER,
     grpc_json_transcoder::KIND,
     grpc::STATS,
     security::credential_injector::KIND,
@@ -265,7 +266,8 @@ mod tests {
         let wanted = "custom_response health_check fault cors csrf header_mutation ext_authz api_key_auth basic_auth \
                       pre_auth_rbac oauth2 jwt_authn.client_headers jwt_authn stateful_session buffer \
                       bandwidth_limit/response lua ext_proc wasm dynamic_modules geoip rbac \
-                      external_auth rbac.dfp_loopback_deny local_ratelimit ratelimit bandwidth_limit grpc_web grpc_json_transcoder grpc_stats \
+                      external_auth rbac.dfp_loopback_deny local_ratelimit ratelimit bandwidth_limit grpc_web \
+                      compressor/transcoded grpc_json_transcoder grpc_stats \
                       credential_injector compressor alternate_protocols_cache.alt_svc alternate_protocols_cache router";
         assert_eq!(kinds.join(" "), wanted);
     }

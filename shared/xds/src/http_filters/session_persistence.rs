@@ -1,6 +1,6 @@
 //! Session persistence. The filter is disabled by default; each route that uses it sets its own options.
 
-use envoy_types::pb::envoy::r#type::http::v3::Cookie;
+use envoy_types::pb::envoy::r#type::http::v3::{Cookie, CookieAttribute};
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::route::session_persistence::SessionPersistence;
@@ -39,20 +39,28 @@ fn route(route: &mut Route, source: &HttpRoute, _: &HttpListener) {
 fn session(source: &HttpRoute) -> Option<StatefulSession> {
     let SessionPersistence { cookie, header } = source.session_persistence.as_deref()?;
     let state: TypedExtensionConfig = if let Some(cookie) = cookie {
-        let config = CookieBasedSessionState {
-            cookie: Some(Cookie {
-                name: cookie.name.clone(),
-                path: cookie.path.clone().unwrap_or_else(|| cookie_path(source.path_match.as_ref())),
-                ttl: cookie.ttl.map(duration),
-                ..Cookie::default()
-            }),
-        };
-        extension("envoy.http.stateful_session.cookie", &config)
+        let mut made = Cookie { name: cookie.name.clone(), ttl: cookie.ttl.map(duration), ..Cookie::default() };
+        let matched = cookie_path(source.path_match.as_ref());
+        match &cookie.path {
+            None => made.path = matched,
+            Some(path) if covers(path, &matched) => made.path.clone_from(path),
+            // Envoy ignores requests outside `path`, although a proxy in front of it may have rewritten them. An
+            // attribute only goes to the client.
+            Some(path) => made.attributes.push(CookieAttribute { name: "Path".to_owned(), value: path.clone() }),
+        }
+        extension("envoy.http.stateful_session.cookie", &CookieBasedSessionState { cookie: Some(made) })
     } else {
         let name = header.as_ref()?.name.clone();
         extension("envoy.http.stateful_session.header", &HeaderBasedSessionState { name })
     };
     Some(StatefulSession { session_state: Some(state), ..StatefulSession::default() })
+}
+
+/// Whether the cookie path `path` applies to `matched` and everything below it (RFC 6265, section 5.1.4).
+fn covers(path: &str, matched: &str) -> bool {
+    // A prefix with a trailing slash also matches the path without it.
+    let Some(rest) = matched.trim_end_matches('/').strip_prefix(path) else { return path == "/" };
+    rest.is_empty() || rest.starts_with('/') || path.ends_with('/')
 }
 
 /// The cookie's path is the route's path match; for a regex, the segments that every match begins with (GEP-1619).

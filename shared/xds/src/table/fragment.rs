@@ -14,7 +14,7 @@ use prost::{Message as _, Name as _};
 
 use super::resources::{Contribution, ResourceCollector};
 use crate::cluster::add_cluster;
-use crate::cluster::destination::needs_own_cluster;
+use crate::cluster::destination::{EndpointType, needs_own_cluster};
 use crate::cluster::dns::ip_family;
 use crate::cluster::source::{ClusterSource, ClusterTraffic};
 use crate::http_filters::extensions::{dynamic_module, ext_proc, extension_backend};
@@ -220,8 +220,11 @@ fn add_destination(
     }
     for setting in &destination.settings {
         let alone = ClusterSource::new(&setting.name, std::slice::from_ref(setting));
+        // Another backend's IP family must not restrict the DNS lookups of this one.
+        let family = if alone.endpoint_type == EndpointType::Dns { setting.ip_family } else { cluster.ip_family };
         add(add_cluster(
             &ClusterSource {
+                ip_family: family,
                 name: alone.name,
                 settings: alone.settings,
                 endpoint_type: alone.endpoint_type,

@@ -5,6 +5,7 @@ pub mod apply;
 pub mod attached;
 pub mod decision;
 pub(super) mod deprecated;
+pub(crate) mod grpc_health_check;
 pub(crate) mod of_backend;
 pub mod of_listener;
 pub mod of_route;

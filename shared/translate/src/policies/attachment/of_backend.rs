@@ -1,5 +1,5 @@
 //! BackendTrafficPolicies and the backends of a route: policies on a Service, ServiceImport or Backend, which apply to
-//! its shared cluster (`mergeBackends`), and the backends that can't use a policy's `http3`.
+//! its shared cluster (`mergeBackends`), and the backends that can't use a policy's `http3` or gRPC health check.
 
 use std::sync::Arc;
 
@@ -18,9 +18,9 @@ use crate::policies::attachment::applied::{AppliedPolicy, is_merged, record_in_m
 use crate::policies::attachment::apply::apply;
 use crate::policies::attachment::attached::{AttachedPolicy, attached_by_name, attachment_fault, winner};
 use crate::policies::attachment::decision::{PolicyDecision, reason};
-use crate::policies::attachment::deprecated;
 use crate::policies::attachment::source::PolicyContext;
 use crate::policies::attachment::spec::fault;
+use crate::policies::attachment::{deprecated, grpc_health_check};
 use crate::policies::backend_traffic::effect::{ROUTE_FIELDS, is_route_only_fault};
 
 const KIND: RawKind = RawKind::BackendTrafficPolicy;
@@ -33,7 +33,8 @@ const NESTED_ROUTE_FIELDS: &[&str] =
 pub(crate) fn apply_to_cluster(view: &TrackedResources<'_>, gateway: &GatewayContext, cluster: &mut BackendCluster) {
     let attached = cluster.metadata.as_deref().map(|backend| attached(view, backend)).unwrap_or_default();
     let Some(policy) = winner(&attached, KIND, None) else { return };
-    let applied = merged(view, gateway, policy);
+    let Some(setting) = &cluster.setting else { return };
+    let applied = merged(view, gateway, policy, setting);
     if applied.faults.is_empty() {
         applied.apply_to_cluster(cluster);
         record_in_metadata(&policy.id, &mut cluster.metadata);
@@ -55,7 +56,12 @@ fn attached<'a>(view: &TrackedResources<'a>, backend: &ResourceMetadata) -> Vec<
 }
 
 /// A policy on a backend, merged with the one on the whole Gateway. Faults of that one's route settings are left out.
-fn merged(view: &TrackedResources<'_>, gateway: &GatewayContext, policy: &RawObject) -> AppliedPolicy {
+fn merged(
+    view: &TrackedResources<'_>,
+    gateway: &GatewayContext,
+    policy: &RawObject,
+    setting: &DestinationSetting,
+) -> AppliedPolicy {
     let above = gateway.traffic.as_ref().map(|above| &*above.policy);
     let mut applied = apply(view, PolicyContext::of(Some(gateway), false), policy, above);
     applied.faults.retain(|fault| !is_route_only_fault(fault));
@@ -69,6 +75,8 @@ fn merged(view: &TrackedResources<'_>, gateway: &GatewayContext, policy: &RawObj
         let message = "is required for a policy on a backend: set it to StrategicMerge or JSONMerge";
         applied.faults.push(fault(FieldPath::field("mergeType"), message.to_owned()));
     }
+    let of_health_check = grpc_health_check::shared_cluster_fault(&applied, setting);
+    applied.faults.extend(of_health_check);
     applied
 }
 
@@ -91,6 +99,7 @@ pub(crate) fn decisions(view: &TrackedResources<'_>, parents: &[ParentDecision],
             }
             if is_http {
                 decisions.extend(http3_decisions(gateway, parent, listener));
+                decisions.extend(health_check_decisions(gateway, parent, listener));
             }
         }
     }
@@ -138,7 +147,7 @@ fn backend_decisions(
             decision.faults.push(refusal);
             return decision;
         }
-        let applied = merged(view, gateway, policy);
+        let applied = merged(view, gateway, policy, setting);
         decision.faults.clone_from(&applied.faults);
         if decision.faults.is_empty() && !is_shared {
             let message = format!(
@@ -181,6 +190,24 @@ fn http3_decisions(
         if !warnings.is_empty() {
             let accepted = PolicyDecision::accepted(applied.policy.clone(), ancestor);
             decisions.push(PolicyDecision { is_partial: true, warnings, ..accepted });
+        }
+    }
+    decisions
+}
+
+/// The faults of the policies whose gRPC health check a route's rules can't have at `listener`.
+fn health_check_decisions(
+    gateway: &GatewayContext,
+    parent: &ParentDecision,
+    listener: &ListenerDecision,
+) -> Vec<PolicyDecision> {
+    let mut decisions = Vec::new();
+    for applied in listener.policies.iter().flatten() {
+        if let Some(fault) = grpc_health_check::refusal(applied)
+            && let Some(ancestor) = ancestor_of(applied, gateway, parent, listener)
+        {
+            let accepted = PolicyDecision::accepted(applied.policy.clone(), ancestor);
+            decisions.push(PolicyDecision { is_partial: true, faults: vec![fault.clone()], ..accepted });
         }
     }
     decisions

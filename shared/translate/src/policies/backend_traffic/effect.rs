@@ -50,6 +50,17 @@ impl BackendTraffic {
         self.features.cluster.http3.is_some()
     }
 
+    /// Whether the settings have a gRPC health check.
+    pub(in crate::policies) fn has_grpc_health_check(&self) -> bool {
+        let active = self.features.cluster.health_check.as_ref().and_then(|check| check.active.as_ref());
+        active.is_some_and(|active| active.grpc.is_some())
+    }
+
+    /// Whether backends get the client's HTTP version.
+    pub(in crate::policies) fn uses_client_protocol(&self) -> bool {
+        self.use_client_protocol == Some(true)
+    }
+
     /// Applies the settings to a route.
     pub(in crate::policies) fn apply_to_route(&self, route: &mut HttpRoute) {
         let utilization = self.features.cluster.load_balancer.as_ref().and_then(|it| it.backend_utilization.as_ref());

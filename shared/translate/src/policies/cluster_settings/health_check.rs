@@ -8,14 +8,17 @@ use gateway_api::backend::health_check::{
     HealthCheckOverrides as OverridesSpec, HttpActiveHealthChecker as HttpSpec, HttpHealthCheckProtocol,
     PassiveHealthCheck as PassiveSpec, TcpActiveHealthChecker as TcpSpec,
 };
+use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::envoy_gateway::behavior::Conventions;
 use gateway_api::envoy_proxy::envoy_version::EnvoyFeature;
+use gateway_ir::destination::DestinationSetting;
 use gateway_ir::traffic::health_check::{
     ActiveHealthCheck, GrpcHealthChecker, HealthCheck, HealthCheckOverrides, HealthCheckPayload, HttpHealthChecker,
     OutlierDetection, TcpHealthChecker,
 };
 
 use super::FaultCollector;
+use crate::policies::attachment::spec::INVALID;
 use crate::telemetry::health_check_log;
 
 /// The default expected status of a healthy backend.
@@ -38,6 +41,25 @@ pub(in crate::policies) fn choose_protocol(check: &mut HealthCheck, conventions:
     let auto = Some(HttpHealthCheckProtocol::Auto);
     http.protocol = http.protocol.or(auto.filter(|_| conventions.health_checks_follow_backend));
     http.may_negotiate = http.protocol == auto && conventions.envoy.has(EnvoyFeature::NegotiatedHealthChecks);
+}
+
+/// The field that selects a gRPC check, relative to the cluster settings.
+pub(in crate::policies) fn grpc_check_path() -> FieldPath {
+    FieldPath::field("type").within("active").within("healthCheck")
+}
+
+/// The fault of a gRPC check for a `backend` that gets HTTP/1.1; `None` for a server that is given by its URL.
+pub(in crate::policies) fn grpc_check_fault(backend: Option<&DestinationSetting>) -> Diagnostic {
+    let name = match backend.and_then(|backend| backend.metadata.as_deref()) {
+        Some(object) => format!("{} {}/{}", object.kind, object.namespace, object.name),
+        None => "the backend".to_owned(),
+    };
+    let message = format!(
+        "a gRPC health check needs HTTP/2, but Envoy uses HTTP/1.1 for {name}: set appProtocol: kubernetes.io/h2c on \
+         the Service's port or appProtocols: [gateway.envoyproxy.io/h2c] on the Backend, or use a check of type HTTP \
+         or TCP"
+    );
+    Diagnostic::new(grpc_check_path(), INVALID, message)
 }
 
 fn passive(spec: &PassiveSpec, faults: &mut FaultCollector<'_>) -> OutlierDetection {

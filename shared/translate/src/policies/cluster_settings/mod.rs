@@ -17,8 +17,9 @@ use gateway_api::backend::cluster_settings::ClusterSettings;
 use gateway_api::backend::health_check::ActiveHealthCheckerType;
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::duration::Duration;
+use gateway_ir::destination::{AppProtocol, DestinationSetting, RouteDestination};
 use gateway_ir::traffic::{ClusterTrafficFeatures, TrafficFeatures};
-pub(in crate::policies) use health_check::choose_protocol;
+pub(in crate::policies) use health_check::{choose_protocol, grpc_check_fault, grpc_check_path};
 pub(in crate::policies) use http2::http2;
 use serde_json::Value;
 
@@ -77,6 +78,28 @@ pub(crate) fn backend_settings_features(
     match faults.into_iter().next() {
         Some(fault) => Err(fault.within("backendSettings")),
         None => Ok(features.map(Arc::new)),
+    }
+}
+
+/// Checks that the cluster of a service can have the health check of its `backendSettings`.
+///
+/// # Errors
+/// It is a gRPC check, and the cluster uses HTTP/1.1. The path starts with `backendSettings`.
+pub(crate) fn check_service_health_check(
+    settings: Option<&ClusterSettings>,
+    destination: Option<&RouteDestination>,
+) -> Result<(), Diagnostic> {
+    let active = settings.and_then(|settings| settings.health_check.as_ref()?.active.as_ref());
+    if active.is_none_or(|active| active.r#type != ActiveHealthCheckerType::Grpc) {
+        return Ok(());
+    }
+    let Some(destination) = destination else { return Err(grpc_check_fault(None).within("backendSettings")) };
+    if destination.settings.iter().any(DestinationSetting::speaks_http2) {
+        return Ok(());
+    }
+    match destination.settings.iter().find(|it| it.protocol == Some(AppProtocol::Tcp) || !it.can_use_http2()) {
+        Some(backend) => Err(grpc_check_fault(Some(backend)).within("backendSettings")),
+        None => Ok(()),
     }
 }
 

@@ -62,6 +62,7 @@ pub(super) fn backend(
         let fault = invalid("the backend mixes FQDNs and IP addresses: all endpoints must have the same address type");
         return Err(fault.within("backendRef"));
     }
+    cluster_settings::check_service_health_check(backend_settings.as_ref(), Some(&destination))?;
     let traffic = cluster_settings::backend_settings_features(backend_settings.as_ref())?;
     Ok(ExtensionBackend { name: alias.clone(), destination, traffic })
 }

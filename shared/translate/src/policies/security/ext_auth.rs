@@ -71,6 +71,7 @@ pub(super) fn ext_auth(input: &PolicyInput<'_, '_, '_>, spec: &Spec) -> Result<E
     let destination = input.service(owner, app_protocol, references, "extauth/0").map_err(within)?;
     let destination = destination
         .ok_or_else(|| within(invalid("at least one backend is required".to_owned()).within("backendRefs")))?;
+    cluster_settings::check_service_health_check(settings, Some(&destination)).map_err(within)?;
     let authority = references.first().map(|first| authority(input, owner, first)).unwrap_or_default();
     let context = context_extensions.iter().enumerate().map(|(index, extension)| {
         context_extension(input, owner, extension).map_err(|fault| fault.within_item("contextExtensions", index))

@@ -121,6 +121,7 @@ fn remote_keys(input: &PolicyInput<'_, '_, '_>, index: usize, spec: &RemoteSpec)
     if destination.is_none() {
         external_service::check_destination(uri, input.view.config()).map_err(|error| invalid(error).within("uri"))?;
     }
+    cluster_settings::check_service_health_check(backend_settings.as_ref(), destination.as_ref())?;
     Ok(RemoteJwks {
         destination: destination.map(Into::into),
         traffic: cluster_settings::backend_settings_features(backend_settings.as_ref())?,

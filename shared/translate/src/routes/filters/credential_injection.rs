@@ -76,7 +76,15 @@ fn credential(
         return Err(fault("namespace", message));
     }
     let secret = scope.view.secret(&key).ok_or_else(|| fault("name", format!("there is no Secret {key}")))?;
-    match secret.value(CREDENTIAL_KEY) {
+    // A Secret made from a file or with `echo` ends with a line break, which a header can't hold.
+    match secret.value(CREDENTIAL_KEY).map(<[u8]>::trim_ascii) {
+        Some(bytes) if bytes.iter().any(|byte| byte.is_ascii_control() && *byte != b'\t') => {
+            let message = format!(
+                "the credential in Secret {key} contains a line break or another control character, which a header \
+                 can't hold: store it as one line"
+            );
+            Err(fault("name", message).with_origin(Secret::KIND, &key, FieldPath::root()))
+        }
         Some(bytes) if !bytes.is_empty() => Ok(PrivateBytes::from(bytes.to_vec())),
         _ => {
             let message = format!("Secret {key} has no credential: put it under the key {CREDENTIAL_KEY}");

@@ -2,8 +2,8 @@
 //! server.
 
 use gateway_api::diagnostic::FieldPath;
-use gateway_api::gateway_api::http_route_rule_filter::HttpRouteRuleFilter;
-use gateway_api::http_route_filter::{HttpRouteFilterResource, HttpRouteFilterResourceSpec};
+use gateway_api::gateway_api::http_route_rule_filter::{HttpRouteFilterType, HttpRouteRuleFilter};
+use gateway_api::http_route_filter::{HttpRouteFilterResource, HttpRouteFilterResourceSpec, HttpRouteMatchFilter};
 use gateway_api::kubernetes::metadata::{Object, ObjectKey};
 use gateway_api::unknown_fields;
 
@@ -69,6 +69,25 @@ pub fn apply(
             ))]
         }
     }
+}
+
+/// The matches that the HTTPRouteFilters in `list` add to a rule, whatever their order and their faults. If several have
+/// matches, the rule returns 500 for all of them.
+pub(in crate::routes) fn matches(
+    scope: &RouteScope<'_, '_>,
+    list: &[HttpRouteRuleFilter],
+) -> Vec<HttpRouteMatchFilter> {
+    let mut matches = Vec::new();
+    for filter in list.iter().filter(|filter| filter.r#type == HttpRouteFilterType::ExtensionRef) {
+        if let Some(reference) = &filter.extension_ref
+            && reference.group == HttpRouteFilterResource::GROUP
+            && reference.kind == HttpRouteFilterResource::KIND
+            && let Some(object) = scope.view.http_route_filter(&ObjectKey::new(&scope.route.namespace, &reference.name))
+        {
+            matches.extend(object.spec.matches.iter().cloned());
+        }
+    }
+    matches
 }
 
 /// Adds the parts of an HTTPRouteFilter, up to the first one that can't be used.

@@ -133,6 +133,7 @@ pub fn filters(scope: &RouteScope<'_, '_>, rule: &str, list: &[HttpRouteRuleFilt
         };
         faults.extend(found.into_iter().map(|fault| fault.within_item("filters", index)));
     }
+    filters.matches = extension_ref::matches(scope, list);
     faults.extend(conflicts::between(scope.kind, &mut filters));
     faults.extend(mirror::rewrite_hosts(scope, &mut filters));
     faults.extend(grpc_json_transcoder::adapt(&mut filters));
@@ -145,7 +146,8 @@ fn follows_response(kind: &HttpRouteFilterType, is_refusal: bool) -> bool {
     use HttpRouteFilterType::{Cors, ExternalAuth, RequestHeaderModifier, RequestMirror, RequestRedirect, UrlRewrite};
     // These respond themselves, or apply only to forwarded requests.
     let is_unused = matches!(kind, RequestHeaderModifier | UrlRewrite | RequestMirror | RequestRedirect | Cors);
-    *kind == ExternalAuth || !(is_unused || is_refusal)
+    // A CORS filter adds a match for preflight requests, which must not depend on the filters before it.
+    *kind == ExternalAuth || (*kind == Cors && is_refusal) || !(is_unused || is_refusal)
 }
 
 impl Filters {

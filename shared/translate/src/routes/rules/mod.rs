@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use gateway_api::diagnostic::FieldPath;
 use gateway_api::gateway_api::http_route::{RequestRoute, RequestRouteRule};
+use gateway_api::gateway_api::http_route_rule_filter::HttpRouteRuleFilter;
 use gateway_api::kubernetes::metadata::{AdmissionError, Object, ObjectMeta};
 use gateway_api::unknown_fields;
 use gateway_ir::destination::RouteDestination;
@@ -15,7 +16,7 @@ use gateway_ir::route::string_match::StringMatch;
 
 use crate::decision::{FaultCondition, RouteFault, RouteKind};
 use crate::metadata::resource_metadata;
-use crate::routes::filters::{Filters, cors, filters};
+use crate::routes::filters::{Filters, cors, extension_ref, filters};
 use crate::routes::fragment::TranslatedRules;
 use crate::routes::matches::{RequestMatch, apply_combination, combinations};
 use crate::routes::reason;
@@ -54,7 +55,7 @@ where
                 rules.faults.push(fault);
             }
             rules.dropped.push(index);
-            rules.pieces.push(fail_closed_routes(scope.kind, rule, &rule_name(scope, index), &metadata));
+            rules.pieces.push(fail_closed_routes(scope, rule, &rule_name(scope, index), &metadata));
             continue;
         }
         let rejection = proxy_rejection(route.metadata(), index);
@@ -107,7 +108,7 @@ fn translate_rule<M: RequestMatch>(
     let name = rule_name(scope, index);
     if let Some(ProxyRejection { fault, by_its_matches }) = rejection {
         let rule_routes =
-            if by_its_matches { RuleRoutes::default() } else { fail_closed_routes(scope.kind, rule, &name, &metadata) };
+            if by_its_matches { RuleRoutes::default() } else { fail_closed_routes(scope, rule, &name, &metadata) };
         return TranslatedRule { routes: rule_routes, faults: vec![fault] };
     }
     let (filters, mut faults) = filters(scope, &name, &rule.filters);
@@ -122,7 +123,7 @@ fn translate_rule<M: RequestMatch>(
         Ok(session) => session,
         Err(fault) => {
             faults.push(fault);
-            return TranslatedRule { routes: fail_closed_routes(scope.kind, rule, &name, &metadata), faults };
+            return TranslatedRule { routes: fail_closed_routes(scope, rule, &name, &metadata), faults };
         }
     };
     let mut routes = match matched_routes(scope.kind, rule, &name, &filters, session.as_ref(), &metadata) {
@@ -145,7 +146,12 @@ fn translate_rule<M: RequestMatch>(
     }
     let mut shared = None;
     if filters_failed {
+        // The length of a prefix decides its precedence, so it must be the same as with working filters.
+        let replaces_prefix = rule.filters.iter().any(replaces_prefix);
         for route in &mut routes {
+            if replaces_prefix && let Some(path) = &mut route.path_match {
+                trim_prefix(path);
+            }
             route.direct_response = Some(direct_response(500));
         }
         return TranslatedRule { routes: RuleRoutes { routes, shared }, faults };
@@ -200,7 +206,7 @@ pub(super) fn direct_response(code: u32) -> Box<CustomResponse> {
 
 /// A rule that keeps only its matches, and responds with 500.
 fn fail_closed_routes<M: RequestMatch>(
-    kind: RouteKind,
+    scope: &RouteScope<'_, '_>,
     rule: &RequestRouteRule<M>,
     name: &str,
     metadata: &Arc<ResourceMetadata>,
@@ -214,7 +220,8 @@ fn fail_closed_routes<M: RequestMatch>(
         retry: None,
         session_persistence: None,
     };
-    let mut routes = matched_routes(kind, &bare, name, &Filters::default(), None, metadata).unwrap_or_default();
+    let filters = Filters { matches: extension_ref::matches(scope, &rule.filters), ..Filters::default() };
+    let mut routes = matched_routes(scope.kind, &bare, name, &filters, None, metadata).unwrap_or_default();
     for route in &mut routes {
         route.direct_response = Some(direct_response(500));
     }
@@ -272,6 +279,18 @@ fn normalize_replaced_prefix(route: &mut IrRoute) {
     }
     let path =
         route.path_match.get_or_insert_with(|| StringMatch { prefix: Some("/".to_owned()), ..StringMatch::default() });
+    trim_prefix(path);
+}
+
+/// Whether the filter is a rewrite or redirect that replaces the matched prefix.
+fn replaces_prefix(filter: &HttpRouteRuleFilter) -> bool {
+    let rewrite = filter.url_rewrite.as_ref().and_then(|rewrite| rewrite.path.as_ref());
+    let redirect = filter.request_redirect.as_ref().and_then(|redirect| redirect.path.as_ref());
+    rewrite.or(redirect).is_some_and(|path| path.replace_prefix_match.is_some())
+}
+
+/// Removes the trailing slash of a prefix other than `/`.
+fn trim_prefix(path: &mut StringMatch) {
     if let Some(shorter) = path.prefix.as_ref().and_then(|prefix| prefix.strip_suffix('/')).filter(|it| !it.is_empty())
     {
         path.prefix = Some(shorter.to_owned());

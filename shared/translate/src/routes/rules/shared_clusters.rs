@@ -16,7 +16,7 @@ use crate::backends::BackendTarget;
 use crate::backends::references::kind;
 use crate::fleets::fleet::ListenerContext;
 use crate::policies::attachment::applied::AppliedPolicy;
-use crate::policies::attachment::of_backend;
+use crate::policies::attachment::{grpc_health_check, of_backend};
 use crate::routes::scope::RouteScope;
 
 /// A rule's destination when its clusters are shared.
@@ -98,6 +98,7 @@ pub fn shared(
         if !clusters.iter().any(|cluster| cluster.name == *name) {
             let mut cluster = BackendCluster {
                 name: Arc::clone(name),
+                stat_name: stat_name(scope, setting),
                 metadata: setting.metadata.clone(),
                 // The weight belongs to each reference, not to the shared cluster.
                 setting: Some(DestinationSetting { name: Arc::clone(name), weight: None, ..setting.clone() }),
@@ -120,10 +121,22 @@ pub fn shared(
     Some(SharedDestination { destination: Arc::new(rewritten), clusters })
 }
 
+/// `namespace/name` of the backend, if the EnvoyProxy sets `clusterStatName`. Its pattern describes a rule, and a shared
+/// cluster belongs to none.
+fn stat_name(scope: &RouteScope<'_, '_>, setting: &DestinationSetting) -> Option<Arc<str>> {
+    let metrics = scope.envoy_proxy()?.telemetry.as_ref()?.metrics.as_ref()?;
+    if metrics.cluster_stat_name.as_ref()?.is_empty() {
+        return None;
+    }
+    let backend = setting.metadata.as_ref()?;
+    Some(format!("{}/{}", backend.namespace, backend.name).into())
+}
+
 /// Whether a rule with these effective policies needs cluster settings that differ from the Gateway's.
 pub fn needs_own_clusters(listener: &ListenerContext, policies: &[Arc<AppliedPolicy>]) -> bool {
     let is_own = |applied: &AppliedPolicy| !listener.above.iter().any(|above| above.policy.id == applied.policy);
     listener.shapes_clusters
+        || policies.iter().any(|it| grpc_health_check::refusal(it).is_some())
         || policies.iter().any(|it| it.policy.kind == RawKind::BackendTrafficPolicy && it.shapes_clusters && is_own(it))
 }
 

@@ -1,0 +1,239 @@
+//! What Envoy does with the traffic of one host, read from its resources.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use gateway_shared::config::Config;
+use gateway_shared::pipeline::{self, Cache};
+use gateway_shared::resources::Resources;
+use gateway_shared::xds::message::json::to_json;
+use gateway_shared::xds::table::{ResourceType, XdsResources};
+use serde_json::{Value, json};
+
+/// Filters that are enabled for all routes, but do nothing without a route's own config.
+const IDLE_BY_DEFAULT: [&str; 6] = ["cors", "fault", "jwt_authn", "local_ratelimit", "pre_auth_rbac", "rbac"];
+/// Filters whose config is replaced as a whole by that of a route.
+const REPLACED_BY_ROUTE: [&str; 4] = ["api_key_auth", "basic_auth", "buffer", "stateful_session"];
+/// The filter that only counts gRPC calls.
+const COUNTER: &str = "grpc_stats";
+
+/// The resources of the Gateway's proxies, by name.
+pub(super) struct Proxy {
+    listeners: BTreeMap<String, Value>,
+    routes: BTreeMap<String, Value>,
+    clusters: BTreeMap<String, Value>,
+    endpoints: BTreeMap<String, Value>,
+    secrets: BTreeMap<String, Value>,
+}
+
+impl Proxy {
+    pub(super) fn of(resources: &Resources) -> Self {
+        let config = Config { backend_enabled: true, lua_enabled: true, ..Config::default() };
+        let output = pipeline::run(resources, &config, &mut Cache::default());
+        let table = &output.snapshots["shop/edge"].table;
+        Self {
+            listeners: by_name(table, ResourceType::Listener),
+            routes: by_name(table, ResourceType::Route),
+            clusters: by_name(table, ResourceType::Cluster),
+            endpoints: by_name(table, ResourceType::Endpoints),
+            secrets: by_name(table, ResourceType::Secret),
+        }
+    }
+
+    /// Everything that applies to traffic for `host`, as lines that can be compared.
+    pub(super) fn behavior(&self, host: &str) -> BTreeSet<String> {
+        let mut lines = BTreeSet::new();
+        for (listener, proxy) in self.tcp_proxies(host) {
+            self.describe(&format!("{listener} TCP proxy"), proxy, &mut lines);
+        }
+        for (listener, manager, virtual_host) in self.virtual_hosts(host) {
+            self.describe(&format!("{listener} manager"), &without(manager, &["httpFilters", "rds"]), &mut lines);
+            self.describe(&format!("{listener} host"), &without(virtual_host, &["routes", PER_FILTER]), &mut lines);
+            for (index, route) in list(&virtual_host["routes"]).iter().enumerate() {
+                let place = format!("{listener} route {index}");
+                self.describe(&place, &without(route, &[PER_FILTER]), &mut lines);
+                let active =
+                    list(&manager["httpFilters"]).iter().filter_map(|it| active_filter(it, virtual_host, route));
+                for (position, filter) in active.enumerate() {
+                    self.describe(&format!("{place} filter {position}"), &filter, &mut lines);
+                }
+            }
+        }
+        lines
+    }
+
+    /// The share of the traffic for `host` that each kind of upstream connection gets.
+    pub(super) fn shares(&self, host: &str) -> BTreeMap<String, f64> {
+        let action = match self.virtual_hosts(host).first() {
+            Some(&(_, _, virtual_host)) => &virtual_host["routes"][0]["route"],
+            None => self.tcp_proxies(host).first().expect("a listener serves the host").1,
+        };
+        let single = [json!({"name": action["cluster"], "weight": 1})];
+        let targets =
+            if action["cluster"].is_string() { &single } else { list(&action["weightedClusters"]["clusters"]) };
+        let total: f64 = targets.iter().map(|target| number(&target["weight"])).sum();
+        let mut shares = BTreeMap::new();
+        for target in targets {
+            let name = target["name"].as_str().expect("a cluster has a name");
+            for (endpoint, share) in self.endpoint_shares(name) {
+                let connection = json!([self.connection(name, endpoint), target["requestHeadersToAdd"]]);
+                *shares.entry(connection.to_string()).or_default() += share * number(&target["weight"]) / total;
+            }
+        }
+        shares
+    }
+
+    /// The endpoints that Envoy keeps, with their shares. From EDS, it keeps only the first with each address.
+    fn endpoint_shares(&self, cluster: &str) -> Vec<(&Value, f64)> {
+        let eds = self.endpoints.get(cluster);
+        let assignment = eds.unwrap_or_else(|| &self.clusters[cluster]["loadAssignment"]);
+        let mut seen = BTreeSet::new();
+        let mut localities = Vec::new();
+        for locality in list(&assignment["endpoints"]) {
+            let all = list(&locality["lbEndpoints"]).iter();
+            let kept: Vec<_> =
+                all.filter(|it| seen.insert(it["endpoint"]["address"].to_string()) || eds.is_none()).collect();
+            if !kept.is_empty() {
+                localities.push((number(&locality["loadBalancingWeight"]), kept));
+            }
+        }
+        let total: f64 = localities.iter().map(|(weight, _)| weight).sum();
+        let mut shares = Vec::new();
+        for (weight, kept) in localities {
+            let share = weight / total / kept.len() as f64;
+            shares.extend(kept.into_iter().map(|endpoint| (endpoint, share)));
+        }
+        shares
+    }
+
+    /// How Envoy connects to an endpoint. A TLS backend without ALPN settings may get either HTTP version.
+    fn connection(&self, cluster: &str, endpoint: &Value) -> Value {
+        let cluster = &self.clusters[cluster];
+        let wanted = &endpoint["metadata"]["filterMetadata"]["envoy.transport_socket_match"];
+        let matched = list(&cluster["transportSocketMatches"]).iter().find(|it| it["match"] == *wanted);
+        let tls = &matched.unwrap_or(cluster)["transportSocket"]["typedConfig"];
+        let http = &cluster["typedExtensionProtocolOptions"]["envoy.extensions.upstreams.http.v3.HttpProtocolOptions"];
+        let address = &endpoint["endpoint"]["address"]["socketAddress"];
+        let is_name = address["address"].as_str().is_some_and(|it| it.parse::<IpAddr>().is_err());
+        json!({
+            "address": address,
+            "dns": is_name.then_some(&cluster["clusterType"]),
+            "tls": tls,
+            "sniFromRequest": http["upstreamHttpProtocolOptions"]["autoSni"] == true,
+            "http2": http["explicitHttpConfig"]["http2ProtocolOptions"].is_object(),
+            "negotiates": tls["commonTlsContext"]["alpnProtocols"].is_array() && http["autoConfig"].is_object(),
+        })
+    }
+
+    /// Adds a line for `value`, and lines for the clusters, endpoints and secrets that it names.
+    fn describe(&self, place: &str, value: &Value, lines: &mut BTreeSet<String>) {
+        if !lines.insert(format!("{place}: {value}")) {
+            return;
+        }
+        for name in strings(value) {
+            for (kind, all) in [("cluster", &self.clusters), ("endpoints", &self.endpoints), ("secret", &self.secrets)]
+            {
+                if let Some(resource) = all.get(name) {
+                    self.describe(kind, resource, lines);
+                }
+            }
+        }
+    }
+
+    /// The last network filter of each filter chain that takes `host`, with the name of its listener.
+    fn terminal_filters(&self, host: &str) -> Vec<(&str, &Value)> {
+        let mut found = Vec::new();
+        for (name, listener) in &self.listeners {
+            for chain in list(&listener["filterChains"]).iter().chain(listener.get("defaultFilterChain")) {
+                let names = list(&chain["filterChainMatch"]["serverNames"]);
+                if names.is_empty() || names.iter().any(|name| name == host) {
+                    found.extend(list(&chain["filters"]).last().map(|filter| (name.as_str(), &filter["typedConfig"])));
+                }
+            }
+        }
+        found
+    }
+
+    /// The TCP proxies that forward connections for `host`. A listener without Routes has one that forwards nothing.
+    fn tcp_proxies(&self, host: &str) -> Vec<(&str, &Value)> {
+        let mut filters = self.terminal_filters(host);
+        filters.retain(|(_, config)| {
+            config["cluster"].as_str().is_some_and(|it| it != gateway_shared::xds::EMPTY_CLUSTER)
+        });
+        filters
+    }
+
+    /// The listener, the connection manager and the virtual host of each place that serves `host`.
+    fn virtual_hosts(&self, host: &str) -> Vec<(&str, &Value, &Value)> {
+        let mut found = Vec::new();
+        for (listener, manager) in self.terminal_filters(host) {
+            let Some(name) = manager["rds"]["routeConfigName"].as_str() else { continue };
+            for virtual_host in list(&self.routes[name]["virtualHosts"]) {
+                if list(&virtual_host["domains"]).iter().any(|domain| domain == host) {
+                    found.push((listener, manager, virtual_host));
+                }
+            }
+        }
+        found
+    }
+}
+
+const PER_FILTER: &str = "typedPerFilterConfig";
+
+/// The config of `filter` for `route`, without its name; `None` if it has no effect there.
+fn active_filter(filter: &Value, virtual_host: &Value, route: &Value) -> Option<Value> {
+    let name = filter["name"].as_str().expect("a filter has a name");
+    let kind = name.trim_start_matches("envoy.filters.http.").split('/').next().unwrap_or_default();
+    let own = route[PER_FILTER].get(name).or_else(|| virtual_host[PER_FILTER].get(name));
+    let is_active = match own {
+        Some(own) => own["disabled"] != true,
+        None => filter["disabled"] != true && !IDLE_BY_DEFAULT.contains(&kind),
+    };
+    if !is_active || kind == COUNTER {
+        return None;
+    }
+    let shared = &filter["typedConfig"];
+    let config = match own {
+        Some(own) if kind == "jwt_authn" => jwt_requirement(shared, own),
+        Some(_) if REPLACED_BY_ROUTE.contains(&kind) => Value::Null,
+        _ => shared.clone(),
+    };
+    // A `FilterConfig` only switches the filter on.
+    let own = own.filter(|own| own["@type"] != "type.googleapis.com/envoy.config.route.v3.FilterConfig");
+    Some(json!([config, own]))
+}
+
+/// The part of the JWT filter's config that a route selects.
+fn jwt_requirement(shared: &Value, own: &Value) -> Value {
+    let requirement = &shared["requirementMap"][own["requirementName"].as_str().unwrap_or_default()];
+    let providers: Vec<_> = strings(requirement).into_iter().map(|name| &shared["providers"][name]).collect();
+    json!([requirement, providers])
+}
+
+fn by_name(table: &XdsResources, kind: ResourceType) -> BTreeMap<String, Value> {
+    table.of(kind).iter().map(|it| (it.name.to_string(), to_json(kind, it).expect("it can be decoded"))).collect()
+}
+
+fn list(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}
+
+fn number(value: &Value) -> f64 {
+    value.as_f64().expect("a weight is a number")
+}
+
+fn without(object: &Value, fields: &[&str]) -> Value {
+    let mut object = object.as_object().expect("it is an object").clone();
+    object.retain(|name, _| !fields.contains(&name.as_str()));
+    object.into()
+}
+
+/// All strings in `value`.
+fn strings(value: &Value) -> Vec<&str> {
+    match value {
+        Value::String(text) => vec![text],
+        Value::Array(items) => items.iter().flat_map(strings).collect(),
+        Value::Object(fields) => fields.values().flat_map(strings).collect(),
+        _ => Vec::new(),
+    }
+}
