@@ -262,6 +262,154 @@
     (?x)
       ^endpoints:\ 3\ resources\ wanted,\ got\ 4$
     | ^endpoints\ securitypolicy/\S+/grpc-backend:\ not\ wanted,\ got\ \{"clusterName":
+- why: 'compat: the scheme `Bearer` in another case'
+  cases: ^xds/
+  differences: |-
+    (?x)
+      ^listeners\ \S+\.providers\.\S+\.fromHeaders:\ not\ wanted,\ got\ \[\{"name":\ "Authorization",\ "valuePrefix":\ "arer\ "\},\ 
+    | ^listeners\ \S+\.providers\.\S+\.fromParams:\ not\ wanted,\ got\ \["access_token"\]$
+    | ^routes\ \S+\.passThroughMatcher\[\d+\]\.stringMatch\.ignoreCase:\ not\ wanted,\ got\ true$
+- why: 'compat: the scheme `Bearer` in another case'
+  cases: |-
+    (?x)^xds/(
+      jwt-allow-missing-or-failed
+    | jwt-custom-extractor
+    | jwt-optional
+    )$
+  differences: |-
+    (?x)
+      ^listeners\ \S+\.providers\.\S+\.fromHeaders(:\ 1\ items\ wanted,\ got\ 16|\[0\]\.valuePrefix:\ want\ "Bearer\ ",\ got\ "arer\ ")$
+- why: 'compat: the matched policy of `authorization`'
+  cases: ^xds/
+  differences: |-
+    (?x)
+      ^(routes|listeners)\ \S+\.matcher\.(onNoMatch|matcherList\.matchers\[\d+\]\.onMatch)\.action\.typedConfig\.name:\ want\ "(ALLOW|DENY)",\ got\ "\S+"$
+- why: 'compat: `trustedCIDRs` and `customHeader`'
+  cases: ^(xds/geoip-authorization)$
+  differences: |-
+    (?x)
+      ^listeners\ \S+\]\.typedConfig\.httpFilters:\ 3\ items\ wanted,\ got\ 4$
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[0\]\.name:\ want\ "envoy\.filters\.http\.geoip",\ got\ "envoy\.filters\.http\.header_mutation"$
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[0\]\.typedConfig\.@type:\ want\ "type\.googleapis\.com/envoy\.extensions\.filters\.http\.geoip\.v3\.Geoip",\ got\ "type\.googleapis\.com/envoy\.extensions\.filters\.http\.header_mutation\.v3\.HeaderMutation"$
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[0\]\.typedConfig\.customHeaderConfig:\ missing,\ want\ \{"headerName":\ "x-real-client-ip"\}$
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[0\]\.typedConfig\.mutations:\ not\ wanted,\ got\ \{"requestMutations":\ \[\{"append":\ \{"appendAction":\ "OVERWRITE_IF_EXISTS_OR_ADD",\ "header":\ \{"key":\ "x-envoy-external-address"
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[0\]\.typedConfig\.provider:\ missing,\ want\ \{"name":\ "envoy\.geoip_providers\.maxmind"
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[1\]\.name:\ want\ "envoy\.filters\.http\.rbac",\ got\ "envoy\.filters\.http\.geoip"$
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[1\]\.typedConfig\.@type:\ want\ "type\.googleapis\.com/envoy\.extensions\.filters\.http\.rbac\.v3\.RBAC",\ got\ "type\.googleapis\.com/envoy\.extensions\.filters\.http\.geoip\.v3\.Geoip"$
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[1\]\.typedConfig\.provider:\ not\ wanted,\ got\ \{"name":\ "envoy\.geoip_providers\.maxmind"
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[2\]\.name:\ want\ "envoy\.filters\.http\.router",\ got\ "envoy\.filters\.http\.rbac"$
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[2\]\.typedConfig\.@type:\ want\ "type\.googleapis\.com/envoy\.extensions\.filters\.http\.router\.v3\.Router",\ got\ "type\.googleapis\.com/envoy\.extensions\.filters\.http\.rbac\.v3\.RBAC"$
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[2\]\.typedConfig\.suppressEnvoyHeaders:\ missing,\ want\ true$
+- why: 'compat: `alpnProtocols` of a listener with only one HTTP version'
+  cases: ^(xds/listener-overlapping-tls-config)$
+  differences: |-
+    (?x)
+      ^listeners\ \S+\]\.typedConfig\.codecType:\ not\ wanted,\ got\ "HTTP2"$
+- why: 'compat: `trustedCIDRs` and `customHeader`'
+  cases: ^(xds/clienttrafficpolicy-client-ipdetection-on-gateway-0095|xds/clienttrafficpolicy-client-ipdetection-on-set-section-0163|xds/clienttrafficpolicy-timeout-below-gateway-on-listenerset-0295)$
+  differences: |-
+    (?x)
+      ^listeners\ \S+\]\.typedConfig\.earlyHeaderMutationExtensions:\ not\ wanted,\ got\ \[\{"name":\ "envoy\.http\.early_header_mutation\.header_mutation"
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters:\ 1\ items\ wanted,\ got\ 2$
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[0\]\.name:\ want\ "envoy\.filters\.http\.router",\ got\ "envoy\.filters\.http\.header_mutation"$
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[0\]\.typedConfig\.@type:\ want\ "type\.googleapis\.com/envoy\.extensions\.filters\.http\.router\.v3\.Router",\ got\ "type\.googleapis\.com/envoy\.extensions\.filters\.http\.header_mutation\.v3\.HeaderMutation"$
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[0\]\.typedConfig\.mutations:\ not\ wanted,\ got\ \{"requestMutations":\ \[\{"append":\ \{"appendAction":\ "OVERWRITE_IF_EXISTS_OR_ADD",\ "header":\ \{"key":\ "x-envoy-external-address"
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[0\]\.typedConfig\.suppressEnvoyHeaders:\ missing,\ want\ true$
+- why: 'compat: `numTrustedHops`'
+  cases: ^(xds/clienttrafficpolicy-client-ipdetection-rivals-on-gateway-0269)$
+  differences: |-
+    (?x)
+      ^listeners\ \S+\]\.typedConfig\.originalIpDetectionExtensions:\ missing,\ want\ \[\{"name":\ "envoy\.extensions\.http\.original_ip_detection\.xff"
+    | ^listeners\ \S+\]\.typedConfig\.skipXffAppend:\ not\ wanted,\ got\ true$
+    | ^listeners\ \S+\]\.typedConfig\.useRemoteAddress:\ not\ wanted,\ got\ true$
+    | ^listeners\ \S+\]\.typedConfig\.xffNumTrustedHops:\ not\ wanted,\ got\ 2$
+- why: 'compat: `numTrustedHops`'
+  cases: ^(xds/clienttrafficpolicy-headers-rivals-on-gateway-0015)$
+  differences: |-
+    (?x)
+      ^listeners\ \S+\]\.typedConfig\.originalIpDetectionExtensions:\ missing,\ want\ \[\{"name":\ "envoy\.extensions\.http\.original_ip_detection\.xff"
+    | ^listeners\ \S+\]\.typedConfig\.useRemoteAddress:\ not\ wanted,\ got\ true$
+    | ^listeners\ \S+\]\.typedConfig\.xffNumTrustedHops:\ not\ wanted,\ got\ 200$
+- why: 'compat: `trustedCIDRs` and `customHeader`'
+  cases: ^(xds/clienttrafficpolicy-headers-with-envoyextensionpolicy-on-set-section-0217)$
+  differences: |-
+    (?x)
+      ^listeners\ \S+\]\.typedConfig\.earlyHeaderMutationExtensions:\ not\ wanted,\ got\ \[\{"name":\ "envoy\.http\.early_header_mutation\.header_mutation"
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[0\]\.typedConfig\.mutations\.requestMutations:\ not\ wanted,\ got\ \[\{"append":\ \{"appendAction":\ "OVERWRITE_IF_EXISTS_OR_ADD",\ "header":\ \{"key":\ "x-envoy-external-address"
+- why: 'compat: `alpnProtocols` of a listener with only one HTTP version'
+  cases: ^(xds/clienttrafficpolicy-tls-selects-gateway-0300)$
+  differences: |-
+    (?x)
+      ^listeners\ \S+\]\.typedConfig\.codecType:\ not\ wanted,\ got\ "HTTP1"$
+- why: 'compat: `trustedCIDRs` and `customHeader`'
+  cases: ^(xds/securitypolicy-oidc-with-clienttrafficpolicy-selects-gateway-1529)$
+  differences: |-
+    (?x)
+      ^listeners\ \S+\]\.typedConfig\.earlyHeaderMutationExtensions:\ not\ wanted,\ got\ \[\{"name":\ "envoy\.http\.early_header_mutation\.header_mutation"
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters:\ 4\ items\ wanted,\ got\ 5$
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[1\]\.disabled:\ missing,\ want\ true$
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[1\]\.name:\ want\ "envoy\.filters\.http\.basic_auth/securitypolicy/infra/policy",\ got\ "envoy\.filters\.http\.header_mutation"$
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[1\]\.typedConfig\.@type:\ want\ "type\.googleapis\.com/envoy\.extensions\.filters\.http\.basic_auth\.v3\.BasicAuth",\ got\ "type\.googleapis\.com/envoy\.extensions\.filters\.http\.header_mutation\.v3\.HeaderMutation"$
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[1\]\.typedConfig\.forwardUsernameHeader:\ missing,\ want\ "x-a"$
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[1\]\.typedConfig\.mutations:\ not\ wanted,\ got\ \{"requestMutations":\ \[\{"append":\ \{"appendAction":\ "OVERWRITE_IF_EXISTS_OR_ADD",\ "header":\ \{"key":\ "x-envoy-external-address"
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[1\]\.typedConfig\.users:\ missing,\ want\ \{"inlineBytes":\ "[\w=]+"\}$
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[2\]\.disabled:\ not\ wanted,\ got\ true$
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[2\]\.name:\ want\ "envoy\.filters\.http\.oauth2",\ got\ "envoy\.filters\.http\.basic_auth/securitypolicy/infra/policy"$
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[2\]\.typedConfig\.@type:\ want\ "type\.googleapis\.com/envoy\.extensions\.filters\.http\.oauth2\.v3\.OAuth2",\ got\ "type\.googleapis\.com/envoy\.extensions\.filters\.http\.basic_auth\.v3\.BasicAuth"$
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[2\]\.typedConfig\.forwardUsernameHeader:\ not\ wanted,\ got\ "x-a"$
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[2\]\.typedConfig\.users:\ not\ wanted,\ got\ \{"inlineBytes":\ "[\w=]+"\}$
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[3\]\.name:\ want\ "envoy\.filters\.http\.router",\ got\ "envoy\.filters\.http\.oauth2"$
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[3\]\.typedConfig\.@type:\ want\ "type\.googleapis\.com/envoy\.extensions\.filters\.http\.router\.v3\.Router",\ got\ "type\.googleapis\.com/envoy\.extensions\.filters\.http\.oauth2\.v3\.OAuth2"$
+    | ^listeners\ \S+\]\.typedConfig\.httpFilters\[3\]\.typedConfig\.suppressEnvoyHeaders:\ missing,\ want\ true$
+- why: 'compat: backends of one cluster with the same address'
+  cases: |-
+    (?x)^(
+      xds/clienttrafficpolicy-tls-below-gateway-on-section-0008
+    | xds/envoyextensionpolicy-ext-proc-merged-on-rule-0273
+    | xds/envoyextensionpolicy-ext-proc-on-grpcroute-0291
+    | xds/envoyextensionpolicy-ext-proc-on-listenerset-0122
+    | xds/mergebackends-with-policy-on-httproute-0069
+    | xds/securitypolicy-ext-auth-on-grpcroute-1399
+    | xds/securitypolicy-ext-auth-with-envoyextensionpolicy-on-grpcroute-0249
+    | xds/tlsroute-hostnames-alone-0057
+    )$
+  differences: |-
+    (?x)^(
+      clusters\ \S+\.type:\ want\ "EDS",\ got\ "STATIC"$
+    | clusters\ \S+\.edsClusterConfig:\ missing
+    | clusters\ \S+\.loadAssignment:\ not\ wanted
+    | endpoints:\ \d\ resources\ wanted,\ got\ \d$
+    | endpoints\ \S+/(rule|extproc|extauth)/-?\d:\ missing
+    )
+- why: 'compat: a DNS backend in a rule with a Service'
+  cases: |-
+    (?x)^(
+      xds/backendtrafficpolicy-rate-limit-on-gateway-0106
+    | xds/backendtrafficpolicy-retry-merged-on-rule-0336
+    | xds/clienttrafficpolicy-client-ipdetection-rivals-on-gateway-0269
+    | xds/clienttrafficpolicy-tls-on-section-0130
+    | xds/listenerset-one-set-0004
+    | xds/securitypolicy-api-key-auth-with-envoyextensionpolicy-on-grpcroute-0466
+    | xds/securitypolicy-authorization-with-envoyextensionpolicy-on-set-section-0683
+    | xds/securitypolicy-ext-auth-on-grpcroute-0190
+    )$
+  differences: '^clusters \S+/backend/\d\.(clusterType\.typedConfig\.)?dnsLookupFamily: want "V4_ONLY", got "V4_PREFERRED"$'
+- why: 'compat: backends of one rule that differ in HTTP version or server name'
+  cases: ^(xds/backend-with-auto-san-sni)$
+  differences: |-
+    (?x)^(
+      routes\ first-listener\.virtualHosts\[0\]\.routes\[2\]\.route\.cluster:\ missing
+    | routes\ first-listener\.virtualHosts\[0\]\.routes\[2\]\.route\.clusterNotFoundResponseCode:\ not\ wanted,\ got\ "INTERNAL_SERVER_ERROR"$
+    | routes\ first-listener\.virtualHosts\[0\]\.routes\[2\]\.route\.weightedClusters:\ not\ wanted,\ got\ \{"clusters":\ 
+    | clusters:\ 3\ resources\ wanted,\ got\ 4$
+    | clusters\ mixed-sni-route:\ missing
+    | clusters\ mixed-sni-route/backend/1:\ not\ wanted,\ got\ \{"circuitBreakers":\ 
+    | clusters\ mixed-sni-route/backend/2:\ not\ wanted,\ got\ \{"circuitBreakers":\ 
+    | endpoints:\ 3\ resources\ wanted,\ got\ 4$
+    | endpoints\ mixed-sni-route:\ missing
+    | endpoints\ mixed-sni-route/backend/1:\ not\ wanted,\ got\ \{"clusterName":\ 
+    | endpoints\ mixed-sni-route/backend/2:\ not\ wanted,\ got\ \{"clusterName":\ 
+    )
 
 # Statuses and IR
 
@@ -628,6 +776,193 @@
     (?x)
       ^xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[1\]\.envoyExtensions\.wasms\[2\]\.httpWasmCode\.sha256:\ want\ "\w{64}",\ got\ "bcd4090e\w{56}"$
     | ^xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[1\]\.envoyExtensions\.wasms\[2\]\.httpWasmCode\.servingURL:\ want\ "(?P<same1>\S+)/\w{64}\.wasm",\ got\ "(?P=same1)/8749a725\w{56}\.wasm"$
+- why: 'compat: an OIDC token that is larger than a cookie'
+  cases: ^translate/
+  differences: |-
+    (?x)
+      ^xdsIR\ \S+\.security\.oidc\.tokenCookieChunking:\ not\ wanted,\ got\ true$
+- why: 'compat: a TLSRoute, TCPRoute or UDPRoute whose backend has no ready endpoints'
+  cases: |-
+    (?x)^translate/(
+      backend-tls-with-backendtlspolicy-in-tcproute-0013
+    | backendtlspolicy-validation-on-service-0033
+    | backendtlspolicy-validation-on-service-0046
+    | backendtlspolicy-validation-on-service-0100
+    | backendtlspolicy-validation-rivals-on-service-0070
+    | backendtrafficpolicy-compression-merged-on-tlsroute-0350
+    | backendtrafficpolicy-compression-selects-tcproute-0235
+    | backendtrafficpolicy-load-balancer-below-gateway-on-tcproute-0162
+    | backendtrafficpolicy-load-balancer-on-tcproute-0179
+    | backendtrafficpolicy-rate-limit-below-gateway-selects-tcproute-0663
+    | backendtrafficpolicy-response-override-on-tcproute-0415
+    | gateway-allowed-listeners-with-routes-0119
+    | gateway-tls-with-routes-0093
+    | listenerset-two-sets-0124
+    | securitypolicy-ext-auth-merged-on-tcproute-0721
+    | securitypolicy-ext-auth-merged-on-tcproute-1085
+    | securitypolicy-jwt-merged-on-tcproute-0511
+    | securitypolicy-jwt-merged-on-tcproute-1562
+    | securitypolicy-oidc-on-tcproute-0652
+    | securitypolicy-oidc-selects-tcproute-0171
+    | tcproute-rules-alone-0018
+    | tcproute-rules-alone-0021
+    | tcproute-rules-alone-0027
+    | tcproute-rules-alone-0034
+    | tcproute-rules-beside-another-0019
+    | tlsroute-hostnames-alone-0009
+    | tlsroute-rules-alone-0002
+    | tlsroute-rules-alone-0008
+    | tlsroute-rules-alone-0043
+    | tlsroute-rules-beside-another-0036
+    )$
+  differences: |-
+    (?x)
+      ^status\ (TLS|TCP|UDP)Route/\S+\ parents\[\d\]\.conditions:\ 2\ items\ wanted,\ got\ 3$
+    | ^status\ (TLS|TCP|UDP)Route/\S+\ parents\[\d\]\.conditions\[1\]\.type:\ want\ "ResolvedRefs",\ got\ "BackendsAvailable"$
+    | ^status\ TCPRoute/\S+\ parents\[0\]\.conditions\[1\]\.reason:\ want\ "EndpointsNotFound,\w+",\ got\ "EndpointsNotFound"$
+- why: 'compat: an invalid access log, tracing or metrics setting'
+  cases: |-
+    (?x)^translate/(
+      envoyproxy-accesslog-backend-invalid
+    | envoyproxy-accesslog-cel-with-invalid
+    | envoyproxy-telemetry-alone-0132
+    | envoyproxy-telemetry-alone-0162
+    | envoyproxy-telemetry-alone-0218
+    | envoyproxy-telemetry-alone-1216
+    | envoyproxy-telemetry-alone-1314
+    | envoyproxy-telemetry-alone-1360
+    | envoyproxy-telemetry-alone-1826
+    | envoyproxy-telemetry-alone-2026
+    | envoyproxy-telemetry-alone-2136
+    | envoyproxy-telemetry-alone-2476
+    | envoyproxy-telemetry-alone-2527
+    | envoyproxy-telemetry-alone-2617
+    | envoyproxy-telemetry-alone-2895
+    | envoyproxy-telemetry-alone-2980
+    | envoyproxy-telemetry-alone-3046
+    | envoyproxy-telemetry-alone-3195
+    | envoyproxy-telemetry-with-backendtrafficpolicy-2517
+    )$
+  differences: |-
+    (?x)
+      ^xdsIR\ \S+\.(accessLog|tracing|metrics|healthCheckLog):\ not\ wanted,\ got\ \{
+    | ^infraIR\ \S+\.proxy\.resolvedMetricSinks:\ not\ wanted,\ got\ \[
+- why: 'compat: a route whose EnvoyExtensionPolicy is invalid'
+  cases: |-
+    (?x)^translate/(
+      envoyextensionpolicy-ext-proc-merged-on-httproute-0238
+    | envoyextensionpolicy-wasm-merged-on-grpcroute-0467
+    | envoyextensionpolicy-with-extproc-with-backendtlspolicy-shared-secret
+    | envoyextensionpolicy-with-invalid-lua
+    )$
+  differences: |-
+    (?x)
+      ^xdsIR\ \S+\.http\[0\]\.routes\[[01]\]\.envoyExtensions:\ missing,\ want\ \{"(extProcs|luas)":
+- why: 'compat: `routingType` of a policy on a listener'
+  cases: ^translate/backendtrafficpolicy-bandwidth-limit-with-securitypolicy-on-set-section-0609$
+  differences: |-
+    (?x)
+      ^xdsIR\ infra/gw\.http\[1\]\.routes\[[01]\]\.destination\.settings\[[01]\]\.(addressType:\ missing|endpoints:\ 2\ items\ wanted,\ got\ 1$|endpoints\[0\]\.(host:\ want\ "10\.1\.5\.1",\ got\ "10\.0\.0\.1"$|port:\ want\ 8080,\ got\ 80$|zone:\ missing))
+- why: 'compat: `routingType` of a policy on a listener'
+  cases: ^translate/backendtrafficpolicy-response-override-rivals-on-set-section-0107$
+  differences: |-
+    (?x)
+      ^status\ HTTPRoute/app/web:\ parents\[0\]\.conditions(:\ 3\ items\ wanted,\ got\ 2|\[1\]\.(reason:\ want\ "EndpointsNotFound",\ got\ "ResolvedRefs"|status:\ want\ "False",\ got\ "True"|type:\ want\ "BackendsAvailable",\ got\ "ResolvedRefs"))$
+    | ^xdsIR\ infra/gw\.http\[1\]\.routes\[[01]\]\.(destination:\ not\ wanted,\ got\ \{|directResponse:\ missing,\ want\ \{"statusCode":\ 503\}$)
+- why: 'compat: gRPC-Web requests to an HTTPRoute'
+  cases: ^(translate/backendtrafficpolicy-dns-lookup-family|translate/backendtrafficpolicy-strategic-merge|translate/backendtrafficpolicy-strategic-merge-section|translate/backendtrafficpolicy-with-healthcheck-overrides|translate/envoyproxy-with-statname|translate/grpcroute-mixed-with-httproute)$
+  differences: |-
+    (?x)
+      ^xdsIR\ \S+\.http\[\d\]\.grpcWebForGRPCRoutesOnly:\ not\ wanted,\ got\ true$
+- why: 'compat: a service whose backends differ in having a TLS server name'
+  cases: ^(translate/envoyextensionpolicy-ext-proc-with-clienttrafficpolicy-on-gateway-0088|translate/securitypolicy-ext-auth-on-grpcroute-0980|translate/securitypolicy-ext-auth-on-httproute-0753|translate/securitypolicy-jwt-merged-on-httproute-1329)$
+  differences: |-
+    (?x)^(
+      status\ EnvoyExtensionPolicy/infra/policy:\ ancestors\[0\]\.conditions\[0\]\.reason:\ want\ "Accepted",\ got\ "Invalid"$
+    | status\ EnvoyExtensionPolicy/infra/policy:\ ancestors\[0\]\.conditions\[0\]\.status:\ want\ "True",\ got\ "False"$
+    | xdsIR\ infra/gw\.http\[0\]\.routes\[0\]\.envoyExtensions:\ missing
+    | status\ SecurityPolicy/app/policy:\ ancestors\[0\]\.conditions\[0\]\.reason:\ want\ "Accepted",\ got\ "Invalid"$
+    | status\ SecurityPolicy/app/policy:\ ancestors\[0\]\.conditions\[0\]\.status:\ want\ "True",\ got\ "False"$
+    | xdsIR\ infra/gw\.http\[0\]\.routes\[0\]\.directResponse:\ not\ wanted,\ got\ \{"statusCode":\ 500\}$
+    | xdsIR\ infra/gw\.http\[0\]\.routes\[0\]\.security:\ missing
+    | xdsIR\ infra/gw\.http\[0\]\.routes\[1\]\.directResponse:\ not\ wanted,\ got\ \{"statusCode":\ 500\}$
+    | xdsIR\ infra/gw\.http\[0\]\.routes\[1\]\.security:\ missing
+    | status\ SecurityPolicy/app/policy:\ ancestors\[0\]\.conditions\[0\]\.reason:\ want\ "Merged",\ got\ "Invalid"$
+    | status\ SecurityPolicy/app/policy:\ ancestors\[0\]\.conditions\[0\]\.type:\ want\ "Merged",\ got\ "Accepted"$
+    | status\ SecurityPolicy/app/policy:\ ancestors\[1\]\.conditions\[0\]\.reason:\ want\ "Accepted",\ got\ "Invalid"$
+    | status\ SecurityPolicy/app/policy:\ ancestors\[1\]\.conditions\[0\]\.status:\ want\ "True",\ got\ "False"$
+    | status\ SecurityPolicy/infra/above:\ ancestors\[0\]\.conditions\[1\]\.reason:\ want\ "Merged",\ got\ "Overridden"$
+    | status\ SecurityPolicy/infra/above:\ ancestors\[0\]\.conditions\[1\]\.type:\ want\ "Merged",\ got\ "Overridden"$
+    | xdsIR\ infra/gw\.http\[0\]\.routes\[0\]\.security\.jwt:\ missing
+    | xdsIR\ infra/gw\.http\[0\]\.routes\[1\]\.security\.jwt:\ missing
+    )
+- why: 'compat: a gRPC health check of an HTTP/1.1 backend'
+  cases: ^(translate/securitypolicy-jwt-merged-on-tcproute-0941)$
+  differences: |-
+    (?x)^(
+      status\ SecurityPolicy/infra/above:\ ancestors\[0\]\.conditions\[0\]\.reason:\ want\ "Accepted",\ got\ "Invalid"$
+    | status\ SecurityPolicy/infra/above:\ ancestors\[0\]\.conditions\[0\]\.status:\ want\ "True",\ got\ "False"$
+    )
+- why: 'compat: a GRPCRoute whose rules all have an invalid HTTPRouteFilter'
+  cases: ^(translate/grpcroute-rules-alone-0017|translate/grpcroute-rules-alone-0178|translate/httproutefilter-credential-injection-with-backendtrafficpolicy-in-grpcroute-0020|translate/httproutefilter-url-rewrite-in-grpcroute-0108)$
+  differences: |-
+    (?x)^(
+      status\ Gateway/infra/gw:\ listeners\[0\]\.attachedRoutes:\ want\ 0,\ got\ 1$
+    | status\ Gateway/infra/gw:\ listeners\[1\]\.attachedRoutes:\ want\ 0,\ got\ 1$
+    | xdsIR\ infra/gw\.http\[0\]\.grpc:\ not\ wanted,\ got\ \{"enableGRPCStats":\ true,\ "enableGRPCWeb":\ true\}$
+    | xdsIR\ infra/gw\.http\[0\]\.routes:\ not\ wanted,\ got\ \[\{"directResponse":\ \{"statusCode":\ 500\}
+    | xdsIR\ infra/gw\.http\[1\]\.grpc:\ not\ wanted,\ got\ \{"enableGRPCStats":\ true,\ "enableGRPCWeb":\ true\}$
+    | xdsIR\ infra/gw\.http\[1\]\.routes:\ not\ wanted,\ got\ \[\{"directResponse":\ \{"statusCode":\ 500\}
+    )
+- why: 'compat: the `matches` of an HTTPRouteFilter in a rule with an invalid filter'
+  cases: ^(translate/httproute-filter-match-matrix)$
+  differences: |-
+    (?x)^(
+      xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes:\ 10\ items\ wanted,\ got\ 12$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[4\]\.cookieMatches\[0\]\.name:\ want\ "cookie-3",\ got\ "cookie-1"$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[4\]\.cookieMatches\[1\]\.exact:\ missing
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[4\]\.cookieMatches\[1\]\.name:\ want\ "cookie-4",\ got\ "cookie-2"$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[4\]\.cookieMatches\[1\]\.safeRegex:\ not\ wanted,\ got\ "foo\.\*"$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[4\]\.destination:\ missing
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[4\]\.directResponse:\ not\ wanted,\ got\ \{"statusCode":\ 500\}$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[4\]\.headerMatches:\ missing
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[4\]\.metadata\.name:\ want\ "httproute-1",\ got\ "httproute-3"$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[4\]\.name:\ want\ "httproute/default/httproute-1/rule/0/match/3/\*",\ got\ "httproute/default/httproute-3/rule/0/match/2/\*"$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[4\]\.pathMatch:\ not\ wanted,\ got\ \{"prefix":\ "/baz"\}$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[5\]\.destination:\ not\ wanted,\ got\ \{"metadata":\ 
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[5\]\.directResponse:\ missing
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[5\]\.headerMatches\[0\]\.exact:\ want\ "baz",\ got\ "bar"$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[5\]\.metadata\.name:\ want\ "httproute-3",\ got\ "httproute-1"$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[5\]\.name:\ want\ "httproute/default/httproute-3/rule/0/match/3/\*",\ got\ "httproute/default/httproute-1/rule/0/match/3/\*"$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[6\]\.cookieMatches\[0\]\.name:\ want\ "cookie-1",\ got\ "cookie-3"$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[6\]\.cookieMatches\[1\]\.exact:\ not\ wanted,\ got\ "yyy"$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[6\]\.cookieMatches\[1\]\.name:\ want\ "cookie-2",\ got\ "cookie-4"$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[6\]\.cookieMatches\[1\]\.safeRegex:\ missing
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[6\]\.destination:\ missing
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[6\]\.directResponse:\ not\ wanted,\ got\ \{"statusCode":\ 500\}$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[6\]\.headerMatches\[0\]\.exact:\ want\ "bar",\ got\ "baz"$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[6\]\.metadata\.name:\ want\ "httproute-1",\ got\ "httproute-3"$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[6\]\.name:\ want\ "httproute/default/httproute-1/rule/0/match/2/\*",\ got\ "httproute/default/httproute-3/rule/0/match/4/\*"$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[7\]\.destination:\ not\ wanted,\ got\ \{"metadata":\ 
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[7\]\.directResponse:\ missing
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[7\]\.headerMatches\[0\]\.exact:\ want\ "baz",\ got\ "bar"$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[7\]\.metadata\.name:\ want\ "httproute-3",\ got\ "httproute-1"$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[7\]\.name:\ want\ "httproute/default/httproute-3/rule/0/match/2/\*",\ got\ "httproute/default/httproute-1/rule/0/match/2/\*"$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[8\]\.cookieMatches\[0\]\.name:\ want\ "cookie-3",\ got\ "cookie-1"$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[8\]\.cookieMatches\[1\]\.exact:\ missing
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[8\]\.cookieMatches\[1\]\.name:\ want\ "cookie-4",\ got\ "cookie-2"$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[8\]\.cookieMatches\[1\]\.safeRegex:\ not\ wanted,\ got\ "foo\.\*"$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[8\]\.destination:\ missing
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[8\]\.directResponse:\ not\ wanted,\ got\ \{"statusCode":\ 500\}$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[8\]\.headerMatches:\ not\ wanted,\ got\ \[\{"exact":\ "baz",\ "name":\ "header1"\}\]$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[8\]\.metadata\.name:\ want\ "httproute-2",\ got\ "httproute-3"$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[8\]\.name:\ want\ "httproute/default/httproute-2/rule/0/match/1/\*",\ got\ "httproute/default/httproute-3/rule/0/match/3/\*"$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[9\]\.destination:\ missing
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[9\]\.directResponse:\ not\ wanted,\ got\ \{"statusCode":\ 500\}$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[9\]\.headerMatches:\ not\ wanted,\ got\ \[\{"exact":\ "baz",\ "name":\ "header1"\}\]$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[9\]\.metadata\.name:\ want\ "httproute-2",\ got\ "httproute-3"$
+    | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[9\]\.name:\ want\ "httproute/default/httproute-2/rule/0/match/0/\*",\ got\ "httproute/default/httproute-3/rule/0/match/5/\*"$
+    )
 
 # Rejected input. These cases do not compare the feature that they are about; tests/integration/features does.
 

@@ -28,10 +28,10 @@ enum ClusterSettingsKey {
     Udp(UdpRoute, bool),
 }
 
-/// One cluster: its fleet, its usual name, its settings, and the listener it is named after unless it is the first.
+/// One cluster: its fleet, its destination under the usual name, its settings, and the listener it is named after unless it is the first.
 struct ClusterVariant {
     ir_key: Arc<str>,
-    name: Arc<str>,
+    destination: Arc<RouteDestination>,
     settings: ClusterSettingsKey,
     listener: Option<Arc<str>>,
 }
@@ -52,15 +52,18 @@ pub(super) fn separate<'l>(
             let mut renamed = |destination: Option<&Arc<RouteDestination>>, settings: ClusterSettingsKey| {
                 let destination =
                     destination.filter(|it| it.backend_cluster_refs.is_empty() || !it.settings.is_empty())?;
-                let others = || variants.iter().filter(|it| it.ir_key == *ir_key && it.name == destination.name);
-                if let Some(known) = others().find(|it| it.settings == settings) {
+                let others =
+                    || variants.iter().filter(|it| it.ir_key == *ir_key && it.destination.name == destination.name);
+                if let Some(known) =
+                    others().find(|it| it.settings == settings && has_same_endpoints(&it.destination, destination))
+                {
                     return Some(renamed_for_listener(destination, known.listener.as_ref()?));
                 }
                 let listener = others().next().map(|_| Arc::clone(ir_name));
                 let variant_destination = listener.as_ref().map(|listener| renamed_for_listener(destination, listener));
                 variants.push(ClusterVariant {
                     ir_key: Arc::clone(ir_key),
-                    name: Arc::clone(&destination.name),
+                    destination: Arc::clone(destination),
                     settings,
                     listener,
                 });
@@ -89,6 +92,12 @@ pub(super) fn separate<'l>(
             }
         }
     }
+}
+
+/// `routingType` can give a rule other endpoints at each listener.
+fn has_same_endpoints(one: &RouteDestination, other: &RouteDestination) -> bool {
+    let of_other = other.settings.iter().map(|setting| &setting.endpoints);
+    one.settings.iter().map(|setting| &setting.endpoints).eq(of_other)
 }
 
 fn http_settings(route: &HttpRoute, http1: Option<&Http1Settings>) -> ClusterSettingsKey {
