@@ -157,7 +157,7 @@ fn explain_reports_and_fixes_a_class_of_another_controller() {
         code: "EGX-1104",
         cause: "GatewayClass eg belongs to the controller example.com/other",
         fix: "spec.gatewayClassName: ours",
-        fixed: &[],
+        fixed: &[("gatewayClassName: eg", "gatewayClassName: ours")],
     }
     .check();
 }
@@ -170,7 +170,7 @@ fn explain_reports_and_fixes_a_missing_gateway_class() {
         code: "EGX-1105",
         cause: "refers to GatewayClass nginx, which doesn't exist",
         fix: "spec.gatewayClassName: eg",
-        fixed: &[],
+        fixed: &[("gatewayClassName: nginx", "gatewayClassName: eg")],
     }
     .check();
 }
@@ -338,7 +338,7 @@ fn explain_reports_and_fixes_a_listener_conflict() {
         code: "EGX-1206",
         cause: "listener http",
         fix: "spec.listeners[1].port: 8080",
-        fixed: &[],
+        fixed: &[("name: raw, port: 80,", "name: raw, port: 8080,")],
     }
     .check();
 }

@@ -19,12 +19,11 @@ fn fix_is_written_to_the_source_of_a_kustomization() {
 
 #[test]
 fn namespace_that_is_only_assumed_is_not_written() {
-    let repository = Repository::with(&[
-        ("gateway.yaml", &without_namespace(&joined(&[CLASS, GATEWAY]))),
-        ("shop.yaml", &joined(&[ROUTE, SERVICE])),
-    ]);
+    let shop = joined(&[&ROUTE.replace("      namespace: infra\n", ""), SERVICE]);
+    let repository =
+        Repository::with(&[("gateway.yaml", &without_namespace(&joined(&[CLASS, GATEWAY]))), ("shop.yaml", &shop)]);
     repository.run("explain httproute/shop -f TREE --fix=apply").is(Exit::Problem, &["`default` is only assumed"]);
-    assert_eq!(repository.read("shop.yaml"), joined(&[ROUTE, SERVICE]));
+    assert_eq!(repository.read("shop.yaml"), shop);
 }
 
 #[test]
@@ -300,4 +299,126 @@ fn source_range_without_a_length_is_completed_and_not_removed() {
     let repository = repository(&[&edge, &object("EnvoyProxy", "infra/proxy", service), &route("shop/shop", EDGE)]);
     repository.run(FIX).is(Exit::Success, &[]);
     assert!(repository.read("all.yaml").contains("10.0.0.1/32"));
+}
+
+/// Requires that `--fix=apply` for HTTPRoute shop/shop describes `fix` and changes nothing.
+#[track_caller]
+fn only_described(fix: &str, documents: &[&str]) {
+    not_fixed("httproute/shop -n shop", documents).is(Exit::Problem, &["by hand", fix]);
+}
+
+/// Requires that `--fix=apply` for HTTPRoute shop/shop replaces each `wrong` with `right`.
+#[track_caller]
+fn corrected(documents: &[&str], right: &str, wrong: &str) {
+    let good = joined(documents);
+    assert!(good.contains(right), "{good}");
+    let repository = repository(&[&good.replace(right, wrong)]);
+    repository.run(FIX).is(Exit::Success, &[]);
+    assert_eq!(repository.read("all.yaml"), good);
+}
+
+#[test]
+fn unknown_field_with_a_value_of_its_own_is_not_removed() {
+    let (edge, shop) = (gateway("edge", &[HTTP]), route("shop/shop", EDGE));
+    let target = "kind: HTTPRoute, name: shop";
+    let ranges = "{clientCIDRs: [10.0.0.0/8], clientCIDR: 203.0.113.0/24}";
+    let two_ranges = format!("authorization: {{defaultAction: Allow, rules: [{{action: Deny, principal: {ranges}}}]}}");
+    for guard in [
+        policy("shop/office", target, "authorization: {defaultAction: Allow, defaultActon: Deny}"),
+        policy("shop/office", target, &two_ranges),
+        policy("shop/office", &format!("{target}, namespace: ops"), OFFICE_ONLY),
+    ] {
+        not_fixed("securitypolicy/office -n shop", &[&edge, &shop, &guard]).is(Exit::Problem, &["no automatic fix"]);
+    }
+    let guard = policy("shop/office", target, "authorization: {defaultAction: Deny, defaultActon: Deny}");
+    let repository = repository(&[&edge, &shop, &guard]);
+    repository.run("explain securitypolicy/office -n shop -f TREE --fix=apply").is(Exit::Success, &["remove"]);
+    assert_eq!(repository.read("all.yaml"), joined(&[&edge, &shop, &guard.replace(", defaultActon: Deny", "")]));
+}
+
+#[test]
+fn misspelled_https_without_tls_does_not_become_http() {
+    let (edge, shop) = (gateway("edge", &[HTTP]), route("shop/shop", EDGE));
+    for word in ["https", "HTTS"] {
+        only_described("protocol: HTTPS`", &[&edge.replace("protocol: HTTP", &format!("protocol: {word}")), &shop]);
+    }
+    corrected(&[&edge, &shop], "protocol: HTTP", "protocol: http");
+}
+
+#[test]
+fn hostname_of_another_domain_is_replaced_only_if_it_is_a_typo() {
+    let edge = gateway("edge", &[&HTTP.replace("port: 80", "port: 80, hostname: '*.example.com'")]);
+    let shop = route("shop/shop", EDGE);
+    for private in ["shop.corp.internal", "shop.example.internal", "example.com"] {
+        only_described("spec.hostnames", &[&edge, &shop.replace("shop.example.com", private)]);
+    }
+    corrected(&[&edge, &shop], "shop.example.com", "shop.exmaple.com");
+}
+
+#[test]
+fn route_is_not_moved_to_the_only_other_listener() {
+    let edge = gateway("edge", &[HTTP]);
+    let shop = |more: &str| route("shop/shop", &format!("{{name: edge, namespace: infra, {more}}}"));
+    only_described("sectionName: http`", &[&edge, &shop("sectionName: internal")]);
+    only_described("port: 80`", &[&edge, &shop("port: 9443")]);
+    let for_grpc =
+        HTTP.replace("http,", "internal,").replace("80", "81").replace("All}", "All}, kinds: [{kind: GRPCRoute}]");
+    only_described("sectionName: http`", &[&gateway("edge", &[HTTP, &for_grpc]), &shop("sectionName: internal")]);
+}
+
+#[test]
+fn route_is_not_attached_to_a_gateway_that_it_does_not_name() {
+    let edge = gateway("edge", &[HTTP]);
+    for parents in ["{name: edge, namespace: internal}", ""] {
+        only_described("Gateway infra/edge", &[&edge, &route("shop/shop", parents)]);
+    }
+    corrected(&[&edge, &route("shop/shop", EDGE)], &format!("[{EDGE}]"), "[{name: edge, namespace: infar}]");
+}
+
+#[test]
+fn gateway_does_not_get_the_only_class_or_leave_its_controller() {
+    let (edge, shop) = (gateway("edge", &[HTTP]).replace("ClassName: eg", "ClassName: vpn"), route("shop/shop", EDGE));
+    only_described("gatewayClassName: eg", &[&edge, &shop]);
+    let class = |controller: &str| {
+        CLASS.replace("name: eg", "name: vpn").replace("gateway.envoyproxy.io/gatewayclass-controller", controller)
+    };
+    only_described("gatewayClassName: eg", &[&class("example.net/vpn"), &edge, &shop]);
+    only_described("spec.controllerName", &[&class("gateway.envoyproxy.io/internal-controller"), &edge, &shop]);
+}
+
+#[test]
+fn namespace_label_with_another_value_is_not_overwritten() {
+    let listener = HTTP.replace("{from: All}", "{from: Selector, selector: {matchLabels: {expose: public}}}");
+    let namespace = "apiVersion: v1\nkind: Namespace\nmetadata: {name: shop, labels: {expose: internal}}\n";
+    only_described("expose: public", &[&gateway("edge", &[&listener]), namespace, &route("shop/shop", EDGE)]);
+}
+
+#[test]
+fn listener_in_conflict_is_not_moved_to_a_new_port() {
+    let edge = gateway("edge", &[&https("{from: All}"), &HTTP.replace("80", "443")]);
+    not_fixed("gateway/edge -n infra", &[&edge, &certificate("edge-tls", "*.example.com"), &route("shop/shop", EDGE)])
+        .is(Exit::Problem, &["by hand", "port: 8443"]);
+}
+
+#[test]
+fn backend_port_is_replaced_only_if_the_service_shows_what_was_meant() {
+    let edge = gateway("edge", &[HTTP]);
+    let shop = |port: &str| route("shop/shop", EDGE).replace("ports: [{port: 80}]", &format!("ports: [{port}]"));
+    only_described("port: 9090", &[&edge, &shop("{name: metrics, port: 9090}")]);
+    only_described("port: 81", &[&edge, &shop("{name: metrics, port: 81}")]);
+    corrected(&[&edge, &shop("{name: web, port: 80, targetPort: 3000}")], "shop, port: 80", "shop, port: 3000");
+}
+
+#[test]
+fn backend_with_weight_zero_gets_no_weight() {
+    let shop = route("shop/shop", EDGE).replace("shop, port: 80", "shop, port: 80, weight: 0");
+    only_described("weight: 1", &[&gateway("edge", &[HTTP]), &shop]);
+}
+
+#[test]
+fn service_that_is_misspelled_in_several_rules_is_corrected_in_all() {
+    let rule =
+        |path: &str| format!("{{matches: [{{path: {{value: {path}}}}}], backendRefs: [{{name: shop, port: 80}}]}}");
+    let shop = route("shop/shop", EDGE).replace("rules: [", &format!("rules: [{}, {}, ", rule("/a"), rule("/b")));
+    corrected(&[&gateway("edge", &[HTTP]), &shop], "name: shop, port", "name: shpo, port");
 }

@@ -5,3 +5,4 @@ answer:
   code: EGX-2204
   object: HTTPRoute shop/checkout
   field: spec.rules[0].backendRefs[0].weight
+repair: by hand

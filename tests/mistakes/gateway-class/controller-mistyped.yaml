@@ -7,3 +7,4 @@ answer:
   code: EGX-1104
   object: GatewayClass eg
   field: spec.controllerName
+repair: by hand

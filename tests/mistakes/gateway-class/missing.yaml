@@ -5,3 +5,4 @@ answer:
   code: EGX-1105
   object: Gateway infra/edge
   field: spec.gatewayClassName
+repair: by hand

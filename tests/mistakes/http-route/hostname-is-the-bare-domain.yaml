@@ -5,3 +5,4 @@ answer:
   code: EGX-1203
   object: HTTPRoute shop/checkout
   field: spec.hostnames
+repair: by hand

@@ -5,3 +5,4 @@ answer:
   code: EGX-1201
   object: HTTPRoute shop/checkout
   field: spec.parentRefs[0].sectionName
+repair: by hand

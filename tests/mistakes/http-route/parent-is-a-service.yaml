@@ -7,3 +7,4 @@ answer:
   code: EGX-1102
   object: HTTPRoute shop/checkout
   field: spec.parentRefs[0].kind
+repair: by hand

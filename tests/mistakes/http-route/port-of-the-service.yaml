@@ -6,3 +6,4 @@ answer:
   object: HTTPRoute shop/checkout
   field: spec.parentRefs[0].port
   line: "infra, port: 80"
+repair: by hand

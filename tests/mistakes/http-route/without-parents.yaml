@@ -10,3 +10,4 @@ answer:
   object: HTTPRoute shop/checkout
   field: spec.parentRefs
   line: "spec:\n  hostnames: [shop"
+repair: by hand

@@ -8,3 +8,4 @@ answer:
   object: ListenerSet shop/own
   field: spec.listeners[1].port
 request: http://shop.example.com:9000/cart
+repair: by hand

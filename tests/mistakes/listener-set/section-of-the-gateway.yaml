@@ -7,3 +7,4 @@ answer:
   object: HTTPRoute shop/checkout
   field: spec.parentRefs[0].sectionName
 request: http://shop.example.com:9000/cart
+repair: by hand

@@ -8,6 +8,7 @@ answer:
   object: Gateway infra/edge
   field: spec.listeners[1].port
 request: http://shop.example.com:8080/cart
+repair: by hand
 ---
 apiVersion: gateway.networking.k8s.io/v1
 kind: Gateway

@@ -8,6 +8,7 @@ answer:
   object: Gateway infra/edge
   field: spec.listeners[1].hostname
 request: https://shop.example.com:8443/cart
+repair: by hand
 ---
 apiVersion: gateway.networking.k8s.io/v1
 kind: Gateway

@@ -8,3 +8,4 @@ answer:
   object: TCPRoute shop/queue
   field: spec.parentRefs[0].sectionName
 request: tcp://queue:9000/
+repair: by hand

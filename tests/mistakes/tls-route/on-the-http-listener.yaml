@@ -9,3 +9,4 @@ answer:
   object: TLSRoute shop/vault
   field: spec.parentRefs[0].sectionName
 request: https://vault.example.com:8443/
+repair: by hand

@@ -8,3 +8,4 @@ answer:
   object: UDPRoute shop/names
   field: spec.parentRefs[0].sectionName
 request: udp://names:9001/
+repair: by hand

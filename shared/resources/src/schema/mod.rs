@@ -105,7 +105,9 @@ impl CrdSchema {
             fields.remove("status");
         }
         let mut admitted = AdmissionResult::default();
-        prune::prune(&self.root, object, Cursor::Root, consequence, &mut admitted.unknown);
+        let namespace = object.pointer("/metadata/namespace").cloned();
+        let pruned = prune::PrunedObject { consequence, namespace: namespace.as_ref() };
+        prune::prune(&self.root, object, Cursor::Root, pruned, &mut admitted.unknown);
         prune::apply_defaults(&self.root, object);
         check::check(&self.root, object, Cursor::Root, &mut admitted.faults);
         // CEL rules assume that the types are valid.

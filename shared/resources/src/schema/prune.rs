@@ -7,12 +7,21 @@ use super::check::{candidates, coerced};
 use super::node::{SchemaNode, SchemaType};
 use super::{FieldError, Suggestion};
 
-/// Removes the fields of `value` that `node` doesn't define, and records each with its `consequence`.
+/// What is the same for all unknown fields of one object.
+#[derive(Clone, Copy)]
+pub(super) struct PrunedObject<'a> {
+    /// What an unknown field leads to.
+    pub(super) consequence: &'a str,
+    /// The namespace in the object's manifest.
+    pub(super) namespace: Option<&'a Value>,
+}
+
+/// Removes the fields of `value` that `node` doesn't define, and records each.
 pub(super) fn prune(
     node: &SchemaNode,
     value: &mut Value,
     path: Cursor<'_>,
-    consequence: &str,
+    object: PrunedObject<'_>,
     unknown: &mut Vec<FieldError>,
 ) {
     match value {
@@ -22,18 +31,18 @@ pub(super) fn prune(
                 let path = Cursor::Field(&path, name);
                 let Some(field) = node.field(name) else {
                     if !node.keeps_unknown {
-                        unknown.push(unknown_field_error(node, &set, (name.as_str(), &*value), path, consequence));
+                        unknown.push(unknown_field_error(node, &set, (name.as_str(), &*value), path, object));
                     }
                     return node.keeps_unknown;
                 };
-                prune(field, value, path, consequence, unknown);
+                prune(field, value, path, object, unknown);
                 !value.is_null()
             });
         }
         Value::Array(items) => {
             if let Some(item) = &node.items {
                 for (index, value) in items.iter_mut().enumerate() {
-                    prune(item, value, Cursor::Item(&path, index), consequence, unknown);
+                    prune(item, value, Cursor::Item(&path, index), object, unknown);
                 }
             }
         }
@@ -41,30 +50,45 @@ pub(super) fn prune(
     }
 }
 
-/// The names of the `fields` that have a value. Only an unknown field needs them, so there are none without one.
-fn set_fields(node: &SchemaNode, fields: &Map<String, Value>) -> Vec<String> {
+/// The known `fields` that have a value. Only an unknown field needs them, so there are none without one.
+fn set_fields(node: &SchemaNode, fields: &Map<String, Value>) -> Map<String, Value> {
+    let mut set = Map::new();
     if node.keeps_unknown || fields.keys().all(|name| node.field(name).is_some()) {
-        return Vec::new();
+        return set;
     }
-    let is_set = |name: &&String| fields.get(*name).is_some_and(|value| !value.is_null());
-    node.properties.keys().filter(is_set).cloned().collect()
+    for (name, value) in fields {
+        if node.field(name).is_some() && !value.is_null() {
+            set.insert(name.clone(), value.clone());
+        }
+    }
+    set
+}
+
+/// Whether the unknown field only repeats the object's namespace, or the value `nearest` of the field that it resembles.
+fn is_redundant((name, value): (&str, &Value), nearest: &Value, object: PrunedObject<'_>) -> bool {
+    if name == "namespace" {
+        return object.namespace == Some(value);
+    }
+    nearest == value || nearest.as_array().is_some_and(|items| items.contains(value))
 }
 
 /// The message for the field `name`, which `node` doesn't define. A field that is `set` can't be the one that was meant.
 fn unknown_field_error(
     node: &SchemaNode,
-    set: &[String],
+    set: &Map<String, Value>,
     (name, value): (&str, &Value),
     path: Cursor<'_>,
-    consequence: &str,
+    object: PrunedObject<'_>,
 ) -> FieldError {
+    let consequence = object.consequence;
     let mut near = candidates(name, node.properties.keys().map(String::as_str));
-    let is_set = |field: &&str| set.iter().any(|it| it == field);
-    let is_nearest_set = near.first().is_some_and(is_set);
-    near.retain(|field| !is_set(field));
-    if near.is_empty() && is_nearest_set {
-        // A list or a mapping may have entries that belong in the field that is set.
-        if value.is_array() || value.is_object() {
+    let nearest = near.first().and_then(|field| set.get(*field));
+    near.retain(|field| !set.contains_key(*field));
+    if near.is_empty()
+        && let Some(nearest) = nearest
+    {
+        // Any other value may be the one that was meant, such as a Deny.
+        if !is_redundant((name, value), nearest, object) {
             return FieldError::new(path, format!("unknown field, {consequence}; move its contents, or remove it"));
         }
         let instead = Some(Suggestion { path: path.path().to_string(), value: Value::Null });
@@ -74,7 +98,7 @@ fn unknown_field_error(
         return FieldError::new(path, format!("unknown field, {consequence}; check its spelling and indentation"));
     }
     let error = FieldError::new(path, format!("unknown field, {consequence}; did you mean {}?", near.join(" or ")));
-    let ([meant], false) = (near.as_slice(), is_nearest_set) else { return error };
+    let ([meant], false) = (near.as_slice(), nearest.is_some()) else { return error };
     let value = node.field(meant).and_then(|field| coerced(field, value)).filter(|value| !value.is_null());
     let instead = value.map(|value| Suggestion { path: path.sibling_path(meant).to_string(), value });
     FieldError { instead, ..error }

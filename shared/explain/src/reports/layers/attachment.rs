@@ -180,7 +180,7 @@ pub(in crate::reports) fn conflict_finding(
     let shares = |other: &ListenerContext| {
         other.listener.port == port && other.faults.iter().any(|fault| is_conflict(fault.reason))
     };
-    // Suggest moving the last listener, since the others came first.
+    // Suggest moving the last listener, since the others came first. That opens a port, so the user has to do it.
     let last = own.iter().rposition(shares)?;
     let (subject, place) = (listener_owner(context, listener), format!("spec.listeners[{last}]"));
     let of_hostnames = fault.reason == "HostnameConflict";
@@ -188,7 +188,7 @@ pub(in crate::reports) fn conflict_finding(
         .found(subject.clone(), format!("listener {name}: {}", fault.message))
         .at(format!("{place}.{}", if of_hostnames { "hostname" } else { "port" }))
         .fact("reason", fault.reason)
-        .fixes(free_port(context, port).map(|free| Fix::set(&subject, &format!("{place}.port"), free)));
+        .fixes(free_port(context, port).map(|free| Fix::set(&subject, &format!("{place}.port"), free).by_hand()));
     let own_hostname = of_hostnames.then(|| Fix::from(format!("give listener {name} a unique hostname")));
     Some((name.clone(), finding.fixes(own_hostname)))
 }

@@ -15,7 +15,7 @@ use gateway_translate::fleets::fleet::{AllowedNamespaces, ListenerContext, Merge
 use gateway_translate::parent::Parent;
 use serde_json::{Value, json};
 
-use super::parent_fault::allow_only;
+use super::parent_fault::{allow_only, select_namespace};
 use super::reference_fault;
 use crate::reports::facts::ExplainContext;
 use crate::reports::findings as catalogue;
@@ -248,16 +248,8 @@ impl<'a> AttachmentContext<'a> {
         let closed: Vec<&str> = near.iter().copied().filter(|name| !is_open(name)).collect();
         others.extend(self.listeners.iter().filter(|it| closed.contains(&it.listener.name.as_str())));
         others.sort_by_key(|it| (is_downgrade(it), candidates::distance(section, &it.listener.name)));
-        let is_weaker = |it: &ListenerContext| {
-            let mut rivals = self.listeners.iter().filter(|rival| kinds::allows_kind(rival, self.route.kind));
-            let is_named = self.gateway_listeners.iter().any(|named| named.listener.name == section);
-            is_downgrade(it) || (!is_named && rivals.any(|rival| !is_as_protected(self.context, it, rival)))
-        };
-        candidates::one_of(others.into_iter().map(|listener| {
-            let fix = self.attach_to(listener);
-            let is_guess = is_weaker(listener) || closed.contains(&listener.listener.name.as_str());
-            if is_guess { fix.by_hand() } else { fix }
-        }))
+        // Another listener may be reachable for other clients, so even the only one is a guess.
+        candidates::one_of(others.into_iter().map(|listener| self.attach_to(listener).by_hand()))
     }
 
     /// A fix that points the parentRef at `listener`, also changing its port if that differs.
@@ -323,10 +315,16 @@ impl<'a> AttachmentContext<'a> {
             .fixes(self.other_listeners());
         let finding = match hostname {
             Some(hostname) => {
-                let names: Vec<Value> =
-                    self.hostnames().iter().map(|name| closest_hostname_within(name, hostname).into()).collect();
+                let mut names = Vec::new();
+                let mut is_guess = false;
+                for written in self.hostnames() {
+                    let closest = closest_hostname_within(written, hostname);
+                    is_guess |= !is_hostname_slip(written, &closest);
+                    names.push(closest);
+                }
+                let rename = Fix::set(subject, "spec.hostnames", names);
                 let every = Fix::remove(&self.named_subject(), &format!("{place}.hostname"));
-                with_alternatives(finding, [Fix::set(subject, "spec.hostnames", names)])
+                with_alternatives(finding, [if is_guess { rename.by_hand() } else { rename }])
                     .fix(every.with("to accept every hostname").by_hand())
             }
             None => finding,
@@ -354,8 +352,7 @@ impl<'a> AttachmentContext<'a> {
         let owner = self.named_subject();
         let fixes = match self.listeners.get(index).map(|listener| &listener.namespaces) {
             Some(AllowedNamespaces::Selector(selector)) => {
-                let namespace = context.subject("Namespace", &ObjectKey::cluster(namespace));
-                namespaces::select(&owner, &path, selector, &namespace, "Route")
+                select_namespace(context, (&owner, &path), selector, namespace, "Route")
             }
             others => {
                 let keeps_own = matches!(others, Some(AllowedNamespaces::Same));
@@ -383,6 +380,9 @@ impl<'a> AttachmentContext<'a> {
             let mut near = candidates::similar_names(word, PROTOCOLS);
             // A listener with certificates is meant for TLS, and one without can't terminate it.
             let has_tls = listener.is_some_and(|listener| listener.tls.is_some());
+            if !has_tls && let Some(protocol) = encrypted_protocol_like(word) {
+                return (summary, finding.fix(set(protocol).with("and add `tls` to the listener").by_hand()));
+            }
             near.retain(|protocol| matches!(*protocol, "HTTPS" | "TLS") == has_tls);
             if near.iter().any(|protocol| candidates::is_typo(word, protocol)) {
                 near.retain(|protocol| candidates::is_typo(word, protocol));
@@ -402,11 +402,11 @@ impl<'a> AttachmentContext<'a> {
         let (allows, asked) = (Fact::new("allowed", allows), Fact::new("asked", kind));
         let others = self.other_listeners();
         if !others.is_empty() {
-            // Another listener accepts this kind, so the Route names the wrong one.
+            // Another listener accepts this kind, so the Route names the wrong one. Which one was meant is a guess.
             let finding = catalogue::KIND_NOT_ALLOWED
                 .found(self.subject.clone(), summary.clone())
                 .at(format!("{}.sectionName", self.path))
-                .fixes(others);
+                .fixes(others.into_iter().map(Fix::by_hand));
             return (summary, Finding { evidence: vec![allows, asked], ..finding });
         }
         let finding = catalogue::KIND_NOT_ALLOWED.found(on_gateway.clone(), summary.clone());
@@ -472,7 +472,9 @@ impl<'a> AttachmentContext<'a> {
         candidates::one_of(others.into_iter().map(|listener| {
             let fix = Fix::set(self.subject, path, listener.listener.port);
             let is_downgrade = matches!(wanted, 443 | 8443) && tls_mode(listener).is_none();
-            if is_downgrade { fix.by_hand() } else { fix }
+            // Only a `sectionName` shows which listener was meant.
+            let is_guess = self.parent.parent.section_name.is_none();
+            if is_downgrade || is_guess { fix.by_hand() } else { fix }
         }))
     }
 
@@ -549,6 +551,22 @@ fn is_as_protected(context: &ExplainContext<'_>, other: &ListenerContext, named:
 
 /// The protocols a listener can have.
 const PROTOCOLS: [&str; 5] = ["HTTP", "HTTPS", "TLS", "TCP", "UDP"];
+
+/// HTTPS or TLS, if the unknown protocol `word` is a typo for it and no other protocol is nearer.
+fn encrypted_protocol_like(word: &str) -> Option<&'static str> {
+    if PROTOCOLS.iter().any(|it| it.eq_ignore_ascii_case(word) && !matches!(*it, "HTTPS" | "TLS")) {
+        return None;
+    }
+    ["HTTPS", "TLS"].into_iter().find(|protocol| candidates::is_typo(word, protocol))
+}
+
+/// Whether the hostname `written` is a typo for `meant`, or confuses `.com` and `.org`. Any other may be private.
+fn is_hostname_slip(written: &str, meant: &str) -> bool {
+    fn stem(name: &str) -> Option<&str> {
+        name.strip_suffix(".com").or_else(|| name.strip_suffix(".org"))
+    }
+    candidates::is_typo(written, meant) || (stem(written).is_some() && stem(written) == stem(meant))
+}
 
 /// The protocol that carries Routes of this kind and needs no further configuration.
 const fn protocol_for(kind: RouteKind) -> &'static str {

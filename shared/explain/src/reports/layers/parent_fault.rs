@@ -7,7 +7,9 @@ use gateway_api::gateway_api::gateway::Gateway;
 use gateway_api::gateway_api::gateway::listener::FromNamespaces;
 use gateway_api::gateway_api::gateway::listener_set::ListenerSet;
 use gateway_api::gateway_api::references::ParentReference;
+use gateway_api::kubernetes::label_selector::LabelSelector;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
+use gateway_api::kubernetes::namespace::Namespace;
 use gateway_documents::similar::similar;
 use gateway_translate::fleets::classes::ClassDecision;
 use gateway_translate::parent::Parent;
@@ -38,7 +40,8 @@ pub(super) fn attach_to_gateway_fixes(
             Some(index) => Fix::set(route, &format!("spec.parentRefs[{index}]"), reference),
             None => Fix::set(route, "spec.parentRefs", json!([reference])),
         };
-        fix.with(&format!("to attach it to Gateway {key}"))
+        // Nothing shows that the Route is meant for this Gateway, even if it is the only one.
+        fix.with(&format!("to attach it to Gateway {key}")).by_hand()
     };
     if ours.is_empty() {
         return vec!["create a Gateway, and add it to `spec.parentRefs`".into()];
@@ -85,10 +88,13 @@ fn gateway_hints(
         [other] if other.name == gateway.name => {
             let mismatch = if reference.namespace.is_some() { "names another namespace" } else { "names no namespace" };
             let namespace = Fix::set(route, &format!("{path}.namespace"), &*other.namespace);
+            let namespace = namespace.with(&format!("to attach it to Gateway {other}"));
+            // A namespace that is written may be that of another Gateway with this name.
+            let is_guess = reference.namespace.is_some() && !candidates::is_typo(&gateway.namespace, &other.namespace);
             return finding
                 .at(format!("{path}.namespace"))
                 .fact("seen", format!("Gateway {other}; the parentRef {mismatch}"))
-                .fix(namespace.with(&format!("to attach it to Gateway {other}")));
+                .fix(if is_guess { namespace.by_hand() } else { namespace });
         }
         [other] if candidates::is_typo(&gateway.name, &other.name) => {
             let name = format!("{path}.name");
@@ -142,8 +148,7 @@ pub(in crate::reports) fn unattached_set(context: &ExplainContext<'_>, key: &Obj
     let set = |value: Value| Fix::set_within(&on_gateway, &manifest, path, value);
     let fixes = match allowed.map(|it| (&it.from, &it.selector)) {
         Some((Some(FromNamespaces::Selector), Some(selector))) => {
-            let namespace = context.subject("Namespace", &ObjectKey::cluster(&key.namespace));
-            namespaces::select(&on_gateway, path, selector, &namespace, ListenerSet::KIND)
+            select_namespace(context, (&on_gateway, path), selector, &key.namespace, ListenerSet::KIND)
         }
         Some((Some(FromNamespaces::Same), _)) => vec![allow_only(context, &[&gateway.namespace, &key.namespace], set)],
         _ if key.namespace == gateway.namespace => vec![set(json!({"from": "Same"}))],
@@ -151,6 +156,27 @@ pub(in crate::reports) fn unattached_set(context: &ExplainContext<'_>, key: &Obj
     };
     let finding = catalogue::NAMESPACE_NOT_ALLOWED.found(on_gateway.clone(), words.clone()).at(path);
     Some((words, finding.fact("asked", format!("namespace {}, of ListenerSet {key}", key.namespace)).fixes(fixes)))
+}
+
+/// The fixes that make `selector`, at `path`.selector of `owner`, select the `namespace` of `what`, such as a Route.
+pub(super) fn select_namespace(
+    context: &ExplainContext<'_>,
+    (owner, path): (&ReportedObject, &str),
+    selector: &LabelSelector,
+    namespace: &str,
+    what: &str,
+) -> Vec<Fix> {
+    let key = ObjectKey::cluster(namespace);
+    let fixes = namespaces::select(owner, path, selector, &context.subject("Namespace", &key), what);
+    let Some(object) = context.outcome.resources.namespaces().get(&key) else { return fixes };
+    // A label with another value keeps the namespace out on purpose, and other selectors may depend on it.
+    for (label, wanted) in &selector.match_labels {
+        let is_different = object.metadata.labels.get(label).is_some_and(|value| value != wanted.as_str());
+        if is_different && label != Namespace::NAME_LABEL {
+            return fixes.into_iter().map(Fix::by_hand).collect();
+        }
+    }
+    fixes
 }
 
 /// The fix that allows only the namespaces `names`. `set` writes the value.
@@ -185,7 +211,8 @@ pub(in crate::reports) fn foreign_class(
         let set = |name: &str| Fix::set(&on_gateway, path, name);
         let mut fixes = candidates::for_misspelled(class, classes.iter().copied(), |it| set(it).did_you_mean(it));
         if fixes.is_empty() {
-            fixes = candidates::one_of(classes.iter().copied().map(set));
+            // Another class may have a public load balancer, so even the only one is a guess.
+            fixes = candidates::one_of(classes.iter().map(|name| set(name).by_hand()));
         }
         let create = Fix::create(json!({
             "apiVersion": "gateway.networking.k8s.io/v1",
@@ -204,13 +231,13 @@ pub(in crate::reports) fn foreign_class(
     let ours = &context.outcome.config.controller_name;
     if is_misspelling(controller, ours) {
         let subject = context.subject("GatewayClass", &ObjectKey::new("", class));
+        let rename = Fix::set(&subject, "spec.controllerName", &**ours)
+            .with("by recreating the GatewayClass if it is in a cluster (the field is immutable)");
+        // A name that is only similar may be that of a second control plane.
         let finding = catalogue::FOREIGN_CLASS
-            .found(subject.clone(), format!("its controllerName {controller} looks like a misspelling of {ours}"))
+            .found(subject, format!("its controllerName {controller} looks like a misspelling of {ours}"))
             .at("spec.controllerName")
-            .fix(
-                Fix::set(&subject, "spec.controllerName", &**ours)
-                    .with("by recreating the GatewayClass if it is in a cluster (the field is immutable)"),
-            );
+            .fix(if candidates::is_typo(controller, ours) { rename } else { rename.by_hand() });
         return (format!("GatewayClass {class} of Gateway {gateway} has a different controllerName"), finding);
     }
     if classes.is_empty() {
@@ -224,7 +251,8 @@ pub(in crate::reports) fn foreign_class(
             .at("spec.controllerName")
             .fix(
                 Fix::set(&subject, "spec.controllerName", &**ours)
-                    .with("by recreating the GatewayClass if it is in a cluster (the field is immutable)"),
+                    .with("by recreating the GatewayClass if it is in a cluster (the field is immutable)")
+                    .by_hand(),
             )
             .fix(format!("or set `gateway.controllerName: {controller}` in the agent's configuration"));
         return (format!("Gateway {gateway} belongs to another controller: {controller}"), finding);
@@ -239,7 +267,9 @@ pub(in crate::reports) fn foreign_class(
         )
         .at(path)
         .fixes(candidates::one_of(
-            classes.iter().map(|name| Fix::set(&on_gateway, path, *name).with("to serve it with this controller")),
+            classes
+                .iter()
+                .map(|name| Fix::set(&on_gateway, path, *name).with("to serve it with this controller").by_hand()),
         ))
         .fix(format!("otherwise check {controller}: the agent writes no status for objects of other controllers"));
     (format!("Gateway {gateway} belongs to another controller: {controller}"), finding)

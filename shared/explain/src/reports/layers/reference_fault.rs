@@ -206,12 +206,39 @@ fn reference_fixes(
                 Some(name) => vec![
                     Fix::set(&subject, &format!("{path}.name"), name.as_str()).did_you_mean(&format!("{kind} {name}")),
                 ],
-                None => remedy::similar_objects(context, &subject, path, (kind.as_str(), key)),
+                None => similar_targets(context, route, reference),
             };
             near.into_iter().chain([format!("create {kind} {key}, or refer to one that exists").into()]).collect()
         }
         _ => Vec::new(),
     }
+}
+
+/// Fixes that correct the name in `missing`, and in every backendRef of the Route that names the same object.
+fn similar_targets(context: &ExplainContext<'_>, route: &RouteFragment, missing: &FaultyReference) -> Vec<Fix> {
+    let FaultyReference { group, kind, key, port: _, path } = missing;
+    let manifest = context.route_manifest(route.kind, &route.key);
+    let length = |list: &str| value_at(&manifest, list).and_then(Value::as_array).map_or(0, Vec::len);
+    let mut paths = Vec::new();
+    for rule in 0..length("spec.rules") {
+        let backends = format!("spec.rules[{rule}].backendRefs");
+        for index in 0..length(&backends) {
+            if let Some(other) = reference(&manifest, &format!("{backends}[{index}]"), &route.key.namespace)
+                && (&other.group, &other.kind, &other.key) == (group, kind, key)
+            {
+                paths.push(other.path);
+            }
+        }
+    }
+    if !paths.contains(path) {
+        paths = vec![path.clone()];
+    }
+    let subject = context.subject(route.kind.kind(), &route.key);
+    let names = context.names_in(kind, &key.namespace);
+    candidates::for_misspelled(&key.name, names.iter().map(String::as_str), |name| {
+        let changes = paths.iter().map(|path| fix::set(&format!("{path}.name"), name)).collect();
+        Fix::patch(&subject, changes).did_you_mean(&format!("{kind} {name}"))
+    })
 }
 
 /// For a mirror to a missing object: the only similar name, if that is a backend of the rule, which has the requests anyway.
@@ -245,7 +272,12 @@ fn port_fixes(context: &ExplainContext<'_>, route: &RouteFragment, reference: &F
     for (index, other) in ports {
         let number = other.port;
         if other.protocol.as_deref().unwrap_or("TCP") == transport {
-            fixes.push(Fix::set(&subject, &format!("{path}.port"), number));
+            // Any other port, such as one for metrics, may not be meant for clients.
+            let is_target_port = port.is_some() && json!(other.target_port).as_i64() == *port;
+            let is_near = port.is_some_and(|port| candidates::distance(&port.to_string(), &number.to_string()) <= 1);
+            let is_typo = is_near && other.name.as_deref().is_none_or(str::is_empty);
+            let fix = Fix::set(&subject, &format!("{path}.port"), number);
+            fixes.push(if is_target_port || is_typo { fix } else { fix.by_hand() });
         } else if *port == Some(i64::from(number)) {
             let protocol = Fix::set(&service_subject, &format!("spec.ports[{index}].protocol"), transport);
             fixes.push(protocol.with(&format!("if port {number} uses {transport}")));

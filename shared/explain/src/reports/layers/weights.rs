@@ -35,7 +35,8 @@ pub(super) fn rules_without_traffic(context: &ExplainContext<'_>, route: &RouteF
                 .fix("add a backend to its `backendRefs`, or a filter that responds, such as RequestRedirect");
         }
         let path = format!("spec.rules[{index}].backendRefs[0].weight");
-        let fix = Fix::set(&subject, &path, 1);
+        // Weight 0 is also how a backend is taken out of service.
+        let fix = Fix::set(&subject, &path, 1).by_hand();
         catalogue::RULE_NOT_USED
             .found(subject, "every backend of the rule has weight 0, so its requests get status 500")
             .at(path)
