@@ -7,7 +7,7 @@ answer:
   object: HTTPRoute shop/checkout
   field: spec.rules[0]
   line: "value: /cart"
-  says: "port 9000"
+  says: "sends the same host and path to its backend"
 repair: by hand
 ---
 apiVersion: gateway.networking.k8s.io/v1
