@@ -410,6 +410,34 @@
     | endpoints\ mixed-sni-route/backend/1:\ not\ wanted,\ got\ \{"clusterName":\ 
     | endpoints\ mixed-sni-route/backend/2:\ not\ wanted,\ got\ \{"clusterName":\ 
     )
+- why: 'compat: a protected host with a trailing dot'
+  cases: |-
+    (?x)^xds/(
+      backendtrafficpolicy-admission-control-below-gateway-on-httproute-0015
+    | clienttrafficpolicy-headers-with-envoyextensionpolicy-on-section-0251
+    | dns-lookup-family
+    | grpcroute-rules-beside-another-0022
+    | securitypolicy-ext-auth-on-httproute-(0069|0646)
+    | securitypolicy-jwt-below-gateway-on-grpcroute-0122
+    | securitypolicy-oidc-merged-on-rule-1236
+    )$
+  differences: '^routes \S+\.virtualHosts: (2 items wanted, got 3|3 items wanted, got 4)$'
+# The filter is inserted before the router.
+- why: 'compat: a protected host with a trailing dot'
+  cases: |-
+    (?x)^xds/(
+      dns-lookup-family
+    | securitypolicy-ext-auth-on-httproute-(0069|0646)
+    | securitypolicy-jwt-below-gateway-on-grpcroute-0122
+    )$
+  differences: |-
+    (?x)
+      ^listeners\ \S+\.httpFilters:\ (2\ items\ wanted,\ got\ 3|3\ items\ wanted,\ got\ 4|4\ items\ wanted,\ got\ 5|5\ items\ wanted,\ got\ 6)$
+    | ^listeners\ \S+\.httpFilters\[\d\]\.name:\ want\ "envoy\.filters\.http\.router",\ got\ "envoy\.filters\.http\.malformed_host"$
+    | ^listeners\ \S+\.httpFilters\[\d\]\.typedConfig\.@type:\ want\ "\S+\.Router",\ got\ "\S+\.ExtensionWithMatcher"$
+    | ^listeners\ \S+\.httpFilters\[\d\]\.typedConfig\.extensionConfig:\ not\ wanted,\ got\ \{"name":\ "envoy\.filters\.http\.malformed_host",
+    | ^listeners\ \S+\.httpFilters\[\d\]\.typedConfig\.xdsMatcher:\ not\ wanted,\ got\ \{"matcherList":
+    | ^listeners\ \S+\.httpFilters\[\d\]\.typedConfig\.suppressEnvoyHeaders:\ missing,\ want\ true$
 
 # Statuses and IR
 
@@ -963,6 +991,15 @@
     | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[9\]\.metadata\.name:\ want\ "httproute-2",\ got\ "httproute-3"$
     | xdsIR\ envoy-gateway/gateway-1\.http\[0\]\.routes\[9\]\.name:\ want\ "httproute/default/httproute-2/rule/0/match/0/\*",\ got\ "httproute/default/httproute-3/rule/0/match/5/\*"$
     )
+- why: 'compat: a service whose backends differ in having a TLS server name'
+  cases: ^translate/envoyextensionpolicy-ext-proc-below-gateway-on-listenerset-0040$
+  differences: '^status EnvoyExtensionPolicy/infra/above: ancestors\[0\]\.conditions\[0\]\.(reason: want "Accepted", got "Invalid"|status: want "True", got "False")$'
+- why: 'compat: a gRPC health check of an HTTP/1.1 backend'
+  cases: ^translate/securitypolicy-oidc-(below-gateway-on-listenerset-0309|on-rule-0355)$
+  differences: |-
+    (?x)
+      ^status\ SecurityPolicy/app/policy:\ ancestors\[0\]\.conditions\[0\]\.(reason:\ want\ "Accepted",\ got\ "Invalid"|status:\ want\ "True",\ got\ "False")$
+    | ^xdsIR\ infra/gw\.http\[[01]\]\.routes\[[01]\]\.(directResponse:\ not\ wanted,\ got\ \{"statusCode":\ 500\}$|security\.oidc:\ missing,)
 
 # Rejected input. These cases do not compare the feature that they are about; tests/integration/features does.
 

@@ -21,7 +21,7 @@ pub struct UnreadyListener {
     pub external_port: u32,
     /// Its hostname.
     pub hostname: String,
-    /// Whether it would validate client certificates, or serve a protected route.
+    /// Whether it would validate client certificates, has a policy that protects routes, or has a protected route.
     pub is_protected: bool,
 }
 

@@ -33,8 +33,10 @@ pub(super) struct ListenerAdditions {
     grpc_logs: Vec<AccessLog>,
     /// More access logs for the TCP listeners that serve routes.
     listener_logs: Vec<AccessLog>,
-    /// By route configuration: the filters that run before all others.
-    pub(super) first_filters: BTreeMap<String, Vec<HttpFilter>>,
+    /// By route configuration: a filter that runs before all others.
+    pub(super) first_filters: BTreeMap<String, HttpFilter>,
+    /// By route configuration: a filter that runs just before the router.
+    pub(super) last_filters: BTreeMap<String, HttpFilter>,
 }
 
 impl ListenerAdditions {
@@ -126,7 +128,11 @@ fn rename_reference(filter: &mut Filter, additions: &ListenerAdditions, new_name
     let mut manager = HttpConnectionManager::decode(config.value.as_slice()).ok()?;
     let Some(RouteSpecifier::Rds(rds)) = &mut manager.route_specifier else { return None };
     if let Some(first) = additions.first_filters.get(&rds.route_config_name) {
-        manager.http_filters.splice(0..0, first.iter().cloned());
+        manager.http_filters.insert(0, first.clone());
+    }
+    if let Some(last) = additions.last_filters.get(&rds.route_config_name) {
+        let router = manager.http_filters.len().saturating_sub(1);
+        manager.http_filters.insert(router, last.clone());
     }
     let new = new_name(&rds.route_config_name, &manager.http_filters);
     let old = std::mem::replace(&mut rds.route_config_name, new.clone());

@@ -120,12 +120,13 @@ impl DraftXds {
         for port in listeners_by_port(ir).values() {
             for listener in &port.http {
                 if let Some(filter) = misdirected::filter(listener, &port.http) {
-                    additions.first_filters.entry(listener.core.name.clone()).or_default().push(filter);
+                    additions.first_filters.insert(listener.core.name.clone(), filter);
                 }
             }
         }
+        // Health checks with an unusual Host are answered by an earlier filter.
         for name in strict_route_configs {
-            additions.first_filters.entry(name.to_string()).or_default().push(misdirected::malformed_host_filter());
+            additions.last_filters.insert(name.to_string(), misdirected::malformed_host_filter());
         }
         add_filter_hashes(&mut table, &additions);
         let problems = problems.iter().cloned().chain(std::mem::take(&mut heard.problems)).collect();

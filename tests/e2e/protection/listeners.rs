@@ -97,6 +97,22 @@ async fn host_of_a_listener_whose_policy_fails_closed_gets_421() {
 }
 
 #[tokio::test]
+async fn host_of_a_listener_with_a_policy_and_no_route_gets_421() {
+    let mut site = Site::new();
+    let (https, http) = (free_port(), free_port());
+    for (port, certificate) in [(https, Some("wildcard")), (http, None)] {
+        let (wide, admin) = (format!("wide-{port}"), format!("admin-{port}"));
+        site.listener(&wide, port, "*.example.com", certificate);
+        site.route(&wide, &wide, "", "/");
+        site.listener(&admin, port, ADMIN, certificate);
+        site.policy("SecurityPolicy", &admin, &format!("kind: Gateway, name: edge, sectionName: {admin}"), BASIC_AUTH);
+    }
+    let _fixture = site.start().await;
+    wait_for_status(&through_load_balancer(&site), https, 421).await;
+    wait_for_status(&Probe::new(ADMIN), http, 421).await;
+}
+
+#[tokio::test]
 async fn unprotected_listener_without_its_certificate_leaves_its_host_to_the_wider_listener() {
     let mut site = Site::new();
     let port = site.two_listeners(("*", Some("wildcard")), (ADMIN, Some("missing")));

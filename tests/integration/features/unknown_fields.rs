@@ -35,7 +35,8 @@ fn a_listener_with_an_unknown_field_keeps_its_hostname_and_fails_closed() {
     for made in
         [stored(&[&with_listener(FILTERS), &home()]), translated(&[], &objects(&[&with_listener(FILTERS), &home()]))]
     {
-        assert_eq!(made.responses(), [None, Some(500)]);
+        // The 421 is for the closed host with a trailing dot.
+        assert_eq!(made.responses(), [None, Some(500), Some(421)]);
         let problems = made.problems("Gateway", "edge");
         assert!(problems.contains("UnsupportedValue: Gateway infra/edge, spec.listeners[0].filters: "), "{problems}");
     }
@@ -44,7 +45,7 @@ fn a_listener_with_an_unknown_field_keeps_its_hostname_and_fails_closed() {
         let (exit, text) = plugin_output(&words, &objects(&[&with_listener(FILTERS), &home()]));
         assert!(exit == Exit::Problem && text.contains("EGX-2207"), "{text}");
     }
-    assert_eq!(stored(&[&with_listener("allowedClients: []"), &home()]).responses(), [None, Some(500)]);
+    assert_eq!(stored(&[&with_listener("allowedClients: []"), &home()]).responses(), [None, Some(500), Some(421)]);
     assert_eq!(stored(&[&with_listener("filters: []"), &home()]).responses(), [None, None]);
     assert_eq!(translated(&[], &objects(&[&with_listener("typo: 1"), &home()])).responses(), [None, None]);
 }

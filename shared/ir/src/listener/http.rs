@@ -6,6 +6,7 @@ use gateway_api::client_traffic_policy::requests::{
     ClientIpDetectionSettings, ForwardProtoConfig, HealthCheckSettings,
 };
 use gateway_api::envoy_proxy::RequestIdExtensionAction;
+use gateway_api::raw_object::RawId;
 
 use crate::listener::CoreListenerDetails;
 use crate::listener::client_connection::{ClientConnection, ClientTimeout, TcpKeepalive};
@@ -35,6 +36,10 @@ pub struct HttpListener {
     /// reuse.
     #[serde(skip_serializing_if = "is_default")]
     pub tls_overlaps: bool,
+    /// The policies that protect its routes unless they have their own. They also count while it has no routes.
+    #[serde(skip)]
+    #[serde_with(skip_apply)]
+    pub protecting_policies: Vec<RawId>,
     /// Routes in the order Envoy matches them; shared with the fragments they come from.
     #[serde(deserialize_with = "null_as_default", skip_serializing_if = "is_default")]
     pub routes: Arc<[Arc<HttpRoute>]>,

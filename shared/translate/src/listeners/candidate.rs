@@ -4,6 +4,7 @@ use gateway_api::envoy_proxy::EnvoyProxy;
 use gateway_api::gateway_api::gateway::Gateway;
 use gateway_api::gateway_api::gateway::listener::Listener;
 use gateway_api::kubernetes::metadata::Object as _;
+use gateway_api::raw_object::{RawId, RawKind};
 use gateway_ir::route::extension_ref::UnstructuredRef;
 
 use super::faults::ListenerFault;
@@ -75,6 +76,15 @@ impl Default for ValidatedListener {
 }
 
 impl ListenerCandidate<'_> {
+    /// The SecurityPolicy and the EnvoyExtensionPolicy that its routes inherit.
+    pub(super) fn protecting_policies(&self) -> Vec<RawId> {
+        let inherited = self.spec.inherited_policies.iter().map(|inherited| &inherited.policy.id);
+        inherited
+            .filter(|id| matches!(id.kind, RawKind::SecurityPolicy | RawKind::EnvoyExtensionPolicy))
+            .cloned()
+            .collect()
+    }
+
     /// `namespace/gateway/listener`; a ListenerSet has its own namespace and name before the listener.
     pub(super) fn ir_name(&self) -> String {
         match self.parent.kind {

@@ -109,6 +109,7 @@ pub(super) fn translate(view: &TrackedResources<'_>, gateways: &[GatewayInput<'_
                 ports::add_http3(&mut listeners.infra, candidate.listener.port, http3);
             }
             if let ir_listener::IrListener::Http(http_listener) = &mut frame {
+                http_listener.protecting_policies = candidate.protecting_policies();
                 http_listener.http1_for_clients_only = view.config().http1_for_clients_only;
                 http1 = http_listener.http1.clone().filter(|_| !http_listener.http1_for_clients_only);
             }

@@ -15,7 +15,7 @@ pub(super) fn ir_listener(
     parents: &[ListenerParent<'_>],
 ) -> Option<UnreadyListener> {
     let listener = candidate.listener;
-    let is_protected = match listener.protocol {
+    let validates_clients = match listener.protocol {
         ProtocolType::Https => {
             input.frontend.on_port(listener.port).is_some() || has_client_validation_policy(candidate, parents)
         }
@@ -26,7 +26,7 @@ pub(super) fn ir_listener(
         name: candidate.ir_name(),
         external_port: u32::try_from(listener.port).ok()?,
         hostname: listener.hostname.clone()?,
-        is_protected,
+        is_protected: validates_clients || !candidate.protecting_policies().is_empty(),
     })
 }
 

@@ -60,7 +60,7 @@ pub(crate) fn host_guards(listener: &HttpListener, port: PortNeighbors<'_>) -> H
         return guards;
     }
     for other in port.http {
-        has_protected_host |= other.core.name != listener.core.name && !other.accepts_clients_like(listener);
+        has_protected_host |= !other.accepts_clients_like(listener) || has_other_policies(other, listener);
         for route in other.routes.iter() {
             let is_protected = route.is_protected() && !wildcards.are_protected_like(route);
             if &*route.hostname == "*" || !(is_protected || route.may_be_closed()) {
@@ -141,16 +141,21 @@ fn hostnames_protected_differently<'a>(
     port: PortNeighbors<'a>,
 ) -> Vec<&'a str> {
     let mut names: Vec<&str> = protected_unready_hostnames(listener, port.unready).collect();
-    // Without TLS, the listeners of a port share their virtual hosts.
-    if listener.tls.is_none() {
-        return names;
-    }
     for other in port.http {
         for name in other.hostnames.iter().filter(|name| is_more_specific(name, listener)) {
-            if other.tls.is_some() && !is_protected_alike(listener, wildcards, other) {
+            let differs = match (&listener.tls, &other.tls) {
+                (Some(_), Some(_)) => !is_protected_alike(listener, wildcards, other),
+                // Plain listeners share their virtual hosts, so a wildcard only gets the hosts that have no route.
+                (None, None) => has_other_policies(other, listener),
+                (Some(_), None) | (None, Some(_)) => false,
+            };
+            if differs {
                 names.push(name);
             }
         }
+    }
+    if listener.tls.is_none() {
+        return names;
     }
     // The backend of a TLSRoute may check its clients itself.
     for route in port.tcp.iter().flat_map(|other| &other.routes) {
@@ -175,8 +180,16 @@ fn is_protected_alike(listener: &HttpListener, wildcards: &WildcardRoutes<'_>, o
     if !listener.accepts_clients_like(other) || !wildcards.stand_in_for(&other.routes) {
         return false;
     }
+    if other.routes.is_empty() {
+        return !has_other_policies(other, listener);
+    }
     let has_protection = other.requires_client_certificate() || other.routes.iter().any(|route| route.is_protected());
     !has_protection || listener.reads_requests_like(other)
+}
+
+/// Whether `specific` has a policy for its routes that `wide` lacks.
+fn has_other_policies(specific: &HttpListener, wide: &HttpListener) -> bool {
+    specific.protecting_policies.iter().any(|policy| !wide.protecting_policies.contains(policy))
 }
 
 /// Whether a wildcard of `listener` matches the narrower hostname `name`.

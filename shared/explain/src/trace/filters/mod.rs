@@ -294,9 +294,8 @@ fn cors(context: &FilterContext<'_>) -> Vec<FilterEffect> {
 
 fn rbac(context: &FilterContext<'_>) -> Vec<FilterEffect> {
     let ChainInput { request, route: _, rule, client, now: _ } = context.input;
-    let keeps_headers = |it: &FilterStep| {
-        matches!(owner::kind_of(&it.filter), "cors" | "fault" | "buffer" | "misdirected" | "malformed_host")
-    };
+    let keeps_headers =
+        |it: &FilterStep| matches!(owner::kind_of(&it.filter), "cors" | "fault" | "buffer" | "misdirected");
     let subject = authorization::AuthorizationInput {
         request,
         client,
