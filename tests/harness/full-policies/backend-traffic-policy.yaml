@@ -178,6 +178,7 @@ requestBuffer: {limit: 8Ki, mode: LimitOnly}
 ---
 loadBalancer: {type: ConsistentHash, consistentHash: {type: Headers, headers: [{name: x-user}]}}
 healthCheck: {active: {type: GRPC, grpc: {service: shop, hostname: health.example.com}}}
+useClientProtocol: true
 ---
 loadBalancer: {type: ConsistentHash, consistentHash: {type: Header, header: {name: x-user}}}
 healthCheck:
