@@ -19,6 +19,9 @@ use std::hint::black_box;
 use cause::Cause;
 use request_log::{ConnectionLine, RequestLogLine};
 
+/// What `cause` imports from the root of `gateway_xds`.
+const MISDIRECTED_ROUTE: &str = "misdirected";
+
 libfuzzer_sys::fuzz_target!(|text: &str| {
     for line in [RequestLogLine::parse(text), RequestLogLine::parse_full(text)].into_iter().flatten() {
         assert!([line.flags, line.route, line.cluster, line.endpoint, line.details].iter().all(|it| !it.contains(' ')));
