@@ -7,6 +7,8 @@ use gateway_shared::reports::findings::{CATALOGUE, FindingType};
 use gateway_shared::reports::report::{Finding, Severity};
 use serde::Serialize;
 
+use crate::render::preview::full_cause;
+
 /// A log with one run.
 #[derive(Debug, Serialize)]
 pub struct Log {
@@ -118,7 +120,8 @@ pub fn sarif(preview: &Preview) -> Log {
 
 fn result(judged: &PreviewFinding) -> SarifResult {
     let PreviewFinding { state, suppressed, finding } = judged;
-    let Finding { code, severity, object, path, cause, evidence: _, fix, docs: _ } = finding;
+    let Finding { code, severity, object, path, cause: _, evidence: _, fix, docs: _ } = finding;
+    let cause = full_cause(finding);
     let path = path.as_ref().map(|path| format!("{path}: ")).unwrap_or_default();
     let fix = fix.first().map(|fix| format!(". To fix it: {}", fix.text)).unwrap_or_default();
     let kind = suppressed.map(|by| match by {

@@ -11,6 +11,7 @@ mod fixes;
 mod flux;
 mod kustomize;
 mod revisions;
+mod same_mistake;
 
 use std::path::PathBuf;
 

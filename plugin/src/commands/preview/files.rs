@@ -7,6 +7,7 @@ use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::preview::report::{FindingState, Preview, PreviewFinding, SUPPRESS, Suppression};
 use gateway_shared::preview::revisions::{Revision, compare};
+use gateway_shared::preview::same_mistake;
 use gateway_shared::reports::facts::sources::{Sources, file_findings};
 use gateway_shared::reports::report::{Finding, ReportedObject};
 use gateway_shared::resources::decode::ManifestFinding;
@@ -62,6 +63,7 @@ pub(super) fn complete(preview: &mut Preview, cluster: &TreeCluster, findings: V
             codes.is_some_and(|codes| codes.split(',').any(|code| code.trim().eq_ignore_ascii_case(&finding.code)));
         *suppressed = suppressed.or(is_named.then_some(Suppression::Annotation));
     }
+    preview.findings = same_mistake::join(std::mem::take(&mut preview.findings));
     preview.assumed.extend(cluster.assumed.iter().cloned());
     preview.not_checked.extend(cluster.not_checked.iter().cloned());
 }

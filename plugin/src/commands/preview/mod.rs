@@ -20,7 +20,7 @@ use crate::input::Reader;
 use crate::installation::checks::{self, Differences};
 use crate::render::junit::junit;
 use crate::render::preview::coverage::coverage;
-use crate::render::preview::{changes, findings};
+use crate::render::preview::{changes, findings, full_cause};
 use crate::render::printer::Printer;
 use crate::render::sarif::sarif;
 use crate::render::style::Style;
@@ -202,7 +202,7 @@ fn junit_report(preview: &Preview) -> String {
         if *state == FindingState::New && suppressed.is_none() && finding.severity == Severity::Error {
             let place = finding.object.origin.as_ref().map(|origin| format!("{origin}: ")).unwrap_or_default();
             let path = finding.path.as_ref().map(|path| format!("{path}: ")).unwrap_or_default();
-            let text = format!("{place}{path}{} ({})", finding.cause, finding.code);
+            let text = format!("{place}{path}{} ({})", full_cause(finding), finding.code);
             results.entry(finding.object.to_string()).or_default().push(text);
         }
     }

@@ -10,6 +10,7 @@ use gateway_shared::preview::report::{
     AppliedObject, ChangeKind, FieldChange, FindingState, Migration, Preview, PreviewFinding, PreviewOutcome,
     RequestChange, ResourceChange, StatusChange,
 };
+use gateway_shared::preview::same_mistake::ALSO;
 use gateway_shared::reports::findings::{FIELD_NOT_READ, FILE_BROKEN};
 use gateway_shared::reports::installation_check::MigrationDifference;
 use gateway_shared::reports::report::{Finding, ReportedObject, Severity};
@@ -97,6 +98,7 @@ fn block(group: &[&PreviewFinding], compared: bool, page: &mut Page<'_>) {
     let sign = page.style.painted_sign(mark);
     page.line(0, &format!("{sign} {word} {}: {}{place}{path}{}", finding.code, finding.object, in_clusters(group)));
     page.line(4, &finding.cause);
+    write_joined(finding, 4, page);
     let named = |it: &Finding| match &it.object.origin {
         Some(origin) => format!("{} ({origin})", it.object),
         None => it.object.to_string(),
@@ -115,6 +117,22 @@ fn block(group: &[&PreviewFinding], compared: bool, page: &mut Page<'_>) {
     }
 }
 
+/// The other fields and causes that `finding` stands for, a line each.
+fn write_joined(finding: &Finding, indent: usize, page: &mut Page<'_>) {
+    for fact in finding.evidence.iter().filter(|fact| fact.label == ALSO) {
+        page.line(indent, &format!("{ALSO}: {}", fact.text));
+    }
+}
+
+/// The cause of `finding`, followed by the other fields and causes that it stands for.
+pub(crate) fn full_cause(finding: &Finding) -> String {
+    let mut cause = finding.cause.clone();
+    for fact in finding.evidence.iter().filter(|fact| fact.label == ALSO) {
+        cause.push_str(&format!("; {ALSO}: {}", fact.text));
+    }
+    cause
+}
+
 fn cells(judged: &PreviewFinding, compared: bool, style: &Style) -> Vec<Cell> {
     let PreviewFinding { state, suppressed: _, finding } = judged;
     let ReportedObject { kind, namespace, name, generation: _, origin } = &finding.object;
@@ -127,7 +145,7 @@ fn cells(judged: &PreviewFinding, compared: bool, style: &Style) -> Vec<Cell> {
         Cell::new(name),
         Cell::new(origin.as_deref().unwrap_or_default()),
         Cell::new(finding.path.as_deref().unwrap_or_default()),
-        Cell::new(&finding.cause),
+        Cell::new(full_cause(finding)),
         Cell::new(finding.fix.first().map(|fix| fix.text.as_str()).unwrap_or_default()),
     ]
 }
@@ -277,6 +295,7 @@ fn write_finding(judged: &PreviewFinding, page: &mut Page<'_>) {
     if let Some(origin) = finding.object.origin.as_ref().filter(|_| *state == FindingState::New) {
         page.line(6, &format!("at {origin}"));
     }
+    write_joined(finding, 6, page);
 }
 
 fn write_request_change(change: &RequestChange, page: &mut Page<'_>) {

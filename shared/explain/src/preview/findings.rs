@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::report::{FindingState, PreviewFinding, RequestChange, SUPPRESS, Suppression, sort};
+use super::same_mistake;
 use crate::reports::facts::{ExplainContext, concern};
 use crate::reports::filter::Filter;
 use crate::reports::findings::{FOREIGN_CLASS, LOSES_AUTHENTICATION};
@@ -36,7 +37,7 @@ pub(super) fn compare_findings(
         finding,
     }));
     sort(&mut judged);
-    judged
+    same_mistake::join(judged)
 }
 
 /// The findings of every object that can be explained.

@@ -8,6 +8,7 @@ pub mod report;
 mod requests;
 mod resource_changes;
 pub mod revisions;
+pub mod same_mistake;
 mod statuses;
 
 use std::sync::Arc;

@@ -162,7 +162,7 @@ pub struct Layer {
 const UNKNOWN_PREFIX: &str = "unknown, because ";
 
 /// The label of the evidence that names the object that a finding's field refers to.
-pub(super) const REFERS_TO: &str = "refers to";
+pub(crate) const REFERS_TO: &str = "refers to";
 
 impl Layer {
     /// The reason of the layers of an object that has no effect. No evidence could decide them.
