@@ -44,7 +44,8 @@ fn invalid_telemetry_and_filter_order_are_ignored_with_the_behavior_of_1_10() {
         {type: OpenTelemetry, openTelemetry: {host: otel.example.com, prefix: shopfront}}]}}";
     let before = translated(&[], &manifests("", spec));
     assert!(before.problems("Gateway", "edge").contains("Accepted=False InvalidParameters"));
-    assert_eq!(conditions(&before).as_array().unwrap().len(), 1);
+    assert!(conditions(&before)[0]["message"].as_str().unwrap().starts_with("spec.filterOrder[0]"));
+    assert!(conditions(&before)[1]["message"].as_str().unwrap().starts_with("spec.telemetry.metrics.clusterStatName"));
 
     let text = manifests("behavior: v1.10", spec);
     let made = translated(&[], &text);

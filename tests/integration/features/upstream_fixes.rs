@@ -1,4 +1,5 @@
-//! Bugs that Envoy Gateway fixed after 1.9.0, or has a pending fix for. Each is fixed with every `behavior`.
+//! Bugs that Envoy Gateway fixed after 1.9.0, or has a pending fix for. Each is fixed with every `behavior`,
+//! except where `v1.9` users rely on the old result: the path of session cookies, and the layout of Lua filters.
 
 #![expect(clippy::indexing_slicing, clippy::unwrap_used, reason = "unexpected output fails the test")]
 
@@ -229,4 +230,105 @@ spec:
     let translated = translate("", &[&gateway, broken, &object("EnvoyProxy", "infra/class", "mergeGateways: true")]);
     assert_eq!(translated.problems("Gateway", "edge"), "");
     assert!(translated.problems("Gateway", "broken").contains("ListenersNotValid"));
+}
+
+#[test]
+fn invalid_cluster_stat_name_is_ignored_and_the_rest_of_the_envoy_proxy_applies() {
+    let gateway = gateway_with_proxy("concurrency: 7, telemetry: {metrics: {clusterStatName: '%NOPE%'}}");
+    for behavior in BEHAVIORS {
+        let translated = translate(behavior, &[&gateway, &http_route("checkout", TO_CART)]);
+        assert_eq!(translated.problems("Gateway", "edge") + &translated.problems("EnvoyProxy", "edge"), "");
+        let warning = &status(&translated, "EnvoyProxy")["ancestors"][0]["conditions"][1];
+        assert_eq!(warning["reason"], "InvalidField", "{behavior}");
+        assert!(warning["message"].as_str().unwrap().starts_with("spec.telemetry.metrics.clusterStatName"));
+        assert!(translated.pod().unwrap().to_string().contains("--concurrency"), "{behavior}");
+        assert_eq!(translated.responses(), [None], "{behavior}");
+        assert!(translated.xds("clusters").iter().all(|cluster| cluster["altStatName"].is_null()), "{behavior}");
+    }
+}
+
+#[test]
+fn tracing_provider_without_a_collector_inherits_that_of_the_class() {
+    let reference = "parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: class, namespace: shop}";
+    for (collector, host, port) in [
+        ("host: traces.example.com, port: 8126", "traces.example.com", 8126),
+        ("backendRefs: [{name: cart, port: 80}]", "10.0.0.1", 8080),
+    ] {
+        let above = format!("telemetry: {{tracing: {{provider: {{type: Datadog, {collector}}}}}}}");
+        let class = object("EnvoyProxy", "shop/class", &above);
+        for merge_type in ["StrategicMerge", "JSONMerge"] {
+            let own = format!("mergeType: {merge_type}, telemetry: {{tracing: {{provider: {{serviceName: own}}}}}}");
+            let gateway = gateway_with_proxy(&own)
+                .replace("gatewayclass-controller}", &format!("gatewayclass-controller, {reference}}}"));
+            let translated = translate("", &[&gateway, &class]);
+            assert_eq!(translated.problems("Gateway", "edge"), "", "{collector}");
+            let tracing = &translated.document["xdsIR"]["infra/edge"]["tracing"];
+            assert_eq!(tracing["serviceName"], "own");
+            assert_eq!(tracing["provider"]["type"], "Datadog");
+            let endpoint = &tracing["destination"]["settings"][0]["endpoints"][0];
+            assert_eq!((&endpoint["host"], &endpoint["port"]), (&json!(host), &json!(port)));
+        }
+    }
+}
+
+#[test]
+fn tracing_provider_without_a_collector_to_inherit_is_reported_and_not_used() {
+    let gateway = gateway_with_proxy("telemetry: {tracing: {provider: {serviceName: own}}}");
+    for behavior in BEHAVIORS {
+        let translated = translate(behavior, &[&gateway, &http_route("checkout", TO_CART)]);
+        let statuses = translated.document["status"].to_string();
+        assert!(statuses.contains("spec.telemetry.tracing.provider: names no collector"), "{statuses}");
+        assert_eq!(translated.document["xdsIR"]["infra/edge"]["tracing"], Value::Null, "{behavior}");
+        assert_eq!(translated.responses(), [None], "{behavior}");
+    }
+}
+
+#[test]
+fn envoy_proxy_with_an_invalid_label_is_rejected_with_the_field_path() {
+    let problems = |kubernetes: &str| {
+        let gateway = gateway_with_proxy(&format!("provider: {{type: Kubernetes, kubernetes: {{{kubernetes}}}}}"));
+        translate("", &[&gateway]).problems("EnvoyProxy", "edge")
+    };
+    let too_long = format!("envoyService: {{labels: {{team: {}}}}}", "a".repeat(64));
+    for (kubernetes, path) in [
+        ("envoyDeployment: {pod: {labels: {team: 'a, b'}}}", "envoyDeployment.pod.labels.team"),
+        ("envoyDaemonSet: {pod: {labels: {team-: a}}}", "envoyDaemonSet.pod.labels.team-"),
+        ("envoyDeployment: {pod: {nodeSelector: {Example/pool: a}}}", "envoyDeployment.pod.nodeSelector"),
+        (too_long.as_str(), "envoyService.labels.team"),
+    ] {
+        let problems = problems(kubernetes);
+        let expected = format!("Accepted=False InvalidParameters: spec.provider.kubernetes.{path}");
+        assert!(problems.starts_with(&expected), "{problems}");
+    }
+    assert_eq!(problems("envoyDeployment: {pod: {labels: {example.com/Team_1: A-b_c.1, empty: ''}}}"), "");
+}
+
+#[test]
+fn session_cookie_has_the_root_path_with_the_cookie_field_or_the_behavior_of_1_10() {
+    for (behavior, session, path) in [
+        ("behavior: v1.9", "sessionName: s", "/cart"),
+        ("behavior: v1.9", "cookie: {name: s}", "/"),
+        ("behavior: v1.10", "sessionName: s", "/"),
+    ] {
+        let settings = format!("matches: [{{path: {{value: /cart}}}}], sessionPersistence: {{{session}}}, backendRefs");
+        let route = http_route("checkout", &TO_CART.replace("backendRefs", &settings));
+        let translated = translate(behavior, &[GATEWAY, &route]);
+        let filters = &translated.xds("routes")[0]["virtualHosts"][0]["routes"][0]["typedPerFilterConfig"];
+        let state = &filters["envoy.filters.http.stateful_session"]["statefulSession"]["sessionState"];
+        assert_eq!(state["typedConfig"]["cookie"]["path"], path, "{behavior}, {session}");
+    }
+}
+
+#[test]
+fn edited_lua_script_leaves_the_listener_unchanged_with_the_behavior_of_1_10() {
+    let listeners = |behavior: &str, comment: &str| {
+        let script = format!("lua: [{{type: Inline, inline: 'function envoy_on_request(handle) end -- {comment}'}}]");
+        let policy = object("EnvoyExtensionPolicy", "shop/own", &format!("{ON_ROUTE}, {script}"));
+        let configuration = format!("{behavior}\nextensionApis: {{enableLua: true}}");
+        let translated = translate(&configuration, &[GATEWAY, &http_route("checkout", TO_CART), &policy]);
+        assert!(translated.document["xds"].to_string().contains(comment), "{behavior}");
+        translated.xds("listeners").to_vec()
+    };
+    assert_eq!(listeners("behavior: v1.10", "first edit"), listeners("behavior: v1.10", "second edit"));
+    assert_ne!(listeners("behavior: v1.9", "first edit"), listeners("behavior: v1.9", "second edit"));
 }

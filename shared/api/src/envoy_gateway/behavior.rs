@@ -34,7 +34,8 @@ pub struct Conventions {
     pub lua_slots: bool,
     /// Strict Lua validation has `io` and `os.getenv`, limited by the allow-lists, even if an EnvoyProxy sets no lists.
     pub lua_allowlist: bool,
-    /// An EnvoyProxy's invalid telemetry and filter order are ignored. They and deprecated fields get a `Warning`.
+    /// All invalid telemetry and filter orders of an EnvoyProxy are ignored, not only invalid metrics settings. They and
+    /// deprecated fields get a `Warning`.
     pub envoy_proxy_warnings: bool,
     /// An invalid `envoyProxy`, or a built-in kind in `backendResources`, makes the configuration file invalid.
     pub strict_configuration: bool,

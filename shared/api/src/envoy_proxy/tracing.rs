@@ -7,7 +7,7 @@ use crate::gateway_api::fraction::Fraction;
 use crate::gateway_api::http_route_rule_filter::HttpHeader;
 use crate::gateway_api::references::BackendObjectReference;
 #[cfg(feature = "crds")]
-use crate::schema::rules::{ONLY_BACKEND_REFS, SOME_BACKEND_OR_HOST, TELEMETRY_GROUPS, TELEMETRY_KINDS, rule};
+use crate::schema::rules::{ONLY_BACKEND_REFS, TELEMETRY_GROUPS, TELEMETRY_KINDS, rule};
 use crate::schema::string_enum::string_enum;
 
 /// Which requests are traced, and where their spans go.
@@ -47,7 +47,6 @@ pub struct ProxyTracing {
 #[derive(Clone, Debug, PartialEq)]
 #[cfg_attr(feature = "crds", derive(schemars::JsonSchema))]
 #[cfg_attr(feature = "crds", schemars(extend("x-kubernetes-validations" = [
-    SOME_BACKEND_OR_HOST,
     ONLY_BACKEND_REFS,
     TELEMETRY_KINDS,
     TELEMETRY_GROUPS,

@@ -12,12 +12,13 @@ use crate::telemetry;
 
 /// `member` without the invalid settings that may be ignored, and with a warning for each.
 pub(super) fn without_invalid(view: &TrackedResources<'_>, mut member: FleetGateway, merged: bool) -> FleetGateway {
-    let Some(proxy) = member.envoy_proxy.as_deref().filter(|_| envoy_proxy::has_warnings(view.config())) else {
-        return member;
-    };
-    let mut faults = envoy_proxy::ignorable_faults(&proxy.spec).into_iter();
+    let Some(proxy) = member.envoy_proxy.as_deref() else { return member };
+    let has_warnings = envoy_proxy::has_warnings(view.config());
+    let mut faults = envoy_proxy::ignorable_faults(&proxy.spec, view.config()).into_iter();
+    let translation_fault =
+        |member: &FleetGateway| if has_warnings { telemetry::fault(view, member, merged) } else { None };
     // Translation stops at its first fault, so it runs again after each.
-    while let Some(fault) = faults.next().or_else(|| telemetry::fault(view, &member, merged)) {
+    while let Some(fault) = faults.next().or_else(|| translation_fault(&member)) {
         let Some(proxy) = &mut member.envoy_proxy else { break };
         let (spec, warning) = (&mut Arc::make_mut(proxy).spec, envoy_proxy::as_ignored_warning(fault));
         // If removing the setting didn't help, only this ends the loop.
@@ -28,7 +29,9 @@ pub(super) fn without_invalid(view: &TrackedResources<'_>, mut member: FleetGate
             member.warnings.push(warning);
         }
     }
-    member.warnings.extend(member.own_envoy_proxy.iter().flat_map(|own| envoy_proxy::deprecated(&own.spec)));
+    if has_warnings {
+        member.warnings.extend(member.own_envoy_proxy.iter().flat_map(|own| envoy_proxy::deprecated(&own.spec)));
+    }
     member
 }
 

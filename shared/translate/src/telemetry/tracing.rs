@@ -1,6 +1,6 @@
 //! Tracing: the span collector, sampling rates, and span tags and names.
 
-use gateway_api::diagnostic::Diagnostic;
+use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::envoy_proxy::tracing::{ProxyTracing, TracingProviderType, TracingSpanName};
 use gateway_api::gateway_api::fraction::Fraction;
 use gateway_api::gateway_api::gateway::Gateway;
@@ -11,6 +11,7 @@ use gateway_ir::telemetry::tracing::Tracing;
 
 use super::collector::{Collectors, Host, entries};
 use super::{checked_format, checked_headers};
+use crate::fleets::envoy_proxy::INVALID_PARAMETERS;
 
 /// The default service name for spans, used if the provider sets none.
 pub(super) fn service_name(gateway: &Gateway, merged: bool) -> String {
@@ -28,6 +29,10 @@ pub(super) fn translate(
     service_name: String,
 ) -> Result<Tracing, Diagnostic> {
     let provider = &tracing.provider;
+    if provider.backend_refs.is_empty() && provider.host.is_none() {
+        let message = "names no collector; set backendRefs, or set mergeType to inherit the collector";
+        return Err(Diagnostic::new(FieldPath::field("provider"), INVALID_PARAMETERS, message).within("tracing"));
+    }
     let app_protocol = match provider.r#type {
         TracingProviderType::OpenTelemetry => AppProtocol::Grpc,
         TracingProviderType::Datadog | TracingProviderType::Zipkin => AppProtocol::Tcp,

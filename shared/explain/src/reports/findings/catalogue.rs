@@ -328,8 +328,8 @@ catalogue! {
          or a fragment, and doesn't expand command operators.",
         "Use a literal path that starts with `/` and that the application doesn't use.";
     PROXY_SETTING_IGNORED = 2290, Warning, "An invalid setting of an EnvoyProxy is ignored",
-        "With `behavior: v1.10`, proxies run without a telemetry setting or `filterOrder` that is invalid. The rest of \
-         the EnvoyProxy applies.",
+        "Proxies run without a metrics setting that is invalid. With `behavior: v1.10`, this also holds for the other \
+         telemetry settings and `filterOrder`. The rest of the EnvoyProxy applies.",
         "Correct the field that the finding names, or create the collector that it refers to.";
     PROXY_FIELD_DEPRECATED = 2291, Info, "An EnvoyProxy uses a deprecated field",
         "The field works, but has a replacement. Envoy Gateway plans to remove `host` and `port` of telemetry sinks in 1.11.",

@@ -2,10 +2,12 @@
 //! validation.
 
 mod fault;
+mod labels;
 mod provider;
 mod telemetry;
 #[cfg(test)]
 mod tests;
+mod tracing;
 mod workload;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,8 +29,9 @@ use serde_json::Value;
 
 pub use self::fault::INVALID_PARAMETERS;
 use self::fault::invalid;
+use self::labels::label_faults;
 use self::provider::provider_faults;
-use self::telemetry::{ignored_collector_fields, telemetry_faults};
+use self::telemetry::{access_log_faults, ignored_collector_fields, metrics_faults};
 use crate::policies::attachment::decision::reason::DEPRECATED_FIELD;
 use crate::tls_parameters;
 
@@ -113,7 +116,9 @@ fn merge(
     let to_json = |proxy: &EnvoyProxy| serde_json::to_value(proxy).map_err(|error| unusable(&error));
     let mut base = EnvoyProxy::clone(base);
     workload::adopt_kind(&mut base.spec, &over.spec);
-    let (mut merged, over) = (to_json(&base)?, to_json(over)?);
+    let mut over = EnvoyProxy::clone(over);
+    tracing::inherit_collector(&base, &mut over.spec);
+    let (mut merged, over) = (to_json(&base)?, to_json(&over)?);
     merge::merge(&mut merged, &over, how, &strategic::ENVOY_PROXY).map_err(|fault| unusable(&fault))?;
     read(&merged).map(|proxy| Some(Arc::new(proxy))).map_err(|misfit| unusable(&misfit))
 }
@@ -130,35 +135,47 @@ pub fn validate(spec: &EnvoyProxySpec, config: &Config) -> Vec<Diagnostic> {
         let kubernetes = provider.kubernetes.iter().filter(|_| !config.running_on_host);
         let forbidden = kubernetes.flat_map(|kubernetes| isolation::provider_faults(kubernetes, rules));
         faults.extend(forbidden.map(|fault| fault.within("kubernetes").within("provider")));
+        let creates_objects = !config.running_on_host && !config.infra_remotely_managed;
+        if creates_objects && let Some(kubernetes) = &provider.kubernetes {
+            faults.extend(
+                label_faults(kubernetes).into_iter().map(|fault| fault.within("kubernetes").within("provider")),
+            );
+        }
     }
-    let ignores = has_warnings(config);
-    faults.extend(telemetry_faults(spec).into_iter().filter(|_| !ignores));
+    if !has_warnings(config) {
+        faults.extend(access_log_faults(spec));
+        faults.extend(filter_order_fault(&spec.filter_order));
+    }
     let unknown = spec.backend_tls.as_ref().and_then(|tls| {
         tls_parameters::fault(&tls.ciphers, &tls.ecdh_curves, &tls.signature_algorithms, INVALID_PARAMETERS)
     });
     faults.extend(unknown.map(|fault| fault.within("backendTLS")));
-    faults.extend(filter_order_fault(&spec.filter_order).filter(|_| !ignores));
     faults.extend(spec.bootstrap.as_ref().and_then(bootstrap_fault).map(|fault| fault.within("bootstrap")));
     faults.into_iter().map(|fault| fault.within("spec")).collect()
 }
 
-/// Whether EnvoyProxies get warnings, and are used in spite of [`ignorable_faults`].
+/// Whether all invalid telemetry, an invalid filter order and deprecated fields are warnings.
 pub(super) fn has_warnings(config: &Config) -> bool {
     Conventions::new(config.behavior, EnvoyVersion::DEFAULT).envoy_proxy_warnings
 }
 
 /// The warnings about an EnvoyProxy that don't depend on other objects.
 pub fn warnings(spec: &EnvoyProxySpec, config: &Config) -> Vec<Diagnostic> {
-    if !has_warnings(config) {
-        return Vec::new();
+    let mut warnings: Vec<Diagnostic> = ignorable_faults(spec, config).into_iter().map(as_ignored_warning).collect();
+    if has_warnings(config) {
+        warnings.extend(deprecated(spec));
     }
-    ignorable_faults(spec).into_iter().map(as_ignored_warning).chain(deprecated(spec)).collect()
+    warnings
 }
 
-/// The faults in settings that proxies can run without.
-pub(super) fn ignorable_faults(spec: &EnvoyProxySpec) -> Vec<Diagnostic> {
-    let faults = telemetry_faults(spec).into_iter().chain(filter_order_fault(&spec.filter_order));
-    faults.map(|fault| fault.within("spec")).collect()
+/// The faults in settings that proxies run without. Metrics never affect requests, so they are always among them.
+pub(super) fn ignorable_faults(spec: &EnvoyProxySpec, config: &Config) -> Vec<Diagnostic> {
+    let mut faults = metrics_faults(spec);
+    if has_warnings(config) {
+        faults.extend(access_log_faults(spec));
+        faults.extend(filter_order_fault(&spec.filter_order));
+    }
+    faults.into_iter().map(|fault| fault.within("spec")).collect()
 }
 
 /// The warning that the setting with this fault is ignored.

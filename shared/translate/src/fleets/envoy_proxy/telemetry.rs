@@ -16,11 +16,18 @@ use super::fault::invalid;
 const CLUSTER_STAT_OPERATORS: [&str; 6] =
     ["%ROUTE_NAME%", "%ROUTE_NAMESPACE%", "%ROUTE_KIND%", "%ROUTE_RULE_NAME%", "%ROUTE_RULE_NUMBER%", "%BACKEND_REFS%"];
 
-pub(super) fn telemetry_faults(spec: &EnvoyProxySpec) -> Vec<Diagnostic> {
+/// The faults in `telemetry.accessLog`. The CRD rejects each of them too.
+pub(super) fn access_log_faults(spec: &EnvoyProxySpec) -> Vec<Diagnostic> {
     let Some(telemetry) = &spec.telemetry else { return Vec::new() };
-    let access_log = telemetry.access_log.iter().flat_map(access_log_faults).map(|fault| fault.within("accessLog"));
-    let metrics = telemetry.metrics.iter().flat_map(metrics_faults).map(|fault| fault.within("metrics"));
-    access_log.chain(metrics).map(|fault| fault.within("telemetry")).collect()
+    let faults = telemetry.access_log.iter().flat_map(faults_in_access_log);
+    faults.map(|fault| fault.within("accessLog").within("telemetry")).collect()
+}
+
+/// The faults in `telemetry.metrics`.
+pub(super) fn metrics_faults(spec: &EnvoyProxySpec) -> Vec<Diagnostic> {
+    let Some(telemetry) = &spec.telemetry else { return Vec::new() };
+    let faults = telemetry.metrics.iter().flat_map(faults_in_metrics);
+    faults.map(|fault| fault.within("metrics").within("telemetry")).collect()
 }
 
 /// The settings of access log and tracing collectors that have no effect.
@@ -43,7 +50,7 @@ pub(super) fn ignored_collector_fields(telemetry: &ProxyTelemetry) -> Vec<&'stat
         .collect()
 }
 
-fn access_log_faults(log: &ProxyAccessLog) -> Vec<Diagnostic> {
+fn faults_in_access_log(log: &ProxyAccessLog) -> Vec<Diagnostic> {
     let mut faults = Vec::new();
     if log.disable == Some(true) {
         return faults;
@@ -67,7 +74,7 @@ fn access_log_faults(log: &ProxyAccessLog) -> Vec<Diagnostic> {
     faults
 }
 
-fn metrics_faults(metrics: &ProxyMetrics) -> Vec<Diagnostic> {
+fn faults_in_metrics(metrics: &ProxyMetrics) -> Vec<Diagnostic> {
     let mut faults = Vec::new();
     for (index, sink) in metrics.sinks.iter().enumerate() {
         if sink.open_telemetry.is_none() {

@@ -87,7 +87,7 @@ fn invalid_load_balancer_fields_on_cluster_ip_service_are_rejected() {
 }
 
 #[test]
-fn incomplete_access_log_and_metrics_settings_are_rejected() {
+fn incomplete_access_log_settings_are_rejected_and_metrics_settings_are_ignored() {
     let spec = r#"{"telemetry":{
         "accessLog":{"settings":[{"format":{"type":"Text"},"sinks":[{"type":"File"},{"type":"ALS"},{"type":"OpenTelemetry"}]}]},
         "metrics":{"sinks":[{"type":"OpenTelemetry"}],"clusterStatName":"%ROUTE_NAME%/%NOPE%"}}}"#;
@@ -97,10 +97,11 @@ fn incomplete_access_log_and_metrics_settings_are_rejected() {
             "spec.telemetry.accessLog.settings[0].format.text",
             "spec.telemetry.accessLog.settings[0].sinks[0].file",
             "spec.telemetry.accessLog.settings[0].sinks[2].openTelemetry",
-            "spec.telemetry.metrics.sinks[0].openTelemetry",
-            "spec.telemetry.metrics.clusterStatName",
         ]
     );
+    let ignored = warnings(&serde_json::from_str(spec).unwrap(), &Config::default());
+    let paths: Vec<String> = ignored.iter().map(|warning| warning.path.to_string()).collect();
+    assert_eq!(paths, ["spec.telemetry.metrics.sinks[0].openTelemetry", "spec.telemetry.metrics.clusterStatName"]);
 }
 
 #[test]
