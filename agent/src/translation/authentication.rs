@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use gateway_shared::api::raw_object::RawKind;
+use gateway_shared::ir::protection::CertificateRequirement;
 use gateway_shared::ir::route::http::HttpRoute;
 use gateway_shared::ir::security::SecurityFeatures;
 use gateway_shared::ir::tls::TlsConfig;
@@ -170,8 +171,7 @@ impl AuthenticationHistory {
 }
 
 fn listeners(translation: &Translation) -> ClientCertificates {
-    let requires =
-        |tls: Option<&TlsConfig>| tls.is_some_and(|tls| tls.require_client_certificate && !tls.accept_untrusted);
+    let requires = |tls: Option<&TlsConfig>| CertificateRequirement::of(tls) == CertificateRequirement::Verified;
     let mut listeners = ClientCertificates::new();
     for frame in translation.fleets.values().map(|fleet| &fleet.frame) {
         listeners.extend(frame.http.iter().map(|it| (it.core.name.clone(), requires(it.tls.as_ref()))));

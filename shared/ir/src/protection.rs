@@ -9,6 +9,9 @@ use crate::listener::client_settings::HeaderSettings;
 use crate::listener::http::HttpListener;
 use crate::route::http::HttpRoute;
 use crate::security::SecurityFeatures;
+use crate::security::authorization::{Authorization, AuthorizationRule};
+use crate::security::basic_auth::BasicAuth;
+use crate::security::jwt::Jwt;
 use crate::tls::TlsConfig;
 use crate::traffic::rate_limit::RateLimit;
 
@@ -25,20 +28,66 @@ pub struct UnreadyListener {
     pub is_protected: bool,
 }
 
+impl UnreadyListener {
+    /// Whether its hostname matches the `host` of a request.
+    pub fn matches(&self, host: &str) -> bool {
+        let host = host.to_ascii_lowercase();
+        host == self.hostname || wildcard_covers(&self.hostname, &host)
+    }
+}
+
+/// Whether `hostname` is a wildcard that matches `name`.
+fn wildcard_covers(hostname: &str, name: &str) -> bool {
+    hostname.strip_prefix('*').is_some_and(|suffix| name.ends_with(suffix))
+}
+
+/// What a listener requires of a client's certificate, from the weakest to the strongest.
+///
+/// Anyone can make a certificate that passes [`Self::Any`]. So it is a protection that can be lost or bypassed, but only
+/// [`Self::Verified`] authenticates a client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum CertificateRequirement {
+    /// A client needs no certificate.
+    Optional,
+    /// A client needs a certificate, which may be untrusted.
+    Any,
+    /// A client needs a trusted certificate.
+    Verified,
+}
+
+impl CertificateRequirement {
+    /// The requirement of a listener that terminates `tls`.
+    pub const fn of(tls: Option<&TlsConfig>) -> Self {
+        match tls {
+            Some(tls) if tls.require_client_certificate && tls.accept_untrusted => Self::Any,
+            Some(tls) if tls.require_client_certificate => Self::Verified,
+            Some(_) | None => Self::Optional,
+        }
+    }
+}
+
 impl HttpRoute {
     /// Whether authentication or authorization applies to the route.
     pub fn requires_credentials(&self) -> bool {
         let has_policy = self.security.as_deref().is_some_and(SecurityFeatures::requires_credentials);
-        has_policy || self.all_external_auth().next().is_some()
+        has_policy || self.has_auth_filter()
+    }
+
+    /// Whether the route or one of its backends has an ExternalAuth filter.
+    pub fn has_auth_filter(&self) -> bool {
+        self.all_external_auth().next().is_some()
+    }
+
+    /// Whether an extension of Envoy or an extension server applies to the route.
+    pub fn has_extensions(&self) -> bool {
+        self.envoy_extensions.is_some() || !self.extension_refs.is_empty() || !self.extension_server_policies.is_empty()
     }
 
     /// Whether the route is configured to refuse some requests. Extensions may do that, so they count.
     pub fn is_protected(&self) -> bool {
         self.requires_credentials()
             || self.security.as_ref().is_some_and(|security| security.csrf.is_some())
-            || self.envoy_extensions.is_some()
-            || !self.extension_refs.is_empty()
-            || !self.extension_server_policies.is_empty()
+            || self.has_extensions()
             || self.rate_limit().is_some()
             || self.refusal().is_some()
     }
@@ -48,14 +97,19 @@ impl HttpRoute {
         self.direct_status() == Some(500)
     }
 
-    /// Whether both routes refuse the same requests.
-    pub fn is_protected_like(&self, other: &Self) -> bool {
-        same_security(self.security.as_deref(), other.security.as_deref())
-            && self.all_external_auth().eq(other.all_external_auth())
-            && self.envoy_extensions == other.envoy_extensions
+    /// Whether the SecurityPolicies of both routes refuse the same requests.
+    pub fn has_security_like(&self, other: &Self) -> bool {
+        let none = SecurityFeatures::default();
+        self.security.as_deref().unwrap_or(&none).refuses_like(other.security.as_deref().unwrap_or(&none))
+    }
+
+    /// Whether both routes refuse the same requests, apart from their SecurityPolicies.
+    pub fn has_other_protections_like(&self, other: &Self) -> bool {
+        self.all_external_auth().eq(other.all_external_auth())
+            && are_alike(self.envoy_extensions.as_deref(), other.envoy_extensions.as_deref(), PartialEq::eq)
             && self.extension_refs == other.extension_refs
             && self.extension_server_policies == other.extension_server_policies
-            && self.rate_limit() == other.rate_limit()
+            && are_alike(self.rate_limit(), other.rate_limit(), PartialEq::eq)
             && self.refusal() == other.refusal()
     }
 
@@ -74,47 +128,80 @@ impl HttpRoute {
 }
 
 impl SecurityFeatures {
-    fn requires_credentials(&self) -> bool {
-        let Self { cors: _, csrf: _, jwt, oidc, api_key_auth, basic_auth, ext_auth, authorization } = self;
-        jwt.is_some()
-            || oidc.is_some()
-            || api_key_auth.is_some()
-            || basic_auth.is_some()
-            || ext_auth.is_some()
-            || authorization.is_some()
+    /// Whether it has JWT, OIDC, basic auth or API keys.
+    pub const fn authenticates(&self) -> bool {
+        self.jwt.is_some() || self.oidc.is_some() || self.api_key_auth.is_some() || self.basic_auth.is_some()
     }
 
-    /// The settings without CORS, which refuses nothing, and without the names that come from the policy's name.
-    fn without_names(&self) -> Self {
-        let mut features = Self { cors: None, ..self.clone() };
-        if let Some(basic_auth) = &mut features.basic_auth {
-            basic_auth.name.clear();
-        }
-        if let Some(jwt) = &mut features.jwt {
-            jwt.requirement_name = None;
-        }
-        if let Some(authorization) = &mut features.authorization {
-            for rule in &mut authorization.rules {
-                rule.name.clear();
-            }
-        }
-        features
+    /// Whether it refuses a request without a valid JWT.
+    pub fn requires_token(&self) -> bool {
+        self.jwt.as_ref().is_some_and(|jwt| !jwt.allow_missing && !jwt.allow_missing_or_failed)
+    }
+
+    const fn requires_credentials(&self) -> bool {
+        self.authenticates() || self.ext_auth.is_some() || self.authorization.is_some()
+    }
+
+    /// Compares all but CORS, which refuses nothing, and the names that come from the policy's name.
+    fn refuses_like(&self, other: &Self) -> bool {
+        let Self { cors: _, csrf, jwt, oidc, api_key_auth, basic_auth, ext_auth, authorization } = self;
+        *csrf == other.csrf
+            && *oidc == other.oidc
+            && *api_key_auth == other.api_key_auth
+            && *ext_auth == other.ext_auth
+            && are_alike(jwt.as_deref(), other.jwt.as_deref(), same_jwt)
+            && are_alike(basic_auth.as_deref(), other.basic_auth.as_deref(), same_basic_auth)
+            && are_alike(authorization.as_deref(), other.authorization.as_deref(), same_authorization)
     }
 }
 
-fn same_security(one: Option<&SecurityFeatures>, other: Option<&SecurityFeatures>) -> bool {
-    // The routes of one policy share its settings.
-    if one.map(std::ptr::from_ref) == other.map(std::ptr::from_ref) {
-        return true;
+/// Whether both are absent, or are the `same`. The routes of one policy share its settings, which need no comparison.
+fn are_alike<T>(one: Option<&T>, other: Option<&T>, same: fn(&T, &T) -> bool) -> bool {
+    match (one, other) {
+        (Some(one), Some(other)) => std::ptr::eq(one, other) || same(one, other),
+        (None, None) => true,
+        (Some(_), None) | (None, Some(_)) => false,
     }
-    let comparable = |features: Option<&SecurityFeatures>| features.map(SecurityFeatures::without_names);
-    comparable(one).unwrap_or_default() == comparable(other).unwrap_or_default()
+}
+
+fn same_jwt(one: &Jwt, other: &Jwt) -> bool {
+    let Jwt { requirement_name: _, allow_missing, allow_missing_or_failed, providers } = one;
+    *allow_missing == other.allow_missing
+        && *allow_missing_or_failed == other.allow_missing_or_failed
+        && *providers == other.providers
+}
+
+fn same_basic_auth(one: &BasicAuth, other: &BasicAuth) -> bool {
+    let BasicAuth { name: _, users, forward_username_header } = one;
+    *users == other.users && *forward_username_header == other.forward_username_header
+}
+
+fn same_authorization(one: &Authorization, other: &Authorization) -> bool {
+    let Authorization { rules, default_action } = one;
+    *default_action == other.default_action
+        && rules.len() == other.rules.len()
+        && rules.iter().zip(&other.rules).all(|(rule, other_rule)| same_rule(rule, other_rule))
+}
+
+fn same_rule(one: &AuthorizationRule, other: &AuthorizationRule) -> bool {
+    let AuthorizationRule { name: _, action, operation, principal, cel } = one;
+    *action == other.action && *operation == other.operation && *principal == other.principal && *cel == other.cel
 }
 
 impl HttpListener {
-    /// Whether a client needs a certificate.
+    /// What it requires of a client's certificate.
+    pub const fn certificate_requirement(&self) -> CertificateRequirement {
+        CertificateRequirement::of(self.tls.as_ref())
+    }
+
+    /// Whether a client needs a certificate, trusted or not.
     pub fn requires_client_certificate(&self) -> bool {
-        self.tls.as_ref().is_some_and(|tls| tls.require_client_certificate)
+        self.certificate_requirement() != CertificateRequirement::Optional
+    }
+
+    /// Whether one of its wildcard hostnames matches `name`.
+    pub fn covers(&self, name: &str) -> bool {
+        self.hostnames.iter().any(|hostname| wildcard_covers(hostname, name))
     }
 
     /// Whether both listeners accept the same TLS handshakes, apart from the server name.

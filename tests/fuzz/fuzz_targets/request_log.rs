@@ -17,10 +17,8 @@ extern crate self as gateway_xds;
 use std::hint::black_box;
 
 use cause::Cause;
-use request_log::{ConnectionLine, RequestLogLine};
-
-/// What `cause` imports from the root of `gateway_xds`.
-const MISDIRECTED_ROUTE: &str = "misdirected";
+// `cause` imports `MISDIRECTED_ROUTE` from the root of `gateway_xds`.
+use request_log::{ConnectionLine, MISDIRECTED_ROUTE, RequestLogLine};
 
 libfuzzer_sys::fuzz_target!(|text: &str| {
     for line in [RequestLogLine::parse(text), RequestLogLine::parse_full(text)].into_iter().flatten() {

@@ -1,5 +1,10 @@
-//! `analyze` warns about the ways around a protection that Envoy can't close.
+//! `analyze` warns about the ways around a protection that Envoy can't close, and a preview notes a lost one.
 
+use gateway_shared::config::Config;
+use gateway_shared::pipeline;
+use gateway_shared::preview::access::{self, AccessEffect, Protection};
+use gateway_shared::resources::{Resources, decode};
+use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
 
 use crate::features::checkout::{TO_CART, gateway_policy, route_policy};
@@ -69,4 +74,26 @@ fn protected_host_that_another_port_redirects_or_serves_in_part_gets_no_warning(
         let report = on_two_ports(&open);
         assert!(report.contains("no findings"), "{report}");
     }
+}
+
+#[test]
+fn change_from_any_client_certificate_to_an_optional_one_loses_a_protection() {
+    let gateway = GATEWAY.replace("protocol: HTTP,", "protocol: HTTPS, tls: {certificateRefs: [{name: web}]},");
+    let certificate = secret("infra", "web", &TestCa::new().certificate("shop.example.com"));
+    let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
+    let with_mode = |mode: &str| {
+        let policy = gateway_policy("ClientTrafficPolicy", &format!("tls: {{clientValidation: {{mode: {mode}}}}}"));
+        let manifests = file(&[&gateway, &certificate, &cart, &policy, &route("checkout", "/", TO_CART)]);
+        let decoded = decode::applied("manifests", &manifests);
+        assert_eq!(decoded.errors, []);
+        let resources: Resources = decoded.objects.into_iter().map(|found| found.object).collect();
+        pipeline::run(&resources, &Config::default(), &mut pipeline::Cache::default())
+    };
+    let lost = |before: &str, after: &str| -> Vec<Protection> {
+        let mut changes = access::changes(&with_mode(before), &with_mode(after));
+        changes.retain(|change| change.effect == AccessEffect::Unprotected);
+        changes.into_iter().flat_map(|change| change.protections).collect()
+    };
+    assert_eq!(lost("RequireAny", "Request"), [Protection::ClientCertificate]);
+    assert_eq!(lost("Request", "RequireAny"), []);
 }

@@ -422,3 +422,29 @@ fn service_that_is_misspelled_in_several_rules_is_corrected_in_all() {
     let shop = route("shop/shop", EDGE).replace("rules: [", &format!("rules: [{}, {}, ", rule("/a"), rule("/b")));
     corrected(&[&gateway("edge", &[HTTP]), &shop], "name: shop, port", "name: shpo, port");
 }
+
+/// Two HTTPS listeners that serve one Route, with these modes of client certificate validation.
+fn with_client_validation(first: &str, second: &str) -> Repository {
+    let listener = https("{from: All}");
+    let other = listener.replace("name: https,", "name: other,").replace("443", "8443");
+    let mut documents = vec![gateway("edge", &[&listener, &other]), certificate("edge-tls", "*.example.com")];
+    for (section, mode) in [("https", first), ("other", second)] {
+        let target = format!("{{group: gateway.networking.k8s.io, kind: Gateway, name: edge, sectionName: {section}}}");
+        let validation = format!("{{mode: {mode}, caCertificateRefs: [{{kind: ConfigMap, name: ca}}]}}");
+        let spec = format!("targetRefs: [{target}], tls: {{clientValidation: {validation}}}");
+        documents.push(object("ClientTrafficPolicy", &format!("infra/{section}"), &spec));
+    }
+    let ca = rcgen::generate_simple_self_signed(["ca.example.com".to_owned()]).map(|made| made.cert.pem());
+    let data = serde_json::json!({"ca.crt": ca.unwrap_or_default()});
+    documents
+        .push(format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: ca, namespace: infra}}\ndata: {data}\n"));
+    Repository::with(&[("edge.yaml", &documents.join("---\n")), ("shop.yaml", &joined(&[CLASS, ROUTE, SERVICE]))])
+}
+
+#[test]
+fn port_that_accepts_any_certificate_is_a_way_around_one_that_verifies_it() {
+    with_client_validation("RequireAndVerify", "RequireAny").analyze().is(Exit::Success, &["EGX-2225", "port 8443"]);
+    for mode in ["RequireAndVerify", "RequireAny"] {
+        with_client_validation(mode, mode).analyze().is(Exit::Success, &["1 Route"]).lacks("EGX-2225");
+    }
+}

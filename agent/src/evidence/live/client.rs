@@ -67,7 +67,8 @@ impl<'r> ProbeClient<'r> {
         stream: Box<dyn ByteStream>,
         target: &LiveTarget,
     ) -> Result<(Box<dyn ByteStream>, Option<ServedChain>), Reply> {
-        let (request, probe) = (self.request, &target.probe);
+        let request = self.request;
+        let probe = &target.probe;
         let is_call = *probe == LiveProbe::Request && request.is_grpc();
         let protocols: &[&[u8]] = match probe {
             LiveProbe::Request if target.uses_http2 => &[HTTP2],

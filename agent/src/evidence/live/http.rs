@@ -37,7 +37,8 @@ pub(super) async fn exchange(
     deadline: Instant,
 ) -> Result<Option<Response>, Reply> {
     let connection_failure = |error: hyper::Error| failure("the connection closed without a response", &error);
-    let (request, io) = (request(traced, uses_http2, mark)?, TokioIo::new(stream));
+    let request = request(traced, uses_http2, mark)?;
+    let io = TokioIo::new(stream);
     let started = Instant::now();
     let (answer, connection) = if uses_http2 {
         let (mut sender, connection) = http2::handshake(TokioExecutor::new(), io).await.map_err(connection_failure)?;

@@ -57,7 +57,7 @@ pub(super) fn prepare_request(
     let mut request = request.clone();
     apply_early_mutations(manager, &mut request);
     let detection = Detection::of(manager);
-    let given = request.header(FORWARDED_PROTO).filter(|_| detection.trust != ClientTrust::Nobody);
+    let given = if detection.trust == ClientTrust::NoProxy { None } else { request.header(FORWARDED_PROTO) };
     let proto = given.unwrap_or_else(|| connection_protocol(manager, &request).to_owned());
     request.secure = match proto.to_ascii_lowercase().as_str() {
         "https" => true,
@@ -71,7 +71,7 @@ pub(super) fn prepare_request(
     if detection.appends_peer {
         append_client(&mut request);
     }
-    if is_edge(manager) {
+    if uses_remote_address(manager) {
         set_external_address(&mut request, address);
     }
     Ok(PreparedRequest { request, client, address, changes: changes.into_iter().collect() })
@@ -97,7 +97,8 @@ fn set_external_address(request: &mut Request, client: Option<IpAddr>) {
     }
 }
 
-fn is_edge(manager: &HttpConnectionManager) -> bool {
+/// Whether Envoy acts as an edge proxy. After a patch, this can differ from [`ClientTrust::is_edge`].
+fn uses_remote_address(manager: &HttpConnectionManager) -> bool {
     manager.use_remote_address.is_some_and(|it| it.value)
 }
 
@@ -181,7 +182,7 @@ struct Detection {
 impl Detection {
     fn of(manager: &HttpConnectionManager) -> Self {
         let new = |trust, appends_peer| Self { trust, appends_peer, rejection_status: 403 };
-        if is_edge(manager) {
+        if uses_remote_address(manager) {
             return new(ClientTrust::of_hops(manager.xff_num_trusted_hops), !manager.skip_xff_append);
         }
         // Without `use_remote_address`, Envoy's count of hops doesn't include the peer.

@@ -371,13 +371,10 @@ fn misdirected_rejection(fleet: &TracedFleet<'_>, route: &Route, request: &Reque
         return LocalRejection { status, why, fix };
     }
     let xds = fleet.context.outcome.translation.xds.get(fleet.ir_key);
-    let is_unready = xds.iter().flat_map(|xds| &xds.unready_listeners).any(|listener| {
-        let matches = match listener.hostname.strip_prefix('*') {
-            Some(suffix) => host.ends_with(suffix),
-            None => host.eq_ignore_ascii_case(&listener.hostname),
-        };
-        matches && listener.is_protected && listener.external_port == request.port
-    });
+    let is_unready = xds
+        .iter()
+        .flat_map(|xds| &xds.unready_listeners)
+        .any(|listener| listener.matches(host) && listener.is_protected && listener.external_port == request.port);
     if is_unready {
         let why = format!("{host} belongs to a protected listener that isn't ready");
         return LocalRejection { status, why, fix: "fix that listener; `kubectl gateway status -A` shows its error" };

@@ -21,7 +21,7 @@ pub const EXTERNAL_ADDRESS: &str = "x-envoy-external-address";
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ClientTrust {
     /// No proxy is trusted, so the client is the peer.
-    Nobody,
+    NoProxy,
     /// This many proxies each append to `X-Forwarded-For`.
     Hops(NonZeroU32),
     /// The proxies in these ranges append to `X-Forwarded-For`.
@@ -42,12 +42,12 @@ impl ClientTrust {
     /// The first of `trustedCIDRs` that is invalid.
     pub fn of(settings: Option<&ClientIpDetectionSettings>) -> Result<Self, &str> {
         let Some(ClientIpDetectionSettings { x_forwarded_for, custom_header, direct_source_ip: _ }) = settings else {
-            return Ok(Self::Nobody);
+            return Ok(Self::NoProxy);
         };
         if let Some(header) = custom_header {
             return Ok(Self::Header { name: header.name.clone(), is_required: header.fail_closed == Some(true) });
         }
-        let Some(forwarded) = x_forwarded_for else { return Ok(Self::Nobody) };
+        let Some(forwarded) = x_forwarded_for else { return Ok(Self::NoProxy) };
         if forwarded.trusted_cidrs.is_empty() {
             return Ok(Self::of_hops(forwarded.num_trusted_hops.unwrap_or(0)));
         }
@@ -60,13 +60,18 @@ impl ClientTrust {
 
     /// Trust in `count` proxies, which can be none.
     pub fn of_hops(count: u32) -> Self {
-        NonZeroU32::new(count).map_or(Self::Nobody, Self::Hops)
+        NonZeroU32::new(count).map_or(Self::NoProxy, Self::Hops)
+    }
+
+    /// Whether Envoy can detect the client as an edge proxy, which can only count hops.
+    pub const fn is_edge(&self) -> bool {
+        matches!(self, Self::NoProxy | Self::Hops(_))
     }
 
     /// The header that names the client.
     pub fn header(&self) -> Option<&str> {
         match self {
-            Self::Nobody => None,
+            Self::NoProxy => None,
             Self::Hops(_) | Self::Ranges(_) => Some(FORWARDED_FOR),
             Self::Header { name, .. } => Some(name),
         }
@@ -77,7 +82,7 @@ impl ClientTrust {
     pub fn client_in(&self, value: &str, peer: Option<IpAddr>) -> Option<IpAddr> {
         let mut from_right = value.rsplit(',').map(|entry| entry.trim().parse::<IpAddr>().ok());
         match self {
-            Self::Nobody => None,
+            Self::NoProxy => None,
             Self::Hops(count) => from_right.nth(usize::try_from(count.get() - 1).ok()?)?,
             Self::Header { .. } => value.trim().parse().ok(),
             Self::Ranges(ranges) => {
@@ -101,7 +106,7 @@ impl ClientTrust {
     pub fn trusts_every_address(&self) -> bool {
         match self {
             Self::Ranges(ranges) => ranges.iter().any(|range| range.length == 0),
-            Self::Nobody | Self::Hops(_) | Self::Header { .. } => false,
+            Self::NoProxy | Self::Hops(_) | Self::Header { .. } => false,
         }
     }
 }

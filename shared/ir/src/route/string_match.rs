@@ -20,3 +20,9 @@ pub struct StringMatch {
     /// Whether the match is inverted.
     pub invert: Option<bool>,
 }
+
+/// Whether the path match `prefix` matches `path`. A prefix matches whole segments.
+pub fn has_path_prefix(path: &str, prefix: &str) -> bool {
+    let rest = path.strip_prefix(prefix.trim_end_matches('/'));
+    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+}

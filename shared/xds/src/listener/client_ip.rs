@@ -36,9 +36,9 @@ pub(super) fn detect_client(manager: &mut HttpConnectionManager, listener: &Http
     let trust = client_trust(listener)?;
     let forwarded = listener.client_ip_detection.as_ref().and_then(|it| it.x_forwarded_for.as_ref());
     let skip_append = forwarded.is_some_and(|it| it.disable_x_forwarded_for_append == Some(true));
-    manager.use_remote_address = Some(boolean(is_edge(&trust)));
+    manager.use_remote_address = Some(boolean(trust.is_edge()));
     match trust {
-        ClientTrust::Nobody => manager.skip_xff_append = skip_append,
+        ClientTrust::NoProxy => manager.skip_xff_append = skip_append,
         ClientTrust::Hops(count) => {
             manager.xff_num_trusted_hops = count.get();
             manager.skip_xff_append = skip_append;
@@ -68,7 +68,7 @@ pub(super) fn detect_client(manager: &mut HttpConnectionManager, listener: &Http
 /// The headers to remove before client IP detection, because Envoy doesn't remove them itself.
 pub(super) fn untrusted_headers(listener: &HttpListener) -> Result<Vec<&'static str>, BuildError> {
     let trust = client_trust(listener)?;
-    if is_edge(&trust) {
+    if trust.is_edge() {
         return Ok(Vec::new());
     }
     let mut names = EDGE_HEADERS.to_vec();
@@ -83,7 +83,7 @@ pub(super) fn untrusted_headers(listener: &HttpListener) -> Result<Vec<&'static 
 
 /// The mutation that writes the detected address to `x-envoy-external-address`, unless Envoy does that itself.
 pub(super) fn external_address(listener: &HttpListener) -> Result<Option<HeaderMutation>, BuildError> {
-    if is_edge(&client_trust(listener)?) {
+    if client_trust(listener)?.is_edge() {
         return Ok(None);
     }
     let header = HeaderValue {
@@ -97,11 +97,6 @@ pub(super) fn external_address(listener: &HttpListener) -> Result<Option<HeaderM
         ..HeaderValueOption::default()
     };
     Ok(Some(HeaderMutation { action: Some(header_mutation::Action::Append(write)) }))
-}
-
-/// Whether Envoy can detect the client as an edge proxy.
-const fn is_edge(trust: &ClientTrust) -> bool {
-    matches!(trust, ClientTrust::Nobody | ClientTrust::Hops(_))
 }
 
 fn client_trust(listener: &HttpListener) -> Result<ClientTrust, BuildError> {

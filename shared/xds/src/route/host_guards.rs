@@ -4,6 +4,7 @@
 //! would therefore serve the Host of a more specific listener, and spellings of a Host that Envoy treats as another name
 //! and a backend doesn't. Such requests get 421. The names are in a virtual host, so changing them drains no listener.
 
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock};
 
@@ -11,7 +12,9 @@ use gateway_ir::listener::http::HttpListener;
 use gateway_ir::listener::tcp::TcpListener;
 use gateway_ir::protection::UnreadyListener;
 use gateway_ir::route::http::HttpRoute;
+use gateway_ir::security::SecurityFeatures;
 use regex::Regex;
+use rustc_hash::FxHashMap;
 
 /// A host name or address with an optional port. Envoy also accepts `admin.example.com:1:2`, and selects another virtual
 /// host for it.
@@ -79,25 +82,51 @@ pub(crate) fn host_guards(listener: &HttpListener, port: PortNeighbors<'_>) -> H
     guards
 }
 
+/// Compares the protection of routes. The routes of one SecurityPolicy share its settings, so each pair of policies is
+/// compared once.
+#[derive(Default)]
+struct Comparer {
+    /// The results by the addresses of the settings. The routes outlive it, so no address is reused.
+    securities: RefCell<FxHashMap<[Option<*const SecurityFeatures>; 2], bool>>,
+}
+
+impl Comparer {
+    /// Whether both routes refuse the same requests.
+    fn are_protected_alike(&self, one: &HttpRoute, other: &HttpRoute) -> bool {
+        self.have_same_security(one, other) && one.has_other_protections_like(other)
+    }
+
+    fn have_same_security(&self, one: &HttpRoute, other: &HttpRoute) -> bool {
+        let addresses = [one, other].map(|route| route.security.as_ref().map(Arc::as_ptr));
+        if addresses[0] == addresses[1] {
+            return true;
+        }
+        *self.securities.borrow_mut().entry(addresses).or_insert_with(|| one.has_security_like(other))
+    }
+}
+
 /// The routes of a listener whose hostname is a wildcard.
 struct WildcardRoutes<'a> {
     routes: Vec<&'a HttpRoute>,
     /// One of them, if all are protected alike.
     uniform: Option<&'a HttpRoute>,
     has_catch_all: bool,
+    comparer: Comparer,
 }
 
 impl<'a> WildcardRoutes<'a> {
     fn of(listener: &'a HttpListener) -> Self {
         let all = listener.routes.iter().map(Arc::as_ref);
         let routes: Vec<&HttpRoute> = all.filter(|route| route.hostname.starts_with('*')).collect();
-        let uniform = routes.first().copied().filter(|first| routes.iter().all(|route| route.is_protected_like(first)));
+        let comparer = Comparer::default();
+        let is_like_all = |first: &&HttpRoute| routes.iter().all(|route| comparer.are_protected_alike(first, route));
+        let uniform = routes.first().copied().filter(is_like_all);
         let has_catch_all = routes.iter().any(|route| &*route.hostname == "*");
-        Self { routes, uniform, has_catch_all }
+        Self { routes, uniform, has_catch_all, comparer }
     }
 
     fn are_protected_like(&self, route: &HttpRoute) -> bool {
-        self.uniform.is_some_and(|wildcard| wildcard.is_protected_like(route))
+        self.uniform.is_some_and(|wildcard| self.comparer.are_protected_alike(wildcard, route))
     }
 
     /// Whether a request meets the same protection here as among `others`.
@@ -120,18 +149,20 @@ impl<'a> WildcardRoutes<'a> {
         let (Some(first), Some(other_first)) = (self.routes.first(), others.first()) else { return false };
         self.routes.len() == others.len()
             && self.routes.iter().zip(others).all(|(route, other)| {
-                route.hostname == first.hostname && other.hostname == other_first.hostname && is_same_rule(route, other)
+                route.hostname == first.hostname
+                    && other.hostname == other_first.hostname
+                    && have_same_matches(route, other)
+                    && route.may_be_closed() == other.may_be_closed()
+                    && self.comparer.are_protected_alike(route, other)
             })
     }
 }
 
-fn is_same_rule(one: &HttpRoute, other: &HttpRoute) -> bool {
+fn have_same_matches(one: &HttpRoute, other: &HttpRoute) -> bool {
     one.path_match == other.path_match
         && one.header_matches == other.header_matches
         && one.query_param_matches == other.query_param_matches
         && one.cookie_matches == other.cookie_matches
-        && one.may_be_closed() == other.may_be_closed()
-        && one.is_protected_like(other)
 }
 
 /// The hostnames of the port's more specific listeners, except those that are protected like `listener`.
@@ -194,6 +225,5 @@ fn has_other_policies(specific: &HttpListener, wide: &HttpListener) -> bool {
 
 /// Whether a wildcard of `listener` matches the narrower hostname `name`.
 fn is_more_specific(name: &str, listener: &HttpListener) -> bool {
-    let mut suffixes = listener.hostnames.iter().filter_map(|own| own.strip_prefix('*'));
-    !listener.hostnames.iter().any(|own| own == name) && suffixes.any(|suffix| name.ends_with(suffix))
+    listener.covers(name) && !listener.hostnames.iter().any(|own| own == name)
 }

@@ -25,9 +25,8 @@ use crate::message::pb::route::route_match::PathSpecifier;
 use crate::message::pb::route::{DirectResponseAction, Route, RouteMatch, VirtualHost, route};
 use crate::message::predicate::{all, any, cel_predicate, extension, header_matches_regex, not};
 use crate::message::values::{self, hundredths};
+use crate::telemetry::request_log::MISDIRECTED_ROUTE;
 
-/// The name of the route for other listeners' names. It can't collide: names of routes made from objects have slashes.
-pub const MISDIRECTED_ROUTE: &str = "misdirected";
 const FILTER: &str = "envoy.filters.http.misdirected";
 const MALFORMED_HOST_FILTER: &str = "envoy.filters.http.malformed_host";
 
@@ -40,14 +39,9 @@ fn overlapping_hostnames<'a>(listener: &HttpListener, port: &[&'a HttpListener])
     others.flat_map(|other| &other.hostnames).filter(|name| !listener.hostnames.contains(name)).collect()
 }
 
-/// Whether a wildcard of `listener` covers `name`.
-fn covers(listener: &HttpListener, name: &str) -> bool {
-    listener.hostnames.iter().filter_map(|own| own.strip_prefix('*')).any(|suffix| name.ends_with(suffix))
-}
-
 /// The names of other listeners for which `listener` can have no routes.
 pub(crate) fn misdirected_hostnames(listener: &HttpListener, port: &[&HttpListener]) -> Vec<String> {
-    overlapping_hostnames(listener, port).into_iter().filter(|name| !covers(listener, name)).cloned().collect()
+    overlapping_hostnames(listener, port).into_iter().filter(|name| !listener.covers(name)).cloned().collect()
 }
 
 /// The virtual host for `domains`. Only HTTP/1.1 requests get as far as its 404.
@@ -87,7 +81,7 @@ pub(crate) fn filter(listener: &HttpListener, port: &[&HttpListener]) -> Option<
     let others = Some(overlapping_hostnames(listener, port)).filter(|names| !names.is_empty())?;
     let in_host = cel_predicate(&format!("xds.route_name == '{MISDIRECTED_ROUTE}'")).ok()?;
     let foreign = all([in_host].into_iter().chain(host_is(listener.hostnames.iter()).map(not)).collect());
-    let covered = host_is(others.into_iter().filter(|name| covers(listener, name)));
+    let covered = host_is(others.into_iter().filter(|name| listener.covers(name)));
     let shares_connections = cel_predicate("request.protocol in ['HTTP/2', 'HTTP/3']").ok()?;
     let misdirected = all(vec![shares_connections, any(foreign.into_iter().chain(covered).collect())?])?;
     Some(refusing_filter(FILTER, not(misdirected)))

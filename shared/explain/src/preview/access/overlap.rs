@@ -1,6 +1,6 @@
 //! Whether one request can satisfy two matches. If that can't be ruled out, it can.
 
-use gateway_ir::route::string_match::StringMatch;
+use gateway_ir::route::string_match::{StringMatch, has_path_prefix};
 
 use super::served::ServedMatch;
 
@@ -20,16 +20,10 @@ pub(super) fn of_matches(a: &ServedMatch<'_>, b: &ServedMatch<'_>) -> bool {
 fn of_paths(a: &StringMatch, b: &StringMatch) -> bool {
     match ((&a.exact, &a.prefix), (&b.exact, &b.prefix)) {
         ((Some(a), _), (Some(b), _)) => a == b,
-        ((Some(path), _), (_, Some(prefix))) | ((_, Some(prefix)), (Some(path), _)) => is_below(path, prefix),
-        ((_, Some(a)), (_, Some(b))) => is_below(a, b) || is_below(b, a),
+        ((Some(path), _), (_, Some(prefix))) | ((_, Some(prefix)), (Some(path), _)) => has_path_prefix(path, prefix),
+        ((_, Some(a)), (_, Some(b))) => has_path_prefix(a, b) || has_path_prefix(b, a),
         _ => true,
     }
-}
-
-/// Whether `prefix` matches `path`. A prefix matches whole segments.
-fn is_below(path: &str, prefix: &str) -> bool {
-    let rest = path.strip_prefix(prefix.trim_end_matches('/'));
-    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
 /// Whether the lists require different values for one name.

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use gateway_ir::protection::CertificateRequirement;
+use gateway_ir::route::http::HttpRoute;
 use gateway_ir::security::SecurityFeatures;
 use serde::{Deserialize, Serialize};
 
@@ -41,14 +43,11 @@ impl fmt::Display for Protection {
 
 /// What a client needs for `served`.
 pub(super) fn required(served: &ServedMatch<'_>) -> Vec<Protection> {
-    let authenticates = |it: &SecurityFeatures| {
-        it.jwt.is_some() || it.oidc.is_some() || it.basic_auth.is_some() || it.api_key_auth.is_some()
-    };
     let asks_a_service = served.security().is_some_and(|it| it.ext_auth.is_some()) || has_auth_filter(served);
     present([
         (Protection::Tls, served.has_tls()),
-        (Protection::ClientCertificate, requires_certificate(served)),
-        (Protection::Authentication, served.security().is_some_and(authenticates)),
+        (Protection::ClientCertificate, certificate_requirement(served) == CertificateRequirement::Verified),
+        (Protection::Authentication, served.security().is_some_and(SecurityFeatures::authenticates)),
         (Protection::Authorization, served.authorization().is_some() || asks_a_service),
     ])
 }
@@ -59,11 +58,12 @@ pub(super) fn lost(old: &ServedMatch<'_>, new: &ServedMatch<'_>) -> Vec<Protecti
         return Vec::new();
     }
     let none = SecurityFeatures::default();
-    let (was, is) = (old.security().unwrap_or(&none), new.security().unwrap_or(&none));
+    let was = old.security().unwrap_or(&none);
+    let is = new.security().unwrap_or(&none);
     // A policy may be corrected. Other settings from another policy may allow more.
     let is_replaced = !old.security_policies().is_subset(&new.security_policies());
     let loses_authentication = is_dropped(was.jwt.as_ref(), is.jwt.as_ref(), is_replaced)
-        || (requires_token(was) && !requires_token(is))
+        || (was.requires_token() && !is.requires_token())
         || is_dropped(was.oidc.as_ref(), is.oidc.as_ref(), is_replaced)
         || is_dropped(was.basic_auth.as_ref(), is.basic_auth.as_ref(), is_replaced)
         || is_dropped(was.api_key_auth.as_ref(), is.api_key_auth.as_ref(), is_replaced);
@@ -74,10 +74,10 @@ pub(super) fn lost(old: &ServedMatch<'_>, new: &ServedMatch<'_>) -> Vec<Protecti
         || trusts_other_addresses(old, new);
     let redirect = old.http().and_then(|route| route.redirect.as_ref());
     let had_tls = old.has_tls() || redirect.is_some_and(|it| it.scheme.as_deref() == Some("https"));
-    let has_extensions = |it: &ServedMatch<'_>| it.http().is_some_and(|route| route.envoy_extensions.is_some());
+    let has_extensions = |served: &ServedMatch<'_>| served.http().is_some_and(HttpRoute::has_extensions);
     present([
         (Protection::Tls, had_tls && !new.has_tls()),
-        (Protection::ClientCertificate, requires_certificate(old) && !requires_certificate(new)),
+        (Protection::ClientCertificate, certificate_requirement(new) < certificate_requirement(old)),
         (Protection::Authentication, loses_authentication),
         (Protection::Authorization, loses_authorization),
         (Protection::BackendTls, loses_backend_tls(old, new)),
@@ -93,16 +93,12 @@ fn is_dropped<T: PartialEq>(old: Option<&T>, new: Option<&T>, is_replaced: bool)
     old.is_some() && (new.is_none() || (is_replaced && old != new))
 }
 
-fn requires_token(security: &SecurityFeatures) -> bool {
-    security.jwt.as_ref().is_some_and(|jwt| !jwt.allow_missing && !jwt.allow_missing_or_failed)
-}
-
-fn requires_certificate(served: &ServedMatch<'_>) -> bool {
-    served.terminated_tls().is_some_and(|tls| tls.require_client_certificate && !tls.accept_untrusted)
+fn certificate_requirement(served: &ServedMatch<'_>) -> CertificateRequirement {
+    CertificateRequirement::of(served.terminated_tls())
 }
 
 fn has_auth_filter(served: &ServedMatch<'_>) -> bool {
-    served.http().is_some_and(|route| route.all_external_auth().next().is_some())
+    served.http().is_some_and(HttpRoute::has_auth_filter)
 }
 
 /// Whether rules check the client's address, and a header that wasn't trusted before now determines it.

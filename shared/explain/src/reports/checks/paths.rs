@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use gateway_api::raw_object::RawKind;
 use gateway_ir::route::http::HttpRoute;
+use gateway_ir::route::string_match::has_path_prefix;
 
 use crate::reports::facts::ExplainContext;
 use crate::reports::findings::{LITERAL_STAR, OIDC_PATH_NOT_MATCHED};
@@ -90,8 +91,7 @@ pub(super) fn matches_path(route: &HttpRoute, path: &str) -> Option<bool> {
     if let Some(exact) = &wanted.exact {
         return Some(exact == path);
     }
-    let rest = path.strip_prefix(wanted.prefix.as_deref()?.trim_end_matches('/'));
-    Some(rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/')))
+    Some(has_path_prefix(path, wanted.prefix.as_deref()?))
 }
 
 /// Whether `route` matches on more than the path.

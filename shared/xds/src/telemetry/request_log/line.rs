@@ -1,5 +1,8 @@
 //! The formats of the log's entries, and their parsers. Only the last field of a format can contain spaces.
 
+/// The name of the route for other listeners' names. It can't collide: names of routes made from objects have slashes.
+pub const MISDIRECTED_ROUTE: &str = "misdirected";
+
 /// The format that [`RequestLogLine::parse`] reads.
 pub(super) const SHORT_FORMAT: &str = "%RESPONSE_CODE% %RESPONSE_FLAGS% %DURATION% %ROUTE_NAME% %UPSTREAM_CLUSTER_RAW% \
      %UPSTREAM_HOST% %RESPONSE_CODE_DETAILS% %UPSTREAM_TRANSPORT_FAILURE_REASON%";

@@ -9,6 +9,6 @@ mod line;
 mod loggers;
 
 pub use buckets::{LogClass, TOKEN_BUCKET_TYPE_URL};
-pub use line::{ConnectionLine, RequestLogLine};
+pub use line::{ConnectionLine, MISDIRECTED_ROUTE, RequestLogLine};
 pub use loggers::{CONNECTION_SAMPLE, CONNECTIONS, ERRORS, LogStream, OTHERS, REQUEST_SAMPLE, REQUESTS, SAMPLE_ONE_IN};
 pub(crate) use loggers::{connection_logs, request_logs, unlimited_request_logs};

@@ -6,6 +6,7 @@ mod path_spellings;
 
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::metadata::ResourceMetadata;
+use gateway_ir::protection::CertificateRequirement;
 use gateway_ir::route::http::HttpRoute;
 use gateway_translate::decision::{ParentDecision, RouteFragment};
 
@@ -32,7 +33,16 @@ pub(super) fn findings(
             found.extend(path_spellings::finding(&rule, listener, &open));
         }
         if rule.ir.requires_credentials() || listener.requires_client_certificate() {
-            let first_route = |other: &HttpListener, hostname: &str| open_first_route(&rule, ir_key, other, hostname);
+            // Only a verified certificate replaces credentials.
+            let needed = if rule.ir.requires_credentials() {
+                CertificateRequirement::Verified
+            } else {
+                listener.certificate_requirement()
+            };
+            let first_route = |other: &HttpListener, hostname: &str| {
+                let is_open = open_first_route(&rule, ir_key, other, hostname)?;
+                Some(is_open && other.certificate_requirement() < needed)
+            };
             found.extend(other_ports::finding(&rule, listener, &xds.http, first_route));
         }
         for finding in found {
@@ -67,7 +77,7 @@ fn open_first_route(rule: &ServedRule<'_>, ir_key: &str, listener: &HttpListener
         matches_path && (has_same_conditions || !super::paths::has_conditions(route))
     };
     let first = routes.into_iter().find(takes_the_requests);
-    Some(first.is_some_and(|route| !listener.requires_client_certificate() && is_open_way_to(route, rule.ir)))
+    Some(first.is_some_and(|route| is_open_way_to(route, rule.ir)))
 }
 
 /// Whether `route` sends requests without credentials to a backend of `protected`.
