@@ -21,15 +21,20 @@ impl PlannedFix<'_> {
         if let Some(Action::Patch(patch)) = &self.fix.action
             && patch.kind.ends_with("Route")
         {
-            let (kind, namespace, name) = (patch.kind.clone(), patch.namespace.clone(), patch.name.clone());
-            own.push(ReportedObject { kind, namespace, name, generation: None, origin: None });
+            own.push(ReportedObject {
+                kind: patch.kind.clone(),
+                namespace: patch.namespace.clone(),
+                name: patch.name.clone(),
+                generation: None,
+                origin: None,
+            });
         }
         own
     }
 }
 
 /// Why a fix isn't applied.
-pub(crate) enum Refusal {
+pub(crate) enum FixRefusal {
     /// It opens or breaks something.
     Harmful(String),
     /// Its effect is unknown.
@@ -37,9 +42,9 @@ pub(crate) enum Refusal {
 }
 
 /// The requests that a fix makes reachable, or why it isn't applied.
-pub(crate) type CheckResult = Result<Vec<String>, Refusal>;
+pub(crate) type CheckResult = Result<Vec<String>, FixRefusal>;
 
-impl Refusal {
+impl FixRefusal {
     pub(crate) fn print(&self, fix: &Fix, printer: &mut Printer<'_>) {
         let (Self::Harmful(why) | Self::Unchecked(why)) = self;
         printer.note(&format!("the fix isn't applied, because {why}. Check it, and make it by hand: {}", fix.text));

@@ -1,13 +1,12 @@
 //! Input files: reads what `-f` names in full, keeping the names so that errors can give file and line.
 
+use std::collections::BTreeSet;
 use std::io::Read;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 
 use gateway_shared::resources::decode;
 use gateway_shared::yaml::{FILE_BYTES, Limit};
 
-use crate::args::source::FileFlags;
 use crate::exit::{Exit, Failure};
 
 /// The extensions a folder is searched for, as kubectl does.
@@ -28,23 +27,14 @@ pub struct SourceFile {
 pub struct Reader<'a> {
     stdin: &'a mut dyn Read,
     stdin_used: bool,
+    /// Warnings about how the files were read. They are printed when the command ends, also if it fails.
+    pub(crate) warnings: BTreeSet<String>,
 }
 
 impl<'a> Reader<'a> {
     /// A reader whose `-` is `stdin`.
     pub fn new(stdin: &'a mut dyn Read) -> Self {
-        Self { stdin, stdin_used: false }
-    }
-
-    /// Reads what `-f` or `-k` names.
-    ///
-    /// # Errors
-    /// As for [`Self::all`], or when the kustomization can't be built.
-    pub fn manifests(&mut self, files: &FileFlags) -> Result<Vec<SourceFile>, Failure> {
-        match &files.kustomize {
-            Some(folder) => Ok(vec![kustomized(folder)?]),
-            None => self.all(&files.filename),
-        }
+        Self { stdin, stdin_used: false, warnings: BTreeSet::new() }
     }
 
     /// Reads all `paths`: files in the order given, and those in a folder sorted by path.
@@ -96,21 +86,6 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// The output of `kubectl kustomize`, or of `kustomize build` where there is no kubectl.
-fn kustomized(folder: &Path) -> Result<SourceFile, Failure> {
-    let name = format!("kustomize {}", folder.display());
-    let run = |program, verb| Command::new(program).args([verb, "--"]).arg(folder).stdin(Stdio::null()).output();
-    let output = run("kubectl", "kustomize").or_else(|_| run("kustomize", "build"));
-    let output = output.map_err(|_| bad_input("-k needs kubectl or kustomize in the PATH".to_owned()))?;
-    if !output.status.success() {
-        return Err(bad_input(format!(
-            "{name}: {}",
-            String::from_utf8_lossy(&output.stderr).trim().trim_start_matches("error: ")
-        )));
-    }
-    read(name, output.stdout.as_slice())
-}
-
 /// Reads all of `source`, which has to be text.
 fn read(name: String, source: impl Read) -> Result<SourceFile, Failure> {
     let mut bytes = Vec::new();
@@ -124,7 +99,7 @@ fn read(name: String, source: impl Read) -> Result<SourceFile, Failure> {
 }
 
 /// Refuses a file that is too large.
-fn within_limit(name: &str, bytes: u64) -> Result<(), Failure> {
+pub(crate) fn within_limit(name: &str, bytes: u64) -> Result<(), Failure> {
     if bytes > FILE_BYTES { Err(bad_input(format!("{name}: {}", Limit::FileBytes))) } else { Ok(()) }
 }
 

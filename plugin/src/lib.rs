@@ -61,7 +61,12 @@ pub fn run(
     let style = Style::resolve(cli.color, environment);
     let mut printer = Printer::new(out, err, style);
     notes.iter().for_each(|note| printer.warning(note));
-    match commands::dispatch(cli, program, &mut input::Reader::new(stdin), &mut printer) {
+    let mut reader = input::Reader::new(stdin);
+    let result = commands::dispatch(cli, program, &mut reader, &mut printer);
+    for warning in &reader.warnings {
+        printer.warning(warning);
+    }
+    match result {
         Ok(exit) => exit,
         Err(Failure::BrokenPipe) => Exit::Success,
         Err(Failure::Message { exit, message, hints, forbidden: _ }) => {

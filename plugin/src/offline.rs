@@ -44,17 +44,18 @@ impl OfflineTranslation {
     }
 }
 
-/// Reads and translates `files`. Errors in parts of them go to stderr, and are also returned.
+/// Translates `manifests` with the settings in `files`. Errors in parts of them go to stderr, and are also returned.
 ///
 /// # Errors
 /// When a file can't be read, the configuration is invalid, or no object could be read at all.
 pub fn translate(
+    manifests: Vec<SourceFile>,
     files: &FileFlags,
     reader: &mut Reader<'_>,
     printer: &mut Printer<'_>,
 ) -> Result<OfflineTranslation, Failure> {
     let ParsedInput { files: _, objects: ParsedObjects { found, sources }, configuration } =
-        read(files, reader, printer)?;
+        read(manifests, files, reader, printer)?;
     sources.warnings.iter().for_each(|warning| printer.warning(&warning.to_string()));
     sources.faults.iter().for_each(|error| printer.error(&error.to_string(), &[]));
     let mut resources: Resources = found.into_iter().map(|found| found.object).collect();
@@ -102,15 +103,19 @@ pub struct ParsedInput {
     pub configuration: Configuration,
 }
 
-/// Reads `files`. What is wrong with a configuration goes to stderr; what is wrong with objects is returned with them.
+/// Decodes `manifests` with the settings in `files`. What is wrong with a configuration goes to stderr; what is wrong with objects is returned with them.
 ///
 /// # Errors
 /// When a file can't be read, the configuration is wrong, or no object could be read at all.
-pub fn read(files: &FileFlags, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Result<ParsedInput, Failure> {
+pub fn read(
+    manifests: Vec<SourceFile>,
+    files: &FileFlags,
+    reader: &mut Reader<'_>,
+    printer: &mut Printer<'_>,
+) -> Result<ParsedInput, Failure> {
     let FileFlags { filename: _, kustomize: _, recursive: _, config, externals: _, as_stored, at: _ } = files;
     let named = config.as_deref().map(|path| named_configuration(path, reader, printer)).transpose()?;
-    let files = reader.manifests(files)?;
-    let paths = files.iter().filter_map(|file| file.path.as_deref());
+    let paths = manifests.iter().filter_map(|file| file.path.as_deref());
     if let Some(folder) =
         paths.filter(|path| path.file_stem().is_some_and(|stem| stem == "kustomization")).find_map(Path::parent)
     {
@@ -122,13 +127,13 @@ pub fn read(files: &FileFlags, reader: &mut Reader<'_>, printer: &mut Printer<'_
              gateway … -f -"
         ));
     }
-    let (objects, configurations) = objects(&files, *as_stored, named.as_ref())?;
+    let (objects, configurations) = objects(&manifests, *as_stored, named.as_ref())?;
     let mut configuration = match named {
         Some(named) => named,
         None => found_configuration(configurations, printer)?,
     };
     configuration.settings.input_lacks_control_plane = true;
-    Ok(ParsedInput { files, objects, configuration })
+    Ok(ParsedInput { files: manifests, objects, configuration })
 }
 
 /// A configuration file, and what it means for translation.

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use super::source::{AgentFlags, FileFlags};
+use super::source::{AgentFlags, FileFlags, KustomizeFlags};
 
 /// The arguments of `bundle`.
 #[derive(Debug, Args)]
@@ -39,4 +39,8 @@ pub struct Bundle {
     /// The agent to query.
     #[command(flatten)]
     pub agent: AgentFlags,
+
+    /// How `-k` is built.
+    #[command(flatten)]
+    pub build: KustomizeFlags,
 }

@@ -7,6 +7,7 @@ use gateway_shared::api::kubernetes::metadata::ObjectKey;
 
 use super::connection::ConnectionFlags;
 use super::output::DocumentFormat;
+use super::source::KustomizeFlags;
 
 /// The arguments of `convert`.
 #[derive(Debug, Args)]
@@ -87,6 +88,10 @@ pub struct Convert {
     /// The cluster to read.
     #[command(flatten)]
     pub connection: ConnectionFlags,
+
+    /// How `-k` is built.
+    #[command(flatten)]
+    pub build: KustomizeFlags,
 }
 
 /// Where a gateway listens.

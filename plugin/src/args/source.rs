@@ -68,6 +68,25 @@ pub struct TreeFlags {
     pub render_timeout: Option<Duration>,
 }
 
+/// How the directory of `-k` is built, for the commands that render nothing else.
+#[derive(Clone, Debug, Default, Args)]
+#[command(next_help_heading = "Kustomize options")]
+pub struct KustomizeFlags {
+    /// Download the remote bases of the kustomization
+    #[arg(long)]
+    pub download: bool,
+
+    /// Time limit for building the kustomization [default: 2m, or 10m with --download]
+    #[arg(long, value_name = "DURATION", value_parser = duration::from_flag)]
+    pub render_timeout: Option<Duration>,
+}
+
+impl From<&TreeFlags> for KustomizeFlags {
+    fn from(flags: &TreeFlags) -> Self {
+        Self { download: flags.download, render_timeout: flags.render_timeout }
+    }
+}
+
 fn variable(text: &str) -> Result<(String, String), String> {
     let (name, value) = text.split_once('=').filter(|(name, _)| !name.is_empty()).ok_or("use NAME=VALUE")?;
     Ok((name.to_owned(), value.to_owned()))

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 
 use super::output::DocumentFormat;
-use super::source::FileFlags;
+use super::source::{FileFlags, KustomizeFlags};
 
 /// The arguments of `translate`.
 #[derive(Debug, Args)]
@@ -51,6 +51,10 @@ pub struct Translate {
     /// Output format
     #[arg(short, long, value_enum, default_value_t = DocumentFormat::Yaml, value_name = "FORMAT")]
     pub output: DocumentFormat,
+
+    /// How `-k` is built.
+    #[command(flatten)]
+    pub build: KustomizeFlags,
 }
 
 /// What `translate` begins with.

@@ -44,6 +44,7 @@ use crate::installation::live;
 use crate::installation::objects::CONTROL_PLANE_SELECTOR;
 use crate::offline::{self, ParsedInput};
 use crate::render::printer::Printer;
+use crate::tree;
 
 /// How long traffic is sampled. Envoy merges its latency histograms every five seconds.
 const TRAFFIC_SAMPLE_PERIOD: Duration = Duration::from_secs(6);
@@ -59,7 +60,7 @@ const LOG_LINES: i64 = 5_000;
 /// # Errors
 /// When nothing could be read at all, or the file can't be written.
 pub fn run(args: &Bundle, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
-    let Bundle { output, with_proxies, files, agent } = args;
+    let Bundle { output, with_proxies, files, agent, build } = args;
     if agent.from.is_some() {
         return Err(Failure::usage("`bundle` creates a support bundle and can't read one: remove --from"));
     }
@@ -96,7 +97,12 @@ pub fn run(args: &Bundle, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
                     .map_err(|why| contents.record_missing("the agent's configuration", why.to_string()))
                     .ok();
             }
-            let read = (!files.is_empty()).then(|| offline::read(files, reader, printer)).transpose()?;
+            let read = if files.is_empty() {
+                None
+            } else {
+                let manifests = tree::manifests::read(files, build, reader)?;
+                Some(offline::read(manifests, files, reader, printer)?)
+            };
             let of_files = read.as_ref().map(|read| &read.configuration);
             contents.configuration =
                 contents.configuration.take().or_else(|| of_files.map(|it| it.settings.with_extras(&it.file)));

@@ -37,7 +37,7 @@ pub fn run(args: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
     if let [word, name] = object.as_slice()
         && word == XDS
     {
-        return explain_xds::run(name, files, agent, *output, reader, printer);
+        return explain_xds::run(name, files, &tree.into(), agent, *output, reader, printer);
     }
     let targets = targets_with_extension_kinds(object).map_err(Failure::usage)?;
     let client = QueryClient::or_cluster_unless_files(files, agent, scope.namespace.as_deref(), printer)?;

@@ -6,7 +6,7 @@ use gateway_shared::xds::table::ResourceType;
 use super::inspect::snapshot::resources;
 use crate::args::output::{DocumentFormat, Format};
 use crate::args::selection::ScopeFlags;
-use crate::args::source::{AgentFlags, FileFlags};
+use crate::args::source::{AgentFlags, FileFlags, KustomizeFlags};
 use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
 use crate::render::printer::Printer;
@@ -18,12 +18,13 @@ use crate::render::printer::Printer;
 pub(super) fn run(
     name: &str,
     files: &FileFlags,
+    build: &KustomizeFlags,
     agent: &AgentFlags,
     output: Format,
     reader: &mut Reader<'_>,
     printer: &mut Printer<'_>,
 ) -> CommandResult {
-    let (mut list, exit) = resources(None, &ScopeFlags::default(), files, agent, reader, printer)?;
+    let (mut list, exit) = resources(None, &ScopeFlags::default(), files, build, agent, reader, printer)?;
     list.items = list.items.into_iter().filter_map(|item| filter_by_name(item, name)).collect();
     if list.items.is_empty() {
         return Err(Failure::new(Exit::Problem, format!("no xDS resource is named {name}"))

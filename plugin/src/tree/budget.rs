@@ -3,9 +3,10 @@
 //! Every step that can make much from little spends from it. Once a limit is exceeded, all steps stop early, and
 //! [`RenderBudget::check`] refuses the whole tree. A partial result is never shown.
 
+use std::collections::BTreeSet;
 use std::fmt;
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
@@ -38,7 +39,7 @@ pub(crate) const FILE_BYTES: usize = 4096;
 
 /// The limit that a tree exceeds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Limit {
+pub(crate) enum RenderLimit {
     Bytes,
     Objects,
     Time(Duration),
@@ -46,7 +47,7 @@ pub(crate) enum Limit {
     ToolMemory,
 }
 
-impl fmt::Display for Limit {
+impl fmt::Display for RenderLimit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Bytes => write!(f, "rendering needs more than the limit of {} MiB", MAX_BYTES >> 20),
@@ -67,9 +68,11 @@ pub(crate) struct RenderBudget {
     /// When the time was first checked. Waiting for stdin comes before that.
     start: OnceLock<Instant>,
     /// The first limit that was exceeded.
-    exceeded: OnceLock<Limit>,
+    exceeded: OnceLock<RenderLimit>,
     /// The entry point or directory that was being read then.
     place: OnceLock<String>,
+    /// The tools that ran without the seccomp filter.
+    unconfined: Mutex<BTreeSet<String>>,
 }
 
 /// Adds `amount` to `counter`, and returns whether the sum is above `limit`.
@@ -86,18 +89,35 @@ impl RenderBudget {
             start: OnceLock::new(),
             exceeded: OnceLock::new(),
             place: OnceLock::new(),
+            unconfined: Mutex::new(BTreeSet::new()),
         }
+    }
+
+    /// The budget for the flags `--render-timeout` and `--download`.
+    pub(crate) fn of_flags(render_timeout: Option<Duration>, download: bool) -> Self {
+        Self::new(render_timeout.unwrap_or(if download { TIME_WITH_DOWNLOADS } else { TIME }))
+    }
+
+    pub(crate) fn note_unconfined(&self, tool: String) {
+        self.unconfined.lock().unwrap_or_else(PoisonError::into_inner).insert(tool);
+    }
+
+    /// One warning for each tool that ran without the seccomp filter.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        let tools = self.unconfined.lock().unwrap_or_else(PoisonError::into_inner);
+        let why = "because it can't start with the filter on this system";
+        tools.iter().map(|tool| format!("{tool} ran without the filter that blocks the network, {why}")).collect()
     }
 
     pub(crate) fn spend_bytes(&self, bytes: usize) {
         if add(&self.bytes, bytes, MAX_BYTES) {
-            self.exceed(Limit::Bytes);
+            self.exceed(RenderLimit::Bytes);
         }
     }
 
     pub(crate) fn spend_objects(&self, objects: usize) {
         if add(&self.objects, objects, MAX_OBJECTS) {
-            self.exceed(Limit::Objects);
+            self.exceed(RenderLimit::Objects);
         }
     }
 
@@ -109,18 +129,18 @@ impl RenderBudget {
     /// Requires that `bytes` are left, without spending them.
     pub(crate) fn require_bytes(&self, bytes: usize) {
         if self.bytes.load(Ordering::Relaxed).saturating_add(bytes) > MAX_BYTES {
-            self.exceed(Limit::Bytes);
+            self.exceed(RenderLimit::Bytes);
         }
     }
 
-    pub(crate) fn exceed(&self, limit: Limit) {
+    pub(crate) fn exceed(&self, limit: RenderLimit) {
         self.exceeded.get_or_init(|| limit);
     }
 
     /// The first limit that was exceeded.
-    pub(crate) fn exceeded(&self) -> Option<Limit> {
+    pub(crate) fn exceeded(&self) -> Option<RenderLimit> {
         if self.start.get_or_init(Instant::now).elapsed() > self.time {
-            self.exceed(Limit::Time(self.time));
+            self.exceed(RenderLimit::Time(self.time));
         }
         self.exceeded.get().copied()
     }
@@ -147,7 +167,7 @@ impl RenderBudget {
         let failure = Failure::new(Exit::BadInput, message)
             .hint("look for a base, variable or template that multiplies its input")
             .hint("to check a part of the files, pass the directory of one cluster, or --exclude PATTERN");
-        if matches!(limit, Limit::Time(_)) {
+        if matches!(limit, RenderLimit::Time(_)) {
             return Err(failure.hint("to allow more time, pass --render-timeout DURATION"));
         }
         Err(failure)

@@ -60,7 +60,10 @@ type Rivals = BTreeMap<String, BTreeMap<String, Option<String>>>;
 fn rivals(parts: &[Part], steps: &[Vec<String>], budget: &RenderBudget) -> Rivals {
     let mut rivals = Rivals::new();
     let mut add = |a: &String, b: &String, object: Option<String>| {
-        for (name, other) in [(a, b), (b, a)].into_iter().filter(|_| a != b && !budget.is_spent()) {
+        if a == b || budget.is_spent() {
+            return;
+        }
+        for (name, other) in [(a, b), (b, a)] {
             rivals.entry(name.clone()).or_default().entry(other.clone()).or_insert_with(|| {
                 budget.spend_bytes(VALUE_BYTES + other.len() + object.as_ref().map_or(0, String::len));
                 object.clone()

@@ -67,7 +67,10 @@ impl<'t> Graph<'t> {
     /// `start` and all that it leads to.
     fn reach<'g>(&'g self, start: &'g PathBuf) -> BTreeSet<&'g PathBuf> {
         let (mut seen, mut open) = (BTreeSet::from([start]), vec![start]);
-        while let Some(node) = open.pop().filter(|_| !self.files.budget.is_spent()) {
+        while let Some(node) = open.pop() {
+            if self.files.budget.is_spent() {
+                break;
+            }
             open.extend(self.edges.get(node).into_iter().flatten().filter(|it| seen.insert(it)));
         }
         seen

@@ -97,6 +97,14 @@ pub(super) fn private_directory() -> std::io::Result<tempfile::TempDir> {
     Ok(directory)
 }
 
+/// A [private directory](private_directory) for the copies that tools get, and its canonical path.
+pub(super) fn stage_directory() -> Result<(tempfile::TempDir, PathBuf), Failure> {
+    let failed = |error| Failure::new(Exit::Undetermined, format!("a temporary directory can't be created: {error}"));
+    let directory = private_directory().map_err(failed)?;
+    let path = directory.path().canonicalize().map_err(failed)?;
+    Ok((directory, path))
+}
+
 impl Files {
     /// Lists the directory `written`. `root` overrides the tree that it is in.
     pub(super) fn open(

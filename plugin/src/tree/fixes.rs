@@ -19,7 +19,7 @@ use super::cluster::TreeCluster;
 use super::document::{Document, field_name, walk};
 use super::translation::{TreeInput, assuming_fetches};
 use crate::exit::{CommandResult, Exit, Failure};
-use crate::fix_check::{CheckResult, PlannedFix, Refusal, print_reachable};
+use crate::fix_check::{CheckResult, FixRefusal, PlannedFix, print_reachable};
 use crate::input::{Reader, SourceFile};
 use crate::render::printer::Printer;
 
@@ -57,19 +57,19 @@ impl Health {
     /// The requests that are reachable now and weren't `before`, if nothing but the objects `own` has changed.
     fn review(&self, before: &Self, own: &[ReportedObject]) -> CheckResult {
         if !self.outcomes.keys().eq(before.outcomes.keys()) {
-            return Err(Refusal::Unchecked("it changes which clusters the files have".to_owned()));
+            return Err(FixRefusal::Unchecked("it changes which clusters the files have".to_owned()));
         }
         let mut reachable = Vec::new();
         for ((cluster, new), old) in self.outcomes.iter().zip(before.outcomes.values()) {
             let located = |text: String| if cluster.is_empty() { text } else { format!("{text} in cluster {cluster}") };
-            let requests = review(&access::changes(old, new), own).map_err(|why| Refusal::Harmful(located(why)))?;
+            let requests = review(&access::changes(old, new), own).map_err(|why| FixRefusal::Harmful(located(why)))?;
             reachable.extend(requests.into_iter().map(located));
         }
         Ok(reachable)
     }
 
     /// What is worse than `before`.
-    fn worse_than(&self, before: &Self) -> Option<Refusal> {
+    fn worse_than(&self, before: &Self) -> Option<FixRefusal> {
         let states = |health: &'_ Self, broken| -> BTreeSet<[String; 2]> {
             let keys = health.objects.iter().filter(|(_, (is_broken, _))| *is_broken == broken).map(|(key, _)| key);
             keys.map(|[cluster, object, _]| [cluster.clone(), object.clone()]).collect()
@@ -80,8 +80,8 @@ impl Health {
                 "" => format!("it breaks {object}"),
                 cluster => format!("it breaks {object} in cluster {cluster}"),
             });
-        let of_file = || Refusal::Unchecked("it makes a file invalid".to_owned());
-        of_object.map(Refusal::Harmful).or_else(|| (self.errors > before.errors).then(of_file))
+        let of_file = || FixRefusal::Unchecked("it makes a file invalid".to_owned());
+        of_object.map(FixRefusal::Harmful).or_else(|| (self.errors > before.errors).then(of_file))
     }
 }
 
@@ -236,7 +236,7 @@ impl<'a> TreeFixer<'a> {
 
     /// Checks `planned`, and changes no file.
     pub(crate) fn check(&mut self, planned: &PlannedFix<'_>) -> CheckResult {
-        let checked = self.try_in_memory(planned).map_err(|failure| Refusal::Unchecked(failure.short_reason()))?;
+        let checked = self.try_in_memory(planned).map_err(|failure| FixRefusal::Unchecked(failure.short_reason()))?;
         checked.map(|edit| edit.reachable)
     }
 
@@ -259,7 +259,9 @@ impl<'a> TreeFixer<'a> {
                 }
             }
         }
-        self.piped.iter().try_for_each(|file| printer.manifests(self.edits.text(file)))?;
+        if let Some(file) = &self.piped {
+            printer.manifests(self.edits.text(file))?;
+        }
         Ok(exit)
     }
 
@@ -282,14 +284,14 @@ impl<'a> TreeFixer<'a> {
         }
     }
 
-    fn try_in_memory(&mut self, planned: &PlannedFix<'_>) -> Result<Result<CheckedEdit<'a>, Refusal>, Failure> {
+    fn try_in_memory(&mut self, planned: &PlannedFix<'_>) -> Result<Result<CheckedEdit<'a>, FixRefusal>, Failure> {
         let beside = planned.objects.first().and_then(|object| self.cluster.document_of(object));
         let (file, text) = match self.edit(planned, beside)? {
             Ok(edit) => edit,
-            Err(why) => return Ok(Err(Refusal::Unchecked(why))),
+            Err(why) => return Ok(Err(FixRefusal::Unchecked(why))),
         };
         if file.path.is_none() && self.piped != Some(&**file) {
-            return Ok(Err(Refusal::Unchecked("the object comes from the output of a tool".to_owned())));
+            return Ok(Err(FixRefusal::Unchecked("the object comes from the output of a tool".to_owned())));
         }
         let edits = self.edits.with(file, text)?;
         let before = match self.health.take() {
@@ -299,7 +301,7 @@ impl<'a> TreeFixer<'a> {
         let before = self.health.insert(before);
         let health = match Health::of(self.input, &edits, self.piped) {
             Ok(health) => health,
-            Err(failure) => return Ok(Err(Refusal::Unchecked(failure.to_string()))),
+            Err(failure) => return Ok(Err(FixRefusal::Unchecked(failure.to_string()))),
         };
         if let Some(refusal) = health.worse_than(before) {
             return Ok(Err(refusal));
@@ -308,7 +310,7 @@ impl<'a> TreeFixer<'a> {
         let may_miss =
             matches!(planned.fix.action, Some(Action::Create(_))) && beside.is_some_and(|it| it.rendered.is_some());
         if may_miss && (health.errors, &health.objects) == (before.errors, &before.objects) {
-            return Ok(Err(Refusal::Unchecked(format!("it has no effect in {}", file.name))));
+            return Ok(Err(FixRefusal::Unchecked(format!("it has no effect in {}", file.name))));
         }
         let reviewed = health.review(before, &planned.own());
         Ok(reviewed.map(|reachable| CheckedEdit { file, edits, health, reachable }))

@@ -59,15 +59,17 @@ impl Ignores {
                 self.enter(parent, &mut outer, budget);
             }
         }
-        let (mut found, mut open) = (Vec::new(), vec![(directory.to_path_buf(), outer)]);
+        let mut found = Vec::new();
+        let mut open = vec![(directory.to_path_buf(), outer)];
         while let Some((directory, mut rules)) = open.pop() {
             self.enter(&directory, &mut rules, budget);
             for entry in directory.read_dir().into_iter().flatten().flatten() {
                 if budget.is_spent() {
                     return Vec::new();
                 }
+                let path = entry.path();
                 // The type of a link is not that of its target, so links to directories aren't followed.
-                let (path, is_directory) = (entry.path(), entry.file_type().is_ok_and(|it| it.is_dir()));
+                let is_directory = entry.file_type().is_ok_and(|kind| kind.is_dir());
                 if entry.file_name().as_encoded_bytes().starts_with(b".") || is_ignored(&rules, &path, is_directory) {
                     continue;
                 }

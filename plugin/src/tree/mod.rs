@@ -16,6 +16,7 @@ mod files;
 pub(crate) mod fixes;
 mod gitops;
 mod ignores;
+pub(crate) mod manifests;
 mod render;
 pub(crate) mod revision;
 pub(crate) mod translation;
@@ -38,9 +39,7 @@ use self::document::Document;
 use self::files::Files;
 use self::gitops::source::{Repository, Source, Target};
 use self::render::helm::Charts;
-use self::render::kustomize::{self, Stage};
-use self::render::sandbox::Network;
-use self::render::tool::ToolError;
+use self::render::kustomize::Stage;
 use self::variables::Variables;
 use crate::args::source::{FileFlags, TreeFlags};
 use crate::exit::{Exit, Failure};
@@ -75,17 +74,28 @@ pub(crate) struct Tree {
 impl Tree {
     /// Reads what `request` names.
     pub(crate) fn read(request: TreeRequest<'_>, reader: &mut Reader<'_>) -> Result<Self, Failure> {
+        let budget = Arc::new(RenderBudget::of_flags(request.flags.render_timeout, request.flags.download));
+        let tree = Self::read_within(request, &budget, reader);
+        reader.warnings.extend(budget.warnings());
+        tree
+    }
+
+    fn read_within(
+        request: TreeRequest<'_>,
+        budget: &Arc<RenderBudget>,
+        reader: &mut Reader<'_>,
+    ) -> Result<Self, Failure> {
         let TreeRequest { files, flags, namespace, configuration, root: _, edited } = request;
-        let default_time = if flags.download { budget::TIME_WITH_DOWNLOADS } else { budget::TIME };
         let values = flags.var.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
         let mut loader = Loader {
             request,
             variables: Variables { values, ..Variables::default() },
             parts: Vec::new(),
             skipped: Vec::new(),
-            budget: Arc::new(RenderBudget::new(flags.render_timeout.unwrap_or(default_time))),
+            budget: Arc::clone(budget),
         };
-        let (mut piped, mut aliases) = (None, Budget::of_files());
+        let mut piped = None;
+        let mut aliases = Budget::of_files();
         for path in &files.filename {
             if path.is_dir() && path.as_os_str() != "-" {
                 loader.add_directory(path)?;
@@ -239,25 +249,10 @@ impl Loader<'_> {
 
     /// The output of kustomize for the directory `written` itself, instead of for a copy.
     fn build_in_place(&self, files: &Files, written: &Path) -> Result<SourceFile, Failure> {
-        let name = format!("kustomize {}", written.display());
-        let network = if self.request.flags.download { Network::Allowed } else { Network::Blocked };
-        match kustomize::build(&files.directory, network, &self.budget) {
-            Ok(text) => {
-                self.budget.spend_bytes(budget::parsed_bytes(&text));
-                self.budget.check()?;
-                Ok(SourceFile { name, path: None, text })
-            }
-            Err(ToolError::NotInstalled) => {
-                Err(Failure::new(Exit::BadInput, "-k needs kubectl or kustomize in the PATH"))
-            }
-            Err(ToolError::Failed(message)) => {
-                let failure = Failure::new(Exit::BadInput, format!("{name}: {message}"));
-                match network {
-                    Network::Allowed => Err(failure),
-                    Network::Blocked => Err(failure.hint("if the kustomization names a URL, pass --download")),
-                }
-            }
-        }
+        let output = manifests::build_in_place(&files.directory, written, self.request.flags.download, &self.budget)?;
+        self.budget.spend_bytes(budget::parsed_bytes(&output.text));
+        self.budget.check()?;
+        Ok(output)
     }
 
     fn with_deployer<T>(
@@ -266,10 +261,7 @@ impl Loader<'_> {
         work: impl FnOnce(&mut Deployer<'_>) -> Result<T, Failure>,
     ) -> Result<T, Failure> {
         let TreeFlags { var: _, exclude: _, chart_dir, download, render_timeout: _ } = self.request.flags;
-        let failed =
-            |error| Failure::new(Exit::Undetermined, format!("a temporary directory can't be created: {error}"));
-        let temporary = files::private_directory().map_err(failed)?;
-        let root = temporary.path().canonicalize().map_err(failed)?;
+        let (_temporary, root) = files::stage_directory()?;
         let repository = Repository::new(files, &entry_points::declared_paths(files));
         let charts = Charts::new(files, &root, chart_dir, *download);
         let stage = Stage::new(files, &charts, &root, *download);

@@ -83,7 +83,8 @@ fn write_tree(git: impl Fn() -> Command, tree: &str, target: &Path, budget: &Ren
         .spawn()?;
     let (Some(mut requests), Some(responses)) = (reader.stdin.take(), reader.stdout.take()) else { return Ok(()) };
     let (mut responses, mut links) = (BufReader::new(responses), Vec::new());
-    let (mut total, mut exceeded) = (0, None);
+    let mut total = 0;
+    let mut exceeded = None;
     for entry in String::from_utf8_lossy(&listing).split('\0') {
         exceeded = budget.exceeded().map(|limit| limit.to_string());
         if total > MAX_REVISION_BYTES {

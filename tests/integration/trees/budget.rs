@@ -26,6 +26,7 @@ fn base_that_is_included_twice_at_each_level_is_refused() {
         }
         repository.analyze().is(Exit::BadInput, &[&format!("k29: {OBJECTS}")]);
         repository.run("analyze -k TREE/k29").is(Exit::BadInput, &[OBJECTS]);
+        repository.run("translate -k TREE/k29").is(Exit::BadInput, &[OBJECTS]);
     }
 }
 
@@ -97,4 +98,15 @@ fn chart_output_that_could_hold_millions_of_values_is_refused_before_it_is_parse
 fn chart_that_fills_the_memory_is_stopped() {
     let growing = "{{ $all := list }}{{ range until 40 }}{{ $all = append $all (repeat 100000000 \"x\") }}{{ end }}";
     chart(growing).analyze().is(Exit::BadInput, &["app: a tool uses more memory than the limit of 1024 MiB"]);
+}
+
+#[test]
+fn chart_that_depends_on_itself_through_a_link_is_named() {
+    let repository = chart(ROUTE);
+    let dependencies = "- {name: app, version: 1.0.0, repository: 'file://again'}\n".repeat(20);
+    repository
+        .write("app/Chart.yaml", &format!("apiVersion: v2\nname: app\nversion: 1.0.0\ndependencies:\n{dependencies}"));
+    std::os::unix::fs::symlink(".", repository.path("app/again")).unwrap();
+    let output = repository.analyze();
+    assert!(output.1.contains("the chart app depends on itself"), "{}", output.1);
 }

@@ -214,3 +214,80 @@ fn chart_directory_in_the_tree_may_not_link_outside() {
     let output = repository.run("analyze TREE --chart-dir TREE/.copies");
     output.is(Exit::Success, &["has a link that isn't followed"]).lacks("shop/outsider");
 }
+
+/// The commands that take the output of kustomize as it is, and need no agent.
+const PLAIN_COMMANDS: [&str; 5] = ["translate", "snapshot", "ir", "convert", "explain xds infra/edge/http"];
+
+#[test]
+fn translate_with_k_prints_the_same_as_for_the_output_of_kubectl() {
+    let repository = Repository::with(&[
+        ("base/kustomization.yaml", "resources: [all.yaml]\n"),
+        ("base/all.yaml", &joined(&[CLASS, GATEWAY, ROUTE, SERVICE])),
+        ("prod/host.yaml", "- {op: replace, path: /spec/hostnames/0, value: prod.example.com}\n"),
+    ]);
+    let target = "{group: gateway.networking.k8s.io, version: v1, kind: HTTPRoute, name: shop}";
+    let overlay = format!("resources: [../base]\npatchesJson6902: [{{path: host.yaml, target: {target}}}]\n");
+    repository.write("prod/kustomization.yaml", &overlay);
+    let built = std::process::Command::new("kubectl").arg("kustomize").arg(repository.path("prod")).output().unwrap();
+    repository.write("built.yaml", &String::from_utf8(built.stdout).unwrap());
+    let expected = repository.run("translate -f TREE/built.yaml --to ir");
+    expected.is(Exit::Success, &["prod.example.com"]);
+    assert_eq!(repository.run("translate -k TREE/prod --to ir").1, expected.1);
+    repository.write(".git/HEAD", "");
+    assert_eq!(repository.run("translate -k TREE/prod --to ir").1, expected.1);
+}
+
+#[test]
+fn plain_commands_with_k_fetch_a_remote_resource_only_with_download() {
+    let server = Server::with(outsider());
+    let repository = shop(&format!("- {}\n", server.url));
+    for command in PLAIN_COMMANDS {
+        repository.run(&format!("{command} -k TREE")).is(Exit::BadInput, &[&server.url, "pass --download"]);
+    }
+    assert_eq!(server.connections(), 0);
+    repository.run("translate -k TREE --download").is(Exit::Success, &["outsider"]);
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn translate_with_k_cannot_connect_without_download() {
+    let server = Server::with(wrong_port());
+    let repository = shop(&format!("patches: [{{path: '{}'}}]\n", server.url));
+    repository.run("translate -k TREE").is(Exit::BadInput, &["socket: permission denied", "--download"]);
+    assert_eq!(server.connections(), 0);
+}
+
+#[test]
+fn translate_with_k_refuses_what_a_tree_leaves_out() {
+    let outside = Repository::with(&[("kustomization.yaml", "resources: [route.yaml]\n"), ("route.yaml", &outsider())]);
+    let base = format!("- ../{}\n", outside.0.path().file_name().unwrap().display());
+    for (more, why) in [
+        (base.as_str(), "outside the tree"),
+        ("secretGenerator: [{name: git, files: [.git/HEAD]}]\n", "outside the tree"),
+        ("Bases: []\n", "the field is unknown"),
+        ("images: [{name: a, file: b}]\n", "`images[0].file`"),
+        ("validators: [validator.yaml]\n", "validators aren't run"),
+    ] {
+        shop(more).run("translate -k TREE").is(Exit::BadInput, &[why, "build them yourself"]);
+    }
+}
+
+#[test]
+fn translate_with_k_checks_a_linked_base_from_its_target() {
+    let outside = Repository::with(&[("kustomization.yaml", "resources: [route.yaml]\n"), ("route.yaml", &outsider())]);
+    let name = outside.0.path().file_name().unwrap().display();
+    let repository = shop("- apps/link\n");
+    repository.write("base/kustomization.yaml", &format!("resources: [../../{name}]\n"));
+    std::fs::create_dir(repository.path("apps")).unwrap();
+    symlink("../base", repository.path("apps/link")).unwrap();
+    repository.run("translate -k TREE").is(Exit::BadInput, &["outside the tree"]);
+}
+
+#[test]
+fn kustomization_that_links_outside_the_tree_is_named() {
+    let outside = Repository::with(&[("kustomization.yaml", "resources: []\n")]);
+    let repository = Repository::with_gateway(&[("shop.yaml", &joined(&[ROUTE, SERVICE]))]);
+    std::fs::create_dir(repository.path("other")).unwrap();
+    symlink(outside.path("kustomization.yaml"), repository.path("other/kustomization.yaml")).unwrap();
+    repository.analyze().is_clean(&["not checked: other/kustomization.yaml", "outside the tree"]);
+}

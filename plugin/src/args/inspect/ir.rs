@@ -4,7 +4,7 @@ use clap::Args;
 
 use crate::args::output::Format;
 use crate::args::selection::ScopeFlags;
-use crate::args::source::{AgentFlags, FileFlags};
+use crate::args::source::{AgentFlags, FileFlags, KustomizeFlags};
 
 /// The arguments of `ir`.
 #[derive(Debug, Args)]
@@ -42,4 +42,8 @@ pub struct Ir {
     /// Output format
     #[arg(short, long, value_enum, default_value_t = Format::Yaml, value_name = "FORMAT")]
     pub output: Format,
+
+    /// How `-k` is built.
+    #[command(flatten)]
+    pub build: KustomizeFlags,
 }

@@ -4,7 +4,7 @@ use clap::Args;
 
 use crate::args::output::Format;
 use crate::args::selection::ScopeFlags;
-use crate::args::source::{AgentFlags, FileFlags};
+use crate::args::source::{AgentFlags, FileFlags, KustomizeFlags};
 
 /// The arguments of `snapshot`.
 #[derive(Debug, Args)]
@@ -38,4 +38,8 @@ pub struct Snapshot {
     /// Output format
     #[arg(short, long, value_enum, default_value_t = Format::Table, value_name = "FORMAT")]
     pub output: Format,
+
+    /// How `-k` is built.
+    #[command(flatten)]
+    pub build: KustomizeFlags,
 }

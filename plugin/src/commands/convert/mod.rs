@@ -19,6 +19,7 @@ use crate::input::Reader;
 use crate::render::convert::manifests::manifests;
 use crate::render::convert::summary::summary;
 use crate::render::printer::Printer;
+use crate::tree;
 
 /// Converts files or the cluster's Ingresses.
 ///
@@ -78,7 +79,7 @@ fn read(args: &Convert, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> R
         return cluster::read(&args.connection, args.controller_config.as_ref(), printer);
     }
     let mut input = Input::default();
-    for file in reader.manifests(&files)? {
+    for file in tree::manifests::read(&files, &args.build, reader)? {
         let namespace = args.namespace.as_deref().unwrap_or("default");
         input.add_file(&file.name, &file.text, namespace).map_err(|fault| Failure::new(Exit::BadInput, fault))?;
     }

@@ -15,7 +15,7 @@ use serde_json::Value;
 use super::objects;
 use crate::args::connection::ConnectionFlags;
 use crate::client::QueryClient;
-use crate::fix_check::{PlannedFix, Refusal};
+use crate::fix_check::{FixRefusal, PlannedFix};
 use crate::input::SourceFile;
 
 /// A fix that may be applied.
@@ -55,7 +55,7 @@ impl<'c, 'a> LiveCheck<'c, 'a> {
         planned: &PlannedFix<'_>,
         file: &SourceFile,
         text: &str,
-    ) -> Result<CheckedFix, Refusal> {
+    ) -> Result<CheckedFix, FixRefusal> {
         let old = decode::applied(&file.name, &file.text).objects;
         let mut changed = Vec::new();
         for new in decode::applied(&file.name, text).objects {
@@ -71,7 +71,7 @@ impl<'c, 'a> LiveCheck<'c, 'a> {
         &self,
         planned: &PlannedFix<'_>,
         connection: &ConnectionFlags,
-    ) -> Result<CheckedFix, Refusal> {
+    ) -> Result<CheckedFix, FixRefusal> {
         self.require_current_state()?;
         let manifest = match &planned.fix.action {
             Some(Action::Patch(patch)) => {
@@ -89,14 +89,14 @@ impl<'c, 'a> LiveCheck<'c, 'a> {
         Ok(CheckedFix { generation, ..self.preview(planned, vec![object])? })
     }
 
-    fn require_current_state(&self) -> Result<(), Refusal> {
+    fn require_current_state(&self) -> Result<(), FixRefusal> {
         match self.client.bundle() {
             Some(_) => Err(unchecked("a support bundle doesn't have the current objects")),
             None => Ok(()),
         }
     }
 
-    fn preview(&self, planned: &PlannedFix<'_>, changed: Vec<AnyObject>) -> Result<CheckedFix, Refusal> {
+    fn preview(&self, planned: &PlannedFix<'_>, changed: Vec<AnyObject>) -> Result<CheckedFix, FixRefusal> {
         self.require_current_state()?;
         let objects = [self.applied.objects.clone(), changed].concat();
         let own = [self.applied.own.clone(), planned.own()].concat();
@@ -108,7 +108,7 @@ impl<'c, 'a> LiveCheck<'c, 'a> {
             }
         }
         let changes = preview.access.as_deref().ok_or_else(|| unchecked("the agent is older than the plugin"))?;
-        let mut reachable = review(changes, &own).map_err(Refusal::Harmful)?;
+        let mut reachable = review(changes, &own).map_err(FixRefusal::Harmful)?;
         check_certificate(planned.fix, &preview)?;
         reachable.retain(|request| !self.applied.reachable.contains(request));
         Ok(CheckedFix { reachable, generation: None, objects, own })
@@ -116,7 +116,7 @@ impl<'c, 'a> LiveCheck<'c, 'a> {
 }
 
 /// Refuses a fix that selects a certificate for other hostnames. The agent reads an unused Secret only for a preview.
-fn check_certificate(fix: &Fix, preview: &Preview) -> Result<(), Refusal> {
+fn check_certificate(fix: &Fix, preview: &Preview) -> Result<(), FixRefusal> {
     let Some(Action::Patch(patch)) = &fix.action else { return Ok(()) };
     let mut paths = patch.operations.iter().filter_map(|it| it.path.as_deref());
     if !paths.any(|path| path.contains("/certificateRefs")) {
@@ -124,11 +124,11 @@ fn check_certificate(fix: &Fix, preview: &Preview) -> Result<(), Refusal> {
     }
     let mut new = preview.findings.iter().filter(|it| it.state == FindingState::New);
     match new.find(|it| it.finding.code == CERTIFICATE_FOR_ANOTHER_NAME.code()) {
-        Some(mismatch) => Err(Refusal::Harmful(mismatch.finding.cause.clone())),
+        Some(mismatch) => Err(FixRefusal::Harmful(mismatch.finding.cause.clone())),
         None => Ok(()),
     }
 }
 
-fn unchecked(why: impl std::fmt::Display) -> Refusal {
-    Refusal::Unchecked(format!("its effect can't be determined: {why}"))
+fn unchecked(why: impl std::fmt::Display) -> FixRefusal {
+    FixRefusal::Unchecked(format!("its effect can't be determined: {why}"))
 }

@@ -15,7 +15,7 @@ use crate::args::output::{DocumentFormat, Format};
 use crate::args::source::AgentFlags;
 use crate::client::QueryClient;
 use crate::exit::{CommandResult, Exit, Failure};
-use crate::fix_check::{CheckResult, PlannedFix, Refusal, print_reachable};
+use crate::fix_check::{CheckResult, FixRefusal, PlannedFix, print_reachable};
 use crate::input::SourceFile;
 use crate::installation::prompt;
 use crate::render::printer::Printer;
@@ -39,8 +39,8 @@ pub(super) fn print(
         if matches!(fix.action, Some(Action::Patch(_) | Action::Create(_))) {
             match check(&planned) {
                 Ok(reachable) => print_reachable(&reachable, printer),
-                Err(Refusal::Unchecked(why)) => printer.note(&format!("the fix isn't checked, because {why}")),
-                Err(Refusal::Harmful(why)) => {
+                Err(FixRefusal::Unchecked(why)) => printer.note(&format!("the fix isn't checked, because {why}")),
+                Err(FixRefusal::Harmful(why)) => {
                     printer.note(&format!("no command is printed, because {why}. The fix was: {}", fix.text));
                     continue;
                 }
@@ -81,7 +81,9 @@ pub(super) fn fixes<'r>(reports: &'r [Report], printer: &mut Printer<'_>) -> Vec
                 ));
                 let findings = report.layers.iter().flat_map(|layer| &layer.findings);
                 if let Some(worst) = findings.min_by_key(|finding| finding.severity) {
-                    worst.fix.iter().for_each(|fix| printer.note(&format!("  by hand: {}", fix.text)));
+                    for fix in &worst.fix {
+                        printer.note(&format!("  by hand: {}", fix.text));
+                    }
                 }
             }
             None if report.source.is_some() && report.verdict == Verdict::Unknown => {
@@ -109,7 +111,8 @@ pub(super) fn apply_to_files(
     mut files: Vec<SourceFile>,
     printer: &mut Printer<'_>,
 ) -> CommandResult {
-    let (mut exit, mut check) = (exit_for_unfixed(reports), LiveCheck::new(client));
+    let mut exit = exit_for_unfixed(reports);
+    let mut check = LiveCheck::new(client);
     for planned in fixes(reports, printer) {
         let fix = planned.fix;
         let changed = match &fix.action {
@@ -179,7 +182,8 @@ pub(super) fn apply_to_cluster(
     yes: bool,
     printer: &mut Printer<'_>,
 ) -> CommandResult {
-    let (mut exit, mut check) = (exit_for_unfixed(reports), LiveCheck::new(client));
+    let mut exit = exit_for_unfixed(reports);
+    let mut check = LiveCheck::new(client);
     for planned in fixes(reports, printer) {
         let fix = planned.fix;
         printer.note(&fix.text);

@@ -18,18 +18,20 @@ use crate::render::inspect::resources::fields;
 use crate::render::printer::Printer;
 use crate::render::style::Style;
 use crate::render::yaml;
+use crate::tree;
 
 /// Prints the IR of one Gateway's fleet, or of all fleets.
 ///
 /// # Errors
 /// When files can't be read, or the agent doesn't respond.
 pub fn run(args: &Ir, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
-    let Ir { gateway: named, scope, show_secrets, files, agent, output } = args;
+    let Ir { gateway: named, scope, show_secrets, files, agent, output, build } = args;
     let (mut document, exit) = if let Some(client) = QueryClient::unless_files(files, agent)? {
         let gateway = scope.gateways(named.as_deref(), client.namespace());
         (client.representation(RepresentationRequest { gateway, selector: scope.selector.clone() })?, Exit::Success)
     } else {
-        let offline = offline::translate(files, reader, printer)?;
+        let manifests = tree::manifests::read(files, build, reader)?;
+        let offline = offline::translate(manifests, files, reader, printer)?;
         let fleets =
             fleets_of(&ExplainContext::new(&offline.outcome, &offline.sources, None), named.as_deref(), scope)?;
         let document = representation(&offline.outcome.translation, Some(&fleets))

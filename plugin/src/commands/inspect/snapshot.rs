@@ -9,21 +9,22 @@ use super::fleets_of;
 use crate::args::inspect::snapshot::Snapshot;
 use crate::args::output::{DocumentFormat, Format};
 use crate::args::selection::ScopeFlags;
-use crate::args::source::{AgentFlags, FileFlags};
+use crate::args::source::{AgentFlags, FileFlags, KustomizeFlags};
 use crate::client::QueryClient;
 use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
 use crate::offline;
 use crate::render::inspect::resources::versions;
 use crate::render::printer::Printer;
+use crate::tree;
 
 /// Lists the resources of one Gateway's proxies, or of all.
 ///
 /// # Errors
 /// When files can't be read, or the agent doesn't respond.
 pub fn run(args: &Snapshot, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
-    let Snapshot { gateway: named, scope, files, agent, output } = args;
-    let (list, exit) = resources(named.as_deref(), scope, files, agent, reader, printer)?;
+    let Snapshot { gateway: named, scope, files, agent, output, build } = args;
+    let (list, exit) = resources(named.as_deref(), scope, files, build, agent, reader, printer)?;
     let style = printer.style;
     match output {
         Format::Table | Format::Wide => printer.data(&versions(&list, &style, *output == Format::Wide))?,
@@ -43,6 +44,7 @@ pub(in crate::commands) fn resources(
     named: Option<&str>,
     scope: &ScopeFlags,
     files: &FileFlags,
+    build: &KustomizeFlags,
     agent: &AgentFlags,
     reader: &mut Reader<'_>,
     printer: &mut Printer<'_>,
@@ -54,7 +56,8 @@ pub(in crate::commands) fn resources(
             Exit::Success,
         ));
     }
-    let offline = offline::translate(files, reader, printer)?;
+    let manifests = tree::manifests::read(files, build, reader)?;
+    let offline = offline::translate(manifests, files, reader, printer)?;
     let context = ExplainContext::new(&offline.outcome, &offline.sources, None);
     let keys = fleets_of(&context, named, scope)?.into_iter();
     let tables = keys.filter_map(|key| Some((offline.outcome.snapshots.get(&key)?, key)));

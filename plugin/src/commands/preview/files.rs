@@ -79,13 +79,14 @@ fn revision(cluster: &TreeCluster) -> (Revision, Vec<Finding>) {
 }
 
 /// The other revision of the tree, if `place` is a directory or a Git revision.
-pub(super) fn earlier_tree(place: &str, input: &TreeInput<'_>) -> Result<Option<Tree>, Failure> {
+pub(super) fn earlier_tree(
+    place: &str,
+    input: &TreeInput<'_>,
+    reader: &mut Reader<'_>,
+) -> Result<Option<Tree>, Failure> {
     let FileFlags { filename, kustomize, .. } = input.files;
-    let mut nothing = std::io::empty();
     let mut read = |filename, kustomize, root: Option<&Path>| {
-        input
-            .read_from(&FileFlags { filename, kustomize, ..input.files.clone() }, root, &mut Reader::new(&mut nothing))
-            .map(Some)
+        input.read_from(&FileFlags { filename, kustomize, ..input.files.clone() }, root, reader).map(Some)
     };
     let directory = PathBuf::from(place);
     match (directory.is_dir(), kustomize) {

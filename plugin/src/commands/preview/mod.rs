@@ -72,7 +72,7 @@ fn run_preview(
     let mut input = TreeInput::new(files, tree, namespace.namespace.as_deref(), reader, printer)?;
     let earlier = against
         .filter(|place| *place != CLUSTER)
-        .map(|place| files::earlier_tree(place, &input))
+        .map(|place| files::earlier_tree(place, &input, reader))
         .transpose()?
         .flatten();
     let mut preview = match against.filter(|_| earlier.is_none()) {

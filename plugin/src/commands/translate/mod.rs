@@ -25,6 +25,7 @@ use crate::input::{Reader, SourceFile};
 use crate::offline::{self, Configuration, OfflineTranslation};
 use crate::render::printer::Printer;
 use crate::render::streamed::StreamedValue;
+use crate::tree;
 use document::{envoy_resources, representation};
 
 /// Prints the translation of `-f`.
@@ -39,7 +40,8 @@ pub fn run(args: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
     }
     match &args.from {
         TranslateInput::GatewayApi => {
-            let offline = offline::translate(&args.files, reader, printer)?;
+            let manifests = tree::manifests::read(&args.files, &args.build, reader)?;
+            let offline = offline::translate(manifests, &args.files, reader, printer)?;
             print_translation(args, &offline, printer)
         }
         TranslateInput::Bundle(_) if !args.files.is_empty() => {
@@ -60,7 +62,7 @@ pub fn run(args: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
 
 /// Prints the requested outputs of translated objects.
 fn print_translation(args: &Translate, offline: &OfflineTranslation, printer: &mut Printer<'_>) -> CommandResult {
-    let Translate { files: _, from: _, to, only, output } = args;
+    let Translate { files: _, from: _, to, only, output, build: _ } = args;
     let pipeline::PipelineOutput { resources, config: _, translation, snapshots } = &offline.outcome;
     for url in resources.externals().missing_urls(&translation.wanted) {
         let what = "not fetched offline, so what depends on it fails closed";
@@ -119,7 +121,7 @@ fn print_translation(args: &Translate, offline: &OfflineTranslation, printer: &m
 /// Translates IR to Envoy resources or Kubernetes objects. The input is a bare IR, or the fleets of a document that
 /// `--to ir` printed.
 fn from_ir(args: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
-    let Translate { files, from: _, to, only, output } = args;
+    let Translate { files, from: _, to, only, output, build } = args;
     if to.iter().any(|to| matches!(to, TranslateOutput::Status | TranslateOutput::Ir)) {
         return Err(Failure::usage("IR input can't be translated to status or IR: use --to xds or --to infra"));
     }
@@ -127,7 +129,7 @@ fn from_ir(args: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
         Some(path) => offline::named_configuration(path, reader, printer)?,
         None => Configuration::default(),
     };
-    let files = reader.manifests(files)?;
+    let files = tree::manifests::read(files, build, reader)?;
     let mut exit = Exit::Success;
     let mut document = Vec::new();
     if to.contains(&TranslateOutput::Xds) {

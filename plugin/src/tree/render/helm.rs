@@ -9,7 +9,7 @@ use std::sync::Arc;
 use gateway_shared::resources::decode;
 use serde_json::{Value, json};
 
-use super::sandbox::Network;
+use super::sandbox::NetworkAccess;
 use super::tool::{self, ToolError};
 use crate::input::SourceFile;
 use crate::tree::budget::{FILE_BYTES, RenderBudget};
@@ -61,7 +61,7 @@ fn failed(error: impl std::fmt::Display) -> Unrendered {
 }
 
 fn helm(
-    network: Network,
+    network: NetworkAccess,
     budget: &RenderBudget,
     arguments: impl FnOnce(&mut Command) -> &mut Command,
 ) -> Result<String, Unrendered> {
@@ -172,7 +172,7 @@ impl<'t> Charts<'t> {
             Some(_) => return Err(Unrendered::Remote),
         };
         let version = (!version.is_empty()).then(|| format!("--version={version}"));
-        helm(Network::Allowed, &self.files.budget, |command| {
+        helm(NetworkAccess::Allowed, &self.files.budget, |command| {
             command.args(["pull", "--destination"]).arg(&destination).args(version).args(source)
         })?;
         let archive = destination.read_dir().map_err(failed)?.flatten().next();
@@ -182,8 +182,13 @@ impl<'t> Charts<'t> {
     }
 
     /// Copies the chart in `directory` to `target` with its dependencies. Returns those that can't be found, which are
-    /// removed from the copy.
-    fn copy(&self, directory: &Path, target: &Path, depth: usize) -> std::io::Result<Vec<Value>> {
+    /// removed from the copy. `dependents` are the canonical directories of the charts that lead to it.
+    fn copy(&self, directory: &Path, target: &Path, dependents: &[PathBuf]) -> std::io::Result<Vec<Value>> {
+        let canonical = directory.canonicalize()?;
+        if dependents.contains(&canonical) {
+            return Err(std::io::Error::other(format!("the chart {} depends on itself", self.files.name(&canonical))));
+        }
+        let chain = [dependents, &[canonical]].concat();
         let budget = &self.files.budget;
         let vendored = directory.join("charts");
         let mut vendored_entries = Vec::new();
@@ -213,8 +218,9 @@ impl<'t> Charts<'t> {
             let local = chart.repository.strip_prefix("file://");
             chart.directory = local.and_then(|path| self.files.resolve(directory, path).ok());
             let place = target.join("charts").join(self.new_path().file_name().unwrap_or_default());
-            match self.find(&chart).ok().filter(|_| depth < MAX_DEPTH) {
-                Some(Copy::InTree(path)) => drop(self.copy(&path, &place, depth + 1)?),
+            let found = if dependents.len() < MAX_DEPTH { self.find(&chart).ok() } else { None };
+            match found {
+                Some(Copy::InTree(path)) => drop(self.copy(&path, &place, &chain)?),
                 Some(Copy::Ready(path)) if path.is_file() => {
                     spend_file(&path, budget)?;
                     std::fs::copy(path, place.with_extension("tgz"))?;
@@ -261,7 +267,7 @@ impl<'t> Charts<'t> {
 
     fn stage_chart(&self, directory: &Path) -> Result<(PathBuf, Vec<Value>), Unrendered> {
         let path = self.new_path();
-        let staged = (path.clone(), self.copy(directory, &path, 0).map_err(failed)?);
+        let staged = (path.clone(), self.copy(directory, &path, &[]).map_err(failed)?);
         self.staged.borrow_mut().insert(directory.to_path_buf(), staged.clone());
         Ok(staged)
     }
@@ -304,7 +310,7 @@ impl HelmJob {
     pub(crate) fn run(&self, budget: &RenderBudget) -> Result<Vec<(String, Value)>, Unrendered> {
         let [chart, values] = self.paths.as_ref().map_err(Clone::clone)?;
         let Release { name, namespace, .. } = &self.release;
-        let output = helm(Network::Blocked, budget, |command| {
+        let output = helm(NetworkAccess::Blocked, budget, |command| {
             // A schema can refer to any file or URL.
             command.args(["template", "--skip-schema-validation", "--skip-tests", "--api-versions", API_VERSIONS]);
             command.arg(format!("--namespace={}", first_set([namespace, "default"])));

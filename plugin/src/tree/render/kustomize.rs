@@ -1,6 +1,6 @@
 //! Builds kustomizations with kustomize.
 //!
-//! Kustomize never sees the tree. Each kustomization is written again to a temporary directory, from a list of allowed
+//! Kustomize doesn't get the tree. Each kustomization is written again to a temporary directory, from a list of allowed
 //! fields, with copies of the files that it names. So it can't read outside the tree, fetch a remote base or run a
 //! plugin. The copies also carry the location of each object.
 
@@ -17,7 +17,7 @@ use serde_json::{Map, Value, json};
 
 use super::allowed::{self, Reference};
 use super::helm::Charts;
-use super::sandbox::Network;
+use super::sandbox::NetworkAccess;
 use super::tool::{self, ToolError};
 use crate::input::SourceFile;
 use crate::tree::budget::{FILE_BYTES, RenderBudget, VALUE_BYTES, value_bytes};
@@ -51,9 +51,18 @@ pub(crate) struct KustomizeJob {
     /// The names of the ConfigMaps and Secrets that it generates.
     generated: BTreeSet<String>,
     /// The network is allowed only if it has a remote base to download.
-    network: Network,
+    network: NetworkAccess,
     /// Why kustomize isn't run: it, or one of its bases, has a field that isn't allowed.
     refusal: Option<String>,
+}
+
+/// Why kustomize may not get a directory of the tree itself.
+pub(crate) enum Violation {
+    NoKustomization,
+    /// It needs a download from this URL.
+    Remote(String),
+    /// It leaves the tree, or has a part that isn't allowed.
+    NotAllowed(String),
 }
 
 /// Writes kustomizations to the temporary directory.
@@ -63,6 +72,8 @@ pub(crate) struct Stage<'t> {
     root: &'t Path,
     /// Whether remote bases are passed on to kustomize.
     may_download: bool,
+    /// Whether the copy is only made to [check](Self::check) the original.
+    is_check: bool,
     /// The source of each object, by its [`ORIGIN`].
     origins: Vec<Document>,
     staged: BTreeMap<PathBuf, KustomizeJob>,
@@ -73,12 +84,17 @@ pub(crate) struct Stage<'t> {
 }
 
 /// Runs `kubectl kustomize`, or `kustomize build` where there is no kubectl.
-pub(crate) fn build(directory: &Path, network: Network, budget: &RenderBudget) -> Result<String, ToolError> {
+pub(crate) fn build(directory: &Path, network: NetworkAccess, budget: &RenderBudget) -> Result<String, ToolError> {
     let run = |program, verb| tool::render(Command::new(program).arg(verb).arg(directory), network, budget);
     match run("kubectl", "kustomize") {
         Err(ToolError::NotInstalled) => run("kustomize", "build"),
         other => other,
     }
+}
+
+/// Whether `reference` is a URL that kustomize may download.
+pub(crate) fn is_remote(reference: &str) -> bool {
+    Reference::of(reference) == Reference::Remote
 }
 
 fn pick(value: &Value, fields: &[&str]) -> Map<String, Value> {
@@ -92,7 +108,32 @@ fn strings<'v>(value: &'v Value, pointer: &str) -> impl Iterator<Item = &'v str>
 impl<'t> Stage<'t> {
     pub(crate) fn new(files: &'t Files, charts: &'t Charts<'t>, root: &'t Path, may_download: bool) -> Self {
         let (origins, staged, open, sources) = Default::default();
-        Self { files, charts, root, may_download, origins, staged, open, sources }
+        Self { files, charts, root, may_download, is_check: false, origins, staged, open, sources }
+    }
+
+    /// Checks that a copy of the kustomization in `directory` would leave nothing out. Runs no tool.
+    pub(crate) fn check(mut self, directory: &Path) -> Result<(), Violation> {
+        if self.files.kustomization_in(directory).is_none() {
+            return Err(Violation::NoKustomization);
+        }
+        self.is_check = true;
+        let KustomizeJob { content, refusal, .. } = self.prepare(directory, &[], &Value::Null);
+        if let Some((why, what)) = content.not_checked.first() {
+            return Err(Violation::NotAllowed(format!("{what}: {why}")));
+        }
+        if let Some(why) = refusal {
+            return Err(Violation::NotAllowed(why));
+        }
+        if content.has_unread_parts {
+            return Err(Violation::NotAllowed("generators and validators aren't run".to_owned()));
+        }
+        if let Some(error) = content.findings.iter().find(|finding| finding.severity == Severity::Error) {
+            return Err(Violation::NotAllowed(format!("{}: {}", error.object.name, error.cause)));
+        }
+        match content.remote.first() {
+            Some(url) => Err(Violation::Remote(url.clone())),
+            None => Ok(()),
+        }
     }
 
     /// Prepares `directory`, with the fields that Flux or Argo CD add to its kustomization. If it has none, one is made
@@ -118,6 +159,12 @@ impl<'t> Stage<'t> {
             ..KustomizeJob::default()
         };
         self.sources.push((job.directory.clone(), self.files.name(directory)));
+        if let Some(path) = &path
+            && let Err(why) = self.files.read(path)
+            && (why == Unreadable::Outside || self.is_check)
+        {
+            job.leave_out(&self.files.name(path), &why);
+        }
         job.content.used.extend(path.into_iter().chain([directory.to_path_buf()]));
         job.patches.extend(job.file.clone());
         if written.is_some_and(|it| !it.value().is_object()) {
@@ -169,7 +216,8 @@ impl<'t> Stage<'t> {
             self.generator(base, reference, &mut documents, job);
         }
         for (chart, written) in items(source, "/helmCharts").iter().filter_map(|chart| Some((chart, written?))) {
-            if budget.is_spent() {
+            // Kustomize itself refuses charts.
+            if budget.is_spent() || self.is_check {
                 break;
             }
             let release = self.release(base, source, chart, written);
@@ -242,8 +290,10 @@ impl<'t> Stage<'t> {
         match Reference::of(reference) {
             _ if budget.is_spent() => return None,
             Reference::Path => {}
+            // Kustomize reads a local path for a URL that it can't parse.
+            Reference::Remote if self.is_check && base.join(reference).exists() => {}
             Reference::Remote if self.may_download => {
-                job.network = Network::Allowed;
+                job.network = NetworkAccess::Allowed;
                 return Some(reference.to_owned());
             }
             Reference::Remote => {
@@ -275,6 +325,8 @@ impl<'t> Stage<'t> {
             }
             return None;
         }
+        // In the original, the references of a linked directory start at the link's target.
+        let path = if self.is_check { path.canonicalize().unwrap_or(path) } else { path };
         if self.open.contains(&path) || self.open.len() > MAX_DEPTH || self.files.kustomization_in(&path).is_none() {
             job.leave_out(reference, &Unreadable::Invalid("it has no kustomization, or includes itself".to_owned()));
             return None;
@@ -288,8 +340,8 @@ impl<'t> Stage<'t> {
             return None;
         }
         self.staged.entry(path).or_insert_with(|| inner.clone());
-        if inner.network == Network::Allowed {
-            job.network = Network::Allowed;
+        if inner.network == NetworkAccess::Allowed {
+            job.network = NetworkAccess::Allowed;
         }
         job.refusal = job.refusal.take().or(inner.refusal);
         job.content.extend(inner.content);
@@ -405,6 +457,9 @@ impl<'t> Stage<'t> {
         let mut is_known = true;
         for (key, reference) in of_files.chain(of_envs) {
             let path = self.files.resolve(base, reference);
+            if self.is_check && path == Err(Unreadable::Outside) {
+                job.leave_out(reference, &Unreadable::Outside);
+            }
             job.content.used.extend(path.clone());
             self.files.budget.spend_bytes(FILE_BYTES);
             let bytes = path.and_then(|path| self.files.bytes(&path)).ok();
@@ -441,8 +496,12 @@ impl<'t> Stage<'t> {
         let files: Vec<_> = files.filter_map(|it| self.files.read(&self.files.resolve(base, it).ok()?).ok()).collect();
         let mut values = json!({});
         let all = files.iter().flat_map(|it| &it.documents).map(Document::value).chain(entry.get("valuesInline"));
-        all.filter(|it| !self.files.budget.is_spent() && it.is_object())
-            .for_each(|more| merge_values(&mut values, more));
+        for more in all.filter(|more| more.is_object()) {
+            if self.files.budget.is_spent() {
+                break;
+            }
+            merge_values(&mut values, more);
+        }
         Release {
             name: first_set([text(entry, "/releaseName"), &name]).to_owned(),
             namespace: first_set([text(entry, "/namespace"), text(source, "/namespace")]).to_owned(),

@@ -4,7 +4,7 @@ use std::process::Command;
 
 /// Whether a tool may use the network.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Network {
+pub(crate) enum NetworkAccess {
     #[default]
     Blocked,
     /// The run downloads something, and the user passed `--download`.
@@ -20,12 +20,12 @@ const GIT_PROTOCOLS: [&str; 4] = ["https", "http", "ssh", "git"];
 const EMPTY_FILE: &str = if cfg!(windows) { "NUL" } else { "/dev/null" };
 
 /// Sets the environment of `command`. Go programs use no proxy for loopback addresses, so this can't block those.
-pub(super) fn restrict_environment(command: &mut Command, network: Network) {
+pub(super) fn restrict_environment(command: &mut Command, network: NetworkAccess) {
     // Some builds of kubectl contact the cluster before every command.
     command.env("KUBECONFIG", EMPTY_FILE);
     // The index of a chart repository can name a URL that starts a downloader plugin.
     command.env("HELM_PLUGINS", EMPTY_FILE);
-    if network == Network::Allowed {
+    if network == NetworkAccess::Allowed {
         let mut protocols = GIT_PROTOCOLS.to_vec();
         if let Ok(of_user) = std::env::var("GIT_ALLOW_PROTOCOL") {
             protocols.retain(|protocol| of_user.split(':').any(|it| it == *protocol));
@@ -41,7 +41,7 @@ pub(super) fn restrict_environment(command: &mut Command, network: Network) {
 }
 
 /// Makes the kernel deny sockets to `command` and its children, and end it if the plugin is killed. This needs no
-/// privileges. A kernel without seccomp runs the command without the filter.
+/// privileges. If the kernel refuses the filter, the command doesn't start.
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 #[expect(unsafe_code, reason = "the standard library can't install a seccomp filter")]
 pub(super) fn deny_sockets(command: &mut Command) {
@@ -76,12 +76,14 @@ pub(super) fn deny_sockets(command: &mut Command) {
     let install = move || {
         let program = libc::sock_fprog { len: filter.len() as u16, filter: filter.as_mut_ptr() };
         // SAFETY: the only pointer is to `program`, which the kernel copies with its filter during the call.
-        unsafe {
+        let is_installed = unsafe {
+            // The filter doesn't depend on this one.
             libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL as c_ulong, UNUSED, UNUSED, UNUSED);
-            libc::prctl(libc::PR_SET_NO_NEW_PRIVS, ENABLED, UNUSED, UNUSED, UNUSED);
-            libc::prctl(libc::PR_SET_SECCOMP, c_ulong::from(libc::SECCOMP_MODE_FILTER), &raw const program);
-        }
-        Ok(())
+            libc::prctl(libc::PR_SET_NO_NEW_PRIVS, ENABLED, UNUSED, UNUSED, UNUSED) == 0
+                && libc::prctl(libc::PR_SET_SECCOMP, c_ulong::from(libc::SECCOMP_MODE_FILTER), &raw const program) == 0
+        };
+        // The kernel's own error can be EACCES, which would look like a tool that isn't installed.
+        if is_installed { Ok(()) } else { Err(std::io::Error::from_raw_os_error(libc::ENOSYS)) }
     };
     // SAFETY: `install` only makes system calls. It neither allocates nor locks, so it may run between fork and exec.
     unsafe { command.pre_exec(install) };

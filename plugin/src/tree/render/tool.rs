@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use gateway_shared::resources::decode;
 
-use super::sandbox::{self, Network};
-use crate::tree::budget::{Limit, MAX_TOOL_MEMORY, MAX_TOOL_OUTPUT, RenderBudget};
+use super::sandbox::{self, NetworkAccess};
+use crate::tree::budget::{MAX_TOOL_MEMORY, MAX_TOOL_OUTPUT, RenderBudget, RenderLimit};
 
 /// How often the time and the memory of a running tool are checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
@@ -33,7 +33,7 @@ enum Printed {
 }
 
 /// Runs the program and the arguments of `command`, which is kustomize or Helm. Returns its output.
-pub(crate) fn render(command: &Command, network: Network, budget: &RenderBudget) -> Result<String, ToolError> {
+pub(crate) fn render(command: &Command, network: NetworkAccess, budget: &RenderBudget) -> Result<String, ToolError> {
     let restricted = || {
         let mut restricted = Command::new(command.get_program());
         sandbox::restrict_environment(&mut restricted, network);
@@ -45,13 +45,18 @@ pub(crate) fn render(command: &Command, network: Network, budget: &RenderBudget)
         isolated
     };
     let output = match network {
-        Network::Allowed => run(restricted().args(command.get_args()), budget),
-        Network::Blocked => match run(isolated().args(command.get_args()), budget) {
-            // A snap package can't start with the filter. No file of the tree affects this test.
-            Err(ToolError::Failed(_))
-                if run(isolated().arg("help"), budget).is_err() && run(restricted().arg("help"), budget).is_ok() =>
-            {
-                run(restricted().args(command.get_args()), budget)
+        NetworkAccess::Allowed => run(restricted().args(command.get_args()), budget),
+        NetworkAccess::Blocked => match run(isolated().args(command.get_args()), budget) {
+            // A snap package can't start with the filter, and a kernel can refuse it. No file of the tree affects this test.
+            Err(ToolError::Failed(message)) if run(isolated().arg("help"), budget).is_err() => {
+                match run(restricted().arg("help"), budget) {
+                    Ok(_) => {
+                        budget.note_unconfined(command.get_program().display().to_string());
+                        run(restricted().args(command.get_args()), budget)
+                    }
+                    Err(ToolError::NotInstalled) => Err(ToolError::NotInstalled),
+                    Err(ToolError::Failed(_)) => Err(ToolError::Failed(message)),
+                }
             }
             output => output,
         },
@@ -67,7 +72,8 @@ pub(crate) fn run(command: &mut Command, budget: &RenderBudget) -> Result<Vec<u8
         ErrorKind::NotFound | ErrorKind::PermissionDenied => ToolError::NotInstalled,
         _ => ToolError::Failed(format!("it can't be started: {error}")),
     })?;
-    let (mut output, mut errors) = (Vec::new(), Vec::new());
+    let mut output = Vec::new();
+    let mut errors = Vec::new();
     match watch(&mut child, &mut output, &mut errors, budget) {
         Ok(status) if status.success() => Ok(output),
         Ok(_) => Err(ToolError::Failed(message_in(&errors))),
@@ -116,12 +122,12 @@ fn watch(
         let printed = output.len() + errors.len();
         budget.spend_bytes(printed - before);
         if printed > MAX_TOOL_OUTPUT {
-            budget.exceed(Limit::ToolOutput);
+            budget.exceed(RenderLimit::ToolOutput);
         }
         if measured.elapsed() >= CHECK_INTERVAL {
             measured = Instant::now();
             if resident_bytes(child).is_some_and(|bytes| bytes > MAX_TOOL_MEMORY) {
-                budget.exceed(Limit::ToolMemory);
+                budget.exceed(RenderLimit::ToolMemory);
             }
         }
         within(budget)?;
@@ -192,4 +198,40 @@ pub(crate) fn in_parallel<J: Sync, R: Send>(jobs: &[J], work: impl Fn(&J) -> R +
     let mut results = results.into_inner().unwrap_or_default();
     results.sort_by_key(|(index, _)| *index);
     results.into_iter().map(|(_, result)| result).collect()
+}
+
+#[cfg(test)]
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+mod tests {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    use super::*;
+    use crate::tree::budget::TIME;
+
+    /// The output of a tool with this Bash `script`, and the warnings about its run.
+    fn render_with(script: &str) -> (Result<String, ToolError>, Vec<String>) {
+        let directory = tempfile::tempdir().unwrap();
+        let tool = directory.path().join("tool");
+        std::fs::write(&tool, format!("#!/usr/bin/env bash\n{script}\n")).unwrap();
+        std::fs::set_permissions(&tool, std::fs::Permissions::from_mode(0o700)).unwrap();
+        let budget = RenderBudget::new(TIME);
+        let output = render(Command::new(tool).arg("build"), NetworkAccess::Blocked, &budget);
+        (output, budget.warnings())
+    }
+
+    #[test]
+    fn tool_that_cannot_start_with_the_filter_runs_without_it_and_gets_a_warning() {
+        let server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = server.local_addr().unwrap().port();
+        let (output, warnings) = render_with(&format!(": <> /dev/tcp/127.0.0.1/{port} && echo built"));
+        assert_eq!(output, Ok("built\n".to_owned()));
+        assert!(matches!(&warnings[..], [only] if only.contains("tool ran without the filter")), "{warnings:?}");
+    }
+
+    #[test]
+    fn tool_that_starts_with_the_filter_gets_no_warning() {
+        assert_eq!(render_with("echo built"), (Ok("built\n".to_owned()), Vec::new()));
+        let failed = Err(ToolError::Failed("wrong".to_owned()));
+        assert_eq!(render_with("[ $1 = help ] || { echo wrong >&2; exit 1; }"), (failed, Vec::new()));
+    }
 }

@@ -1,0 +1,89 @@
+//! Reads `-f` or `-k` for the commands that take manifests exactly as they are, such as `translate`.
+//!
+//! Their objects have to be those of `kubectl kustomize`, so kustomize builds the directory itself. Before that, a copy
+//! is made to check the rules of a tree. What a tree would list as not checked is refused here.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+
+use gateway_shared::reports::shell::ShellCommand;
+
+use super::budget::RenderBudget;
+use super::files::{self, Files};
+use super::render::helm::Charts;
+use super::render::kustomize::{self, Stage, Violation};
+use super::render::sandbox::NetworkAccess;
+use super::render::tool::ToolError;
+use crate::args::source::{FileFlags, KustomizeFlags};
+use crate::exit::{Exit, Failure};
+use crate::input::{self, Reader, SourceFile};
+
+/// Reads what `-f` or `-k` names.
+pub(crate) fn read(
+    files: &FileFlags,
+    flags: &KustomizeFlags,
+    reader: &mut Reader<'_>,
+) -> Result<Vec<SourceFile>, Failure> {
+    let Some(written) = &files.kustomize else { return reader.all(&files.filename) };
+    let budget = Arc::new(RenderBudget::of_flags(flags.render_timeout, flags.download));
+    let output = build(written, flags.download, &budget);
+    reader.warnings.extend(budget.warnings());
+    budget.blame(&written.display().to_string());
+    budget.check()?;
+    let output = output?;
+    input::within_limit(&output.name, output.text.len() as u64)?;
+    Ok(vec![output])
+}
+
+fn build(written: &Path, download: bool, budget: &Arc<RenderBudget>) -> Result<SourceFile, Failure> {
+    if !written.exists() && kustomize::is_remote(&written.to_string_lossy()) {
+        if !download {
+            return Err(refusal(written, Violation::Remote(written.display().to_string())));
+        }
+        return build_in_place(written, written, download, budget);
+    }
+    let directory = written.canonicalize().map_err(|error| input::unreadable(written, &error))?;
+    // Without Git, a base may be anywhere, as with kubectl.
+    let root = directory.ancestors().find(|parent| parent.join(".git").exists()).or(directory.ancestors().last());
+    let files = Files::open(written, root, &[], &BTreeMap::new(), budget)?;
+    let (_temporary, stage) = files::stage_directory()?;
+    let charts = Charts::new(&files, &stage, &[], false);
+    Stage::new(&files, &charts, &stage, download).check(&directory).map_err(|violation| refusal(written, violation))?;
+    build_in_place(&directory, written, download, budget)
+}
+
+fn refusal(written: &Path, violation: Violation) -> Failure {
+    let failure = |why: String| Failure::new(Exit::BadInput, format!("kustomize {}: {why}", written.display()));
+    match violation {
+        Violation::NoKustomization => failure("the directory has no kustomization".to_owned()),
+        Violation::Remote(url) => failure(format!("{url} is remote")).hint("to fetch it, pass --download"),
+        Violation::NotAllowed(why) => {
+            let command = ShellCommand::new("kubectl kustomize").argument(&written.to_string_lossy());
+            failure(why)
+                .hint(format!("if you trust the files, build them yourself: {command} | kubectl gateway … -f -"))
+        }
+    }
+}
+
+/// The output of kustomize for `directory` itself, instead of for a copy. `written` is its name in messages.
+pub(super) fn build_in_place(
+    directory: &Path,
+    written: &Path,
+    download: bool,
+    budget: &RenderBudget,
+) -> Result<SourceFile, Failure> {
+    let name = format!("kustomize {}", written.display());
+    let network = if download { NetworkAccess::Allowed } else { NetworkAccess::Blocked };
+    match kustomize::build(directory, network, budget) {
+        Ok(text) => Ok(SourceFile { name, path: None, text }),
+        Err(ToolError::NotInstalled) => Err(Failure::new(Exit::BadInput, "-k needs kubectl or kustomize in the PATH")),
+        Err(ToolError::Failed(message)) => {
+            let failure = Failure::new(Exit::BadInput, format!("{name}: {message}"));
+            match network {
+                NetworkAccess::Allowed => Err(failure),
+                NetworkAccess::Blocked => Err(failure.hint("if the kustomization names a URL, pass --download")),
+            }
+        }
+    }
+}
