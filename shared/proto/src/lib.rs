@@ -1,6 +1,6 @@
 //! The agent's gRPC API and those of the servers it calls, generated from the `.proto` files of this crate.
 
-/// Version 1 of the API.
+#[rustfmt::skip]
 #[expect(
     missing_docs,
     clippy::allow_attributes,
@@ -8,49 +8,25 @@
     unused_qualifications,
     reason = "generated code"
 )]
-pub mod v1 {
-    tonic::include_proto!("gateway.agent.v1");
-
-    impl core::fmt::Debug for ClientTls {
-        /// Leaves out the private key.
-        fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
-            f.debug_struct("ClientTls").field("insecure", &self.insecure).finish_non_exhaustive()
-        }
-    }
+mod generated {
+    pub mod extension;
+    pub mod logs;
+    pub mod remote_infra;
+    pub mod v1;
 }
 
 /// The API of extension servers.
-#[expect(
-    missing_docs,
-    clippy::allow_attributes,
-    clippy::allow_attributes_without_reason,
-    unused_qualifications,
-    reason = "generated code"
-)]
-pub mod extension {
-    tonic::include_proto!("envoygateway.extension");
-}
-
-/// The API of a remote infrastructure provider.
-#[expect(
-    missing_docs,
-    clippy::allow_attributes,
-    clippy::allow_attributes_without_reason,
-    unused_qualifications,
-    reason = "generated code"
-)]
-pub mod remote_infra {
-    tonic::include_proto!("envoygateway.remoteinfra");
-}
-
+pub use generated::extension;
 /// The logs that proxies send.
-#[expect(
-    missing_docs,
-    clippy::allow_attributes,
-    clippy::allow_attributes_without_reason,
-    unused_qualifications,
-    reason = "generated code"
-)]
-pub mod logs {
-    tonic::include_proto!("opentelemetry.proto.collector.logs.v1");
+pub use generated::logs;
+/// The API of a remote infrastructure provider.
+pub use generated::remote_infra;
+/// Version 1 of the agent's API.
+pub use generated::v1;
+
+impl core::fmt::Debug for v1::ClientTls {
+    /// Leaves out the private key.
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        f.debug_struct("ClientTls").field("insecure", &self.insecure).finish_non_exhaustive()
+    }
 }

@@ -1,0 +1,56 @@
+//! Checks that the files in `src/generated` match the `.proto` files. `BLESS=1` rewrites them. No protoc is needed.
+
+use std::error::Error;
+use std::fs;
+use std::path::Path;
+
+const HEADER: &str = "//! Generated from the `.proto` files by `BLESS=1 make protos`. Do not edit.\n\n";
+
+/// Each protobuf package, and the module that it becomes.
+const MODULES: [(&str, &str); 4] = [
+    ("envoygateway.extension", "extension"),
+    ("envoygateway.remoteinfra", "remote_infra"),
+    ("gateway.agent.v1", "v1"),
+    ("opentelemetry.proto.collector.logs.v1", "logs"),
+];
+
+/// Writes the messages, the client and the server of each package into `output`.
+fn generate(output: &Path) -> Result<(), Box<dyn Error>> {
+    let settings = || tonic_prost_build::configure().out_dir(output).build_transport(false).bytes(".envoygateway");
+
+    let hooks = protox::compile(["envoygateway/extension.proto"], ["."])?;
+    // An extension server implements only the hooks that it needs.
+    settings().generate_default_stubs(true).compile_fds(hooks)?;
+
+    let apis = [
+        "gateway/agent/v1/agent.proto",
+        "gateway/agent/v1/inspect.proto",
+        "envoygateway/remote_infra.proto",
+        "opentelemetry/logs.proto",
+    ];
+    settings()
+        .bytes(".opentelemetry")
+        // It holds a private key.
+        .skip_debug([".gateway.agent.v1.ClientTls"])
+        // Equal requests must have equal bytes.
+        .btree_map(".envoygateway.remoteinfra")
+        .compile_fds(protox::compile(apis, ["."])?)?;
+    Ok(())
+}
+
+#[test]
+fn generated_code_matches_the_proto_files() {
+    let output = Path::new(env!("CARGO_TARGET_TMPDIR")).join("protos");
+    fs::create_dir_all(&output).unwrap();
+    generate(&output).unwrap();
+
+    for (package, module) in MODULES {
+        let code = fs::read_to_string(output.join(format!("{package}.rs"))).unwrap();
+        let expected = format!("{HEADER}{code}");
+        let path = format!("src/generated/{module}.rs");
+        if std::env::var_os("BLESS").is_some() {
+            fs::write(&path, &expected).unwrap();
+        }
+        assert!(fs::read_to_string(&path).unwrap() == expected, "{path} is out of date; run BLESS=1 make protos");
+    }
+}
