@@ -3,6 +3,7 @@
 use std::process::ExitCode;
 
 /// Thousands of small pieces are kept for long: this allocator packs them tighter, and gives back what isn't used.
+#[cfg(any(feature = "jemalloc", target_env = "musl"))]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
