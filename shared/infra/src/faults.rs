@@ -1,10 +1,11 @@
 //! Errors of an EnvoyProxy that only rendering reveals: in bootstrap overrides and object patches.
 
+use std::sync::Arc;
+
 use gateway_api::config::Config;
 use gateway_api::diagnostic::Diagnostic;
-use gateway_api::envoy_gateway::RuntimeFlag;
 use gateway_api::envoy_gateway::defaults::SHUTDOWN_MANAGER_IMAGE;
-use gateway_documents::reading::read;
+use gateway_api::envoy_gateway::{EnvoyGateway, RuntimeFlag};
 use gateway_ir::infra::Infra;
 use serde_json::{Value, json};
 
@@ -46,7 +47,7 @@ pub(crate) fn rendered_bootstrap(infra: &Infra, config: &Config) -> Option<Resul
         "runtimeFlags": {"disabled": disabled},
     });
     let settings = InfraSettings {
-        file: read(&file).unwrap_or_default(),
+        file: Arc::new(EnvoyGateway::from_value(&file).unwrap_or_default()),
         controller_namespace: config.controller_namespace.clone(),
         dns_domain: config.dns_domain.clone(),
         ipv6_cluster: config.ipv6_cluster,

@@ -10,7 +10,7 @@ use gateway_shared::proto::v1::logs_response::What;
 use gateway_shared::proto::v1::{LogLines, LogsRequest, Pods, Target};
 use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
-use kube::api::{ListParams, LogParams};
+use kube::api::LogParams;
 
 use super::target;
 use crate::args::connection::ConnectionFlags;
@@ -18,6 +18,7 @@ use crate::args::inspect::logs::Logs;
 use crate::client::{AgentLocation, QueryClient};
 use crate::cluster::{self, Cluster, failure_from_kube_error};
 use crate::exit::{CommandResult, Exit, Failure};
+use crate::installation::live::list_typed;
 use crate::offline::now;
 use crate::render::printer::Printer;
 
@@ -181,9 +182,9 @@ fn read_pod_logs(
         let mut failures = Vec::new();
         for Pods { namespace, selector } in fleets {
             let api: Api<Pod> = Api::namespaced(cluster.client.clone(), namespace);
-            let list = ListParams::default().labels(selector);
-            let found = cluster.request(&format!("list pods in namespace {namespace}"), api.list(&list)).await?;
-            for name in found.items.into_iter().filter_map(|pod| pod.metadata.name) {
+            let list = list_typed::<Pod>(&cluster.client, namespace, selector);
+            let found = cluster.request(&format!("list pods in namespace {namespace}"), list).await?;
+            for name in found.into_iter().filter_map(|pod| pod.metadata.name) {
                 match api.log_stream(&name, params).await {
                     Ok(log) => logs.push(log.lines().map(move |line| (name.clone(), line)).boxed()),
                     Err(error) => failures

@@ -11,8 +11,10 @@ use std::collections::BTreeMap;
 
 use behavior::Behavior;
 use extension::ExtensionManager;
+use gateway_documents::reading::{ReadError, read};
 use provider::EnvoyGatewayProvider;
 use rate_limit::EnvoyGatewayRateLimit;
+use serde_json::Value;
 use telemetry::{EnvoyGatewayMetrics, EnvoyGatewayTraces, LogLevel};
 
 use crate::duration::Duration;
@@ -59,6 +61,19 @@ pub struct EnvoyGateway {
     /// Default settings for all proxies, in the format of an EnvoyProxy's `spec`. An EnvoyProxy referenced by a
     /// GatewayClass or Gateway replaces them or is merged with them, depending on its `mergeType`.
     pub envoy_proxy: Option<EnvoyProxySpec>,
+}
+
+impl EnvoyGateway {
+    /// Reads a configuration, ignoring unknown fields.
+    ///
+    /// It isn't generic, so the decoders of this type and of all in it, such as an EnvoyProxy's, are compiled here. The
+    /// crates that depend on this one share them.
+    ///
+    /// # Errors
+    /// When a field has a value that doesn't fit its type.
+    pub fn from_value(value: &Value) -> Result<Self, ReadError> {
+        read(value)
+    }
 }
 
 /// Which GatewayClasses the agent serves.

@@ -1,15 +1,15 @@
 //! Lists the pods and Events of one unfinished workload.
 
-use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
-use gateway_shared::infra::rollout::Observation;
+use gateway_shared::infra::rollout::{Observation, decode_event, decode_pod};
+use gateway_shared::reading::ReadError;
 use gateway_shared::status::rollout::RolloutFailure;
 use k8s_openapi::api::core::v1::{Event, Pod};
-use kube::api::ListParams;
-use kube::{Api, Client};
-use serde::de::DeserializeOwned;
+use kube::api::{ApiResource, DynamicObject, ListParams};
+use kube::{Api, Client, Resource};
+use serde_json::Value;
 
 use crate::infra::kube::fleet_status::Unfinished;
 
@@ -33,7 +33,7 @@ impl Lookup {
     pub(in crate::infra::kube) async fn run(self, client: Client) -> LookupResult {
         let Unfinished { namespace, uid, generation: _, progress } = &self.workload;
         let selected = ListParams::default().labels(progress.selector());
-        let pods = list::<Pod>(Api::namespaced(client.clone(), namespace), &selected).await;
+        let pods = list::<Pod>(client.clone(), namespace, &selected, decode_pod).await;
         let pods = pods.map_err(|why| format!("the agent can't list the pods in namespace {namespace}: {why}"));
         let observed = Observation {
             pods: pods.as_deref().map_err(String::as_str),
@@ -45,14 +45,29 @@ impl Lookup {
         if let Some(uid) = progress.needs_events(uid, &observed) {
             let about = ListParams::default().fields(&format!("involvedObject.uid={uid},type=Warning"));
             // Without Events, the pod is reported later, as one that doesn't start.
-            events = list::<Event>(Api::namespaced(client, namespace), &about).await.unwrap_or_default();
+            events = list::<Event>(client, namespace, &about, decode_event).await.unwrap_or_default();
         }
         let failure = progress.failure(&Observation { events: &events, ..observed });
         (self, failure)
     }
 }
 
-async fn list<K: Clone + Debug + DeserializeOwned>(api: Api<K>, wanted: &ListParams) -> Result<Vec<K>, String> {
+async fn list<K: Resource<DynamicType = ()>>(
+    client: Client,
+    namespace: &str,
+    wanted: &ListParams,
+    decode: fn(&Value) -> Result<K, ReadError>,
+) -> Result<Vec<K>, String> {
+    let api = Api::namespaced_with(client, namespace, &ApiResource::erase::<K>(&()));
+    let mut objects = Vec::new();
+    for object in list_untyped(&api, wanted).await? {
+        let value = serde_json::to_value(object).map_err(|error| error.to_string())?;
+        objects.push(decode(&value).map_err(|error| error.to_string())?);
+    }
+    Ok(objects)
+}
+
+async fn list_untyped(api: &Api<DynamicObject>, wanted: &ListParams) -> Result<Vec<DynamicObject>, String> {
     match tokio::time::timeout(LIST_TIMEOUT, api.list(wanted)).await {
         Ok(Ok(list)) => Ok(list.items),
         Ok(Err(kube::Error::Api(status))) => Err(status.message),
