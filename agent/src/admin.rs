@@ -13,6 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::metrics::Metrics;
 use crate::program::logging::LogLevel;
+use crate::serving::http::{self, HttpListener};
 
 /// Returns why the agent is not ready, or `None` when it is.
 pub type Readiness = Arc<dyn Fn() -> Option<String> + Send + Sync>;
@@ -39,13 +40,13 @@ pub async fn serve(listener: TcpListener, admin: AdminState, stop: CancellationT
         .route("/metrics", get(metrics))
         .route("/logging", get(log_level).put(set_log_level).post(set_log_level))
         .with_state(admin);
-    axum::serve(listener, router).with_graceful_shutdown(stop.cancelled_owned()).await
+    http::serve(HttpListener::Plain(listener), router, stop.cancelled_owned()).await
 }
 
 /// Serves only metrics, on an address that non-administrators may reach, until `stop`.
 pub async fn serve_metrics(listener: TcpListener, admin: AdminState, stop: CancellationToken) -> std::io::Result<()> {
     let router = Router::new().route("/metrics", get(metrics)).with_state(admin);
-    axum::serve(listener, router).with_graceful_shutdown(stop.cancelled_owned()).await
+    http::serve(HttpListener::Plain(listener), router, stop.cancelled_owned()).await
 }
 
 /// Serves health and readiness alone, for the kubelet, until `stop`.
@@ -55,7 +56,7 @@ pub async fn serve_metrics(listener: TcpListener, admin: AdminState, stop: Cance
 pub async fn serve_health(listener: TcpListener, admin: AdminState, stop: CancellationToken) -> std::io::Result<()> {
     let router =
         Router::new().route("/healthz", get(|| async { "ok\n" })).route("/readyz", get(ready)).with_state(admin);
-    axum::serve(listener, router).with_graceful_shutdown(stop.cancelled_owned()).await
+    http::serve(HttpListener::Plain(listener), router, stop.cancelled_owned()).await
 }
 
 async fn ready(State(admin): State<AdminState>) -> impl IntoResponse {

@@ -19,6 +19,7 @@ pub mod query_service;
 pub mod rate_limit;
 pub mod request_log;
 pub mod runtime;
+pub mod serving;
 pub mod status_writer;
 pub mod telemetry;
 pub mod tls;

@@ -15,7 +15,7 @@ use x509_parser::prelude::{FromDer as _, X509Certificate};
 use super::authorization::{Authorizer, RbacPermission};
 use super::caller::Caller;
 use crate::cluster::requests::{SERVICE_ACCOUNT_PREFIX, review_token};
-use crate::tls::connection::Peer;
+use crate::serving::connection;
 
 /// The path of our service account token, with which an agent authenticates to other agents.
 pub const SERVICE_ACCOUNT_TOKEN_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
@@ -64,7 +64,7 @@ impl Authenticator {
         extensions: &Extensions,
         authorizer: &Authorizer,
     ) -> Result<Caller, Status> {
-        let certificate = extensions.get::<Peer>().and_then(|peer| peer.certificate.as_ref());
+        let certificate = connection::peer(extensions).and_then(|peer| peer.certificate.as_ref());
         let caller = match (certificate, token(metadata)) {
             (Some(certificate), _) => by_certificate(certificate).map_err(Status::unauthenticated)?,
             (None, Some(token)) => self.by_token(token).await?,

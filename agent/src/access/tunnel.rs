@@ -21,6 +21,7 @@ use tokio::sync::oneshot;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::program::sockets::ByteStream;
+use crate::program::tasks::spawn;
 use crate::tls::connection::TlsConnection;
 use crate::tls::incoming::handshake;
 use crate::tls::server_config::ServerConfigWatch;
@@ -63,7 +64,7 @@ async fn upgraded(stream: TcpStream) -> Result<Upgraded, String> {
     });
     let connection = hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service);
     // The task ends on upgrade, when the connection closes, or when this future is dropped.
-    let _serving = AbortOnDropHandle::new(tokio::spawn(connection.with_upgrades()));
+    let _serving = AbortOnDropHandle::new(spawn(connection.with_upgrades()));
     let upgrade = asked.await.map_err(|_| "the client sent an HTTP request without a tunnel upgrade".to_owned())?;
     upgrade.await.map_err(|error| error.to_string())
 }

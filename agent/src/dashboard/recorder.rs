@@ -9,6 +9,7 @@ use gateway_shared::reports::facts::concern::{self, EvidenceScope};
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::evidence::traffic::{TrafficSampler, traffic_filter};
+use crate::program::tasks::spawn;
 use crate::query_service::explain_service::{ExplainService, with_explain_context};
 
 /// How long one step is, and how many are kept: a quarter of an hour.
@@ -38,7 +39,7 @@ impl TrafficRecorder {
         if recording.poller.as_ref().is_none_or(AbortOnDropHandle::is_finished) {
             recording.steps.clear();
             let count = poll_traffic(Arc::downgrade(&self.0), service.clone());
-            recording.poller = Some(AbortOnDropHandle::new(tokio::spawn(count)));
+            recording.poller = Some(AbortOnDropHandle::new(spawn(count)));
         }
         recording.steps.iter().cloned().collect()
     }

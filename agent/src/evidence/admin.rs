@@ -11,7 +11,9 @@ use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use kube::api::Portforwarder;
 use serde::de::DeserializeOwned;
-use tokio::io::{AsyncRead, AsyncWrite};
+
+use crate::program::sockets::ByteStream;
+use crate::program::tasks::spawn;
 
 /// The maximum size of a response, in bytes.
 const MAX_RESPONSE_BYTES: usize = 64 * 1024 * 1024;
@@ -51,13 +53,14 @@ impl AdminConnection {
     ///
     /// # Errors
     /// Why the handshake failed.
-    pub(super) async fn open<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
-        stream: S,
+    pub(super) async fn open(
+        stream: impl ByteStream + 'static,
         forwarding: Option<PortForward>,
     ) -> Result<Self, String> {
+        let stream: Box<dyn ByteStream> = Box::new(stream);
         let (sender, connection) = handshake(TokioIo::new(stream)).await.map_err(|error| connection_error(&error))?;
         // It ends when the sender is dropped.
-        tokio::spawn(connection);
+        spawn(connection);
         Ok(Self { sender, _forwarding: forwarding })
     }
 

@@ -12,11 +12,13 @@ use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::client::legacy::connect::proxy::Tunnel;
 use hyper_util::client::proxy::matcher::Matcher;
-use hyper_util::rt::TokioExecutor;
+use hyper_util::rt::{TokioExecutor, TokioIo};
 use tokio_rustls::rustls::ClientConfig;
 use tower::ServiceExt as _;
 
 use super::FetchError;
+use crate::program::sockets::ByteStream;
+use crate::program::tasks::spawn;
 use crate::tls::client::root_cause;
 
 /// How long connecting may take.
@@ -62,9 +64,10 @@ pub(super) async fn send(
     request.headers_mut().extend(host.map(|host| (HOST, host)));
     request.headers_mut().extend(proxy.basic_auth().map(|login| (PROXY_AUTHORIZATION, login.clone())));
     let stream = connector.oneshot(proxy.uri().clone()).await.map_err(|error| failed(&*error))?;
+    let stream: Box<dyn ByteStream> = Box::new(TokioIo::new(stream));
     let (mut sender, connection) =
-        hyper::client::conn::http1::handshake(stream).await.map_err(|error| failed(&error))?;
-    tokio::spawn(connection);
+        hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.map_err(|error| failed(&error))?;
+    spawn(connection);
     sender.send_request(request).await.map_err(|error| failed(&error))
 }
 

@@ -17,6 +17,7 @@ use tracing::{error, warn};
 
 use super::store::ModuleStore;
 use crate::program::tasks::Tasks;
+use crate::serving::http::{self, HttpListener};
 use crate::tls::http::TlsListener;
 use crate::tls::server_config::{ClientCertPolicy, TlsFilesError, load_and_watch};
 
@@ -38,7 +39,7 @@ pub(super) fn serve(
     let ended = stop.clone().cancelled_owned();
     let Some(certificates) = certificates else {
         tasks.spawn_essential(SERVER, async move {
-            report(axum::serve(listener, router).with_graceful_shutdown(ended).await)
+            report(http::serve(HttpListener::Plain(listener), router, ended).await)
         });
         return Ok(());
     };
@@ -47,7 +48,7 @@ pub(super) fn serve(
     let stop = stop.clone();
     tasks.spawn_essential(SERVER, async move {
         report(match TlsListener::new(listener, current, &stop) {
-            Ok(encrypted) => axum::serve(encrypted, router).with_graceful_shutdown(ended).await,
+            Ok(encrypted) => http::serve(HttpListener::Tls(encrypted), router, ended).await,
             Err(error) => Err(error),
         });
     });

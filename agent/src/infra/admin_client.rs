@@ -16,6 +16,7 @@ use tokio::net::{TcpStream, UnixStream};
 use tokio_util::either::Either;
 
 use crate::program::private_files;
+use crate::program::sockets::ByteStream;
 
 /// The maximum size of a response body, in bytes. A configuration of 20,000 routes is about 60 MB of JSON.
 const MAX_RESPONSE_BYTES: usize = 256 * 1024 * 1024;
@@ -171,7 +172,7 @@ impl AdminClient {
         method: Method,
         path: &str,
     ) -> Result<(StatusCode, Bytes), Box<dyn std::error::Error + Send + Sync>> {
-        let stream = self.address.connect().await?;
+        let stream: Box<dyn ByteStream> = Box::new(self.address.connect().await?);
         let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
         let request =
             Request::builder().method(method).uri(path).header(HOST, "localhost").body(Empty::<Bytes>::new())?;

@@ -22,6 +22,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::infra::admin_client::{AdminAddress, AdminClient, AdminError};
 use crate::program::sockets;
+use crate::serving::http::{self, HttpListener};
 
 /// The manager's port, the same as in Envoy Gateway.
 const PORT: u16 = 19_002;
@@ -83,15 +84,14 @@ pub fn manage(args: &ManagerArgs) -> anyhow::Result<()> {
         let router =
             Router::new().route("/healthz", get(|| async {})).route("/shutdown/ready", get(move || ready(timeout)));
         log_line(&format!("shutdown manager listening on port {PORT}"));
-        axum::serve(listener, router)
-            .with_graceful_shutdown(async move {
-                tokio::select! {
-                    _ = terminate.recv() => {}
-                    _ = interrupt.recv() => {}
-                }
-                log_line("received a stop signal: finishing open requests");
-            })
-            .await?;
+        let signaled = async move {
+            tokio::select! {
+                _ = terminate.recv() => {}
+                _ = interrupt.recv() => {}
+            }
+            log_line("received a stop signal: finishing open requests");
+        };
+        http::serve(HttpListener::Plain(listener), router, signaled).await?;
         Ok(())
     })
 }

@@ -25,10 +25,11 @@ use prometheus_client::metrics::family::Family;
 use serde_json::{Value, json};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
 
 use crate::metrics::Metrics;
 use crate::program::sockets;
+use crate::program::tasks::Tasks;
+use crate::serving::http::{self, HttpListener};
 use crate::tls::http::TlsListener;
 use crate::tls::server_config::{ClientCertPolicy, load_and_watch};
 
@@ -54,13 +55,7 @@ pub struct TopologyWebhook {
 
 impl TopologyWebhook {
     /// Serves until `stop`, with the certificate from a directory. A failure is only logged: fleets still start.
-    pub fn start(
-        client: Client,
-        certificates: PathBuf,
-        metrics: &Metrics,
-        tasks: &TaskTracker,
-        stop: &CancellationToken,
-    ) {
+    pub fn start(client: Client, certificates: PathBuf, metrics: &Metrics, tasks: &Tasks, stop: &CancellationToken) {
         let events = Family::default();
         metrics.with_registry(|registry| {
             let help = "Pod binding requests handled by the topology webhook";
@@ -74,7 +69,7 @@ impl TopologyWebhook {
         });
     }
 
-    async fn serve(self, certificates: PathBuf, tasks: &TaskTracker, stop: CancellationToken) -> anyhow::Result<()> {
+    async fn serve(self, certificates: PathBuf, tasks: &Tasks, stop: CancellationToken) -> anyhow::Result<()> {
         let listener = sockets::listen(SocketAddr::new(sockets::ANY, PORT))
             .await
             .with_context(|| format!("can't listen on port {PORT}"))?;
@@ -84,7 +79,7 @@ impl TopologyWebhook {
         tasks.spawn(refresh);
         let router = Router::new().route(PATH, post(inject)).with_state(self);
         let encrypted = TlsListener::new(listener, current, &stop)?;
-        axum::serve(encrypted, router).with_graceful_shutdown(stop.cancelled_owned()).await?;
+        http::serve(HttpListener::Tls(encrypted), router, stop.cancelled_owned()).await?;
         Ok(())
     }
 

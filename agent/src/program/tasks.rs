@@ -1,11 +1,19 @@
-//! Tracks an agent's tasks and detects when an essential one ends.
+//! Spawns and tracks an agent's tasks, and detects when an essential one ends.
 
 use std::ops::Deref;
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use tokio::sync::watch;
+use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
+
+/// Like `tokio::spawn`, but boxes `task`: Tokio's code for a task is large, and is compiled again for each type of future.
+pub fn spawn<T: Send + 'static>(task: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
+    let task: BoxFuture<'static, T> = Box::pin(task);
+    tokio::spawn(task)
+}
 
 /// The tasks of one agent. Clones share the same set.
 #[derive(Clone, Debug)]
@@ -29,12 +37,20 @@ impl Tasks {
         Self { all: TaskTracker::new(), stop, failure: Arc::new(watch::channel(None).0) }
     }
 
+    /// Spawns a task that the agent waits for when it stops.
+    pub fn spawn<T: Send + 'static>(&self, task: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
+        spawn(self.all.track_future(task))
+    }
+
     /// Spawns a task that must run as long as the agent: without it the agent would look healthy but do only part of
     /// its work.
     pub fn spawn_essential(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
+        self.report_early_end(name, spawn(task));
+    }
+
+    fn report_early_end(&self, name: &'static str, running: JoinHandle<()>) {
         let (stop, broken) = (self.stop.clone(), Arc::clone(&self.failure));
-        let running = tokio::spawn(task);
-        self.all.spawn(async move {
+        self.spawn(async move {
             let ended = running.await;
             if stop.is_cancelled() {
                 return;
@@ -51,6 +67,7 @@ impl Tasks {
     /// Like `spawn_essential`, for a task that never returns: it is dropped when the agent stops.
     pub fn spawn_endless(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
         let stop = self.stop.clone();
+        let task: BoxFuture<'static, ()> = Box::pin(task);
         self.spawn_essential(name, async move {
             stop.run_until_cancelled_owned(task).await;
         });

@@ -22,16 +22,18 @@ use tonic::transport::server::TcpIncoming;
 use crate::access::{client_ca, tunnel};
 use crate::dashboard::pages;
 use crate::evidence::levels::LogLevelOverrides;
+use crate::program::tasks::Tasks;
+use crate::serving::grpc;
 use crate::tls::incoming::incoming;
 use crate::tls::server_config::{ClientCertPolicy, TlsFilesError, load_and_watch};
 use explain_service::ExplainService;
 use inspect_service::InspectService;
 
 /// Serves the agent's own user over a Unix socket until `stop`.
-pub fn serve_socket(service: ExplainService, listener: UnixListener, tasks: &TaskTracker, stop: &CancellationToken) {
+pub fn serve_socket(service: ExplainService, listener: UnixListener, tasks: &Tasks, stop: &CancellationToken) {
     let (connections, ended) = (UnixListenerStream::new(listener), stop.clone().cancelled_owned());
     let server = Server::builder().add_routes(routes(service, tasks, stop));
-    tasks.spawn(async move { report(server.serve_with_incoming_shutdown(connections, ended).await) });
+    tasks.spawn(async move { report(grpc::serve(server, connections, ended).await) });
 }
 
 /// Serves until `stop`.
@@ -43,14 +45,14 @@ pub fn serve(
     listener: TcpListener,
     certificates: Option<PathBuf>,
     client: Option<Client>,
-    tasks: &TaskTracker,
+    tasks: &Tasks,
     stop: &CancellationToken,
 ) -> Result<(), TlsFilesError> {
     let ended = stop.clone().cancelled_owned();
     let server = Server::builder().add_routes(routes(service, tasks, stop));
     let Some(directory) = certificates else {
         let connections = TcpIncoming::from(listener).with_nodelay(Some(true));
-        tasks.spawn(async move { report(server.serve_with_incoming_shutdown(connections, ended).await) });
+        tasks.spawn(async move { report(grpc::serve(server, connections, ended).await) });
         return Ok(());
     };
     let peers = match client {
@@ -65,16 +67,16 @@ pub fn serve(
     tasks.spawn(refresh);
     let open = move |stream, address| tunnel::open(stream, address, current.clone());
     let connections = incoming(listener, open, || {}, stop.clone());
-    tasks.spawn(async move { report(server.serve_with_incoming_shutdown(connections, ended).await) });
+    tasks.spawn(async move { report(grpc::serve(server, connections, ended).await) });
     Ok(())
 }
 
 /// The API's routes: the gRPC services for `kubectl gateway`, and the dashboard pages that a browser gets through it.
-fn routes(service: ExplainService, tasks: &TaskTracker, stop: &CancellationToken) -> Routes {
-    let overrides = LogLevelOverrides::new(tasks.clone(), stop.clone());
+fn routes(service: ExplainService, tasks: &Tasks, stop: &CancellationToken) -> Routes {
+    let overrides = LogLevelOverrides::new(TaskTracker::clone(tasks), stop.clone());
     let inspect = InspectService { explain_service: service.clone(), overrides }.into_server();
-    let grpc = Routes::new(service.clone().into_server()).add_service(inspect).into_axum_router();
-    grpc.merge(pages(service)).into()
+    let services = Routes::new(service.clone().into_server()).add_service(inspect).into_axum_router();
+    services.merge(pages(service)).into()
 }
 
 fn report(served: Result<(), tonic::transport::Error>) {

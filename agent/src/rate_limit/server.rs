@@ -23,8 +23,9 @@ use tracing::{info, warn};
 
 use super::configuration::ConfigurationWatch;
 use super::connections::{RateLimitConnection, RateLimitConnections};
-use crate::program::tasks::Tasks;
+use crate::program::tasks::{Tasks, spawn};
 use crate::program::waiting::changed;
+use crate::serving::grpc;
 use crate::tls::incoming::{incoming, open};
 use crate::tls::server_config::{ClientCertPolicy, TlsFilesError, load_and_watch};
 
@@ -49,18 +50,14 @@ pub fn serve(
     match certificates {
         None => {
             let connections = TcpIncoming::from(listener).with_nodelay(Some(true));
-            tasks.spawn_essential(SERVER, async move {
-                report(server.serve_with_incoming_shutdown(connections, ended).await)
-            });
+            tasks.spawn_essential(SERVER, async move { report(grpc::serve(server, connections, ended).await) });
         }
         Some(certificates) => {
             let peers = watch::channel(ClientCertPolicy::Required).1;
             let (material, refresh) = load_and_watch(certificates, peers, stop.clone())?;
             tasks.spawn_essential("certificate reloader", refresh);
             let connections = incoming(listener, open(material), || {}, stop.clone());
-            tasks.spawn_essential(SERVER, async move {
-                report(server.serve_with_incoming_shutdown(connections, ended).await)
-            });
+            tasks.spawn_essential(SERVER, async move { report(grpc::serve(server, connections, ended).await) });
         }
     }
     Ok(())
@@ -91,7 +88,7 @@ impl AggregatedDiscoveryService for Service {
         request: Request<Streaming<DiscoveryRequest>>,
     ) -> Result<Response<Self::StreamAggregatedResourcesStream>, Status> {
         let (sender, receiver) = mpsc::channel(1);
-        tokio::spawn(serve_stream(request.into_inner(), self.clone(), sender));
+        spawn(serve_stream(request.into_inner(), self.clone(), sender));
         Ok(Response::new(Box::pin(ReceiverStream::new(receiver))))
     }
 

@@ -10,7 +10,7 @@ use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::server::TlsStream;
 use tonic::transport::server::Connected;
 
-/// An encrypted connection over any byte stream. gRPC handlers find its [`Peer`] in their request's extensions.
+/// An encrypted connection over any byte stream.
 #[derive(Debug)]
 pub struct TlsConnection<S> {
     stream: TlsStream<S>,

@@ -18,6 +18,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::connection::TlsConnection;
 use super::server_config::ServerConfigWatch;
+use crate::program::tasks::spawn;
 
 /// How long opening a connection may take, its handshake included.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -42,7 +43,7 @@ where
     F: Future<Output = Result<C, String>> + Send + 'static,
 {
     let (ready, connections) = mpsc::channel(MAX_PENDING_HANDSHAKES);
-    tokio::spawn(async move {
+    spawn(async move {
         let mut pending: VecDeque<AbortHandle> = VecDeque::new();
         loop {
             let accepted = tokio::select! {
@@ -69,7 +70,7 @@ where
                 failed();
             }
             let (opening, ready, failed) = (open(stream, address), ready.clone(), failed.clone());
-            let task = tokio::spawn(async move {
+            let task = spawn(async move {
                 let opened = tokio::time::timeout(HANDSHAKE_TIMEOUT, opening).await;
                 let opened =
                     opened.unwrap_or_else(|_| Err(format!("timed out after {} s", HANDSHAKE_TIMEOUT.as_secs())));

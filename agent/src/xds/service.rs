@@ -7,7 +7,6 @@ use axum::body::Body;
 use axum::routing::{MethodRouter, post};
 use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryRequest, DiscoveryRequest};
 use gateway_shared::xds::table::ResourceType;
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 use tokio_stream::Stream as AsyncStream;
@@ -15,7 +14,7 @@ use tonic::Status;
 use tonic::metadata::MetadataMap;
 use tonic::service::Routes;
 use tonic::transport::Server;
-use tonic::transport::server::{Connected, TcpIncoming};
+use tonic::transport::server::TcpIncoming;
 
 use super::authentication::ProxyAuthenticator;
 use super::cache::SnapshotCache;
@@ -23,8 +22,11 @@ use super::grpc;
 use super::ledger::Ledger;
 use super::metrics::XdsMetrics;
 use super::session::{self, SessionContext};
+use crate::program::tasks::spawn;
 use crate::request_log::service as request_log;
 use crate::request_log::store::RequestLog;
+use crate::serving;
+use crate::serving::connection::Connection;
 
 /// How many responses are buffered for one stream. More would only be stale.
 const RESPONSES_AHEAD: usize = 2;
@@ -131,7 +133,7 @@ impl XdsServer {
             let (head, body) = request.into_parts();
             let (metadata, requests) = (MetadataMap::from_headers(head.headers), grpc::requests::<R>(body, limit));
             // The task ends with the stream: it watches both directions.
-            tokio::spawn(session::serve(shared, only, metadata, requests, sender));
+            spawn(session::serve(shared, only, metadata, requests, sender));
             grpc::response(receiver)
         })
     }
@@ -143,7 +145,7 @@ impl XdsServer {
     pub async fn serve(
         self,
         listener: TcpListener,
-        shutdown: impl Future<Output = ()>,
+        shutdown: impl Future<Output = ()> + Send + 'static,
     ) -> Result<(), tonic::transport::Error> {
         self.serve_connections(TcpIncoming::from(listener).with_nodelay(Some(true)), shutdown).await
     }
@@ -152,14 +154,11 @@ impl XdsServer {
     ///
     /// # Errors
     /// When the transport fails as a whole; a broken connection is no error.
-    pub async fn serve_connections<C>(
+    pub async fn serve_connections<C: Into<Connection> + 'static>(
         self,
-        incoming: impl AsyncStream<Item = std::io::Result<C>>,
-        shutdown: impl Future<Output = ()>,
-    ) -> Result<(), tonic::transport::Error>
-    where
-        C: AsyncRead + AsyncWrite + Connected + Unpin + Send + 'static,
-    {
+        incoming: impl AsyncStream<Item = std::io::Result<C>> + Send + 'static,
+        shutdown: impl Future<Output = ()> + Send + 'static,
+    ) -> Result<(), tonic::transport::Error> {
         let XdsOptions { max_connection_age: age, max_connection_age_grace: grace, .. } = self.options;
         let mut server = Server::builder()
             .http2_keepalive_interval(Some(self.options.keepalive_interval))
@@ -173,6 +172,6 @@ impl XdsServer {
             shutdown.await;
             stop.send_replace(true);
         };
-        server.add_routes(self.routes()).serve_with_incoming_shutdown(incoming, shutdown).await
+        serving::grpc::serve(server.add_routes(self.routes()), incoming, shutdown).await
     }
 }

@@ -10,6 +10,7 @@ use tracing::info;
 
 use super::instance::{self, InstanceStatus};
 use super::launch::{InstanceDir, Launch};
+use crate::program::tasks::spawn;
 use crate::program::waiting::send_if_changed;
 
 /// The instances of a fleet, by digest.
@@ -47,7 +48,7 @@ pub(super) async fn run(
                 instance::run(program, dir, launch, sender, stop).await;
                 digest
             });
-            tokio::spawn(notify(receiver, changes.clone()));
+            spawn(notify(receiver, changes.clone()));
         }
         // The desired instance takes over once it is ready; until then the older ones keep running.
         let successor_ready = match &wanted_digest {

@@ -23,6 +23,7 @@ use super::guard_protocol::{EnvoyState, GuardCommand, GuardEvent, Phase, receive
 use super::launch::{InstanceDir, Launch};
 use super::log_file::LogFile;
 use crate::infra::admin_client::{AdminAddress, AdminClient};
+use crate::program::tasks::spawn;
 use crate::program::waiting::Backoff;
 
 /// How many Envoy log lines are buffered for a slow agent; older ones are only in the log file.
@@ -97,8 +98,7 @@ impl Guard {
         let listener = UnixListener::bind(self.dir.socket()).context("can't listen on the guard's socket")?;
         let (leases, lease_count) = watch::channel(0_usize);
         let (commands, mut stop_commands) = mpsc::channel(1);
-        let serving =
-            tokio::spawn(serve(listener, Arc::new(leases), commands, self.state.subscribe(), self.lines.clone()));
+        let serving = spawn(serve(listener, Arc::new(leases), commands, self.state.subscribe(), self.lines.clone()));
         let mut stop = StopReasons {
             terminate: signal(SignalKind::terminate())?,
             lease_count,
@@ -111,7 +111,7 @@ impl Guard {
             let started = Instant::now();
             match self.start() {
                 Ok(mut child) => {
-                    let reading = tokio::spawn(admin_address(self.dir.clone(), self.state.clone()));
+                    let reading = spawn(admin_address(self.dir.clone(), self.state.clone()));
                     let ended = tokio::select! {
                         status = child.wait() => describe_exit(status),
                         reason = stop.next(&mut stop_commands) => {
@@ -180,10 +180,10 @@ impl Guard {
         let mut child = tokio::process::Command::from(command).kill_on_drop(true).spawn()?;
         self.log.line(&format!("guard: Envoy started, process {}", child.id().unwrap_or_default()));
         if let Some(out) = child.stdout.take() {
-            tokio::spawn(relay::<ChildStdout>(out, false, Arc::clone(&self.log), self.lines.clone()));
+            spawn(relay::<ChildStdout>(out, false, Arc::clone(&self.log), self.lines.clone()));
         }
         if let Some(err) = child.stderr.take() {
-            tokio::spawn(relay::<ChildStderr>(err, true, Arc::clone(&self.log), self.lines.clone()));
+            spawn(relay::<ChildStderr>(err, true, Arc::clone(&self.log), self.lines.clone()));
         }
         let pid = child.id();
         self.state.send_modify(|state| {
@@ -319,7 +319,7 @@ async fn serve(
         leases.send_modify(|count| *count = count.saturating_add(1));
         let (leases, commands, state) = (Arc::clone(&leases), commands.clone(), state.clone());
         let lines = lines.subscribe();
-        tokio::spawn(async move {
+        spawn(async move {
             serve_agent(stream, commands, state, lines).await;
             leases.send_modify(|count| *count = count.saturating_sub(1));
         });

@@ -15,6 +15,7 @@ use super::envoy_log::EnvoyLog;
 use super::guard_protocol::{EnvoyState, GuardCommand, GuardConnection, GuardEvent, Phase};
 use super::launch::{InstanceDir, Launch};
 use crate::infra::admin_client::AdminClient;
+use crate::program::tasks::spawn;
 use crate::program::waiting::Backoff;
 
 /// How long a guard has to answer on its socket after its start.
@@ -100,7 +101,7 @@ async fn start(program: &std::path::Path, dir: &InstanceDir, launch: &Launch) ->
         if let Ok(lease) = GuardConnection::connect(&dir.socket()).await {
             info!(ir_key = %launch.ir_key, dir = %dir.path().display(), "Envoy process started");
             // The lease detects the guard's exit; this wait only reaps the process, to avoid a zombie.
-            tokio::spawn(async move { child.wait().await });
+            spawn(async move { child.wait().await });
             return Ok(lease);
         }
         if let Some(status) = child.try_wait()? {

@@ -33,6 +33,7 @@ pub use self::instance::InstanceStatus;
 use self::launch::{InstanceDir, Launch};
 pub use self::proxy::HostProxy;
 use crate::program::private_files::private_folder;
+use crate::program::tasks::spawn;
 use crate::program::waiting::send_if_changed;
 
 /// The hidden subcommand that runs this program as a guard.
@@ -105,7 +106,7 @@ impl Host {
         let (status_sender, status) = watch::channel(HostStatus::default());
         let (stop, stopped) = mpsc::channel(1);
         let envoy_version = EnvoyVersion::parse(&config.envoy.version);
-        let task = tokio::spawn(async move {
+        let task = spawn(async move {
             HostReconciler::new(config, status_sender).run(desired_seen, stopped).await;
             drop(lock);
         });
@@ -246,7 +247,7 @@ impl HostReconciler {
             if std::mem::take(&mut self.strays) {
                 let state_dir = self.config.state_dir.clone();
                 let keep = self.fleets.keys().chain(unknown).cloned().collect();
-                tokio::spawn(async move { stop_strays(&state_dir, &keep).await });
+                spawn(async move { stop_strays(&state_dir, &keep).await });
             }
         }
     }
@@ -284,7 +285,7 @@ impl HostReconciler {
         });
         let changes = self.changes.clone();
         let mut watched = status.clone();
-        tokio::spawn(async move {
+        spawn(async move {
             while watched.changed().await.is_ok() {
                 changes.send_replace(());
             }

@@ -22,6 +22,7 @@ use super::source::WatchScope;
 use super::status_cache::StatusCache;
 use super::store::StoreEvent;
 use super::untyped::UntypedObject;
+use crate::program::tasks::spawn;
 
 /// How many are read at once.
 const MAX_CONCURRENT_READS: usize = 16;
@@ -49,7 +50,7 @@ impl SecretReader {
         let Some(watched) = WATCHED.iter().find(|watched| watched.kind == Secret::KIND) else { return };
         let (client, events, health) = (self.client.clone(), self.events.clone(), self.health.clone());
         let permits = Arc::clone(&self.permits);
-        tokio::spawn(async move {
+        spawn(async move {
             let Ok(_room) = permits.acquire().await else { return };
             let read = read(&client, watched, &key, &health).await;
             if read.is_none() {

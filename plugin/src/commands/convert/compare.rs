@@ -15,7 +15,6 @@ use hyper::header::{HOST, LOCATION, USER_AGENT};
 use hyper_util::rt::TokioIo;
 use kube::client::ConfigExt as _;
 use serde::Serialize;
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
@@ -25,6 +24,7 @@ use crate::args::output::DocumentFormat;
 use crate::cluster::{block_on, error_chain};
 use crate::exit::{CommandResult, Exit, Failure};
 use crate::render::printer::Printer;
+use crate::tunnel::Bidirectional;
 
 /// How many requests a gateway gets at the same time.
 const CONCURRENCY: usize = 4;
@@ -163,16 +163,16 @@ async fn send(address: &GatewayAddress, request: &TestRequest, tls: &TlsConnecto
     let port = if request.is_secure { address.https } else { address.http };
     let stream = TcpStream::connect((address.host.as_str(), port)).await.map_err(|error| error.to_string())?;
     if !request.is_secure {
-        return exchange(stream, request, None).await;
+        return exchange(Box::new(stream), request, None).await;
     }
     let name = ServerName::try_from(request.host.clone()).map_err(|error| error.to_string())?;
     let stream = tls.connect(name, stream).await.map_err(|error| error.to_string())?;
     let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first).map(|it| it.to_vec());
-    exchange(stream, request, certificate).await
+    exchange(Box::new(stream), request, certificate).await
 }
 
 async fn exchange(
-    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    stream: Box<dyn Bidirectional>,
     request: &TestRequest,
     certificate: Option<Vec<u8>>,
 ) -> Result<Response, String> {

@@ -13,6 +13,7 @@ use tokio::sync::mpsc;
 use tracing::warn;
 
 use super::state::{Condition, ListRequest, Listing, Revision};
+use crate::program::tasks::spawn;
 use crate::provider::ObjectIdentity;
 use crate::provider::kube::registry::WATCHED;
 use crate::provider::kube::source::WatchScope;
@@ -43,7 +44,7 @@ impl ListReader {
     pub(in crate::provider::kube) fn read(&self, request: ListRequest, scopes: Vec<WatchScope>) {
         let (client, status_cache, events) = (self.client.clone(), self.status_cache.clone(), self.events.clone());
         let ListRequest { condition, kinds: _, attempt } = request;
-        tokio::spawn(async move {
+        spawn(async move {
             tokio::time::sleep(DELAY_STEP.saturating_mul(attempt).min(MAX_DELAY)).await;
             let listing = listing(&client, &status_cache, &condition, &scopes).await;
             if attempt == WARN_AT_ATTEMPT {
