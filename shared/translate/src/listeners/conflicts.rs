@@ -180,12 +180,23 @@ fn find_hostname_conflicts(candidates: &[ListenerCandidate<'_>], valid: &[usize]
             "listeners on the same port must have unique hostnames, but these conflict: {}",
             names(candidates, group)
         );
-        // The index is the key, so that every listener differs from the others.
-        let winner = winner(candidates, group, |index| index);
+        let winner = hostname_winner(candidates, group);
         for index in group.iter().filter(|index| Some(**index) != winner) {
             reject_conflicting(candidates, faults, *index, ("hostname", HOSTNAME_CONFLICT), &message);
         }
     }
+}
+
+/// The listener that gets a hostname: the Gateway's own, or else the first ListenerSet's. If that object lists the
+/// hostname twice, there is no winner, so that its mistake doesn't hand its requests to a later ListenerSet.
+fn hostname_winner(candidates: &[ListenerCandidate<'_>], group: &[usize]) -> Option<usize> {
+    let own = group.iter().find(|index| has_parent_kind(candidates, **index, ParentKind::Gateway));
+    let first = *own.or(group.first())?;
+    // The index is the key, so that every listener differs from the others.
+    if conflicts_within_parent(candidates, group, first, |index| index) {
+        return None;
+    }
+    Some(first)
 }
 
 /// Finds TCP or UDP listeners of one Gateway on the same port. Their traffic can't be distinguished, so the first wins.
@@ -309,6 +320,14 @@ mod tests {
         // A ListenerSet whose own listeners conflict loses the port to another one.
         assert_eq!(conflict_reasons(&["0/a HTTP 80", "0/a TCP 80", "0/b TCP 80"], false), [protocol, protocol, "-"]);
         assert_eq!(conflict_reasons(&["0 HTTP 80", "0 TCP 80", "0/a HTTP 80 a.b"], false), [protocol; 3]);
+    }
+
+    #[test]
+    fn hostname_that_a_listener_set_repeats_goes_only_to_an_earlier_parent() {
+        let conflict = "HostnameConflict";
+        assert_eq!(conflict_reasons(&["0/a HTTP 80", "0/a HTTP 80", "0/b HTTP 80"], false), [conflict; 3]);
+        assert_eq!(conflict_reasons(&["0/a HTTP 80", "0/b HTTP 80", "0/b HTTP 80"], false), ["-", conflict, conflict]);
+        assert_eq!(conflict_reasons(&["0 HTTP 80", "0/a HTTP 80", "0/a HTTP 80"], false), ["-", conflict, conflict]);
     }
 
     #[test]
