@@ -3,8 +3,9 @@
 use gateway_tests::agent::Agent;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
-use gateway_tests::envoy::{self, Envoy, free_port};
+use gateway_tests::envoy::{self, Envoy};
 use gateway_tests::manifests::service;
+use gateway_tests::ports;
 
 /// The Gateway `edge` of this namespace with a listener for these names, and a route to a backend.
 fn gateway(namespace: &str, port: u16, hostname: &str, backend: &str) -> String {
@@ -40,7 +41,7 @@ spec: {mergeGateways: true}
 ";
     let program = envoy::binary();
     let (cart, stock) = (EchoBackend::start("cart").await, EchoBackend::start("stock").await);
-    let (shared, own) = (free_port(), free_port());
+    let (shared, own) = (ports::listener(0), ports::listener(1));
     let other = gateway("other", own, "*.example.org", "stock")
         .replace("name: edge", "name: own")
         .replace("name: home", "name: own");

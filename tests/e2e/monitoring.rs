@@ -4,8 +4,8 @@ use std::time::{Duration, SystemTime};
 
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::get;
-use gateway_tests::envoy::free_port;
 use gateway_tests::manifests::{GATEWAY, http_route};
+use gateway_tests::ports;
 use gateway_tests::prometheus::{Prometheus, Series, dashboard_queries, promtool, shipped};
 use gateway_tests::wait;
 
@@ -90,7 +90,7 @@ async fn a_nack_and_a_stopped_agent_raise_their_alerts() {
 async fn a_listener_certificate_alerts_before_and_after_it_expires() {
     let listener = format!(
         "  listeners:\n  - {{name: https, protocol: HTTPS, port: {}, tls: {{certificateRefs: [{{name: shop}}]}}}}",
-        free_port()
+        ports::HTTPS
     );
     let gateway = GATEWAY.replace("port: 8080", "port: PORT").replace("  listeners:", &listener);
     let route = http_route("shop", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");

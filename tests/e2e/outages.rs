@@ -2,10 +2,11 @@
 
 use gateway_shared::reports::report::{Report, Severity, Verdict};
 use gateway_tests::client::get;
-use gateway_tests::envoy::{self, free_port};
+use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::manifests::{GATEWAY, service};
 use gateway_tests::oidc::cookies;
+use gateway_tests::ports;
 use gateway_tests::wait;
 
 use crate::route_with_policy;
@@ -38,7 +39,7 @@ pub(crate) async fn ensure_finding_on_route_and_policy(
 
 #[tokio::test]
 async fn explain_reports_an_oidc_token_endpoint_outage_on_the_route_and_the_policy() {
-    let (port, issuer) = (free_port(), format!("http://127.0.0.1:{}", free_port()));
+    let (port, issuer) = (ports::HTTP, format!("http://127.0.0.1:{}", ports::CLOSED));
     let token_endpoint = format!("{issuer}/token");
     let login = format!(
         "  oidc:
@@ -48,7 +49,7 @@ async fn explain_reports_an_oidc_token_endpoint_outage_on_the_route_and_the_poli
     );
     let documents = [
         GATEWAY.replace("port: 8080", &format!("port: {port}")),
-        service("shop", "cart", &[("127.0.0.1", free_port())]),
+        service("shop", "cart", &[("127.0.0.1", ports::CLOSED)]),
         "{apiVersion: v1, kind: Secret, metadata: {name: client, namespace: shop}, stringData: {client-secret: test}}"
             .to_owned(),
         route_with_policy("SecurityPolicy", "page", &login),

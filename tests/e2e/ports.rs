@@ -3,19 +3,21 @@
 use gateway_shared::xds::table::ResourceType;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
-use gateway_tests::envoy::{self, free_port};
+use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::load::Load;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
+use gateway_tests::ports;
 use gateway_tests::wait;
 
 use crate::GatewayFixture;
+use crate::restart::{wait_for_more_responses, wait_until_explained_as_serving};
 
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 
 #[tokio::test]
 async fn port_in_use_is_reported_and_served_once_it_is_free() {
-    let port = free_port();
+    let port = ports::HTTP;
     let holder = std::net::TcpListener::bind(("0.0.0.0", port)).unwrap();
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));
     let route = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
@@ -41,7 +43,7 @@ async fn port_in_use_is_reported_and_served_once_it_is_free() {
 #[tokio::test]
 async fn running_gateway_keeps_its_port_when_a_new_gateway_claims_it() {
     let program = envoy::binary();
-    let port = free_port();
+    let port = ports::HTTP;
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));
     let other = format!(
         "
@@ -71,7 +73,8 @@ spec: {{gatewayClassName: eg, listeners: [{{name: http, protocol: HTTP, port: {p
             if named { Ok(()) } else { Err(snapshot) }
         })
         .await;
-        tokio::time::sleep(std::time::Duration::from_millis(500)).await;
+        wait_until_explained_as_serving(&host, "shop", "checkout").await;
+        wait_for_more_responses(&load, 200).await;
     }
     let tally = load.stop().await;
     assert!(tally.failed.is_empty(), "who has the port keeps it: {:?}", tally.failed.first());
@@ -86,8 +89,8 @@ async fn listeners_that_swap_ports_cause_no_nack() {
         http_route(name, &to).replace("namespace: infra", &format!("namespace: infra, sectionName: {name}"))
     };
     let fixture = GatewayFixture::with_gateway(class, &[&route("a", "cart"), &route("b", "stock")]).await;
-    let ports = [fixture.port, free_port()];
-    for [a, b] in [ports, [ports[1], ports[0]], ports] {
+    let (first, second) = (ports::listener(0), ports::listener(1));
+    for [a, b] in [[first, second], [second, first], [first, second]] {
         let gateway = format!(
             "
 apiVersion: gateway.networking.k8s.io/v1

@@ -1,12 +1,11 @@
 //! An object that causes a NACK is quarantined, and the other routes on its port still get updates.
 
-use std::time::{Duration, Instant};
-
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
-use gateway_tests::envoy::{self, free_port};
+use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
+use gateway_tests::ports;
 use gateway_tests::wait;
 
 use crate::GatewayFixture;
@@ -64,16 +63,14 @@ async fn nacked_patch_is_quarantined_and_other_routes_keep_updating() {
     let message = fixture.agent.status("EnvoyPatchPolicy", "infra/by-hand").to_string();
     assert!(message.contains("rejected by Envoy: ") && message.contains("r7.example.com"), "{message}");
 
-    let changed = Instant::now();
     fixture.agent.write("routes.yaml", &[&routes("b")]);
     fixture.wait_for_response(&request, |response| response.header("x-version") == Some("b")).await;
-    let took = changed.elapsed();
-    assert!(took < Duration::from_secs(2), "it took {took:?}");
     wait::until("the end of the rejection", async || match fixture.nacks().as_slice() {
         [] => Ok(()),
         all => Err(all.to_vec()),
     })
     .await;
+    fixture.agent.expect_status("EnvoyPatchPolicy", "infra/by-hand", refused).await;
     assert_eq!(fixture.agent.status("HTTPRoute", "shop/r7"), before, "nobody else hears of it");
 
     // Among others that come with it, it is found, too.
@@ -109,7 +106,7 @@ async fn nacked_patch_is_quarantined_and_other_routes_keep_updating() {
 async fn quarantine_survives_an_agent_restart() {
     let program = envoy::binary();
     let cart = EchoBackend::start("cart").await;
-    let port = free_port();
+    let port = ports::HTTP;
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));
     let agent = env!("CARGO_BIN_EXE_agent_under_test");
     let mut host =

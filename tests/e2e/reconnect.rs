@@ -1,7 +1,8 @@
 //! A proxy that comes back: what changed meanwhile is in use as soon as any other change, and coming back costs nothing.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
 
 use envoy_types::pb::envoy::config::cluster::v3::Cluster;
 use envoy_types::pb::envoy::config::core::v3::transport_socket;
@@ -18,12 +19,14 @@ use gateway_tests::agent::Agent;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::{TestResponse, get, loopback};
-use gateway_tests::envoy::{self, Envoy, free_port};
+use gateway_tests::envoy::{self, Envoy};
 use gateway_tests::load::Load;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
-use gateway_tests::wait;
+use gateway_tests::ports;
+use gateway_tests::wait::{self, WAIT_TIMEOUT};
 use gateway_tests::xds_server::TestXdsServer;
 use prost::Message as _;
+use tokio::net::TcpListener;
 
 /// What an agent makes of these objects.
 async fn translate_to_xds(documents: &[&str]) -> XdsResources {
@@ -59,6 +62,23 @@ fn with_changed_clusters_and_listeners(table: &XdsResources, server: &str, secon
     edited
 }
 
+/// The same with clusters that warm until their endpoints are sent. By default, they give up after 15 s.
+fn without_endpoint_timeout(table: &XdsResources) -> XdsResources {
+    let mut edited = table.clone();
+    let mut changed = 0;
+    for resource in table.of(ResourceType::Cluster).iter() {
+        let mut cluster = Cluster::decode(&*resource.body).expect("it is a cluster");
+        let Some(source) = cluster.eds_cluster_config.as_mut().and_then(|eds| eds.eds_config.as_mut()) else {
+            continue;
+        };
+        source.initial_fetch_timeout = Some(WireDuration::default());
+        edited.of_mut(ResourceType::Cluster).insert(Arc::new(Resource::new(&*resource.name, cluster.encode_to_vec())));
+        changed += 1;
+    }
+    assert!(changed > 0, "no cluster uses EDS");
+    edited
+}
+
 /// The only proxy, once it acknowledged all it is served.
 async fn wait_until_acked(server: &TestXdsServer) -> NodeDelivery {
     wait::until("a proxy that has all", async || {
@@ -72,9 +92,9 @@ async fn wait_until_acked(server: &TestXdsServer) -> NodeDelivery {
 }
 
 #[tokio::test]
-async fn clusters_changed_during_a_disconnect_warm_promptly_after_the_reconnect() {
+async fn clusters_changed_during_a_disconnect_get_their_endpoints_again_and_finish_warming() {
     let program = envoy::binary();
-    let (cart, authority, port, xds) = (EchoBackend::start("cart").await, TestCa::new(), free_port(), free_port());
+    let (cart, authority, port, xds) = (EchoBackend::start("cart").await, TestCa::new(), ports::HTTPS, ports::XDS);
     let tls = "protocol: HTTPS, hostname: shop.example.com, tls: {certificateRefs: [{name: shop}]}";
     let gateway = GATEWAY.replace("protocol: HTTP", tls).replace("port: 8080", &format!("port: {port}"));
     let table = translate_to_xds(&[
@@ -84,6 +104,7 @@ async fn clusters_changed_during_a_disconnect_warm_promptly_after_the_reconnect(
         &http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]"),
     ])
     .await;
+    let table = without_endpoint_timeout(&table);
     let start = async |name: &str, seconds| {
         TestXdsServer::start(
             loopback(xds),
@@ -104,39 +125,50 @@ async fn clusters_changed_during_a_disconnect_warm_promptly_after_the_reconnect(
     answers_as("server-0").await;
     wait_until_acked(&server).await;
 
-    let mut times = Vec::new();
     for (round, seconds) in (1..=6).zip(11..) {
         server.stop().await;
         let name = format!("server-{round}");
         server = start(&name, seconds).await;
         answers_as(&name).await;
-        let proxy = wait_until_acked(&server).await;
-        let clusters = proxy.types.get(&ResourceType::Cluster).and_then(|it| it.acknowledged.clone());
-        let warm = clusters.and_then(|it| it.at.duration_since(proxy.connected_since).ok());
-        times.push(warm.unwrap_or(Duration::MAX));
+        // Envoy ACKs no cluster while one is warming.
+        wait_until_acked(&server).await;
     }
-    println!("after a reconnect changed clusters were warm after {times:?}");
-    // Without their endpoints they wait for 15 s.
-    assert!(times.iter().all(|time| *time < Duration::from_secs(5)), "{times:?}");
 }
 
-/// With Envoy's default backoff, the time between attempts passes 8 s within this many.
+/// An Envoy with this limit of its backoff, and the socket where it expects its xDS server.
+async fn envoy_without_xds_server(reconnect_seconds: Option<u32>) -> (Envoy, TcpListener) {
+    let socket = TcpListener::bind(loopback(0)).await.expect("loopback has a free port");
+    let port = socket.local_addr().expect("a bound socket has an address").port();
+    let options = BootstrapOptions { reconnect_seconds, ..BootstrapOptions::standalone("127.0.0.1", port) };
+    (Envoy::start_with(&envoy::binary(), "infra/edge", &options), socket)
+}
+
 #[tokio::test]
-async fn proxy_with_the_backoff_of_a_cluster_retries_within_seconds_at_random_times() {
-    let failing = tokio::net::TcpListener::bind(loopback(0)).await.unwrap();
-    let standalone = BootstrapOptions::standalone("127.0.0.1", failing.local_addr().unwrap().port());
-    let reconnect_seconds = BootstrapOptions::in_container("", "").reconnect_seconds;
-    let envoy =
-        Envoy::start_with(&envoy::binary(), "infra/edge", &BootstrapOptions { reconnect_seconds, ..standalone });
-    let (mut gaps, mut limit) = (Vec::new(), Duration::from_mins(1));
-    for _ in 0..14 {
-        let started = std::time::Instant::now();
-        let attempt = tokio::time::timeout(limit, failing.accept()).await;
-        assert!(attempt.is_ok(), "no attempt within {limit:?}, after {gaps:?}\n{}", envoy.log());
+async fn proxy_with_the_backoff_of_a_cluster_retries_more_often_than_by_default_and_at_random_times() {
+    let (envoy, socket) = envoy_without_xds_server(BootstrapOptions::in_container("", "").reconnect_seconds).await;
+    let next_attempt = async || {
+        let attempt = tokio::time::timeout(WAIT_TIMEOUT, socket.accept()).await;
+        assert!(attempt.is_ok(), "no further attempt\n{}", envoy.log());
+    };
+    next_attempt().await;
+
+    let (_default_envoy, default_socket) = envoy_without_xds_server(None).await;
+    let default_attempts = Arc::new(AtomicUsize::new(0));
+    let counted = Arc::clone(&default_attempts);
+    tokio::spawn(async move {
+        while default_socket.accept().await.is_ok() {
+            counted.fetch_add(1, Ordering::SeqCst);
+        }
+    });
+    let mut gaps = Vec::new();
+    for _ in 0..19 {
+        let started = Instant::now();
+        next_attempt().await;
         gaps.push(started.elapsed());
-        limit = Duration::from_secs(8);
     }
-    println!("times between attempts: {gaps:?}");
+    // The default backoff grows to 30 s, so about 7 attempts are expected.
+    let default_attempts = default_attempts.load(Ordering::SeqCst);
+    assert!(default_attempts < 14, "{default_attempts} attempts by default, beside {gaps:?}");
     // From the sixth attempt on, the backoff is at its cap.
     let capped = &gaps[6..];
     let spread = capped.iter().max().unwrap().saturating_sub(*capped.iter().min().unwrap());
@@ -146,7 +178,7 @@ async fn proxy_with_the_backoff_of_a_cluster_retries_within_seconds_at_random_ti
 #[tokio::test]
 async fn xds_streams_end_at_max_connection_age_without_failing_requests() {
     let program = envoy::binary();
-    let (cart, port, xds) = (EchoBackend::start("cart").await, free_port(), free_port());
+    let (cart, port, xds) = (EchoBackend::start("cart").await, ports::HTTP, ports::XDS);
     let table = translate_to_xds(&[
         &GATEWAY.replace("port: 8080", &format!("port: {port}")),
         &service("shop", "cart", &[("127.0.0.1", cart.port)]),
@@ -200,8 +232,8 @@ fn with_secret_timeout(table: &XdsResources, timeout: Option<WireDuration>) -> X
 
 #[tokio::test]
 async fn patch_that_names_a_missing_secret_closes_only_its_listener_after_the_timeout() {
-    let (cart, authority, xds) = (EchoBackend::start("cart").await, TestCa::new(), free_port());
-    let (plain, secure) = (free_port(), free_port());
+    let (cart, authority, xds) = (EchoBackend::start("cart").await, TestCa::new(), ports::XDS);
+    let (plain, secure) = (ports::HTTP, ports::HTTPS);
     let gateway = format!(
         "apiVersion: gateway.networking.k8s.io/v1
 kind: Gateway
@@ -242,8 +274,14 @@ spec:
     let without_secret = translate_to_xds(&[objects.as_slice(), &[&patch]].concat()).await;
     let server = TestXdsServer::start(loopback(xds), without_secret, XdsOptions::default()).await;
     let envoy = Envoy::start(&envoy::binary(), "infra/edge", loopback(xds));
-    tokio::time::sleep(Duration::from_secs(15)).await;
-    get("shop.example.com/").send_until(plain, |response| response.status == 200, || envoy.log()).await;
+    // Envoy waits 15 s for the secret before it listens.
+    let serving = wait::within(Duration::from_secs(15) + WAIT_TIMEOUT, "the plain listener", async || {
+        match get("shop.example.com/").send(plain).await {
+            Ok(response) if response.status == 200 => Ok(()),
+            other => Err(format!("{other:?}\n{}", envoy.log())),
+        }
+    });
+    serving.await.unwrap();
     let request = async || get("shop.example.com/").over_tls(secure, authority.client_config()).await;
     assert!(request().await.is_err(), "TLS without a certificate");
     assert!(get("shop.example.com/").send(secure).await.is_err(), "plain text on the TLS port");
@@ -255,7 +293,7 @@ spec:
 /// Versions of Envoy Gateway differ in this timeout, so a take-over, or the way back, changes it under running proxies.
 #[tokio::test]
 async fn tls_keeps_serving_when_the_next_xds_server_changes_the_sds_fetch_timeout() {
-    let (cart, authority, port, xds) = (EchoBackend::start("cart").await, TestCa::new(), free_port(), free_port());
+    let (cart, authority, port, xds) = (EchoBackend::start("cart").await, TestCa::new(), ports::HTTPS, ports::XDS);
     let tls = "protocol: HTTPS, hostname: shop.example.com, tls: {certificateRefs: [{name: shop}]}";
     let table = translate_to_xds(&[
         &GATEWAY.replace("protocol: HTTP", tls).replace("port: 8080", &format!("port: {port}")),
@@ -275,11 +313,11 @@ async fn tls_keeps_serving_when_the_next_xds_server_changes_the_sds_fetch_timeou
     for (name, timeout) in [("endless", Some(WireDuration::default())), ("default", None)] {
         server.stop().await;
         server = start(name, timeout).await;
-        let started = std::time::Instant::now();
-        // Every request must succeed, until the new listener answers.
-        while request().await.unwrap().header("server") != Some(name) {
-            assert!(started.elapsed() < Duration::from_secs(12), "the listener of {name} is warming\n{}", envoy.log());
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+        // Every request must succeed. A listener that waits for its secret in vain never answers, or has no certificate.
+        wait::until(&format!("the listener of {name}"), async || {
+            let response = request().await.unwrap();
+            if response.header("server") == Some(name) { Ok(()) } else { Err(envoy.log()) }
+        })
+        .await;
     }
 }

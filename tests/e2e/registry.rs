@@ -8,7 +8,7 @@ use axum::http::StatusCode;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use gateway_tests::client::get;
-use gateway_tests::envoy::free_port;
+use gateway_tests::ports;
 use gateway_tests::wait;
 use http_body_util::Full;
 use hyper::body::Bytes;
@@ -80,7 +80,7 @@ async fn push(port: u16, module: &[u8]) -> anyhow::Result<()> {
 
 #[tokio::test]
 async fn wasm_image_from_a_real_registry_runs_and_pull_errors_are_in_the_status() {
-    let (root, port) = (tempfile::tempdir().unwrap(), free_port());
+    let (root, port) = (tempfile::tempdir().unwrap(), ports::server(0));
     let _registry = start_registry(root.path(), port)
         .await
         .expect("docker-registry runs; hack/get-debian.sh docker-registry installs it");

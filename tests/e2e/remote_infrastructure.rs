@@ -15,8 +15,9 @@ use gateway_shared::proto::remote_infra::{
 use gateway_tests::agent::Agent;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
-use gateway_tests::envoy::{self, Envoy, free_port};
+use gateway_tests::envoy::{self, Envoy};
 use gateway_tests::manifests::{GATEWAY, http_route, service};
+use gateway_tests::ports;
 use gateway_tests::wait;
 use serde_json::Value;
 use tokio::net::TcpListener;
@@ -143,8 +144,8 @@ async fn verdict_with(agent: &Agent, text: &str) -> Value {
 
 #[tokio::test]
 async fn remote_provider_creates_updates_and_deletes_proxies_after_an_outage() {
-    let (cart, provider_port) = (EchoBackend::start("cart").await, free_port());
-    let (first, second) = (free_port(), free_port());
+    let (cart, provider_port) = (EchoBackend::start("cart").await, ports::server(0));
+    let (first, second) = (ports::listener(0), ports::listener(1));
     let gateway = |port: u16| GATEWAY.replace("port: 8080", &format!("port: {port}"));
     let agent = agent(provider_port, "retry: {maxAttempts: 1}", &[&gateway(first)]).await;
     assert_eq!(verdict_with(&agent, FAILED).await, "no");
@@ -184,7 +185,7 @@ async fn remote_provider_creates_updates_and_deletes_proxies_after_an_outage() {
 
 #[tokio::test]
 async fn without_its_tls_secret_the_provider_is_not_called_in_plain_text() {
-    let port = free_port();
+    let port = ports::server(0);
     let agent = agent(port, "tls: {certificateRef: {name: ca}}", &[GATEWAY]).await;
     let provider = Provider::start(port, &agent).await;
     let missing = format!("{FAILED}: the Secret in service.tls.certificateRef does not exist");

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use gateway_tests::client::{Connection, get, loopback};
 use gateway_tests::manifests::{http_route, service};
+use gateway_tests::ports;
 use hyper::server::conn::http2;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
@@ -77,7 +78,7 @@ async fn a_backend_that_only_speaks_http2_passes_its_health_check() {
     let backend =
         service("shop", "h2", &[("127.0.0.1", port)]).replacen("protocol: TCP", "appProtocol: kubernetes.io/h2c", 1);
     let route = http_route("a", "  hostnames: [a]\n  rules: [{backendRefs: [{name: h2, port: 80}]}]");
-    let checks = "  healthCheck: {panicThreshold: 0, active: {type: HTTP, http: {path: /}}}";
+    let checks = "  healthCheck: {panicThreshold: 0, active: {type: HTTP, timeout: 30s, http: {path: /}}}";
     let fixture = GatewayFixture::start(&[&backend, &route, &policy("BackendTrafficPolicy", "a", checks)]).await;
     assert_eq!(fixture.wait_for_success(&get("a/")).await.status, 200);
 }
@@ -144,7 +145,7 @@ spec: {{fallback: true, endpoints: [{{ip: {{address: 127.0.0.1, port: {}}}}}]}}"
     );
     let refs = "  rules: [{backendRefs: [{name: idle, port: 80}, {group: gateway.envoyproxy.io, kind: Backend, name: spare}]}]";
     // Only an agent that runs Envoy on its own host accepts a Backend on loopback.
-    let port = gateway_tests::envoy::free_port();
+    let port = ports::HTTP;
     let gateway = gateway_tests::manifests::GATEWAY.replace("port: 8080", &format!("port: {port}"));
     let documents = [gateway, backend, service("shop", "idle", &[]), http_route("a", refs)];
     let (agent, envoy) = (env!("CARGO_BIN_EXE_agent_under_test"), gateway_tests::envoy::binary());

@@ -2,10 +2,11 @@
 
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
-use gateway_tests::envoy::{self, free_port};
+use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::load::Load;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
+use gateway_tests::ports;
 use gateway_tests::wait;
 
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
@@ -14,11 +15,47 @@ fn route_to(backend: &str) -> String {
     http_route("checkout", &format!("  rules: [{{backendRefs: [{{name: {backend}, port: 80}}]}}]"))
 }
 
+/// Waits until `count` more requests of `load` have succeeded.
+pub(crate) async fn wait_for_more_responses(load: &Load, count: usize) {
+    let goal = load.succeeded() + count;
+    wait::until(&format!("{goal} responses"), async || match load.succeeded() {
+        now if now >= goal => Ok(()),
+        now => Err(now),
+    })
+    .await;
+}
+
+/// Waits until the verdict of an HTTPRoute is yes: the agent's proxy is connected, current, and answers its queries.
+pub(crate) async fn wait_until_explained_as_serving(host: &StandaloneAgent, namespace: &str, route: &str) {
+    wait::until(&format!("the verdict yes for {route}"), async || {
+        let report = host.explain("HTTPRoute", namespace, route).await?;
+        anyhow::ensure!(report.get("verdict").is_some_and(|verdict| verdict == "yes"), "{report}");
+        Ok(())
+    })
+    .await;
+}
+
+/// Adds an unrelated object and removes it again. When that is gone, so is every object that went missing before.
+pub(crate) async fn wait_past_the_removal_delay(host: &StandaloneAgent) {
+    let wait_for_marker = async |exists: bool| {
+        wait::until("the marker", async || {
+            let report = host.explain("HTTPRoute", "shop", "marker").await?;
+            anyhow::ensure!(report.pointer("/object/origin").is_some() == exists, "{report}");
+            Ok(())
+        })
+        .await;
+    };
+    host.write("marker.yaml", &[&http_route("marker", "").replace("name: edge", "name: nowhere")]);
+    wait_for_marker(true).await;
+    std::fs::remove_file(host.objects().join("marker.yaml")).expect("the file is there");
+    wait_for_marker(false).await;
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn killing_and_restarting_the_agent_loses_no_request() {
     let program = envoy::binary();
     let (cart, stock) = (EchoBackend::start("cart").await, EchoBackend::start("stock").await);
-    let port = free_port();
+    let port = ports::HTTP;
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));
     let services =
         [service("shop", "cart", &[("127.0.0.1", cart.port)]), service("shop", "stock", &[("127.0.0.1", stock.port)])];
@@ -30,23 +67,15 @@ async fn killing_and_restarting_the_agent_loses_no_request() {
     answered_by(&host, "cart").await;
 
     let load = Load::start(4, port, &get("x/"));
-    let more = async |count: usize| {
-        let goal = load.succeeded() + count;
-        wait::until("more answers", async || match load.succeeded() {
-            now if now >= goal => Ok(()),
-            now => Err(now),
-        })
-        .await;
-    };
-    more(100).await;
+    wait_for_more_responses(&load, 100).await;
     for backend in ["stock", "cart", "stock"] {
         host.kill_agent();
-        more(200).await;
+        wait_for_more_responses(&load, 200).await;
         // The restarted agent applies a change that was made while it was down.
         host.write("checkout.yaml", &[&route_to(backend)]);
         host.start_agent();
         answered_by(&host, backend).await;
-        more(100).await;
+        wait_for_more_responses(&load, 100).await;
     }
     let tally = load.stop().await;
     println!(
@@ -63,7 +92,7 @@ async fn killing_and_restarting_the_agent_loses_no_request() {
 async fn restarted_agent_never_reports_a_serving_route_as_broken() {
     let program = envoy::binary();
     let cart = EchoBackend::start("cart").await;
-    let gateway = GATEWAY.replace("port: 8080", &format!("port: {}", free_port()));
+    let gateway = GATEWAY.replace("port: 8080", &format!("port: {}", ports::HTTP));
     let mut host = StandaloneAgent::start(
         AGENT,
         &program,
@@ -71,7 +100,10 @@ async fn restarted_agent_never_reports_a_serving_route_as_broken() {
     );
     // The first round is the fleet's own beginning.
     for round in 0..4 {
-        let start = std::time::Instant::now();
+        if round > 0 {
+            host.kill_agent();
+            host.start_agent();
+        }
         let mut seen = Vec::new();
         wait::until("that it serves", async || {
             let report = host.explain("HTTPRoute", "shop", "checkout").await.map_err(|error| format!("{error:#}"))?;
@@ -80,11 +112,8 @@ async fn restarted_agent_never_reports_a_serving_route_as_broken() {
             if verdict == "yes" { Ok(()) } else { Err(report.to_string()) }
         })
         .await;
-        println!("the agent knew after {:?}", start.elapsed());
         let broken = seen.iter().find(|(verdict, _)| verdict == "no");
         assert!(round == 0 || broken.is_none(), "{broken:?}");
-        host.kill_agent();
-        host.start_agent();
     }
 }
 
@@ -93,7 +122,7 @@ async fn restarted_agent_never_reports_a_serving_route_as_broken() {
 async fn files_broken_while_the_agent_is_down_keep_their_last_valid_objects() {
     let program = envoy::binary();
     let cart = EchoBackend::start("cart").await;
-    let port = free_port();
+    let port = ports::HTTP;
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));
     let mut host =
         StandaloneAgent::start(AGENT, &program, &[&gateway, &service("shop", "cart", &[("127.0.0.1", cart.port)])]);
@@ -116,25 +145,33 @@ spec:
     host.kill_agent();
     host.write("policy.yaml", &[&policy.replace("Deny}", "Deny")]);
     host.write("checkout.yaml", &[&route_to("cart").replace("]}]", "]")]);
+    let (open_load, closed_load) = (Load::start(1, port, &open), Load::start(1, port, &closed));
     host.start_agent();
     wait::until("that the agent has read the files", async || {
         let report = host.explain("SecurityPolicy", "shop", "guard").await.map_err(|error| format!("{error:#}"))?;
         if report.to_string().contains("not YAML") { Ok(()) } else { Err(report.to_string()) }
     })
     .await;
-    for _ in 0..50 {
-        let statuses =
-            (open.send(port).await.map(|it| it.status).ok(), closed.send(port).await.map(|it| it.status).ok());
-        assert_eq!(statuses, (Some(200), Some(403)));
-        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-    }
+    wait_past_the_removal_delay(&host).await;
+    // Once Envoy has this route, it has the configuration of the restarted agent.
+    let redirect = "{filters: [{type: RequestRedirect, requestRedirect: {scheme: https}}]}";
+    host.write("new.yaml", &[&http_route("new", &format!("  hostnames: [new.example.com]\n  rules: [{redirect}]"))]);
+    get("new.example.com/").send_until(port, |response| response.status == 302, || host.log()).await;
+    assert_eq!(closed.send(port).await.unwrap().status, 403);
+    assert_eq!(open.send(port).await.unwrap().status, 200);
+    let (open, closed) = (open_load.stop().await, closed_load.stop().await);
+    assert!(open.total() > 0 && open.failed.is_empty(), "{open:?}");
+    assert!(
+        closed.succeeded.is_empty() && closed.failed.iter().all(|failure| failure.starts_with("403")),
+        "{closed:?}"
+    );
 }
 
 #[tokio::test]
 async fn graceful_agent_shutdown_stops_its_envoys() {
     let program = envoy::binary();
     let cart = EchoBackend::start("cart").await;
-    let port = free_port();
+    let port = ports::HTTP;
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));
     let host = StandaloneAgent::start(
         AGENT,

@@ -1,9 +1,9 @@
 //! Backend priorities, gRPC-JSON transcoding, the host of mirrored requests, and Backends that name a Service.
 
 use gateway_tests::client::get;
-use gateway_tests::envoy::free_port;
 use gateway_tests::grpc::GrpcServices;
 use gateway_tests::manifests::{filter_ref, http_route, route_filter, service};
+use gateway_tests::ports;
 use gateway_tests::proto_descriptors::{BODY, GET, POST, authorization, config_map};
 use gateway_tests::wait;
 use serde_json::json;
@@ -44,7 +44,7 @@ async fn requests_go_to_the_first_priority_that_has_healthy_endpoints() {
     let preferred = backend_ref("spare").replace('}', &format!(", filters: [{}]}}", filter_ref("p0")));
     let mut documents = vec![
         service("shop", "idle", &[]),
-        service("shop", "dead", &[("127.0.0.1", free_port())]),
+        service("shop", "dead", &[("127.0.0.1", ports::CLOSED)]),
         backend("spare", "stock", ", fallback: true"),
         backend("asleep", "idle", ", fallback: true"),
         backend("fast", "stock", ", appProtocols: [gateway.envoyproxy.io/h2c]"),
@@ -52,7 +52,7 @@ async fn requests_go_to_the_first_priority_that_has_healthy_endpoints() {
         route("empty", "", &ranked(&[("idle", 0), ("cart", 128), ("stock", 5)])),
         route("standby", "", &ranked(&[("cart", 0), ("idle", 5)])),
         route("failing", "", &ranked(&[("dead", 0), ("cart", 128), ("stock", 5)])),
-        policy("BackendTrafficPolicy", "failing", "  healthCheck: {active: {type: TCP, tcp: {}}}"),
+        policy("BackendTrafficPolicy", "failing", "  healthCheck: {active: {type: TCP, timeout: 30s, tcp: {}}}"),
         route("fallback", "", &format!("{cart}, {}, {}", backend_ref("spare"), backend_ref("asleep"))),
         route("overridden", "", &format!("{preferred}, {}", ranked(&[("cart", 1)]))),
         route("fast", "", &backend_ref("fast")),

@@ -5,16 +5,17 @@ use std::time::Duration;
 use axum::Router;
 use axum::routing::post;
 use gateway_tests::client::{TestResponse, get, loopback};
-use gateway_tests::envoy::free_port;
 use gateway_tests::grpc::GrpcServices;
 use gateway_tests::load::Load;
 use gateway_tests::manifests::{GATEWAY, service};
 use gateway_tests::oidc::{ANN_TOKEN, JWKS, cookies};
+use gateway_tests::ports;
 use gateway_tests::wait;
 use tokio::net::{TcpListener, UdpSocket};
 
 use crate::authentication::LOGIN_SECRETS;
 use crate::l4_routes::{route, start_udp_backend};
+use crate::restart::wait_for_more_responses;
 use crate::{GatewayFixture, policy, route_with_security_policy};
 
 /// A token with the claim `"https://example.com/org": {"a.b": "shop"}`.
@@ -144,30 +145,34 @@ async fn oidc_uses_custom_cookie_names_chunked_tokens_and_the_post_logout_redire
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn open_connections_keep_working_while_a_jwt_policy_changes() {
-    for behavior in ["", V1_10] {
-        let fixture = GatewayFixture::configured(behavior, &gateway(), &[]).await;
-        let request = get("api.example.com/").header("authorization", &format!("Bearer {ANN_TOKEN}"));
-        let edit = async |header: &str| {
-            fixture.agent.write(
-                "api.yaml",
-                &[&route_with_security_policy("api", &jwt(&format!("{{header: {header}, claim: sub}}")))],
-            );
-            fixture
-                .wait_for_response(&request, |response| {
-                    response.status == 200 && response.seen_header(header).is_some()
-                })
-                .await;
-        };
-        edit("x-first").await;
-        let load = Load::start(2, fixture.port, &request);
-        for header in ["x-second", "x-third"] {
-            edit(header).await;
-            let before = load.succeeded();
-            wait::until("more responses", async || (load.succeeded() > before + 10).then_some(()).ok_or("none")).await;
-        }
-        let failed = load.stop().await.failed;
-        assert!(!failed.iter().any(|it| it.starts_with("40")), "{behavior}{failed:?}");
+    assert_jwt_changes_reject_no_request("").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn open_connections_keep_working_while_a_jwt_policy_changes_with_behavior_v1_10() {
+    assert_jwt_changes_reject_no_request(V1_10).await;
+}
+
+async fn assert_jwt_changes_reject_no_request(behavior: &str) {
+    let fixture = GatewayFixture::configured(behavior, &gateway(), &[]).await;
+    let request = get("api.example.com/").header("authorization", &format!("Bearer {ANN_TOKEN}"));
+    let edit = async |header: &str| {
+        fixture.agent.write(
+            "api.yaml",
+            &[&route_with_security_policy("api", &jwt(&format!("{{header: {header}, claim: sub}}")))],
+        );
+        fixture
+            .wait_for_response(&request, |response| response.status == 200 && response.seen_header(header).is_some())
+            .await;
+    };
+    edit("x-first").await;
+    let load = Load::start(2, fixture.port, &request);
+    for header in ["x-second", "x-third"] {
+        edit(header).await;
+        wait_for_more_responses(&load, 11).await;
     }
+    let failed = load.stop().await.failed;
+    assert!(!failed.iter().any(|it| it.starts_with("40")), "{failed:?}");
 }
 
 /// Whether a datagram from `127.0.0.host` gets a response.
@@ -178,7 +183,17 @@ async fn is_served(host: u8, port: u16) -> bool {
 }
 
 #[tokio::test]
-async fn udp_clients_are_authorized_by_their_address() {
+async fn udp_clients_are_authorized_by_the_policy_of_their_route() {
+    assert_udp_authorization("", false).await;
+}
+
+#[tokio::test]
+async fn udp_clients_are_authorized_by_the_gateways_policy_too_with_behavior_v1_10() {
+    assert_udp_authorization(V1_10, true).await;
+}
+
+/// Checks four UDPRoutes. `inherits` tells whether the one without a policy gets that of the Gateway.
+async fn assert_udp_authorization(behavior: &str, inherits: bool) {
     let backend = start_udp_backend("dns").await;
     let rule = |action: &str, range: &str| format!("{{action: {action}, principal: {{clientCIDRs: [{range}]}}}}");
     let own = |name: &str, rules: &str| {
@@ -189,40 +204,43 @@ async fn udp_clients_are_authorized_by_their_address() {
         "  authorization: {{rules: [{}, {{action: Allow, principal: {{headers: [{{name: x-a, values: [b]}}]}}}}]}}",
         rule("Allow", "127.0.0.1/32")
     );
-    for (behavior, inherits) in [("", false), (V1_10, true)] {
-        let listeners = ["ordered", "blocklist", "nobody", "inherits"].map(|name| (name, free_port()));
-        let mut documents = vec![
-            service("shop", "dns", &[("127.0.0.1", backend)]).replace("protocol: TCP", "protocol: UDP"),
-            own("ordered", &format!("rules: [{}, {}]", rule("Deny", "127.0.0.5/32"), rule("Allow", "127.0.0.0/29"))),
-            own("blocklist", &format!("defaultAction: Allow, rules: [{}]", rule("Deny", "127.0.0.5/32"))),
-            own("nobody", "defaultAction: Deny"),
-            policy("SecurityPolicy", "edge", &inherited).replace("HTTPRoute", "Gateway").replace("shop", "infra"),
-        ];
-        let mut gateway = gateway();
-        for (name, port) in listeners {
-            let listener =
-                format!("{{name: {name}, protocol: UDP, port: {port}, allowedRoutes: {{namespaces: {{from: All}}}}}}");
-            gateway = gateway.replace("  listeners:\n", &format!("  listeners:\n  - {listener}\n"));
-            documents.push(route("UDPRoute", name, "", "{name: dns, port: 80}"));
-        }
-        let documents: Vec<&str> = documents.iter().map(String::as_str).collect();
-        let fixture = GatewayFixture::configured(behavior, &gateway, &documents).await;
-        // For the clients 127.0.0.1, 127.0.0.5 and 127.0.0.9.
-        let expected = [[true, false, false], [true, false, true], [false; 3], [inherits, false, false]];
-        for ((name, port), expected) in listeners.into_iter().zip(expected) {
-            for (host, is_allowed) in [1, 5, 9].into_iter().zip(expected) {
-                if is_allowed {
-                    wait::until(name, async || {
-                        is_served(host, port).await.then_some(()).ok_or_else(|| fixture.envoy.log())
-                    })
-                    .await;
-                } else {
-                    assert!(!is_served(host, port).await, "{behavior}{name} serves 127.0.0.{host}");
-                }
-            }
-            let status = fixture.agent.status("UDPRoute", &format!("shop/{name}")).to_string();
-            assert_eq!(status.contains("AuthorizationNotInherited"), name == "inherits" && !inherits, "{status}");
-        }
-        assert_eq!(fixture.nacks(), Vec::<String>::new());
+    let listeners = [
+        ("ordered", ports::listener(0)),
+        ("blocklist", ports::listener(1)),
+        ("nobody", ports::listener(2)),
+        ("inherits", ports::listener(3)),
+    ];
+    let mut documents = vec![
+        service("shop", "dns", &[("127.0.0.1", backend)]).replace("protocol: TCP", "protocol: UDP"),
+        own("ordered", &format!("rules: [{}, {}]", rule("Deny", "127.0.0.5/32"), rule("Allow", "127.0.0.0/29"))),
+        own("blocklist", &format!("defaultAction: Allow, rules: [{}]", rule("Deny", "127.0.0.5/32"))),
+        own("nobody", "defaultAction: Deny"),
+        policy("SecurityPolicy", "edge", &inherited).replace("HTTPRoute", "Gateway").replace("shop", "infra"),
+    ];
+    let mut gateway = gateway();
+    for (name, port) in listeners {
+        let listener =
+            format!("{{name: {name}, protocol: UDP, port: {port}, allowedRoutes: {{namespaces: {{from: All}}}}}}");
+        gateway = gateway.replace("  listeners:\n", &format!("  listeners:\n  - {listener}\n"));
+        documents.push(route("UDPRoute", name, "", "{name: dns, port: 80}"));
     }
+    let documents: Vec<&str> = documents.iter().map(String::as_str).collect();
+    let fixture = GatewayFixture::configured(behavior, &gateway, &documents).await;
+    // For the clients 127.0.0.1, 127.0.0.5 and 127.0.0.9.
+    let expected = [[true, false, false], [true, false, true], [false; 3], [inherits, false, false]];
+    for ((name, port), expected) in listeners.into_iter().zip(expected) {
+        for (host, is_allowed) in [1, 5, 9].into_iter().zip(expected) {
+            if is_allowed {
+                wait::until(name, async || {
+                    is_served(host, port).await.then_some(()).ok_or_else(|| fixture.envoy.log())
+                })
+                .await;
+            } else {
+                assert!(!is_served(host, port).await, "{name} serves 127.0.0.{host}");
+            }
+        }
+        let status = fixture.agent.status("UDPRoute", &format!("shop/{name}")).to_string();
+        assert_eq!(status.contains("AuthorizationNotInherited"), name == "inherits" && !inherits, "{status}");
+    }
+    assert_eq!(fixture.nacks(), Vec::<String>::new());
 }

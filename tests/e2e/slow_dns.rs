@@ -6,12 +6,13 @@ use std::time::Duration;
 use gateway_shared::reports::report::{Report, Verdict};
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
-use gateway_tests::envoy::{self, free_port};
+use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::host_admin::stat;
 use gateway_tests::load::Load;
 use gateway_tests::manifests::{http_route, service};
-use gateway_tests::wait;
+use gateway_tests::ports;
+use gateway_tests::wait::{self, WAIT_TIMEOUT};
 use tokio::net::UdpSocket;
 
 use crate::{gateway_with_envoy_proxy, l4_routes, policy};
@@ -29,7 +30,7 @@ struct DnsFixture {
 
 impl DnsFixture {
     async fn start(more: &[&str]) -> Self {
-        let (cart, port) = (EchoBackend::start("cart").await, free_port());
+        let (cart, port) = (EchoBackend::start("cart").await, ports::HTTP);
         let dns = Arc::new(UdpSocket::bind("127.0.0.1:0").await.expect("loopback has a free port"));
         let resolver = format!(
             "{{name: envoy.network.dns_resolver.cares, typed_config: {{
@@ -44,7 +45,7 @@ impl DnsFixture {
         };
         let tcp = format!(
             "  listeners:\n  - {{name: tcp, protocol: TCP, port: {}, allowedRoutes: {{namespaces: {{from: All}}}}}}\n",
-            free_port()
+            ports::TCP
         );
         let documents = [
             gateway_with_envoy_proxy(&format!("bootstrap: {{type: JSONPatch, jsonPatches: [{patch}]}}"))
@@ -81,9 +82,14 @@ impl DnsFixture {
     }
 
     async fn wait_until_serving(&self, route: &str) {
-        get(&format!("{route}.example.com/"))
-            .send_until(self.port, |response| response.status == 200, || self.host.log())
-            .await;
+        // After a lookup has failed, Envoy waits 30 s before the next.
+        let serving = wait::within(Duration::from_secs(30) + WAIT_TIMEOUT, route, async || {
+            match get(&format!("{route}.example.com/")).send(self.port).await {
+                Ok(response) if response.status == 200 => Ok(()),
+                other => Err(format!("{other:?}\n{}", self.host.log())),
+            }
+        });
+        serving.await.expect("the route serves");
     }
 
     /// Waits until `explain` has this verdict for the Route, and its findings have all `words`.

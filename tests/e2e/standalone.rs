@@ -5,16 +5,16 @@ use std::time::Duration;
 
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
-use gateway_tests::envoy::{self, free_port};
+use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::load::Load;
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
+use gateway_tests::ports;
 use gateway_tests::wait;
 
-const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
+use crate::restart::wait_past_the_removal_delay;
 
-/// Longer than an object has to be missing to be gone.
-const SETTLED: Duration = Duration::from_millis(1500);
+const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 
 fn route_to(backend: &str) -> String {
     http_route("checkout", &format!("  rules: [{{backendRefs: [{{name: {backend}, port: 80}}]}}]"))
@@ -37,7 +37,7 @@ async fn partial_or_broken_files_and_a_deleted_gateway_class_lose_no_request() {
     const TAKEN_OVER: &str = "adopting a running Envoy process";
     let program = envoy::binary();
     let (cart, stock) = (EchoBackend::start("cart").await, EchoBackend::start("stock").await);
-    let port = free_port();
+    let port = ports::HTTP;
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));
     let services =
         [service("shop", "cart", &[("127.0.0.1", cart.port)]), service("shop", "stock", &[("127.0.0.1", stock.port)])];
@@ -46,9 +46,9 @@ async fn partial_or_broken_files_and_a_deleted_gateway_class_lose_no_request() {
     wait_for_backend(&host, port, "cart").await;
     let load = Load::start(2, port, &get("x/"));
 
-    // `(sleep .5; cat gateway.yaml) > gateway.yaml`, and a writer that is slower than anything is settled.
+    // `(sleep .5; cat gateway.yaml) > gateway.yaml`, and a writer that pauses for longer than the removal delay.
     let whole = file(&[&gateway, &services[0], &services[1]]);
-    for pause in [Duration::from_millis(500), SETTLED] {
+    for pause in [Duration::from_millis(500), Duration::from_millis(1500)] {
         let mut file = std::fs::File::create(host.objects().join("objects.yaml")).unwrap();
         tokio::time::sleep(pause).await;
         file.write_all(whole.as_bytes()).unwrap();
@@ -60,25 +60,27 @@ async fn partial_or_broken_files_and_a_deleted_gateway_class_lose_no_request() {
     let (class, rest) = gateway.split_once("---").unwrap();
     host.write("objects.yaml", &[rest, &services[0], &services[1]]);
     wait_for_log(&host, "the GatewayClass is deleted or invalid", 1).await;
-    tokio::time::sleep(SETTLED).await;
+    wait_past_the_removal_delay(&host).await;
 
     // So it is for an agent that never saw the class, and for one beside a broken file.
     host.kill_agent();
     host.start_agent();
     wait_for_log(&host, TAKEN_OVER, 1).await;
-    tokio::time::sleep(SETTLED).await;
+    wait_past_the_removal_delay(&host).await;
     host.kill_agent();
     host.write("objects.yaml", &["kind: ["]);
     host.start_agent();
     wait_for_log(&host, TAKEN_OVER, 2).await;
-    tokio::time::sleep(SETTLED).await;
+    wait_past_the_removal_delay(&host).await;
     host.write("objects.yaml", &[class, rest, &services[0], &services[1]]);
     host.write("checkout.yaml", &[&route_to("cart")]);
     wait_for_backend(&host, port, "cart").await;
 
     // Another configuration is another agent, with the same Envoy.
     let text = std::fs::read_to_string(host.configuration()).unwrap();
-    std::fs::write(host.configuration(), text.replace("enableBackend: true", "enableBackend: false")).unwrap();
+    let draft = host.configuration().with_extension("part");
+    std::fs::write(&draft, text.replace("enableBackend: true", "enableBackend: false")).unwrap();
+    std::fs::rename(draft, host.configuration()).unwrap();
     wait_for_log(&host, TAKEN_OVER, 3).await;
     host.write("checkout.yaml", &[&route_to("stock")]);
     wait_for_backend(&host, port, "stock").await;
@@ -104,7 +106,7 @@ fn subcommands_run_with_the_agents_environment_variables_set() {
 
 #[tokio::test]
 async fn standalone_oidc_works_without_the_hmac_secret() {
-    let port = free_port();
+    let port = ports::HTTP;
     let login = "  oidc:
     clientID: shop
     clientSecret: {name: client}
@@ -125,7 +127,7 @@ async fn standalone_oidc_works_without_the_hmac_secret() {
 
 #[tokio::test]
 async fn listener_socket_follows_a_change_of_ip_family() {
-    let port = free_port();
+    let port = ports::HTTP;
     let with = |family: &str| {
         crate::gateway_with_envoy_proxy(&format!("ipFamily: {family}")).replace("PORT", &port.to_string())
     };

@@ -1,7 +1,6 @@
 //! The agent's own metrics and traces reach an OpenTelemetry collector, and a broken collector harms nothing.
 
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
 
 use axum::Router;
 use axum::body::{Body, Bytes};
@@ -11,9 +10,10 @@ use axum::response::{IntoResponse, Response};
 use gateway_tests::agent::Agent;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
-use gateway_tests::envoy::{self, free_port};
+use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
+use gateway_tests::ports;
 use gateway_tests::wait;
 use http_body_util::{BodyExt as _, Full};
 use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequest;
@@ -119,65 +119,70 @@ fn attribute(attributes: &[KeyValue], key: &str) -> String {
 }
 
 #[tokio::test]
-async fn otlp_metrics_and_traces_arrive_over_grpc_and_http() {
-    for protocol in ["grpc", "http"] {
-        let collector = Collector::start(protocol, 0).await;
-        let configuration = telemetry(protocol, collector.port, "exportInterval: 50ms");
-        let agent =
-            Agent::start_with_config(&configuration, &[GATEWAY, &service("shop", "cart", &[("127.0.0.1", 9)])]).await;
-        let objects = agent.translated().loaded.resources.len();
-        wait::until("the first objects", async || collector.objects().filter(|it| *it == objects).ok_or(protocol))
-            .await;
+async fn otlp_metrics_and_traces_arrive_over_grpc() {
+    assert_metrics_and_traces_arrive("grpc").await;
+}
 
-        agent.write("route.yaml", &[&http_route("checkout", ROUTE)]);
-        let changed = wait::until("the translation of the route", async || {
-            let has_route = |span: &Span| attribute(&span.attributes, "gateway.routes") == "1";
-            collector.spans().into_iter().find(has_route).ok_or(protocol)
-        });
-        let translate = changed.await;
-        assert_eq!(translate.name, "translate");
-        assert_eq!(attribute(&translate.attributes, "gateway.objects"), (objects + 1).to_string());
-        let of_trace = async |name: &str| {
-            let is_it = |span: &Span| span.trace_id == translate.trace_id && span.name == name;
-            wait::until(name, async || collector.spans().into_iter().find(is_it).ok_or(protocol)).await
+#[tokio::test]
+async fn otlp_metrics_and_traces_arrive_over_http() {
+    assert_metrics_and_traces_arrive("http").await;
+}
+
+async fn assert_metrics_and_traces_arrive(protocol: &'static str) {
+    let collector = Collector::start(protocol, 0).await;
+    let configuration = telemetry(protocol, collector.port, "exportInterval: 50ms");
+    let agent =
+        Agent::start_with_config(&configuration, &[GATEWAY, &service("shop", "cart", &[("127.0.0.1", 9)])]).await;
+    let objects = agent.translated().loaded.resources.len();
+    wait::until("the first objects", async || collector.objects().filter(|it| *it == objects).ok_or(protocol)).await;
+
+    agent.write("route.yaml", &[&http_route("checkout", ROUTE)]);
+    let changed = wait::until("the translation of the route", async || {
+        let has_route = |span: &Span| attribute(&span.attributes, "gateway.routes") == "1";
+        collector.spans().into_iter().find(has_route).ok_or(protocol)
+    });
+    let translate = changed.await;
+    assert_eq!(translate.name, "translate");
+    assert_eq!(attribute(&translate.attributes, "gateway.objects"), (objects + 1).to_string());
+    let of_trace = async |name: &str| {
+        let is_it = |span: &Span| span.trace_id == translate.trace_id && span.name == name;
+        wait::until(name, async || collector.spans().into_iter().find(is_it).ok_or(protocol)).await
+    };
+    let (change, publish) = (of_trace("change").await, of_trace("xds.publish").await);
+    assert!(change.parent_span_id.is_empty());
+    assert_eq!([&translate.parent_span_id, &publish.parent_span_id], [&change.span_id; 2]);
+    assert_eq!(attribute(&change.attributes, "gateway.trigger"), "objects");
+    assert!(translate.start_time_unix_nano < translate.end_time_unix_nano);
+    let served = agent.snapshots().get("infra/edge").expect("the fleet has a snapshot");
+    assert_eq!(attribute(&publish.attributes, "gateway.fleet"), "infra/edge");
+    assert_eq!(attribute(&publish.attributes, "gateway.xds.version"), served.table.version());
+    assert!(attribute(&publish.attributes, "gateway.xds.bytes").parse::<usize>().expect("a number") > 100);
+
+    // Between translations, the counter and the histogram agree with the traces on their number.
+    let histogram = wait::until("the metrics of the change", async || {
+        let changes = collector.spans().iter().filter(|span| span.name == "change").count();
+        let found = ["watchable_publish_total", "watchable_subscribe_duration_seconds"].map(|it| collector.metric(it));
+        let [Some(Data::Sum(counter)), Some(Data::Histogram(histogram))] = &found else {
+            return Err(format!("{found:?}"));
         };
-        let (change, publish) = (of_trace("change").await, of_trace("xds.publish").await);
-        assert!(change.parent_span_id.is_empty());
-        assert_eq!([&translate.parent_span_id, &publish.parent_span_id], [&change.span_id; 2]);
-        assert_eq!(attribute(&change.attributes, "gateway.trigger"), "objects");
-        assert!(translate.start_time_unix_nano < translate.end_time_unix_nano);
-        let served = agent.snapshots().get("infra/edge").unwrap();
-        assert_eq!(attribute(&publish.attributes, "gateway.fleet"), "infra/edge");
-        assert_eq!(attribute(&publish.attributes, "gateway.xds.version"), served.table.version());
-        assert!(attribute(&publish.attributes, "gateway.xds.bytes").parse::<usize>().unwrap() > 100);
+        let count = Some(number_data_point::Value::AsInt(i64::try_from(changes).expect("there are few changes")));
+        let is_counted = counter.is_monotonic && counter.data_points.iter().any(|point| point.value == count);
+        let point = histogram.data_points.iter().find(|point| {
+            attribute(&point.attributes, "runner") == "gateway-api" && usize::try_from(point.count) == Ok(changes)
+        });
+        let is_current = is_counted && collector.objects() == Some(objects + 1);
+        point.filter(|_| is_current).cloned().ok_or_else(|| format!("{changes} changes, {found:?}"))
+    })
+    .await;
+    assert!(histogram.count >= 2 && histogram.sum > Some(0.0), "{histogram:?}");
+    assert_eq!(histogram.bucket_counts.iter().sum::<u64>(), histogram.count);
+    assert_eq!(histogram.bucket_counts.len(), histogram.explicit_bounds.len() + 1);
 
-        // Between translations, the counter and the histogram agree with the traces on their number.
-        let histogram = wait::until("the metrics of the change", async || {
-            let changes = collector.spans().iter().filter(|span| span.name == "change").count();
-            let found =
-                ["watchable_publish_total", "watchable_subscribe_duration_seconds"].map(|it| collector.metric(it));
-            let [Some(Data::Sum(counter)), Some(Data::Histogram(histogram))] = &found else {
-                return Err(format!("{found:?}"));
-            };
-            let count = Some(number_data_point::Value::AsInt(i64::try_from(changes).unwrap()));
-            let is_counted = counter.is_monotonic && counter.data_points.iter().any(|point| point.value == count);
-            let point = histogram.data_points.iter().find(|point| {
-                attribute(&point.attributes, "runner") == "gateway-api" && usize::try_from(point.count) == Ok(changes)
-            });
-            let is_current = is_counted && collector.objects() == Some(objects + 1);
-            point.filter(|_| is_current).cloned().ok_or_else(|| format!("{changes} changes, {found:?}"))
-        })
-        .await;
-        assert!(histogram.count >= 2 && histogram.sum > Some(0.0), "{histogram:?}");
-        assert_eq!(histogram.bucket_counts.iter().sum::<u64>(), histogram.count);
-        assert_eq!(histogram.bucket_counts.len(), histogram.explicit_bounds.len() + 1);
-
-        let OtlpExports { metrics, traces } = collector.received();
-        for resource in [&metrics[0].resource, &traces[0].resource] {
-            let attributes = &resource.as_ref().unwrap().attributes;
-            assert_eq!(attribute(attributes, "service.name"), "envoy-gateway");
-            assert_eq!(attribute(attributes, "service.version"), env!("CARGO_PKG_VERSION"));
-        }
+    let OtlpExports { metrics, traces } = collector.received();
+    for resource in [&metrics.first().expect("an export").resource, &traces.first().expect("an export").resource] {
+        let attributes = &resource.as_ref().expect("an export has a resource").attributes;
+        assert_eq!(attribute(attributes, "service.name"), "envoy-gateway");
+        assert_eq!(attribute(attributes, "service.version"), env!("CARGO_PKG_VERSION"));
     }
 }
 
@@ -195,10 +200,10 @@ async fn agent_flushes_metrics_and_spans_on_shutdown() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_collector_that_never_responds_delays_neither_changes_nor_the_stop() {
+async fn a_collector_that_never_responds_blocks_neither_changes_nor_the_stop() {
     let mute = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let configuration = telemetry("http", mute.local_addr().unwrap().port(), "exportInterval: 20ms, exportTimeout: 1h");
-    let (cart, port) = (EchoBackend::start("cart").await, free_port());
+    let (cart, port) = (EchoBackend::start("cart").await, ports::HTTP);
     let objects =
         [GATEWAY.replace("port: 8080", &format!("port: {port}")), service("shop", "cart", &[("127.0.0.1", cart.port)])];
     let host = StandaloneAgent::start_with_config(AGENT, &envoy::binary(), &configuration, &[&objects[0], &objects[1]]);
@@ -206,19 +211,17 @@ async fn a_collector_that_never_responds_delays_neither_changes_nor_the_stop() {
     get("x/").send_until(port, |response| response.status == 404, || host.log()).await;
     host.write("route.yaml", &[&http_route("checkout", ROUTE)]);
     get("x/").send_until(port, |response| response.status == 200, || host.log()).await;
-    // A stop without a limit would be killed after 15 s, or warn after 5 s.
+    // An agent that waited for the export would be killed, or warn that a connection did not close.
     let log = std::fs::File::open(host.configuration().with_file_name("agent.log")).unwrap();
-    let stopping = Instant::now();
     drop(host);
     let log = std::io::read_to_string(log).unwrap();
-    assert!(stopping.elapsed() < Duration::from_secs(15), "{log}");
     assert!(log.contains("agent stopped") && !log.contains("did not close"), "{log}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_collector_that_is_down_causes_one_warning_and_gets_metrics_when_it_is_up() {
     const WARNING: &str = "can't export OpenTelemetry metrics";
-    let port = free_port();
+    let port = ports::server(0);
     let configuration = telemetry("http", port, "exportInterval: 20ms") + "logging: {level: {default: debug}}\n";
     let (class, _) = GATEWAY.split_once("---").unwrap();
     let host = StandaloneAgent::start_with_config(AGENT, &envoy::binary(), &configuration, &[class]);

@@ -2,10 +2,11 @@
 
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::{TestRequest, get, raw};
-use gateway_tests::envoy::{self, free_port};
+use gateway_tests::envoy;
 use gateway_tests::grpc::GrpcServices;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::manifests::{GATEWAY, filter_ref, http_route, route_filter, service};
+use gateway_tests::ports;
 use gateway_tests::proto_descriptors::{BODY, POST, authorization, config_map};
 use gateway_tests::wait;
 
@@ -18,7 +19,7 @@ const LARGE: usize = 200_000;
 
 #[tokio::test]
 async fn backend_request_timeout_above_the_default_is_reached_with_retries() {
-    let rule = "{retry: {attempts: 1}, timeouts: {backendRequest: 20s}, backendRefs: [{name: cart, port: 80}]}";
+    let rule = "{retry: {attempts: 1}, timeouts: {backendRequest: 60s}, backendRefs: [{name: cart, port: 80}]}";
     let fixture = GatewayFixture::with_route(&format!("  rules: [{rule}]")).await;
     fixture.wait_for_success(&get("shop/")).await;
     assert_eq!(get("shop/delay/15500").send(fixture.port).await.unwrap().status, 200);
@@ -50,7 +51,7 @@ async fn envoy_skips_the_settings_that_the_warnings_name() {
         format!("  responseOverride: [{{match: {{statusCodes: [{{value: 404}}]}}, redirect: {target}}}]")
     };
     let body = "  extAuth: {http: {backendRefs: [{name: stock, port: 80}]}, bodyToExtAuth: {maxRequestBytes: 1000000}}";
-    let delay = "  faultInjection: {delay: {fixedDelay: 2500ms}}\n  timeout: {http: {requestTimeout: 2s}}";
+    let delay = "  faultInjection: {delay: {fixedDelay: 5500ms}}\n  timeout: {http: {requestTimeout: 5s}}";
     let fixture = GatewayFixture::start(&[
         &route_with_traffic_policy("routed", &redirect("limited.example.com")),
         &route_with_traffic_policy("unrouted", &redirect("status.example.org")),
@@ -69,7 +70,7 @@ async fn envoy_skips_the_settings_that_the_warnings_name() {
 
 #[tokio::test]
 async fn explain_reports_a_retry_that_a_large_body_prevents() {
-    let (cart, port) = (EchoBackend::start("cart").await, free_port());
+    let (cart, port) = (EchoBackend::start("cart").await, ports::HTTP);
     let retry = "  retry: {numRetries: 1}";
     let documents = [
         GATEWAY.replace("port: 8080", &format!("port: {port}")),
@@ -87,7 +88,8 @@ async fn explain_reports_a_retry_that_a_large_body_prevents() {
         let report = wait::until("the finding", async || {
             let report =
                 host.explain("HTTPRoute", "shop", name).await.map_err(|error| format!("{error:#}"))?.to_string();
-            if report.contains("EGX-5108") { Ok(report) } else { Err(report) }
+            let has_counted = tries > 1 || report.contains("gave up the retry");
+            if report.contains("EGX-5108") && has_counted { Ok(report) } else { Err(report) }
         })
         .await;
         for part in ["gave up the retry", "32Ki (the default)"] {

@@ -5,9 +5,11 @@ use std::io::Write as _;
 
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
-use gateway_tests::envoy::{self, free_port};
+use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
+use gateway_tests::ports;
+use gateway_tests::wait;
 use kubectl_gateway::exit::Exit;
 use kubectl_gateway::render::style::Environment;
 use tokio::net::TcpListener;
@@ -25,7 +27,7 @@ struct Standalone {
 
 impl Standalone {
     async fn start() -> Self {
-        let (backend, port) = (EchoBackend::start("cart").await, free_port());
+        let (backend, port) = (EchoBackend::start("cart").await, ports::HTTP);
         let objects = [
             GATEWAY.replace("port: 8080", &format!("port: {port}")),
             service("shop", "cart", &[("127.0.0.1", backend.port)]),
@@ -111,8 +113,12 @@ async fn wait_continues_while_the_new_listener_warms_and_the_old_one_serves() {
     let jwt = format!("  jwt: {{providers: [{{name: idp, remoteJWKS: {{uri: '{uri}'}}}}]}}");
     fixture.host.write("policy.yaml", &[&policy("SecurityPolicy", "checkout", &jwt)]);
     let request = silent.accept().await.expect("Envoy requests the keys");
-    let text = fixture.expect_exit(Exit::TimedOut, "wait securitypolicy/checkout --for=acked --timeout=600ms").await;
-    assert!(text.contains("still uses the previous version of listener"), "{text}");
+    wait::until("the ACK of the new listener", async || {
+        let text =
+            fixture.expect_exit(Exit::TimedOut, "wait securitypolicy/checkout --for=acked --timeout=600ms").await;
+        if text.contains("still uses the previous version of listener") { Ok(()) } else { Err(text) }
+    })
+    .await;
     assert_eq!(fixture.status_with("none").await, 200);
     drop((request, silent));
     fixture.expect_exit(Exit::Success, "wait securitypolicy/checkout --for=acked").await;

@@ -3,6 +3,7 @@
 use axum::http::StatusCode;
 use gateway_tests::certificates::{TestCa, config_map, tls_terminator};
 use gateway_tests::client::{TestResponse, get};
+use gateway_tests::wait;
 
 use crate::wasm_server::{LOGIN, WasmServer, header_module, layer, pull_secret, sha256};
 use crate::{GatewayFixture, route_with_policy};
@@ -24,6 +25,17 @@ fn has_module_header(value: &str) -> impl Fn(&TestResponse) -> bool {
 
 /// The status of a policy that isn't in force.
 const REFUSED: &str = "ancestors: [{conditions: [{type: Accepted, status: 'False', reason: Invalid}]}]";
+
+/// Waits until the policy `name` is refused with `cause` in its status. A pending download has another cause.
+async fn expect_refusal(fixture: &GatewayFixture, name: &str, cause: &str) {
+    let policy = format!("shop/{name}");
+    wait::until(&format!("{cause} in the status of {policy}"), async || {
+        let status = fixture.agent.status("EnvoyExtensionPolicy", &policy).to_string();
+        if status.contains(cause) { Ok(()) } else { Err(status) }
+    })
+    .await;
+    fixture.agent.expect_status("EnvoyExtensionPolicy", &policy, REFUSED).await;
+}
 
 #[tokio::test]
 async fn wasm_route_fails_closed_until_the_download_and_then_survives_a_server_outage() {
@@ -126,10 +138,7 @@ async fn invalid_or_failed_wasm_download_fails_closed_with_its_cause() {
     let fixture = GatewayFixture::start(&documents).await;
     fixture.wait_for_response(&get("near.example.com/"), has_module_header("good")).await;
     for (name, _, why) in cases {
-        let policy = format!("shop/{name}");
-        fixture.agent.expect_status("EnvoyExtensionPolicy", &policy, REFUSED).await;
-        let status = fixture.agent.status("EnvoyExtensionPolicy", &policy).to_string();
-        assert!(status.contains(why), "{name}: {status}");
+        expect_refusal(&fixture, name, why).await;
         assert_eq!(
             fixture.wait_for_response(&get(&format!("{name}.example.com/")), |_| true).await.status,
             500,
@@ -164,9 +173,7 @@ async fn wasm_download_over_tls_needs_the_ca_that_the_policy_names() {
     for name in ["url", "image"] {
         fixture.wait_for_response(&get(&format!("{name}.example.com/")), has_module_header(name)).await;
         let strange = format!("strange-{name}");
-        fixture.agent.expect_status("EnvoyExtensionPolicy", &format!("shop/{strange}"), REFUSED).await;
-        let status = fixture.agent.status("EnvoyExtensionPolicy", &format!("shop/{strange}")).to_string();
-        assert!(status.contains("the server's certificate is signed by an untrusted CA"), "{status}");
+        expect_refusal(&fixture, &strange, "the server's certificate is signed by an untrusted CA").await;
         assert_eq!(
             fixture.wait_for_response(&get(&format!("{strange}.example.com/")), |_| true).await.status,
             500,

@@ -4,7 +4,6 @@
 use std::net::IpAddr;
 
 use gateway_tests::client::TestResponse;
-use gateway_tests::envoy::free_port;
 use gateway_tests::rng::SeededRng;
 
 use super::client::{Probe, Version};
@@ -202,7 +201,7 @@ async fn assert_routes_are_isolated(certificate: Option<&str>, open_hostname: &s
     let mut site = Site::new();
     let mut scenarios = Vec::new();
     for protection in ROUTE_PROTECTIONS {
-        let port = free_port();
+        let port = site.next_port();
         let listener = format!("wide-{port}");
         site.listener(&listener, port, "*", certificate);
         site.route(&listener, &listener, open_hostname, "/");

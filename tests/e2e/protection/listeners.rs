@@ -1,9 +1,10 @@
 //! Which requests get 421 for the Host of a more specific listener, and which keep working.
 
 use gateway_tests::backend::EchoBackend;
-use gateway_tests::envoy::{self, free_port};
+use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::manifests::service;
+use gateway_tests::ports;
 use gateway_tests::wait;
 
 use super::client::{Probe, Version};
@@ -42,7 +43,7 @@ async fn load_balancer_that_gets_421_is_reported_at_the_gateway() {
     let (mut site, port) = two_listeners();
     site.security_policy(&format!("admin-{port}"), BASIC_AUTH);
     let backend = EchoBackend::start("cart").await;
-    let gateway = site.gateway().replace("PORT", &free_port().to_string());
+    let gateway = site.gateway().replace("PORT", &ports::HTTP.to_string());
     let cart = service("shop", "cart", &[("127.0.0.1", backend.port)]);
     let documents = [gateway, cart, site.other_manifests()];
     let program = env!("CARGO_BIN_EXE_agent_under_test");
@@ -99,7 +100,7 @@ async fn host_of_a_listener_whose_policy_fails_closed_gets_421() {
 #[tokio::test]
 async fn host_of_a_listener_with_a_policy_and_no_route_gets_421() {
     let mut site = Site::new();
-    let (https, http) = (free_port(), free_port());
+    let (https, http) = (ports::listener(0), ports::listener(1));
     for (port, certificate) in [(https, Some("wildcard")), (http, None)] {
         let (wide, admin) = (format!("wide-{port}"), format!("admin-{port}"));
         site.listener(&wide, port, "*.example.com", certificate);

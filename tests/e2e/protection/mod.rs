@@ -5,8 +5,8 @@ mod generated;
 mod listeners;
 
 use gateway_tests::certificates::{TestCa, config_map, secret};
-use gateway_tests::envoy::free_port;
 use gateway_tests::manifests::{GATEWAY, file};
+use gateway_tests::ports;
 use gateway_tests::wait;
 
 use self::client::{Probe, Tls};
@@ -53,6 +53,11 @@ impl Site {
         Self { authority, listeners: Vec::new(), documents }
     }
 
+    /// A port that none of its listeners has.
+    fn next_port(&self) -> u16 {
+        ports::listener(u16::try_from(self.listeners.len()).expect("there are few listeners"))
+    }
+
     /// Adds a listener, for HTTPS if it has a `certificate`. The hostname `*` stands for none.
     fn listener(&mut self, name: &str, port: u16, hostname: &str, certificate: Option<&str>) {
         let hostname = if hostname == "*" { String::new() } else { format!("hostname: '{hostname}', ") };
@@ -65,7 +70,7 @@ impl Site {
 
     /// Adds the listeners `wide-PORT` and `admin-PORT` to a new port, each with a Route of the same name.
     fn two_listeners(&mut self, wide: (&str, Option<&str>), admin: (&str, Option<&str>)) -> u16 {
-        let port = free_port();
+        let port = self.next_port();
         for (name, (hostname, certificate)) in [("wide", wide), ("admin", admin)] {
             let name = format!("{name}-{port}");
             self.listener(&name, port, hostname, certificate);

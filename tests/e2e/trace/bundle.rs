@@ -6,8 +6,9 @@ use std::path::Path;
 
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
-use gateway_tests::envoy::{self, free_port};
+use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
+use gateway_tests::ports;
 use gateway_tests::wait;
 use kubectl_gateway::bundle::archive;
 use kubectl_gateway::exit::Exit;
@@ -88,7 +89,7 @@ async fn create_redacted_bundle(host: &StandaloneAgent, path: &str, flags: &str)
 #[tokio::test]
 async fn credentials_stay_out_of_bundles_and_of_the_log() {
     let program = envoy::binary();
-    let (echo, port) = (EchoBackend::start("echo").await, free_port());
+    let (echo, port) = (EchoBackend::start("echo").await, ports::HTTP);
     let manifests =
         base_manifests_with_services(port, [("echo", echo.port), ("other", echo.port)]) + &objects(echo.port);
     let host = StandaloneAgent::start(AGENT, &program, &[&manifests]);
@@ -96,7 +97,7 @@ async fn credentials_stay_out_of_bundles_and_of_the_log() {
 
     // Envoy serves before the agent knows its admin address.
     wait::until("the level is set", async || {
-        match run_plugin(host.api(), "log-level edge -n n debug --for 60s").await {
+        match run_plugin(host.api(), "log-level edge -n n debug --for 5m").await {
             (Exit::Success, _) => Ok(()),
             other => Err(other),
         }
@@ -112,10 +113,8 @@ async fn credentials_stay_out_of_bundles_and_of_the_log() {
 
     let [whole, bare] = ["whole.tgz", "bare.tgz"].map(|name| host.state().join(name).display().to_string());
     let with_files = format!("--with-proxies -f {}", host.objects().display());
-    let (files, _) = tokio::join!(
-        create_redacted_bundle(&host, &whole, &with_files),
-        create_redacted_bundle(&host, &bare, "--with-proxies")
-    );
+    let files = create_redacted_bundle(&host, &whole, &with_files).await;
+    create_redacted_bundle(&host, &bare, "--with-proxies").await;
     assert!(!host.log().contains("HUSH13"), "{}", host.log());
     let maps = files.get("objects/configmaps.json").expect("the script is referenced");
     assert!(maps.contains("\"script\"") && !maps.contains("unrelated") && !files.contains_key("objects/secrets.json"));

@@ -6,8 +6,9 @@ use std::time::Duration;
 use gateway_tests::agent::Agent;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
-use gateway_tests::envoy::{self, free_port};
+use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
+use gateway_tests::ports;
 use gateway_tests::wait;
 use kubectl_gateway::exit::Exit;
 use kubectl_gateway::render::style::Environment;
@@ -24,6 +25,15 @@ pub(crate) async fn run_plugin(api: String, args: &str) -> (Exit, String) {
         (exit, String::from_utf8_lossy(&out).into_owned())
     });
     task.await.expect("it ends")
+}
+
+/// Waits until an agent without proxies has stopped expecting them. Its verdicts change at that moment.
+pub(super) async fn wait_for_end_of_startup(agent: &Agent) {
+    wait::until("the end of the agent's startup", async || {
+        let (_, text) = run_plugin(agent.api(), "status").await;
+        if text.contains("try again then") { Err(text) } else { Ok(()) }
+    })
+    .await;
 }
 
 /// The Route `n/home`, for `home.test` and for another host in each version.
@@ -43,7 +53,7 @@ spec:
 #[tokio::test]
 async fn wait_proxies_and_trace_follow_work_against_a_standalone_agent() {
     let program = envoy::binary();
-    let (echo, port) = (EchoBackend::start("echo").await, free_port());
+    let (echo, port) = (EchoBackend::start("echo").await, ports::HTTP);
     let host = StandaloneAgent::start(
         AGENT,
         &program,
@@ -61,12 +71,14 @@ async fn wait_proxies_and_trace_follow_work_against_a_standalone_agent() {
     let following = tokio::spawn(run_plugin(host.api(), "trace httproute/home -n n --follow -o wide"));
     let mut version = 0;
     // The test can't see when the command starts to watch, so it repeats the change.
-    while !following.is_finished() {
+    wait::until("the end of the command", async || {
         version += 1;
         host.write("home.yaml", &[&home(version, "echo")]);
-        tokio::time::sleep(Duration::from_secs(1)).await;
-        assert!(version < 30, "the change never arrived:\n{}", host.log());
-    }
+        get(&format!("v{version}.test/")).send_until(port, |answer| answer.status == 200, || host.log()).await;
+        let has_ended = async || if following.is_finished() { Ok(()) } else { Err(host.log()) };
+        wait::within(Duration::from_secs(1), "a reaction to this change", has_ended).await
+    })
+    .await;
     let (exit, text) = following.await.expect("it ends");
     assert_eq!(exit, Exit::Success, "{text}");
     let proxy = text.lines().find(|line| line.contains(": sent +") && line.contains("acknowledged +"));
@@ -81,10 +93,7 @@ async fn diff_analyze_and_trace_work_against_an_agent_and_its_support_bundle() {
     std::fs::write(path("before.yaml"), format!("{}---\n{}", base_manifests(8080, 1), home(0, "echo")))
         .expect("it can be written");
     std::fs::write(path("after.yaml"), home(0, "ecko")).expect("it can be written");
-    // An agent that has just started waits for its proxies, and says so.
-    while run_plugin(agent.api(), "status").await.1.contains("try again then") {
-        tokio::time::sleep(Duration::from_millis(500)).await;
-    }
+    wait_for_end_of_startup(&agent).await;
     let (exit, text) =
         run_plugin(agent.api(), &format!("bundle -f {} -o {}", path("before.yaml"), path("b.tar.gz"))).await;
     assert_eq!(exit, Exit::Success, "{text}");

@@ -2,8 +2,9 @@
 
 use std::ffi::OsString;
 
-use gateway_tests::envoy::{self, free_port};
+use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
+use gateway_tests::ports;
 use gateway_tests::wait;
 use kubectl_gateway::exit::Exit;
 use kubectl_gateway::render::style::Environment;
@@ -28,7 +29,7 @@ impl TraceFixture {
     /// Starts it with these fields of the listener. `PORT` in `documents` stands for the listener's port.
     pub(super) fn start(listener: &str, documents: &[&str]) -> Self {
         let files = tempfile::tempdir().expect("a temporary directory");
-        let fixture = Self { port: free_port(), host: StandaloneAgent::start(AGENT, &envoy::binary(), &[]), files };
+        let fixture = Self { port: ports::HTTP, host: StandaloneAgent::start(AGENT, &envoy::binary(), &[]), files };
         fixture.apply(listener, documents);
         fixture
     }

@@ -102,7 +102,7 @@ fn random_traffic_policy(rng: &mut SeededRng) -> String {
         "retry: {numRetries: 3, retryOn: {triggers: [reset], httpStatusCodes: [500]}}",
         "rateLimit: {type: Local, local: {rules: [{limit: {requests: 100000, unit: Hour}}]}}",
         "requestBuffer: {limit: 1Ki}",
-        "timeout: {http: {requestTimeout: 5s}}",
+        "timeout: {http: {requestTimeout: 50s}}",
         "httpUpgrade: [{type: spdy/3.1}]",
         "compressor: [{type: Gzip, gzip: {}}]",
     ]);

@@ -7,8 +7,9 @@ use std::time::Duration;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::get;
-use gateway_tests::envoy::{self, free_port};
+use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
+use gateway_tests::ports;
 use gateway_tests::wait;
 use kubectl_gateway::exit::Exit;
 use serde_json::Value;
@@ -16,6 +17,7 @@ use serde_json::Value;
 use super::commands::run_plugin;
 use super::live::route;
 use super::{AGENT, base_manifests_with_services};
+use crate::restart::wait_until_explained_as_serving;
 
 /// The JSON document that the plugin prints for these arguments.
 async fn run_plugin_json(host: &StandaloneAgent, args: &str) -> Value {
@@ -38,8 +40,8 @@ fn flow<'v>(traffic: &'v Value, list: &str, kind: &str, name: &str) -> &'v Value
 #[tokio::test]
 async fn stats_config_logs_and_log_level_report_on_a_real_proxy() {
     let program = envoy::binary();
-    let (echo, dead, authority) = (EchoBackend::start("echo").await, free_port(), TestCa::new());
-    let (port, secure) = (free_port(), free_port());
+    let (echo, dead, authority) = (EchoBackend::start("echo").await, ports::CLOSED, TestCa::new());
+    let (port, secure) = (ports::HTTP, ports::HTTPS);
     let plain = format!("{{name: web, port: {port}, protocol: HTTP}}");
     let tls = format!("{{name: tls, port: {secure}, protocol: HTTPS, tls: {{certificateRefs: [{{name: any}}]}}}}");
     let manifests = base_manifests_with_services(port, [("echo", echo.port), ("other", dead)])
@@ -51,6 +53,7 @@ async fn stats_config_logs_and_log_level_report_on_a_real_proxy() {
         + &secret("n", "any", &authority.certificate("good.test"));
     let host = StandaloneAgent::start(AGENT, &program, &[&manifests]);
     get("good.test/").send_until(port, |answer| answer.status == 200, || host.log()).await;
+    wait_until_explained_as_serving(&host, "n", "good").await;
 
     // Traffic for `stats`: all requests to `dead` fail, and half of those to `both`.
     let traffic_task = tokio::spawn(async move {
@@ -61,13 +64,18 @@ async fn stats_config_logs_and_log_level_report_on_a_real_proxy() {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     });
-    let traffic = run_plugin_json(&host, "stats --for 7s").await;
+    let traffic = wait::until("a measurement of more than 20 requests to each Route", async || {
+        let traffic = run_plugin_json(&host, "stats --for 7s").await;
+        let has_enough = |name| flow(&traffic, "routes", "HTTPRoute", name)["count"].as_u64() > Some(20);
+        if has_enough("good") && has_enough("dead") { Ok(traffic) } else { Err(traffic) }
+    })
+    .await;
     traffic_task.abort();
     let good = flow(&traffic, "routes", "HTTPRoute", "good");
     let count = good["count"].as_u64().expect("a number");
-    assert!(count > 20 && good["errors"] == 0 && good["latency"]["p50"].is_u64(), "{good:#}");
+    assert!(good["errors"] == 0 && good["latency"]["p50"].is_u64(), "{good:#}");
     let dead = flow(&traffic, "routes", "HTTPRoute", "dead");
-    assert!(dead["count"].as_u64() > Some(20) && dead["errors"] == dead["count"], "{dead:#}");
+    assert!(dead["errors"] == dead["count"], "{dead:#}");
     let backend = flow(&traffic, "backends", "Service", "echo");
     // It gets a part of the third Route's, too.
     assert!(backend["count"].as_u64() > Some(count) && backend["errors"] == 0, "{traffic:#}");
@@ -118,11 +126,18 @@ async fn stats_config_logs_and_log_level_report_on_a_real_proxy() {
     let representation = run_plugin_json(&host, "ir edge -n n").await;
     assert!(representation["xdsIR"]["n/edge"]["http"].is_array() && representation["infraIR"]["n/edge"].is_object());
 
-    let (exit, text) = run_plugin(host.api(), "logs httproute/good -n n --since 5m").await;
-    assert!(exit == Exit::Success && text.contains("\"response_code\":200"), "{text}");
+    let log_with = async |part: &str| {
+        wait::until(part, async || match run_plugin(host.api(), "logs httproute/good -n n --since 5m").await {
+            (Exit::Success, text) if text.contains(part) => Ok(text),
+            other => Err(other),
+        })
+        .await
+    };
+    let text = log_with("\"response_code\":200").await;
     assert!(!text.contains("httproute/n/dead"), "{text}");
 
     get("good.test/?key=hush").send(port).await.expect("Envoy answers");
+    log_with("/?").await;
     let archive = host.state().join("b.tar.gz").display().to_string();
     assert_eq!(
         run_plugin(host.api(), &format!("bundle --with-proxies -o {archive} -f {}", host.objects().display())).await.0,
@@ -142,10 +157,12 @@ async fn stats_config_logs_and_log_level_report_on_a_real_proxy() {
     );
     assert_eq!(run_plugin(host.api(), &format!("log-level edge -n n debug --from {archive}")).await.0, Exit::Usage);
 
-    let (exit, text) = run_plugin(host.api(), "log-level edge -n n http=debug --for 2s").await;
+    let (exit, text) = run_plugin(host.api(), "log-level edge -n n http=debug --for 5m").await;
     assert!(exit == Exit::Success && text.contains("http=debug") && text.contains("in "), "{text}");
     let (exit, text) = run_plugin(host.api(), "log-level edge -n n htp=debug").await;
     assert!(exit == Exit::Undetermined && text.contains("unknown logger"), "{text}");
+    assert_eq!(run_plugin(host.api(), "log-level edge -n n --reset").await.0, Exit::Success);
+    assert_eq!(run_plugin(host.api(), "log-level edge -n n http=debug --for 1s").await.0, Exit::Success);
     wait::until("it goes back by itself", async || match run_plugin(host.api(), "log-level").await {
         (Exit::Success, text) if !text.contains("http=debug") => Ok(()),
         other => Err(other),

@@ -2,15 +2,15 @@
 
 use std::io::{self, Write};
 use std::sync::mpsc;
-use std::time::Duration;
 
 use gateway_tests::agent::Agent;
+use gateway_tests::wait::WAIT_TIMEOUT;
 use kubectl_gateway::exit::Exit;
 use kubectl_gateway::render::style::Environment;
 use serde_json::{Value, json};
 
 use super::base_manifests;
-use super::commands::run_plugin;
+use super::commands::{run_plugin, wait_for_end_of_startup};
 use super::live::route;
 
 fn policy(kind: &str, name: &str, target: &str, spec: &str) -> String {
@@ -150,12 +150,13 @@ impl Write for Pipe {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn status_watch_prints_only_changed_objects() {
     let agent = Agent::start(&[&(base_manifests(8080, 1) + &route("first", "gone"))]).await;
+    wait_for_end_of_startup(&agent).await;
     let args = format!("kubectl-gateway status httproute -n n -w -o name --agent {}", agent.api());
     let (args, (pipe, lines)) = (args.split(' ').map(Into::into).collect(), mpsc::channel());
     let watching = std::thread::spawn(move || {
         kubectl_gateway::run(args, &Environment::default(), &mut io::empty(), &mut Pipe(pipe), &mut io::sink())
     });
-    let next = || lines.recv_timeout(Duration::from_secs(30)).unwrap();
+    let next = || lines.recv_timeout(WAIT_TIMEOUT).unwrap();
     assert!(next().ends_with("/first\n"));
     agent.write("more.yaml", &[&route("second", "gone")]);
     let line = next();

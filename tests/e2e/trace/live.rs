@@ -8,8 +8,10 @@ use gateway_shared::trace::request::Request;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::get;
-use gateway_tests::envoy::{self, free_port};
+use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
+use gateway_tests::ports;
+use gateway_tests::wait;
 
 use super::{AGENT, base_manifests_with_services};
 
@@ -21,10 +23,15 @@ async fn live_trace(host: &StandaloneAgent, request: &Request) -> anyhow::Result
     Ok(serde_json::from_slice(&answer.into_inner().trace)?)
 }
 
-/// What the only proxy made of it.
-async fn live_result(host: &StandaloneAgent, request: &Request) -> anyhow::Result<LiveResult> {
-    let mut trace = live_trace(host, request).await?;
-    trace.live.pop().with_context(|| format!("it wasn't sent: {:?}", trace.unsent))
+/// What the only proxy made of it. The agent must know the proxy, and find the request in its access log.
+async fn live_result(host: &StandaloneAgent, request: &Request) -> LiveResult {
+    wait::until("a live result with its log entry", async || {
+        let mut trace = live_trace(host, request).await?;
+        let result = trace.live.pop().with_context(|| format!("it wasn't sent: {:?}", trace.unsent))?;
+        anyhow::ensure!(result.log.is_some(), "{result:#?}");
+        Ok(result)
+    })
+    .await
 }
 
 /// A Route for `NAME.test`, as a further document.
@@ -45,11 +52,11 @@ spec:
 #[tokio::test]
 async fn live_trace_reports_status_response_flags_endpoint_and_certificate() {
     let program = envoy::binary();
-    let (echo, dead, authority) = (EchoBackend::start("echo").await, free_port(), TestCa::new());
-    let (port, secure) = (free_port(), free_port());
+    let (echo, dead, authority) = (EchoBackend::start("echo").await, ports::CLOSED, TestCa::new());
+    let (port, secure) = (ports::HTTP, ports::HTTPS);
     let plain = format!("{{name: web, port: {port}, protocol: HTTP}}");
     let tls = format!("{{name: tls, port: {secure}, protocol: HTTPS, tls: {{certificateRefs: [{{name: any}}]}}}}");
-    let forwarding = free_port();
+    let forwarding = ports::TCP;
     let listeners = format!("{plain}, {tls}, {{name: tcp, port: {forwarding}, protocol: TCP}}");
     let manifests = base_manifests_with_services(port, [("echo", echo.port), ("other", dead)])
         .replace(&plain, &listeners)
@@ -67,7 +74,7 @@ async fn live_trace_reports_status_response_flags_endpoint_and_certificate() {
     let at = |host: &str| format!("http://{host}:{port}/a");
     // With a user agent of its own, it is known by its connection.
     for headers in [&[][..], &["User-Agent: mine"]] {
-        let good = live_result(&host, &get_request(&at("good.test"), headers)).await.expect("it is sent");
+        let good = live_result(&host, &get_request(&at("good.test"), headers)).await;
         assert!(good.is_as_predicted(), "{good:#?}\n{}", host.log());
         let log = good.log.as_ref().unwrap_or_else(|| panic!("{good:#?}"));
         assert_eq!(log.object.as_ref().map(|route| route.key()).as_deref(), Some("n/good"));
@@ -75,19 +82,18 @@ async fn live_trace_reports_status_response_flags_endpoint_and_certificate() {
         assert_eq!((log.details.as_deref(), log.flags.len()), (Some("via_upstream"), 0));
     }
 
-    let refused = live_result(&host, &get_request(&at("dead.test"), &[])).await.expect("it is sent");
+    let refused = live_result(&host, &get_request(&at("dead.test"), &[])).await;
     assert_eq!(refused.response.as_ref().map(|response| response.status), Some(503));
     let flags = &refused.log.as_ref().expect("a line").flags;
     let failed = flags.iter().find(|flag| flag.flag == "UF").unwrap_or_else(|| panic!("{flags:?}"));
     assert!(failed.object.as_ref().is_some_and(|object| object.contains("Service n/other:80")), "{failed:?}");
 
-    let lost = live_result(&host, &get_request(&at("nobody.test"), &[])).await.expect("it is sent");
+    let lost = live_result(&host, &get_request(&at("nobody.test"), &[])).await;
     assert_eq!(lost.response.as_ref().map(|response| response.status), Some(404));
     assert_eq!(lost.differences, Vec::<String>::new());
     assert_eq!(lost.log.as_ref().expect("a line").flags.first().map(|flag| flag.flag.as_str()), Some("NR"));
 
-    let shown =
-        live_result(&host, &get_request(&format!("https://good.test:{secure}/"), &[])).await.expect("it is sent");
+    let shown = live_result(&host, &get_request(&format!("https://good.test:{secure}/"), &[])).await;
     let certificate = shown.response.as_ref().and_then(|response| response.certificate.as_deref());
     assert!(certificate.is_some_and(|certificate| certificate.contains("good.test")), "{shown:#?}");
 

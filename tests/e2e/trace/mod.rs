@@ -16,6 +16,7 @@ mod verdicts;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::ops::Range;
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::config::Config;
@@ -30,8 +31,10 @@ use gateway_shared::trace::{AmbiguousGateway, predict, trace};
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::{Connection, TestResponse, get, loopback};
-use gateway_tests::envoy::{self, free_port};
+use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
+use gateway_tests::host_admin::stat;
+use gateway_tests::ports;
 use gateway_tests::wait;
 use serde_json::Value;
 
@@ -39,8 +42,7 @@ use generated::{GeneratedRequest, SeededRng, TABLE_HEADER, random_request, rando
 
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 
-/// How many route tables are tried, and how many requests on each.
-const TABLES: usize = 60;
+/// How many requests are sent to each generated route table.
 const REQUESTS: usize = 100;
 
 /// The manifests around the routes: a listener on `port`, and a backend on `backend_port` that has two Services.
@@ -148,19 +150,68 @@ impl Ports {
     }
 }
 
-/// Six thousand requests, a third of them over TLS with one of two server names, to sixty route tables with their policies.
-#[tokio::test]
-async fn trace_predicts_what_envoy_does_for_generated_routes_and_requests() {
-    let program = envoy::binary();
+/// A generated route table with its policies, and the requests to it.
+struct GeneratedTable {
+    manifests: String,
+    client: IpAddr,
+    /// Each with its server name, which is empty without TLS.
+    requests: Vec<(&'static str, GeneratedRequest)>,
+}
+
+/// The first `count` tables. A third of the requests use TLS, with one of two server names.
+fn generated_tables(count: usize, ports: &Ports) -> Vec<GeneratedTable> {
     let mut rng = SeededRng::new();
+    let mut tables = Vec::new();
+    for number in 0..count {
+        let manifests = random_route_table(&mut rng, number);
+        // Envoy takes 127.0.0.1 alone for its own machine.
+        let client = rng.pick(&["127.0.0.2", "127.0.0.3"]).parse().expect("an address");
+        let mut requests = Vec::new();
+        for _ in 0..REQUESTS {
+            let name = rng.pick(&["", "", "", "", "a.example.com", "b.example.com"]);
+            let mut request = random_request(&mut rng, if name.is_empty() { ports.plain } else { ports.secure });
+            if !name.is_empty() {
+                // Over TLS, the host equals the server name in half of the requests.
+                request.host = rng.pick(&[name, &request.host]).to_owned();
+            }
+            requests.push((name, request));
+        }
+        tables.push(GeneratedTable { manifests, client, requests });
+    }
+    tables
+}
+
+#[tokio::test]
+async fn trace_predicts_what_envoy_does_for_generated_tables_0_to_14() {
+    assert_predictions_for_tables(0..15).await;
+}
+
+#[tokio::test]
+async fn trace_predicts_what_envoy_does_for_generated_tables_15_to_29() {
+    assert_predictions_for_tables(15..30).await;
+}
+
+#[tokio::test]
+async fn trace_predicts_what_envoy_does_for_generated_tables_30_to_44() {
+    assert_predictions_for_tables(30..45).await;
+}
+
+#[tokio::test]
+async fn trace_predicts_what_envoy_does_for_generated_tables_45_to_59() {
+    assert_predictions_for_tables(45..60).await;
+}
+
+/// Serves the generated tables of these `numbers` one after the other, and compares each response with its trace.
+async fn assert_predictions_for_tables(numbers: Range<usize>) {
+    let program = envoy::binary();
     let (echo, other) = (EchoBackend::start("echo").await, EchoBackend::start("other").await);
-    let (ports, authority) = (Ports { plain: free_port(), secure: free_port() }, TestCa::new());
+    let (ports, authority) = (Ports { plain: ports::HTTP, secure: ports::HTTPS }, TestCa::new());
     let certificate = secret("n", "any", &authority.certificate("*.example.com"));
     let frame = ports.base_manifests([("echo", echo.port), ("other", other.port)], &certificate);
     let host = StandaloneAgent::start(AGENT, &program, &[]);
     let (mut wrong, mut status_counts) = (Vec::new(), BTreeMap::new());
-    for number in 0..TABLES {
-        let manifests = frame.clone() + &random_route_table(&mut rng, number);
+    for (number, table) in generated_tables(numbers.end, &ports).into_iter().enumerate().skip(numbers.start) {
+        let manifests = frame.clone() + &table.manifests;
         host.write("objects.yaml", &[&manifests]);
         let outcome = run_pipeline(&manifests);
         let sources = Sources::default();
@@ -182,15 +233,18 @@ async fn trace_predicts_what_envoy_does_for_generated_routes_and_requests() {
             })
             .await;
         }
-        // Envoy takes 127.0.0.1 alone for its own machine.
-        let from: IpAddr = rng.pick(&["127.0.0.2", "127.0.0.3"]).parse().expect("an address");
+        // Envoy's main thread answers only after it has applied the rest of the change, such as the routes for TLS.
+        wait::until("the end of warming", async || {
+            match stat(&host.state(), "listener_manager.total_listeners_warming").await {
+                Ok(0) => Ok(()),
+                other => Err(other),
+            }
+        })
+        .await;
+        let from = table.client;
         let mut connections: BTreeMap<&str, Connection> = BTreeMap::new();
-        for _ in 0..REQUESTS {
-            let name = rng.pick(&["", "", "", "", "a.example.com", "b.example.com"]);
+        for (name, GeneratedRequest { method, host: authority_of, path, headers }) in table.requests {
             let (scheme, port) = if name.is_empty() { ("http", ports.plain) } else { ("https", ports.secure) };
-            let GeneratedRequest { method, host, path, headers } = random_request(&mut rng, port);
-            // Over TLS, the host equals the server name in half of the requests.
-            let authority_of = if name.is_empty() { host } else { rng.pick(&[name, &host]).to_owned() };
             let lines: Vec<String> = headers.iter().map(|(name, value)| format!("{name}: {value}")).collect();
             let lines = [vec![format!("Host: {authority_of}")], lines].concat();
             let request = Request::parse(&method, &format!("{scheme}://h:{port}{path}"), &lines, Some(name));
@@ -221,9 +275,9 @@ async fn trace_predicts_what_envoy_does_for_generated_routes_and_requests() {
         }
     }
     let few: Vec<&String> = wrong.iter().step_by(1 + wrong.len() / 40).collect();
-    assert!(wrong.is_empty(), "{} of {} requests:\n{few:#?}", wrong.len(), TABLES * REQUESTS);
+    assert!(wrong.is_empty(), "{} of {} requests:\n{few:#?}", wrong.len(), numbers.len() * REQUESTS);
     // Not all of them may have come to nothing; chance is the same in every run, and so are these numbers.
-    for (scheme, least) in [("http", 400), ("https", 200)] {
+    for (scheme, least) in [("http", 100), ("https", 50)] {
         assert!(status_counts.get(&(scheme, 200)).is_some_and(|count| *count > least), "{status_counts:?}");
     }
 }
@@ -233,7 +287,7 @@ async fn trace_predicts_what_envoy_does_for_generated_routes_and_requests() {
 async fn trace_predicts_the_traffic_share_of_weighted_backends() {
     let program = envoy::binary();
     let (echo, other) = (EchoBackend::start("echo").await, EchoBackend::start("other").await);
-    let port = free_port();
+    let port = ports::HTTP;
     let manifests = base_manifests_with_services(port, [("echo", echo.port), ("other", other.port)])
         + "---
 apiVersion: gateway.networking.k8s.io/v1
@@ -400,7 +454,7 @@ spec: {parentRefs: [{name: edge}], hostnames: [a.example.com], rules: [{backendR
 #[tokio::test]
 async fn trace_predicts_the_listener_that_sni_selects() {
     let program = envoy::binary();
-    let (authority, backend, port) = (TestCa::new(), EchoBackend::start("echo").await, free_port());
+    let (authority, backend, port) = (TestCa::new(), EchoBackend::start("echo").await, ports::HTTPS);
     let listener = |name: &str, hostname: &str| {
         format!(
             "{{name: {name}, port: {port}, protocol: HTTPS, hostname: \"{hostname}\", tls: {{certificateRefs: [{{name: any}}]}}}}"

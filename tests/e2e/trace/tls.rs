@@ -86,9 +86,12 @@ async fn trace_to_an_ip_address_sends_no_sni() {
 #[tokio::test]
 async fn trace_names_a_certificate_that_expires_while_serving() {
     let server = Server::start(Behavior::always(Reply::Success)).await;
+    let (ca, route, app) = (TestCa::new(), route("HTTPRoute", &[TO_APP]), app(&[server.port]));
+    let fixture = TraceFixture::start(HTTPS, &[&route, &app, &secret("n", "shop", &ca.certificate("shop.test"))]);
+    fixture.expect_trace(&[URL, "--live", "--insecure"], Success, &["live ✓ 200"]).await;
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).expect("it is after 1970");
-    let certificate = secret("n", "shop", &TestCa::new().expiring_at("shop.test", now + Duration::from_secs(4)));
-    let fixture = TraceFixture::start(HTTPS, &[&route("HTTPRoute", &[TO_APP]), &app(&[server.port]), &certificate]);
+    let expiring = ca.expiring_at("shop.test", now + Duration::from_secs(4));
+    fixture.apply(HTTPS, &[&route, &app, &secret("n", "shop", &expiring)]);
     fixture.expect_trace(&[URL], Problem, &["listener web", "✗ no connection", "n/shop", "expired"]).await;
 }
 

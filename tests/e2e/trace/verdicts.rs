@@ -21,6 +21,15 @@ use super::{base_manifests, live, run_pipeline};
 
 const URL: &str = "http://shop.test:PORT/cart";
 
+/// Waits until the trace of [`URL`] has all `texts`, whatever its exit code, and returns it.
+async fn trace_with(fixture: &TraceFixture, texts: &[&str]) -> String {
+    wait::until(&format!("a trace with {texts:?}"), async || {
+        let (_, output) = fixture.trace(&[URL]).await;
+        if texts.iter().all(|text| output.contains(text)) { Ok(output) } else { Err(output) }
+    })
+    .await
+}
+
 /// Waits until the proxy has the Route, and sends `count` requests for `path`.
 async fn send(fixture: &TraceFixture, path: &str, count: usize) {
     fixture.expect_trace(&[URL], Success, &[]).await;
@@ -120,9 +129,9 @@ async fn unready_endpoint_gets_requests_in_panic_mode_unless_that_is_disabled() 
     let route = route("HTTPRoute", &["backendRefs: [{name: web, port: 80}]"]);
     let fixture = TraceFixture::start(HTTP, &[&route, &unready]);
     get("other.test/").send_until(fixture.port, |answer| answer.status == 404, || fixture.log()).await;
-    let (_, output) = fixture.trace(&[URL]).await;
-    assert!(output.contains("panic mode") && !output.contains("503") && !output.contains("answer ✓"), "{output}");
-    assert!(output.contains("still sends traffic there (`healthCheck.panicThreshold` is 50)"), "{output}");
+    let output =
+        trace_with(&fixture, &["panic mode", "still sends traffic there (`healthCheck.panicThreshold` is 50)"]).await;
+    assert!(!output.contains(" 503") && !output.contains("answer ✓"), "{output}");
     let output =
         fixture.expect_trace(&[URL, "--live"], Success, &["Envoy is in panic mode", "live ✓ 200", "EGX-2203"]).await;
     assert!(!output.contains("differs"), "{output}");
@@ -174,8 +183,8 @@ async fn trace_lists_the_endpoints_that_get_requests_when_some_or_all_are_unread
             if seen.iter().eq(&statuses) { Ok(()) } else { Err(seen) }
         })
         .await;
-        let (_, output) = fixture.trace(&[URL]).await;
-        assert!(texts.iter().all(|text| output.contains(text)) && !output.contains("503 from"), "{output}");
+        let output = trace_with(&fixture, &texts).await;
+        assert!(!output.contains("503 from"), "{output}");
         assert_eq!(output.contains("panic mode"), statuses.len() > 1, "{output}");
         // The fallback's ready endpoint is also listed while it gets no share.
         for (status, port) in &ports[..3] {
