@@ -1,6 +1,8 @@
 //! The OpenTelemetry logs service that proxies send their request log to. It shares the xDS server's port and
 //! authentication.
 
+use std::time::Instant;
+
 use gateway_shared::proto::logs::logs_service_server::{LogsService, LogsServiceServer};
 use gateway_shared::proto::logs::{AnyValue, ExportLogsServiceRequest, ExportLogsServiceResponse, ResourceLogs};
 use gateway_shared::xds::request_log::{
@@ -69,7 +71,7 @@ impl LogsService for RequestLogService {
             let records = scope_logs.iter().flat_map(|scope| &scope.log_records);
             let entries = records.filter_map(|it| Some((it.time_unix_nano, entry(name, text(it.body.as_ref())?)?)));
             let is_sample = name == REQUEST_SAMPLE.name || name == CONNECTION_SAMPLE.name;
-            self.log.record(&node, &entries.collect::<Vec<_>>(), is_sample);
+            self.log.record(&node, &entries.collect::<Vec<_>>(), is_sample, Instant::now());
         }
         Ok(Response::new(ExportLogsServiceResponse {}))
     }

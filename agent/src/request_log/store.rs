@@ -241,13 +241,13 @@ impl RequestLog {
         IDLE_RETENTION + u64::try_from(time.saturating_duration_since(self.started).as_millis()).unwrap_or_default()
     }
 
-    /// Counts a batch from one proxy. Each entry comes with its start, in nanoseconds on the proxy's clock. Entries of
-    /// a random sample only show how complete the others are.
-    pub fn record(&self, node: &NodeIdentity, entries: &[(u64, LogEntry<'_>)], is_sample: bool) {
+    /// Counts a batch that arrives from one proxy at `now`. Each entry comes with its start, in nanoseconds on the
+    /// proxy's clock. Entries of a random sample only show how complete the others are.
+    pub fn record(&self, node: &NodeIdentity, entries: &[(u64, LogEntry<'_>)], is_sample: bool, now: Instant) {
         let Some(translated) = self.latest.borrow().clone() else { return };
         let outcome = &*translated.outcome;
         let Some((ir_key, _)) = outcome.translation.fleets.get_key_value(&node.ir_key) else { return };
-        let (now, changed) = (self.milliseconds(Instant::now()), self.milliseconds(translated.at));
+        let (now, changed) = (self.milliseconds(now), self.milliseconds(translated.at));
         let end = |(start, entry): &(u64, LogEntry<'_>)| {
             (start / 1_000_000).saturating_add(entry.milliseconds()).cast_signed()
         };
@@ -297,18 +297,19 @@ impl RequestLog {
         };
         let delay = if scope.fleets.iter().any(is_unlimited) { OTHERS.delay } else { REQUESTS.delay };
         tokio::time::sleep_until(started + delay + TRANSIT).await;
-        self.read(scope, started.into_std())
+        self.read(scope, started.into_std(), Instant::now())
     }
 
-    /// The traffic of the Routes of `scope`, and of all listeners of its fleets, as of `time`.
-    pub fn read(&self, scope: &RequestScope, time: Instant) -> RecentRequests {
+    /// The traffic of the Routes of `scope`, and of all listeners of its fleets, as of `asked`. It is read at `now`.
+    pub fn read(&self, scope: &RequestScope, asked: Instant, now: Instant) -> RecentRequests {
+        let settled = self.milliseconds(now);
         let mut found = RecentRequests::new();
         let Some(translated) = self.latest.borrow().clone() else { return found };
-        let (now, changed) = (self.milliseconds(time), self.milliseconds(translated.at));
+        let (now, changed) = (self.milliseconds(asked), self.milliseconds(translated.at));
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         for ir_key in &scope.fleets {
             let Some(FleetTraffic { rules, listeners, sampling }) = state.fleets.get_mut(ir_key) else { continue };
-            sampling.settle(self.milliseconds(Instant::now()));
+            sampling.settle(settled);
             let current = FleetTranslation { outcome: &translated.outcome, ir_key, changed, now };
             let mut read = |(name, counted): (&Arc<str>, &mut TrackedTally)| {
                 if counted.sync_configuration(current, sampling) {
@@ -328,5 +329,130 @@ impl RequestLog {
             whole.sampling = sampling.factor(LogClass::Success, now, now);
         }
         found
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use gateway_shared::config::Config;
+    use gateway_shared::pipeline;
+    use gateway_shared::reports::facts::requests::TrafficHealth;
+    use gateway_shared::resources::decode;
+    use tokio::sync::watch;
+
+    use super::*;
+    use crate::telemetry::trace::Trace;
+    use crate::translation::PublishedTranslation;
+
+    const MANIFESTS: &str = "
+apiVersion: gateway.networking.k8s.io/v1
+kind: GatewayClass
+metadata: {name: eg}
+spec: {controllerName: gateway.envoyproxy.io/gatewayclass-controller}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: Gateway
+metadata: {name: edge, namespace: shop}
+spec: {gatewayClassName: eg, listeners: [{name: web, port: 8080, protocol: HTTP}]}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {name: cart, namespace: shop}
+spec: {parentRefs: [{name: edge}], rules: [{matches: [{path: {value: /cart}}]}]}
+";
+    const FLEET: &str = "shop/edge";
+    const RULE: &str = "httproute/shop/cart/rule/0";
+
+    /// A store with one rule. All times are seconds since its start.
+    struct Fixture {
+        log: RequestLog,
+        translations: watch::Sender<Option<Arc<PublishedTranslation>>>,
+    }
+
+    impl Fixture {
+        fn new() -> Self {
+            let (translations, latest) = watch::channel(None);
+            let fixture = Self { log: RequestLog::new(latest, Journal::default()), translations };
+            fixture.publish(MANIFESTS, 0);
+            fixture
+        }
+
+        fn at(&self, second: u64) -> Instant {
+            self.log.started + Duration::from_secs(second)
+        }
+
+        fn publish(&self, manifests: &str, second: u64) {
+            let resources =
+                decode::manifests("test", manifests).objects.into_iter().map(|found| found.object).collect();
+            let outcome = Arc::new(pipeline::run(&resources, &Config::default(), &mut pipeline::Cache::default()));
+            let published =
+                PublishedTranslation { outcome, loaded: Arc::default(), at: self.at(second), trace: Trace::default() };
+            self.translations.send_replace(Some(Arc::new(published)));
+        }
+
+        /// Records `count` requests to which the backend responded with `status`.
+        fn record(&self, count: usize, status: u16, second: u64) {
+            let text = format!("{status} - 0 {RULE}/match/0/* {RULE} 10.0.0.1:80 via_upstream -");
+            let entry = (second * 1_000_000_000, LogEntry::Request(RequestLogLine::parse(&text).unwrap()));
+            let node = NodeIdentity { id: "envoy".into(), ir_key: FLEET.into(), envoy: None };
+            self.log.record(&node, &vec![entry; count], false, self.at(second));
+        }
+
+        fn read(&self, second: u64) -> RuleRequests {
+            of_rule(self.log.read(&scope(), self.at(second), self.at(second)))
+        }
+    }
+
+    fn scope() -> RequestScope {
+        RequestScope { fleets: [FLEET.into()].into(), routes: None }
+    }
+
+    fn of_rule(mut all: RecentRequests) -> RuleRequests {
+        all.remove(&RuleId { ir_key: FLEET.into(), rule: RULE.into() }).expect("the rule has had requests")
+    }
+
+    /// The status of the outage that is all that is left of `requests`.
+    fn past_outage(requests: &RuleRequests) -> Option<u16> {
+        assert_eq!((requests.total(), requests.health()), (0, TrafficHealth::Fine));
+        requests.outage.as_ref().map(|outage| outage.outcome.status)
+    }
+
+    #[test]
+    fn failures_become_a_past_outage_after_30_seconds_of_silence_until_one_request_succeeds() {
+        let fixture = Fixture::new();
+        fixture.record(20, 500, 1);
+        assert_eq!(fixture.read(30).health(), TrafficHealth::Failing);
+        assert_eq!(past_outage(&fixture.read(31)), Some(500));
+        assert_eq!(fixture.read(37).outage.unwrap().last, 36_000);
+
+        fixture.record(1, 200, 38);
+        let recovered = fixture.read(38);
+        assert_eq!((recovered.total(), recovered.health(), recovered.outage), (1, TrafficHealth::Fine, None));
+    }
+
+    #[test]
+    fn failures_become_a_past_outage_when_the_route_changes() {
+        let fixture = Fixture::new();
+        fixture.record(20, 500, 1);
+        fixture.publish(&MANIFESTS.replace("/cart", "/basket"), 2);
+        assert_eq!(past_outage(&fixture.read(3)), Some(500));
+    }
+
+    #[test]
+    fn successes_leave_no_outage_after_30_seconds_of_silence() {
+        let fixture = Fixture::new();
+        fixture.record(20, 200, 1);
+        assert_eq!(fixture.read(30).succeeded, 20);
+        assert_eq!(past_outage(&fixture.read(31)), None);
+    }
+
+    #[tokio::test]
+    async fn a_query_counts_a_batch_that_arrives_while_it_waits() {
+        let fixture = Fixture::new();
+        let scope = scope();
+        // `join` polls the query first.
+        let (found, ()) =
+            futures::future::join(fixture.log.read_after_flush(&scope), async { fixture.record(6, 500, 0) }).await;
+        assert_eq!(of_rule(found).failed(), 6);
     }
 }
