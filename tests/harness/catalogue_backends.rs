@@ -8,9 +8,9 @@ use tokio::net::{TcpListener, UdpSocket};
 
 use crate::backend::EchoBackend;
 use crate::certificates::TestCa;
-use crate::envoy::free_port;
 use crate::grpc::GrpcServices;
 use crate::oidc;
+use crate::ports::CLOSED;
 
 /// The running servers.
 #[derive(Debug)]
@@ -46,7 +46,7 @@ impl CatalogueBackends {
             // Envoy merges changes of health within a second.
             (3501, fixed_response_server(response("500 Internal Server Error"), 1200).await),
             (3503, fixed_response_server(response("503 Service Unavailable"), 0).await),
-            (3999, free_port()),
+            (3999, CLOSED),
         ]);
         Self { ports, _servers: (backends, grpc) }
     }

@@ -127,26 +127,55 @@ pub fn folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("mistakes")
 }
 
+/// The name of every case, in order. It reads no file.
+///
+/// # Panics
+/// When a folder can't be read.
+pub fn names() -> Vec<String> {
+    let root = folder();
+    let mut names = Vec::new();
+    for group in entries(&root) {
+        if !group.is_dir() || group.ends_with("base") {
+            continue;
+        }
+        for file in entries(&group) {
+            names.push(file.strip_prefix(&root).unwrap_or(&file).with_extension("").display().to_string());
+        }
+    }
+    names
+}
+
+fn entries(folder: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(folder).expect("the folder can be read");
+    let mut paths: Vec<PathBuf> = entries.map(|entry| entry.expect("the folder can be read").path()).collect();
+    paths.sort();
+    paths
+}
+
 /// Every case, by name, with certificates that `authority` signs.
 ///
 /// # Panics
 /// When a file isn't a case: the message says which and why.
 pub fn all(authority: &TestCa) -> Vec<MistakeCase> {
     let words = PemPlaceholders::new(authority);
-    let read = |path: &Path| std::fs::read_to_string(path).unwrap_or_else(|why| panic!("{}: {why}", path.display()));
-    let listed = |folder: &Path| -> Vec<PathBuf> {
-        let entries = std::fs::read_dir(folder).expect("the folder can be read");
-        entries.map(|entry| entry.expect("the folder can be read").path()).collect()
+    names().iter().map(|name| read_case(name, &words)).collect()
+}
+
+/// The case with one of the [`names`], with certificates that `authority` signs.
+///
+/// # Panics
+/// When its file isn't a case.
+pub fn named(name: &str, authority: &TestCa) -> MistakeCase {
+    read_case(name, &PemPlaceholders::new(authority))
+}
+
+fn read_case(name: &str, words: &PemPlaceholders) -> MistakeCase {
+    let read = |name: &str| {
+        let path = folder().join(format!("{name}.yaml"));
+        std::fs::read_to_string(&path).unwrap_or_else(|why| panic!("{}: {why}", path.display()))
     };
-    let folders = listed(&folder()).into_iter().filter(|path| path.is_dir() && !path.ends_with("base"));
-    let mut files: Vec<PathBuf> = folders.flat_map(|folder| listed(&folder)).collect();
-    files.sort();
-    let case = |path: &PathBuf| {
-        let name = path.strip_prefix(folder()).unwrap_or(path).with_extension("").display().to_string();
-        let base = |name: &str| read(&folder().join("base").join(name).with_extension("yaml"));
-        MistakeCase::read(name, &read(path), base, &words).unwrap_or_else(|why| panic!("{}: {why}", path.display()))
-    };
-    files.iter().map(case).collect()
+    let base = |name: &str| read(&format!("base/{name}"));
+    MistakeCase::read(name.to_owned(), &read(name), base, words).unwrap_or_else(|why| panic!("{name}: {why}"))
 }
 
 impl MistakeCase {

@@ -19,11 +19,12 @@ use tokio_rustls::rustls::pki_types::ServerName;
 
 use super::websocket;
 use crate::client::loopback;
+use crate::wait::WAIT_TIMEOUT;
 
 /// The body of a successful HTTP response. Any other body is an error page.
 pub const BODY: &str = "ok";
 
-/// How long a TLS handshake may take.
+/// How long a client with a shorter timeout waits for a TLS handshake.
 const HANDSHAKE: Duration = Duration::from_secs(4);
 
 /// What a client speaks, and so what it counts as success.
@@ -97,7 +98,7 @@ impl Client {
             path: if protocol == Protocol::Grpc { "/shop.v1.Cart/Get" } else { "/cart" },
             headers: Vec::new(),
             body: 0,
-            timeout: Duration::from_secs(if matches!(protocol, Protocol::Tcp | Protocol::Udp) { 2 } else { 5 }),
+            timeout: WAIT_TIMEOUT,
         }
     }
 
@@ -106,6 +107,13 @@ impl Client {
     pub fn header(mut self, name: &'static str, value: &str) -> Self {
         self.headers.push((name, value.to_owned()));
         self
+    }
+
+    /// The same for a test in which no reply may come: it gives up after a few seconds.
+    #[must_use]
+    pub fn impatient(self) -> Self {
+        let seconds = if matches!(self.protocol, Protocol::Tcp | Protocol::Udp) { 2 } else { 5 };
+        Self { timeout: Duration::from_secs(seconds), ..self }
     }
 
     /// Makes one attempt.
@@ -173,7 +181,8 @@ impl Client {
         config.enable_sni = self.sni;
         config.alpn_protocols = if self.is_http2() { vec![b"h2".to_vec()] } else { Vec::new() };
         let handshake = TlsConnector::from(Arc::new(config)).connect(ServerName::try_from(self.host)?, stream);
-        Ok(Box::new(timeout(HANDSHAKE, handshake).await.context("TLS handshake")?.context("TLS handshake")?))
+        let limit = self.timeout.max(HANDSHAKE);
+        Ok(Box::new(timeout(limit, handshake).await.context("TLS handshake")?.context("TLS handshake")?))
     }
 
     async fn request(&self, stream: Box<dyn Stream>) -> anyhow::Result<Response<Incoming>> {

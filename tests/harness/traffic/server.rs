@@ -24,7 +24,6 @@ use super::client::BODY;
 use super::websocket;
 use crate::certificates::CertAndKey;
 use crate::client::loopback;
-use crate::envoy::free_port;
 
 /// What a backend does with one request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -110,17 +109,30 @@ impl Behavior {
 pub struct Server {
     /// Its port on 127.0.0.1.
     pub port: u16,
-    task: JoinHandle<()>,
+    /// `None` while it is [`Behavior::Closed`].
+    task: Option<JoinHandle<()>>,
+    /// Keeps the system from giving the TCP port to a connection while nothing listens.
+    _reservation: TcpSocket,
 }
 
 impl Server {
-    /// Starts one on a free port.
+    /// Starts one on a port that the system chooses.
+    ///
+    /// # Panics
+    /// When no port can be bound.
+    pub async fn start(behavior: Behavior) -> Self {
+        Self::start_on(0, behavior).await
+    }
+
+    /// Starts one on `port`. A closed UDP port needs one of [`crate::ports`], or a client's socket may get it.
     ///
     /// # Panics
     /// When the port can't be bound.
-    pub async fn start(behavior: Behavior) -> Self {
-        let port = free_port();
-        Self { port, task: listen(port, behavior).await.expect("a free port can be bound") }
+    pub async fn start_on(port: u16, behavior: Behavior) -> Self {
+        let reservation = bind(port).expect("the port can be bound");
+        let port = reservation.local_addr().expect("a bound socket has an address").port();
+        let task = listen(port, behavior).await.expect("its own port can be bound");
+        Self { port, task, _reservation: reservation }
     }
 
     /// Closes all connections, and starts again on the same port.
@@ -128,43 +140,36 @@ impl Server {
     /// # Panics
     /// When the port can't be bound.
     pub async fn restart(&mut self, behavior: Behavior) {
-        self.task.abort();
-        let _ = (&mut self.task).await;
-        // The connections of the old server may hold the port for another moment.
-        let mut task = listen(self.port, behavior.clone()).await;
-        for _ in 0..100 {
-            if task.is_err() {
-                tokio::time::sleep(Duration::from_millis(50)).await;
-                task = listen(self.port, behavior.clone()).await;
-            }
+        if let Some(task) = self.task.take() {
+            task.abort();
+            let _ = task.await;
         }
-        self.task = task.expect("its own port can be bound");
+        self.task = listen(self.port, behavior).await.expect("its own port can be bound");
     }
 }
 
 impl Drop for Server {
     fn drop(&mut self) {
-        self.task.abort();
+        if let Some(task) = &self.task {
+            task.abort();
+        }
     }
 }
 
-async fn listen(port: u16, behavior: Behavior) -> io::Result<JoinHandle<()>> {
-    // The TCP port is bound in any case, so that no other test gets it.
+fn bind(port: u16) -> io::Result<TcpSocket> {
     let socket = TcpSocket::new_v4()?;
     socket.set_reuseaddr(true)?;
     socket.bind(loopback(port))?;
-    Ok(match behavior {
-        Behavior::Closed => {
-            socket.set_reuseaddr(false)?;
-            tokio::spawn(async move {
-                let _reserved = socket;
-                std::future::pending().await
-            })
-        }
+    Ok(socket)
+}
+
+async fn listen(port: u16, behavior: Behavior) -> io::Result<Option<JoinHandle<()>>> {
+    let task = match behavior {
+        Behavior::Closed => return Ok(None),
         Behavior::UdpEcho | Behavior::UdpSilent => {
             let udp = UdpSocket::bind(loopback(port)).await?;
             tokio::spawn(async move {
-                let (_reserved, mut datagram) = (socket, [0; 1024]);
+                let mut datagram = [0; 1024];
                 while let Ok((length, from)) = udp.recv_from(&mut datagram).await {
                     if matches!(behavior, Behavior::UdpEcho) {
                         let _ = udp.send_to(datagram.get(..length).unwrap_or_default(), from).await;
@@ -172,8 +177,9 @@ async fn listen(port: u16, behavior: Behavior) -> io::Result<JoinHandle<()>> {
                 }
             })
         }
-        _ => tokio::spawn(accept(socket.listen(1024)?, behavior)),
-    })
+        _ => tokio::spawn(accept(bind(port)?.listen(1024)?, behavior)),
+    };
+    Ok(Some(task))
 }
 
 async fn accept(listener: TcpListener, behavior: Behavior) {

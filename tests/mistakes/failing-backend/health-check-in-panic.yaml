@@ -14,4 +14,4 @@ kind: BackendTrafficPolicy
 metadata: {name: rules, namespace: shop}
 spec:
   targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: checkout}]
-  healthCheck: {active: {type: HTTP, interval: 100ms, unhealthyThreshold: 1, http: {path: /healthz}}}
+  healthCheck: {active: {type: HTTP, interval: 100ms, timeout: 20s, unhealthyThreshold: 1, http: {path: /healthz}}}

@@ -9,9 +9,10 @@ use gateway_shared::reports::status::ObjectState::{Broken, Warning};
 use gateway_tests::traffic::client::Client;
 use gateway_tests::traffic::client::Protocol::{Http1, Http2, Tcp, WebSocket};
 use gateway_tests::traffic::server::{Behavior, Reply};
+use gateway_tests::wait::WAIT_TIMEOUT;
 
 use super::fixture::{BACKEND, CaseFixture, ExpectedFinding, GATEWAY, ROUTE, Setup};
-use crate::verdicts::manifests::policy;
+use crate::manifests::policy;
 
 fn http() -> Setup {
     Setup::with_endpoint(Behavior::always(Reply::Success))
@@ -24,7 +25,7 @@ const fn no_success<'a>(object: &'a str, field: &'a str, cause: &'a [&'a str]) -
 pub(super) fn websocket_gets_200() -> Result<()> {
     let mut fixture = CaseFixture::start(Setup::with_endpoint(Behavior::always(Reply::Status(200))))?;
     let client = fixture.client(WebSocket);
-    CaseFixture::all_fail(&client, "200")?;
+    fixture.all_fail(&client, "200")?;
     fixture.expect_diagnosis(ROUTE, &no_success(ROUTE, "spec.rules[0].backendRefs", &["WebSocket", "101"]))?;
     fixture.restart(Behavior::always(Reply::Success));
     fixture.expect_recovery(&client)
@@ -35,8 +36,8 @@ pub(super) fn websocket_meets_request_buffer() -> Result<()> {
     let fixture = CaseFixture::start(http())?;
     let (client, buffers) = (fixture.client(WebSocket), "BackendTrafficPolicy/rules");
     fixture.edit("", &policy("BackendTrafficPolicy", "rules", ROUTE, &["requestBuffer: {limit: 1Mi}"]))?;
-    fixture.commands.wait_until_serving(&[buffers.to_owned()])?;
-    CaseFixture::all_fail(&client, "403")?;
+    fixture.commands.wait_for("serving", &[buffers.to_owned()])?;
+    fixture.all_fail(&client, "403")?;
     let report = fixture.expect_diagnosis(ROUTE, &no_success(buffers, "spec.requestBuffer", &["WebSocket"]))?;
     let text = fixture.commands.explanation(&[ROUTE.to_owned()]);
     let names_policy = |line: &str| line.contains("BackendTrafficPolicy") && line.contains("before this began");
@@ -49,7 +50,7 @@ pub(super) fn websocket_meets_request_buffer() -> Result<()> {
 pub(super) fn http2_headers_too_large() -> Result<()> {
     let fixture = CaseFixture::start(http())?;
     let client = fixture.client(Http2).header("x-large", &"a".repeat(62_000));
-    CaseFixture::all_fail(&client, "")?;
+    fixture.all_fail(&client, "")?;
     let expected = ExpectedFinding { code: 5117, ..no_success(GATEWAY, "", &["60Ki"]) };
     fixture.expect_finding(ROUTE, &expected)?;
     fixture.expect_diagnosis(GATEWAY, &expected)?;
@@ -61,7 +62,7 @@ pub(super) fn escaped_slash_rejected() -> Result<()> {
     let fixture =
         CaseFixture::start(http().policy("ClientTrafficPolicy", &["path: {escapedSlashesAction: RejectRequest}"]))?;
     let client = Client { path: "/projects/a%2Fb", ..fixture.client(Http1) };
-    CaseFixture::all_fail(&client, "400")?;
+    fixture.all_fail(&client, "400")?;
     fixture
         .expect_diagnosis(GATEWAY, &no_success("ClientTrafficPolicy/rules", "spec.path.escapedSlashesAction", &[]))?;
     fixture.edit("RejectRequest", "KeepUnchanged")?;
@@ -71,7 +72,7 @@ pub(super) fn escaped_slash_rejected() -> Result<()> {
 pub(super) fn h2c_backend_gets_http1() -> Result<()> {
     let fixture = CaseFixture::start(Setup::with_endpoint(Behavior::H2c(Arc::new(|_| Reply::Success))))?;
     let client = fixture.client(Http1);
-    CaseFixture::all_fail(&client, "50")?;
+    fixture.all_fail(&client, "50")?;
     let expected =
         ExpectedFinding { state: Broken, code: 5110, ..no_success(BACKEND, "spec.appProtocols", &["HTTP/2"]) };
     fixture.apply_fix(&fixture.expect_diagnosis(ROUTE, &expected)?)?;
@@ -80,15 +81,16 @@ pub(super) fn h2c_backend_gets_http1() -> Result<()> {
 
 pub(super) fn tcp_idle_timeout() -> Result<()> {
     let setup = Setup { listener: "protocol: TCP", kind: "TCPRoute", ..Setup::with_endpoint(Behavior::Echo) };
-    let fixture = CaseFixture::start(setup.policy("ClientTrafficPolicy", &["timeout: {tcp: {idleTimeout: 1s}}"]))?;
+    let fixture = CaseFixture::start(setup.policy("ClientTrafficPolicy", &["timeout: {tcp: {idleTimeout: 5s}}"]))?;
     let open = |_| {
         let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, fixture.port))?;
+        stream.set_read_timeout(Some(WAIT_TIMEOUT))?;
         stream.write_all(b"hello").map(|()| stream)
     };
     for mut stream in (0..10).map(open).collect::<Result<Vec<_>, _>>()? {
         ensure!(stream.read_to_end(&mut Vec::new())? == 5, "the connection should end after the echo");
     }
     fixture.expect_diagnosis("TCPRoute/shop", &no_success("TCPRoute/shop", "", &["idle timeout"]))?;
-    fixture.edit("idleTimeout: 1s", "idleTimeout: 1h")?;
+    fixture.edit("idleTimeout: 5s", "idleTimeout: 1h")?;
     fixture.expect_recovery(&fixture.client(Tcp))
 }

@@ -1,7 +1,6 @@
 //! Cases where an HTTP backend fails, entirely or in part.
 
 use std::net::Ipv4Addr;
-use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use gateway_shared::reports::status::ObjectState::{Broken, Warning};
@@ -11,9 +10,9 @@ use gateway_tests::traffic::dns::DnsServer;
 use gateway_tests::traffic::server::Behavior;
 use gateway_tests::traffic::server::Reply::{Close, Status, Success};
 
-use super::fixture::{BACKEND, CaseFixture, ExpectedFinding, GATEWAY, ROUTE, Setup, block_on};
-use crate::verdicts::commands::eventually;
-use crate::verdicts::manifests::{ERROR_PAGE, endpoint, policy};
+use super::fixture::{BACKEND, CaseFixture, ExpectedFinding, GATEWAY, ROUTE, Setup};
+use crate::block_on;
+use crate::manifests::{ERROR_PAGE, endpoint, policy};
 
 const APPLICATION_500: ExpectedFinding<'static> =
     ExpectedFinding { state: Warning, code: 5108, object: BACKEND, field: "", cause: &["500"], fix: &["log"] };
@@ -31,8 +30,8 @@ pub(super) fn dns_old_address() -> Result<()> {
     let fixture = CaseFixture::start(Setup { proxy, ..Setup::with_endpoint(Behavior::always(Success)) })?;
     let client = fixture.client(Http1);
     fixture.edit("ip: {address: 127.0.0.1,", "fqdn: {hostname: cart.corp.test,")?;
-    fixture.commands.wait_until_serving(&fixture.objects)?;
-    eventually(Duration::from_secs(10), || CaseFixture::all_fail(&client, "503"))?;
+    fixture.commands.wait_for("serving", &fixture.objects)?;
+    fixture.wait_until_all_fail(&client, "503")?;
     let (field, cause) = ("spec.endpoints", &["cart.corp.test", "127.0.0.7"]);
     fixture.expect_diagnosis(
         ROUTE,
@@ -47,7 +46,7 @@ pub(super) fn error_page_hides_500() -> Result<()> {
         Setup::with_endpoint(Behavior::always(Status(500))).policy("BackendTrafficPolicy", &[ERROR_PAGE]),
     )?;
     let client = fixture.client(Http1);
-    CaseFixture::all_fail(&client, "200 sorry")?;
+    fixture.all_fail(&client, "200 sorry")?;
     fixture.expect_diagnosis(
         ROUTE,
         &ExpectedFinding { state: Broken, cause: &["5xx", "responseOverride"], ..APPLICATION_500 },
@@ -61,7 +60,7 @@ pub(super) fn keepalive_race() -> Result<()> {
         if it.earlier_on_connection < 7 { Success } else { Close }
     })))?;
     let client = fixture.client(Http1);
-    CaseFixture::some_fail(&client, 120, 5..20)?;
+    fixture.some_fail(&client, 120, 5..20)?;
     let expected =
         ExpectedFinding { state: Warning, code: 5111, object: BACKEND, field: "", cause: &["closes"], fix: &["retry"] };
     let report = fixture.expect_diagnosis(ROUTE, &expected)?;
@@ -78,8 +77,8 @@ pub(super) fn application_500_on_one_path() -> Result<()> {
         if it.path == "/report" { Status(500) } else { Success }
     })))?;
     let client = fixture.client(Http1);
-    CaseFixture::some_fail(&client, 400, 0..1)?;
-    CaseFixture::some_fail(&Client { path: "/report", ..client.clone() }, 6, 6..7)?;
+    fixture.some_fail(&client, 400, 0..1)?;
+    fixture.some_fail(&Client { path: "/report", ..client.clone() }, 6, 6..7)?;
     fixture.expect_diagnosis(ROUTE, &APPLICATION_500)?;
     fixture.expect_recovery(&client)
 }
@@ -88,7 +87,7 @@ pub(super) fn one_endpoint_of_three() -> Result<()> {
     let endpoints = [Success, Status(500), Success].map(Behavior::always).into();
     let fixture = CaseFixture::start(Setup { endpoints, ..Setup::with_endpoint(Behavior::Closed) })?;
     let client = fixture.client(Http1);
-    CaseFixture::some_fail(&client, 90, 10..50)?;
+    fixture.some_fail(&client, 90, 10..50)?;
     endpoint_is_named_and_removed(&fixture, &client, "1 of 3")
 }
 
@@ -100,7 +99,7 @@ pub(super) fn retries_hide_dead_endpoint() -> Result<()> {
         Setup { endpoints, ..Setup::with_endpoint(Behavior::Closed) }.policy("BackendTrafficPolicy", &[retry]),
     )?;
     let client = fixture.client(Http1);
-    CaseFixture::some_fail(&client, 60, 0..2)?;
+    fixture.some_fail(&client, 60, 0..2)?;
     endpoint_is_named_and_removed(&fixture, &client, "retries")
 }
 
@@ -111,25 +110,27 @@ fn endpoint_is_named_and_removed(fixture: &CaseFixture, client: &Client, word: &
     let expected = ExpectedFinding { state: Warning, code: 5124, object: BACKEND, field: "", cause, fix: &["remove"] };
     let report = fixture.expect_diagnosis(ROUTE, &expected)?;
     fixture.apply_fix(&report)?;
-    CaseFixture::clients_recover(client).context("with outlier detection")?;
+    fixture.clients_recover(client).context("with outlier detection")?;
     // The finding may stay, since the endpoint fails some more requests before it is ejected.
     fixture.edit(&format!(", {}", endpoint(fixture.endpoint(1))), "")?;
     fixture.expect_recovery(client)
 }
 
-pub(super) fn outage_then_silence() -> Result<()> {
+/// The unit tests of the request log show that half a minute without requests leaves the same state.
+pub(super) fn outage_then_change() -> Result<()> {
     let mut fixture = CaseFixture::start(Setup::with_endpoint(Behavior::always(Status(500))))?;
     let client = fixture.client(Http1);
-    CaseFixture::all_fail(&client, "500")?;
+    fixture.all_fail(&client, "500")?;
     fixture.expect_finding(ROUTE, &ExpectedFinding { state: Broken, ..APPLICATION_500 })?;
-    std::thread::sleep(Duration::from_secs(36));
+    fixture.edit("- backendRefs:", "- timeouts: {request: 20s}\n    backendRefs:")?;
+    fixture.wait_until_applied()?;
     fixture.expect_diagnosis(
         ROUTE,
         &ExpectedFinding { state: Warning, code: 5125, object: ROUTE, field: "", cause: &["500"], fix: &[] },
     )?;
     fixture.restart(Behavior::always(Success));
     // One success ends the warning.
-    CaseFixture::all_succeed(&client, 1)?;
+    fixture.all_succeed(&client, 1)?;
     fixture.all_serve()
 }
 
@@ -138,7 +139,7 @@ pub(super) fn redirect_loop_by_application() -> Result<()> {
         if it.headers.get("x-forwarded-proto").is_some_and(|proto| proto == "https") { Success } else { Status(301) }
     })))?;
     let client = fixture.client(Http1).header("x-forwarded-proto", "https").header("x-forwarded-for", "203.0.113.9");
-    CaseFixture::all_fail(&client, "301")?;
+    fixture.all_fail(&client, "301")?;
     let expected = ExpectedFinding {
         state: Warning,
         code: 5123,
@@ -161,7 +162,7 @@ pub(super) fn rewrite_makes_404() -> Result<()> {
     ];
     let fixture = CaseFixture::start(Setup { rule, ..Setup::with_endpoint(backend) })?;
     let client = Client { path: "/api/cart", ..fixture.client(Http1) };
-    CaseFixture::all_fail(&client, "404")?;
+    fixture.all_fail(&client, "404")?;
     let (field, cause) = ("spec.rules[0]", &["404", "rewrite"]);
     let report = fixture.expect_diagnosis(
         ROUTE,
@@ -176,7 +177,7 @@ pub(super) fn three_quarters_fail() -> Result<()> {
         if it.earlier % 4 == 0 { Success } else { Status(500) }
     })))?;
     let client = fixture.client(Http1);
-    CaseFixture::some_fail(&client, 80, 60..61)?;
+    fixture.some_fail(&client, 80, 60..61)?;
     let report = fixture.expect_diagnosis(ROUTE, &APPLICATION_500)?;
     ensure!(serde_json::to_string(&report)?.contains("75 %"), "the report lacks the failure rate: {report:#?}");
     fixture.restart(Behavior::always(Success));

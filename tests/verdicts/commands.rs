@@ -1,54 +1,56 @@
 //! Runs `status`, `explain`, `wait`, `stats` and `check` against one agent, and compares their verdicts.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Context as _, anyhow, ensure};
+use anyhow::{Context as _, ensure};
 use gateway_shared::reports::report::{Finding, Layer, LayerName, Report, ReportedObject, Severity, Verdict};
 use gateway_shared::reports::status::{ObjectState, StatusList, StatusRow};
 use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
+use gateway_tests::plugin::{self, plugin};
 use kubectl_gateway::exit::Exit;
 use serde_json::Value;
 
-use crate::mistakes::commands::plugin;
+/// How long a verdict may take to follow the traffic. It is below the 30 s after which requests no longer count, so that
+/// a wrong verdict can't pass by expiring.
+pub(crate) const VERDICT_LIMIT: Duration = Duration::from_secs(20);
 
 /// Reports by object, as `KIND/NAME`.
-pub(super) type Reports = BTreeMap<String, Report>;
+pub(crate) type Reports = BTreeMap<String, Report>;
 
 /// A result that is wrong.
 #[derive(Debug)]
-pub(super) struct Disagreement {
+struct Disagreement {
     /// The rule that it breaks.
-    pub(super) kind: &'static str,
+    kind: &'static str,
     /// The object, as `KIND/NAME`; empty if the result is about all objects.
-    pub(super) object: String,
+    object: String,
     /// What was seen.
-    pub(super) seen: String,
+    seen: String,
 }
 
 /// A standalone agent with its Envoys, and the plugin's commands for it.
-pub(super) struct Commands {
-    pub(super) host: StandaloneAgent,
+pub(crate) struct Commands {
+    pub(crate) host: StandaloneAgent,
 }
 
 impl Commands {
     /// Starts an agent on these manifests.
-    pub(super) fn start(documents: &[String]) -> Self {
+    pub(crate) fn start(documents: &[String]) -> Self {
         let documents: Vec<&str> = documents.iter().map(String::as_str).collect();
         Self { host: StandaloneAgent::start(env!("CARGO_BIN_EXE_agent_under_test"), &envoy::binary(), &documents) }
     }
 
     /// Runs `command` for `objects`, and returns its exit code, stdout and stderr.
-    pub(super) fn run(&self, command: &str, objects: &[String]) -> (Exit, String, String) {
+    pub(crate) fn run(&self, command: &str, objects: &[String]) -> (Exit, String, String) {
         let api = self.host.api();
         let mut args: Vec<&str> = command.split(' ').chain(objects.iter().map(String::as_str)).collect();
         if !objects.is_empty() {
             args.extend(["-n", "shop"]);
         }
         args.extend(["--agent", &api]);
-        let panicked = |_| (Exit::Usage, String::new(), "the plugin panics".to_owned());
-        std::panic::catch_unwind(|| plugin(&args, "")).unwrap_or_else(panicked)
+        plugin(&args, "")
     }
 
     /// The JSON documents that `command` prints.
@@ -73,7 +75,7 @@ impl Commands {
     }
 
     /// The report of `explain` for each of `objects`.
-    pub(super) fn explain(&self, objects: &[String]) -> anyhow::Result<Reports> {
+    pub(crate) fn explain(&self, objects: &[String]) -> anyhow::Result<Reports> {
         let (exit, reports) = self.reports("explain", objects)?;
         ensure!(reports.len() == objects.len(), "`explain` has {} reports for {objects:?}", reports.len());
         ensure!(exit == exit_for(reports.values().map(state)), "the exit code of `explain` is {exit:?}");
@@ -81,23 +83,30 @@ impl Commands {
     }
 
     /// The text of `explain`, for the message of a failed test.
-    pub(super) fn explanation(&self, objects: &[String]) -> String {
+    pub(crate) fn explanation(&self, objects: &[String]) -> String {
         let (_, out, err) = self.run("explain", objects);
         out + &err
     }
 
-    /// Waits until `wait` exits with 0 for `objects`. The agent may still be starting.
-    pub(super) fn wait_until_serving(&self, objects: &[String]) -> anyhow::Result<()> {
-        let (exit, out, err) = eventually(Duration::from_secs(60), || match self.run("wait --timeout=40s", objects) {
-            (Exit::Undetermined, out, err) => Err(anyhow!("the agent doesn't respond: {out}{err}{}", self.host.log())),
-            result => Ok(result),
-        })?;
-        ensure!(exit == Exit::Success, "`wait` exits with {exit:?} before the traffic:\n{out}{err}");
+    /// Waits until `objects` have reached `goal` with the last edit. The agent may still be starting.
+    pub(crate) fn wait_for(&self, goal: &str, objects: &[String]) -> anyhow::Result<()> {
+        let mut args = vec!["--for", goal, "-n", "shop"];
+        args.extend(objects.iter().map(String::as_str));
+        plugin::wait_for(&self.host, &args)
+    }
+
+    /// An error if another command differs from the `reports` of `explain`.
+    pub(crate) fn ensure_agreement(&self, reports: &Reports) -> anyhow::Result<()> {
+        let mut lines = Vec::new();
+        for Disagreement { kind, object, seen } in self.disagreements(reports)? {
+            lines.push(format!("{kind}: {object} {seen}"));
+        }
+        ensure!(lines.is_empty(), lines.join("\n"));
         Ok(())
     }
 
     /// Where the other commands differ from the `reports` of `explain`.
-    pub(super) fn disagreements(&self, reports: &Reports) -> anyhow::Result<Vec<Disagreement>> {
+    fn disagreements(&self, reports: &Reports) -> anyhow::Result<Vec<Disagreement>> {
         let states: BTreeMap<String, ObjectState> =
             reports.iter().map(|(name, it)| (name.clone(), state(it))).collect();
         let (exit, list) = self.json("status -A", &[])?;
@@ -216,32 +225,21 @@ fn exit_for(states: impl Iterator<Item = ObjectState>) -> Exit {
 }
 
 /// `KIND/NAME`.
-pub(super) fn name(object: &ReportedObject) -> String {
+pub(crate) fn name(object: &ReportedObject) -> String {
     format!("{}/{}", object.kind, object.name)
 }
 
 /// The errors and warnings of `report`.
-pub(super) fn findings(report: &Report) -> impl Iterator<Item = &Finding> {
+pub(crate) fn findings(report: &Report) -> impl Iterator<Item = &Finding> {
     report.layers.iter().flat_map(|layer| &layer.findings).filter(|finding| finding.severity != Severity::Info)
 }
 
 /// The state that a reader of `report` sees.
-pub(super) fn state(report: &Report) -> ObjectState {
+pub(crate) fn state(report: &Report) -> ObjectState {
     match report.verdict {
         Verdict::No => ObjectState::Broken,
         _ if report.layers.iter().any(Layer::has_warning) => ObjectState::Warning,
         Verdict::Yes => ObjectState::Serving,
         Verdict::Unknown | Verdict::NotReached => ObjectState::Unknown,
-    }
-}
-
-/// Repeats `attempt` until it succeeds. After `patience`, returns its last error.
-pub(super) fn eventually<T>(patience: Duration, mut attempt: impl FnMut() -> anyhow::Result<T>) -> anyhow::Result<T> {
-    let start = Instant::now();
-    loop {
-        match attempt() {
-            Err(_) if start.elapsed() < patience => std::thread::sleep(Duration::from_millis(300)),
-            result => return result,
-        }
     }
 }

@@ -4,27 +4,26 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use gateway_tests::certificates::{TestCa, config_map, secret};
-use gateway_tests::envoy::free_port;
 use gateway_tests::oidc::ANN_TOKEN;
+use gateway_tests::ports;
 use gateway_tests::traffic::client::{BODY, Client, Protocol};
 use gateway_tests::traffic::server::{Behavior, Reply, Server};
 
 use super::plan::{Backend, ClientBehavior, Filter, Listener, Lua, Plan, Security, Traffic};
-use crate::verdicts::manifests::{self, CLIENT_VALIDATION, ERROR_PAGE, HOST, HTTPS, backend_ref, backend_refs};
+use crate::manifests::{self, CLIENT_VALIDATION, ERROR_PAGE, HOST, HTTPS, backend_ref, backend_refs};
 
 /// How long a slow backend takes: longer than the timeout policy allows, and than a client that cancels waits.
 const SLOW: Duration = Duration::from_secs(2);
 
-/// What the seeds of one agent share. They have one Envoy, because their class merges Gateways.
-pub(super) struct SharedObjects {
+/// The objects and servers that are the same for all seeds.
+struct SharedObjects {
     authority: TestCa,
     _authorizer: Server,
-    _closed: Server,
-    pub(super) manifests: Vec<String>,
+    manifests: Vec<String>,
 }
 
 impl SharedObjects {
-    pub(super) async fn start() -> Self {
+    async fn start() -> Self {
         let authority = TestCa::new();
         let authorizer = Server::start(Behavior::script(|request| match request.headers.get("authorization") {
             Some(value) if value == "right" => Reply::Success,
@@ -32,7 +31,6 @@ impl SharedObjects {
             None => Reply::Status(401),
         }))
         .await;
-        let closed = Server::start(Behavior::Closed).await;
         let opaque = |name: &str, data: &str| {
             format!(
                 "apiVersion: v1\nkind: Secret\nmetadata: {{name: {name}, namespace: shop}}\nstringData: {{{data}}}\n"
@@ -47,30 +45,35 @@ impl SharedObjects {
             // The password is `secret`.
             opaque("users", ".htpasswd: 'ann:{SHA}5en6G6MezRroT3XKqkdPOmY/BfQ='"),
             manifests::backend("authorizer", &[authorizer.port], ""),
-            manifests::backend("closed", &[closed.port], ""),
+            manifests::backend("closed", &[ports::CLOSED], ""),
             manifests::object("HTTPRouteFilter", "direct", &[&direct]),
         ];
-        Self { authority, _authorizer: authorizer, _closed: closed, manifests }
+        Self { authority, _authorizer: authorizer, manifests }
     }
 }
 
 /// One seed. All its objects are called `seed-N`.
 pub(super) struct Scenario {
-    pub(super) seed: u64,
     pub(super) plan: Plan,
     /// Its Gateway and its Route, as `KIND/NAME`.
     pub(super) objects: [String; 2],
+    /// Its own objects.
     pub(super) manifests: Vec<String>,
     pub(super) clients: Vec<Client>,
+    shared: SharedObjects,
     _servers: Vec<Server>,
 }
 
 impl Scenario {
-    pub(super) async fn start(seed: u64, shared: &SharedObjects) -> Self {
-        let (plan, name, port) = (Plan::new(seed), format!("seed-{seed}"), free_port());
+    pub(super) async fn start(seed: u64) -> Self {
+        let shared = SharedObjects::start().await;
+        let plan = Plan::new(seed);
+        let name = format!("seed-{seed}");
+        let port = ports::listener(0);
+        let backends = std::iter::once(plan.backend).chain(vec![Backend::Healthy; plan.healthy_endpoints]);
         let mut servers = Vec::new();
-        for backend in std::iter::once(plan.backend).chain(vec![Backend::Healthy; plan.healthy_endpoints]) {
-            servers.push(Server::start(behavior(&plan, backend, &shared.authority)).await);
+        for (index, backend) in (0..).zip(backends) {
+            servers.push(Server::start_on(ports::server(index), behavior(&plan, backend, &shared.authority)).await);
         }
         let (listener, kind) = listener_and_route_kind(&plan);
         let objects = [format!("Gateway/{name}"), format!("{kind}/{name}")];
@@ -86,7 +89,12 @@ impl Scenario {
             std::iter::once(plan.client_behavior).chain(plan.also_right_clients.then_some(ClientBehavior::Right));
         let clients =
             client_behaviors.map(|client_behavior| client(&plan, client_behavior, port, &shared.authority)).collect();
-        Self { seed, plan, objects, manifests, clients, _servers: servers }
+        Self { plan, objects, manifests, clients, shared, _servers: servers }
+    }
+
+    /// Everything that the agent reads.
+    pub(super) fn all_manifests(&self) -> Vec<String> {
+        [self.shared.manifests.as_slice(), &self.manifests].concat()
     }
 }
 
@@ -207,6 +215,11 @@ fn client(plan: &Plan, client_behavior: ClientBehavior, port: u16, authority: &T
         plan.has_tls().then(|| authority.client_config())
     };
     let mut client = Client { tls, proxy_header: plan.proxy_protocol, ..Client::new(plan.protocol, port) };
+    let gets_reply =
+        client_behavior == ClientBehavior::Right && matches!(plan.backend, Backend::Healthy | Backend::Slow);
+    if !gets_reply {
+        client = client.impatient();
+    }
     if plan.lua.is_some() {
         client.path = "/cart";
     }

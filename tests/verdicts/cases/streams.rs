@@ -9,8 +9,9 @@ use gateway_tests::traffic::client::Client;
 use gateway_tests::traffic::client::Protocol::{Grpc, Http1, Tcp, Udp, WebSocket};
 use gateway_tests::traffic::server::{Behavior, Reply, Server};
 
-use super::fixture::{BACKEND, CaseFixture, ExpectedFinding, GATEWAY, ROUTE, Setup, block_on};
-use crate::verdicts::manifests::{HOST, endpoint, policy};
+use super::fixture::{BACKEND, CaseFixture, ExpectedFinding, GATEWAY, ROUTE, Setup};
+use crate::block_on;
+use crate::manifests::{HOST, endpoint, policy};
 
 const GRPC_ROUTE: &str = "GRPCRoute/shop";
 
@@ -24,32 +25,39 @@ pub(super) fn grpc_all_unavailable() -> Result<()> {
         Behavior::script(|it| if it.earlier % 2 == 0 { Reply::GrpcInHeaders(14) } else { Reply::GrpcInTrailers(14) });
     let mut fixture = CaseFixture::start(Setup { kind: "GRPCRoute", ..Setup::with_endpoint(backend) })?;
     let client = fixture.client(Grpc);
-    CaseFixture::all_fail(&client, "200 grpc-status 14")?;
+    fixture.all_fail(&client, "200 grpc-status 14")?;
     fixture.expect_diagnosis(GRPC_ROUTE, &backend_fails(5127, &["UNAVAILABLE"]))?;
     fixture.restart(Behavior::always(Reply::Success));
     fixture.expect_recovery(&client)
 }
 
 pub(super) fn grpc_stream_cut() -> Result<()> {
-    let (fixture, client) = cut_streams_with_fix(10)?;
+    let (mut fixture, client) = cut_streams_with_fix()?;
+    // These streams are still too long without the fix.
+    fixture.restart(streams_of(10));
     fixture.expect_recovery(&client)
 }
 
 /// The streams outlast Envoy's default timeout of 15 s.
 pub(super) fn stream_fix_applied() -> Result<()> {
-    let (fixture, client) = cut_streams_with_fix(90)?;
-    fixture.commands.wait_until_serving(&fixture.objects)?;
-    CaseFixture::all_succeed(&client, 10)?;
+    let (fixture, client) = cut_streams_with_fix()?;
+    fixture.commands.wait_for("serving", &fixture.objects)?;
+    fixture.all_succeed(&client, 10)?;
     fixture.all_serve()
 }
 
-/// A timeout of 1 s cuts streams of five `messages` a second, and the fix is applied.
-fn cut_streams_with_fix(messages: usize) -> Result<(CaseFixture, Client)> {
-    let backend = Behavior::always(Reply::Stream(messages, Duration::from_millis(200)));
+/// A backend that streams five `messages` a second.
+fn streams_of(messages: usize) -> Behavior {
+    Behavior::always(Reply::Stream(messages, Duration::from_millis(200)))
+}
+
+/// A timeout of 1 s cuts streams of 18 s, and the fix is applied.
+fn cut_streams_with_fix() -> Result<(CaseFixture, Client)> {
+    let backend = streams_of(90);
     let timeout = policy("BackendTrafficPolicy", "rules", GATEWAY, &["timeout: {http: {requestTimeout: 1s}}"]);
     let fixture = CaseFixture::start(Setup { kind: "GRPCRoute", ..Setup::with_endpoint(backend) }.with(timeout))?;
-    let client = Client { path: "/shop.v1.Cart/Watch", timeout: Duration::from_secs(40), ..fixture.client(Grpc) };
-    CaseFixture::all_fail(&client, "")?;
+    let client = Client { path: "/shop.v1.Cart/Watch", timeout: Duration::from_secs(90), ..fixture.client(Grpc) };
+    fixture.all_fail(&client, "")?;
     let (object, field) = ("BackendTrafficPolicy/rules", "spec.timeout.http.requestTimeout");
     let expected = ExpectedFinding { state: Broken, code: 5109, object, field, cause: &["stream"], fix: &["0s"] };
     fixture.apply_fix(&fixture.expect_diagnosis(GRPC_ROUTE, &expected)?)?;
@@ -62,7 +70,7 @@ pub(super) fn websocket_to_h2c_backend() -> Result<()> {
     let backend = "appProtocols: [gateway.envoyproxy.io/h2c]";
     let fixture = CaseFixture::start(Setup { backend, ..Setup::with_endpoint(Behavior::always(Reply::Success)) })?;
     let client = fixture.client(WebSocket);
-    CaseFixture::all_fail(&client, "502")?;
+    fixture.all_fail(&client, "502")?;
     let expected = ExpectedFinding { field: "spec.appProtocols", ..backend_fails(5110, &["WebSocket", "HTTP/2"]) };
     fixture.fix(&fixture.expect_diagnosis(ROUTE, &expected)?, backend, "")?;
     fixture.expect_recovery(&client)
@@ -78,7 +86,7 @@ pub(super) fn passthrough_to_plain_port() -> Result<()> {
         ..Setup::with_endpoint(Behavior::always(Reply::Success))
     })?;
     let client = Client { tls: Some(authority.client_config()), ..fixture.client(Http1) };
-    CaseFixture::all_fail(&client, "TLS handshake")?;
+    fixture.all_fail(&client, "TLS handshake")?;
     let report = fixture.expect_diagnosis("TLSRoute/shop", &backend_fails(5110, &["TLS"]))?;
     fixture.fix(&report, &endpoint(fixture.endpoint(0)), &endpoint(tls_port.port))?;
     fixture.expect_recovery(&client)
@@ -91,11 +99,11 @@ pub(super) fn tcp_backend_dies() -> Result<()> {
         ..Setup::with_endpoint(Behavior::Echo)
     })?;
     let client = fixture.client(Tcp);
-    CaseFixture::some_fail(&client, 60, 0..1)?;
+    fixture.some_fail(&client, 60, 0..1)?;
     fixture.all_serve()?;
     fixture.restart(Behavior::Closed);
-    CaseFixture::all_fail(&client, "")?;
-    CaseFixture::all_fail(&client, "")?;
+    fixture.all_fail(&client, "")?;
+    fixture.all_fail(&client, "")?;
     fixture.expect_diagnosis("TCPRoute/shop", &backend_fails(5105, &["connections"]))?;
     fixture.restart(Behavior::Echo);
     fixture.expect_recovery(&client)
@@ -108,7 +116,7 @@ pub(super) fn udp_port_closed() -> Result<()> {
         ..Setup::with_endpoint(Behavior::Closed)
     })?;
     let client = fixture.client(Udp);
-    CaseFixture::all_fail(&client, "no reply")?;
+    fixture.all_fail(&client.clone().impatient(), "no reply")?;
     fixture.expect_diagnosis("UDPRoute/shop", &backend_fails(5130, &["closed"]))?;
     fixture.restart(Behavior::UdpEcho);
     fixture.expect_recovery(&client)

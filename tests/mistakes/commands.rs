@@ -1,24 +1,10 @@
 //! What `explain` and `status` answer, read as a program would, and held against what a case expects.
 
-use std::ffi::OsString;
-
 use gateway_shared::reports::report::Report;
 use gateway_shared::reports::status::{ObjectState, StatusList, StatusRow};
 use gateway_tests::mistakes::MistakeCase;
+use gateway_tests::plugin::plugin;
 use kubectl_gateway::exit::Exit;
-use kubectl_gateway::render::style::Environment;
-
-/// Runs the plugin, and returns its exit code, stdout and stderr.
-pub(crate) fn plugin(args: &[&str], stdin: &str) -> (Exit, String, String) {
-    let arguments: Vec<OsString> =
-        std::iter::once("kubectl-gateway").chain(args.iter().copied()).map(OsString::from).collect();
-    let environment =
-        Environment { variables: [("LANG".to_owned(), "C.UTF-8".to_owned())].into(), terminal: false, columns: None };
-    let (mut out, mut err) = (Vec::new(), Vec::new());
-    let exit = kubectl_gateway::run(arguments, &environment, &mut stdin.as_bytes(), &mut out, &mut err);
-    let text = |bytes| String::from_utf8(bytes).expect("it prints text");
-    (exit, text(out), text(err))
-}
 
 /// The report for the object of `case`. The flags in `source` select the files or the agent.
 pub(crate) fn explain(case: &MistakeCase, source: &[&str], stdin: &str) -> Result<(Exit, Report), String> {

@@ -6,15 +6,15 @@ use anyhow::{Result, ensure};
 use gateway_shared::reports::report::Report;
 use gateway_shared::reports::status::ObjectState::{Broken, Serving, Warning};
 use gateway_tests::certificates::{CertAndKey, TestCa, config_map, secret};
-use gateway_tests::envoy::free_port;
 use gateway_tests::oidc::ANN_TOKEN;
+use gateway_tests::ports;
 use gateway_tests::traffic::client::Client;
 use gateway_tests::traffic::client::Protocol::{Http1, Junk};
 use gateway_tests::traffic::server::{Behavior, Reply};
 
 use super::fixture::{CaseFixture, ExpectedFinding, GATEWAY, ROUTE, Setup};
-use crate::verdicts::commands::{eventually, findings, state};
-use crate::verdicts::manifests::{CLIENT_VALIDATION, HOST, HTTPS, jwt, object};
+use crate::commands::{findings, state};
+use crate::manifests::{CLIENT_VALIDATION, HOST, HTTPS, jwt, object};
 
 const CLIENTS: &str = "ClientTrafficPolicy/rules";
 
@@ -46,7 +46,7 @@ pub(super) fn mtls_no_client_certificate() -> Result<()> {
     let setup = https(&authority.certificate(HOST)).with(config_map("shop", "ca", &authority));
     let fixture = CaseFixture::start(setup.policy("ClientTrafficPolicy", &[CLIENT_VALIDATION]))?;
     let client = trusting(&fixture, &authority);
-    CaseFixture::all_fail(&client, "")?;
+    fixture.all_fail(&client, "")?;
     let report = connections_fail(&fixture, CLIENTS, "spec.tls.clientValidation", &["client certificate"])?;
     ensure!(report.fix().is_none(), "a client without a certificate must not lead to a patch: {:?}", report.fix());
     fixture.expect_recovery(&Client {
@@ -58,7 +58,7 @@ pub(super) fn mtls_no_client_certificate() -> Result<()> {
 pub(super) fn proxy_header_missing() -> Result<()> {
     let fixture = CaseFixture::start(http().policy("ClientTrafficPolicy", &["proxyProtocol: {optional: false}"]))?;
     let client = fixture.client(Http1);
-    CaseFixture::all_fail(&client, "no response")?;
+    fixture.all_fail(&client, "no response")?;
     let report = connections_fail(&fixture, CLIENTS, "spec.proxyProtocol", &["PROXY"])?;
     fixture.fix(&report, "optional: false", "optional: true")?;
     fixture.expect_recovery(&client)
@@ -68,7 +68,7 @@ pub(super) fn tls_no_sni() -> Result<()> {
     let authority = TestCa::new();
     let fixture = CaseFixture::start(https(&authority.certificate(HOST)))?;
     let client = Client { sni: false, ..trusting(&fixture, &authority) };
-    CaseFixture::all_fail(&client, "TLS handshake")?;
+    fixture.all_fail(&client, "TLS handshake")?;
     let report = connections_fail(&fixture, GATEWAY, "spec.listeners[0].hostname", &["server name"])?;
     fixture.fix(&report, "hostname: shop.example.com, ", "")?;
     fixture.expect_recovery(&client)
@@ -80,7 +80,7 @@ pub(super) fn tls_missing_intermediate() -> Result<()> {
     let leaf = intermediate.certificate(HOST);
     let fixture = CaseFixture::start(https(&leaf))?;
     let client = trusting(&fixture, &root);
-    CaseFixture::all_fail(&client, "UnknownIssuer")?;
+    fixture.all_fail(&client, "UnknownIssuer")?;
     connections_fail(&fixture, GATEWAY, "spec.listeners[0].tls.certificateRefs", &["handshake", "tls.crt"])?;
     let chain = CertAndKey { certificate: format!("{}{}", leaf.certificate, intermediate.ca_pem()), ..leaf.clone() };
     replace_certificate(&fixture, &leaf, &chain)?;
@@ -92,10 +92,10 @@ pub(super) fn tls_expires_while_serving() -> Result<()> {
     let lasting = authority.certificate(HOST);
     let fixture = CaseFixture::start(https(&lasting))?;
     let client = trusting(&fixture, &authority);
-    let expiring = authority.expiring_at(HOST, SystemTime::UNIX_EPOCH.elapsed()? + Duration::from_secs(6));
+    let expiring = authority.expiring_at(HOST, SystemTime::UNIX_EPOCH.elapsed()? + Duration::from_secs(12));
     replace_certificate(&fixture, &lasting, &expiring)?;
-    CaseFixture::all_succeed(&client, 5)?;
-    eventually(Duration::from_secs(20), || CaseFixture::all_fail(&client, ""))?;
+    fixture.all_succeed(&client, 5)?;
+    fixture.wait_until_all_fail(&client, "")?;
     let expected =
         ExpectedFinding { state: Broken, code: 2102, object: "Secret/tls", field: "", cause: &["expired"], fix: &[] };
     fixture.expect_finding(ROUTE, &expected)?;
@@ -107,7 +107,7 @@ pub(super) fn tls_expires_while_serving() -> Result<()> {
 pub(super) fn no_route_for_host() -> Result<()> {
     let fixture = CaseFixture::start(http())?;
     let client = Client { host: "www.shop.example.com", ..fixture.client(Http1) };
-    CaseFixture::all_fail(&client, "404")?;
+    fixture.all_fail(&client, "404")?;
     let expected = ExpectedFinding {
         state: Warning,
         code: 5122,
@@ -126,8 +126,10 @@ pub(super) fn redirect_loop_on_https() -> Result<()> {
     let fixture = CaseFixture::start(https(&authority.certificate(HOST)))?;
     let client = trusting(&fixture, &authority);
     // The redirect is meant for an HTTP listener. It has no `sectionName`, so it also attaches to the HTTPS listener.
-    fixture
-        .edit("  listeners:\n", &format!("  listeners:\n  - {{name: web, port: {}, protocol: HTTP}}\n", free_port()))?;
+    fixture.edit(
+        "  listeners:\n",
+        &format!("  listeners:\n  - {{name: web, port: {}, protocol: HTTP}}\n", ports::listener(1)),
+    )?;
     fixture.edit("parentRefs: [{name: edge}]", "parentRefs: [{name: edge, sectionName: main}]")?;
     let redirect = format!("{{scheme: https, port: {}, statusCode: 301}}", fixture.port);
     let rules = format!("rules: [{{filters: [{{type: RequestRedirect, requestRedirect: {redirect}}}]}}]");
@@ -135,7 +137,7 @@ pub(super) fn redirect_loop_on_https() -> Result<()> {
         "",
         &object("HTTPRoute", "all-to-https", &["parentRefs: [{name: edge}]", "hostnames: [shop.example.com]", &rules]),
     )?;
-    eventually(Duration::from_secs(10), || CaseFixture::all_fail(&client, "301"))?;
+    fixture.wait_until_all_fail(&client, "301")?;
     let looping = "HTTPRoute/all-to-https";
     let expected =
         ExpectedFinding { state: Warning, code: 2214, object: looping, field: "spec.", cause: &["redirect"], fix: &[] };
@@ -143,6 +145,14 @@ pub(super) fn redirect_loop_on_https() -> Result<()> {
     fixture.fix(&report, "parentRefs: [{name: edge}]", "parentRefs: [{name: edge, sectionName: web}]")?;
     fixture.expect_recovery(&client)?;
     fixture.expect_state(looping, Serving).map(drop)
+}
+
+/// An error unless `report` counts at least `sent` of `unit`.
+fn ensure_counted(report: &Report, unit: &str, sent: u64) -> Result<()> {
+    let all = report.layers.iter().flat_map(|layer| &layer.stages);
+    let counted: u64 = all.filter(|counts| counts.unit == unit).map(|counts| counts.total).sum();
+    ensure!(counted >= sent, "only {counted} of {sent} {unit}s are counted");
+    Ok(())
 }
 
 pub(super) fn scanners() -> Result<()> {
@@ -159,18 +169,22 @@ pub(super) fn scanners() -> Result<()> {
         anonymous.header("cookie", &"a".repeat(100_000)),
     ];
     for _ in 0..10 {
-        scanners.iter().try_for_each(|scanner| CaseFixture::some_fail(scanner, 1, 1..2))?;
-        CaseFixture::all_succeed(&valid, 3)?;
+        scanners.iter().try_for_each(|scanner| fixture.some_fail(scanner, 1, 1..2))?;
+        fixture.all_succeed(&valid, 3)?;
     }
     // A verdict that ignores the scanners would also be right before the proxy has reported them.
-    std::thread::sleep(Duration::from_secs(2));
-    fixture.expect_state(ROUTE, Serving)?;
+    fixture.wait_for_report(ROUTE, |report| {
+        ensure_counted(report, "request", 40)?;
+        ensure!(state(report) == Serving, "scanners make the Route {:?}", state(report));
+        Ok(())
+    })?;
     fixture.wait_for_report(GATEWAY, |report| {
+        ensure_counted(report, "connection", 90)?;
         ensure!(matches!(state(report), Serving | Warning), "scanners make the Gateway {:?}", state(report));
         let patch = findings(report).filter_map(|finding| finding.fix.first()).find(|fix| fix.action.is_some());
         ensure!(patch.is_none(), "scanners make a change of the configuration the first advice: {patch:?}");
         Ok(())
     })?;
-    fixture.commands_agree();
+    fixture.commands_agree()?;
     fixture.expect_recovery(&valid)
 }

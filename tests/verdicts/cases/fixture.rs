@@ -1,20 +1,20 @@
 //! One case's agent, Envoy and backends, and the steps that every case has: traffic, verdict, fix, recovery.
 
-use std::cell::RefCell;
-use std::time::Duration;
+use std::cell::{Cell, RefCell};
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail, ensure};
 use gateway_shared::reports::fix::Action;
 use gateway_shared::reports::report::Report;
 use gateway_shared::reports::status::ObjectState;
-use gateway_tests::envoy::free_port;
+use gateway_tests::ports;
 use gateway_tests::traffic::client::{AttemptResult, Client, Protocol, summary};
 use gateway_tests::traffic::server::{Behavior, Server};
+use gateway_tests::wait::{self, WAIT_TIMEOUT};
 use kubectl_gateway::exit::Exit;
-use tokio::runtime::Handle;
 
-use crate::verdicts::commands::{Commands, eventually, findings, name, state};
-use crate::verdicts::manifests;
+use crate::commands::{Commands, VERDICT_LIMIT, findings, name, state};
+use crate::{block_on, manifests};
 
 /// The Gateway of every case.
 pub(super) const GATEWAY: &str = "Gateway/edge";
@@ -23,28 +23,11 @@ pub(super) const ROUTE: &str = "HTTPRoute/shop";
 /// The Route's backend.
 pub(super) const BACKEND: &str = "Backend/app";
 
-/// How long a verdict may take. It is well below the 30 s after which old requests no longer count.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// The age at which traffic is sent again. With [`VERDICT_LIMIT`], it is below the 30 s for which requests are recent.
+const STALE_AFTER: Duration = Duration::from_secs(8);
 
 /// The time between the starts of two attempts.
 const PAUSE: Duration = Duration::from_millis(40);
-
-thread_local! {
-    /// The wrong verdicts of the case on this thread. A case continues after one, so that a run shows them all.
-    static FAILURES: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
-}
-
-fn record_failure(wrong: String) {
-    FAILURES.with_borrow_mut(|all| all.push(wrong));
-}
-
-/// Runs `case`, and returns everything that was wrong.
-pub(super) fn run(case: fn() -> anyhow::Result<()>) -> Vec<String> {
-    if let Err(error) = case() {
-        record_failure(format!("{error:#}"));
-    }
-    FAILURES.take()
-}
 
 /// What a case starts with.
 pub(super) struct Setup {
@@ -122,6 +105,23 @@ impl ExpectedFinding<'_> {
     }
 }
 
+/// A series of attempts of one client.
+struct Series {
+    client: Client,
+    count: usize,
+    /// Whether an attempt starts every [`PAUSE`], and not when the one before it has ended.
+    overlaps: bool,
+}
+
+impl Series {
+    fn send(&self) -> Vec<AttemptResult> {
+        if self.overlaps {
+            return block_on(self.client.attempts(self.count, PAUSE));
+        }
+        (0..self.count).map(|_| block_on(self.client.attempt())).collect()
+    }
+}
+
 /// A running case.
 pub(super) struct CaseFixture {
     pub(super) commands: Commands,
@@ -131,29 +131,32 @@ pub(super) struct CaseFixture {
     pub(super) servers: Vec<Server>,
     /// The Gateway, the Route, and the other objects whose verdicts have to agree.
     pub(super) objects: Vec<String>,
-}
-
-/// Runs `future` on the runtime that the case's thread has entered.
-pub(super) fn block_on<T>(future: impl Future<Output = T>) -> T {
-    Handle::current().block_on(future)
+    /// The traffic since the last change, which the next verdicts are about.
+    traffic: RefCell<Vec<Series>>,
+    /// When it ended.
+    traffic_end: Cell<Instant>,
 }
 
 impl CaseFixture {
     /// Starts everything, and waits until the Route serves.
     pub(super) fn start(setup: Setup) -> anyhow::Result<Self> {
         let Setup { proxy, listener, kind, rule, endpoints, backend, more } = setup;
-        let servers: Vec<Server> = endpoints.into_iter().map(|behavior| block_on(Server::start(behavior))).collect();
-        let (port, backend_refs) = (free_port(), manifests::backend_refs("app"));
+        let mut servers = Vec::new();
+        for (index, behavior) in (0..).zip(endpoints) {
+            servers.push(block_on(Server::start_on(ports::server(index), behavior)));
+        }
+        let port = ports::listener(0);
         let base = [
             manifests::class(&proxy.iter().map(String::as_str).collect::<Vec<_>>()),
             manifests::gateway("edge", port, listener),
-            manifests::route(kind, "shop", "edge", &[rule, &[&backend_refs]].concat()),
+            manifests::route(kind, "shop", "edge", &[rule, &[&manifests::backend_refs("app")]].concat()),
             manifests::backend("app", &servers.iter().map(|server| server.port).collect::<Vec<_>>(), backend),
         ];
         let commands = Commands::start(&[base.as_slice(), &more].concat());
         let objects = vec![GATEWAY.to_owned(), format!("{kind}/shop")];
-        commands.wait_until_serving(&objects)?;
-        Ok(Self { commands, port, servers, objects })
+        commands.wait_for("serving", &objects)?;
+        let traffic_end = Cell::new(Instant::now());
+        Ok(Self { commands, port, servers, objects, traffic: RefCell::default(), traffic_end })
     }
 
     /// A client of the listener.
@@ -168,49 +171,77 @@ impl CaseFixture {
 
     /// Restarts the first endpoint.
     pub(super) fn restart(&mut self, behavior: Behavior) {
+        self.traffic.take();
         block_on(self.servers.first_mut().expect("a case has an endpoint").restart(behavior));
     }
 
-    /// Makes `count` attempts, one after the other.
-    pub(super) fn send(client: &Client, count: usize) -> Vec<AttemptResult> {
-        (0..count).map(|_| block_on(client.attempt())).collect()
+    /// Sends `series`. If its outcomes are as `expected`, it becomes a part of the case's traffic.
+    fn send(&self, series: Series, expected: &str, is_right: impl Fn(&[AttemptResult]) -> bool) -> anyhow::Result<()> {
+        let outcomes = series.send();
+        ensure!(is_right(&outcomes), "{expected}, but: {}", summary(&outcomes));
+        self.traffic.borrow_mut().push(series);
+        self.traffic_end.set(Instant::now());
+        Ok(())
+    }
+
+    /// Repeats the traffic if it is old. On a slow machine, a case's commands take longer than a request is recent.
+    fn keep_traffic_recent(&self) {
+        if self.traffic_end.get().elapsed() > STALE_AFTER {
+            for series in self.traffic.borrow().iter() {
+                series.send();
+            }
+            self.traffic_end.set(Instant::now());
+        }
     }
 
     /// Makes 20 attempts. Each has to fail, with `seen` in what the client saw.
-    pub(super) fn all_fail(client: &Client, seen: &str) -> anyhow::Result<()> {
-        let outcomes = block_on(client.attempts(20, PAUSE));
-        let is_right = outcomes.iter().all(|outcome| outcome.as_ref().is_err_and(|it| it.contains(seen)));
-        ensure!(is_right, "every client should fail with {seen:?}, but: {}", summary(&outcomes));
-        Ok(())
+    pub(super) fn all_fail(&self, client: &Client, seen: &str) -> anyhow::Result<()> {
+        let series = Series { client: client.clone(), count: 20, overlaps: true };
+        self.send(series, &format!("every client should fail with {seen:?}"), |outcomes| {
+            outcomes.iter().all(|outcome| outcome.as_ref().is_err_and(|error| error.contains(seen)))
+        })
+    }
+
+    /// Waits until an attempt fails, and then [`Self::all_fail`].
+    pub(super) fn wait_until_all_fail(&self, client: &Client, seen: &str) -> anyhow::Result<()> {
+        wait::blocking(2 * WAIT_TIMEOUT, "an outage", || {
+            ensure!(block_on(client.attempt()).is_err(), "a client succeeds");
+            self.all_fail(client, seen)
+        })
     }
 
     /// Makes `count` attempts. Each has to succeed.
-    pub(super) fn all_succeed(client: &Client, count: usize) -> anyhow::Result<()> {
-        let outcomes = block_on(client.attempts(count, PAUSE));
-        ensure!(outcomes.iter().all(Result::is_ok), "every client should succeed, but: {}", summary(&outcomes));
-        Ok(())
+    pub(super) fn all_succeed(&self, client: &Client, count: usize) -> anyhow::Result<()> {
+        let series = Series { client: client.clone(), count, overlaps: true };
+        self.send(series, "every client should succeed", |outcomes| outcomes.iter().all(Result::is_ok))
     }
 
-    /// Makes `count` attempts. The number of failures has to be in `failures`.
-    pub(super) fn some_fail(client: &Client, count: usize, failures: std::ops::Range<usize>) -> anyhow::Result<()> {
-        let outcomes = Self::send(client, count);
-        let failed = outcomes.iter().filter(|outcome| outcome.is_err()).count();
-        ensure!(failures.contains(&failed), "{failures:?} clients should fail, but: {}", summary(&outcomes));
-        Ok(())
+    /// Makes `count` attempts, one after the other. The number of failures has to be in `failures`.
+    pub(super) fn some_fail(
+        &self,
+        client: &Client,
+        count: usize,
+        failures: std::ops::Range<usize>,
+    ) -> anyhow::Result<()> {
+        let series = Series { client: client.clone(), count, overlaps: false };
+        self.send(series, &format!("{failures:?} clients should fail"), |outcomes| {
+            failures.contains(&outcomes.iter().filter(|outcome| outcome.is_err()).count())
+        })
     }
 
-    /// The report of `explain` for `object`, as soon as it passes `check`. Notes it if it never does.
+    /// The report of `explain` for `object`, as soon as it passes `check`.
     pub(super) fn wait_for_report(
         &self,
         object: &str,
         check: impl Fn(&Report) -> anyhow::Result<()>,
     ) -> anyhow::Result<Report> {
+        self.keep_traffic_recent();
         let objects = [object.to_owned()];
-        let explain = || self.commands.explain(&objects)?.remove(object).context("`explain` has no report");
-        eventually(PATIENCE, || explain().and_then(|report| check(&report).map(|()| report))).or_else(|error| {
-            record_failure(format!("{error:#}\n{}", self.commands.explanation(&objects)));
-            explain()
-        })
+        let report = wait::blocking(VERDICT_LIMIT, "the verdict", || {
+            let report = self.commands.explain(&objects)?.remove(object).context("`explain` has no report")?;
+            check(&report).map(|()| report)
+        });
+        report.with_context(|| self.commands.explanation(&objects))
     }
 
     /// Checks the state of `object`.
@@ -230,30 +261,30 @@ impl CaseFixture {
     pub(super) fn expect_diagnosis(&self, object: &str, expected: &ExpectedFinding<'_>) -> anyhow::Result<Report> {
         let report = self.expect_finding(object, expected)?;
         if state(&report) == ObjectState::Warning {
-            let (exit, out, err) = self.commands.run("wait --timeout=5s", &[object.to_owned()]);
-            if exit != Exit::Success || !(out.contains('‼') || err.contains('‼')) {
-                record_failure(format!("`wait` should warn and exit with 0, but exits with {exit:?}:\n{out}{err}"));
-            }
+            self.keep_traffic_recent();
+            let (exit, out, err) = self.commands.run("wait --timeout=20s", &[object.to_owned()]);
+            let warns = out.contains('‼') || err.contains('‼');
+            ensure!(
+                exit == Exit::Success && warns,
+                "`wait` should warn and exit with 0, but exits with {exit:?}:\n{out}{err}"
+            );
         }
-        self.commands_agree();
+        self.commands_agree()?;
         Ok(report)
     }
 
     /// Checks that all commands have the same verdicts.
-    pub(super) fn commands_agree(&self) {
-        let agreed = eventually(PATIENCE / 2, || {
-            let found = self.commands.disagreements(&self.commands.explain(&self.objects)?)?;
-            let lines: Vec<String> = found.iter().map(|it| format!("{}: {} {}", it.kind, it.object, it.seen)).collect();
-            ensure!(lines.is_empty(), lines.join(" | "));
-            Ok(())
+    pub(super) fn commands_agree(&self) -> anyhow::Result<()> {
+        self.keep_traffic_recent();
+        let agreed = wait::blocking(VERDICT_LIMIT, "the same verdict from all commands", || {
+            self.commands.ensure_agreement(&self.commands.explain(&self.objects)?)
         });
-        if let Err(error) = agreed {
-            record_failure(format!("{error:#}\n{}", self.commands.explanation(&self.objects)));
-        }
+        agreed.with_context(|| self.commands.explanation(&self.objects))
     }
 
     /// Runs `explain --fix=apply` for the object of `report`.
     pub(super) fn apply_fix(&self, report: &Report) -> anyhow::Result<()> {
+        self.keep_traffic_recent();
         let objects = [name(&report.object)];
         let (exit, out, err) = self.commands.run("explain --fix=apply", &objects);
         ensure!(
@@ -261,6 +292,7 @@ impl CaseFixture {
             "`--fix=apply` exits with {exit:?}: {out}{err}\n{}",
             self.commands.explanation(&objects)
         );
+        self.traffic.take();
         Ok(())
     }
 
@@ -283,17 +315,28 @@ impl CaseFixture {
         ensure!(text.contains(old), "the manifests lack {old:?}:\n{text}");
         let text = if old.is_empty() { format!("{text}\n---\n{new}") } else { text.replace(old, new) };
         self.commands.host.write("objects.yaml", &[&text]);
+        self.traffic.take();
         Ok(())
     }
 
+    /// Waits until the proxy has the last edit.
+    pub(super) fn wait_until_applied(&self) -> anyhow::Result<()> {
+        self.commands.wait_for("acked", &[GATEWAY.to_owned()])
+    }
+
     /// Waits until 30 attempts in a row succeed.
-    pub(super) fn clients_recover(client: &Client) -> anyhow::Result<()> {
-        eventually(PATIENCE * 2, || Self::all_succeed(client, 1).and_then(|()| Self::all_succeed(client, 30)))
+    pub(super) fn clients_recover(&self, client: &Client) -> anyhow::Result<()> {
+        self.wait_until_applied()?;
+        wait::blocking(WAIT_TIMEOUT, "the clients' recovery", || {
+            self.traffic.take();
+            self.all_succeed(client, 1)?;
+            self.all_succeed(client, 30)
+        })
     }
 
     /// Checks that `client` succeeds after the fix, and that every command then shows all objects as serving.
     pub(super) fn expect_recovery(&self, client: &Client) -> anyhow::Result<()> {
-        Self::clients_recover(client).or_else(|error| bail!("after the fix, {error:#}\n{}", self.manifests()?))?;
+        self.clients_recover(client).or_else(|error| bail!("after the fix, {error:#}\n{}", self.manifests()?))?;
         self.all_serve().context("after the fix")
     }
 
@@ -302,7 +345,6 @@ impl CaseFixture {
         for object in &self.objects {
             self.expect_state(object, ObjectState::Serving)?;
         }
-        self.commands_agree();
-        Ok(())
+        self.commands_agree()
     }
 }

@@ -4,7 +4,7 @@ use gateway_shared::reports::report::Report;
 use gateway_tests::mistakes::{MistakeCase, Repair, split_configuration, worst};
 use kubectl_gateway::exit::Exit;
 
-use crate::mistakes::commands;
+use crate::commands;
 
 /// The configuration of cases that have none of their own.
 const CONFIGURATION: &str = "\

@@ -1,0 +1,38 @@
+//! One test for each mistake of this folder: it is made, explained and fixed in files, and with a running agent and
+//! Envoy. `make mistakes MISTAKE=port` runs those with `port` in their name.
+
+#![expect(clippy::expect_used, reason = "a test that can't go on has failed")]
+
+mod commands;
+mod exemptions;
+mod live;
+mod offline;
+
+use std::process::ExitCode;
+
+use gateway_tests::certificates::TestCa;
+use gateway_tests::mistakes;
+use libtest_mimic::{Arguments, Failed, Trial};
+
+fn main() -> ExitCode {
+    let mut tests =
+        vec![Trial::test("every_finding_code_has_a_mistake_case_or_an_exemption", || Ok(exemptions::check()?))];
+    for name in mistakes::names() {
+        tests.push(Trial::test(name.clone(), move || is_explained_and_fixed(&name)));
+    }
+    // The tests use the same ports, so a process runs one at a time.
+    let arguments = Arguments { test_threads: Some(1), ..Arguments::from_args() };
+    libtest_mimic::run(&arguments, tests).exit_code()
+}
+
+fn is_explained_and_fixed(name: &str) -> Result<(), Failed> {
+    let authority = TestCa::new();
+    let case = mistakes::named(name, &authority);
+    println!("{}: {}", case.head.answer.code, case.head.mistake);
+    offline::check(&case)?;
+    // An agent reads its configuration once, so mistakes in that are made in files alone.
+    if !case.is_in_configuration() {
+        live::check(case, authority)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,43 @@
+//! The verdict on live traffic, compared with what real clients get from the real agent and Envoy.
+//!
+//! `cases` has known failures, each with its finding and its fix. `generated` combines listeners, policies, backends and
+//! clients by seed. `make verdicts` runs more seeds than `make test`, and `make verdicts CASE=NAME` runs one case.
+
+#![expect(clippy::expect_used, reason = "a test that can't go on has failed")]
+
+mod cases;
+mod commands;
+mod generated;
+mod manifests;
+
+use std::process::ExitCode;
+
+use libtest_mimic::{Arguments, Trial};
+use tokio::runtime::{Handle, Runtime};
+
+fn main() -> anyhow::Result<ExitCode> {
+    let mut tests = Vec::new();
+    for (name, case) in cases::CASES {
+        tests.push(test(format!("cases::{name}"), case));
+    }
+    for seed in generated::seeds()? {
+        tests.push(test(format!("generated::seed-{seed}"), move || generated::check(seed)));
+    }
+    // The tests use the same ports, so a process runs one at a time.
+    let arguments = Arguments { test_threads: Some(1), ..Arguments::from_args() };
+    Ok(libtest_mimic::run(&arguments, tests).exit_code())
+}
+
+/// A test that can call [`block_on`].
+fn test(name: String, body: impl FnOnce() -> anyhow::Result<()> + Send + 'static) -> Trial {
+    Trial::test(name, move || {
+        let runtime = Runtime::new()?;
+        let _entered = runtime.enter();
+        body().map_err(|error| format!("{error:#}").into())
+    })
+}
+
+/// Runs `future` on the test's runtime.
+fn block_on<T>(future: impl Future<Output = T>) -> T {
+    Handle::current().block_on(future)
+}
