@@ -193,6 +193,7 @@ mod tests {
 
     use super::*;
     use crate::program::logging::LogLevel;
+    use crate::program::test_waiting::completed;
 
     #[test]
     fn configuration_change_counts_only_after_two_equal_polls() {
@@ -224,7 +225,7 @@ provider: {type: Custom, custom: {resource: {type: File, file: {paths: [PATH]}}}
         agent.tasks().spawn_essential("translation", async { panic!("a fault of ours") });
         let mut signals = Signals::new(&directory.path().join("config.yaml")).unwrap();
         let lived = serve_until_stopped(agent, settings, Path::new("/nonexistent"), &mut signals);
-        let lived = tokio::time::timeout(Duration::from_secs(10), lived).await.expect("it goes on");
+        let lived = completed("the agent's exit", lived).await;
         let error = lived.err().expect("it ends well").to_string();
         assert!(error.starts_with("task `translation` failed: ") && error.contains("a fault of ours"), "{error}");
     }

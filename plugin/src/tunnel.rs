@@ -110,7 +110,7 @@ async fn connect(cluster: &Cluster, namespace: &str, tls: &TlsConnector) -> Resu
     let mut proxy = pin!(async {
         let _failed = failed;
         let attempt = || async { encrypt(by_proxy(cluster, namespace).await?, tls).await };
-        timeout(limit, repeat(attempt, head_start)).await.unwrap_or_else(|_| {
+        timeout(limit, repeat(attempt, head_start, ATTEMPT_INTERVAL)).await.unwrap_or_else(|_| {
             Err(AttemptError::Lost(format!(
                 "no response; the agent may hang, or a firewall or NetworkPolicy may block the API server from \
                  reaching port {}",
@@ -147,8 +147,13 @@ fn tunnel_or_cause(attempt: Attempt) -> Result<Result<Tunnel, String>, Failure> 
     }
 }
 
-/// Starts another attempt whenever one is lost or slow. A slow one keeps running.
-async fn repeat<T, A: Future<Output = Attempt<T>>>(mut attempt: impl FnMut() -> A, head_start: Duration) -> Attempt<T> {
+/// Starts another attempt whenever one is lost or slow. A slow one keeps running. The first is slow after
+/// `head_start`, and those after it are slow after `interval`.
+async fn repeat<T, A: Future<Output = Attempt<T>>>(
+    mut attempt: impl FnMut() -> A,
+    head_start: Duration,
+    interval: Duration,
+) -> Attempt<T> {
     let mut running = FuturesUnordered::from_iter([attempt()]);
     let mut pause = head_start;
     for _ in 1..MAX_ATTEMPTS {
@@ -156,7 +161,7 @@ async fn repeat<T, A: Future<Output = Attempt<T>>>(mut attempt: impl FnMut() -> 
             Ok(Some(Err(AttemptError::Lost(_))) | None) => {}
             Ok(Some(Err(refusal @ AttemptError::Refused(_)))) => return first_success(running, refusal).await,
             Ok(Some(result)) => return result,
-            Err(_) => pause = ATTEMPT_INTERVAL,
+            Err(_) => pause = interval,
         }
         running.push(attempt());
     }
@@ -405,7 +410,7 @@ mod tests {
                     }
                 }
             };
-            let is_ok = repeat(attempt, Duration::from_millis(1)).await.is_ok();
+            let is_ok = repeat(attempt, Duration::ZERO, Duration::ZERO).await.is_ok();
             (is_ok, started)
         };
         assert_eq!(run(&["hangs", "lost", "hangs", "works"]).await, (true, 4));

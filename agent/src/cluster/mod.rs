@@ -259,6 +259,8 @@ mod tests {
     use k8s_openapi::api::core::v1::Service;
 
     use super::*;
+    use crate::program::clock::Clock;
+    use crate::program::test_waiting::completed;
 
     #[tokio::test]
     async fn streaming_and_paginated_lists_request_the_most_recent_state() {
@@ -272,7 +274,8 @@ mod tests {
         tokio::spawn(axum::serve(listener, axum::Router::new().fallback(record)).into_future());
         let client = connect(kube::Config::new(url), RESPONSE_TIMEOUT, &Metrics::default()).unwrap();
         for (config, streams) in [(watching::config().streaming_lists(), true), (watching::config(), false)] {
-            let watch = tokio::spawn(watching::follow(kube::Api::<Service>::all(client.clone()), config).count());
+            let services = kube::Api::<Service>::all(client.clone());
+            let watch = tokio::spawn(watching::follow(services, config, Clock::System).count());
             let query = queries.recv().await.unwrap();
             watch.abort();
             assert_eq!(query.contains("sendInitialEvents=true"), streams, "{query}");
@@ -286,8 +289,7 @@ mod tests {
         let url = format!("http://{}", mute.local_addr().unwrap()).parse().unwrap();
         let metrics = Metrics::default();
         let client = connect(kube::Config::new(url), Duration::from_millis(50), &metrics).unwrap();
-        let asked = tokio::time::timeout(Duration::from_secs(5), client.apiserver_version()).await;
-        let error = asked.expect("it is still waited for").unwrap_err().to_string();
+        let error = completed("the request", client.apiserver_version()).await.unwrap_err().to_string();
         assert!(error.contains("no response within 0.05 s"), "{error}");
         let (host, text) = (mute.local_addr().unwrap(), metrics.encode());
         let line = format!(r#"rest_client_requests_total{{code="<error>",host="{host}",method="GET"}} 1"#);
@@ -306,7 +308,7 @@ mod tests {
             std::future::ready(axum::http::StatusCode::SERVICE_UNAVAILABLE)
         };
         tokio::spawn(axum::serve(listener, axum::Router::new().fallback(refuse)).into_future());
-        let client = connect(kube::Config::new(url), Duration::from_secs(1), &metrics).unwrap();
+        let client = connect(kube::Config::new(url), RESPONSE_TIMEOUT, &metrics).unwrap();
         let error = client.apiserver_version().await.unwrap_err();
         assert!(matches!(&error, kube::Error::Api(status) if status.code == 503), "{error}");
         assert_eq!(asked.load(Ordering::Relaxed), 1);

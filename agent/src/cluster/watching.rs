@@ -3,12 +3,12 @@
 use std::fmt::Debug;
 use std::time::{Duration, Instant};
 
-use futures::Stream;
-use kube::runtime::utils::{Backoff as WatchBackoff, StreamBackoff};
+use futures::{Stream, StreamExt as _, stream};
 use kube::runtime::watcher::{self, Event, watcher};
 use kube::{Api, Resource};
 use serde::de::DeserializeOwned;
 
+use crate::program::clock::Clock;
 use crate::program::waiting::{Backoff, plus_jitter};
 
 /// The timeout of one watch request, in seconds. A connection that died silently is noticed 5 seconds after it.
@@ -31,14 +31,44 @@ pub(crate) fn config() -> watcher::Config {
 pub(crate) fn follow<K>(
     api: Api<K>,
     config: watcher::Config,
+    clock: Clock,
 ) -> impl Stream<Item = Result<Event<K>, watcher::Error>> + Send
 where
     K: Resource + Clone + DeserializeOwned + Debug + Send + 'static,
 {
-    StreamBackoff::new(watcher(api, config), RetryBackoff::default())
+    let events = Box::pin(watcher(api, config));
+    let retries = Retries { clock, backoff: RetryBackoff::default(), due: None };
+    stream::unfold((events, retries), |(mut events, mut retries)| async move {
+        retries.wait().await;
+        let event = events.next().await?;
+        if event.is_err() {
+            retries.record_failure();
+        }
+        Some((event, (events, retries)))
+    })
 }
 
-/// The retry backoff of a watch.
+/// When a watch that has failed continues.
+struct Retries {
+    clock: Clock,
+    backoff: RetryBackoff,
+    due: Option<Instant>,
+}
+
+impl Retries {
+    fn record_failure(&mut self) {
+        let now = self.clock.now();
+        self.due = Some(now + self.backoff.wait(now));
+    }
+
+    async fn wait(&mut self) {
+        if let Some(due) = self.due.take() {
+            self.clock.sleep_until(due).await;
+        }
+    }
+}
+
+/// The retry backoff of a watch. Only time resets it: a list emits its first event before it sends a request.
 #[derive(Debug)]
 pub(crate) struct RetryBackoff {
     backoff: Backoff,
@@ -61,20 +91,6 @@ impl RetryBackoff {
         // The jitter keeps watches from all retrying at once.
         plus_jitter(self.backoff.next_delay(), 50)
     }
-}
-
-impl Iterator for RetryBackoff {
-    type Item = Duration;
-
-    fn next(&mut self) -> Option<Duration> {
-        Some(self.wait(Instant::now()))
-    }
-}
-
-impl WatchBackoff for RetryBackoff {
-    /// Does nothing: only time resets the backoff. The start of a list counts as a success here, although no request
-    /// has been sent yet.
-    fn reset(&mut self) {}
 }
 
 #[cfg(test)]

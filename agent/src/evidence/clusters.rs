@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
-use std::time::Instant;
 
 use gateway_shared::inspect::admin::clusters::ClusterStatuses;
 use gateway_shared::reports::facts::evidence::FailingEndpoint;
 
 use super::admin::{AdminConnection, MAX_NAMES_PER_QUERY, by_name};
 use super::endpoints::EndpointHistory;
+use crate::program::clock::Clock;
 
 /// Fetches all clusters.
 pub(super) async fn all(admin: &mut AdminConnection) -> Result<ClusterStatuses, String> {
@@ -35,9 +35,10 @@ pub(super) fn failing_endpoints(
     statuses: &ClusterStatuses,
     node: &str,
     memory: &Mutex<EndpointHistory>,
+    clock: &Clock,
 ) -> Vec<FailingEndpoint> {
     let mut memory = memory.lock().unwrap_or_else(PoisonError::into_inner);
-    let now = Instant::now();
+    let now = clock.now();
     memory.evict(now);
     statuses.failing_endpoints(|cluster, address, counts| memory.diagnose((node, cluster, address), counts, now))
 }

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, SystemTime};
 
 use gateway_shared::inspect::admin::config_dump::{
     CLUSTER_UPDATE_TIMES, ConfigDump, LISTENERS, ROUTE_VERSIONS, ROUTES, ROUTES_BY_NAME, WARMING_CLUSTERS, admin_facts,
@@ -20,6 +20,7 @@ use super::admin::{AdminConnection, MAX_NAMES_PER_QUERY, by_name};
 use super::clusters;
 use super::counters::{self, CounterTotals};
 use super::endpoints::EndpointHistory;
+use crate::program::clock::Clock;
 use crate::translation::journal::milliseconds;
 
 /// The maximum number of Envoys queried at once, across all requests. It bounds the responses held in memory.
@@ -45,6 +46,7 @@ pub(super) async fn query_admin<S: AsyncRead + AsyncWrite + Send + Unpin + 'stat
     node: &str,
     question: &AdminQuery,
     memory: &Mutex<EndpointHistory>,
+    clock: &Clock,
 ) -> Result<AdminFacts, String> {
     let AdminQuery { clusters, routes: served } = question;
     let mut admin = AdminConnection::open(stream, None).await?;
@@ -73,10 +75,10 @@ pub(super) async fn query_admin<S: AsyncRead + AsyncWrite + Send + Unpin + 'stat
     }
     facts.asked_at = milliseconds(SystemTime::now());
     facts.requests = requests(&statuses, made);
-    facts.ailing = clusters::failing_endpoints(&statuses, node, memory);
+    facts.ailing = clusters::failing_endpoints(&statuses, node, memory, clock);
     let compare = |totals: CounterTotals| {
         let mut memory = memory.lock().unwrap_or_else(PoisonError::into_inner);
-        memory.counters.compare(node, &totals, &statuses, Instant::now())
+        memory.counters.compare(node, &totals, &statuses, clock.now())
     };
     facts.counters = compare(CounterTotals::fetch(&mut admin).await?);
     let unsure = facts.ailing.iter().filter(|it| matches!(it.what, EndpointFailure::MayRefuse { .. }));
@@ -94,13 +96,13 @@ pub(super) async fn query_admin<S: AsyncRead + AsyncWrite + Send + Unpin + 'stat
     let is_mixed = counters::is_mixed(&facts.counters);
     if is_mixed || !unsure.is_empty() {
         // If there is traffic, a second sample shortly after settles it.
-        tokio::time::sleep(RESAMPLE_DELAY).await;
+        clock.sleep(RESAMPLE_DELAY).await;
     }
     if is_mixed {
         facts.counters = compare(CounterTotals::fetch(&mut admin).await?);
     }
     if !unsure.is_empty() {
-        let again = clusters::failing_endpoints(&clusters::named(&mut admin, &unsure).await?, node, memory);
+        let again = clusters::failing_endpoints(&clusters::named(&mut admin, &unsure).await?, node, memory, clock);
         facts.ailing.retain(|it| !unsure.contains(&it.cluster));
         facts.ailing.extend(again);
     }
@@ -127,6 +129,8 @@ mod tests {
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
     use super::*;
+    use crate::program::clock::ManualClock;
+    use crate::program::test_waiting::completed;
 
     #[test]
     fn admin_name_filter_escapes_regex_characters() {
@@ -155,7 +159,9 @@ mod tests {
             seen
         });
         let question = AdminQuery { clusters: clusters.clone(), routes: Arc::from([Arc::from("infra/edge/http~2")]) };
-        let facts = query_admin(ours, "proxy", &question, &Mutex::default()).await;
+        let time = ManualClock::new();
+        let query = async { query_admin(ours, "proxy", &question, &Mutex::default(), &time.clock()).await };
+        let facts = completed("the query", time.skip_sleeps_during(query)).await;
         (facts, served.await.unwrap())
     }
 

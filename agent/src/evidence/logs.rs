@@ -15,6 +15,7 @@ use tokio::io::{AsyncReadExt as _, AsyncSeekExt as _};
 use super::EvidenceSources;
 use super::proxy::ReachableProxy;
 use crate::infra::admin_client::{AdminAddress, AdminClient};
+use crate::program::clock::Clock;
 
 /// The poll interval of a log. Each poll flushes Envoy's logs, which it otherwise buffers for ten seconds.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -34,6 +35,7 @@ pub struct ProxyLogReader {
     admin: AdminClient,
     path: PathBuf,
     position: u64,
+    clock: Clock,
 }
 
 impl EvidenceSources {
@@ -63,7 +65,7 @@ impl EvidenceSources {
 
 impl ProxyLogReader {
     pub(super) fn new(proxy: String, admin: AdminAddress, path: PathBuf) -> Self {
-        Self { proxy, admin: AdminClient::new(admin, FLUSH_TIMEOUT), path, position: 0 }
+        Self { proxy, admin: AdminClient::new(admin, FLUSH_TIMEOUT), path, position: 0, clock: Clock::System }
     }
 
     /// Streams the last `tail` lines and, with `follow`, new lines as they are written.
@@ -78,7 +80,7 @@ impl ProxyLogReader {
         });
         first.flat_map(move |(file, lines)| {
             let later = stream::unfold(file, |mut file| async move {
-                tokio::time::sleep(POLL_INTERVAL).await;
+                file.clock.sleep(POLL_INTERVAL).await;
                 let lines = file.read_new_lines().await;
                 Some((lines, file))
             });
@@ -94,7 +96,7 @@ impl ProxyLogReader {
     async fn read_new_lines(&mut self) -> Result<LogLines, String> {
         // If the flush fails, a later read gets the buffered lines.
         if self.admin.post("/reopen_logs").await.is_ok() {
-            tokio::time::sleep(FLUSH_DELAY).await;
+            self.clock.sleep(FLUSH_DELAY).await;
         }
         let read = async {
             let mut file = tokio::fs::File::open(&self.path).await?;
@@ -121,6 +123,8 @@ mod tests {
     use std::io::Write as _;
 
     use super::*;
+    use crate::program::clock::ManualClock;
+    use crate::program::test_waiting::completed;
 
     #[tokio::test]
     async fn log_reader_sends_the_tail_then_only_complete_lines() {
@@ -128,11 +132,14 @@ mod tests {
         let path = folder.path().join("envoy.log");
         std::fs::write(&path, "a\nb\nc\nhalf").unwrap();
         let nowhere = AdminAddress::Socket(folder.path().join("admin.sock"));
-        let log = ProxyLogReader::new("edge".to_owned(), nowhere, path.clone());
+        let time = ManualClock::new();
+        let log =
+            ProxyLogReader { clock: time.clock(), ..ProxyLogReader::new("edge".to_owned(), nowhere, path.clone()) };
         let mut lines = Box::pin(log.read(2, true));
         assert_eq!(lines.next().await.unwrap().unwrap().lines, ["b", "c"]);
         let mut file = std::fs::File::options().append(true).open(&path).unwrap();
         file.write_all(b" a line\n").unwrap();
-        assert_eq!(lines.next().await.unwrap().unwrap().lines, ["half a line"]);
+        let next = completed("the next lines", time.skip_sleeps_during(lines.next())).await;
+        assert_eq!(next.unwrap().unwrap().lines, ["half a line"]);
     }
 }

@@ -39,6 +39,7 @@ use self::rate_limits::RateLimitStatus;
 use crate::infra::host::guard_protocol::Phase;
 use crate::infra::host::{FleetStatus, HostStatus};
 use crate::infra::remote::status::{RemoteResults, RemoteStatus, UNCONFIRMED};
+use crate::program::clock::Clock;
 use crate::request_log::store::RequestLog;
 use crate::translation::journal::milliseconds;
 use crate::xds::cache::SnapshotCache;
@@ -281,7 +282,7 @@ impl EvidenceSources {
         let asked = async {
             let _room = self.permits.acquire().await;
             let stream = address.connect().await.map_err(|error| error.to_string())?;
-            envoy::query_admin(stream, key, question, &self.endpoint_history).await
+            envoy::query_admin(stream, key, question, &self.endpoint_history, &Clock::System).await
         };
         let facts = match tokio::time::timeout(ADMIN_TIMEOUT, asked).await {
             Ok(Ok(facts)) => MaybeKnown::Is(facts),

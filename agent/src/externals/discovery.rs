@@ -72,7 +72,7 @@ mod tests {
     use gateway_shared::values::http_proxy::HttpProxies;
     use proptest::prelude::*;
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-    use tokio::net::TcpListener;
+    use tokio::net::{TcpListener, TcpSocket};
 
     use super::*;
     use crate::externals::allowed_addresses::AllowedAddresses;
@@ -127,7 +127,11 @@ mod tests {
         ] {
             assert_eq!(discover_with_response(answer).await.0, Err(FetchError::Permanent(wanted.to_owned())));
         }
-        let unreachable = Issuer { url: "http://127.0.0.1:1".into(), authorities: "".into() };
+        // A socket that is bound and doesn't listen refuses connections.
+        let closed = TcpSocket::new_v4().unwrap();
+        closed.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        let url = format!("http://{}", closed.local_addr().unwrap());
+        let unreachable = Issuer { url: url.into(), authorities: "".into() };
         assert!(matches!(discover(&unreachable, &LIMITS).await, Err(FetchError::Transient(_))));
     }
 

@@ -2,6 +2,7 @@
 
 pub mod args;
 pub(crate) mod checks;
+pub(crate) mod clock;
 pub(super) mod input_file;
 pub mod logging;
 pub(super) mod metrics;
@@ -9,4 +10,6 @@ pub mod private_files;
 pub mod settings;
 pub mod sockets;
 pub mod tasks;
+#[cfg(test)]
+pub(crate) mod test_waiting;
 pub(super) mod waiting;

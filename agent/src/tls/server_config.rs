@@ -14,6 +14,8 @@ use tokio_rustls::rustls::version::TLS13;
 use tokio_rustls::rustls::{RootCertStore, ServerConfig};
 use tokio_util::sync::CancellationToken;
 
+use crate::program::clock::Clock;
+
 /// How often the files are looked at. The kubelet swaps all of them at once, minutes after the Secret changed.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -159,7 +161,7 @@ pub fn load_and_watch(
     policy: watch::Receiver<ClientCertPolicy>,
     stop: CancellationToken,
 ) -> Result<(ServerConfigWatch, impl Future<Output = ()> + Send + 'static), TlsFilesError> {
-    load_and_watch_observed(directory, policy, stop, |_| {})
+    load_and_watch_observed(directory, policy, Clock::System, stop, |_| {})
 }
 
 /// Like [`load_and_watch`]. Calls `observe` with the files whenever they take effect, and with `None` when a reload
@@ -167,6 +169,7 @@ pub fn load_and_watch(
 pub(crate) fn load_and_watch_observed(
     directory: PathBuf,
     policy: watch::Receiver<ClientCertPolicy>,
+    clock: Clock,
     stop: CancellationToken,
     observe: impl Fn(Option<&TlsFiles>) + Send + 'static,
 ) -> Result<(ServerConfigWatch, impl Future<Output = ()> + Send + 'static), TlsFilesError> {
@@ -180,7 +183,7 @@ pub(crate) fn load_and_watch_observed(
         loop {
             tokio::select! {
                 () = stop.cancelled() => return,
-                () = tokio::time::sleep(POLL_INTERVAL) => {}
+                () = clock.sleep(POLL_INTERVAL) => {}
             }
             let (from, current_policy) = (directory.clone(), policy.borrow().clone());
             let Ok(read) = tokio::task::spawn_blocking(move || TlsFiles::read(&from)).await else { continue };

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
@@ -17,8 +17,10 @@ use tonic::transport::server::Connected as _;
 
 use super::client::{ClientIdentity, Trust, authorities, client};
 use super::incoming::{MAX_PENDING_HANDSHAKES, incoming, open};
-use super::server_config::{ClientCertPolicy, certificates, load_and_watch};
+use super::server_config::{ClientCertPolicy, certificates, load_and_watch_observed};
 use crate::certificates::generate::{CertificateOwner, CertificatePair, ControlPlaneLocation, GeneratedCertificates};
+use crate::program::clock::ManualClock;
+use crate::program::test_waiting::completed;
 
 fn fresh() -> GeneratedCertificates {
     let place = ControlPlaneLocation { namespace: "eg".into(), dns_domain: "cluster.local".into(), local: false };
@@ -48,10 +50,20 @@ async fn call(server: SocketAddr, pair: Option<&CertificatePair>, authority: &st
 }
 
 /// A server that responds with whether the client presented a certificate.
-async fn server(directory: &Path, peers: ClientCertPolicy, stop: &CancellationToken) -> (SocketAddr, Arc<AtomicUsize>) {
+struct Server {
+    address: SocketAddr,
+    failures: Arc<AtomicUsize>,
+    /// The clock by which it polls its files.
+    time: ManualClock,
+}
+
+async fn server(directory: &Path, peers: ClientCertPolicy, stop: &CancellationToken) -> Server {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
-    let (current, refresh) = load_and_watch(directory.to_path_buf(), watch::channel(peers).1, stop.clone()).unwrap();
+    let time = ManualClock::new();
+    let policy = watch::channel(peers).1;
+    let (current, refresh) =
+        load_and_watch_observed(directory.to_path_buf(), policy, time.clock(), stop.clone(), |_| {}).unwrap();
     tokio::spawn(refresh);
     let failures = Arc::new(AtomicUsize::new(0));
     let count = Arc::clone(&failures);
@@ -66,7 +78,13 @@ async fn server(directory: &Path, peers: ClientCertPolicy, stop: &CancellationTo
             connection.shutdown().await.unwrap();
         }
     });
-    (address, failures)
+    Server { address, failures, time }
+}
+
+/// Lets a server poll its files once. It has finished when it sleeps again.
+async fn poll_files(time: &ManualClock) {
+    completed("the wait before the poll", time.skip_sleep()).await;
+    completed("the wait after the poll", time.next_deadline()).await;
 }
 
 #[tokio::test]
@@ -76,7 +94,7 @@ async fn mtls_accepts_only_our_ca_and_an_idle_client_blocks_no_other() {
     write(directory.path(), &ours.server, &ours.ca_certificate);
     let stop = CancellationToken::new();
     let _stop = stop.clone().drop_guard();
-    let (address, failures) = server(directory.path(), ClientCertPolicy::Required, &stop).await;
+    let Server { address, failures, .. } = server(directory.path(), ClientCertPolicy::Required, &stop).await;
     // A client that sends nothing blocks no other.
     let silent = TcpStream::connect(address).await.unwrap();
     let mut plain = TcpStream::connect(address).await.unwrap();
@@ -95,14 +113,12 @@ async fn oldest_pending_handshake_is_dropped_for_a_new_client() {
     write(directory.path(), &ours.server, &ours.ca_certificate);
     let stop = CancellationToken::new();
     let _stop = stop.clone().drop_guard();
-    let (address, failures) = server(directory.path(), ClientCertPolicy::Required, &stop).await;
+    let Server { address, failures, .. } = server(directory.path(), ClientCertPolicy::Required, &stop).await;
     let mut silent = Vec::new();
     for _ in 0..MAX_PENDING_HANDSHAKES + 10 {
         silent.push(TcpStream::connect(address).await.unwrap());
     }
-    let called =
-        tokio::time::timeout(Duration::from_secs(5), call(address, Some(&ours.proxy), &ours.ca_certificate)).await;
-    assert_eq!(called.unwrap().as_deref(), Ok("known"));
+    assert_eq!(call(address, Some(&ours.proxy), &ours.ca_certificate).await.as_deref(), Ok("known"));
     // The oldest handshakes were dropped for the last ten and the real client.
     assert_eq!(failures.load(Ordering::SeqCst), 11);
 }
@@ -115,7 +131,7 @@ async fn optional_client_certificate_may_be_absent_but_not_untrusted() {
     let stop = CancellationToken::new();
     let _stop = stop.clone().drop_guard();
     let known = ClientCertPolicy::Optional(Arc::new(certificates(callers.ca_certificate.as_bytes()).unwrap()));
-    let (address, _) = server(directory.path(), known, &stop).await;
+    let Server { address, .. } = server(directory.path(), known, &stop).await;
     assert_eq!(call(address, None, &ours.ca_certificate).await.as_deref(), Ok("unknown"));
     assert_eq!(call(address, Some(&callers.proxy), &ours.ca_certificate).await.as_deref(), Ok("known"));
     assert!(call(address, Some(&ours.proxy), &ours.ca_certificate).await.is_err(), "of an authority nobody asked for");
@@ -128,17 +144,13 @@ async fn changed_certificate_files_are_reloaded_unless_invalid() {
     write(directory.path(), &old.server, &old.ca_certificate);
     let stop = CancellationToken::new();
     let _stop = stop.clone().drop_guard();
-    let (address, _) = server(directory.path(), ClientCertPolicy::Required, &stop).await;
+    let Server { address, time, .. } = server(directory.path(), ClientCertPolicy::Required, &stop).await;
     write(directory.path(), &CertificatePair { key: "broken".into(), ..new.server.clone() }, &new.ca_certificate);
-    tokio::time::sleep(Duration::from_millis(2500)).await;
+    poll_files(&time).await;
     assert_eq!(call(address, Some(&old.proxy), &old.ca_certificate).await.as_deref(), Ok("known"));
     write(directory.path(), &new.server, &format!("{}{}", new.ca_certificate, old.ca_certificate));
-    let taken_up = async {
-        while call(address, Some(&old.proxy), &new.ca_certificate).await.is_err() {
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(10), taken_up).await.unwrap();
+    poll_files(&time).await;
+    assert_eq!(call(address, Some(&old.proxy), &new.ca_certificate).await.as_deref(), Ok("known"));
     assert_eq!(
         call(address, Some(new.pair(CertificateOwner::Proxy)), &new.ca_certificate).await.as_deref(),
         Ok("known")

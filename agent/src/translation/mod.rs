@@ -18,6 +18,7 @@ use tracing::{debug, error, info, warn};
 
 use crate::infra::host::ports::PortOwners;
 use crate::metrics::Metrics;
+use crate::program::clock::Clock;
 use crate::program::waiting::{changed, send_if_changed};
 use crate::provider::LoadedObjects;
 use crate::telemetry::trace::Trace;
@@ -215,7 +216,7 @@ pub async fn run(
                 }
             }
         }
-        let ended = tokio::time::Instant::now();
+        let ended = Instant::now();
         trigger = tokio::select! {
             () = stop.cancelled() => return,
             () = tokio::time::sleep(holds_for) => "timer",
@@ -237,7 +238,8 @@ pub async fn run(
             }
         };
         seen = SystemTime::now();
-        if stop.run_until_cancelled(pace(ended, cooldown, &replaced, &outputs.snapshots)).await.is_none() {
+        let paced = pace(ended, cooldown, &replaced, &outputs.snapshots, &Clock::System);
+        if stop.run_until_cancelled(paced).await.is_none() {
             return;
         }
     }
@@ -246,14 +248,14 @@ pub async fn run(
 /// Waits until `cooldown` has passed since the last translation `ended`, and a proxy of each fleet whose snapshot it
 /// `replaced` has applied it. Envoy would not read a newer snapshot any sooner, so a burst costs one translation per
 /// ACK.
-async fn pace(ended: tokio::time::Instant, cooldown: Duration, replaced: &[Arc<str>], snapshots: &SnapshotCache) {
-    if ended.elapsed() < cooldown {
-        tokio::time::sleep_until(ended + cooldown).await;
+async fn pace(ended: Instant, cooldown: Duration, replaced: &[Arc<str>], snapshots: &SnapshotCache, clock: &Clock) {
+    if clock.now() < ended + cooldown {
+        clock.sleep_until(ended + cooldown).await;
     }
-    if ended.elapsed() < APPLY_TIMEOUT {
+    if clock.now() < ended + APPLY_TIMEOUT {
         let applied = futures::future::join_all(replaced.iter().map(|key| snapshots.applied(key)));
         // A proxy that doesn't reply must not hold up the others.
-        drop(tokio::time::timeout_at(ended + APPLY_TIMEOUT, applied).await);
+        clock.timeout_at(ended + APPLY_TIMEOUT, applied).await;
     }
 }
 
@@ -375,6 +377,8 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::program::clock::ManualClock;
+    use crate::program::test_waiting::completed;
 
     /// A class that names an EnvoyProxy, one Gateway of it, and `more`.
     fn outcome(more: Option<AnyObject>, cache: &mut pipeline::Cache) -> PipelineOutput {
@@ -452,12 +456,13 @@ mod tests {
     async fn the_next_translation_waits_for_a_connected_proxy_but_not_for_ever() {
         let (snapshots, keys) = (SnapshotCache::new(), [Arc::<str>::from("a")]);
         snapshots.publish(&keys[0], Arc::default(), SystemTime::now());
-        let paced = || pace(tokio::time::Instant::now(), Duration::ZERO, &keys, &snapshots);
+        let time = ManualClock::new();
+        let clock = time.clock();
+        let paced = || pace(time.now(), Duration::ZERO, &keys, &snapshots, &clock);
         assert!(futures::FutureExt::now_or_never(paced()).is_some(), "no proxy is connected");
         let _follower = snapshots.follow(&keys[0]);
-        let started = Instant::now();
-        paced().await;
-        assert!(started.elapsed() >= APPLY_TIMEOUT);
+        completed("the wait for the proxy", time.skip_sleeps_during(paced())).await;
+        assert_eq!(time.elapsed(), APPLY_TIMEOUT);
         snapshots.get("a").unwrap().mark_applied();
         assert!(futures::FutureExt::now_or_never(paced()).is_some());
     }

@@ -25,6 +25,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::quarantine::Suspect;
 use crate::cluster::watching;
+use crate::program::clock::Clock;
 use crate::program::private_files::replace;
 use crate::program::tasks::Tasks;
 use crate::program::waiting::changed;
@@ -122,7 +123,7 @@ async fn sync_config_map(
     sender: watch::Sender<Arc<[Suspect]>>,
 ) {
     let named = watching::config().fields(&format!("metadata.name={REFUSED_CONFIG_MAP}"));
-    let mut events = pin!(watching::follow(maps.clone(), named));
+    let mut events = pin!(watching::follow(maps.clone(), named, Clock::System));
     let mut shared = BTreeMap::new();
     let mut is_behind = false;
     loop {
@@ -228,8 +229,6 @@ impl QuarantineRecord {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::{Mutex, PoisonError};
-
     use axum::Router;
     use axum::extract::Request;
     use axum::http::{Method, StatusCode};
@@ -237,9 +236,10 @@ mod tests {
     use tokio_util::sync::CancellationToken;
 
     use super::*;
+    use crate::program::test_waiting::{completed, until};
 
     /// The only ConfigMap of an API server.
-    type Stored = Arc<Mutex<Option<Value>>>;
+    type Stored = watch::Sender<Option<Value>>;
 
     async fn answer(stored: Stored, request: Request) -> (StatusCode, String) {
         let (parts, body) = request.into_parts();
@@ -249,8 +249,8 @@ mod tests {
         }
         let body = axum::body::to_bytes(body, usize::MAX).await.unwrap();
         let given: Value = serde_json::from_slice(&body).unwrap_or_default();
-        let mut stored = stored.lock().unwrap_or_else(PoisonError::into_inner);
-        let answer = match (parts.method, &mut *stored) {
+        let mut current = stored.borrow().clone();
+        let answer = match (parts.method, &mut current) {
             (Method::GET, stored) => {
                 let items: Vec<_> = stored.iter().collect();
                 json!({"apiVersion": "v1", "kind": "ConfigMapList", "metadata": {"resourceVersion": "1"}, "items": items})
@@ -268,6 +268,7 @@ mod tests {
             }
             (_, map) => map.insert(given).clone(),
         };
+        stored.send_replace(current);
         (StatusCode::OK, answer.to_string())
     }
 
@@ -294,20 +295,17 @@ mod tests {
         let stored = Stored::default();
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap()).parse().unwrap();
-        let of_server = Arc::clone(&stored);
-        let app = Router::new().fallback(move |request: Request| answer(Arc::clone(&of_server), request));
+        let of_server = stored.clone();
+        let app = Router::new().fallback(move |request: Request| answer(of_server.clone(), request));
         tokio::spawn(axum::serve(listener, app).into_future());
         let client = Client::try_from(kube::Config::new(url)).unwrap();
         let tasks = Tasks::new(CancellationToken::new());
         let start = || QuarantineStore::Cluster(client.clone(), "gw".to_owned()).start(&tasks);
         let written = async |count: usize| {
-            let count_now = || {
-                let stored = stored.lock().unwrap_or_else(PoisonError::into_inner);
-                stored.as_ref().and_then(|map| map.get("data")?.as_object().map(serde_json::Map::len))
-            };
-            while count_now() != Some(count) {
-                tokio::time::sleep(Duration::from_millis(5)).await;
-            }
+            let has_count = |map: &Value| map["data"].as_object().is_some_and(|data| data.len() == count);
+            let mut versions = stored.subscribe();
+            let wanted = versions.wait_for(|map| map.as_ref().is_some_and(has_count));
+            completed(&format!("a ConfigMap with {count} entries"), wanted).await.unwrap();
         };
 
         let first = start();
@@ -337,8 +335,6 @@ mod tests {
         let first = start();
         assert_eq!(**first.known.borrow(), []);
         first.held.send_replace([proxy_suspect("a")].into());
-        while **start().known.borrow() != [proxy_suspect("a")] {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+        until("the file has the entry", async || **start().known.borrow() == [proxy_suspect("a")]).await;
     }
 }

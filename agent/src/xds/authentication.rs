@@ -392,7 +392,7 @@ mod tests {
             let (token, edge) = (authorization_header("token"), node("edge-1", "shop/edge"));
             let batch = || authentication.check_log(&token, &edge);
             // The proxy gives up on its first batch, and sends more while the review runs.
-            assert!(tokio::time::timeout(Duration::from_millis(1), batch()).await.is_err());
+            assert!(futures::FutureExt::now_or_never(batch()).is_none());
             let concurrent = futures::future::join5(batch(), batch(), batch(), batch(), async { respond.send(true) });
             let (a, b, c, d, _) = concurrent.await;
             assert_eq!([a, b, c, d, batch().await].map(|it| it.is_ok()), [is_accepted; 5]);

@@ -9,6 +9,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::metrics::XdsMetrics;
 use super::service::XdsServer;
+use crate::program::clock::Clock;
 use crate::program::tasks::Tasks;
 use crate::tls::incoming::{incoming, open};
 use crate::tls::server_config::{ClientCertPolicy, TlsFiles, TlsFilesError, load_and_watch_observed};
@@ -79,7 +80,8 @@ pub fn serve(
             };
             let (peers, of_certificates) = (watch::channel(peers).1, metrics.certificates.clone());
             let observe = move |loaded: Option<&TlsFiles>| of_certificates.loaded(loaded);
-            let (current, refresh) = load_and_watch_observed(certificates, peers, stop.clone(), observe)?;
+            let (current, refresh) =
+                load_and_watch_observed(certificates, peers, Clock::System, stop.clone(), observe)?;
             tasks.spawn_essential("certificate reloader", refresh);
             let connections = incoming(listener, open(current), move || metrics.handshake_failed(), stop.clone());
             let serving = async move { report(server.serve_connections(connections, ended.cancelled_owned()).await) };

@@ -26,6 +26,7 @@ pub(super) use self::ready::{ReadyPods, not_connected};
 use super::admin::{AdminConnection, MAX_NAMES_PER_QUERY, PortForward};
 use super::endpoints::EndpointHistory;
 use super::envoy::{self, AdminQuery, MAX_CONCURRENT_QUERIES};
+use crate::program::clock::Clock;
 
 /// The port of Envoy's admin interface in its pod, as the bootstrap says.
 pub(super) const ADMIN_PORT: u16 = 19000;
@@ -223,7 +224,7 @@ impl ProxyPods {
 
     async fn forwarded(&self, pod: &PodName, question: &AdminQuery) -> Result<AdminFacts, String> {
         let (stream, _forwarding) = self.open(pod, ADMIN_PORT).await?;
-        envoy::query_admin(stream, &pod.1, question, &self.endpoint_history).await
+        envoy::query_admin(stream, &pod.1, question, &self.endpoint_history, &Clock::System).await
     }
 
     /// A connection to a pod's port, which the pod sees as coming from loopback.

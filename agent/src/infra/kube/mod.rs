@@ -41,6 +41,7 @@ use self::rollout::{RolloutMetrics, Rollouts};
 use self::state::ReconcilerState;
 use self::watches::Watches;
 use crate::metrics::Metrics;
+use crate::program::clock::Clock;
 use crate::program::tasks::Tasks;
 use crate::program::waiting::{changed, sleep_until};
 use crate::telemetry::trace::Trace;
@@ -82,6 +83,7 @@ impl Reconciler {
             namespaces: namespaces(&self.settings),
             remote,
             sender,
+            clock: Clock::System,
             tasks: TaskTracker::clone(tasks),
             stop,
         };

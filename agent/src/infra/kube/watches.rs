@@ -21,6 +21,7 @@ use super::kinds::{InfraObjectId, KINDS, kind_name, resource};
 use super::live_objects::LiveObject;
 use super::nodes::{NodeAddresses, ServiceNodes};
 use crate::cluster::watching;
+use crate::program::clock::Clock;
 
 /// A watch event.
 #[derive(Clone, Debug, PartialEq)]
@@ -68,6 +69,8 @@ pub(super) struct Watches {
     pub(super) remote: bool,
     /// Where events are sent.
     pub(super) sender: mpsc::Sender<WatchEvent>,
+    /// The clock of the retries.
+    pub(super) clock: Clock,
     /// Tracks the watch tasks.
     pub(super) tasks: TaskTracker,
     /// Stops the watches.
@@ -154,8 +157,9 @@ impl Watches {
             None => Api::all_with(self.client.clone(), resource),
         };
         let (sender, stop) = (self.sender.clone(), self.stop.clone());
+        let clock = self.clock.clone();
         self.tasks.spawn(async move {
-            let mut events = pin!(watching::follow(api, config));
+            let mut events = pin!(watching::follow(api, config, clock));
             let mut listed = Vec::new();
             loop {
                 let event = tokio::select! {
@@ -207,24 +211,25 @@ fn trimmed(mut object: DynamicObject) -> DynamicObject {
 #[cfg(test)]
 mod tests {
     use std::convert::Infallible;
+    use std::sync::Arc;
     use std::sync::atomic::{AtomicUsize, Ordering};
-    use std::sync::{Arc, Mutex};
-    use std::time::Duration;
 
     use hyper::{Request, Response, StatusCode};
     use kube::client::Body;
 
     use super::*;
+    use crate::program::clock::ManualClock;
+    use crate::program::test_waiting::completed;
 
     /// An API server that fails the first `lists` lists, then has no objects. Watch queries go to `queries`.
-    fn unavailable_for(lists: usize, queries: Arc<Mutex<Vec<String>>>) -> Client {
+    fn unavailable_for(lists: usize, queries: mpsc::UnboundedSender<String>) -> Client {
         let left = Arc::new(AtomicUsize::new(lists));
         let answer = move |request: Request<Body>| {
-            let (left, queries) = (Arc::clone(&left), Arc::clone(&queries));
+            let (left, queries) = (Arc::clone(&left), queries.clone());
             async move {
                 let query = request.uri().query().unwrap_or_default().to_owned();
                 if query.contains("watch=") {
-                    queries.lock().unwrap().push(query);
+                    queries.send(query).unwrap();
                     std::future::pending::<()>().await;
                 }
                 let away = left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok();
@@ -242,13 +247,15 @@ mod tests {
 
     #[tokio::test]
     async fn infra_watch_resumes_within_seconds_after_api_server_outage() {
-        let queries = Arc::default();
+        let time = ManualClock::new();
+        let (record, mut queries) = mpsc::unbounded_channel();
         let (sender, mut received) = mpsc::channel(16);
         let watches = Watches {
-            client: unavailable_for(4, Arc::clone(&queries)),
+            client: unavailable_for(4, record),
             namespaces: BTreeSet::new(),
             remote: false,
             sender,
+            clock: time.clock(),
             tasks: TaskTracker::new(),
             stop: CancellationToken::new(),
         };
@@ -260,15 +267,10 @@ mod tests {
                 }
             }
         };
+        completed("the list", time.skip_sleeps_during(listed)).await;
         // Four waits: 0.1, 0.2, 0.4 and 0.8 s, each up to half as long again.
-        tokio::time::timeout(Duration::from_secs(4), listed).await.expect("it isn't tried again soon");
-        let watching = async {
-            while queries.lock().unwrap().is_empty() {
-                tokio::task::yield_now().await;
-            }
-        };
-        tokio::time::timeout(Duration::from_secs(4), watching).await.expect("it isn't watched");
-        let queries = queries.lock().unwrap();
-        assert!(queries[0].contains("timeoutSeconds=120"), "{queries:?}");
+        assert!((1500..=2250).contains(&time.elapsed().as_millis()), "{:?}", time.elapsed());
+        let query = completed("the watch request", queries.recv()).await.unwrap();
+        assert!(query.contains("timeoutSeconds=120"), "{query}");
     }
 }

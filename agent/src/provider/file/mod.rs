@@ -17,6 +17,7 @@ pub use scans::ScanRequests;
 use tokio::sync::watch::{Receiver, channel};
 use tokio_util::sync::CancellationToken;
 
+use crate::program::clock::Clock;
 use crate::program::tasks::Tasks;
 use crate::provider::LoadedObjects;
 
@@ -35,7 +36,8 @@ pub fn start(
     stop: CancellationToken,
 ) -> Receiver<Option<Arc<LoadedObjects>>> {
     let (sender, receiver) = channel(None);
-    tasks.spawn_essential("file watcher", watch::run(paths, extension_kinds, last_valid, scans, sender, stop));
+    let watching = watch::run(paths, extension_kinds, last_valid, scans, sender, Clock::System, stop);
+    tasks.spawn_essential("file watcher", watching);
     receiver
 }
 

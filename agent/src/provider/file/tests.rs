@@ -1,21 +1,25 @@
-//! Tests of the file provider with real files.
+//! Tests of the file provider with real files and a manual clock.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::{Duration, SystemTime};
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use tokio::sync::watch::Receiver;
+use tokio::sync::watch::{Receiver, channel};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::store::REMOVAL_DELAY;
-use super::watch::Watcher;
-use super::{LastValidFiles, LoadedObjects, start};
-use crate::program::tasks::Tasks;
+use super::watch::{self, Scanner, Watcher};
+use super::{LastValidFiles, LoadedObjects, ScanRequests};
+use crate::program::clock::ManualClock;
+use crate::program::test_waiting::{completed, until};
 
+/// The whole provider, with the operating system's file watcher.
 struct RunningProvider {
     loaded: Receiver<Option<Arc<LoadedObjects>>>,
+    scans: ScanRequests,
+    time: ManualClock,
     _stop: DropGuard,
 }
 
@@ -25,16 +29,44 @@ async fn start_provider(path: &Path) -> RunningProvider {
 
 async fn start_with_last_valid(path: &Path, memory: LastValidFiles) -> RunningProvider {
     let stop = CancellationToken::new();
-    let mut loaded = start(
-        vec![path.to_owned()],
-        Vec::new(),
-        memory,
-        super::ScanRequests::default(),
-        &Tasks::new(stop.clone()),
-        stop.clone(),
-    );
+    let scans = ScanRequests::default();
+    let time = ManualClock::new();
+    let (sender, mut loaded) = channel(None);
+    let paths = vec![path.to_owned()];
+    tokio::spawn(watch::run(paths, Vec::new(), memory, scans.clone(), sender, time.clock(), stop.clone()));
     loaded.wait_for(Option::is_some).await.unwrap();
-    RunningProvider { loaded, _stop: stop.drop_guard() }
+    RunningProvider { loaded, scans, time, _stop: stop.drop_guard() }
+}
+
+/// The provider without its watcher: the test decides when a scan happens.
+struct ScannedFiles {
+    scanner: Scanner,
+    time: ManualClock,
+    loaded: Arc<LoadedObjects>,
+}
+
+impl ScannedFiles {
+    fn new(path: &Path) -> Self {
+        let time = ManualClock::new();
+        let mut scanner = Scanner::new(&[path.to_owned()], Vec::new(), LastValidFiles::default(), time.clock());
+        let loaded = scanner.scan(&BTreeSet::new(), &BTreeSet::new()).unwrap();
+        Self { scanner, time, loaded: Arc::new(loaded) }
+    }
+
+    /// The objects after a scan.
+    fn scan(&mut self) -> Arc<LoadedObjects> {
+        if let Some(loaded) = self.scanner.scan(&BTreeSet::new(), &BTreeSet::new()) {
+            self.loaded = Arc::new(loaded);
+        }
+        Arc::clone(&self.loaded)
+    }
+
+    /// The objects after a scan now and another one `duration` later.
+    fn after(&mut self, duration: Duration) -> Arc<LoadedObjects> {
+        self.scan();
+        self.time.advance(duration);
+        self.scan()
+    }
 }
 
 fn namespace(name: &str) -> String {
@@ -48,25 +80,33 @@ fn names(loaded: &LoadedObjects) -> Vec<String> {
 impl RunningProvider {
     /// Stops watching, and waits until no scan is under way any more.
     async fn end(self) {
-        let Self { mut loaded, _stop: stop } = self;
+        let Self { mut loaded, _stop: stop, .. } = self;
         drop(stop);
         while loaded.changed().await.is_ok() {}
     }
 
-    /// Waits until the Namespaces are exactly these.
+    /// Waits until the Namespaces are exactly these. The removal delay passes after each set that differs.
     async fn wait_for(&mut self, wanted: &[&str]) -> Arc<LoadedObjects> {
-        let deadline = tokio::time::sleep(Duration::from_secs(5));
-        tokio::pin!(deadline);
         loop {
             let now = self.loaded.borrow_and_update().clone().unwrap();
             if names(&now) == wanted {
                 return now;
             }
-            tokio::select! {
-                changed = self.loaded.changed() => changed.unwrap(),
-                () = &mut deadline => panic!("wanted {wanted:?}, got {:?}; {:?}", names(&now), now.errors),
-            }
+            self.time.advance(REMOVAL_DELAY);
+            let what = format!("{wanted:?} instead of {:?} with the errors {:?}", names(&now), now.errors);
+            completed(&what, self.loaded.changed()).await.unwrap();
         }
+    }
+
+    /// Waits for a set that `is_wanted`, without moving the clock.
+    async fn published(&mut self, what: &str, is_wanted: impl Fn(&LoadedObjects) -> bool) -> Arc<LoadedObjects> {
+        let wanted = self.loaded.wait_for(|loaded| loaded.as_deref().is_some_and(&is_wanted));
+        completed(what, wanted).await.unwrap().clone().unwrap()
+    }
+
+    /// Whether a scan that begins now skips a file that is being written.
+    async fn scan_skips_a_file(&self) -> bool {
+        self.scans.scan().await.is_err_and(|why| why.ends_with("is still being written"))
     }
 }
 
@@ -141,13 +181,14 @@ async fn a_broken_file_keeps_its_last_good_objects_and_no_others() {
     assert!(loaded.errors.is_empty());
 }
 
-#[tokio::test]
-async fn load_is_incomplete_while_a_file_has_never_been_valid() {
+#[test]
+fn load_is_incomplete_while_a_file_has_never_been_valid() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("a.yaml"), "kind: [").unwrap();
     std::fs::write(folder.path().join("b.yaml"), namespace("b")).unwrap();
-    let mut watched = start_provider(folder.path()).await;
-    assert!(!watched.wait_for(&["b"]).await.complete);
+    let loaded = ScannedFiles::new(folder.path()).after(2 * REMOVAL_DELAY);
+    assert_eq!(names(&loaded), ["b"]);
+    assert!(!loaded.complete);
 }
 
 #[tokio::test]
@@ -193,11 +234,14 @@ async fn a_file_is_not_read_while_it_is_being_written() {
     let mut watched = start_provider(folder.path()).await;
     watched.wait_for(&["a", "b"]).await;
     let mut file = std::fs::File::create(&path).unwrap();
+    until("the watcher reports the write", async || watched.scan_skips_a_file().await).await;
     for name in ["a", "b"] {
         // Each write is a complete document, so only the open file shows that more follows.
-        tokio::time::sleep(REMOVAL_DELAY.mul_f32(0.7)).await;
         file.write_all(namespace(name).as_bytes()).unwrap();
         file.flush().unwrap();
+        assert!(watched.scan_skips_a_file().await);
+        watched.time.advance(REMOVAL_DELAY);
+        assert!(watched.scan_skips_a_file().await);
         assert_eq!(names(watched.loaded.borrow().as_ref().unwrap()), ["a", "b"]);
     }
     file.write_all(namespace("c").as_bytes()).unwrap();
@@ -216,23 +260,23 @@ async fn a_path_that_is_not_there_yet_is_waited_for() {
     watched.wait_for(&["a"]).await;
 }
 
-#[tokio::test]
-async fn objects_are_kept_while_their_folder_is_moved_away() {
+#[test]
+fn objects_are_kept_while_their_folder_is_moved_away() {
     let above = tempfile::tempdir().unwrap();
     let (folder, aside) = (above.path().join("objects"), above.path().join("aside"));
     std::fs::create_dir(&folder).unwrap();
     std::fs::write(folder.join("a.yaml"), namespace("a")).unwrap();
     for path in [folder.clone(), folder.join("a.yaml")] {
-        let mut watched = start_provider(&path).await;
-        watched.wait_for(&["a"]).await;
+        let mut files = ScannedFiles::new(&path);
+        assert_eq!(names(&files.scan()), ["a"]);
         std::fs::rename(&folder, &aside).unwrap();
-        // Longer than the rescan interval plus the removal delay.
-        tokio::time::sleep(Duration::from_secs(2) + REMOVAL_DELAY.mul_f32(1.5)).await;
-        let loaded = watched.wait_for(&["a"]).await;
+        let loaded = files.after(2 * REMOVAL_DELAY);
+        assert_eq!(names(&loaded), ["a"]);
         assert_eq!(loaded.errors.is_empty(), path != folder, "{:?}", loaded.errors);
         std::fs::rename(&aside, &folder).unwrap();
         std::fs::write(folder.join("a.yaml"), namespace("b")).unwrap();
-        let loaded = watched.wait_for(&["b"]).await;
+        let loaded = files.after(REMOVAL_DELAY);
+        assert_eq!(names(&loaded), ["b"]);
         assert!(path != folder || loaded.errors.is_empty(), "{:?}", loaded.errors);
         std::fs::write(folder.join("a.yaml"), namespace("a")).unwrap();
     }
@@ -245,103 +289,90 @@ async fn write_burst_publishes_intermediate_states_and_the_last() {
     std::fs::write(&file, namespace("n")).unwrap();
     let mut watched = start_provider(folder.path()).await;
     watched.wait_for(&["n"]).await;
-    let mut published = 0_u32;
-    for round in 0..200 {
+    let mut round = 0;
+    until("a state is published while the writes continue", async || {
+        round += 1;
         replace(&file, &namespace(&format!("n{round}")));
-        if watched.loaded.has_changed().unwrap() {
-            watched.loaded.mark_unchanged();
-            published += 1;
-        }
-        tokio::time::sleep(Duration::from_millis(1)).await;
-    }
-    let last = Instant::now();
-    watched.wait_for(&["n199"]).await;
-    assert!(published > 0, "changes that go on must not starve their readers");
-    eprintln!("{published} of 200 states were published; the last one after {:?}", last.elapsed());
+        round >= 200 && watched.loaded.has_changed().unwrap()
+    })
+    .await;
+    watched.wait_for(&[&format!("n{round}")]).await;
 }
 
 /// `(sleep 2; cat objects) > a.yaml`, and a writer that opens its file twice.
-#[tokio::test]
-async fn emptied_file_keeps_its_objects_and_reports_an_error() {
+#[test]
+fn emptied_file_keeps_its_objects_and_reports_an_error() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("a.yaml");
     std::fs::write(&path, namespace("a") + &namespace("b")).unwrap();
-    let mut watched = start_provider(folder.path()).await;
-    watched.wait_for(&["a", "b"]).await;
+    let mut files = ScannedFiles::new(folder.path());
     std::fs::write(&path, "").unwrap();
-    tokio::time::sleep(REMOVAL_DELAY.mul_f32(1.5)).await;
-    let loaded = watched.wait_for(&["a", "b"]).await;
+    let loaded = files.after(2 * REMOVAL_DELAY);
+    assert_eq!(names(&loaded), ["a", "b"]);
     let errors: Vec<String> = loaded.errors.iter().map(ToString::to_string).collect();
     assert!(
         errors.iter().any(|error| error.contains("a.yaml:1: the file no longer contains any objects")),
         "{errors:?}"
     );
     std::fs::write(&path, namespace("a")).unwrap();
-    tokio::time::sleep(REMOVAL_DELAY / 2).await;
-    assert_eq!(names(watched.loaded.borrow().as_ref().unwrap()), ["a", "b"], "it may be half of it");
-    let loaded = watched.wait_for(&["a"]).await;
+    // A file that was just modified is reread by every scan. This one is reread only because a removal is due.
+    std::fs::File::open(&path).unwrap().set_modified(SystemTime::UNIX_EPOCH).unwrap();
+    assert_eq!(names(&files.after(REMOVAL_DELAY / 2)), ["a", "b"], "the writer may not have finished");
+    let loaded = files.after(REMOVAL_DELAY / 2);
+    assert_eq!(names(&loaded), ["a"]);
     assert!(loaded.errors.is_empty());
     std::fs::remove_file(&path).unwrap();
-    watched.wait_for(&[]).await;
+    assert_eq!(names(&files.after(REMOVAL_DELAY)), [""; 0]);
 }
 
-#[tokio::test]
-async fn briefly_missing_or_unreadable_file_keeps_its_objects() {
+#[test]
+fn briefly_missing_or_unreadable_file_keeps_its_objects() {
     let folder = tempfile::tempdir().unwrap();
     let (path, aside) = (folder.path().join("a.yaml"), folder.path().join("a.yaml~"));
     std::fs::write(&path, namespace("a")).unwrap();
     std::fs::write(folder.path().join("b.yaml"), namespace("b")).unwrap();
-    let mut watched = start_provider(folder.path()).await;
-    watched.wait_for(&["a", "b"]).await;
+    let mut files = ScannedFiles::new(folder.path());
     // Editors rename the file, then write a new one.
     std::fs::rename(&path, &aside).unwrap();
-    tokio::time::sleep(REMOVAL_DELAY / 3).await;
+    assert_eq!(names(&files.after(REMOVAL_DELAY / 3)), ["a", "b"]);
     std::fs::write(&path, namespace("a") + &namespace("c")).unwrap();
-    let mut seen = BTreeSet::new();
-    while seen.last() != Some(&3) {
-        watched.loaded.changed().await.unwrap();
-        seen.insert(names(watched.loaded.borrow_and_update().as_ref().unwrap()).len());
-    }
-    assert!(!seen.contains(&1), "{seen:?}");
+    assert_eq!(names(&files.scan()), ["a", "b", "c"]);
     // An unreadable file is not treated as empty.
     std::fs::remove_file(&path).unwrap();
     std::os::unix::fs::symlink("a.yaml", &path).unwrap();
-    tokio::time::sleep(REMOVAL_DELAY.mul_f32(1.5)).await;
-    let loaded = watched.wait_for(&["a", "b", "c"]).await;
+    let loaded = files.after(2 * REMOVAL_DELAY);
+    assert_eq!(names(&loaded), ["a", "b", "c"]);
     assert!(loaded.errors.iter().any(|error| error.message.contains("can't read the file")), "{:?}", loaded.errors);
 }
 
-#[tokio::test]
-async fn object_moved_to_another_file_takes_effect_at_once() {
+#[test]
+fn object_moved_to_another_file_takes_effect_at_once() {
     let folder = tempfile::tempdir().unwrap();
     let (a, b) = (folder.path().join("a.yaml"), folder.path().join("b.yaml"));
     let labelled =
         |label: &str| format!("apiVersion: v1\nkind: Namespace\nmetadata: {{name: n, labels: {{l: {label}}}}}\n");
     std::fs::write(&a, labelled("old")).unwrap();
-    let mut watched = start_provider(folder.path()).await;
-    watched.wait_for(&["n"]).await;
+    let mut files = ScannedFiles::new(folder.path());
     std::fs::remove_file(&a).unwrap();
     std::fs::write(&b, labelled("new")).unwrap();
-    tokio::time::sleep(REMOVAL_DELAY / 2).await;
-    let loaded = watched.wait_for(&["n"]).await;
+    let loaded = files.scan();
+    assert_eq!(names(&loaded), ["n"]);
     let labels = loaded.resources.namespaces().iter().next().unwrap().metadata.labels.clone();
     assert_eq!(labels.get("l").map(AsRef::as_ref), Some("new"));
     assert!(loaded.warnings.is_empty(), "{:?}", loaded.warnings);
 }
 
-#[tokio::test]
-async fn object_with_mistyped_kind_keeps_its_previous_version() {
+#[test]
+fn object_with_mistyped_kind_keeps_its_previous_version() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("a.yaml");
     std::fs::write(&path, namespace("a") + &namespace("b")).unwrap();
-    let mut watched = start_provider(folder.path()).await;
-    watched.wait_for(&["a", "b"]).await;
+    let mut files = ScannedFiles::new(folder.path());
     replace(&path, &(namespace("a").replace("Namespace", "Namespice") + &namespace("b")));
-    tokio::time::sleep(REMOVAL_DELAY.mul_f32(1.5)).await;
-    watched.wait_for(&["a", "b"]).await;
+    assert_eq!(names(&files.after(2 * REMOVAL_DELAY)), ["a", "b"]);
     replace(&path, &(namespace("a") + &namespace("b")).replace("Namespace", "NameSpace"));
-    tokio::time::sleep(REMOVAL_DELAY.mul_f32(1.5)).await;
-    let loaded = watched.wait_for(&["a", "b"]).await;
+    let loaded = files.after(2 * REMOVAL_DELAY);
+    assert_eq!(names(&loaded), ["a", "b"]);
     assert!(loaded.errors.is_empty(), "the file isn't empty: {:?}", loaded.errors);
 }
 
@@ -391,9 +422,10 @@ async fn load_is_incomplete_until_files_settle_after_start() {
     let mut watched = start_provider(folder.path()).await;
     assert!(!watched.wait_for(&[]).await.complete);
     std::fs::write(&path, namespace("a")).unwrap();
-    assert!(!watched.wait_for(&["a"]).await.complete, "there may be more to come");
-    let complete = watched.loaded.wait_for(|loaded| loaded.as_ref().is_some_and(|loaded| loaded.complete));
-    tokio::time::timeout(Duration::from_secs(5), complete).await.unwrap().unwrap();
+    let loaded = watched.published("the object", |loaded| names(loaded) == ["a"]).await;
+    assert!(!loaded.complete, "there may be more to come");
+    watched.time.advance(REMOVAL_DELAY);
+    watched.published("a complete set", |loaded| loaded.complete).await;
 }
 
 /// Otherwise each scan would trigger the next one.
@@ -408,10 +440,10 @@ async fn reading_files_triggers_no_watch_event() {
     watcher.watch(std::slice::from_ref(&folder));
     assert_eq!(std::fs::read_dir(&folder).unwrap().count(), 1);
     std::fs::read(folder.join("a.yaml")).unwrap();
-    tokio::time::sleep(Duration::from_millis(200)).await;
-    assert!(events.try_recv().is_err());
-    std::fs::write(folder.join("a.yaml"), namespace("b")).unwrap();
-    assert!(tokio::time::timeout(Duration::from_secs(5), events.recv()).await.unwrap().is_some());
+    // Events arrive in order, so one for the reads would come first.
+    std::fs::write(folder.join("b.yaml"), namespace("b")).unwrap();
+    let first = completed("an event", events.recv()).await.unwrap();
+    assert_eq!(first.paths, [folder.join("b.yaml")], "{first:?}");
 }
 
 #[test]
@@ -448,11 +480,9 @@ async fn a_file_that_exceeds_a_limit_keeps_its_previous_objects() {
     std::fs::write(&file, namespace("one")).unwrap();
     let mut watched = start_provider(folder.path()).await;
     let mut refused_with = async |limit: &str| {
-        let is_refused = |now: &Option<Arc<LoadedObjects>>| {
-            now.iter().flat_map(|it| it.errors.iter()).any(|it| it.message.contains(limit))
-        };
-        let now = tokio::time::timeout(Duration::from_secs(60), watched.loaded.wait_for(is_refused)).await;
-        assert_eq!(names(now.unwrap().unwrap().as_ref().unwrap()), ["one"]);
+        let is_refused = |loaded: &LoadedObjects| loaded.errors.iter().any(|error| error.message.contains(limit));
+        let loaded = watched.published(limit, is_refused).await;
+        assert_eq!(names(&loaded), ["one"]);
     };
     replace(&file, &format!("{}a: &a {}\nb: [{}]", namespace("two"), "x".repeat(100_000), "*a,".repeat(2000)));
     refused_with("aliases expand to more than the limit of 128 MiB").await;

@@ -18,7 +18,7 @@ use super::last_valid::LastValidFiles;
 use super::scan::{self, FileStamp, absolute_path, folders};
 use super::scans::{ScanRequests, ScanResult};
 use super::store::FileStore;
-use crate::program::waiting::sleep_until;
+use crate::program::clock::Clock;
 
 /// How long events are batched before the files are scanned.
 const BATCH_DELAY: Duration = Duration::from_millis(3);
@@ -30,19 +30,20 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The interval of full rescans, for file systems without events and for symlinks to unwatched places.
 const RESCAN_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Watches until `stop`.
+/// Watches until `stop`. `clock` times removals and open writes. Event batches and full rescans use real time.
 pub(super) async fn run(
     paths: Vec<PathBuf>,
     extension_kinds: Vec<GroupVersionKind>,
     last_valid: LastValidFiles,
     scans: ScanRequests,
     out: watch::Sender<Option<Arc<LoadedObjects>>>,
+    clock: Clock,
     stop: CancellationToken,
 ) {
     // Unbounded: events are small and drained at once, and their rate is limited by how fast files can be written.
     let (sender, mut events) = mpsc::unbounded_channel();
     let mut watcher = Watcher::new(sender);
-    let mut scanner = Scanner::new(&paths, extension_kinds.clone(), last_valid.clone());
+    let mut scanner = Scanner::new(&paths, extension_kinds.clone(), last_valid.clone(), clock.clone());
     let mut writing = OpenWrites::default();
     let mut touched = BTreeSet::new();
     let mut rescan = tokio::time::interval(RESCAN_INTERVAL);
@@ -53,25 +54,25 @@ pub(super) async fn run(
         tokio::select! {
             () = stop.cancelled() => return,
             Some(event) = events.recv() => {
-                record_event(event, &mut touched, &mut writing);
+                record_event(event, &mut touched, &mut writing, clock.now());
                 tokio::time::sleep(BATCH_DELAY).await;
                 while let Ok(event) = events.try_recv() {
-                    record_event(event, &mut touched, &mut writing);
+                    record_event(event, &mut touched, &mut writing, clock.now());
                 }
             }
-            () = sleep_until(next) => {}
+            () = clock.sleep_until(next.unwrap_or_else(|| clock.now())), if next.is_some() => {}
             _ = rescan.tick() => watcher.watch(&paths),
             Ok(()) = requests.changed() => {}
         }
         let requested = *requests.borrow_and_update();
         if requested > answered {
             while let Ok(event) = events.try_recv() {
-                record_event(event, &mut touched, &mut writing);
+                record_event(event, &mut touched, &mut writing, clock.now());
             }
             // Two edits in quick succession may leave the same size and time.
             scanner.stamps.clear();
         }
-        writing.expire(Instant::now());
+        writing.expire(clock.now());
         let being_written = writing.paths();
         let now = std::mem::take(&mut touched);
         // A skipped file is scanned once its write is finished.
@@ -95,7 +96,7 @@ pub(super) async fn run(
             }
             Err(error) => {
                 warn!(%error, "internal error while reading the files; reloading all files");
-                scanner = Scanner::new(&paths, extension_kinds.clone(), last_valid.clone());
+                scanner = Scanner::new(&paths, extension_kinds.clone(), last_valid.clone(), clock.clone());
             }
         }
     }
@@ -107,8 +108,7 @@ fn may_be_change(kind: EventKind) -> bool {
 }
 
 /// Records which files an event is about, and whether they are still being written.
-fn record_event(event: notify::Event, touched: &mut BTreeSet<PathBuf>, writing: &mut OpenWrites) {
-    let now = Instant::now();
+fn record_event(event: notify::Event, touched: &mut BTreeSet<PathBuf>, writing: &mut OpenWrites, now: Instant) {
     for path in event.paths {
         match event.kind {
             EventKind::Modify(ModifyKind::Data(_) | ModifyKind::Any) => writing.start(&path, now),
@@ -198,7 +198,8 @@ impl Watcher {
 }
 
 /// The files as they were seen last.
-struct Scanner {
+pub(super) struct Scanner {
+    clock: Clock,
     paths: Vec<PathBuf>,
     /// The configured paths that have not existed so far.
     awaited: BTreeSet<PathBuf>,
@@ -216,12 +217,18 @@ struct Scanner {
 }
 
 impl Scanner {
-    fn new(paths: &[PathBuf], extension_kinds: Vec<GroupVersionKind>, last_valid: LastValidFiles) -> Self {
+    pub(super) fn new(
+        paths: &[PathBuf],
+        extension_kinds: Vec<GroupVersionKind>,
+        last_valid: LastValidFiles,
+        clock: Clock,
+    ) -> Self {
         Self {
             last_valid,
             paths: paths.to_vec(),
             awaited: paths.iter().cloned().collect(),
-            store: FileStore::new(extension_kinds, Instant::now()),
+            store: FileStore::new(extension_kinds, clock.now()),
+            clock,
             stamps: BTreeMap::new(),
             earlier: None,
             complete: None,
@@ -241,10 +248,14 @@ impl Scanner {
 
     /// Reads the files that may have changed, except those in `being_written`. Returns the new set if anything changed,
     /// and always on the first call.
-    fn scan(&mut self, touched: &BTreeSet<PathBuf>, being_written: &BTreeSet<PathBuf>) -> Option<LoadedObjects> {
+    pub(super) fn scan(
+        &mut self,
+        touched: &BTreeSet<PathBuf>,
+        being_written: &BTreeSet<PathBuf>,
+    ) -> Option<LoadedObjects> {
         let mut has_changed = false;
         let found = scan::list_files(&self.paths);
-        let now = Instant::now();
+        let now = self.clock.now();
         self.awaited.retain(|path| found.absent.contains(path));
         let gone: Vec<PathBuf> = self
             .store

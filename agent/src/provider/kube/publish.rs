@@ -13,6 +13,7 @@ use super::ordering::reader::ListReader;
 use super::reader::SecretReader;
 use super::store::{ObjectStore, StoreEvent};
 use crate::program::checks::Batching;
+use crate::program::clock::Clock;
 use crate::provider::LoadedObjects;
 
 /// How long changes are batched after the first: long enough to catch related changes, too short to be noticed.
@@ -59,7 +60,7 @@ pub(super) async fn run(
             continue;
         }
         let batching = debounce.filter(|_| complete).unwrap_or(DEFAULT_BATCHING);
-        if stop.run_until_cancelled(gather(&mut events, batching, apply)).await.is_none() {
+        if stop.run_until_cancelled(gather(&mut events, batching, &Clock::System, apply)).await.is_none() {
             return;
         }
         // Only the first publication waits for all lists: a kind that appears later had no objects before.
@@ -79,15 +80,16 @@ pub(super) async fn run(
 async fn gather<E>(
     events: &mut mpsc::Receiver<E>,
     Batching { after, max }: Batching,
+    clock: &Clock,
     mut apply: impl FnMut(E) -> bool,
 ) {
-    let first = Instant::now();
+    let first = clock.now();
     let mut end = first + after;
-    while let Ok(Some(event)) = tokio::time::timeout_at(end, events.recv()).await {
+    while let Some(Some(event)) = clock.timeout_at(end, events.recv()).await {
         if apply(event) {
-            end = (Instant::now() + after).min(first + max);
+            end = (clock.now() + after).min(first + max);
         }
-        if Instant::now() >= end {
+        if clock.now() >= end {
             break;
         }
     }
@@ -128,20 +130,26 @@ fn report(before: Option<&LoadedObjects>, now: &LoadedObjects) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::program::clock::ManualClock;
 
-    /// How long a batch lasts while events never stop.
+    /// How long a batch lasts while an event arrives every millisecond.
     async fn batch_duration(after: Duration, max: Duration, are_changes: bool) -> Duration {
         let (sender, mut events) = mpsc::channel(1);
         sender.try_send(()).unwrap();
-        let started = Instant::now();
-        gather(&mut events, Batching { after, max }, |()| sender.try_send(()).is_ok() && are_changes).await;
-        started.elapsed()
+        let time = ManualClock::new();
+        let apply = |()| {
+            time.advance(Duration::from_millis(1));
+            sender.try_send(()).unwrap();
+            are_changes
+        };
+        gather(&mut events, Batching { after, max }, &time.clock(), apply).await;
+        time.elapsed()
     }
 
     #[tokio::test]
     async fn only_changes_extend_a_batch_and_only_to_its_limit() {
         let (after, max, long) = (Duration::from_millis(20), Duration::from_millis(100), Duration::from_secs(30));
-        assert!((max..long).contains(&batch_duration(after, max, true).await));
-        assert!((after..long).contains(&batch_duration(after, long, false).await));
+        assert_eq!(batch_duration(after, max, true).await, max);
+        assert_eq!(batch_duration(after, long, false).await, after);
     }
 }

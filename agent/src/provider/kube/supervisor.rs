@@ -25,6 +25,7 @@ use super::status_cache::StatusCache;
 use super::store::StoreEvent;
 use super::watch::{FORBIDDEN_LIMIT, Watch};
 use crate::cluster::watching;
+use crate::program::clock::Clock;
 
 /// The discovery interval while the watch on CRDs works.
 const SLOW_DISCOVERY: Duration = Duration::from_mins(1);
@@ -215,6 +216,7 @@ impl Supervisor {
                 health: self.health.clone(),
                 discover: Arc::clone(&self.discover),
                 forbidden_limit: FORBIDDEN_LIMIT,
+                clock: Clock::System,
                 events: self.events.clone(),
             };
             self.running.insert(source, RunningWatch { watched, version, task: tokio::spawn(watch.run()) });
@@ -235,7 +237,7 @@ async fn watch_crds(
     let is_ours = |name: &String| ours.contains(name) || groups.iter().any(|group| name.ends_with(group.as_str()));
     let mut generations = BTreeMap::new();
     let api: Api<PartialObjectMeta<CustomResourceDefinition>> = Api::all(client);
-    let mut stream = pin!(watching::follow(api, watching::config()));
+    let mut stream = pin!(watching::follow(api, watching::config(), Clock::System));
     while let Some(event) = stream.next().await {
         if let Ok(watcher::Event::Apply(crd) | watcher::Event::InitApply(crd)) = &event
             && is_ours(&crd.name_any())

@@ -1,7 +1,6 @@
 //! One watch: forwards a kind's events from the API server to the store, retrying on every error.
 
 use std::sync::Arc;
-use std::time::Instant;
 
 use futures::stream::BoxStream;
 use kube::Client;
@@ -18,6 +17,7 @@ use super::source::WatchScope;
 use super::store::StoreEvent;
 use super::untyped::UntypedObject;
 use crate::cluster::watching::{self, RetryBackoff, follow};
+use crate::program::clock::Clock;
 
 /// How many consecutive authorization errors (more than ten seconds' worth) mean that a namespace can't be read, rather
 /// than that a starting API server hasn't loaded its RBAC roles yet.
@@ -48,6 +48,8 @@ pub(super) struct Watch {
     pub(super) discover: Arc<Notify>,
     /// After how many consecutive authorization errors the store stops waiting for a namespace.
     pub(super) forbidden_limit: u32,
+    /// The clock of the retries.
+    pub(super) clock: Clock,
     /// The store.
     pub(super) events: mpsc::Sender<StoreEvent>,
 }
@@ -88,7 +90,7 @@ impl Watch {
                 }
                 match self.report(failure) {
                     Recovery::Retry => continue,
-                    Recovery::Relist => tokio::time::sleep(lists.wait(Instant::now())).await,
+                    Recovery::Relist => self.clock.sleep(lists.wait(self.clock.now())).await,
                     Recovery::RelistPaginated => streaming = false,
                 }
                 break;
@@ -100,12 +102,12 @@ impl Watch {
         &self,
         config: watcher::Config,
     ) -> BoxStream<'static, Result<watcher::Event<UntypedObject>, watcher::Error>> {
-        let Self { client, watched, version, source, .. } = self;
+        let Self { client, watched, version, source, clock, .. } = self;
         if watched.metadata_only {
             let objects = watched.api::<PartialObjectMeta<UntypedObject>>(client, version, source);
-            return Box::pin(follow(objects, config).map(|event| event.map(from_metadata)));
+            return Box::pin(follow(objects, config, clock.clone()).map(|event| event.map(from_metadata)));
         }
-        Box::pin(follow(watched.api::<UntypedObject>(client, version, source), config))
+        Box::pin(follow(watched.api::<UntypedObject>(client, version, source), config, clock.clone()))
     }
 
     fn config(&self, streaming: bool) -> watcher::Config {
@@ -198,6 +200,8 @@ mod tests {
     use super::super::status_cache::StatusCache;
     use super::super::store::ObjectStore;
     use super::*;
+    use crate::program::clock::ManualClock;
+    use crate::program::test_waiting::completed;
 
     /// An API server with empty namespaces that returns 403 for the namespace `gone`.
     fn server() -> Client {
@@ -231,6 +235,7 @@ mod tests {
         });
         let mut store = ObjectStore::new(None, "gateway-system", StatusCache::default());
         store.apply(StoreEvent::Planned(BTreeSet::from(sources.clone()), Vec::new()));
+        let time = ManualClock::new();
         for source in sources {
             let watch = Watch {
                 client: server(),
@@ -241,14 +246,17 @@ mod tests {
                 health: WatchHealth::default(),
                 discover: Arc::default(),
                 forbidden_limit: 3,
+                clock: time.clock(),
                 events: events.clone(),
             };
             tokio::spawn(watch.run());
         }
-        let started = Instant::now();
-        while !store.is_complete() {
-            store.apply(received.recv().await.unwrap());
-        }
-        assert!(started.elapsed().as_millis() >= 300, "an API server that starts is given time");
+        let syncing = async {
+            while !store.is_complete() {
+                store.apply(received.recv().await.unwrap());
+            }
+        };
+        completed("the initial sync", time.skip_sleeps_during(syncing)).await;
+        assert!(time.elapsed().as_millis() >= 300, "an API server that starts is given time");
     }
 }
