@@ -1,22 +1,16 @@
-//! The tests that run the core, the agent and the plugin in this process.
+//! The tests that run the agent and the plugin in this process.
 
-mod api_fields;
+mod agent;
 mod bad_input;
 mod chart;
 mod cli_page;
 mod conventions;
-mod crds;
 mod envoy_descriptors;
 mod explain_errors;
 mod features;
 mod findings_page;
-mod incremental;
-mod ir_round_trip;
+mod fixtures;
 mod manifest_forms;
-mod neighbors;
 mod plugin;
-mod policy_fields;
-mod reference;
 mod trees;
-mod xds_incremental;
 mod xds_protocol;

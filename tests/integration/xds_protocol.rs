@@ -1,9 +1,9 @@
 //! The xDS server over real gRPC, in one process: what a client sees on the wire.
-#![expect(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that can't go on has failed")]
+#![expect(clippy::unwrap_used, clippy::expect_used, reason = "a test that can't go on has failed")]
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use envoy_types::pb::envoy::config::core::v3::Node;
 use envoy_types::pb::envoy::service::discovery::v3::aggregated_discovery_service_client::AggregatedDiscoveryServiceClient;
@@ -18,10 +18,14 @@ use gateway_agent::xds::metrics::XdsMetrics;
 use gateway_agent::xds::service::{XdsOptions, XdsServer};
 use gateway_shared::xds::table::ResourceType::{Cluster, Endpoints, Listener, Route, Secret};
 use gateway_shared::xds::table::{Resource, ResourceType, XdsResources};
+use gateway_tests::wait::{self, WAIT_TIMEOUT};
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 use tonic::{Code, Streaming};
+
+/// A limit that no test reaches.
+const NEVER: Duration = Duration::from_hours(1);
 
 struct TestServer {
     cache: SnapshotCache,
@@ -70,13 +74,11 @@ impl TestServer {
 
     /// The only proxy, once `done` holds for it.
     async fn proxy(&self, done: impl Fn(&NodeDelivery) -> bool) -> NodeDelivery {
-        for _ in 0..200 {
-            if let Some(node) = self.ledger.read().into_iter().find(|node| done(node)) {
-                return node;
-            }
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-        panic!("never came to that: {:?}", self.ledger.read())
+        wait::until("the proxy's entry in the ledger", async || {
+            let nodes = self.ledger.read();
+            nodes.iter().find(|node| done(node)).cloned().ok_or(nodes)
+        })
+        .await
     }
 }
 
@@ -111,7 +113,7 @@ impl DeltaClient {
     }
 
     async fn next(&mut self) -> DeltaDiscoveryResponse {
-        let next = tokio::time::timeout(Duration::from_secs(5), self.responses.message()).await;
+        let next = tokio::time::timeout(WAIT_TIMEOUT, self.responses.message()).await;
         next.expect("no response came").unwrap().unwrap()
     }
 
@@ -144,19 +146,17 @@ async fn a_proxy_waits_for_its_snapshot_and_is_in_the_ledger() {
     proxy.ack_or_nack(&clusters, None).await;
     proxy.subscribe(Listener, &[]).await;
     assert_eq!(line(&proxy.next().await), "listener +l");
+    xds_server.proxy(|node| node.types.get(&Listener).is_some_and(|it| it.sent.is_some())).await;
     let entry = xds_server.proxy(|node| node.types.get(&Cluster).is_some_and(|it| it.acknowledged.is_some())).await;
     assert_eq!(entry.snapshot, xds_server.cache.get("infra/edge").map(|it| it.version.clone()));
     assert_eq!(entry.types.get(&Cluster).unwrap().subscribed, 1);
-    assert!(entry.types.get(&Listener).unwrap().sent.is_some());
 
     drop(proxy);
-    for _ in 0..200 {
-        if xds_server.ledger.read().is_empty() {
-            return;
-        }
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
-    panic!("the proxy is still in the ledger");
+    wait::until("an empty ledger", async || {
+        let nodes = xds_server.ledger.read();
+        if nodes.is_empty() { Ok(()) } else { Err(nodes) }
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -183,9 +183,8 @@ async fn nack_is_counted_and_recorded_with_its_message() {
     xds_server.proxy(|node| node.types.get(&Route).is_some_and(|it| it.rejected.is_none())).await;
 }
 
-#[tokio::test]
-async fn route_is_held_for_an_unacked_cluster_until_the_hold_limit() {
-    let xds_server = start().await;
+/// A proxy that has acknowledged the route `r`, which needs no cluster.
+async fn proxy_with_a_route(xds_server: &TestServer) -> DeltaClient {
     xds_server.publish(&[(Route, "r", b"1")]);
     let mut proxy = xds_server.delta().await;
     proxy.subscribe(Cluster, &[]).await;
@@ -194,14 +193,32 @@ async fn route_is_held_for_an_unacked_cluster_until_the_hold_limit() {
     proxy.subscribe(Route, &["r"]).await;
     let routes = proxy.next().await;
     proxy.ack_or_nack(&routes, None).await;
+    xds_server.proxy(|node| node.types.get(&Route).is_some_and(|it| it.acknowledged.is_some())).await;
+    proxy
+}
+
+#[tokio::test]
+async fn route_is_held_while_its_cluster_is_unacked() {
+    let xds_server = start_with(XdsOptions { hold_limit: NEVER, ..XdsOptions::default() }).await;
+    let mut proxy = proxy_with_a_route(&xds_server).await;
     xds_server.publish(&[(Cluster, "b", b"1"), (Route, "r", b"\x0a\x01b")]);
     assert_eq!(line(&proxy.next().await), "cluster +b");
-    proxy.expect_silence(Duration::from_millis(200)).await;
     let entry = xds_server.proxy(|node| node.types.get(&Route).is_some_and(|it| !it.held.is_empty())).await;
     let held = entry.types.get(&Route).unwrap().held.first().unwrap().clone();
     assert_eq!((&*held.name, held.because.as_str()), ("r", "cluster b is not acknowledged yet"));
-    // This server's hold limit is short, so the route is sent without the ACK.
+    proxy.expect_silence(Duration::from_millis(200)).await;
+}
+
+#[tokio::test]
+async fn route_of_an_unacked_cluster_is_sent_at_the_hold_limit() {
+    let hold_limit = Duration::from_millis(700);
+    let xds_server = start_with(XdsOptions { hold_limit, ..XdsOptions::default() }).await;
+    let mut proxy = proxy_with_a_route(&xds_server).await;
+    let published = Instant::now();
+    xds_server.publish(&[(Cluster, "b", b"1"), (Route, "r", b"\x0a\x01b")]);
+    assert_eq!(line(&proxy.next().await), "cluster +b");
     assert_eq!(line(&proxy.next().await), "route configuration +r");
+    assert!(published.elapsed() >= hold_limit, "{:?}", published.elapsed());
 }
 
 #[tokio::test]
@@ -235,26 +252,40 @@ async fn a_reconnecting_proxy_is_sent_the_endpoints_of_changed_clusters() {
     assert_eq!(line(&proxy.next().await), "endpoints +a");
 }
 
-/// An old stream ends when it is idle. One with an outstanding ACK gets a grace period.
-#[tokio::test]
-async fn xds_stream_ends_at_max_connection_age_with_grace_if_unacked() {
-    let age = Duration::from_millis(300);
-    let options = XdsOptions { max_connection_age: age, max_connection_age_grace: age * 3, ..XdsOptions::default() };
+/// The `max_connection_age` of the tests of it.
+const MAX_AGE: Duration = Duration::from_millis(300);
+
+/// The least age at which a stream ends: the server varies [`MAX_AGE`], so that proxies don't reconnect together.
+const LEAST_AGE: Duration = Duration::from_millis(240);
+
+/// How long a stream lasts that is sent one response.
+async fn stream_lifetime(grace: Duration, acks: bool) -> Duration {
+    let options = XdsOptions { max_connection_age: MAX_AGE, max_connection_age_grace: grace, ..XdsOptions::default() };
     let xds_server = start_with(options).await;
     xds_server.publish(&[(Cluster, "a", b"1")]);
-    for answers in [true, false] {
-        let mut proxy = xds_server.delta().await;
-        let start = std::time::Instant::now();
-        proxy.subscribe(Cluster, &[]).await;
-        let clusters = proxy.next().await;
-        if answers {
-            proxy.ack_or_nack(&clusters, None).await;
-        }
-        let end = tokio::time::timeout(Duration::from_secs(10), proxy.responses.message()).await;
-        assert!(matches!(end, Ok(Ok(None))), "it ends well: {end:?}");
-        let lasted = start.elapsed();
-        assert!(lasted >= if answers { age / 10 * 8 } else { age * 3 }, "{answers}: {lasted:?}");
+    let opened = Instant::now();
+    let mut proxy = xds_server.delta().await;
+    proxy.subscribe(Cluster, &[]).await;
+    let clusters = proxy.next().await;
+    if acks {
+        proxy.ack_or_nack(&clusters, None).await;
     }
+    let end = tokio::time::timeout(WAIT_TIMEOUT, proxy.responses.message()).await;
+    assert!(matches!(end, Ok(Ok(None))), "it ends well: {end:?}");
+    opened.elapsed()
+}
+
+#[tokio::test]
+async fn idle_xds_stream_ends_at_max_connection_age() {
+    let lasted = stream_lifetime(NEVER, true).await;
+    assert!(lasted >= LEAST_AGE, "{lasted:?}");
+}
+
+#[tokio::test]
+async fn unacked_xds_stream_ends_after_max_connection_age_and_grace() {
+    let grace = Duration::from_secs(2);
+    let lasted = stream_lifetime(grace, false).await;
+    assert!(lasted >= LEAST_AGE + grace, "{lasted:?}");
 }
 
 #[tokio::test]
@@ -332,5 +363,5 @@ async fn a_stopping_server_ends_its_streams() {
     assert_eq!(proxy.responses.message().await.unwrap_err().code(), Code::Unavailable);
     drop(proxy);
     drop(xds_server.channel);
-    tokio::time::timeout(Duration::from_secs(5), xds_server.server).await.unwrap().unwrap();
+    tokio::time::timeout(WAIT_TIMEOUT, xds_server.server).await.unwrap().unwrap();
 }

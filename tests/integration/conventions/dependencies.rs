@@ -26,7 +26,9 @@ fn no_crate_depends_on_a_later_layer_or_on_io() {
         ("gateway-pipeline", 1, &["gateway-explain", "tokio", "tonic"]),
         ("gateway-explain", 1, &["tokio", "tonic"]),
         ("gateway-convert", 1, &["tokio", "tonic"]),
-        ("gateway-agent", u8::MAX, &["kubectl-gateway"]),
+        ("gateway-agent", u8::MAX, &["gateway-convert", "kubectl-gateway"]),
+        // `make test-fast` must not wait for them.
+        ("gateway-pipeline-tests", u8::MAX, &["gateway-agent", "kubectl-gateway", "gateway-convert"]),
         ("kubectl-gateway", u8::MAX, &["gateway-agent"]),
     ];
     for (package, depth, forbidden) in rules {

@@ -1,5 +1,6 @@
 //! `analyze` warns about the ways around a protection that Envoy can't close, and a preview notes a lost one.
 
+use gateway_pipeline_tests::checkout::{TO_CART, gateway_policy, route_policy};
 use gateway_shared::config::Config;
 use gateway_shared::pipeline;
 use gateway_shared::preview::access::{self, AccessEffect, Protection};
@@ -7,7 +8,6 @@ use gateway_shared::resources::{Resources, decode};
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
 
-use crate::features::checkout::{TO_CART, gateway_policy, route_policy};
 use crate::features::offline::plugin_output;
 
 const BY_PATH_SPELLING: &str = "EGX-2224";

@@ -1,8 +1,8 @@
 //! Warnings about addresses: a client that can choose its own, and a backend that gets the container port.
 
+use gateway_pipeline_tests::checkout::{TO_CART, checkout, gateway_policy, gateway_with_envoy_proxy, route_policy};
 use gateway_tests::manifests::{GATEWAY, file, service};
 
-use crate::features::checkout::{TO_CART, checkout, gateway_policy, gateway_with_envoy_proxy, route_policy};
 use crate::features::offline::plugin_output;
 
 /// What `analyze` prints, with single spaces.

@@ -5,7 +5,7 @@
 use gateway_tests::manifests::{GATEWAY, file};
 use serde_json::{Value, json};
 
-use super::offline::{TranslatedManifests, plugin_output, translated};
+use crate::features::offline::{TranslatedManifests, plugin_output, translated};
 
 /// The Gateway `infra/edge`, whose class has the EnvoyProxy `infra/settings`, and a configuration.
 fn manifests(configuration: &str, spec: &str) -> String {

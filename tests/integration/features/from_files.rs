@@ -1,5 +1,6 @@
 //! Manifests from files: validation as in a cluster, the time for certificate expiry, and an EnvoyGateway among them.
 
+use gateway_pipeline_tests::policies::OIDC_SECRETS;
 use gateway_shared::xds::table::ResourceType::{Cluster, Endpoints};
 use gateway_tests::agent::Agent;
 use gateway_tests::certificates::{TestCa, secret};
@@ -7,8 +8,8 @@ use gateway_tests::manifests::{GATEWAY, file, http_route, service};
 use kubectl_gateway::exit::Exit;
 use serde_json::Value;
 
+use crate::agent::oidc_issuer::route_with_oidc;
 use crate::features::offline::plugin_output;
-use crate::features::oidc_issuer::{SECRETS, route_with_oidc};
 
 fn gateway_with_certificate(certificate: &str) -> String {
     let listener = "  - {name: https, protocol: HTTPS, port: 8443, tls: {certificateRefs: [{name: shop}]}}";
@@ -150,7 +151,7 @@ fn trace_cases_reports_each_case_as_text_junit_and_json() {
 #[test]
 fn oidc_discovery_is_read_from_externals_file_or_reported_missing() {
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
-    let manifests = file(&[GATEWAY, SECRETS, &cart, &route_with_oidc("page", "issuer: 'https://login.example'")]);
+    let manifests = file(&[GATEWAY, OIDC_SECRETS, &cart, &route_with_oidc("page", "issuer: 'https://login.example'")]);
     let (_, text) = plugin_output(&["translate", "--to=xds"], &manifests);
     assert!(
         text.contains("https://login.example") && text.contains("--externals") && !text.contains("oauth2"),

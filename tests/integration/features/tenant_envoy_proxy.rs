@@ -4,6 +4,7 @@
 
 use gateway_shared::api::envoy_gateway::defaults::ENVOY_PROXY_IMAGE;
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
+use gateway_tests::policies::OIDC_SECRETS;
 use kubectl_gateway::exit::Exit;
 use serde_json::{Value, json};
 
@@ -266,7 +267,7 @@ fn a_bootstrap_without_gcm_is_a_warning_where_there_is_oidc() {
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
     let warns = |bootstrap: &str, policy: &str| {
         let proxy = with_proxy(&format!("{{bootstrap: {bootstrap}}}"));
-        let objects = file(&[&proxy, &route, &cart, crate::features::oidc_issuer::SECRETS, policy]);
+        let objects = file(&[&proxy, &route, &cart, OIDC_SECRETS, policy]);
         let (exit, text) = plugin_output(&["explain", "gateway/edge", "-n", "infra"], &objects);
         assert_eq!(exit, Exit::Success, "{text}");
         text.contains("EGX-6105")

@@ -1,12 +1,12 @@
 //! Settings that another setting or a default keeps from taking effect: they get a usable value, or a warning.
 
+use gateway_pipeline_tests::checkout::{
+    TO_CART, checkout, envoy_cluster, envoy_route, gateway_policy, route_policy, translate,
+};
 use gateway_tests::certificates::{self, TestCa};
 use gateway_tests::manifests::{GATEWAY, file, filter_ref, http_route, route_filter, service};
 use gateway_tests::proto_descriptors::{GET, authorization, config_map};
 
-use crate::features::checkout::{
-    TO_CART, checkout, envoy_cluster, envoy_route, gateway_policy, route_policy, translate,
-};
 use crate::features::offline::plugin_output;
 
 const TRAFFIC: &str = "BackendTrafficPolicy";

@@ -1,0 +1,10 @@
+//! Services, Backends and their clusters.
+
+mod app_protocol;
+mod backend_resource;
+mod backend_tls;
+mod broken_backends;
+mod cluster_settings;
+mod reference_grant;
+mod service_import;
+mod services;

@@ -1,0 +1,9 @@
+//! Listeners, their ports and their TLS.
+
+mod ca_references;
+mod default_host;
+mod listener_conflict;
+mod listener_set;
+mod shared_ports;
+mod tls_parameters;
+mod tls_termination;

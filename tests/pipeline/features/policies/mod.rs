@@ -1,0 +1,12 @@
+//! Policies and patches.
+
+mod backend_traffic_policy;
+mod client_limits;
+mod client_traffic_policy;
+mod filter_configs;
+mod lua;
+mod patches;
+mod policy_grants;
+mod security_policy;
+mod tenant_policies;
+mod unenforced_policies;
