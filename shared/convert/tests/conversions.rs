@@ -399,11 +399,47 @@ proptest! {
     }
 }
 
-#[test]
-fn odd_annotation_value_gives_valid_manifests() {
-    for (group, which) in GROUPS.iter().flat_map(|group| (0..group.len()).map(move |which| (group, which))) {
-        prove_odd_values(group, which, "VALUE");
+/// Proves each annotation whose name `is_selected` with each odd value.
+fn prove_odd_annotation_values(is_selected: impl Fn(&str) -> bool) {
+    for group in GROUPS {
+        for (which, (name, _)) in group.iter().enumerate() {
+            if is_selected(name) {
+                prove_odd_values(group, which, "VALUE");
+            }
+        }
     }
+}
+
+fn is_about_canaries(name: &str) -> bool {
+    name.starts_with("canary")
+}
+
+fn is_about_access(name: &str) -> bool {
+    name.starts_with("auth-") || name.ends_with("-source-range") || name.contains("cors")
+}
+
+fn is_about_urls(name: &str) -> bool {
+    name.ends_with("-redirect") || ["rewrite-target", "use-regex", "app-root", "server-alias"].contains(&name)
+}
+
+#[test]
+fn odd_value_of_a_canary_annotation_gives_valid_manifests() {
+    prove_odd_annotation_values(is_about_canaries);
+}
+
+#[test]
+fn odd_value_of_an_access_annotation_gives_valid_manifests() {
+    prove_odd_annotation_values(is_about_access);
+}
+
+#[test]
+fn odd_value_of_a_rewrite_or_redirect_annotation_gives_valid_manifests() {
+    prove_odd_annotation_values(is_about_urls);
+}
+
+#[test]
+fn odd_value_of_any_other_annotation_gives_valid_manifests() {
+    prove_odd_annotation_values(|name| !is_about_canaries(name) && !is_about_access(name) && !is_about_urls(name));
 }
 
 #[test]
