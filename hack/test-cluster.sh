@@ -2,11 +2,22 @@
 # The tests in a cluster, from nothing to nothing: brings it up where it isn't, builds, gives it the images, runs the
 # tests inside of it, and takes down what it brought up. Words choose tests by name.
 #
-#   hack/test-cluster.sh [--quick] [NAME ...]
+#   hack/test-cluster.sh [--quick | --long] [NAME ...]
 #
 # KEEP=1 leaves the cluster up. Where no cluster can be had, it says what is missing and fails.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+
+names=
+length='all()'
+for word in "$@"; do
+  case $word in
+    --quick) length='not test(~::long::)' ;;
+    --long) length='test(~::long::) + test(/^[0-9]+_(install|quickstart)::/)' ;;
+    -*) echo "error: unknown flag $word; the flags are --quick and --long" >&2; exit 64 ;;
+    *) names="$names $word" ;;
+  esac
+done
 
 if ! which=$(hack/cluster.sh where 2>&1); then
   echo "error: no cluster for the tests: $which" >&2
@@ -26,14 +37,30 @@ timed() {
 
 build() {
   cargo build --locked --bin gateway-agent --bin kubectl-gateway
-  program=$(cargo test --locked --workspace --test cluster --no-run --message-format=json |
-    python3 -c 'import json, sys
-for line in sys.stdin:
-    said = json.loads(line) if line.startswith("{") else {}
-    if said.get("executable") and said["target"]["name"] == "cluster": print(said["executable"])')
+  # With these two files, nextest runs the tests without Cargo, and so without its lock or a network.
+  cargo metadata --locked --no-deps --format-version 1 >"$target/cluster/cargo.json"
+  "$nextest" nextest list --locked --workspace --test cluster --list-type binaries-only --message-format json \
+    >"$target/cluster/binaries.json"
   # What a test doesn't need, an image doesn't either.
   strip -o "$target/cluster/gateway-agent" "$target/debug/gateway-agent" 2>/dev/null ||
     cp "$target/debug/gateway-agent" "$target/cluster/gateway-agent"
+}
+
+# Sets `selection` to nextest's arguments. A test that can't run in this cluster is skipped, and fails if it was named.
+select_tests() {
+  selection=(--filterset "$length" --final-status-level skip)
+  [ -n "$names" ] || return 0
+  local known name chosen='none()'
+  known=$("$nextest" nextest list "${built[@]}" --run-ignored all --message-format oneline --color never |
+    sed -n 's/.* [0-9][0-9]*_\([a-z_]*\)::.*/\1/p' | uniq)
+  for name in $names; do
+    if ! grep -qxF -- "$name" <<<"$known"; then
+      echo "error: there is no test $name; there are ${known//$'\n'/, }" >&2
+      exit 64
+    fi
+    chosen="$chosen + test(/^[0-9]+_$name::/)"
+  done
+  selection=(--filterset "($length) & ($chosen)" --run-ignored all)
 }
 
 suite() {
@@ -41,20 +68,26 @@ suite() {
     GOTOOLCHAIN=auto CGO_ENABLED=0 go test -c -trimpath -ldflags '-s -w' -o "$target/cluster/conformance.test" .)
 }
 
+nextest=$(hack/get-nextest.sh)
+built=(--profile cluster --cargo-metadata "$target/cluster/cargo.json" --binaries-metadata "$target/cluster/binaries.json")
 HELM_BINARY=$(hack/get-helm.sh)
 was_up=$(hack/cluster.sh is-up)
 mkdir -p "$target/cluster"
 hack/get-debian.sh prometheus promtool || echo "the tests that need Prometheus will fail" >&2
 timed build
+select_tests
 timed hack/cluster.sh up
 timed hack/cluster.sh images
 timed suite
 timed hack/cluster.sh agent "$target/cluster/gateway-agent"
 processes=${GATEWAY_CLUSTER_DIR:-$HOME/.cache/gateway-cluster}/run
 [ "$which" = "a cluster made on this machine" ] || processes=
+[ -z "$processes" ] || hack/cluster.sh exec kubectl apply -f tests/cluster/quick-startup.yaml >/dev/null
 status=0
 hack/cluster.sh exec env "PATH=$target/debug:$PATH" "GATEWAY_TEST_PROCESSES=$processes" "HELM_BINARY=$HELM_BINARY" \
   "GATEWAY_TEST_DEFINITIONS=$(hack/cluster.sh definitions)" "GATEWAY_TEST_SUITE=$target/cluster/conformance.test" \
-  "$program" "$@" || status=$?
+  "RUST_LIB_BACKTRACE=${RUST_LIB_BACKTRACE:-0}" \
+  "$nextest" nextest run "${built[@]}" "${selection[@]}" --test-threads 1 --failure-output immediate || status=$?
+[ -z "$processes" ] || hack/cluster.sh exec kubectl delete -f tests/cluster/quick-startup.yaml >/dev/null || true
 [ "$was_up" = yes ] || [ -n "${KEEP:-}" ] || timed hack/cluster.sh down
 exit $status

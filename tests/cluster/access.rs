@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use anyhow::{Context as _, ensure};
+use gateway_tests::wait;
 
-use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, eventually};
+use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT};
 use crate::install::indented;
 use crate::kubectl::Kubectl;
 
@@ -16,7 +17,7 @@ pub(crate) async fn namespace_user_sees_only_own_objects_and_cannot_install(
     cluster.deploy_serving_route(mine).await?;
     let (user, _kubeconfig) = namespace_user(&cluster, mine).await?;
 
-    eventually("an explanation", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "an explanation", async || {
         let printed = user.output(&["gateway", "explain", "httproute/home", "-n", mine]).await?;
         ensure!(printed.code == 0, "explain exited with {}: {}{}", printed.code, printed.out, printed.err);
         Ok(())

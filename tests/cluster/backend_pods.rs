@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use anyhow::ensure;
 use gateway_tests::client::get;
+use gateway_tests::wait;
 
 use crate::access::namespace_user;
-use crate::cluster::{Cluster, WAIT_TIMEOUT, echo, eventually, route, wait_for_200};
+use crate::cluster::{Cluster, WAIT_TIMEOUT, echo, route, wait_for_200};
 use crate::kubectl::Kubectl;
 
 const NAMESPACE: &str = "backend-pods";
@@ -75,7 +76,7 @@ fn route_to(name: &str, service: &str) -> String {
 /// Waits until a command of the plugin exits with `code` and prints all `texts`.
 async fn prints(who: &Kubectl, command: &str, code: i32, texts: &[&str]) -> anyhow::Result<()> {
     let words: Vec<&str> = ["gateway"].into_iter().chain(command.split(' ')).chain(["-n", NAMESPACE]).collect();
-    eventually(command, WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, command, async || {
         let printed = who.output(&words).await?;
         // Lines are wrapped, and the finding's code may be between two of them.
         let (codes, others): (Vec<&str>, Vec<&str>) =

@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use gateway_tests::load::Load;
+use gateway_tests::wait;
 
-use crate::cluster::{
-    CONTROL_PLANE, Cluster, WAIT_TIMEOUT, condition, eventually, home_request, route, wait_for_version,
-};
+use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, condition, home_request, route, wait_for_version};
 use crate::install::indented;
 use crate::outage::none_failed;
 
@@ -47,7 +46,7 @@ spec:
     );
     cluster.kubectl.apply(&[&job]).await?;
     let mut version = 0;
-    eventually("new certificates", ROTATION_TIMEOUT, async || {
+    wait::within(ROTATION_TIMEOUT, "new certificates", async || {
         version += 1;
         let version = format!("v{version}");
         cluster.kubectl.apply(&[&route(namespace, "home", &version)]).await?;

@@ -1,11 +1,12 @@
 //! The cluster tests run in, and what nearly all of them do with it.
 
 use std::net::{IpAddr, SocketAddr};
-use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, ensure};
 use gateway_tests::client::{TestRequest, TestResponse, get};
+use gateway_tests::wait;
 use serde_json::Value;
 use tokio::net::UdpSocket;
 
@@ -63,13 +64,19 @@ impl Cluster {
         Ok(printed)
     }
 
+    /// Changes settings of the installation. It keeps the Gateway API CRDs, which take seconds to read and apply.
+    pub(crate) async fn change_settings(&self, flags: &[&str]) -> anyhow::Result<()> {
+        let install = ["gateway", "install", "--yes", "--image", &self.image, "--gateway-api-crds", "none"];
+        self.kubectl.run(&[&install, flags].concat()).await.map(drop)
+    }
+
     /// Installs the agent again with this configuration. A changed ConfigMap reaches its pod after a minute or more.
     pub(crate) async fn configure(&self, more: &str) -> anyhow::Result<()> {
         let file = tempfile::NamedTempFile::new()?;
         let head = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: EnvoyGateway\nprovider: {type: Kubernetes}\n";
         std::fs::write(file.path(), format!("{head}{more}\n"))?;
         let path = file.path().to_string_lossy();
-        self.install(&["--config", &path, "--accept-differences"]).await.map(drop)
+        self.change_settings(&["--config", &path, "--accept-differences"]).await
     }
 
     /// Where pods reach this program: from there it reaches their node.
@@ -106,15 +113,27 @@ impl Cluster {
         self.create_namespace(namespace).await?;
         let documents = [class(CLASS), echo(namespace), gateway(namespace, "edge"), route(namespace, "home", "a")];
         self.kubectl.apply(&documents.iter().map(String::as_str).collect::<Vec<_>>()).await?;
+        self.echo_ready(namespace).await?;
         let address = self.address(namespace, "edge").await?;
         wait_for_200(address, &home_request(namespace)).await?;
         Ok(address)
     }
 
+    /// Waits for the backend `echo`. An earlier request would fail, and the plugin would report that failure.
+    pub(crate) async fn echo_ready(&self, namespace: &str) -> anyhow::Result<()> {
+        let words = ["rollout", "status", "deployment/echo", "-n", namespace, "--timeout=120s"];
+        self.kubectl.run(&words).await.map(drop)
+    }
+
+    /// The directory with the process IDs and the containerd socket of the local cluster.
+    pub(crate) fn local_processes(&self) -> anyhow::Result<&Path> {
+        self.processes.as_deref().context("this test signals processes, so it needs the local cluster")
+    }
+
     /// Where a Gateway takes HTTP, once it is programmed.
     pub(crate) async fn address(&self, namespace: &str, name: &str) -> anyhow::Result<SocketAddr> {
         let what = format!("an address of the Gateway {namespace}/{name}");
-        eventually(&what, WAIT_TIMEOUT, async || {
+        wait::within(WAIT_TIMEOUT, &what, async || {
             let gateway = self.kubectl.get(&["gateway", name, "-n", namespace]).await?;
             ensure!(condition(&gateway, "Programmed") == "True", "not programmed: {}", gateway["status"]);
             let address = gateway.pointer("/status/addresses/0/value").and_then(Value::as_str).context("no address")?;
@@ -175,7 +194,7 @@ pub(crate) fn condition<'a>(object: &'a Value, wanted: &str) -> &'a str {
 
 /// Waits for an answer with 200.
 pub(crate) async fn wait_for_200(address: SocketAddr, request: &TestRequest) -> anyhow::Result<TestResponse> {
-    eventually("an answer", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "an answer", async || {
         let answer = request.send_to(address).await?;
         ensure!(answer.status == 200, "{}: {}", answer.status, answer.body);
         Ok(answer)
@@ -190,29 +209,13 @@ pub(crate) async fn wait_for_version(
     version: &str,
     limit: Duration,
 ) -> anyhow::Result<()> {
-    eventually(&format!("version {version}"), limit, async || {
+    wait::within(limit, &format!("version {version}"), async || {
         let answer = home_request(namespace).send_to(address).await?;
         let found = answer.header("x-version").unwrap_or_default();
         ensure!(answer.status == 200 && found == version, "{} with version {found}", answer.status);
         Ok(())
     })
     .await
-}
-
-/// Calls `poll` until it succeeds, for at most `limit`.
-pub(crate) async fn eventually<T>(
-    what: &str,
-    limit: Duration,
-    mut poll: impl AsyncFnMut() -> anyhow::Result<T>,
-) -> anyhow::Result<T> {
-    let start = Instant::now();
-    loop {
-        match poll().await {
-            Ok(found) => return Ok(found),
-            Err(last) if start.elapsed() > limit => bail!("{what}: not within {limit:?}; last seen: {last:#}"),
-            Err(_) => tokio::time::sleep(Duration::from_millis(200)).await,
-        }
-    }
 }
 
 /// A GatewayClass of ours.

@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, ensure};
 use gateway_tests::client::get;
+use gateway_tests::wait;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 
 use crate::access::namespace_user;
-use crate::cluster::{Cluster, WAIT_TIMEOUT, eventually, route};
+use crate::cluster::{Cluster, WAIT_TIMEOUT, route};
 use crate::kubectl::Kubectl;
 
 /// A command, a part of its output, and whether a user of the namespace may run it.
@@ -45,7 +46,7 @@ pub(crate) async fn query_commands_respect_rbac_and_work_from_a_bundle(cluster: 
         // `check` is about the whole installation.
         let words = if *command == "check" { &words[..2] } else { &words[..] };
         // Proxies and statistics take a moment.
-        eventually(command, WAIT_TIMEOUT, async || {
+        wait::within(WAIT_TIMEOUT, command, async || {
             let printed = cluster.kubectl.output(words).await?;
             ensure!(
                 printed.code == 0 && printed.out.contains(expected),
@@ -142,7 +143,7 @@ async fn preview_requires_update_permission(cluster: &Cluster, user: &Kubectl, n
     ensure!(warns(user).await.is_err(), "who may only read is told, too");
     let writes = r#"[{"op": "add", "path": "/rules/0/verbs/-", "value": "update"}]"#;
     cluster.kubectl.run(&["patch", "role/developer", "-n", namespace, "--type=json", "-p", writes]).await?;
-    eventually("the new right to count", WAIT_TIMEOUT, async || warns(user).await).await
+    wait::within(WAIT_TIMEOUT, "the new right to count", async || warns(user).await).await
 }
 
 /// A status that the API server doesn't let the agent write is reported as stale.
@@ -162,7 +163,7 @@ metadata: {{name: no-status}}
 spec: {{policyName: no-status, validationActions: [Deny]}}"
     );
     cluster.kubectl.apply(&[&refusal]).await?;
-    eventually("statuses to be refused", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "statuses to be refused", async || {
         let words = ["patch", "httproute/home", "-n", namespace, "--subresource=status", "--type=merge", "-p={}"];
         ensure!(cluster.kubectl.output(&words).await?.err.contains("no-status"), "they are taken");
         Ok(())
@@ -174,7 +175,7 @@ spec: {{policyName: no-status, validationActions: [Deny]}}"
         ensure!(printed.out.contains("EGX-6104") == wanted, "{}{}", printed.out, printed.err);
         Ok(())
     };
-    eventually("the status to be called stale", WAIT_TIMEOUT, async || is_stale(true).await).await?;
+    wait::within(WAIT_TIMEOUT, "the status to be called stale", async || is_stale(true).await).await?;
     cluster.kubectl.output_with_stdin(&["delete", "-f", "-"], &refusal).await?;
-    eventually("the status to be written after all", WAIT_TIMEOUT, async || is_stale(false).await).await
+    wait::within(WAIT_TIMEOUT, "the status to be written after all", async || is_stale(false).await).await
 }

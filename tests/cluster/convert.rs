@@ -5,9 +5,10 @@ use std::sync::Arc;
 use anyhow::ensure;
 use axum::http::{HeaderMap, StatusCode};
 use gateway_tests::client::get;
+use gateway_tests::wait;
 use tokio::net::TcpListener;
 
-use crate::cluster::{CLASS, Cluster, WAIT_TIMEOUT, echo, eventually, wait_for_200};
+use crate::cluster::{CLASS, Cluster, WAIT_TIMEOUT, echo, wait_for_200};
 
 const NAMESPACE: &str = "converted";
 
@@ -87,7 +88,7 @@ pub(crate) async fn converted_ingresses_authenticate_rewrite_and_split_traffic(
         ensure!(response.backend() == backend && response.echoed("path") == "/v1/cart?id=1", "{response:?}");
     }
     wait_for_200(address, &get("admin.example.com/users").header("cookie", "ann")).await?;
-    eventually("the redirect to the sign-in page", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "the redirect to the sign-in page", async || {
         let response = get("admin.example.com/users").send_to(address).await?;
         let sign_in = "https://login.example.com/?rd=http://admin.example.com/users";
         ensure!(response.status == 302 && response.header("location") == Some(sign_in), "{response:?}");

@@ -4,8 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::ensure;
+use gateway_tests::wait;
 
-use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, WAIT_TIMEOUT, class, condition, eventually, gateway, route};
+use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, WAIT_TIMEOUT, class, condition, gateway, route};
 
 /// An agent that starts without the CRDs becomes ready, and serves once they are installed.
 pub(crate) async fn agent_starts_without_crds_and_serves_once_they_are_installed(
@@ -15,6 +16,7 @@ pub(crate) async fn agent_starts_without_crds_and_serves_once_they_are_installed
     delete_definitions(&cluster).await?;
     kubectl.run(&["rollout", "restart", "deployment/envoy-gateway", "-n", CONTROL_PLANE]).await?;
     cluster.agents_ready().await?;
+    // An agent that exits without the CRDs would do so in this time.
     tokio::time::sleep(Duration::from_secs(3)).await;
     let restarts = kubectl
         .run(&[
@@ -31,7 +33,7 @@ pub(crate) async fn agent_starts_without_crds_and_serves_once_they_are_installed
     ensure!(restarts.split(' ').all(|count| count == "0"), "the agent was restarted: {restarts}");
 
     cluster.apply_definitions().await?;
-    eventually("a GatewayClass", WAIT_TIMEOUT, async || kubectl.apply(&[&class(CLASS)]).await).await?;
+    wait::within(WAIT_TIMEOUT, "a GatewayClass", async || kubectl.apply(&[&class(CLASS)]).await).await?;
     cluster.deploy_serving_route("definitions").await?;
     cluster.delete_namespace("definitions").await?;
     // Deleting the CRDs deleted the quickstart's objects.
@@ -59,9 +61,11 @@ pub(crate) async fn statuses_are_accepted_by_every_supported_crd_version(cluster
         let file = cluster.gateway_api_crds.replace(".yaml", &format!("-standard-{version}.yaml"));
         kubectl.run(&["apply", "--server-side", "-f", &file]).await?;
         let objects = [class(CLASS), edge.clone(), route(namespace, "home", "a")];
-        eventually("the objects", WAIT_TIMEOUT, async || kubectl.apply(&objects.each_ref().map(String::as_str)).await)
-            .await?;
-        eventually(&format!("statuses with {version}"), WAIT_TIMEOUT, async || {
+        wait::within(WAIT_TIMEOUT, "the objects", async || {
+            kubectl.apply(&objects.each_ref().map(String::as_str)).await
+        })
+        .await?;
+        wait::within(WAIT_TIMEOUT, &format!("statuses with {version}"), async || {
             let class = kubectl.get(&["gatewayclass", CLASS]).await?;
             let edge = kubectl.get(&["gateway", "edge", "-n", namespace]).await?;
             let home = kubectl.get(&["httproute", "home", "-n", namespace]).await?;
@@ -77,6 +81,7 @@ pub(crate) async fn statuses_are_accepted_by_every_supported_crd_version(cluster
     }
     delete_definitions(&cluster).await?;
     cluster.apply_definitions().await?;
-    eventually("a GatewayClass", WAIT_TIMEOUT, async || kubectl.apply(&[&class(CLASS)]).await).await?;
-    eventually("the quick start", WAIT_TIMEOUT, async || cluster.deploy_serving_route(namespace).await.map(drop)).await
+    wait::within(WAIT_TIMEOUT, "a GatewayClass", async || kubectl.apply(&[&class(CLASS)]).await).await?;
+    wait::within(WAIT_TIMEOUT, "the quick start", async || cluster.deploy_serving_route(namespace).await.map(drop))
+        .await
 }

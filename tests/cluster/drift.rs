@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, ensure};
 use gateway_tests::load::Load;
+use gateway_tests::wait;
 use serde_json::Value;
 
-use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, condition, echo, eventually, gateway, home_request, route};
+use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, condition, echo, gateway, home_request, route};
 
 /// A manual edit of a fleet's Deployment is reverted, and no request fails.
 pub(crate) async fn edited_proxy_deployment_is_reconciled_without_failed_requests(
@@ -20,7 +21,7 @@ pub(crate) async fn edited_proxy_deployment_is_reconciled_without_failed_request
     let patch = r#"{"metadata":{"labels":{"app.kubernetes.io/managed-by":"somebody"}},
         "spec":{"template":{"spec":{"containers":[{"name":"envoy","image":"nobody.example.com/nothing:v0"}]}}}}"#;
     cluster.kubectl.run(&["patch", "deployment", name, "-n", CONTROL_PLANE, "--type=strategic", "-p", patch]).await?;
-    eventually("the Deployment as it was", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "the Deployment as it was", async || {
         let now = cluster.owned_by_gateway("deployment", namespace, "edge").await?;
         for at in ["/spec/template", "/metadata/labels"] {
             ensure!(now.pointer(at) == before.pointer(at), "{at} is {:?}", now.pointer(at));
@@ -32,7 +33,7 @@ pub(crate) async fn edited_proxy_deployment_is_reconciled_without_failed_request
         .kubectl
         .run(&["delete", "deployment", name, "-n", CONTROL_PLANE, "--wait=false", "--cascade=orphan"])
         .await?;
-    eventually("the Deployment again", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "the Deployment again", async || {
         let now = cluster.owned_by_gateway("deployment", namespace, "edge").await?;
         ensure!(now.pointer("/metadata/uid") != before.pointer("/metadata/uid"), "still the old one");
         Ok(())
@@ -53,7 +54,7 @@ pub(crate) async fn foreign_service_with_conflicting_name_is_untouched_and_repor
     let ours = cluster.owned_by_gateway("service", namespace, "edge").await?;
     let name = ours.pointer("/metadata/name").and_then(Value::as_str).context("no name")?;
     cluster.kubectl.run(&["delete", "gateway", "edge", "-n", namespace]).await?;
-    eventually("our Service to be gone", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "our Service to be gone", async || {
         let printed = cluster.kubectl.output(&["get", "service", name, "-n", CONTROL_PLANE]).await?;
         ensure!(printed.code != 0, "it is still there");
         Ok(())
@@ -67,7 +68,7 @@ spec: {{selector: {{app: theirs}}, ports: [{{port: 80}}]}}"
     );
     cluster.kubectl.apply(&[&foreign]).await?;
     cluster.kubectl.apply(&[&echo(namespace), &gateway(namespace, "edge"), &route(namespace, "home", "a")]).await?;
-    eventually("a Gateway that says what is in its way", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "a Gateway that says what is in its way", async || {
         let gateway = cluster.kubectl.get(&["gateway", "edge", "-n", namespace]).await?;
         ensure!(condition(&gateway, "Accepted") == "True", "not accepted: {}", gateway["status"]);
         ensure!(condition(&gateway, "Programmed") == "False", "programmed is {}", condition(&gateway, "Programmed"));

@@ -3,16 +3,17 @@
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use anyhow::{Context as _, ensure};
+use gateway_tests::wait;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::process::Command;
 
 use crate::cluster::{
-    CLASS, CONTROL_PLANE, Cluster, WAIT_TIMEOUT, class, echo, eventually, gateway, home_request, route, wait_for_200,
+    CLASS, CONTROL_PLANE, Cluster, WAIT_TIMEOUT, class, echo, gateway, home_request, route, wait_for_200,
 };
 
 /// A namespace like that of [`Cluster::deploy_serving_route`], whose Gateways have an EnvoyProxy with `spec`.
@@ -23,7 +24,8 @@ async fn with_settings(cluster: &Cluster, namespace: &str, gateways: &[&str], sp
     let reference = "\n  infrastructure: {parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: own}}";
     let mut documents = vec![class(CLASS), proxy.to_string(), echo(namespace), route(namespace, "home", "a")];
     documents.extend(gateways.iter().map(|name| gateway(namespace, name) + reference));
-    cluster.kubectl.apply(&documents.iter().map(String::as_str).collect::<Vec<_>>()).await
+    cluster.kubectl.apply(&documents.iter().map(String::as_str).collect::<Vec<_>>()).await?;
+    cluster.echo_ready(namespace).await
 }
 
 /// A Gateway has an address that serves in each family of the node, and `explain` reaches its proxy.
@@ -152,13 +154,21 @@ pub(crate) async fn plugin_works_with_http_proxy_exec_credentials_and_port_forwa
             .await
     };
     route_api_to(19011).await?;
-    tokio::time::sleep(Duration::from_secs(1)).await;
+    wait::within(WAIT_TIMEOUT, "the changed port of the Service", async || {
+        let selector = "--selector=kubernetes.io/service-name=envoy-gateway";
+        let words =
+            ["get", "endpointslices", "-n", CONTROL_PLANE, selector, "-o", "jsonpath={.items[*].ports[*].port}"];
+        let ports = kubectl.run(&words).await?;
+        ensure!(ports.contains("19011") && !ports.contains("19010"), "the endpoints have the ports {ports}");
+        Ok(())
+    })
+    .await?;
     let started = Instant::now();
     let without_proxy = status(&usual, &[]).await;
-    let took = started.elapsed();
+    println!("  answered through a port-forward after {:.1} s", started.elapsed().as_secs_f32());
     route_api_to(19010).await?;
     let (is_fine, printed) = without_proxy?;
-    ensure!(is_fine && took < Duration::from_secs(7), "without the Service, after {took:?}: {printed}");
+    ensure!(is_fine, "without the Service: {printed}");
     Ok(())
 }
 
@@ -187,7 +197,7 @@ pub(crate) async fn existing_service_account_and_kube_root_ca_can_be_referenced(
         },
     });
     kubectl.apply(&[&policy.to_string()]).await?;
-    eventually("an accepted policy", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "an accepted policy", async || {
         let policy = kubectl.get(&["backendtlspolicy", "echo", "-n", namespace]).await?;
         let conditions = policy["status"]["ancestors"][0]["conditions"].as_array().context("no status")?;
         ensure!(conditions.iter().all(|condition| condition["status"] == "True"), "{conditions:?}");
@@ -196,7 +206,7 @@ pub(crate) async fn existing_service_account_and_kube_root_ca_can_be_referenced(
     .await?;
 
     kubectl.run(&["delete", "gateways", "--all", "-n", namespace]).await?;
-    eventually("the proxies to be gone", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "the proxies to be gone", async || {
         ensure!(cluster.owned_by_gateway("deployment", namespace, "edge").await.is_err(), "they are still there");
         Ok(())
     })

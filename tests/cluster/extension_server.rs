@@ -5,10 +5,11 @@ use std::sync::Arc;
 use anyhow::ensure;
 use gateway_tests::client::get;
 use gateway_tests::extension_server::{ExtensionServer, ServerMode};
+use gateway_tests::wait;
 use serde_json::Value;
 
 use crate::access::namespace_user;
-use crate::cluster::{Cluster, WAIT_TIMEOUT, eventually, home_request, route, wait_for_200};
+use crate::cluster::{Cluster, WAIT_TIMEOUT, home_request, route, wait_for_200};
 use crate::install::indented;
 
 const NAMESPACE: &str = "extended";
@@ -38,13 +39,13 @@ pub(crate) async fn extension_resources_change_traffic_and_get_status(cluster: A
     kubectl.apply(&[&definition("Mark", "marks"), &definition("Rule", "rules")]).await?;
     let target = format!("targetRef: {{group: {}, kind: HTTPRoute, name: marked}}", "gateway.networking.k8s.io");
     let objects = [object("Mark", "red", "colour: red"), object("Rule", "strict", &target)];
-    eventually("objects of new kinds", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "objects of new kinds", async || {
         kubectl.apply(&objects.each_ref().map(String::as_str)).await
     })
     .await?;
     let request = get(&format!("marked.{NAMESPACE}.example.com/"));
     // A changed ConfigMap reaches a pod after a minute or more.
-    eventually("what the server adds to requests", WAIT_TIMEOUT * 2, async || {
+    wait::within(WAIT_TIMEOUT * 2, "what the server adds to requests", async || {
         let answer = request.send_to(address).await?;
         let seen = answer.seen_header("X-Route").unwrap_or_default();
         ensure!(answer.status == 200 && seen == "red/strict", "{} with {seen:?}: {}", answer.status, answer.body);
@@ -54,7 +55,7 @@ pub(crate) async fn extension_resources_change_traffic_and_get_status(cluster: A
     let untouched = wait_for_200(address, &home_request(NAMESPACE)).await?;
     ensure!(untouched.seen_header("X-Route").is_none(), "the server was asked about somebody else's route");
 
-    eventually("the status of a policy", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "the status of a policy", async || {
         let rule = kubectl.get(&["rules.example.com", "strict", "-n", NAMESPACE]).await?;
         let accepted = rule.pointer("/status/ancestors/0/conditions/0/status").and_then(Value::as_str);
         ensure!(accepted == Some("True"), "{}", rule["status"]);
@@ -64,7 +65,7 @@ pub(crate) async fn extension_resources_change_traffic_and_get_status(cluster: A
     extension_resources_are_explained_only_with_permission(&cluster).await?;
 
     cluster.configure("").await?;
-    eventually("a closed route without its server", WAIT_TIMEOUT * 2, async || {
+    wait::within(WAIT_TIMEOUT * 2, "a closed route without its server", async || {
         let answer = request.send_to(address).await?;
         ensure!(answer.status == 500, "{}", answer.status);
         Ok(())
@@ -79,7 +80,7 @@ pub(crate) async fn extension_resources_change_traffic_and_get_status(cluster: A
 async fn extension_resources_are_explained_only_with_permission(cluster: &Cluster) -> anyhow::Result<()> {
     let taken = format!("httproute/{NAMESPACE}/marked/");
     for object in ["mark/red", "rules.example.com/strict"] {
-        let printed = eventually("an explanation without a but", WAIT_TIMEOUT, async || {
+        let printed = wait::within(WAIT_TIMEOUT, "an explanation without a but", async || {
             let printed = cluster.kubectl.output(&["gateway", "explain", object, "-n", NAMESPACE]).await?;
             ensure!(
                 printed.code == 0 && printed.out.contains(&taken),

@@ -3,11 +3,10 @@
 use std::sync::Arc;
 
 use anyhow::{Context as _, ensure};
+use gateway_tests::wait;
 use serde_json::Value;
 
-use crate::cluster::{
-    CONTROL_PLANE, Cluster, WAIT_TIMEOUT, class, echo, eventually, gateway, home_request, route, wait_for_200,
-};
+use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, class, echo, gateway, home_request, route, wait_for_200};
 
 /// Gateways of a class with mergeGateways share one fleet, and each serves its routes.
 pub(crate) async fn merged_gateways_share_one_fleet(cluster: Arc<Cluster>) -> anyhow::Result<()> {
@@ -35,7 +34,7 @@ pub(crate) async fn merged_gateways_share_one_fleet(cluster: Arc<Cluster>) -> an
     ensure!(deployments.len() == 1, "{} Deployments", deployments.len());
     // One Gateway goes, the other one stays.
     cluster.delete_namespace(other).await?;
-    eventually("the port to be closed", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "the port to be closed", async || {
         ensure!(home_request(other).send_to(second).await.is_err(), "it is open");
         Ok(())
     })
@@ -69,7 +68,7 @@ pub(crate) async fn replica_count_is_left_to_the_hpa(cluster: Arc<Cluster>) -> a
     // The autoscaler's replica count survives when the agent applies the Deployment again.
     cluster.kubectl.run(&["scale", "deployment", name, "-n", CONTROL_PLANE, "--replicas=2"]).await?;
     cluster.kubectl.run(&["label", "deployment", name, "-n", CONTROL_PLANE, "app.kubernetes.io/component-"]).await?;
-    eventually("the label again", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "the label again", async || {
         let now = cluster.owned_by_gateway("deployment", namespace, "edge").await?;
         ensure!(now.pointer("/metadata/labels") == deployment.pointer("/metadata/labels"), "{}", now["metadata"]);
         ensure!(now.pointer("/spec/replicas") == Some(&2.into()), "replicas is {}", now["spec"]["replicas"]);

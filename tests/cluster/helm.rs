@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, ensure};
 use gateway_tests::load::Load;
+use gateway_tests::wait;
 use serde_json::Value;
 
-use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, WAIT_TIMEOUT, eventually, home_request, route, wait_for_version};
+use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, WAIT_TIMEOUT, home_request, route, wait_for_version};
 use crate::crds::delete_definitions;
 use crate::outage::none_failed;
 
@@ -65,7 +66,7 @@ async fn exercise(cluster: &Cluster, values: &str, config: &str) -> anyhow::Resu
     let webhook = format!("mutatingwebhookconfiguration/envoy-gateway-topology-injector.{CONTROL_PLANE}");
     let webhook = kubectl.get(&[&webhook]).await?;
     ensure!(webhook["webhooks"][0]["clientConfig"]["caBundle"].is_string(), "the webhook has no CA bundle");
-    eventually("the plugin's check of the chart's objects", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "the plugin's check of the chart's objects", async || {
         let printed = kubectl.output(&["gateway", "check"]).await?;
         ensure!(
             printed.out.contains("has its RBAC permissions") && printed.out.contains("is the leader"),

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use anyhow::ensure;
+use gateway_tests::wait;
 
-use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, WAIT_TIMEOUT, class, eventually};
+use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, WAIT_TIMEOUT, class};
 
 /// `kubectl gateway install` shows what it does, and ends when the agent is ready.
 pub(crate) async fn install_returns_when_the_agent_is_ready(cluster: Arc<Cluster>) -> anyhow::Result<()> {
@@ -31,7 +32,7 @@ pub(crate) async fn quickstart_route_serves_and_is_reported_healthy(cluster: Arc
     cluster.kubectl.apply(&[&class(CLASS)]).await?;
     cluster.deploy_serving_route(namespace).await?;
     let words = ["gateway", "explain", "httproute/home", "-n", namespace];
-    eventually("an explanation without a but", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "an explanation without a but", async || {
         let printed = cluster.kubectl.output(&words).await?;
         ensure!(
             printed.code == 0 && printed.out.contains("1 proxy serves"),

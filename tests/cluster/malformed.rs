@@ -1,12 +1,12 @@
 //! Objects that can't be decoded: each is logged once, and other objects are still served.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
+use gateway_tests::wait;
 use serde_json::{Value, json};
 
-use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, eventually, route, wait_for_version};
+use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, route, wait_for_version};
 
 /// Kinds that the agent reads, each with its CRD and API version.
 const KINDS: &[(&str, &str, &str)] = &[
@@ -36,10 +36,8 @@ pub(crate) async fn malformed_object_of_each_kind_is_logged_once_and_blocks_noth
         before.push(found);
     }
     let checked = malformed_objects(&cluster, namespace, address).await;
-    for (kind, _, _) in KINDS {
-        let kind = kind.to_lowercase();
-        cluster.kubectl.run(&["delete", &kind, "unreadable", "-n", namespace, "--ignore-not-found"]).await?;
-    }
+    let kinds: Vec<&str> = KINDS.iter().map(|(_, definition, _)| *definition).collect();
+    cluster.kubectl.run(&["delete", &kinds.join(","), "unreadable", "-n", namespace, "--ignore-not-found"]).await?;
     for definition in &before {
         let spec = json!({ "spec": { "versions": definition["spec"]["versions"] } });
         let name = definition.pointer("/metadata/name").and_then(Value::as_str).context("no name")?;
@@ -57,14 +55,13 @@ async fn malformed_objects(cluster: &Cluster, namespace: &str, address: std::net
             "metadata": { "name": "unreadable", "namespace": namespace },
             "spec": "nothing an agent understands",
         });
-        eventually(kind, Duration::from_secs(20), async || cluster.kubectl.apply(&[&document.to_string()]).await)
-            .await?;
+        wait::within(WAIT_TIMEOUT, kind, async || cluster.kubectl.apply(&[&document.to_string()]).await).await?;
     }
     // A change to another object is still served.
     cluster.kubectl.apply(&[&route(namespace, "home", "beside")]).await?;
     wait_for_version(address, namespace, "beside", WAIT_TIMEOUT).await?;
     // Each is one finding, and the agent says so once.
-    eventually("a finding for each", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "a finding for each", async || {
         let log =
             cluster.kubectl.run(&["logs", "-n", CONTROL_PLANE, "deployment/envoy-gateway", "--tail=2000"]).await?;
         for (kind, _, _) in KINDS {

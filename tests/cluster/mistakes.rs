@@ -1,23 +1,37 @@
 //! The mistakes of the catalogue that are marked `cluster`. Their backends run in this program.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
 
 use anyhow::{Context as _, anyhow, ensure};
 use gateway_shared::reports::report::Report;
 use gateway_tests::catalogue_backends::CatalogueBackends;
 use gateway_tests::certificates::TestCa;
 use gateway_tests::client::loopback;
-use gateway_tests::envoy::free_port;
 use gateway_tests::mistakes::{self, MistakeCase, Repair, worst};
+use gateway_tests::{ports, wait};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::cluster::{Cluster, WAIT_TIMEOUT, eventually};
+use crate::cluster::{Cluster, WAIT_TIMEOUT};
 
 /// The kinds that cases and their fixes create or change.
 const KINDS: &str = "httproutes,services,backendtlspolicies,backendtrafficpolicies,securitypolicies";
 
-pub(crate) async fn traffic_mistakes_are_diagnosed_and_fixed(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+/// The names of the cases. Every test process lists them, so this parses no YAML.
+pub(crate) fn marked_cases() -> anyhow::Result<Vec<String>> {
+    let mut names = Vec::new();
+    for name in mistakes::names() {
+        let text = std::fs::read_to_string(mistakes::folder().join(format!("{name}.yaml")))?;
+        if text.lines().any(|line| line.starts_with("cluster: true")) {
+            names.push(name);
+        }
+    }
+    ensure!(names.len() >= 10, "only {} cases are marked", names.len());
+    names.sort();
+    Ok(names)
+}
+
+/// The cases share their namespaces and their Gateway, so that only one proxy starts. The last case removes them.
+pub(crate) async fn mistake_is_diagnosed_and_fixed(cluster: &Cluster, name: &str, is_last: bool) -> anyhow::Result<()> {
     let (authority, own) = (TestCa::new(), cluster.own_address().await?);
     let behind = CatalogueBackends::start(&authority).await;
     // Other tests use the catalogue's namespaces.
@@ -29,32 +43,31 @@ pub(crate) async fn traffic_mistakes_are_diagnosed_and_fixed(cluster: Arc<Cluste
         ("10.1.0.4", &own.to_string()),
     ];
     let mut places: Vec<(String, String)> = names.map(|(from, to)| (from.to_owned(), to.to_owned())).into();
-    for (port, here) in &behind.ports {
-        let there = if *port == 3999 { free_port() } else { forwarded(TcpListener::bind((own, 0)).await?, *here)? };
+    // An EndpointSlice of an earlier case may remain, so each backend has the same port in every case.
+    for (index, (port, here)) in (0..).zip(&behind.ports) {
+        let there = if *port == 3999 { ports::CLOSED } else { ports::server(index) };
+        if there != ports::CLOSED {
+            forward(TcpListener::bind((own, there)).await?, *here);
+        }
         places.push((port.to_string(), there.to_string()));
     }
     cluster.create_namespace("mistakes").await?;
     cluster.create_namespace("mistakes-edge").await?;
-    let cases: Vec<MistakeCase> = mistakes::all(&authority).into_iter().filter(|case| case.head.cluster).collect();
-    ensure!(cases.len() >= 10, "only {} cases are marked", cases.len());
-    let mut wrong = Vec::new();
-    for case in cases {
-        let mut case = case.with_replacements(&places);
-        let answer = &mut case.head.answer;
-        (answer.object, answer.says) =
-            (answer.object.replace("shop/", "mistakes/"), answer.says.replace("shop/", "mistakes/"));
-        wrong.extend(break_diagnose_and_fix(&cluster, &case).await.err().map(|why| format!("{}: {why:#}", case.name)));
+    let mut case = mistakes::named(name, &authority).with_replacements(&places);
+    let answer = &mut case.head.answer;
+    answer.object = answer.object.replace("shop/", "mistakes/");
+    answer.says = answer.says.replace("shop/", "mistakes/");
+    let tested = break_diagnose_and_fix(cluster, &case).await;
+    if is_last {
+        cluster.kubectl.run(&["delete", KINDS, "--all", "-n", "mistakes"]).await?;
+        cluster.delete_namespace("mistakes").await?;
+        cluster.delete_namespace("mistakes-edge").await?;
     }
-    cluster.kubectl.run(&["delete", KINDS, "--all", "-n", "mistakes"]).await?;
-    cluster.delete_namespace("mistakes").await?;
-    cluster.delete_namespace("mistakes-edge").await?;
-    ensure!(wrong.is_empty(), "{}", wrong.join("\n\n"));
-    Ok(())
+    tested
 }
 
-/// Forwards the connections of `listener` to `port` on loopback. Returns the listener's port.
-fn forwarded(listener: TcpListener, port: u16) -> anyhow::Result<u16> {
-    let own = listener.local_addr()?.port();
+/// Forwards the connections of `listener` to `port` on loopback.
+fn forward(listener: TcpListener, port: u16) {
     tokio::spawn(async move {
         while let Ok((mut from, _)) = listener.accept().await {
             tokio::spawn(async move {
@@ -62,7 +75,6 @@ fn forwarded(listener: TcpListener, port: u16) -> anyhow::Result<u16> {
             });
         }
     });
-    Ok(own)
 }
 
 /// Applies `manifests`. The cluster assigns the Services' addresses, and a selector would replace their endpoints.
@@ -90,7 +102,7 @@ async fn explain(cluster: &Cluster) -> anyhow::Result<Report> {
 }
 
 async fn serves(cluster: &Cluster, case: &MistakeCase, address: SocketAddr) -> anyhow::Result<()> {
-    eventually("a Route that serves", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "a Route that serves", async || {
         ensure!(send(case, address).await == 6, "requests fail");
         let report = explain(cluster).await?;
         ensure!(worst(&report).is_none(), "{:#?}", worst(&report));
@@ -109,7 +121,7 @@ async fn break_diagnose_and_fix(cluster: &Cluster, case: &MistakeCase) -> anyhow
     }
     apply(cluster, &case.broken).await?;
     let is_warning = case.head.answer.severity == "warning";
-    eventually("the mistake's effect", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "the mistake's effect", async || {
         let succeeded = send(case, address).await;
         ensure!(is_warning || succeeded == 0, "requests succeed");
         if is_warning { case.check_report(&explain(cluster).await?).map_err(|why| anyhow!(why)) } else { Ok(()) }

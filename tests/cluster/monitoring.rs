@@ -2,19 +2,15 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::loopback;
-use gateway_tests::envoy::free_port;
 use gateway_tests::prometheus::{NAMESPACE, Prometheus, dashboard_queries};
+use gateway_tests::{ports, wait};
 use tokio::process::Child;
 
-use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, class, eventually};
-
-/// How long a series may take to appear.
-const SCRAPE_TIMEOUT: Duration = Duration::from_secs(45);
+use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, WAIT_TIMEOUT, class};
 
 /// The metrics that Envoy Gateway's control plane dashboard reads, with the labels that it selects or groups by.
 const UPSTREAM_DASHBOARD: &[(&str, &[&str])] = &[
@@ -83,7 +79,7 @@ spec:
     let upstream = UPSTREAM_DASHBOARD.iter().map(|(metric, labels)| selector(metric, labels));
     all_have_series(&prometheus, upstream.collect()).await?;
 
-    eventually("no alert about the agents", SCRAPE_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "no alert about the agents", async || {
         let alerts = prometheus.alerts().await?;
         let of_agents = |alert: &String| alert.starts_with("GatewayAgent") || alert.starts_with("GatewayControlPlane");
         ensure!(!alerts.iter().any(of_agents), "{alerts:?}");
@@ -97,8 +93,8 @@ spec:
 async fn forward_metrics(cluster: &Cluster) -> anyhow::Result<(Vec<SocketAddr>, Vec<Child>)> {
     cluster.agents_ready().await?;
     let (mut addresses, mut forwards) = (Vec::new(), Vec::new());
-    for pod in cluster.agents().await? {
-        let port = free_port();
+    for (index, pod) in (0..).zip(cluster.agents().await?) {
+        let port = ports::server(index);
         let words = ["port-forward", "-n", CONTROL_PLANE, "--address=127.0.0.1", &pod, &format!("{port}:19001")];
         forwards.push(cluster.kubectl.start(&words)?);
         addresses.push(loopback(port));
@@ -116,7 +112,7 @@ fn selector(metric: &str, labels: &[&str]) -> String {
 }
 
 async fn all_have_series(prometheus: &Prometheus, queries: Vec<String>) -> anyhow::Result<()> {
-    eventually("series for every query", SCRAPE_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "series for every query", async || {
         let mut empty = Vec::new();
         for query in &queries {
             if prometheus.query(query).await.context("query Prometheus")?.is_empty() {

@@ -29,7 +29,7 @@ pub(crate) async fn xds_accepts_only_the_proxys_own_token_in_gateway_namespace_m
     cluster: Arc<Cluster>,
 ) -> anyhow::Result<()> {
     let namespace = "beside";
-    cluster.install(&["--namespace-mode", "GatewayNamespace"]).await?;
+    cluster.change_settings(&["--namespace-mode", "GatewayNamespace"]).await?;
     cluster.deploy_serving_route(namespace).await?;
     let labels = "gateway.envoyproxy.io/owning-gateway-name=edge";
     let pods = cluster.kubectl.list(&["pods", "-n", namespace, "-l", labels]).await?;
@@ -65,7 +65,7 @@ pub(crate) async fn xds_accepts_only_the_proxys_own_token_in_gateway_namespace_m
     let answer = first_xds_response(&channel, &pod, "quickstart", Some(&own)).await;
     ensure!(answer.is_err(), "a proxy got the configuration of another Gateway");
     cluster.delete_namespace(namespace).await?;
-    cluster.install(&["--namespace-mode", "ControllerNamespace"]).await.map(drop)
+    cluster.change_settings(&["--namespace-mode", "ControllerNamespace"]).await
 }
 
 /// A token of a service account as proxies have it, bound to a pod of it.

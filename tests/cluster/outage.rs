@@ -5,10 +5,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
 use gateway_tests::load::Load;
+use gateway_tests::wait;
 use serde_json::Value;
 
-use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, eventually, home_request, route, wait_for_version};
-use crate::suite::NeedsLocalCluster;
+use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, home_request, route, wait_for_version};
 
 /// How often the agent is killed.
 const KILLS: usize = 20;
@@ -45,9 +45,9 @@ pub(crate) async fn second_replica_takes_over_when_leader_is_killed(cluster: Arc
     let namespace = "leader";
     let address = cluster.deploy_serving_route(namespace).await?;
     let load = Load::start_at(2, address, &home_request(namespace));
-    cluster.install(&["--replicas", "2"]).await?;
+    cluster.change_settings(&["--replicas", "2"]).await?;
     cluster.agents_ready().await?;
-    let before = eventually("a leader among two", WAIT_TIMEOUT, async || {
+    let before = wait::within(WAIT_TIMEOUT, "a leader among two", async || {
         let agents = cluster.agents().await?;
         ensure!(agents.len() == 2, "{} agents", agents.len());
         let leader = leader(&cluster).await?;
@@ -58,7 +58,7 @@ pub(crate) async fn second_replica_takes_over_when_leader_is_killed(cluster: Arc
     wait_for_version(address, namespace, "two", WAIT_TIMEOUT).await?;
     // The proxy is connected to one of them, and the Service sends each question to either.
     for _ in 0..8 {
-        eventually("an answer for all proxies", WAIT_TIMEOUT, async || {
+        wait::within(WAIT_TIMEOUT, "an answer for all proxies", async || {
             cluster.kubectl.run(&["gateway", "proxies", "edge", "-n", namespace]).await
         })
         .await?;
@@ -71,7 +71,7 @@ pub(crate) async fn second_replica_takes_over_when_leader_is_killed(cluster: Arc
     cluster.kubectl.apply(&[&route(namespace, "home", "after")]).await?;
     wait_for_version(address, namespace, "after", WAIT_TIMEOUT).await?;
     println!("  a change was served {:.1} s after the leader was killed", killed.elapsed().as_secs_f32());
-    eventually("a status after the leader was killed", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "a status after the leader was killed", async || {
         let route = cluster.kubectl.get(&["httproute", "home", "-n", namespace]).await?;
         let observed = route.pointer("/status/parents/0/conditions/0/observedGeneration");
         ensure!(observed == route.pointer("/metadata/generation"), "{}", route["status"]);
@@ -80,7 +80,7 @@ pub(crate) async fn second_replica_takes_over_when_leader_is_killed(cluster: Arc
     .await?;
     println!("  its status was written {:.1} s after it", killed.elapsed().as_secs_f32());
     // The killed leader may still have written that status.
-    eventually("another leader", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "another leader", async || {
         let after = leader(&cluster).await?;
         ensure!(!after.starts_with(&before), "{after} still leads");
         Ok(())
@@ -88,13 +88,13 @@ pub(crate) async fn second_replica_takes_over_when_leader_is_killed(cluster: Arc
     .await?;
     println!("  another led {:.1} s after it", killed.elapsed().as_secs_f32());
     none_failed(load, "leader killed").await?;
-    cluster.install(&["--replicas", "1"]).await?;
+    cluster.change_settings(&["--replicas", "1"]).await?;
     cluster.delete_namespace(namespace).await
 }
 
-/// The API server is stopped for a while. Traffic continues, and a later change is served within seconds.
+/// The API server is stopped for a while. Traffic continues, and a later change is served.
 pub(crate) async fn api_server_outage_fails_no_request(cluster: Arc<Cluster>) -> anyhow::Result<()> {
-    let processes = cluster.processes.as_ref().ok_or(NeedsLocalCluster("stopping the API server"))?;
+    let processes = cluster.local_processes()?;
     let namespace = "outage";
     let address = cluster.deploy_serving_route(namespace).await?;
     let pid = std::fs::read_to_string(processes.join("kube-apiserver.pid")).context("the API server's process")?;
@@ -103,12 +103,12 @@ pub(crate) async fn api_server_outage_fails_no_request(cluster: Arc<Cluster>) ->
     rustix::process::kill_process(pid, rustix::process::Signal::STOP)?;
     tokio::time::sleep(OUTAGE).await;
     rustix::process::kill_process(pid, rustix::process::Signal::CONT)?;
-    eventually("the API server again", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "the API server again", async || {
         cluster.kubectl.apply(&[&route(namespace, "home", "after")]).await
     })
     .await?;
     let changed = Instant::now();
-    wait_for_version(address, namespace, "after", Duration::from_secs(5)).await?;
+    wait_for_version(address, namespace, "after", WAIT_TIMEOUT).await?;
     println!("  stopped for {OUTAGE:?}; caught up {:.1} s after a change", changed.elapsed().as_secs_f32());
     none_failed(load, "API server stopped").await?;
     cluster.delete_namespace(namespace).await

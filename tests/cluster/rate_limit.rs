@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use anyhow::ensure;
 use gateway_tests::client::get;
+use gateway_tests::wait;
 
-use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, eventually, home_request, route, wait_for_200};
+use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, home_request, route, wait_for_200};
 
 /// What selects the objects of the service.
 const LABELS: &str = "app.kubernetes.io/component=ratelimit";
@@ -47,7 +48,7 @@ pub(crate) async fn rate_limit_service_is_deployed_enforces_limit_and_is_removed
     );
     cluster.kubectl.apply(&[REDIS, &limited, &policy]).await?;
     let request = get(&format!("limited.{namespace}.example.com/"));
-    eventually("a closed route while nobody counts", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "a closed route while nobody counts", async || {
         let answer = request.send_to(address).await?;
         ensure!(answer.status == 500, "{}", answer.status);
         Ok(())
@@ -57,7 +58,7 @@ pub(crate) async fn rate_limit_service_is_deployed_enforces_limit_and_is_removed
     let counting = "rateLimit: {backend: {type: Redis, redis: {url: 'redis.limits:6379'}}, failClosed: true}";
     cluster.configure(counting).await?;
     // A changed ConfigMap reaches a pod after a minute or more.
-    eventually("requests that are counted", WAIT_TIMEOUT * 2, async || {
+    wait::within(WAIT_TIMEOUT * 2, "requests that are counted", async || {
         let answer = request.send_to(address).await?;
         ensure!(answer.status == 200, "{}", answer.status);
         Ok(())
@@ -70,7 +71,7 @@ pub(crate) async fn rate_limit_service_is_deployed_enforces_limit_and_is_removed
     ensure!(answers == [200, 200, 429], "{answers:?}");
 
     cluster.configure("").await?;
-    eventually("the service to be gone", WAIT_TIMEOUT * 2, async || {
+    wait::within(WAIT_TIMEOUT * 2, "the service to be gone", async || {
         for kind in ["deployments", "services", "configmaps", "serviceaccounts"] {
             let left = cluster.kubectl.list(&[kind, "-n", CONTROL_PLANE, "-l", LABELS]).await?;
             ensure!(left.is_empty(), "{} {kind}", left.len());

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use anyhow::ensure;
+use gateway_tests::wait;
 use serde_json::{Value, json};
 
-use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, WAIT_TIMEOUT, class, eventually, gateway};
+use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, WAIT_TIMEOUT, class, gateway};
 
 const NAMESPACE: &str = "rollout";
 const NO_IMAGE: &str = "127.0.0.1:1/envoy:distroless-v1.40.99";
@@ -33,7 +34,7 @@ fn fleet(name: &str, mut spec: Value, kubernetes: Value) -> String {
 
 /// Waits until kubectl prints all of `expected`, and returns the output without line breaks.
 async fn prints(cluster: &Cluster, words: &[&str], expected: &[&str]) -> anyhow::Result<String> {
-    eventually(&format!("{expected:?} from {words:?}"), WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, &format!("{expected:?} from {words:?}"), async || {
         let printed = cluster.kubectl.output(words).await?;
         let text = printed.out.split_whitespace().collect::<Vec<_>>().join(" ");
         ensure!(expected.iter().all(|part| text.contains(part)), "{}{}", printed.out, printed.err);
@@ -138,7 +139,7 @@ pub(crate) async fn proxies_that_do_not_start_are_reported_with_their_cause(
     prints(&cluster, &conditions("edge"), &["the rollout is stuck", "cpu limit"]).await?;
 
     kubectl.apply(&[&serving(json!({}))]).await?;
-    eventually("the rollout to be reported as finished", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "the rollout to be reported as finished", async || {
         let reported =
             [kubectl.run(&conditions("edge")).await?, kubectl.run(&["get", "--raw", &metrics]).await?].concat();
         ensure!(

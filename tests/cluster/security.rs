@@ -7,9 +7,10 @@ use anyhow::{Context as _, ensure};
 use gateway_tests::client::{TestRequest, TestResponse, get};
 use gateway_tests::load::Load;
 use gateway_tests::oidc::{cookies, provider};
+use gateway_tests::wait;
 use serde_json::json;
 
-use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, eventually, home_request, route, wait_for_200};
+use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, home_request, route, wait_for_200};
 use crate::outage::none_failed;
 use crate::take_over::{all_refused, api_key_route};
 
@@ -73,7 +74,7 @@ async fn deleted_policy_causes_an_event_on_its_route(cluster: &Cluster, address:
     kubectl.run(&["delete", "securitypolicy", "keys", "-n", NAMESPACE]).await?;
     wait_for_200(address, &get("guarded.tenant.example.com/")).await?;
     let route = kubectl.get(&["httproute", "guarded", "-n", NAMESPACE]).await?;
-    eventually("an Event on the route", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "an Event on the route", async || {
         let events =
             kubectl.list(&["events", "-n", NAMESPACE, "--field-selector=reason=AuthenticationRemoved"]).await?;
         let [event] = events.as_slice() else { anyhow::bail!("{events:?}") };
@@ -142,7 +143,7 @@ async fn patch_gateway(cluster: &Cluster, operation: serde_json::Value) -> anyho
 
 /// Waits for a response with this status.
 async fn responds(address: SocketAddr, request: &TestRequest, status: u16) -> anyhow::Result<TestResponse> {
-    eventually(&format!("status {status}"), WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, &format!("status {status}"), async || {
         let answer = request.send_to(address).await?;
         ensure!(answer.status == status, "{}: {}", answer.status, answer.body);
         Ok(answer)
@@ -152,7 +153,7 @@ async fn responds(address: SocketAddr, request: &TestRequest, status: u16) -> an
 
 /// Waits until the plugin exits with `code` and prints `text`.
 async fn reported(cluster: &Cluster, words: &[&str], code: i32, text: &str) -> anyhow::Result<()> {
-    eventually(&words.join(" "), WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, &words.join(" "), async || {
         let printed = cluster.kubectl.output(&[&["gateway"], words, &["-n", NAMESPACE, "-o", "json"]].concat()).await?;
         ensure!(
             printed.code == code && printed.out.contains(text),

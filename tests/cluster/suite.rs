@@ -1,44 +1,129 @@
-//! A cluster test, and the error with which it reports that it was skipped.
+//! Names the cluster tests, and runs one of them.
+//!
+//! A name is `NUMBER_SHORT_NAME::DESCRIPTION`, with `long::` before the description of a long test. cargo-nextest runs
+//! the tests in the order of their names, and `hack/test-cluster.sh` selects them by these parts.
 
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 
-use crate::cluster::Cluster;
+use libtest_mimic::{Failed, Trial};
+use tokio::task::LocalSet;
 
-/// What running one gives.
+use crate::cluster::Cluster;
+use crate::mistakes;
+
+/// A running test.
 type TestFuture = Pin<Box<dyn Future<Output = anyhow::Result<()>>>>;
 
-/// One test.
+/// A [`Test`] with this short name. The function's name is its description.
+macro_rules! cluster_test {
+    ($name:literal, $function:path) => {
+        $crate::suite::Test::of_function($name, stringify!($function), |cluster| Box::pin($function(cluster)))
+    };
+}
+pub(crate) use cluster_test;
+
+/// An entry of the list of tests.
 pub(crate) struct Test {
-    /// What it is chosen by.
-    pub(crate) name: &'static str,
-    /// Runs it.
-    pub(crate) run: fn(Arc<Cluster>) -> TestFuture,
-    /// Whether `--quick` leaves it out.
-    pub(crate) is_long: bool,
+    /// The short name, which selects it.
+    name: &'static str,
+    body: Body,
+    is_long: bool,
+    runs_in: Clusters,
+}
+
+enum Body {
+    Function {
+        path: &'static str,
+        start: fn(Arc<Cluster>) -> TestFuture,
+    },
+    /// One test for each marked case of the catalogue of mistakes.
+    Mistakes,
+}
+
+/// The clusters that a test runs in. In others, it is ignored.
+#[derive(Clone, Copy)]
+enum Clusters {
+    All,
+    Local,
+    External,
 }
 
 impl Test {
-    /// A test.
-    pub(crate) const fn new(name: &'static str, run: fn(Arc<Cluster>) -> TestFuture) -> Self {
-        Self { name, run, is_long: false }
+    /// The test of the function at `path`.
+    pub(crate) fn of_function(name: &'static str, path: &'static str, start: fn(Arc<Cluster>) -> TestFuture) -> Self {
+        Self { name, body: Body::Function { path, start }, is_long: false, runs_in: Clusters::All }
     }
 
-    /// A test that waits for rollouts, timeouts or scrapes. No other test may depend on it.
-    pub(crate) const fn long(name: &'static str, run: fn(Arc<Cluster>) -> TestFuture) -> Self {
-        Self { name, run, is_long: true }
+    /// The tests of the catalogue of mistakes.
+    pub(crate) fn of_mistakes(name: &'static str) -> Self {
+        Self { name, body: Body::Mistakes, is_long: false, runs_in: Clusters::All }
+    }
+
+    /// It waits for rollouts, timeouts or scrapes. It may depend only on `install` and `quickstart`, and no other test
+    /// may depend on it.
+    pub(crate) fn long(self) -> Self {
+        Self { is_long: true, ..self }
+    }
+
+    /// It signals processes of the local cluster.
+    pub(crate) fn local_only(self) -> Self {
+        Self { runs_in: Clusters::Local, ..self }
+    }
+
+    /// It is the part of a local test that works in an external cluster.
+    pub(crate) fn external_only(self) -> Self {
+        Self { runs_in: Clusters::External, ..self }
     }
 }
 
-/// The test, or a step of it, can't run in an external cluster. It then doesn't count as passed.
-#[derive(Debug)]
-pub(crate) struct NeedsLocalCluster(pub(crate) &'static str);
-
-impl std::fmt::Display for NeedsLocalCluster {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{} needs the local cluster", self.0)
+/// The numbered tests. Those that can't run in the cluster of the environment are ignored.
+pub(crate) fn trials(tests: Vec<Test>) -> anyhow::Result<Vec<Trial>> {
+    let cluster = Cluster::of_environment();
+    let mut trials = Vec::new();
+    for (number, test) in (1..).zip(tests) {
+        let can_run = cluster.as_ref().is_ok_and(|cluster| match test.runs_in {
+            Clusters::All => true,
+            Clusters::Local => cluster.processes.is_some(),
+            Clusters::External => cluster.processes.is_none(),
+        });
+        let prefix = format!("{number:02}_{}{}", test.name, if test.is_long { "::long" } else { "" });
+        match test.body {
+            Body::Function { path, start } => {
+                let description = path.rsplit("::").next().unwrap_or(path).trim();
+                let trial = Trial::test(format!("{prefix}::{description}"), move || run(start));
+                trials.push(trial.with_ignored_flag(!can_run));
+            }
+            Body::Mistakes => {
+                let cases = mistakes::marked_cases()?;
+                for case in &cases {
+                    let trial = mistake_trial(&prefix, case.clone(), cases.last() == Some(case));
+                    trials.push(trial.with_ignored_flag(!can_run));
+                }
+            }
+        }
     }
+    Ok(trials)
 }
 
-impl std::error::Error for NeedsLocalCluster {}
+fn mistake_trial(prefix: &str, case: String, is_last: bool) -> Trial {
+    Trial::test(format!("{prefix}::{case}"), move || {
+        run(|cluster| Box::pin(async move { mistakes::mistake_is_diagnosed_and_fixed(&cluster, &case, is_last).await }))
+    })
+}
+
+/// Runs one test. If it fails or panics, prints the state of the cluster.
+fn run(start: impl FnOnce(Arc<Cluster>) -> TestFuture) -> Result<(), Failed> {
+    let cluster = Arc::new(Cluster::of_environment()?);
+    let runtime = tokio::runtime::Runtime::new()?;
+    let tasks = LocalSet::new();
+    let task = tasks.spawn_local(start(Arc::clone(&cluster)));
+    let failure = match tasks.block_on(&runtime, task) {
+        Ok(Ok(())) => return Ok(()),
+        Ok(Err(error)) => format!("{error:#}"),
+        Err(panic) => panic.to_string(),
+    };
+    runtime.block_on(cluster.print_diagnostics());
+    Err(failure.into())
+}

@@ -5,11 +5,10 @@ use std::sync::Arc;
 use anyhow::{Context as _, ensure};
 use gateway_tests::client::get;
 use gateway_tests::load::Load;
+use gateway_tests::wait;
 use serde_json::{Value, json};
 
-use crate::cluster::{
-    CLASS, CONTROL_PLANE, Cluster, WAIT_TIMEOUT, class, eventually, home_request, route, wait_for_version,
-};
+use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, WAIT_TIMEOUT, class, home_request, route, wait_for_version};
 use crate::install::indented;
 use crate::outage::none_failed;
 
@@ -22,7 +21,7 @@ pub(crate) async fn take_over_and_restore_fail_no_request(cluster: Arc<Cluster>)
     let kubectl = &cluster.kubectl;
     let printed = kubectl.output(&["gateway", "uninstall", "--yes"]).await?;
     ensure!(printed.code == 0, "uninstall exited with {}: {}{}", printed.code, printed.out, printed.err);
-    eventually("nobody who controls", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "nobody who controls", async || {
         ensure!(cluster.agents().await?.is_empty(), "agents still run");
         Ok(())
     })
@@ -40,7 +39,7 @@ pub(crate) async fn take_over_and_restore_fail_no_request(cluster: Arc<Cluster>)
     let load = Load::start_at(2, address, &home_request(namespace));
     let guarded = get(&format!("guarded.{namespace}.example.com/"));
     kubectl.apply(&[&api_key_route(namespace)]).await?;
-    eventually("a guard", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "a guard", async || {
         let answer = guarded.send_to(address).await?;
         ensure!(answer.status == 401, "{}: {}", answer.status, answer.body);
         Ok(())
@@ -63,7 +62,7 @@ pub(crate) async fn take_over_and_restore_fail_no_request(cluster: Arc<Cluster>)
     kubectl.run(&["delete", "backendtrafficpolicy", "limit", "-n", namespace]).await?;
     kubectl.apply(&[&route(namespace, "home", "ours")]).await?;
     wait_for_version(address, namespace, "ours", WAIT_TIMEOUT).await?;
-    eventually("a status of what was taken over", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "a status of what was taken over", async || {
         let printed = kubectl.output(&["gateway", "status", "-n", namespace]).await?;
         ensure!(printed.code == 0, "status exited with {}:\n{}{}", printed.code, printed.out, printed.err);
         Ok(())
@@ -121,7 +120,7 @@ pub(crate) fn api_key_route(namespace: &str) -> String {
 async fn accepted_by_envoy_gateway(cluster: &Cluster, namespace: &str) -> anyhow::Result<()> {
     let kubectl = &cluster.kubectl;
     kubectl.run(&["scale", "deployment", "envoy-gateway", "-n", CONTROL_PLANE, "--replicas=0"]).await?;
-    eventually("nobody who controls", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "nobody who controls", async || {
         ensure!(cluster.agents().await?.is_empty(), "agents still run");
         Ok(())
     })

@@ -8,6 +8,7 @@ use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::reports::report::{Report, Verdict};
 use gateway_tests::certificates::TestCa;
 use gateway_tests::mistakes::{self, MistakeCase, split_configuration, worst};
+use gateway_tests::wait;
 use kube::api::{DeleteParams, Patch, PatchParams};
 use kube::core::{ApiResource, DynamicObject, GroupVersionKind};
 use kube::{Api, Client};
@@ -15,7 +16,7 @@ use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use crate::access::namespace_user;
-use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, eventually, route};
+use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, route};
 use crate::kubectl::{Kubectl, KubectlOutput};
 
 /// The namespace of a Route that keeps serving.
@@ -35,8 +36,8 @@ extensionApis: {enableBackend: true, enableLua: true, enableEnvoyPatchPolicy: tr
 pub(crate) async fn plugin_explains_cluster_objects_without_an_agent(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     cluster.deploy_serving_route(SERVING_NAMESPACE).await?;
     let explain = ["gateway", "explain", "httproute/home", "-n", SERVING_NAMESPACE];
-    eventually("a Route that serves", WAIT_TIMEOUT, async || cluster.kubectl.run(&explain).await).await?;
-    eventually("its status", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "a Route that serves", async || cluster.kubectl.run(&explain).await).await?;
+    wait::within(WAIT_TIMEOUT, "its status", async || {
         let route = cluster.kubectl.get(&["httproute", "home", "-n", SERVING_NAMESPACE]).await?;
         route.pointer("/status/parents/0").map(drop).context("it has none")
     })
@@ -46,7 +47,7 @@ pub(crate) async fn plugin_explains_cluster_objects_without_an_agent(cluster: Ar
     };
     scale("--replicas=0").await?;
     let checked = async {
-        eventually("no agent", WAIT_TIMEOUT, async || {
+        wait::within(WAIT_TIMEOUT, "no agent", async || {
             let pods =
                 cluster.kubectl.list(&["pods", "-n", CONTROL_PLANE, "-l", "control-plane=envoy-gateway"]).await?;
             ensure!(pods.is_empty(), "an agent still runs");
@@ -105,7 +106,7 @@ async fn route_is_serving_only_with_port_forward_permission(cluster: &Cluster) -
         (format!("--role={SERVING_NAMESPACE}"), format!("--serviceaccount={SERVING_NAMESPACE}:developer"));
     admin.run(&["create", "rolebinding", SERVING_NAMESPACE, "-n", CONTROL_PLANE, &role, &account]).await?;
     let forbidden =
-        eventually("no port-forward", WAIT_TIMEOUT, async || unknown_because("pods/portforward").await).await;
+        wait::within(WAIT_TIMEOUT, "no port-forward", async || unknown_because("pods/portforward").await).await;
     admin.run(&["delete", "role,rolebinding", SERVING_NAMESPACE, "-n", CONTROL_PLANE]).await?;
     forbidden?;
 
@@ -143,7 +144,7 @@ async fn route_is_serving_only_with_port_forward_permission(cluster: &Cluster) -
 /// Each mistake that files show and that the API server admits.
 async fn catalogue_mistakes_are_diagnosed(cluster: &Cluster) -> anyhow::Result<()> {
     for namespace in [AGENTLESS_CONTROL_PLANE, "shop", "infra"] {
-        eventually("a namespace", WAIT_TIMEOUT, async || {
+        wait::within(WAIT_TIMEOUT, "a namespace", async || {
             cluster.create_namespace(namespace).await?;
             let there = cluster.kubectl.get(&["namespace", namespace]).await?;
             ensure!(there["status"]["phase"] == "Active", "an earlier test's is still being deleted");

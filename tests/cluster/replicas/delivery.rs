@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use anyhow::{Context as _, ensure};
+use gateway_tests::wait;
 use serde_json::{Value, json};
 
 use super::{TwoReplicas, check, gateway, scale_agents};
-use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, echo, eventually, home_request, route, wait_for_200};
-use crate::suite::NeedsLocalCluster;
+use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, echo, home_request, route, wait_for_200};
 
 const NAMESPACE: &str = "every-proxy";
 const HTTP: &str = "{name: http, protocol: HTTP, port: 80}";
@@ -18,8 +18,21 @@ const HTTP: &str = "{name: http, protocol: HTTP, port: 80}";
 const CONNECTIONS: usize = 12;
 
 pub(crate) async fn wait_returns_only_when_every_proxy_has_the_change(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+    check_delivery(&cluster, Some(cluster.local_processes()?)).await
+}
+
+/// The steps that also work in an external cluster.
+pub(crate) async fn wait_returns_only_when_every_proxy_of_running_replicas_has_the_change(
+    cluster: Arc<Cluster>,
+) -> anyhow::Result<()> {
+    check_delivery(&cluster, None).await
+}
+
+/// With the `processes` of the local cluster, one step freezes a replica.
+async fn check_delivery(cluster: &Cluster, processes: Option<&Path>) -> anyhow::Result<()> {
     let objects = [echo(NAMESPACE), route(NAMESPACE, "home", "first"), keys("one")].join("\n---\n");
-    TwoReplicas::run(&cluster, NAMESPACE, (HTTP, &objects), async |scene| {
+    TwoReplicas::run(cluster, NAMESPACE, (HTTP, &objects), async |scene| {
+        cluster.echo_ready(NAMESPACE).await?;
         wait_for_200(scene.address, &home_request(NAMESPACE)).await?;
         // Its pod starts during the other steps.
         let settings = "envoyService: {loadBalancerClass: example.com/none, loadBalancerIP: 192.0.2.10}";
@@ -32,12 +45,10 @@ pub(crate) async fn wait_returns_only_when_every_proxy_has_the_change(cluster: A
         step("changes", changes_are_served_at_once(scene).await)?;
         step("no address", a_missing_address_is_a_warning(scene).await)?;
         step("a pod that isn't connected", a_ready_pod_that_is_not_connected_is_named(scene).await)?;
-        if let Some(processes) = &cluster.processes {
+        if let Some(processes) = processes {
             step("a frozen replica", a_frozen_replica_is_waited_for(scene, processes).await)?;
         }
-        step("no agent", changes_without_an_agent_are_not_confirmed(scene).await)?;
-        ensure!(cluster.processes.is_some(), NeedsLocalCluster("the step that freezes a replica"));
-        Ok(())
+        step("no agent", changes_without_an_agent_are_not_confirmed(scene).await)
     })
     .await
 }
@@ -110,7 +121,7 @@ async fn a_ready_pod_that_is_not_connected_is_named(scene: &TwoReplicas<'_>) -> 
         .await?;
     let checked = async {
         let explain = async || scene.expect(3, "explain securitypolicy/key", "unconnected is ready").await;
-        eventually("a ready pod", WAIT_TIMEOUT, explain).await?;
+        wait::within(WAIT_TIMEOUT, "a ready pod", explain).await?;
         for object in ["httproute/home", "gateway/edge", "secret/keys", "envoyproxy/edge", "gatewayclass/eg"] {
             scene.expect(3, &format!("status {object}"), "only 2 of 3 proxies").await?;
         }
@@ -141,7 +152,7 @@ async fn a_frozen_replica_is_waited_for(scene: &TwoReplicas<'_>, processes: &Pat
     let checked = async {
         scene.cluster.kubectl.apply(&[&route(NAMESPACE, "home", "frozen")]).await?;
         // A query that reaches the frozen replica gets no answer, so several are sent at once.
-        eventually("an answer of the other replica", WAIT_TIMEOUT, async || {
+        wait::within(WAIT_TIMEOUT, "an answer of the other replica", async || {
             let wait = "wait httproute/home --for=acked --timeout=1ms --request-timeout=5s";
             let all = <[_; 3]>::from(tokio::try_join!(
                 scene.run_plugin(wait, ""),
@@ -165,7 +176,7 @@ async fn a_frozen_replica_is_waited_for(scene: &TwoReplicas<'_>, processes: &Pat
 async fn changes_without_an_agent_are_not_confirmed(scene: &TwoReplicas<'_>) -> anyhow::Result<()> {
     let kubectl = &scene.cluster.kubectl;
     scene.apply_and_wait(&route(NAMESPACE, "home", "last"), 0, "1 of 1").await?;
-    eventually("a status for the Route's generation", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "a status for the Route's generation", async || {
         let route = kubectl.get(&["httproute/home", "-n", NAMESPACE]).await?;
         let observed = route.pointer("/status/parents/0/conditions/0/observedGeneration");
         ensure!(observed == route.pointer("/metadata/generation"), "{}", route["status"]);
@@ -179,12 +190,14 @@ async fn changes_without_an_agent_are_not_confirmed(scene: &TwoReplicas<'_>) -> 
     }
     kubectl.run(&["delete", "pod", "-l", "app=echo", "-n", NAMESPACE]).await?;
     let outdated = async || scene.expect(1, "explain httproute/home", "out of date: the agent is stopped").await;
-    eventually("a new endpoint", WAIT_TIMEOUT, outdated).await?;
+    wait::within(WAIT_TIMEOUT, "a new endpoint", outdated).await?;
 
     // The proxies reconnect at different times.
     scale_agents(scene.cluster, 2).await?;
-    eventually("an agent", WAIT_TIMEOUT, async || scene.expect(0, "wait securitypolicy/key --for=accepted", "").await)
-        .await?;
+    wait::within(WAIT_TIMEOUT, "an agent", async || {
+        scene.expect(0, "wait securitypolicy/key --for=accepted", "").await
+    })
+    .await?;
     scene.expect(0, "wait securitypolicy/key", "1 of 1").await?;
     all_get(scene, "two", 401, "").await?;
     all_get(scene, "three", 200, "last").await

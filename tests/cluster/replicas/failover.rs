@@ -9,14 +9,13 @@ use super::scale_agents;
 use crate::access::namespace_user;
 use crate::cluster::{Cluster, route};
 use crate::kubectl::Kubectl;
-use crate::suite::NeedsLocalCluster;
 
 const NAMESPACE: &str = "failover";
 
 pub(crate) async fn plugin_queries_the_other_replica_when_one_hangs_or_dies(
     cluster: Arc<Cluster>,
 ) -> anyhow::Result<()> {
-    cluster.processes.as_ref().ok_or(NeedsLocalCluster("stopping an agent's process"))?;
+    cluster.local_processes()?;
     let tested = async {
         cluster.create_namespace(NAMESPACE).await?;
         cluster.kubectl.apply(&[&route(NAMESPACE, "listed", "a")]).await?;

@@ -7,8 +7,9 @@ pub(crate) mod requests;
 use std::net::SocketAddr;
 
 use anyhow::ensure;
+use gateway_tests::wait;
 
-use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, WAIT_TIMEOUT, class, eventually};
+use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, WAIT_TIMEOUT, class};
 use crate::kubectl::KubectlOutput;
 
 /// A namespace with the Gateway `edge`.
@@ -76,7 +77,7 @@ async fn scale_agents(cluster: &Cluster, replicas: usize) -> anyhow::Result<()> 
     let flag = format!("--replicas={replicas}");
     cluster.kubectl.run(&["scale", "deployment/envoy-gateway", "-n", CONTROL_PLANE, &flag]).await?;
     cluster.agents_ready().await?;
-    eventually("the number of agents", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "the number of agents", async || {
         let pods = cluster.kubectl.list(&["pods", "-n", CONTROL_PLANE, "-l", "control-plane=envoy-gateway"]).await?;
         ensure!(pods.len() == replicas, "there are {}", pods.len());
         Ok(())

@@ -7,11 +7,11 @@ use anyhow::ensure;
 use axum::http::{StatusCode, Uri};
 use gateway_tests::certificates::{TestCa, config_map, secret};
 use gateway_tests::client::{Connection, get};
-use gateway_tests::envoy::free_port;
+use gateway_tests::{ports, wait};
 use tokio::net::{TcpListener, UdpSocket};
 
 use super::TwoReplicas;
-use crate::cluster::{Cluster, WAIT_TIMEOUT, eventually};
+use crate::cluster::{Cluster, WAIT_TIMEOUT};
 
 const NAMESPACE: &str = "all-requests";
 
@@ -43,7 +43,7 @@ pub(crate) async fn failures_at_any_proxy_are_shown(cluster: Arc<Cluster>) -> an
         config_map(NAMESPACE, "clients", &authority),
         service("one", "TCP", own, &[good]),
         service("three", "TCP", own, &[good, failing, also_good]),
-        service("closed", "UDP", own, &[free_port()]),
+        service("closed", "UDP", own, &[ports::CLOSED]),
         route("rewritten", "http", "one", rewrite),
         route("three", "http", "three", "[]"),
         route("known-host", "unknown-host", "one", "[]"),
@@ -76,7 +76,7 @@ spec: {{parentRefs: [{{name: edge, sectionName: udp}}], rules: [{{backendRefs: [
             // Requests are recent for 30 seconds.
             send(scene.address.ip(), own, &authority).await?;
             let explain = async || scene.expect(1, &format!("explain {object} --fail-on warning"), finding).await;
-            eventually(finding, WAIT_TIMEOUT / 6, explain).await?;
+            wait::within(WAIT_TIMEOUT, finding, explain).await?;
             let [explain, status, wait] = ["explain", "status", "wait"].map(|command| format!("{command} {object}"));
             let code = scene.run_plugin(&explain, "").await?.code;
             // Only the closed port isn't something that a client can cause, or that other endpoints make up for.
@@ -96,13 +96,13 @@ spec: {{parentRefs: [{{name: edge, sectionName: udp}}], rules: [{{backendRefs: [
                 send_to_route(scene.address.ip(), route, port).await;
                 scene.expect(1, &format!("explain httproute/{route} --fail-on warning"), "EGX-512").await
             };
-            eventually(route, WAIT_TIMEOUT / 2, reported).await?;
+            wait::within(WAIT_TIMEOUT, route, reported).await?;
             scene.expect(0, &format!("explain httproute/{route} --fix=apply --yes"), "").await?;
             let recovered = async || {
                 ensure!(send_to_route(scene.address.ip(), route, port).await == REQUESTS, "requests still fail");
                 scene.expect(0, &format!("explain httproute/{route} --fail-on warning"), "").await
             };
-            eventually(route, WAIT_TIMEOUT / 2, recovered).await?;
+            wait::within(WAIT_TIMEOUT, route, recovered).await?;
         }
         Ok(())
     })

@@ -9,9 +9,10 @@ use std::sync::Arc;
 use anyhow::{Context as _, ensure};
 use gateway_shared::install::MANAGER;
 use gateway_shared::names::{REFUSED_CONFIG_MAP, TAKE_OVER_BACKUP};
+use gateway_tests::wait;
 use serde_json::Value;
 
-use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, eventually, home_request};
+use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, home_request};
 
 const RELEASE: &str = include_str!("5d7f380c.json");
 const OBJECTS: &str = include_str!("objects.yaml");
@@ -24,7 +25,7 @@ const REPLACED_IMAGE: &str = "replaced.invalid/gateway-agent:v0.1.0";
 pub(crate) async fn upgrade_from_a_release_keeps_quarantine_and_backup(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     let kubectl = &cluster.kubectl;
     kubectl.run(&["gateway", "uninstall", "--yes"]).await?;
-    eventually("the end of all agents", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "the end of all agents", async || {
         let pods = kubectl.list(&["pods", "-n", CONTROL_PLANE, "-l", "control-plane=envoy-gateway"]).await?;
         ensure!(pods.is_empty(), "agents still run");
         Ok(())
@@ -73,7 +74,7 @@ async fn stored_data(cluster: &Cluster) -> anyhow::Result<(BTreeMap<String, Valu
 /// The proxy runs with the EnvoyProxy's accepted version, which only the quarantine has, and without the patch.
 async fn quarantine_is_in_effect(cluster: &Cluster) -> anyhow::Result<()> {
     let kubectl = &cluster.kubectl;
-    eventually("the quarantine of the release", WAIT_TIMEOUT, async || {
+    wait::within(WAIT_TIMEOUT, "the quarantine of the release", async || {
         let service = cluster.owned_by_gateway("service", NAMESPACE, "edge").await?;
         let address = service["status"]["loadBalancer"]["ingress"][0]["ip"].as_str().context("no address")?;
         let response = home_request(NAMESPACE).send_to((address.parse::<std::net::IpAddr>()?, 80).into()).await?;
