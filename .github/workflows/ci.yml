@@ -1,18 +1,20 @@
-# The checks of .ci/run that work in a clone. The golden cases are not in the repository, so `make score` and
-# `make envoy-accepts` do not run here.
+# The checks of .ci/run that work in a clone. The schedule, a manual run and a release also run those of `--full`.
 name: CI
 
 on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 3 * * *"
+  workflow_dispatch:
   workflow_call:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ci-${{ github.ref }}
+  group: ci-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 env:
@@ -27,20 +29,41 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        job: [lint, test, packaging, platforms, cluster]
+        job: >-
+          ${{ fromJSON(
+            (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' || github.ref_type == 'tag')
+            && '["lint", "test", "packaging", "platforms", "score", "cluster", "cluster-long", "ipv6", "chaos", "mutants"]'
+            || '["lint", "test", "packaging", "platforms", "score", "cluster"]'
+          ) }}
     env:
       REQUIRE_ADVISORIES: "1"
+      PEER_SOURCE: .envoy/peer
     steps:
       - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
         with:
           persist-credentials: false
+      - name: Check out the test data of Envoy Gateway
+        if: matrix.job == 'score' || matrix.job == 'mutants'
+        uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
+        with:
+          repository: envoyproxy/gateway
+          ref: 39763b1c07ec30a5526fe70434a2cfe4181de642 # v1.9.0
+          path: ${{ env.PEER_SOURCE }}
+          persist-credentials: false
       - uses: actions/setup-go@924ae3a1cded613372ab5595356fb5720e22ba16 # v6.5.0
         with:
           go-version: stable
-          cache: false
+          # Only the cluster tests build the conformance suite.
+          cache: ${{ startsWith(matrix.job, 'cluster') || matrix.job == 'ipv6' }}
+          cache-dependency-path: tests/cluster-tools/conformance/go.sum
       - uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
         with:
           init-shell: none
           generate-run-shell: false
       - run: hack/workflows/setup.sh ${{ matrix.job }}
+      # It follows the setup, because its key includes the Rust version. The jobs in a cluster build the same crates.
+      - uses: Swatinem/rust-cache@6323deb102c322ba6fcbdcafc7e3dddab59af2b6 # v2.9.2
+        with:
+          shared-key: ${{ contains(fromJSON('["cluster-long", "ipv6", "chaos"]'), matrix.job) && 'cluster' || matrix.job }}
+          save-if: ${{ github.ref == 'refs/heads/main' && matrix.job != 'chaos' }}
       - run: hack/workflows/check.sh ${{ matrix.job }}
