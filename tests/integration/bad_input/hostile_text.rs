@@ -191,7 +191,11 @@ fn pasted_commands_run_only_kubectl() {
     ];
     for name in names {
         let file = write(folder.path(), "app.yaml", &manifests(name));
-        let run = |arguments: &[&str]| run_plugin(&[arguments, &["-f", &file]].concat(), empty()).1;
+        let run = |arguments: &[&str]| {
+            let (exit, out, err) = run_plugin(&[arguments, &["-f", &file]].concat(), empty());
+            assert!(!out.is_empty(), "{arguments:?} for {name:?} prints nothing and exits with {exit:?}: {err}");
+            out
+        };
         for report in [run(&["analyze"]), run(&["explain", "gateway/edge", "-n", "infra"])] {
             let commands = report.lines().filter_map(|line| line.get(line.find("kubectl create")?..));
             let received: String = commands.map(paste).collect();
