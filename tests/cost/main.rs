@@ -10,7 +10,7 @@ use std::alloc::System;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use gateway_agent::metrics::Metrics;
 use gateway_agent::program::tasks::Tasks;
@@ -25,6 +25,7 @@ use gateway_shared::config::Config;
 use gateway_shared::xds::table::ResourceType;
 use gateway_tests::benchmark::{BASE_OBJECTS, endpoint_slice, route, service};
 use gateway_tests::certificates::{self, TestCa};
+use gateway_tests::wait;
 use serde_json::{Value, json};
 use stats_alloc::{INSTRUMENTED_SYSTEM, StatsAlloc};
 use tokio::sync::{mpsc, watch};
@@ -121,19 +122,21 @@ fn start(server: &ApiServer, received: &Arc<AtomicUsize>) -> SnapshotCache {
 
 /// Waits until `count` has reached `least`, and then until nothing allocates any more.
 async fn settle(description: &str, count: &AtomicUsize, least: usize) {
-    let started = Instant::now();
-    loop {
-        let before = (count.load(Ordering::Relaxed), ALLOCATOR.stats().allocations);
-        tokio::time::sleep(Duration::from_millis(50)).await;
-        if before.0 >= least && before.1 == ALLOCATOR.stats().allocations {
-            return;
+    let is_idle = async || {
+        let reached = count.load(Ordering::Relaxed);
+        if reached < least {
+            return Err(reached);
         }
-        assert!(started.elapsed() < Duration::from_mins(5), "{description}: {} of {least}", before.0);
-    }
+        // A job that gets no CPU time allocates nothing either. This one runs after it, on the only blocking thread.
+        tokio::task::spawn_blocking(|| ()).await.unwrap();
+        let before = ALLOCATOR.stats().allocations;
+        tokio::time::sleep(Duration::from_millis(50)).await;
+        if before == ALLOCATOR.stats().allocations { Ok(()) } else { Err(reached) }
+    };
+    wait::within(Duration::from_mins(5), description, is_idle).await.unwrap();
 }
 
 /// By kind of change, the allocations and their bytes; and the size of the route configuration.
-#[tokio::main(flavor = "current_thread")]
 async fn costs(routes: usize) -> (BTreeMap<&'static str, (usize, usize)>, usize) {
     let (server, received, ca) = (ApiServer::default(), Arc::default(), TestCa::new());
     let secret = || object(&certificates::secret("bench", "edge", &ca.certificate("example.com")));
@@ -182,7 +185,10 @@ async fn costs(routes: usize) -> (BTreeMap<&'static str, (usize, usize)>, usize)
 
 #[test]
 fn a_change_allocates_about_the_same_at_1000_and_20000_routes() {
-    let ((few, _), (many, configuration)) = (costs(1_000), costs(20_000));
+    let runtime =
+        || tokio::runtime::Builder::new_current_thread().max_blocking_threads(1).enable_all().build().unwrap();
+    let (few, _) = runtime().block_on(costs(1_000));
+    let (many, configuration) = runtime().block_on(costs(20_000));
     let table = format!("{few:?}\n{many:?}\nthe route configuration has {configuration} bytes");
     println!("{table}");
     for ((description, few), many) in few.iter().zip(many.values()) {

@@ -206,11 +206,6 @@ pub async fn explain(api: &str, kind: &str, namespace: &str, name: &str) -> anyh
     Ok(serde_json::from_slice(&report)?)
 }
 
-/// What a proxy of the Gateway `infra/edge` is sent when these are the objects.
-pub async fn proxy_config_for(documents: &[&str]) -> ProxyConfig {
-    Agent::start(documents).await.proxy("infra/edge").await
-}
-
 /// The configuration file of an agent that reads this folder; `infrastructure` is one more member of `custom`, if any.
 pub fn configuration(folder: &Path, infrastructure: &str) -> String {
     format!(

@@ -11,8 +11,8 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-/// How long the browser may take to answer.
-const TIMEOUT: Duration = Duration::from_secs(30);
+/// How long the browser may take to answer. Its start alone takes several seconds of CPU time.
+const TIMEOUT: Duration = Duration::from_mins(2);
 
 /// What Chromium is called on different systems.
 const NAMES: [&str; 4] = ["chromium", "chromium-browser", "google-chrome", "google-chrome-stable"];

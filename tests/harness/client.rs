@@ -2,7 +2,6 @@
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
 use http_body_util::{BodyExt as _, Full};
@@ -16,10 +15,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::ClientConfig;
 use tokio_rustls::rustls::pki_types::ServerName;
 
-use crate::wait;
-
-/// How long one request may take.
-const TIMEOUT: Duration = Duration::from_secs(20);
+use crate::wait::{self, WAIT_TIMEOUT};
 
 /// An HTTP request.
 #[derive(Clone, Debug)]
@@ -142,8 +138,8 @@ async fn connected(from: IpAddr, address: SocketAddr) -> anyhow::Result<TcpStrea
     if !from.is_unspecified() {
         socket.bind(SocketAddr::new(from, 0)).context("bind")?;
     }
-    let connect = tokio::time::timeout(TIMEOUT, socket.connect(address));
-    let stream = connect.await.map_err(|_| anyhow!("no connection within {TIMEOUT:?}"))?.context("connect")?;
+    let connect = tokio::time::timeout(WAIT_TIMEOUT, socket.connect(address));
+    let stream = connect.await.map_err(|_| anyhow!("no connection within {WAIT_TIMEOUT:?}"))?.context("connect")?;
     stream.set_nodelay(true).context("TCP_NODELAY")?;
     Ok(stream)
 }
@@ -156,8 +152,9 @@ pub async fn raw(port: u16, sent: &str) -> anyhow::Result<String> {
     let mut stream = connected([0, 0, 0, 0].into(), loopback(port)).await?;
     stream.write_all(sent.as_bytes()).await.context("send")?;
     let mut answer = Vec::new();
-    let read = tokio::time::timeout(TIMEOUT, stream.read_to_end(&mut answer)).await;
-    read.map_err(|_| anyhow!("still open after {TIMEOUT:?}: {}", String::from_utf8_lossy(&answer)))?.context("read")?;
+    let read = tokio::time::timeout(WAIT_TIMEOUT, stream.read_to_end(&mut answer)).await;
+    read.map_err(|_| anyhow!("still open after {WAIT_TIMEOUT:?}: {}", String::from_utf8_lossy(&answer)))?
+        .context("read")?;
     Ok(String::from_utf8_lossy(&answer).into_owned())
 }
 
@@ -207,8 +204,8 @@ impl Connection {
     ) -> anyhow::Result<Self> {
         let stream = connected(from, address).await?;
         let name = ServerName::try_from(name.to_owned()).context("the host is no server name")?;
-        let tls = tokio::time::timeout(TIMEOUT, TlsConnector::from(config).connect(name, stream));
-        Self::over(tls.await.map_err(|_| anyhow!("no TLS within {TIMEOUT:?}"))?.context("TLS handshake")?).await
+        let tls = tokio::time::timeout(WAIT_TIMEOUT, TlsConnector::from(config).connect(name, stream));
+        Self::over(tls.await.map_err(|_| anyhow!("no TLS within {WAIT_TIMEOUT:?}"))?.context("TLS handshake")?).await
     }
 
     async fn over<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(stream: S) -> anyhow::Result<Self> {
@@ -227,7 +224,9 @@ impl Connection {
     /// # Errors
     /// When no whole answer comes.
     pub async fn send(&mut self, ask: &TestRequest) -> anyhow::Result<TestResponse> {
-        tokio::time::timeout(TIMEOUT, self.exchange(ask)).await.map_err(|_| anyhow!("no answer within {TIMEOUT:?}"))?
+        tokio::time::timeout(WAIT_TIMEOUT, self.exchange(ask))
+            .await
+            .map_err(|_| anyhow!("no answer within {WAIT_TIMEOUT:?}"))?
     }
 
     async fn exchange(&mut self, ask: &TestRequest) -> anyhow::Result<TestResponse> {

@@ -2,12 +2,10 @@
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
-use std::sync::atomic::{AtomicU16, Ordering};
+use std::process::{Child, Command, Stdio};
 
 use gateway_shared::infra::bootstrap::{BootstrapOptions, XdsTransport, bootstrap, to_yaml};
 use tempfile::TempDir;
-use tokio::process::{Child, Command};
 
 /// The Envoy program: `ENVOY_BINARY`, or `.envoy/envoy` in the root of the repository, where `hack/get-envoy.sh` puts it.
 ///
@@ -43,31 +41,7 @@ pub fn binary() -> PathBuf {
     find().unwrap_or_else(|error| panic!("{error}"))
 }
 
-/// A free port on loopback. It is below the ephemeral range, so that no other test's connection takes it before it is
-/// bound. The range is wide enough that no port is given out twice: a test may leave its port unbound for minutes.
-/// The next port is never given out, because the fix for a listener conflict moves a listener there.
-///
-/// # Panics
-/// When there is none.
-pub fn free_port() -> u16 {
-    const PORTS: u16 = 12_000;
-    static NEXT: AtomicU16 = AtomicU16::new(0);
-    // Processes begin at different places.
-    let offset = u16::try_from(std::process::id() % 12).unwrap_or(0) * 1_000;
-    // It doesn't listen: a child process that another thread starts holds a copy of the socket until its exec, and a
-    // listening one would keep the port in use.
-    let can_bind = |port: u16| {
-        let socket = tokio::net::TcpSocket::new_v4()?;
-        socket.set_reuseaddr(true)?;
-        socket.bind(([127, 0, 0, 1], port).into())
-    };
-    (0..PORTS / 2)
-        .map(|_| 20_000 + offset.wrapping_add(NEXT.fetch_add(2, Ordering::Relaxed)) % PORTS)
-        .find(|port| can_bind(*port).is_ok())
-        .expect("a free port")
-}
-
-/// A running Envoy. It is killed when this is dropped.
+/// A running Envoy. Dropping it kills it, and waits until its ports are free.
 #[derive(Debug)]
 pub struct Envoy {
     directory: TempDir,
@@ -130,11 +104,12 @@ impl Envoy {
             .arg("--config-path")
             .arg(&file)
             .args(["--service-cluster", ir_key, "--service-node", "envoy-under-test"])
-            .args(["--concurrency", "1", "--log-level", "warning", "--use-dynamic-base-id"])
+            .args(["--concurrency", "1", "--log-level", "warning"])
+            // Hot restart keeps a file in /dev/shm, which all network namespaces share.
+            .arg("--disable-hot-restart")
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(log)
-            .kill_on_drop(true)
             .spawn()
             .expect("Envoy can be started");
         Self { directory, process }
@@ -148,10 +123,22 @@ impl Envoy {
         self.process.try_wait().expect("the system knows its processes").is_none()
     }
 
+    /// Kills it, and waits for its exit. Its log stays readable.
+    pub fn stop(&mut self) {
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+
     /// What it has logged.
     pub fn log(&self) -> String {
         // Where it ends by a fault, it writes more than text.
         let log = std::fs::read(self.directory.path().join("envoy.log")).unwrap_or_default();
         String::from_utf8_lossy(&log).into_owned()
+    }
+}
+
+impl Drop for Envoy {
+    fn drop(&mut self) {
+        self.stop();
     }
 }

@@ -1,5 +1,6 @@
 //! Validates configurations with the real Envoy: serves them one after the other, and collects its NACKs.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
@@ -15,6 +16,7 @@ use tempfile::TempDir;
 use tokio_stream::wrappers::UnixListenerStream;
 
 use crate::envoy::Envoy;
+use crate::wait;
 
 /// The fleet it belongs to.
 const FLEET: &str = "infra/judged";
@@ -22,11 +24,9 @@ const FLEET: &str = "infra/judged";
 const SOCKET: &str = "xds.sock";
 /// The time limit for one configuration. Envoy waits 15 seconds for a secret that isn't served.
 const TIMEOUT: Duration = Duration::from_secs(20);
-/// How often the ledger is read.
-const POLL: Duration = Duration::from_millis(4);
-/// For how many polls the state must be unchanged. A listener requests its routes only once it is accepted, and
+/// For how long the state must be unchanged. A listener requests its routes only once it is accepted, and
 /// resources that came with a rejected one are sent again.
-const STABLE_POLLS: u32 = 5;
+const QUIET: Duration = Duration::from_millis(20);
 
 /// Envoy's NACK of one resource.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,6 +47,8 @@ pub struct EnvoyValidator {
     cache: SnapshotCache,
     ledger: Ledger,
     socket: TempDir,
+    /// The tables that Envoy has accepted, by the versions of their types. Many inputs give the same table.
+    accepted: BTreeSet<Vec<String>>,
 }
 
 impl EnvoyValidator {
@@ -63,11 +65,23 @@ impl EnvoyValidator {
         let server = XdsServer::new(cache.clone(), ledger.clone(), metrics, XdsOptions::default());
         tokio::spawn(async move { server.serve_connections(connections, std::future::pending()).await });
         let envoy = Envoy::start_in_network_namespace(program, FLEET, &socket.path().join(SOCKET));
-        Self { program: program.to_owned(), envoy, cache, ledger, socket }
+        Self { program: program.to_owned(), envoy, cache, ledger, socket, accepted: BTreeSet::new() }
     }
 
     /// The resources of `table` that Envoy rejects, never responds to, or crashes on.
     pub async fn rejections(&mut self, table: &XdsResources) -> Vec<EnvoyRejection> {
+        let versions: Vec<String> = ResourceType::ALL.iter().map(|kind| table.of(*kind).version_info()).collect();
+        if self.accepted.contains(&versions) {
+            return Vec::new();
+        }
+        let rejections = self.ask_envoy(table).await;
+        if rejections.is_empty() {
+            self.accepted.insert(versions);
+        }
+        rejections
+    }
+
+    async fn ask_envoy(&mut self, table: &XdsResources) -> Vec<EnvoyRejection> {
         let table = &without_warming(table);
         let mut served = self.serve_from_empty(table).await;
         // Envoy 1.39.0 may end when a secret of a login goes (envoyproxy/envoy#47631): what ended it has to do so again.
@@ -118,30 +132,48 @@ impl EnvoyValidator {
     /// Envoy's error if it exits.
     async fn serve(&mut self, table: &XdsResources) -> Result<(bool, NodeDelivery), String> {
         self.cache.publish(&Arc::from(FLEET), Arc::new(table.clone()), SystemTime::now());
-        let began = Instant::now();
-        let (mut steady, mut last) = (0, None);
-        loop {
+        let version = table.version();
+        let is_empty = ResourceType::ALL.iter().all(|kind| table.of(*kind).is_empty());
+        let mut last = None;
+        let mut unchanged_since = Instant::now();
+        let finished = wait::within(TIMEOUT, "Envoy's response", async || {
             if !self.envoy.is_running() {
-                let log = self.envoy.log();
-                let last_words = log.lines().filter(|line| line.contains("[critical]") || line.contains("rror: "));
-                return Err(format!("Envoy ended: {}", last_words.take(1).collect::<String>()));
+                return Ok(());
             }
             let delivery = self.ledger.read().pop();
-            let settled = delivery.as_ref().is_some_and(|delivery| {
-                delivery.snapshot.as_deref() == Some(&*table.version())
-                    && ResourceType::ALL.into_iter().all(|kind| is_settled(delivery, table, kind))
-            });
-            steady = if settled && last == delivery { steady + 1 } else { 0 };
-            last = delivery;
-            if let Some(delivery) = last.take_if(|_| steady >= STABLE_POLLS || began.elapsed() > TIMEOUT) {
-                return Ok((steady >= STABLE_POLLS, delivery));
+            if delivery != last {
+                last = delivery;
+                unchanged_since = Instant::now();
             }
-            if began.elapsed() > TIMEOUT {
-                return Err(format!("Envoy never asked for anything: {}", self.envoy.log()));
+            let Some(delivery) = &last else { return Err("not connected") };
+            let is_current = delivery.snapshot.as_deref() == Some(&*version);
+            if !is_current || !ResourceType::ALL.into_iter().all(|kind| is_settled(delivery, table, kind)) {
+                return Err("not all is answered");
             }
-            tokio::time::sleep(POLL).await;
+            // No request or rejection can follow the removal of everything.
+            let is_final = is_empty && has_accepted_all(delivery, table);
+            if is_final || unchanged_since.elapsed() >= QUIET { Ok(()) } else { Err("more may follow") }
+        })
+        .await;
+        if !self.envoy.is_running() {
+            let log = self.envoy.log();
+            let last_words = log.lines().find(|line| line.contains("[critical]") || line.contains("rror: "));
+            return Err(format!("Envoy ended: {}", last_words.unwrap_or_default()));
         }
+        let delivery = last.ok_or_else(|| format!("Envoy never asked for anything: {}", self.envoy.log()))?;
+        Ok((finished.is_ok(), delivery))
     }
+}
+
+/// Whether the proxy has ACKed the clusters and listeners of `table`, and nothing is rejected or held back.
+fn has_accepted_all(delivery: &NodeDelivery, table: &XdsResources) -> bool {
+    let has_acked = |kind: ResourceType| {
+        let Some(of_kind) = delivery.types.get(&kind) else { return false };
+        let version = table.of(kind).version_info();
+        !of_kind.is_unsettled && of_kind.acknowledged.as_ref().is_some_and(|ack| ack.version == version)
+    };
+    let has_nothing_open = delivery.types.values().all(|of_kind| of_kind.rejected.is_none() && of_kind.held.is_empty());
+    has_nothing_open && has_acked(ResourceType::Cluster) && has_acked(ResourceType::Listener)
 }
 
 /// The same, with clusters that don't wait for their health checks. No backend responds to those, and Envoy ACKs no

@@ -4,11 +4,12 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 use gateway_shared::names::HOST_API_SOCKET;
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::agent::{configuration, explain, write};
-use crate::envoy::free_port;
+use crate::wait::{self, WAIT_TIMEOUT};
 
 /// A standalone agent and its Envoys. Dropping it stops them, and waits for the agent to exit.
 #[derive(Debug)]
@@ -16,8 +17,6 @@ pub struct StandaloneAgent {
     program: PathBuf,
     envoy: PathBuf,
     directory: TempDir,
-    /// The ports of admin and metrics: the same again after a restart.
-    ports: [u16; 2],
     agent: Option<Child>,
 }
 
@@ -39,13 +38,7 @@ impl StandaloneAgent {
         std::fs::create_dir(directory.path().join("objects")).expect("a folder for the objects");
         let config = configuration(&directory.path().join("objects"), "infrastructure: {type: Host, host: {}}") + more;
         std::fs::write(directory.path().join("envoy-gateway.yaml"), config).expect("the configuration can be written");
-        let mut host = Self {
-            program: PathBuf::from(program),
-            envoy: envoy.to_owned(),
-            directory,
-            ports: [free_port(), free_port()],
-            agent: None,
-        };
+        let mut host = Self { program: PathBuf::from(program), envoy: envoy.to_owned(), directory, agent: None };
         host.write("objects.yaml", documents);
         host.start_agent();
         host
@@ -71,7 +64,6 @@ impl StandaloneAgent {
     /// # Panics
     /// When it can't be started.
     pub fn start_agent(&mut self) {
-        let [admin, metrics] = self.ports.map(|port| format!("127.0.0.1:{port}"));
         let log = std::fs::File::options()
             .create(true)
             .append(true)
@@ -84,7 +76,7 @@ impl StandaloneAgent {
             .arg(self.state())
             .arg("--envoy-binary")
             .arg(&self.envoy)
-            .args(["--admin-address", &admin, "--metrics-address", &metrics])
+            .args(["--admin-address", "127.0.0.1:0", "--metrics-address", "127.0.0.1:0"])
             .args(["--orphan-grace", "20", "--drain-timeout", "1"])
             .stdin(Stdio::null())
             .stdout(log.try_clone().expect("the log can be shared"))
@@ -136,17 +128,16 @@ impl StandaloneAgent {
 impl Drop for StandaloneAgent {
     fn drop(&mut self) {
         let Some(mut agent) = self.agent.take() else { return };
-        // A plain `kill` is SIGTERM: the agent stops its Envoys and ends.
-        let signaled = Command::new("kill").arg(agent.id().to_string()).status();
-        let patience = std::time::Instant::now() + std::time::Duration::from_secs(15);
-        while signaled.is_ok() && std::time::Instant::now() < patience {
-            if matches!(agent.try_wait(), Ok(Some(_))) {
-                return;
-            }
-            std::thread::sleep(std::time::Duration::from_millis(20));
+        // On SIGTERM, the agent stops its Envoys and exits.
+        let _ = kill_process(Pid::from_child(&agent), Signal::TERM);
+        let exit = wait::blocking(WAIT_TIMEOUT, "the agent's exit", || match agent.try_wait() {
+            Ok(Some(status)) => Ok(status),
+            other => Err(other),
+        });
+        if exit.is_err() {
+            // Its guard processes stop the Envoys after their grace period.
+            let _ = agent.kill();
+            let _ = agent.wait();
         }
-        // Its guards notice within their grace.
-        let _ = agent.kill();
-        let _ = agent.wait();
     }
 }

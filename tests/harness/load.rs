@@ -16,9 +16,16 @@ const PAUSE: Duration = Duration::from_millis(2);
 /// Workers that ask one question again and again, each on a connection it keeps.
 #[derive(Debug)]
 pub struct Load {
-    stop: Arc<AtomicBool>,
-    succeeded: Arc<AtomicUsize>,
+    progress: Arc<Progress>,
     workers: Vec<JoinHandle<LoadResult>>,
+}
+
+/// What the workers and their owner share.
+#[derive(Debug, Default)]
+struct Progress {
+    stop: AtomicBool,
+    finished: AtomicUsize,
+    succeeded: AtomicUsize,
 }
 
 /// What became of all requests.
@@ -38,17 +45,20 @@ impl Load {
 
     /// Starts `workers` that send requests to `address`.
     pub fn start_at(workers: usize, address: SocketAddr, request: &TestRequest) -> Self {
-        let stop = Arc::new(AtomicBool::new(false));
-        let succeeded = Arc::new(AtomicUsize::new(0));
-        let workers = (0..workers)
-            .map(|_| tokio::spawn(work(address, request.clone(), Arc::clone(&stop), Arc::clone(&succeeded))))
-            .collect();
-        Self { stop, succeeded, workers }
+        let progress = Arc::<Progress>::default();
+        let workers =
+            (0..workers).map(|_| tokio::spawn(work(address, request.clone(), Arc::clone(&progress)))).collect();
+        Self { progress, workers }
+    }
+
+    /// How many requests have succeeded or failed so far.
+    pub fn finished(&self) -> usize {
+        self.progress.finished.load(Ordering::SeqCst)
     }
 
     /// How many requests have been answered with 200 so far.
     pub fn succeeded(&self) -> usize {
-        self.succeeded.load(Ordering::SeqCst)
+        self.progress.succeeded.load(Ordering::SeqCst)
     }
 
     /// Stops the requests, and returns their results.
@@ -56,7 +66,7 @@ impl Load {
     /// # Panics
     /// When a worker panicked.
     pub async fn stop(self) -> LoadResult {
-        self.stop.store(true, Ordering::SeqCst);
+        self.progress.stop.store(true, Ordering::SeqCst);
         let mut sum = LoadResult::default();
         for worker in self.workers {
             let tally = worker.await.expect("a worker doesn't panic");
@@ -76,15 +86,10 @@ impl LoadResult {
     }
 }
 
-async fn work(
-    address: SocketAddr,
-    request: TestRequest,
-    stop: Arc<AtomicBool>,
-    succeeded: Arc<AtomicUsize>,
-) -> LoadResult {
+async fn work(address: SocketAddr, request: TestRequest, progress: Arc<Progress>) -> LoadResult {
     let mut tally = LoadResult::default();
     let mut kept: Option<Connection> = None;
-    while !stop.load(Ordering::SeqCst) {
+    while !progress.stop.load(Ordering::SeqCst) {
         // Only a connection that is known to be closed is replaced; a request lost on an open one is a failure.
         let connection = match kept.take().filter(|connection| !connection.is_closed()) {
             Some(connection) => Ok(connection),
@@ -94,7 +99,7 @@ async fn work(
             Ok(mut connection) => match connection.send(&request).await {
                 Ok(answer) => {
                     if answer.status == 200 {
-                        succeeded.fetch_add(1, Ordering::SeqCst);
+                        progress.succeeded.fetch_add(1, Ordering::SeqCst);
                         *tally.succeeded.entry(answer.backend()).or_default() += 1;
                     } else {
                         tally.failed.push(format!("{}: {}", answer.status, answer.body));
@@ -108,6 +113,7 @@ async fn work(
             },
             Err(error) => tally.failed.push(format!("{error:#}")),
         }
+        progress.finished.fetch_add(1, Ordering::SeqCst);
         tokio::time::sleep(PAUSE).await;
     }
     tally

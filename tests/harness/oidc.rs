@@ -9,10 +9,8 @@ use axum::routing::{get as answer, post};
 use tokio::net::TcpListener;
 
 use crate::client::TestResponse;
+pub use crate::policies::JWKS;
 
-/// The key of the test tokens, as a set of keys.
-pub const JWKS: &str =
-    r#"{"keys": [{"kty": "oct", "alg": "HS256", "kid": "k", "k": "YSBrZXkgb2YgdGhpcnR5LXR3byBvY3RldHMsIGhlcmU"}]}"#;
 /// Ann is of the team `shop`, and may read and write.
 pub const ANN_TOKEN: &str = "eyJhbGciOiJIUzI1NiIsImtpZCI6ImsiLCJ0eXAiOiJKV1QifQ.eyJpc3MiOiJodHRwczovL2lzc3Vlci5leGFtcGxlLmNvbSIsInN1YiI6ImFubiIsInRlYW0iOiJzaG9wIiwic2NvcGUiOiJyZWFkIHdyaXRlIn0.cK-GTO2n24lJG5DcabqWdl5Gcnn-hGa6drjUZbz1BHk";
 

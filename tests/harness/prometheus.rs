@@ -4,19 +4,21 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::process::{Child, Stdio};
 
 use anyhow::{Context as _, ensure};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use tokio::process::{Child, Command};
+use tokio::process::Command;
 
 use crate::client::get;
-use crate::envoy::free_port;
 
 /// The `namespace` label of the targets, which service discovery sets in a cluster.
 pub const NAMESPACE: &str = "envoy-gateway-system";
+
+/// The port of its API. It is none of the ports in [`crate::ports`].
+const PORT: u16 = 20_190;
 
 /// What a test says if Prometheus or promtool can't be started.
 const MISSING: &str = "prometheus and promtool must be on PATH; hack/get-debian.sh prometheus promtool installs them";
@@ -24,9 +26,8 @@ const MISSING: &str = "prometheus and promtool must be on PATH; hack/get-debian.
 /// A running Prometheus with our alert rules. It is killed when this is dropped.
 #[derive(Debug)]
 pub struct Prometheus {
-    _process: Child,
+    process: Child,
     directory: TempDir,
-    port: u16,
 }
 
 /// One series of a query's result.
@@ -51,7 +52,7 @@ impl Prometheus {
     /// # Errors
     /// When it can't be started.
     pub fn start(agents: &[SocketAddr]) -> anyhow::Result<Self> {
-        let (directory, port) = (tempfile::tempdir()?, free_port());
+        let directory = tempfile::tempdir()?;
         let config = json!({
             "global": {"scrape_interval": "2s", "evaluation_interval": "1s"},
             "rule_files": [shipped().join("alerts.yaml")],
@@ -61,17 +62,16 @@ impl Prometheus {
             }],
         });
         std::fs::write(directory.path().join("prometheus.yaml"), serde_yaml::to_string(&config)?)?;
-        let process = Command::new("prometheus")
+        let process = std::process::Command::new("prometheus")
             .current_dir(directory.path())
             .args(["--config.file=prometheus.yaml", "--storage.tsdb.path=data"])
-            .arg(format!("--web.listen-address=127.0.0.1:{port}"))
+            .arg(format!("--web.listen-address=127.0.0.1:{PORT}"))
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(File::create(directory.path().join("log"))?)
-            .kill_on_drop(true)
             .spawn()
             .context(MISSING)?;
-        Ok(Self { _process: process, directory, port })
+        Ok(Self { process, directory })
     }
 
     /// The current result of a PromQL query.
@@ -81,7 +81,7 @@ impl Prometheus {
     pub async fn query(&self, query: &str) -> anyhow::Result<Vec<Series>> {
         let encoded: String = query.bytes().map(|byte| format!("%{byte:02X}")).collect();
         let log = || std::fs::read_to_string(self.directory.path().join("log")).unwrap_or_default();
-        let answer = get(&format!("localhost/api/v1/query?query={encoded}")).send(self.port).await.with_context(log)?;
+        let answer = get(&format!("localhost/api/v1/query?query={encoded}")).send(PORT).await.with_context(log)?;
         ensure!(answer.status == 200, "{query}: {} {}", answer.status, answer.body);
         let body: Value = serde_json::from_str(&answer.body)?;
         Ok(Vec::deserialize(body.pointer("/data/result").context("no result")?)?)
@@ -104,6 +104,13 @@ impl Prometheus {
         let mut names: Vec<String> = alerts.into_iter().filter_map(|mut it| it.labels.remove("alertname")).collect();
         names.sort();
         Ok(names)
+    }
+}
+
+impl Drop for Prometheus {
+    fn drop(&mut self) {
+        let _ = self.process.kill();
+        let _ = self.process.wait();
     }
 }
 

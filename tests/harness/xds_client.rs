@@ -10,6 +10,7 @@ use envoy_types::pb::envoy::config::core::v3::Node;
 use envoy_types::pb::envoy::service::discovery::v3::aggregated_discovery_service_client::AggregatedDiscoveryServiceClient;
 use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryRequest, DeltaDiscoveryResponse};
 use envoy_types::pb::google::rpc::Status;
+use gateway_pipeline_tests::proxy_config::referenced_names;
 use gateway_shared::xds::message::json::to_json;
 use gateway_shared::xds::table::{Resource, ResourceType, XdsResources};
 use serde_json::Value;
@@ -181,7 +182,7 @@ impl DeltaStream<'_> {
                 for name in &response.removed_resources {
                     has.remove(name);
                 }
-                wanted = referenced_names(received);
+                wanted = referenced_names(received.of(ResourceType::Cluster), received.of(ResourceType::Listener));
                 // What nothing mentions any more is forgotten, as Envoy does.
                 for (kind, names) in &wanted {
                     if let Some(has) = received.resources.get_mut(kind) {
@@ -207,49 +208,5 @@ impl DeltaStream<'_> {
         let answer =
             DeltaDiscoveryRequest { response_nonce: response.nonce, error_detail, ..DeltaDiscoveryRequest::default() };
         self.send(kind, answer).await
-    }
-}
-
-/// The names of endpoints, route configurations and secrets that clusters and listeners mention.
-fn referenced_names(received: &ReceivedResources) -> BTreeMap<ResourceType, BTreeSet<String>> {
-    let mut names: BTreeMap<ResourceType, BTreeSet<String>> = BTreeMap::new();
-    for (name, cluster) in received.of(ResourceType::Cluster) {
-        if cluster.get("type").and_then(Value::as_str) == Some("EDS") {
-            let service = cluster.pointer("/edsClusterConfig/serviceName").and_then(Value::as_str).unwrap_or(name);
-            names.entry(ResourceType::Endpoints).or_default().insert(service.to_owned());
-        }
-        names_in(cluster, &mut names);
-    }
-    for (_, listener) in received.of(ResourceType::Listener) {
-        names_in(listener, &mut names);
-    }
-    for kind in [ResourceType::Endpoints, ResourceType::Route, ResourceType::Secret] {
-        names.entry(kind).or_default();
-    }
-    names
-}
-
-/// Collects, at any depth, `sdsConfig` beside `name` and `rds.routeConfigName`.
-fn names_in(value: &Value, names: &mut BTreeMap<ResourceType, BTreeSet<String>>) {
-    match value {
-        Value::Object(members) => {
-            if members.contains_key("sdsConfig")
-                && let Some(name) = members.get("name").and_then(Value::as_str)
-            {
-                names.entry(ResourceType::Secret).or_default().insert(name.to_owned());
-            }
-            if let Some(name) = members.get("rds").and_then(|rds| rds.get("routeConfigName")).and_then(Value::as_str) {
-                names.entry(ResourceType::Route).or_default().insert(name.to_owned());
-            }
-            for member in members.values() {
-                names_in(member, names);
-            }
-        }
-        Value::Array(entries) => {
-            for entry in entries {
-                names_in(entry, names);
-            }
-        }
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
 }

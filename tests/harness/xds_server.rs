@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
 use gateway_agent::xds::cache::SnapshotCache;
 use gateway_agent::xds::ledger::Ledger;
@@ -13,6 +13,8 @@ use prometheus_client::registry::Registry;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
+
+use crate::wait::WAIT_TIMEOUT;
 
 /// A running server of the fleet `infra/edge`.
 #[derive(Debug)]
@@ -53,6 +55,6 @@ impl TestXdsServer {
     /// When that takes too long.
     pub async fn stop(self) {
         drop(self.stop);
-        tokio::time::timeout(Duration::from_secs(10), self.task).await.expect("it ends").expect("without a panic");
+        tokio::time::timeout(WAIT_TIMEOUT, self.task).await.expect("it ends").expect("without a panic");
     }
 }
