@@ -2,11 +2,10 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 use gateway_tests::certificates::{TestCa, config_map, tls_terminator};
 use gateway_tests::client::{TestRequest, get};
-use gateway_tests::envoy::{self, Envoy};
+use gateway_tests::envoy;
 use gateway_tests::load::Load;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::oidc::{ANN_TOKEN, JWKS, cookies, provider};
@@ -251,10 +250,17 @@ async fn oidc_login_refresh_and_logout_work_with_discovered_endpoints() {
     assert_eq!(page.clone().header("cookie", &forged.join("; ")).send(fixture.port).await.unwrap().status, 302);
 
     // Envoy refreshes expired tokens without a new login.
-    tokio::time::sleep(Duration::from_millis(2500)).await;
-    let before = refreshed.load(Ordering::SeqCst);
-    let later = page.clone().header("cookie", &session).send(fixture.port).await.unwrap();
-    assert_eq!((later.status, refreshed.load(Ordering::SeqCst) - before), (200, 1), "{later:?}");
+    let (later, refreshes) = wait::until("the expiry of the tokens", async || {
+        let before = refreshed.load(Ordering::SeqCst);
+        let response = page.clone().header("cookie", &session).send(fixture.port).await.unwrap();
+        assert_eq!(response.status, 200, "{response:?}");
+        match refreshed.load(Ordering::SeqCst) - before {
+            0 => Err("no refresh"),
+            refreshes => Ok((response, refreshes)),
+        }
+    })
+    .await;
+    assert_eq!(refreshes, 1, "{later:?}");
     assert!(cookies(&later).contains(&signature), "{later:?}");
 
     let logout = get("page.example.com/logout").header("cookie", &session).send(fixture.port).await.unwrap();
@@ -325,8 +331,15 @@ stringData: {ann: key-of-ann}
     for _ in 0..3 {
         for (guard, credential) in [(&by_key, &key), (&renamed, &password), (&by_key, &key), (&by_password, &password)]
         {
+            // The 12 changes get more than 100 requests, however slow the clients are.
+            let enough = load.finished() + 9;
             fixture.agent.write("guard.yaml", &[guard]);
             fixture.wait_for_success(credential).await;
+            wait::until(
+                "anonymous requests",
+                async || if load.finished() >= enough { Ok(()) } else { Err(load.finished()) },
+            )
+            .await;
         }
     }
     let tally = load.stop().await;
@@ -574,9 +587,7 @@ async fn new_proxies_get_the_jwks_cluster_before_the_listener_that_uses_it() {
     for _ in 0..50 {
         fixture.wait_for_success(&request).await;
         assert!(!fixture.envoy.log().contains("rejected"), "{}", fixture.envoy.log());
-        drop(fixture.envoy);
-        wait::until("the proxy to be gone", async || request.send(fixture.port).await.map_or(Ok(()), Err)).await;
-        fixture.envoy = Envoy::start(&program, "infra/edge", fixture.agent.xds());
+        fixture.restart_envoy(&program);
     }
 }
 

@@ -1,10 +1,12 @@
 //! A header that an authentication or authorization filter sets never reaches the backend with the client's value.
 
+use std::path::Path;
+
 use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri};
 use gateway_tests::client::{TestRequest, get};
-use gateway_tests::envoy::{self, Envoy, free_port};
 use gateway_tests::manifests::{http_route, service};
 use gateway_tests::oidc::{ANN_TOKEN, JWKS};
+use gateway_tests::{envoy, ports};
 use tokio::net::TcpListener;
 
 use crate::{GatewayFixture, policy, route_with_security_policy};
@@ -29,13 +31,6 @@ pub(crate) async fn start_authorizer() -> String {
     service("shop", "auth", &[("127.0.0.1", port)])
 }
 
-/// Replaces the fixture's Envoy with the oldest supported one.
-pub(crate) fn with_oldest_envoy(fixture: GatewayFixture) -> GatewayFixture {
-    let GatewayFixture { agent, envoy: newest, port, cart, stock } = fixture;
-    drop(newest);
-    GatewayFixture { envoy: Envoy::start(&envoy::oldest(), "infra/edge", agent.xds()), agent, port, cart, stock }
-}
-
 fn forged(url: &str) -> TestRequest {
     get(url).header("x-user", "bob").header("x-group", "admins").header("authorization", "outer")
 }
@@ -49,8 +44,7 @@ fn ext_auth(service: &str, more: &str) -> String {
     )
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn listed_headers_reach_the_backend_only_with_the_values_of_the_authorizer() {
+async fn listed_headers_reach_the_backend_only_with_the_values_of_the_authorizer(program: &Path) {
     let filter = format!(
         "{{type: ExternalAuth, externalAuth: {{protocol: HTTP, backendRef: {{name: auth, port: 80}}, \
          http: {{allowedHeaders: [X-Group], allowedResponseHeaders: {LISTED}}}}}}}"
@@ -59,7 +53,7 @@ async fn listed_headers_reach_the_backend_only_with_the_values_of_the_authorizer
         |name: &str, rule: &str| http_route(name, &format!("  hostnames: [{name}.example.com]\n  rules: [{{{rule}}}]"));
     let documents = [
         start_authorizer().await,
-        service("shop", "down", &[("127.0.0.1", free_port())]),
+        service("shop", "down", &[("127.0.0.1", ports::CLOSED)]),
         route("rule", &format!("filters: [{filter}], backendRefs: [{{name: cart, port: 80}}]")),
         route("backend", &format!("backendRefs: [{{name: cart, port: 80, filters: [{filter}]}}]")),
         route("plain", "backendRefs: [{name: cart, port: 80}]"),
@@ -67,26 +61,24 @@ async fn listed_headers_reach_the_backend_only_with_the_values_of_the_authorizer
         route_with_security_policy("open", &ext_auth("down", "failOpen: true")),
     ];
     let mut fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
-    for is_oldest in [false, true] {
-        if is_oldest {
-            fixture = with_oldest_envoy(fixture);
-        }
-        let seen = async |request: TestRequest| {
-            let response = fixture.wait_for_success(&request).await;
-            ["x-user", "x-group", "authorization", "x-got"].map(|name| response.seen_header(name).unwrap_or_default())
-        };
-        for name in ["rule", "backend", "policy"] {
-            let url = format!("{name}.example.com/");
-            assert_eq!(seen(forged(&url)).await, ["", "", "", "outer admins none"], "{name}");
-            assert_eq!(seen(get(&url)).await, ["", "", "", "none none none"], "{name}");
-            let set = seen(forged(&format!("{url}ann"))).await;
-            assert_eq!(set, ["ann", "g1,g2", "inner", "outer admins none"], "{name}");
-        }
-        assert_eq!(seen(forged("open.example.com/")).await, [""; 4]);
-        assert_eq!(seen(forged("plain.example.com/")).await, ["bob", "admins", "outer", ""]);
-        assert_eq!(fixture.nacks(), [""; 0]);
+    fixture.restart_envoy(program);
+    let seen = async |request: TestRequest| {
+        let response = fixture.wait_for_success(&request).await;
+        ["x-user", "x-group", "authorization", "x-got"].map(|name| response.seen_header(name).unwrap_or_default())
+    };
+    for name in ["rule", "backend", "policy"] {
+        let url = format!("{name}.example.com/");
+        assert_eq!(seen(forged(&url)).await, ["", "", "", "outer admins none"], "{name}");
+        assert_eq!(seen(get(&url)).await, ["", "", "", "none none none"], "{name}");
+        let set = seen(forged(&format!("{url}ann"))).await;
+        assert_eq!(set, ["ann", "g1,g2", "inner", "outer admins none"], "{name}");
     }
+    assert_eq!(seen(forged("open.example.com/")).await, [""; 4]);
+    assert_eq!(seen(forged("plain.example.com/")).await, ["bob", "admins", "outer", ""]);
+    assert_eq!(fixture.nacks(), [""; 0]);
 }
+
+test_on_both_envoys!(listed_headers_reach_the_backend_only_with_the_values_of_the_authorizer);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn recomputed_route_matches_only_the_header_of_the_authorizer() {
@@ -128,8 +120,9 @@ stringData: {ann: key-of-ann}";
             "  apiKeyAuth: {credentialRefs: [{name: keys}], extractFrom: [{headers: [x-key]}], forwardClientIDHeader: x-user}",
         ),
     ];
+    let mut fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
     // The oldest Envoy removes only the claim headers of the providers that it tries.
-    let fixture = with_oldest_envoy(GatewayFixture::start(&documents.each_ref().map(String::as_str)).await);
+    fixture.restart_envoy(&envoy::oldest());
     let bearer = format!("Bearer {ANN_TOKEN}");
     for (name, credential, wanted) in [
         ("token", ("authorization", bearer.as_str()), ["ann", "", ""]),

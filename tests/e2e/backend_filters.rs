@@ -1,12 +1,13 @@
 //! The ExternalAuth filter and path rewrites on one of several backendRefs.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use gateway_tests::client::get;
 use gateway_tests::manifests::{filter_ref, http_route, route_filter};
 
 use crate::GatewayFixture;
-use crate::authorizer_headers::{start_authorizer, with_oldest_envoy};
+use crate::authorizer_headers::start_authorizer;
 
 fn route(name: &str, rule: &str) -> String {
     http_route(name, &format!("  hostnames: [{name}.example.com]\n  rules: [{{{rule}}}]"))
@@ -66,8 +67,7 @@ async fn path_rewrite_on_a_backend_ref_applies_only_to_its_share() {
     assert_eq!(fixture.nacks(), [""; 0]);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn external_auth_on_a_backend_ref_protects_only_that_backend() {
+async fn external_auth_on_a_backend_ref_protects_only_that_backend(program: &Path) {
     let auth = |service: &str| {
         format!(
             "{{type: ExternalAuth, externalAuth: {{protocol: HTTP, http: {{}}, backendRef: {{name: {service}, port: 80}}}}}}"
@@ -87,18 +87,16 @@ async fn external_auth_on_a_backend_ref_protects_only_that_backend() {
         route("gone", &rule(&auth("gone"))),
     ];
     let mut fixture = GatewayFixture::start(&documents.each_ref().map(String::as_str)).await;
-    for is_oldest in [false, true] {
-        if is_oldest {
-            fixture = with_oldest_envoy(fixture);
-        }
-        for (url, wanted) in [
-            ("auth.example.com/a", ["cart /a", "stock /a"]),
-            ("auth.example.com/deny", ["401", "stock /deny"]),
-            ("both.example.com/a", ["cart /v2/a", "stock /a"]),
-            ("both.example.com/deny", ["401", "stock /deny"]),
-            ("gone.example.com/a", ["500", "stock /a"]),
-        ] {
-            assert_eq!(outcomes(&fixture, url).await.keys().collect::<Vec<_>>(), wanted, "{url}");
-        }
+    fixture.restart_envoy(program);
+    for (url, wanted) in [
+        ("auth.example.com/a", ["cart /a", "stock /a"]),
+        ("auth.example.com/deny", ["401", "stock /deny"]),
+        ("both.example.com/a", ["cart /v2/a", "stock /a"]),
+        ("both.example.com/deny", ["401", "stock /deny"]),
+        ("gone.example.com/a", ["500", "stock /a"]),
+    ] {
+        assert_eq!(outcomes(&fixture, url).await.keys().collect::<Vec<_>>(), wanted, "{url}");
     }
 }
+
+test_on_both_envoys!(external_auth_on_a_backend_ref_protects_only_that_backend);

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::{TestCa, config_map};
 use gateway_tests::client::{TestResponse, get};
-use gateway_tests::envoy::free_port;
 use gateway_tests::grpc::GrpcServices;
 use gateway_tests::load::Load;
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
+use gateway_tests::ports;
 use gateway_tests::wait;
 
 use crate::{GatewayFixture, l4_routes, policy, route_with_security_policy};
@@ -60,7 +60,7 @@ async fn successes(port: u16, url: &str) -> usize {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn backends_at_one_address_each_use_their_own_certificate_check() {
-    let (ours, theirs, tcp) = (TestCa::new(), TestCa::new(), free_port());
+    let (ours, theirs, tcp) = (TestCa::new(), TestCa::new(), ports::TCP);
     let server = EchoBackend::start_tls("server", &theirs.certificate("green.internal"), None).await;
     let both = refs(&[("blue", 1), ("green", 3)]);
     let documents = [
@@ -161,7 +161,7 @@ async fn weights_hold_and_no_request_fails_while_services_start_and_stop_sharing
 
 #[tokio::test]
 async fn udp_backends_at_one_address_keep_their_weights() {
-    let udp = free_port();
+    let udp = ports::UDP;
     let (one, two) = (l4_routes::start_udp_backend("one").await, l4_routes::start_udp_backend("two").await);
     let documents = [
         backend("first", one, "").replace("protocol: TCP", "protocol: UDP"),
@@ -181,7 +181,7 @@ async fn udp_backends_at_one_address_keep_their_weights() {
 
 #[tokio::test]
 async fn grpc_health_check_closes_only_rules_with_an_http1_backend_and_envoy_rejects_nothing() {
-    let (calls, tcp) = (GrpcServices::start().await, free_port());
+    let (calls, tcp) = (GrpcServices::start().await, ports::TCP);
     let two = EchoBackend::start("two").await;
     let on_gateway = policy("BackendTrafficPolicy", "edge", GRPC_CHECK).replace("HTTPRoute", "Gateway");
     let of_service = "  extAuth: {http: {backendRefs: [{name: cart, port: 80}], \

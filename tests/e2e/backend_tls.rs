@@ -3,8 +3,8 @@
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::{TestCa, config_map, secret};
 use gateway_tests::client::get;
-use gateway_tests::envoy::free_port;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
+use gateway_tests::ports;
 use gateway_tests::{invariants, wait};
 
 use crate::{GatewayFixture, l4_routes};
@@ -128,7 +128,7 @@ async fn start_with_client_certificate(
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn gateway_presents_its_client_certificate_to_a_mirror_backend() {
-    let (authority, port) = (TestCa::new(), free_port());
+    let (authority, port) = (TestCa::new(), ports::listener(0));
     let backend = EchoBackend::start_tls("vault", &authority.certificate("vault.internal"), Some(&authority)).await;
     let [service, _] = vault_service_and_route(&backend);
     let mirror = "{type: RequestMirror, requestMirror: {backendRef: {name: vault, port: 80}}}";
@@ -141,7 +141,7 @@ async fn gateway_presents_its_client_certificate_to_a_mirror_backend() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn terminating_tls_route_presents_the_client_certificate_to_its_backend() {
-    let (authority, port) = (TestCa::new(), free_port());
+    let (authority, port) = (TestCa::new(), ports::HTTPS);
     let backend = EchoBackend::start_tls("vault", &authority.certificate("vault.internal"), Some(&authority)).await;
     let [service, _] = vault_service_and_route(&backend);
     let route = l4_routes::route("TLSRoute", "more", "  hostnames: [shop.example.com]", "{name: vault, port: 80}");
@@ -153,7 +153,7 @@ async fn terminating_tls_route_presents_the_client_certificate_to_its_backend() 
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn udp_route_with_backend_tls_serves_unencrypted_and_explain_says_so() {
-    let (port, backend_port) = (free_port(), l4_routes::start_udp_backend("vault").await);
+    let (port, backend_port) = (ports::UDP, l4_routes::start_udp_backend("vault").await);
     let service = service("shop", "vault", &[("127.0.0.1", backend_port)]).replace("protocol: TCP", "protocol: UDP");
     let route = l4_routes::route("UDPRoute", "more", "", "{name: vault, port: 80}");
     let listener = format!("protocol: UDP, port: {port}");

@@ -3,8 +3,9 @@
 use std::time::{Duration, Instant};
 
 use gateway_tests::client::{TestRequest, get, loopback, raw};
-use gateway_tests::envoy::free_port;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
+use gateway_tests::ports;
+use gateway_tests::wait::WAIT_TIMEOUT;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -78,7 +79,7 @@ spec:
 #[tokio::test]
 async fn local_rate_limits_follow_their_client_selectors_and_shadow_mode() {
     // The Gateway's policy applies to each of its two listeners.
-    let second = free_port();
+    let second = ports::listener(0);
     let gateway = GATEWAY.replace("port: 8080", "port: PORT").replace(
         "  listeners:\n",
         &format!("  listeners:\n  - {{name: second, protocol: HTTP, port: {second}, allowedRoutes: {{namespaces: {{from: All}}}}}}\n"),
@@ -157,6 +158,7 @@ spec:
 
 #[tokio::test]
 async fn fault_injection_retries_circuit_breaker_and_admission_control_take_effect() {
+    let held = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let documents = [
         route_with_traffic_policy("ready", "  timeout: {http: {requestTimeout: 10s}}"),
         route_with_traffic_policy("broken", "  faultInjection: {abort: {httpStatus: 418}}"),
@@ -165,7 +167,9 @@ async fn fault_injection_retries_circuit_breaker_and_admission_control_take_effe
             "again",
             "  retry: {numRetries: 2, retryOn: {httpStatusCodes: [503]}, perRetry: {backOff: {baseInterval: 1ms}}}",
         ),
-        route_with_traffic_policy("one", "  circuitBreaker: {maxParallelRequests: 1}"),
+        service("shop", "held", &[("127.0.0.1", held.local_addr().unwrap().port())]),
+        route_with_traffic_policy("one", "  circuitBreaker: {maxParallelRequests: 1}")
+            .replace("name: cart", "name: held"),
         route_with_traffic_policy(
             "ill",
             "  admissionControl: {samplingWindow: 30s, minSuccessRate: 95, maxRejectionPercent: 90}",
@@ -173,7 +177,7 @@ async fn fault_injection_retries_circuit_breaker_and_admission_control_take_effe
         // The route's timeout and the policy's retries both apply.
         http_route(
             "both",
-            "  hostnames: [both.example.com]\n  rules: [{timeouts: {request: 300ms}, backendRefs: [{name: cart, port: 80}]}]",
+            "  hostnames: [both.example.com]\n  rules: [{timeouts: {request: 5s}, backendRefs: [{name: cart, port: 80}]}]",
         ),
         policy("BackendTrafficPolicy", "both", "  retry: {numRetries: 1, retryOn: {httpStatusCodes: [503]}}"),
     ];
@@ -195,13 +199,14 @@ async fn fault_injection_retries_circuit_breaker_and_admission_control_take_effe
     assert_eq!(counted("both.example.com/status/503").await, (503, 2));
     assert_eq!(counted("both.example.com/delay/10000").await, (504, 1));
 
-    let before = fixture.cart.request_count();
-    let (first, second) = tokio::join!(async { get("one.example.com/delay/1000").send(port).await }, async {
-        tokio::time::sleep(Duration::from_millis(300)).await;
-        get("one.example.com/").send(port).await
-    });
-    assert_eq!((first.unwrap().status, second.unwrap().status), (200, 503));
-    assert_eq!(fixture.cart.request_count() - before, 1, "the second one isn't sent");
+    // The backend holds the first request until the second one has its response.
+    let first = tokio::spawn(async move { get("one.example.com/").send(port).await });
+    let (mut stream, _) = tokio::time::timeout(WAIT_TIMEOUT, held.accept()).await.unwrap().unwrap();
+    stream.read_u8().await.unwrap();
+    let second = get("one.example.com/").send(port).await.unwrap();
+    assert!(second.status == 503 && second.body.contains("overflow"), "the second one isn't sent: {second:?}");
+    stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n").await.unwrap();
+    assert_eq!(first.await.unwrap().unwrap().status, 200);
 
     let before = fixture.cart.request_count();
     for _ in 0..200 {
@@ -276,16 +281,17 @@ async fn compression_response_override_buffer_and_bandwidth_limits_take_effect()
     let response = post(port, "whole.example.com", 5_000).await;
     assert!(response.starts_with("HTTP/1.1 413 "), "{response}");
 
-    let started = Instant::now();
     // The backend echoes the request headers, so both directions carry 3 KiB.
     let long = "x".repeat(3 * 1024);
-    let slow = get("slow.example.com/").header("x-long", &long);
-    let (response, sent) =
-        tokio::join!(slow.send(port), async { (post(port, "narrow.example.com", 3 * 1024).await, started.elapsed()) });
-    assert_eq!(response.unwrap().seen_header("x-long"), Some(long));
-    assert!(sent.0.contains(" 200 OK\r\n"), "{}", sent.0);
     let least = Duration::from_secs(1);
-    assert!(started.elapsed() > least && sent.1 > least, "{:?} {:?}", started.elapsed(), sent.1);
+    let started = Instant::now();
+    let response = get("slow.example.com/").header("x-long", &long).send(port).await.unwrap();
+    assert!(started.elapsed() > least, "the response took {:?}", started.elapsed());
+    assert_eq!(response.seen_header("x-long"), Some(long));
+    let started = Instant::now();
+    let response = post(port, "narrow.example.com", 3 * 1024).await;
+    assert!(started.elapsed() > least, "the request took {:?}", started.elapsed());
+    assert!(response.contains(" 200 OK\r\n"), "{response}");
     assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }
 

@@ -2,9 +2,10 @@
 
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::{TestRequest, get};
-use gateway_tests::envoy::{self, free_port};
+use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::manifests::{GATEWAY, service};
+use gateway_tests::ports;
 use gateway_tests::wait;
 
 use crate::client_headers::client_policy;
@@ -89,7 +90,7 @@ async fn traffic_policy_limits_compresses_and_overrides_bodies() {
 
 #[tokio::test]
 async fn explain_names_the_limit_that_requests_exceed() {
-    let (cart, port) = (EchoBackend::start("cart").await, free_port());
+    let (cart, port) = (EchoBackend::start("cart").await, ports::HTTP);
     let documents = [
         GATEWAY.replace("port: 8080", &format!("port: {port}")),
         service("shop", "cart", &[("127.0.0.1", cart.port)]),

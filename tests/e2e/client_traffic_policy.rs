@@ -1,14 +1,16 @@
 //! ClientTrafficPolicy: Envoy accepts every field, and clients see its effect.
 
+use std::time::Duration;
+
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use gateway_shared::xds::table::ResourceType;
 use gateway_tests::browser::{self, Browser};
 use gateway_tests::certificates::{CertAndKey, TestCa, secret};
 use gateway_tests::client::{Connection, TestResponse, get, loopback, raw};
-use gateway_tests::envoy::free_port;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::policies::{CLIENT_TRAFFIC_SPECS, referenced_objects};
+use gateway_tests::ports;
 use gateway_tests::wait;
 use rcgen::{KeyPair, PublicKeyData as _};
 use ring::digest::{SHA256, digest};
@@ -32,7 +34,7 @@ pub(crate) async fn start_with_client_policies<const N: usize>(
     specs: [&str; N],
     documents: &[&str],
 ) -> (GatewayFixture, [u16; N]) {
-    let ports = [(); N].map(|()| free_port());
+    let ports = std::array::from_fn(|index| ports::listener(u16::try_from(index).expect("a few listeners")));
     let (mut listeners, mut policies) = (String::from("  listeners:\n"), Vec::new());
     for (index, (port, spec)) in ports.iter().zip(specs).enumerate() {
         let routes = "allowedRoutes: {namespaces: {from: All}}";
@@ -220,12 +222,13 @@ async fn a_browser_is_served_over_http_3() {
     ];
     let mut browser = Browser::start(&program, &flags);
     // The QUIC listener may warm after the TCP one.
-    wait::until("an answer over QUIC", async || {
+    wait::within(Duration::from_mins(2), "an answer over QUIC", async || {
         browser.navigate(&format!("https://shop.example.com:{port}/"));
         let page = browser.evaluate("document.body.innerText").to_string();
         if page.contains("HTTP/3") { Ok(()) } else { Err(page) }
     })
-    .await;
+    .await
+    .unwrap();
 }
 
 #[tokio::test]

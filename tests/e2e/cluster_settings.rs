@@ -10,8 +10,9 @@ use gateway_tests::agent::Agent;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::{TestCa, config_map, secret, tls_terminator};
 use gateway_tests::client::get;
-use gateway_tests::envoy::{self, Envoy, free_port};
+use gateway_tests::envoy::{self, Envoy};
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
+use gateway_tests::ports;
 use gateway_tests::wait;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
@@ -85,7 +86,7 @@ spec: {{parentRefs: [{{name: far}}], rules: [{{backendRefs: [{{name: cart, port:
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn backends_get_the_http_version_of_their_policy() {
-    let (authority, port) = (TestCa::new(), free_port());
+    let (authority, port) = (TestCa::new(), ports::HTTPS);
     let documents = [
         config_map("shop", "ours", &authority),
         secret("shop", "vault", &authority.certificate("vault.internal")),
@@ -142,8 +143,10 @@ async fn health_checks_use_the_configured_protocol_and_authority() {
 
     let once = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let failing = EchoBackend::start("failing").await;
+    // After a probe that times out, a cluster without traffic waits a minute for the next one.
     let http = |name: &str, protocol: &str| {
-        let check = format!("healthCheck: {{active: {{type: HTTP, http: {{path: /{name}, {protocol}}}}}}}");
+        let check =
+            format!("healthCheck: {{active: {{type: HTTP, timeout: 20s, http: {{path: /{name}, {protocol}}}}}}}");
         route_with_traffic_policy(name, "vault", &check)
     };
     let panicking = |name: &str, fails: bool| {
@@ -158,11 +161,11 @@ async fn health_checks_use_the_configured_protocol_and_authority() {
         http("auto", "protocol: Auto"),
         http("one", "protocol: HTTP1"),
         http("two", "protocol: HTTP2"),
-        route_with_traffic_policy("grpc", "vault", "healthCheck: {active: {type: GRPC}}"),
+        route_with_traffic_policy("grpc", "vault", "healthCheck: {active: {type: GRPC, timeout: 20s}}"),
         route_with_traffic_policy(
             "named",
             "vault",
-            "healthCheck: {active: {type: GRPC, grpc: {hostname: health.internal}}}",
+            "healthCheck: {active: {type: GRPC, timeout: 20s, grpc: {hostname: health.internal}}}",
         ),
         service("shop", "once", &[("127.0.0.1", once.local_addr().unwrap().port())]),
         route_with_traffic_policy(
@@ -210,10 +213,10 @@ async fn health_checks_use_the_configured_protocol_and_authority() {
 async fn envoy_exports_remaining_circuit_breaker_stats_when_enabled() {
     let metrics = "envoyProxy: {telemetry: {metrics: {enableCircuitBreakerRemainingStats: true}}}\n";
     let limited = route_with_traffic_policy("limited", "cart", "circuitBreaker: {maxParallelRequests: 7}");
-    let gateway = GATEWAY.replace("port: 8080", &format!("port: {}", free_port()));
+    let gateway = GATEWAY.replace("port: 8080", &format!("port: {}", ports::HTTP));
     let agent =
         Agent::start_with_config(metrics, &[&gateway, &service("shop", "cart", &[("127.0.0.1", 1)]), &limited]).await;
-    let admin = free_port();
+    let admin = ports::ENVOY_ADMIN;
     let options = BootstrapOptions {
         admin: AdminListener::Port(admin),
         ..BootstrapOptions::standalone("127.0.0.1", agent.xds().port())

@@ -2,9 +2,10 @@
 
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
-use gateway_tests::envoy::{self, free_port};
+use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
+use gateway_tests::ports;
 use gateway_tests::wait;
 use serde_json::Value;
 
@@ -22,7 +23,7 @@ fn warming_verdict_and_finding(report: &Value) -> (String, String) {
 #[tokio::test]
 async fn explain_names_an_endpoint_that_refuses_connections_from_the_start_or_later() {
     let program = envoy::binary();
-    let (port, dead) = (free_port(), free_port());
+    let (port, dead) = (ports::HTTP, ports::CLOSED);
     // What runs by itself can die at once, with all its connections.
     let cart_alone = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     let cart = cart_alone.spawn(EchoBackend::start("cart")).await.unwrap();

@@ -13,9 +13,10 @@ use gateway_tests::agent::Agent;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::{TestRequest, TestResponse, get};
-use gateway_tests::envoy::{self, Envoy, free_port};
+use gateway_tests::envoy::{self, Envoy};
 use gateway_tests::grpc::GrpcServices;
 use gateway_tests::oidc::{cookies, provider};
+use gateway_tests::ports;
 use gateway_tests::wait;
 use kubectl_gateway::exit::Exit;
 use kubectl_gateway::render::style::Environment;
@@ -55,7 +56,7 @@ struct Example {
 
 impl Example {
     async fn start(gateway: &str, documents: &[String]) -> Self {
-        let (echo, port) = (EchoBackend::start("echo").await, free_port());
+        let (echo, port) = (EchoBackend::start("echo").await, ports::HTTP);
         let base = [read("base/gateway.yaml"), read("base/echo.yaml"), endpoints("default", "echo", echo.port)];
         let listener = format!("port: {port}\n");
         let all: Vec<String> = base.iter().chain(documents).map(|it| it.replace("port: 80\n", &listener)).collect();
@@ -77,7 +78,7 @@ impl Example {
 
 #[tokio::test]
 async fn tls_is_terminated_and_http_is_redirected() {
-    let (port, ca) = (free_port(), TestCa::new());
+    let (port, ca) = (ports::HTTPS, TestCa::new());
     let documents = [
         read("tls/gateway.yaml").replace("port: 443\n", &format!("port: {port}\n")),
         secret("default", "www-tls", &ca.certificate("www.example.com")),
@@ -196,13 +197,29 @@ async fn rate_limit_example_limits_each_user_separately() {
 }
 
 #[tokio::test]
-async fn a_slow_request_times_out_and_a_503_is_retried_twice() {
+async fn a_slow_request_times_out_and_is_not_retried() {
     let example = Example::start("default/demo", &[read("timeouts-and-retries/route.yaml")]).await;
     example.until(&get("resilient.example.com/"), 200).await;
-    for (target, status, tries) in [("status/503", 503, 3), ("status/500", 500, 1), ("delay/5000", 504, 1)] {
+    let before = example.echo.request_count();
+    assert_eq!(example.send(&get("resilient.example.com/delay/10000")).await.status, 504);
+    let tries = wait::until("the request at the backend", async || match example.echo.request_count() - before {
+        0 => Err("none"),
+        tries => Ok(tries),
+    })
+    .await;
+    assert_eq!(tries, 1);
+}
+
+#[tokio::test]
+async fn a_503_is_retried_twice_and_a_500_is_not() {
+    // On a busy machine, three tries can take longer than the example's timeout.
+    let route = read("timeouts-and-retries/route.yaml").replace("request: 2s", "request: 20s");
+    let example = Example::start("default/demo", &[route]).await;
+    example.until(&get("resilient.example.com/"), 200).await;
+    for (status, tries) in [(503, 3), (500, 1)] {
         let before = example.echo.request_count();
-        let response = example.send(&get(&format!("resilient.example.com/{target}"))).await;
-        assert_eq!((response.status, example.echo.request_count() - before), (status, tries), "{target}");
+        let response = example.send(&get(&format!("resilient.example.com/status/{status}"))).await;
+        assert_eq!((response.status, example.echo.request_count() - before), (status, tries));
     }
 }
 

@@ -3,9 +3,9 @@
 use gateway_shared::xds::table::ResourceType;
 use gateway_tests::certificates::TestCa;
 use gateway_tests::client::get;
-use gateway_tests::envoy::free_port;
 use gateway_tests::extension_server::{ExtensionServer, ServerMode};
 use gateway_tests::manifests::{GATEWAY, http_route, service};
+use gateway_tests::ports;
 use gateway_tests::wait;
 
 use crate::GatewayFixture;
@@ -101,7 +101,7 @@ async fn every_extension_hook_affects_requests() {
 
 #[tokio::test]
 async fn route_that_needs_an_unreachable_extension_server_fails_closed_until_it_is_up() {
-    let port = free_port();
+    let port = ports::server(0);
     let documents = [object("Mark", "shop", "mark", ""), route_with_extension_filter("checkout"), plain_route("other")];
     let fixture = start_with_config(&configuration(port, "Route", false), &documents).await;
     let request = get("checkout.example.com/");
@@ -122,21 +122,34 @@ async fn route_that_needs_an_unreachable_extension_server_fails_closed_until_it_
     assert_eq!(fixture.wait_for_success(&request).await.seen_header("x-route").as_deref(), Some("mark/"));
 }
 
+/// With `failOpen`, a route serves while the server is in this mood, and gets its changes afterwards.
+async fn assert_fails_open(mood: ServerMode) {
+    let server = ExtensionServer::start(LOCAL.into(), mood).await;
+    let hooks = "Route, VirtualHost, HTTPListener, Cluster, Endpoints, Translation";
+    let documents = [object("Mark", "shop", "mark", ""), route_with_extension_filter("checkout")];
+    let fixture = start_with_config(&configuration(server.port(), hooks, true), &documents).await;
+    let response = fixture.wait_for_success(&get("checkout.example.com/")).await;
+    assert_eq!((response.status, response.seen_header("x-route")), (200, None), "{mood:?}");
+    server.set_mode(ServerMode::Modifies);
+    fixture
+        .wait_for_response(&get("checkout.example.com/"), |response| response.seen_header("x-route").is_some())
+        .await;
+    assert_eq!(fixture.nacks(), Vec::<String>::new());
+}
+
 #[tokio::test]
-async fn failing_extension_server_with_fail_open_leaves_routes_serving() {
-    for mood in [ServerMode::ReturnsError, ServerMode::ReturnsGarbage, ServerMode::ReturnsOversized] {
-        let server = ExtensionServer::start(LOCAL.into(), mood).await;
-        let hooks = "Route, VirtualHost, HTTPListener, Cluster, Endpoints, Translation";
-        let documents = [object("Mark", "shop", "mark", ""), route_with_extension_filter("checkout")];
-        let fixture = start_with_config(&configuration(server.port(), hooks, true), &documents).await;
-        let response = fixture.wait_for_success(&get("checkout.example.com/")).await;
-        assert_eq!((response.status, response.seen_header("x-route")), (200, None), "{mood:?}");
-        server.set_mode(ServerMode::Modifies);
-        fixture
-            .wait_for_response(&get("checkout.example.com/"), |response| response.seen_header("x-route").is_some())
-            .await;
-        assert_eq!(fixture.nacks(), Vec::<String>::new());
-    }
+async fn error_from_a_fail_open_server_leaves_routes_serving() {
+    assert_fails_open(ServerMode::ReturnsError).await;
+}
+
+#[tokio::test]
+async fn garbage_from_a_fail_open_server_leaves_routes_serving() {
+    assert_fails_open(ServerMode::ReturnsGarbage).await;
+}
+
+#[tokio::test]
+async fn oversized_response_from_a_fail_open_server_leaves_routes_serving() {
+    assert_fails_open(ServerMode::ReturnsOversized).await;
 }
 
 #[tokio::test]
@@ -236,7 +249,7 @@ async fn secret_hook_provides_a_listener_certificate_and_unresolved_listeners_fa
 
 #[tokio::test]
 async fn listener_with_an_unreachable_fail_open_secret_hook_is_served_only_once_the_server_is_up() {
-    let (port, authority) = (free_port(), TestCa::new());
+    let (port, authority) = (ports::server(0), TestCa::new());
     let documents = [hosted_certificate(&authority, "infra", "good", "one"), plain_route("good")];
     let (configuration, gateway) = (configuration(port, "Secret", true), https_gateway(&[("good", "name: good")]));
     let fixture = GatewayFixture::configured(&configuration, &gateway, &documents.each_ref().map(String::as_str)).await;

@@ -7,9 +7,10 @@ use std::process::Command;
 
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
-use gateway_tests::envoy::{self, free_port};
+use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
+use gateway_tests::ports;
 
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 
@@ -38,7 +39,7 @@ fn open_to_others(path: &Path) -> bool {
 async fn start_agent() -> (StandaloneAgent, [PathBuf; 2]) {
     let program = envoy::binary();
     let cart = EchoBackend::start("cart").await;
-    let port = free_port();
+    let port = ports::HTTP;
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}"));
     let checkout = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
     let host = StandaloneAgent::start(
@@ -64,7 +65,7 @@ async fn all_sockets_are_in_folders_that_only_their_owner_can_enter() {
 }
 
 #[tokio::test]
-#[ignore = "needs root and python3"]
+#[ignore = "needs root and python3: make test-root"]
 async fn another_user_cannot_open_any_socket_or_file_of_a_fleet() {
     let (host, folders) = start_agent().await;
     // The test's own folders must not be what keeps the other user out.

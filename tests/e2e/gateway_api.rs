@@ -3,9 +3,9 @@
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::TestCa;
 use gateway_tests::client::{TestRequest, TestResponse, get};
-use gateway_tests::envoy::free_port;
 use gateway_tests::grpc::GrpcServices;
 use gateway_tests::manifests::{http_route, service};
+use gateway_tests::ports;
 use serde_json::json;
 
 use crate::{GatewayFixture, policy};
@@ -67,7 +67,7 @@ spec: {directResponse: {statusCode: 200}}";
     let fixture = GatewayFixture::start(&[
         &service("shop", "grpc", &[("127.0.0.1", grpc.port)]),
         &service("shop", "vault", &[("127.0.0.1", vault.port)]),
-        &service("shop", "down", &[("127.0.0.1", free_port())]),
+        &service("shop", "down", &[("127.0.0.1", ports::CLOSED)]),
         &trust,
         page,
         &route_with_filters(

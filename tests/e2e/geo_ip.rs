@@ -64,21 +64,30 @@ async fn geo_ip_rule_allows_one_country_and_ignores_a_spoofed_country_header() {
     }
 }
 
-#[tokio::test]
-async fn geo_ip_rule_locates_the_detected_client() {
-    // The peer, 127.0.0.1, is in Norway.
-    for (detection, header, allowed, denied) in [
-        ("{xForwardedFor: {numTrustedHops: 2}}", "x-forwarded-for", "10.1.2.3, 192.0.2.1", Some("192.0.2.1, 10.1.2.3")),
-        ("{xForwardedFor: {numTrustedHops: 0}}", "x-forwarded-for", "192.0.2.1", None),
-        ("{customHeader: {name: x-real-ip}}", "x-real-ip", "10.1.2.3", Some("192.0.2.1")),
-    ] {
-        let (fixture, _folder) = start(detection).await;
-        let request = |value| get("north.example.com/").header(header, value);
-        fixture.wait_for_success(&request(allowed)).await;
-        if let Some(denied) = denied {
-            assert_eq!(request(denied).send(fixture.port).await.unwrap().status, 403, "{detection}");
-        }
+/// Asserts who is let in, by the value of `header`. The peer, 127.0.0.1, is in Norway.
+async fn assert_located(detection: &str, header: &str, allowed: &str, denied: Option<&str>) {
+    let (fixture, _folder) = start(detection).await;
+    let request = |value| get("north.example.com/").header(header, value);
+    fixture.wait_for_success(&request(allowed)).await;
+    if let Some(denied) = denied {
+        assert_eq!(request(denied).send(fixture.port).await.expect("a response").status, 403);
     }
+}
+
+#[tokio::test]
+async fn geo_ip_rule_locates_the_client_behind_trusted_hops() {
+    let detection = "{xForwardedFor: {numTrustedHops: 2}}";
+    assert_located(detection, "x-forwarded-for", "10.1.2.3, 192.0.2.1", Some("192.0.2.1, 10.1.2.3")).await;
+}
+
+#[tokio::test]
+async fn geo_ip_rule_locates_the_peer_without_trusted_hops() {
+    assert_located("{xForwardedFor: {numTrustedHops: 0}}", "x-forwarded-for", "192.0.2.1", None).await;
+}
+
+#[tokio::test]
+async fn geo_ip_rule_locates_the_client_in_a_custom_header() {
+    assert_located("{customHeader: {name: x-real-ip}}", "x-real-ip", "10.1.2.3", Some("192.0.2.1")).await;
 }
 
 #[tokio::test]

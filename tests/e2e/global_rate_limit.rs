@@ -7,20 +7,17 @@ use gateway_shared::reports::report::Severity;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::{TestRequest, get};
-use gateway_tests::envoy::{self, free_port};
+use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
+use gateway_tests::ports;
 use gateway_tests::wait;
 use tokio::process::{Child, Command};
-use tokio::sync::Mutex;
 
 use crate::outages::ensure_finding_on_route_and_policy;
 use crate::route_with_policy;
 
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
-
-/// The rate limit service listens on a fixed port, so only one test can run it at a time.
-static SERVICE_PORT: Mutex<()> = Mutex::const_new(());
 
 /// Fails the test unless there is a rate limit service to run.
 fn require_service() {
@@ -46,7 +43,7 @@ struct RedisSetup {
 async fn forms(folder: &Path) -> (String, Vec<RedisSetup>) {
     let authority = TestCa::new();
     let (ours, theirs) = (authority.certificate("ratelimit"), authority.certificate("localhost"));
-    let [encrypted, member, bus, master, sentinel] = [(); 5].map(|()| free_port());
+    let [encrypted, member, bus, master, sentinel] = [1, 2, 3, 4, 5].map(ports::server);
     let own = authority.ca_pem();
     for (name, content) in [("ca.crt", &own), ("tls.crt", &theirs.certificate), ("tls.key", &theirs.key)] {
         std::fs::write(folder.join(name), content).expect("the file can be written");
@@ -94,6 +91,7 @@ async fn forms(folder: &Path) -> (String, Vec<RedisSetup>) {
     (secret, forms)
 }
 
+/// The service counts in windows of the calendar. The rules use `Year`, so that no window ends during a test.
 fn route_with_global_limit(name: &str, rules: &str) -> String {
     route_with_policy(
         "BackendTrafficPolicy",
@@ -114,10 +112,9 @@ async fn response_statuses(port: u16, request: &TestRequest, times: usize) -> Ve
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn global_rate_limits_are_enforced_with_each_kind_of_redis_setup() {
     require_service();
-    let _port = SERVICE_PORT.lock().await;
     let program = envoy::binary();
     let cart = EchoBackend::start("cart").await;
-    let (port, redis_port) = (free_port(), free_port());
+    let (port, redis_port) = (ports::HTTP, ports::server(0));
     let folder = tempfile::tempdir().unwrap();
     let (secret, forms) = forms(folder.path()).await;
     let documents = [
@@ -125,19 +122,19 @@ async fn global_rate_limits_are_enforced_with_each_kind_of_redis_setup() {
         service("shop", "cart", &[("127.0.0.1", cart.port)]),
         route_with_global_limit(
             "each",
-            "[{clientSelectors: [{headers: [{name: x-user, type: Distinct}]}], limit: {requests: 2, unit: Hour}}]",
+            "[{clientSelectors: [{headers: [{name: x-user, type: Distinct}]}], limit: {requests: 2, unit: Year}}]",
         ),
         route_with_global_limit(
             "dear",
-            "[{limit: {requests: 4, unit: Hour}, cost: {request: {from: Number, number: 2}}}]",
+            "[{limit: {requests: 4, unit: Year}, cost: {request: {from: Number, number: 2}}}]",
         ),
         route_with_global_limit(
             "ranges",
-            "[{clientSelectors: [{sourceCIDR: {value: 127.0.0.0/8}}], limit: {requests: 9, unit: Hour}},
-              {clientSelectors: [{sourceCIDR: {value: 127.0.0.0/8}}], limit: {requests: 1, unit: Hour}}]",
+            "[{clientSelectors: [{sourceCIDR: {value: 127.0.0.0/8}}], limit: {requests: 9, unit: Year}},
+              {clientSelectors: [{sourceCIDR: {value: 127.0.0.0/8}}], limit: {requests: 1, unit: Year}}]",
         ),
-        route_with_global_limit("watched", "[{limit: {requests: 1, unit: Hour}, shadowMode: true}]"),
-        route_with_global_limit("shared", "[{limit: {requests: 3, unit: Hour}, shared: true}]").replace(
+        route_with_global_limit("watched", "[{limit: {requests: 1, unit: Year}, shadowMode: true}]"),
+        route_with_global_limit("shared", "[{limit: {requests: 3, unit: Year}, shared: true}]").replace(
             "kind: HTTPRoute, name: shared}]",
             "kind: HTTPRoute, name: shared}, {group: gateway.networking.k8s.io, kind: HTTPRoute, name: sharing}]",
         ),
@@ -161,23 +158,24 @@ spec:
     let text = std::fs::read_to_string(host.configuration()).unwrap();
     let configure = |redis: &str, more: &str| {
         // On a busy machine, a call takes longer than the default timeout of 20 ms, and is counted all the same.
-        let text = format!("{text}rateLimit: {{backend: {{type: Redis, redis: {{{redis}}}}}, timeout: 2s{more}}}\n");
+        let text = format!("{text}rateLimit: {{backend: {{type: Redis, redis: {{{redis}}}}}, timeout: 10s{more}}}\n");
         std::fs::write(host.configuration(), text).unwrap();
     };
     let accepted_configs = || host.log().matches("the rate limit service accepted its configuration").count();
+    // Only a 429 shows that Envoy reaches the service, and the service its Redis: requests may fail open.
     let has_its_limits = async |before: usize| {
         let accepted_configs = async || if accepted_configs() > before { Ok(()) } else { Err(host.log()) };
         wait::until("the limits", accepted_configs).await;
+        each(&format!("probe-{before}")).send_until(port, |response| response.status == 429, || host.log()).await;
     };
     let plain = format!("url: '127.0.0.1:{redis_port}'");
     configure(&plain, "");
     has_its_limits(0).await;
-    get("watched.example.com/").send_until(port, |response| response.status == 200, || host.log()).await;
 
     assert_eq!(response_statuses(port, &each("ann"), 3).await, [200, 200, 429], "{}", host.log());
     let denied = each("ann").send(port).await.unwrap();
     let seconds = denied.header("retry-after").and_then(|it| it.parse::<u32>().ok());
-    assert!(seconds.is_some_and(|it| (1..=3600).contains(&it)), "{denied:?}");
+    assert!(seconds.is_some_and(|it| (1..=365 * 24 * 3600).contains(&it)), "{denied:?}");
     assert_eq!(response_statuses(port, &each("bob"), 1).await, [200], "everybody for themselves");
     assert_eq!(response_statuses(port, &get("dear.example.com/"), 3).await, [200, 200, 429], "each costs two");
     assert_eq!(
@@ -213,8 +211,7 @@ spec:
         configure(config, ", failClosed: true");
         has_its_limits(before).await;
         let user = each(&format!("user-{index}"));
-        user.send_until(port, |response| response.status == 200, || host.log()).await;
-        assert_eq!(response_statuses(port, &user, 2).await, [200, 429], "{config}\n{}", host.log());
+        assert_eq!(response_statuses(port, &user, 3).await, [200, 200, 429], "{config}\n{}", host.log());
     }
 
     // The rate limit service doesn't start without Redis, and `explain` reports the consequence.
@@ -235,13 +232,12 @@ spec:
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn explain_reports_a_redis_outage_on_the_route_and_the_policy() {
     require_service();
-    let _port = SERVICE_PORT.lock().await;
     let cart = EchoBackend::start("cart").await;
-    let (port, folder) = (free_port(), tempfile::tempdir().unwrap());
+    let (port, folder) = (ports::HTTP, tempfile::tempdir().unwrap());
     let documents = [
         GATEWAY.replace("port: 8080", &format!("port: {port}")),
         service("shop", "cart", &[("127.0.0.1", cart.port)]),
-        route_with_global_limit("page", "[{limit: {requests: 1, unit: Hour}}]"),
+        route_with_global_limit("page", "[{limit: {requests: 1, unit: Year}}]"),
     ];
     let host = StandaloneAgent::start(AGENT, &envoy::binary(), &documents.each_ref().map(String::as_str));
     let page = get("page.example.com/");
@@ -253,7 +249,7 @@ async fn explain_reports_a_redis_outage_on_the_route_and_the_policy() {
         [(false, 200, Severity::Warning, "aren't rate limited"), (true, 500, Severity::Error, "got 500")]
     {
         // With a new port, only the service that has the new configuration can respond with 429.
-        let redis_port = free_port().to_string();
+        let redis_port = ports::server(u16::from(fail_closed)).to_string();
         let mut redis = redis(folder.path(), &["--port", &redis_port]);
         let backend = format!("{{type: Redis, redis: {{url: '127.0.0.1:{redis_port}'}}}}");
         let limits = format!("rateLimit: {{backend: {backend}, timeout: 100ms, failClosed: {fail_closed}}}");

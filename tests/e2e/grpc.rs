@@ -54,15 +54,14 @@ async fn grpc_route_forwards_calls_streams_and_trailers_and_mirrors_calls() {
     let mut client = AuthorizationClient::new(channel(fixture.port));
     // The call succeeds only if its `grpc-status` trailer arrives.
     wait::until("a call", async || client.check(CheckRequest::default()).await).await;
-    let before = (calls.call_count(), copies.call_count());
+    let before = calls.call_count();
     for _ in 0..5 {
         client.check(CheckRequest::default()).await.unwrap();
     }
-    assert_eq!(calls.call_count() - before.0, 5);
-    wait::until(
-        "the copies",
-        async || if copies.call_count() - before.1 >= 5 { Ok(()) } else { Err(copies.call_count()) },
-    )
+    assert_eq!(calls.call_count() - before, 5);
+    wait::until("the copies", async || {
+        if copies.call_count() >= calls.call_count() { Ok(()) } else { Err(copies.call_count()) }
+    })
     .await;
 
     let copied = copies.call_count();
@@ -88,7 +87,7 @@ async fn grpc_ext_auth_and_ext_proc_apply_and_follow_fail_open_when_down() {
     };
     let ext_proc = |more: &str| {
         format!(
-            "  extProc: [{{backendRefs: [{{name: judge, port: 80}}], processingMode: {{request: {{}}, response: {{}}}}{more}}}]"
+            "  extProc: [{{backendRefs: [{{name: judge, port: 80}}], messageTimeout: 10s, processingMode: {{request: {{}}, response: {{}}}}{more}}}]"
         )
     };
     let documents = [

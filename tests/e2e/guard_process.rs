@@ -5,15 +5,18 @@
 use std::collections::BTreeSet;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use gateway_agent::infra::host::envoy_binary::EnvoyBinary;
 use gateway_agent::infra::host::guard_protocol::Phase;
 use gateway_agent::infra::host::{DesiredFleets, Host, HostConfig, HostProxy, HostStatus};
 use gateway_shared::infra::bootstrap::BootstrapOptions;
-use tokio::sync::watch;
+use gateway_tests::wait;
 
 const KEY: &str = "default/eg";
+
+/// A grace period that a test waits for. An agent must reach the guard within it, also on a busy machine.
+const SHORT_GRACE: Duration = Duration::from_secs(5);
 
 /// A program that takes Envoy's place and does `script`.
 fn fake_envoy(directory: &Path, script: &str) -> PathBuf {
@@ -51,24 +54,13 @@ fn desired(proxies: Vec<HostProxy>) -> DesiredFleets {
 }
 
 /// The processes of the only fleet, once the status is as `wanted`.
-async fn wait_for_pids(status: &mut watch::Receiver<HostStatus>, wanted: impl Fn(&HostStatus) -> bool) -> Vec<u32> {
-    let deadline = tokio::time::sleep(Duration::from_secs(20));
-    tokio::pin!(deadline);
-    loop {
-        let now = status.borrow_and_update().clone();
-        if wanted(&now) {
-            return now
-                .fleets
-                .values()
-                .flat_map(|fleet| fleet.values())
-                .filter_map(|instance| instance.state.pid)
-                .collect();
-        }
-        tokio::select! {
-            changed = status.changed() => changed.unwrap(),
-            () = &mut deadline => panic!("it never came to that: {now:?}"),
-        }
-    }
+async fn wait_for_pids(host: &Host, wanted: impl Fn(&HostStatus) -> bool) -> Vec<u32> {
+    let status = wait::until("the status", async || {
+        let status = host.status().borrow().clone();
+        if wanted(&status) { Ok(status) } else { Err(status) }
+    })
+    .await;
+    status.fleets.values().flat_map(|fleet| fleet.values()).filter_map(|instance| instance.state.pid).collect()
 }
 
 fn has_running_envoy(status: &HostStatus) -> bool {
@@ -80,15 +72,8 @@ fn is_alive(pid: u32) -> bool {
     std::fs::read_to_string(format!("/proc/{pid}/stat")).is_ok_and(|stat| !stat.contains(") Z "))
 }
 
-async fn exits_within(pid: u32, within: Duration) -> bool {
-    let deadline = tokio::time::Instant::now() + within;
-    while tokio::time::Instant::now() < deadline {
-        if !is_alive(pid) {
-            return true;
-        }
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-    false
+async fn wait_for_exit(pid: u32) {
+    wait::until("Envoy's exit", async || if is_alive(pid) { Err("it runs") } else { Ok(()) }).await;
 }
 
 /// Drops the runtime without a shutdown. To the guard processes, this looks like a killed agent.
@@ -109,7 +94,7 @@ fn an_envoy_outlives_a_killed_agent_and_the_next_one_takes_it_over() {
     let before = first.block_on(async {
         let host = Host::start(config.clone()).unwrap();
         host.apply(desired(vec![proxy("warn")]));
-        wait_for_pids(&mut host.status(), has_running_envoy).await
+        wait_for_pids(&host, has_running_envoy).await
     });
     kill_agent(first);
     assert!(is_alive(before[0]));
@@ -117,7 +102,7 @@ fn an_envoy_outlives_a_killed_agent_and_the_next_one_takes_it_over() {
     runtime().block_on(async {
         let host = Host::start(config).unwrap();
         host.apply(desired(vec![proxy("warn")]));
-        let after = wait_for_pids(&mut host.status(), has_running_envoy).await;
+        let after = wait_for_pids(&host, has_running_envoy).await;
         assert_eq!(before, after, "the same process goes on");
         host.shut_down().await;
         assert!(!is_alive(before[0]), "and is gone when the agent ends in good order");
@@ -127,35 +112,38 @@ fn an_envoy_outlives_a_killed_agent_and_the_next_one_takes_it_over() {
 #[test]
 fn without_an_agent_an_envoy_ends_after_its_grace_period() {
     let directory = tempfile::tempdir().unwrap();
-    let config = config(directory.path(), fake_envoy(directory.path(), "exec sleep 600"), Duration::from_millis(500));
+    let config = config(directory.path(), fake_envoy(directory.path(), "exec sleep 600"), SHORT_GRACE);
     let agent = runtime();
     let pid = agent.block_on(async {
         let host = Host::start(config).unwrap();
         host.apply(desired(vec![proxy("warn")]));
-        wait_for_pids(&mut host.status(), has_running_envoy).await
+        wait_for_pids(&host, has_running_envoy).await
     })[0];
+    let killed = Instant::now();
     kill_agent(agent);
-    assert!(is_alive(pid));
-    assert!(runtime().block_on(exits_within(pid, Duration::from_secs(5))), "it is an orphan");
+    runtime().block_on(wait_for_exit(pid));
+    assert!(killed.elapsed() >= SHORT_GRACE, "it ended after {:?}", killed.elapsed());
 }
 
 #[test]
 fn envoys_keep_running_until_the_desired_state_is_complete() {
     let directory = tempfile::tempdir().unwrap();
-    let config = config(directory.path(), fake_envoy(directory.path(), "exec sleep 600"), Duration::from_secs(2));
+    let config = config(directory.path(), fake_envoy(directory.path(), "exec sleep 600"), SHORT_GRACE);
     let first = runtime();
     let pid = first.block_on(async {
         let host = Host::start(config.clone()).unwrap();
         host.apply(desired(vec![proxy("warn")]));
-        wait_for_pids(&mut host.status(), has_running_envoy).await
+        wait_for_pids(&host, has_running_envoy).await
     })[0];
     kill_agent(first);
     runtime().block_on(async {
         let host = Host::start(config).unwrap();
         host.apply(DesiredFleets { complete: false, ..desired(Vec::new()) });
-        assert!(!exits_within(pid, Duration::from_secs(4)).await, "a file was broken when the agent started");
+        // Only time shows that the guard, a real process, doesn't count its grace period.
+        tokio::time::sleep(SHORT_GRACE + Duration::from_secs(2)).await;
+        assert!(is_alive(pid), "a file was broken when the agent started");
         host.apply(desired(Vec::new()));
-        assert!(exits_within(pid, Duration::from_secs(5)).await, "now it is certain");
+        wait_for_exit(pid).await;
     });
 }
 
@@ -166,12 +154,12 @@ fn envoy_exits_with_its_guard_process_and_is_restarted() {
     runtime().block_on(async {
         let host = Host::start(config.clone()).unwrap();
         host.apply(desired(vec![proxy("warn")]));
-        let pid = wait_for_pids(&mut host.status(), has_running_envoy).await[0];
+        let pid = wait_for_pids(&host, has_running_envoy).await[0];
         let lock = find(&config.state_dir, "guard.lock").unwrap();
         let guard = std::fs::read_to_string(lock).unwrap();
         assert!(std::process::Command::new("kill").args(["-9", guard.trim()]).status().unwrap().success());
-        assert!(exits_within(pid, Duration::from_secs(5)).await, "it is an orphan");
-        let again = wait_for_pids(&mut host.status(), |status| {
+        wait_for_exit(pid).await;
+        let again = wait_for_pids(&host, |status| {
             status
                 .fleets
                 .values()
@@ -199,18 +187,14 @@ fn crashing_envoy_is_restarted_with_backoff_and_its_exit_code_is_reported() {
     runtime().block_on(async {
         let host = Host::start(config).unwrap();
         host.apply(desired(vec![proxy("warn")]));
-        let mut status = host.status();
-        let status = status
-            .wait_for(|status| {
-                status.fleets.values().flat_map(|fleet| fleet.values()).any(|instance| {
-                    instance.state.restarts >= 2
-                        && instance.state.phase == Phase::BackingOff
-                        && instance.state.last_exit.as_ref().is_some_and(|why| why.contains("exit code 3"))
-                })
+        wait_for_pids(&host, |status| {
+            status.fleets.values().flat_map(|fleet| fleet.values()).any(|instance| {
+                instance.state.restarts >= 2
+                    && instance.state.phase == Phase::BackingOff
+                    && instance.state.last_exit.as_ref().is_some_and(|why| why.contains("exit code 3"))
             })
-            .await;
-        assert!(status.is_ok());
-        drop(status);
+        })
+        .await;
         host.shut_down().await;
     });
 }
@@ -243,9 +227,9 @@ fn a_real_envoy_becomes_ready_is_replaced_and_stops() {
     runtime().block_on(async {
         let host = Host::start(config).unwrap();
         host.apply(desired(vec![of("warn")]));
-        let first = wait_for_pids(&mut host.status(), ready).await;
+        let first = wait_for_pids(&host, ready).await;
         host.apply(desired(vec![of("info")]));
-        let second = wait_for_pids(&mut host.status(), |status| {
+        let second = wait_for_pids(&host, |status| {
             ready(status)
                 && status.fleets.values().flat_map(|fleet| fleet.values()).all(|it| it.state.pid != Some(first[0]))
         })

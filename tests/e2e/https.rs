@@ -3,6 +3,7 @@
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::get;
 use gateway_tests::manifests::http_route;
+use gateway_tests::ports;
 use gateway_tests::wait;
 
 use crate::GatewayFixture;
@@ -10,7 +11,7 @@ use crate::GatewayFixture;
 #[tokio::test]
 async fn sni_selects_the_certificate_and_rotation_needs_no_restart() {
     let authority = TestCa::new();
-    let port = gateway_tests::envoy::free_port();
+    let port = ports::HTTPS;
     let gateway = format!(
         "
 apiVersion: gateway.networking.k8s.io/v1

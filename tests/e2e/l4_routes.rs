@@ -1,13 +1,12 @@
 //! Connections and datagrams: weights over TCP and UDP, TLS that is passed through and TLS that ends at the Gateway.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::{get, loopback};
-use gateway_tests::envoy::free_port;
 use gateway_tests::manifests::{GATEWAY, service};
+use gateway_tests::ports;
 use gateway_tests::wait;
 use tokio::net::UdpSocket;
 
@@ -40,19 +39,21 @@ pub(crate) async fn start_udp_backend(name: &'static str) -> u16 {
     port
 }
 
-/// Sends a datagram from a new socket, and returns the response.
+/// Sends a datagram from a new socket, and returns the response. It fails at once while the port is closed.
 pub(crate) async fn udp_response(port: u16) -> Result<String, String> {
     let socket = UdpSocket::bind("127.0.0.1:0").await.map_err(|error| error.to_string())?;
-    socket.send_to(b"?", loopback(port)).await.map_err(|error| error.to_string())?;
-    let mut response = Vec::with_capacity(64);
-    let read = tokio::time::timeout(Duration::from_millis(500), socket.recv_buf(&mut response)).await;
-    read.map_err(|_| "no answer".to_owned())?.map_err(|error| error.to_string())?;
+    socket.connect(loopback(port)).await.map_err(|error| error.to_string())?;
+    socket.send(b"?").await.map_err(|error| error.to_string())?;
+    let mut response = vec![0; 64];
+    let read = tokio::time::timeout(wait::WAIT_TIMEOUT, socket.recv(&mut response)).await;
+    let length = read.map_err(|_| "no answer".to_owned())?.map_err(|error| error.to_string())?;
+    response.truncate(length);
     Ok(String::from_utf8_lossy(&response).into_owned())
 }
 
 #[tokio::test]
 async fn tcp_and_udp_routes_follow_weights_and_tls_routes_follow_the_tls_mode() {
-    let [tcp, udp, through, ended] = [(); 4].map(|()| free_port());
+    let [tcp, udp, through, ended] = [ports::TCP, ports::UDP, ports::listener(0), ports::listener(1)];
     let routes = "allowedRoutes: {namespaces: {from: All}}";
     let gateway = GATEWAY.replace("port: 8080", "port: PORT").replace(
         "  listeners:\n",

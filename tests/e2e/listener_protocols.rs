@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use gateway_tests::certificates::{TestCa, secret};
-use gateway_tests::client::get;
+use gateway_tests::client::{TestRequest, get};
 use gateway_tests::grpc::GrpcServices;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::traffic::client::{Client, Protocol};
@@ -42,36 +42,42 @@ async fn listener_refuses_an_http_version_that_its_alpn_list_omits() {
     assert!(get("shop.example.com/cart").over_tls(http2, Arc::new(offering)).await.is_err());
 }
 
-#[tokio::test]
-async fn grpc_route_converts_the_grpc_web_requests_of_other_routes_only_with_enable_web() {
-    let calls = GrpcServices::start().await;
-    let backend = service("shop", "calls", &[("127.0.0.1", calls.port)]);
+/// A Gateway with a GRPCRoute for `grpc.example.com`, and an HTTPRoute to `backend` for two other hosts.
+async fn start_with_grpc_route(backend: &str, more: &[&str]) -> GatewayFixture {
     let grpc =
         http_route("calls", "  hostnames: [grpc.example.com]\n  rules: [{backendRefs: [{name: calls, port: 80}]}]")
             .replace("HTTPRoute", "GRPCRoute");
-    let http = http_route(
-        "web",
-        "  hostnames: [shop.example.com, www.example.com]\n  rules: [{backendRefs: [{name: cart, port: 80}]}]",
-    );
+    let rules = format!("[{{backendRefs: [{{name: {backend}, port: 80}}]}}]");
+    let http = http_route("web", &format!("  hostnames: [shop.example.com, www.example.com]\n  rules: {rules}"));
     // It shares the filter chain, and has no GRPCRoute.
     let www = "  - {name: www, protocol: HTTP, port: PORT, hostname: www.example.com, allowedRoutes: {namespaces: {from: All}}}\n";
     let gateway =
         GATEWAY.replace("port: 8080", "port: PORT").replace("  listeners:\n", &format!("  listeners:\n{www}"));
-    let call = |host: &str| get(&format!("{host}.example.com/a.B/C")).method("POST").header("content-type", GRPC_WEB);
+    GatewayFixture::with_gateway(&gateway, &[&[grpc.as_str(), &http], more].concat()).await
+}
 
-    let fixture = GatewayFixture::with_gateway(&gateway, &[&backend, &grpc, &http]).await;
+fn call(host: &str) -> TestRequest {
+    get(&format!("{host}.example.com/a.B/C")).method("POST").header("content-type", GRPC_WEB)
+}
+
+#[tokio::test]
+async fn grpc_route_does_not_convert_the_grpc_web_requests_of_other_routes() {
+    let calls = GrpcServices::start().await;
+    let fixture = start_with_grpc_route("cart", &[&service("shop", "calls", &[("127.0.0.1", calls.port)])]).await;
     let response = fixture.wait_for_response(&call("grpc"), |it| it.header("grpc-status") == Some("12")).await;
     assert_eq!(response.header("content-type"), Some(GRPC_WEB), "{response:?}");
     for host in ["shop", "www"] {
         let response = fixture.wait_for_success(&call(host)).await;
         assert_eq!(response.seen_header("content-type").as_deref(), Some(GRPC_WEB), "{host}: {response:?}");
     }
-    drop(fixture);
+}
 
-    let to_grpc = http.replace("name: cart", "name: calls");
-    let backend = backend.replace("port: 80,", "appProtocol: kubernetes.io/h2c, port: 80,");
-    let enabling = client_policy("grpc: {enableWeb: true}");
-    let fixture = GatewayFixture::with_gateway(&gateway, &[&backend, &grpc, &to_grpc, &enabling]).await;
+#[tokio::test]
+async fn enable_web_converts_the_grpc_web_requests_of_http_routes() {
+    let calls = GrpcServices::start().await;
+    let backend = service("shop", "calls", &[("127.0.0.1", calls.port)])
+        .replace("port: 80,", "appProtocol: kubernetes.io/h2c, port: 80,");
+    let fixture = start_with_grpc_route("calls", &[&backend, &client_policy("grpc: {enableWeb: true}")]).await;
     for host in ["shop", "www"] {
         let response = fixture.wait_for_response(&call(host), |it| it.header("grpc-status") == Some("12")).await;
         assert_eq!(response.header("content-type"), Some(GRPC_WEB), "{host}: {response:?}");

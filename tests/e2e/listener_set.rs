@@ -2,8 +2,8 @@
 
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::get;
-use gateway_tests::envoy::free_port;
 use gateway_tests::manifests::GATEWAY;
+use gateway_tests::ports;
 use gateway_tests::wait;
 
 use crate::GatewayFixture;
@@ -14,7 +14,7 @@ async fn listener_set_serves_on_its_own_port_and_on_a_port_of_the_gateway() {
         .replace("port: 8080", "port: PORT")
         .replace("  gatewayClassName: eg\n", "  gatewayClassName: eg\n  allowedListeners: {namespaces: {from: All}}\n");
     let fixture = GatewayFixture::with_gateway(&gateway, &[]).await;
-    let own = free_port();
+    let own = ports::listener(0);
     let set = format!(
         "
 apiVersion: gateway.networking.k8s.io/v1
@@ -46,7 +46,7 @@ spec:
 /// Envoy with a filter chain each.
 #[tokio::test]
 async fn listener_set_shares_an_https_port_with_the_gateway() {
-    let (port, authority) = (free_port(), TestCa::new());
+    let (port, authority) = (ports::HTTPS, TestCa::new());
     let https = |name: &str| {
         format!(
             "- {{name: {name}, protocol: HTTPS, port: {port}, hostname: {name}.example.com, tls: {{certificateRefs: [{{name: \

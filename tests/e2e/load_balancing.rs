@@ -96,7 +96,6 @@ async fn consistent_hash_keeps_a_client_on_one_backend_and_respects_weights() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn load_balancing_health_checks_and_fallbacks_select_the_expected_endpoints() {
-    const WINDOW: Duration = Duration::from_secs(5);
     let authority = TestCa::new();
     let pair = authority.certificate("vault.internal");
     let (proxied, proxied_tls) = (
@@ -120,14 +119,12 @@ spec: {{endpoints: [{{fqdn: {{hostname: {name}.localhost, port: {port}}}}}]{more
     // Only the backend with this name passes the health check.
     let health_check_for = |name: &str| {
         format!(
-            "  healthCheck: {{panicThreshold: 0, active: {{type: HTTP, interval: 1s, unhealthyThreshold: 1, \
+            "  healthCheck: {{panicThreshold: 0, active: {{type: HTTP, interval: 1s, timeout: 20s, unhealthyThreshold: 1, \
              http: {{path: /, expectedResponse: {{type: Text, text: '\"backend\":\"{name}\"'}}}}}}}}"
         )
     };
     let both = "{name: cart, port: 80}, {name: stock, port: 80}";
     let documents = [
-        service("shop", "new", &[("127.0.0.1", cart)]),
-        route_with_traffic_policy("eased", "{name: new, port: 80}", &format!("  loadBalancer: {{type: RoundRobin, slowStart: {{window: {}s}}}}", WINDOW.as_secs())),
         route_with_traffic_policy("named", both, "  loadBalancer: {type: RoundRobin, endpointOverride: {extractFrom: [{header: x-endpoint}]}}"),
         route_with_traffic_policy("checked", both, &health_check_for("stock")),
         service("shop", "mixed", &[("127.0.0.1", cart), ("127.0.0.1", broken)]),
@@ -173,10 +170,9 @@ spec:
     ];
     fixture.agent.write("all.yaml", &documents.each_ref().map(String::as_str));
     let port = fixture.port;
-    assert_eq!(fixture.wait_for_success(&get("eased.example.com/")).await.backend(), "cart");
-    let began = Instant::now();
 
     let named = get("named.example.com/").header("x-endpoint", &format!("127.0.0.1:{stock}"));
+    fixture.wait_for_success(&named).await;
     assert_eq!(shares(port, &named, 10).await, BTreeMap::from([("stock".to_owned(), 10)]));
     for (host, wanted) in [("checked", "stock"), ("drained", "stock"), ("spared", "stock"), ("unspared", "cart")] {
         let request = get(&format!("{host}.example.com/"));
@@ -197,18 +193,32 @@ spec:
     for (host, name) in [("told.example.com/", "told"), ("vault.example.com/", "vault")] {
         assert_eq!(fixture.wait_for_success(&get(host)).await.backend(), name);
     }
+    assert_eq!(fixture.nacks(), [] as [&str; 0]);
+}
+
+/// Envoy's clock decides the weights, so this test has to wait for real time.
+#[tokio::test]
+async fn slow_start_gives_a_new_endpoint_its_full_share_only_after_the_window() {
+    const WINDOW: Duration = Duration::from_secs(5);
+    let balancer = format!("  loadBalancer: {{type: RoundRobin, slowStart: {{window: {}s}}}}", WINDOW.as_secs());
+    let route = route_with_traffic_policy("eased", "{name: new, port: 80}", &balancer);
+    let fixture = GatewayFixture::start(&[]).await;
+    let port = fixture.port;
+    let old = ("127.0.0.1", fixture.cart.port);
+    let new = ("127.0.0.1", fixture.stock.port);
+    let eased = get("eased.example.com/");
+    fixture.agent.write("all.yaml", &[&service("shop", "new", &[old]), &route]);
+    assert_eq!(fixture.wait_for_success(&eased).await.backend(), "cart");
+    tokio::time::sleep(WINDOW).await;
 
     // An endpoint that comes late gets a tenth of its share at first.
-    tokio::time::sleep(WINDOW.saturating_sub(began.elapsed())).await;
-    fixture
-        .agent
-        .write("all.yaml", &[&service("shop", "new", &[("127.0.0.1", cart), ("127.0.0.1", stock)]), &documents[1]]);
-    let eased = get("eased.example.com/");
+    let written = Instant::now();
+    fixture.agent.write("all.yaml", &[&service("shop", "new", &[old, new]), &route]);
     fixture.wait_for_response(&eased, |response| response.backend() == "stock").await;
     let came = Instant::now();
     let early = shares(port, &eased, 50).await;
     // Its weight grows with time, so a slow machine sees a larger share. The margin is 8 requests.
-    let age = came.elapsed().clamp(WINDOW / 4, WINDOW).as_millis();
+    let age = written.elapsed().clamp(WINDOW / 4, WINDOW).as_millis();
     let most = usize::try_from(8 + 50 * age / (age + WINDOW.as_millis())).unwrap();
     assert!(early.get("stock").is_none_or(|stock| *stock <= most), "more than {most}: {early:?}");
     tokio::time::sleep(WINDOW.saturating_sub(came.elapsed())).await;
@@ -238,6 +248,9 @@ async fn prefer_local_sends_requests_to_the_zone_of_the_proxy() {
         ),
     ];
     fixture.agent.write("all.yaml", &documents.each_ref().map(String::as_str));
+    fixture.envoy.stop();
+    // The new Envoy must get the zones before its first request.
+    fixture.agent.expect_status("HTTPRoute", "shop/near", "parents: [{}]").await;
     fixture.envoy = Envoy::start_in_zone(&program, "infra/edge", fixture.agent.xds(), "b");
     fixture.wait_for_success(&get("near.example.com/")).await;
     assert_eq!(shares(fixture.port, &get("near.example.com/"), 40).await, BTreeMap::from([("stock".to_owned(), 40)]));

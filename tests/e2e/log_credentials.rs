@@ -17,9 +17,10 @@ use gateway_shared::xds::table::{ResourceType, XdsResources};
 use gateway_tests::agent::Agent;
 use gateway_tests::certificates::{TestCa, tls_terminator};
 use gateway_tests::client::{get, loopback};
-use gateway_tests::envoy::{self, Envoy, free_port};
+use gateway_tests::envoy::Envoy;
 use gateway_tests::load::Load;
 use gateway_tests::manifests::GATEWAY;
+use gateway_tests::ports;
 use gateway_tests::xds_server::TestXdsServer;
 use serde_json::json;
 
@@ -55,7 +56,7 @@ fn relocate(table: &mut XdsResources, folder: &Path, port: u16) {
 
 /// Runs an Envoy until the agent has accepted ten batches, and returns the number of TokenReviews.
 async fn reviews_for_ten_batches(program: &Path, gateway_namespace_mode: bool) -> usize {
-    let (port, admin, xds) = (free_port(), free_port(), free_port());
+    let (port, admin, xds) = (ports::HTTP, ports::ENVOY_ADMIN, ports::XDS);
     let translated = Agent::start(&[&GATEWAY.replace("8080", &port.to_string())]).await.translated();
     let config = Config { request_log: true, gateway_namespace_mode, ..translated.outcome.config.clone() };
     let outcome = pipeline::run(&translated.outcome.resources, &config, &mut pipeline::Cache::default());
@@ -106,16 +107,14 @@ async fn reviews_for_ten_batches(program: &Path, gateway_namespace_mode: bool) -
     reviews.load(Ordering::SeqCst)
 }
 
-#[tokio::test]
-async fn request_log_is_sent_with_the_client_certificate() {
-    for program in [envoy::binary(), envoy::oldest()] {
-        assert_eq!(reviews_for_ten_batches(&program, false).await, 0);
-    }
+async fn request_log_is_sent_with_the_client_certificate(program: &Path) {
+    assert_eq!(reviews_for_ten_batches(program, false).await, 0);
 }
 
-#[tokio::test]
-async fn request_log_is_sent_with_the_token_and_causes_no_extra_token_review() {
-    for program in [envoy::binary(), envoy::oldest()] {
-        assert_eq!(reviews_for_ten_batches(&program, true).await, 1, "only that of the xDS stream");
-    }
+test_on_both_envoys!(request_log_is_sent_with_the_client_certificate);
+
+async fn request_log_is_sent_with_the_token_and_causes_no_extra_token_review(program: &Path) {
+    assert_eq!(reviews_for_ten_batches(program, true).await, 1, "only that of the xDS stream");
 }
+
+test_on_both_envoys!(request_log_is_sent_with_the_token_and_causes_no_extra_token_review);

@@ -7,11 +7,12 @@ use gateway_shared::xds::LOG_CLUSTER;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::get;
-use gateway_tests::envoy::{self, free_port};
+use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::host_admin::{process_id, stat};
 use gateway_tests::load::Load;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
+use gateway_tests::ports;
 use gateway_tests::rng::SeededRng;
 use gateway_tests::wait;
 use rustix::process::{Pid, Signal, kill_process};
@@ -22,7 +23,7 @@ const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 
 /// An agent with the EnvoyProxy `spec` whose Envoy serves requests on the returned port.
 async fn start_with_envoy_proxy(spec: &str, cart: &EchoBackend) -> (StandaloneAgent, u16) {
-    let port = free_port();
+    let port = ports::HTTP;
     let route = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
     let gateway = gateway_with_envoy_proxy(spec).replace("PORT", &port.to_string());
     let host = StandaloneAgent::start(
@@ -48,8 +49,14 @@ async fn request_log_calls_to_a_frozen_agent_time_out_and_leave_the_xds_cluster_
     let (mut host, port) = start_with_envoy_proxy("", &cart).await;
     let load = Load::start(2, port, &get("x/"));
     wait_for_counter(&host, &format!("cluster.{LOG_CLUSTER}.upstream_rq_200"), 1).await;
-    let report = host.explain("Gateway", "infra", "edge").await.expect("an explanation").to_string();
-    assert!(report.contains(", 1 healthy endpoint") && !report.contains(LOG_CLUSTER), "{report}");
+    // A report has no endpoints if Envoy's admin interface is too slow to respond.
+    let report = wait::until("a report with the endpoint", async || {
+        let report = host.explain("Gateway", "infra", "edge").await?.to_string();
+        anyhow::ensure!(report.contains(", 1 healthy endpoint"), "{report}");
+        Ok(report)
+    })
+    .await;
+    assert!(!report.contains(LOG_CLUSTER), "{report}");
 
     let agent = host.agent_id().and_then(|id| Pid::from_raw(id.cast_signed())).expect("the agent runs");
     kill_process(agent, Signal::STOP).expect("the agent can be stopped");
@@ -115,7 +122,7 @@ fn problems(host: &StandaloneAgent) -> String {
 async fn survives_listener_churn(program: &Path, seed: u64) {
     let rounds = std::env::var("CHURN_ROUNDS").map_or(10, |it| it.parse().expect("CHURN_ROUNDS is a number"));
     let (cart, authority, mut dice) = (EchoBackend::start("cart").await, TestCa::new(), SeededRng::new(seed));
-    let ports @ [http, https, tcp, _] = [(); 4].map(|()| free_port());
+    let ports @ [http, https, tcp, _] = [ports::HTTP, ports::HTTPS, ports::TCP, ports::UDP];
     let fixed = [
         service("shop", "cart", &[("127.0.0.1", cart.port)]),
         http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]"),
@@ -154,7 +161,14 @@ async fn survives_listener_churn(program: &Path, seed: u64) {
         assert_eq!(running, *envoy.get_or_insert(running), "Envoy restarted in round {round}\n{}", problems(&host));
         if round % 5 == 4 {
             // Envoy destroys the listeners that have drained, and with the last one its token buckets.
-            tokio::time::sleep(Duration::from_millis(1_500)).await;
+            for gauge in ["listener_manager.total_listeners_draining", "listener_manager.total_filter_chains_draining"]
+            {
+                wait::until(gauge, async || match stat(&host.state(), gauge).await {
+                    Ok(0) => Ok(()),
+                    other => Err((other, problems(&host))),
+                })
+                .await;
+            }
         }
     }
     for load in loads {

@@ -2,6 +2,23 @@
 
 #![expect(clippy::expect_used, reason = "a test that can't go on has failed")]
 
+/// Makes two tests of `async fn $case(program: &Path)`: `$case::default_envoy` and `$case::oldest_envoy`.
+macro_rules! test_on_both_envoys {
+    ($case:ident) => {
+        mod $case {
+            #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+            async fn default_envoy() {
+                super::$case(&gateway_tests::envoy::binary()).await;
+            }
+
+            #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+            async fn oldest_envoy() {
+                super::$case(&gateway_tests::envoy::oldest()).await;
+            }
+        }
+    };
+}
+
 mod authentication;
 mod authorizer_headers;
 mod backend_filters;
@@ -43,7 +60,6 @@ mod log_credentials;
 mod log_transport;
 mod merged_gateways;
 mod missing_backends;
-mod mistakes;
 mod monitoring;
 mod nack;
 mod oidc_login;
@@ -66,22 +82,23 @@ mod standby_backends;
 mod telemetry;
 mod trace;
 mod unreachable_settings;
-mod verdicts;
 mod wait_command;
 mod wasm;
 mod wasm_server;
 
+use std::path::Path;
+
 use gateway_tests::agent::Agent;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::{TestRequest, TestResponse};
-use gateway_tests::envoy::{self, Envoy, free_port};
+use gateway_tests::envoy::{self, Envoy};
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 
 /// An agent in this process, one Envoy and two backends, the Services `shop/cart` and `shop/stock`.
 struct GatewayFixture {
     agent: Agent,
     envoy: Envoy,
-    /// Where Envoy takes requests.
+    /// Where Envoy takes requests: [`gateway_tests::ports::HTTP`]. So only one fixture can run at a time.
     port: u16,
     cart: EchoBackend,
     stock: EchoBackend,
@@ -103,7 +120,7 @@ impl GatewayFixture {
     async fn configured(more: &str, gateway: &str, documents: &[&str]) -> Self {
         let program = envoy::binary();
         let (cart, stock) = (EchoBackend::start("cart").await, EchoBackend::start("stock").await);
-        let port = free_port();
+        let port = gateway_tests::ports::HTTP;
         let base = [
             gateway.replace("PORT", &port.to_string()),
             service("shop", "cart", &[("127.0.0.1", cart.port)]),
@@ -118,6 +135,12 @@ impl GatewayFixture {
     /// With one HTTPRoute `shop/checkout` of this specification.
     async fn with_route(spec: &str) -> Self {
         Self::start(&[&http_route("checkout", spec)]).await
+    }
+
+    /// Replaces the Envoy with a new process of `program`.
+    fn restart_envoy(&mut self, program: &Path) {
+        self.envoy.stop();
+        self.envoy = Envoy::start(program, "infra/edge", self.agent.xds());
     }
 
     /// Repeats the request until `is_expected` accepts the response.

@@ -8,13 +8,14 @@ use gateway_shared::convert::proof::prove;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::{TestResponse, get};
 use gateway_tests::manifests::service;
+use gateway_tests::plugin::plugin;
+use gateway_tests::ports;
 use gateway_tests::rng::SeededRng;
 use kubectl_gateway::exit::Exit;
 use serde_json::json;
 
 use super::nginx::Nginx;
 use super::{ConvertedGateway, conversion_of, stand_in_certificate};
-use crate::mistakes::commands::plugin;
 
 const HOSTS: usize = 40;
 const SERVICES: [&str; 3] = ["red", "green", "blue"];
@@ -146,13 +147,15 @@ async fn prediction_equals_nginx_and_envoy_differs_only_as_reported() {
     for name in SERVICES {
         backends.push(EchoBackend::start(name).await);
     }
-    let not_found = Nginx::start("").await;
+    let not_found = Nginx::start(ports::server(0), "").await;
     let ports: Vec<u16> = backends.iter().map(|it| it.port).chain([not_found.port]).collect();
     let servers: String = hosts.iter().enumerate().map(|(host, it)| server(host, it, &ports)).collect();
     let ingresses: String = hosts.iter().enumerate().map(|(host, it)| manifests(host, it)).collect();
     let services = SERVICES.iter().zip(&ports).map(|(name, port)| service("default", name, &[("127.0.0.1", *port)]));
-    let (nginx, gateway) =
-        (Nginx::start(&servers).await, ConvertedGateway::start(&ingresses, &services.collect::<Vec<_>>().join("---")));
+    let (nginx, gateway) = (
+        Nginx::start(ports::server(1), &servers).await,
+        ConvertedGateway::start(&ingresses, &services.collect::<Vec<_>>().join("---")),
+    );
     let conversion = conversion_of(&ingresses);
     let proof = prove(&conversion, &stand_in_certificate());
     assert!(proof.holds(), "{:#?}", proof.differences.iter().find(|it| it.known.is_none()));
@@ -186,7 +189,7 @@ async fn prediction_equals_nginx_and_envoy_differs_only_as_reported() {
 async fn compare_lists_only_the_requests_that_the_gateways_answer_differently() {
     let backend = EchoBackend::start("red").await;
     let served = [Generated { path: "/a".to_owned(), is_exact: false, annotation: PLAIN_ANNOTATIONS[0], service: 0 }];
-    let (ingress, not_found) = (manifests(0, &served), Nginx::start("").await);
+    let (ingress, not_found) = (manifests(0, &served), Nginx::start(ports::server(0), "").await);
     let server = server(0, &served, &[backend.port, 0, 0, not_found.port]);
     let gateway = ConvertedGateway::start(&ingress, &service("default", "red", &[("127.0.0.1", backend.port)]));
     get("h0.example.com/a").send_until(gateway.http, |it| it.status == 200, String::new).await;
@@ -197,12 +200,14 @@ async fn compare_lists_only_the_requests_that_the_gateways_answer_differently() 
             tokio::task::block_in_place(|| scope.spawn(run).join().expect("the plugin doesn't panic"))
         })
     };
-    let same = Nginx::start(&server).await;
+    let same = Nginx::start(ports::server(1), &server).await;
     let (exit, out, err) = compare(same.port);
     assert!(exit == Exit::Success && out.contains(" 0 differ"), "{out}{err}");
-    let different = Nginx::start(&server.replacen("location", "location /a/below/ { return 403; } location", 1)).await;
+    let different =
+        Nginx::start(ports::server(2), &server.replacen("location", "location /a/below/ { return 403; } location", 1))
+            .await;
     let (exit, out, err) = compare(different.port);
     let expected = "http://h0.example.com/a/below/x.js\n  old  403\n  new  200\n";
     assert!(exit == Exit::Problem && out.starts_with(expected) && out.contains(" 1 differ"), "{out}{err}");
-    assert_eq!(compare(gateway_tests::envoy::free_port()).0, Exit::Undetermined);
+    assert_eq!(compare(ports::CLOSED).0, Exit::Undetermined);
 }

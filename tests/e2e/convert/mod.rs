@@ -11,10 +11,10 @@ use gateway_shared::convert::input::Input;
 use gateway_shared::convert::options::Options;
 use gateway_shared::convert::proof::stand_ins::StandInCertificate;
 use gateway_tests::certificates::{CertAndKey, TestCa};
-use gateway_tests::envoy::{self, free_port};
+use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
-
-use crate::mistakes::commands::plugin;
+use gateway_tests::plugin::plugin;
+use gateway_tests::ports;
 
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 
@@ -29,7 +29,7 @@ fn stand_in_certificate() -> StandInCertificate {
     StandInCertificate { certificate, key }
 }
 
-/// A standalone agent that serves the output of `convert`, on free ports in place of 80 and 443.
+/// A standalone agent that serves the output of `convert`, on the tests' ports in place of 80 and 443.
 struct ConvertedGateway {
     _agent: StandaloneAgent,
     http: u16,
@@ -41,7 +41,7 @@ impl ConvertedGateway {
     fn start(ingresses: &str, others: &str) -> Self {
         let (_, manifests, summary) = plugin(&["convert", "-f", "-"], &format!("{ingresses}\n---\n{others}"));
         assert!(!manifests.is_empty(), "{summary}");
-        let (http, https) = (free_port(), free_port());
+        let (http, https) = (ports::HTTP, ports::HTTPS);
         let manifests = manifests
             .replace("HTTP\n    port: 80\n", &format!("HTTP\n    port: {http}\n"))
             .replace("HTTPS\n    port: 443\n", &format!("HTTPS\n    port: {https}\n"));

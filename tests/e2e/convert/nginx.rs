@@ -3,7 +3,6 @@
 use std::process::{Child, Command};
 
 use gateway_tests::client::get;
-use gateway_tests::envoy::free_port;
 use gateway_tests::wait;
 use tempfile::TempDir;
 
@@ -15,9 +14,9 @@ pub(super) struct Nginx {
 }
 
 impl Nginx {
-    /// Starts one with `servers`, in which `PORT` stands for its port. Unknown hosts get 404.
-    pub(super) async fn start(servers: &str) -> Self {
-        let (directory, port) = (tempfile::tempdir().expect("a temporary directory"), free_port());
+    /// Starts one with `servers`, in which `PORT` stands for `port`. Unknown hosts get 404.
+    pub(super) async fn start(port: u16, servers: &str) -> Self {
+        let directory = tempfile::tempdir().expect("a temporary directory");
         let temporary =
             ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(|it| format!("{it}_temp_path {it};")).concat();
         let config = format!(

@@ -5,12 +5,12 @@ use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::get;
 use gateway_tests::manifests::service;
+use gateway_tests::plugin::plugin;
 use gateway_tests::wait;
 use kubectl_gateway::exit::Exit;
 use tokio::net::TcpListener;
 
 use super::ConvertedGateway;
-use crate::mistakes::commands::plugin;
 
 /// The Ingress for `NAME.example.com`. Each line of `annotations` lacks the prefix.
 fn ingress(name: &str, annotations: &[&str], more: &str) -> String {

@@ -8,12 +8,13 @@ use base64::engine::general_purpose::STANDARD;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::browser::{self, Browser};
 use gateway_tests::client::get;
-use gateway_tests::envoy::{self, free_port};
+use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
+use gateway_tests::plugin::start_dashboard;
+use gateway_tests::ports;
+use gateway_tests::wait::{self, WAIT_TIMEOUT};
 use serde_json::json;
-
-use super::start_dashboard;
 
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
 
@@ -55,7 +56,7 @@ const ACCESSIBILITY_CHECK: &str = r#"(async () => {
 
 /// A shop: some of its Routes serve, others are as people get them wrong.
 async fn start_shop(program: &Path, backend: &EchoBackend) -> (StandaloneAgent, u16) {
-    let port = free_port();
+    let port = ports::HTTP;
     let gateway = GATEWAY.replace("port: 8080", &format!("port: {port}, hostname: '*.example.com'"));
     let services =
         ["cart", "search", "search-next", "pages"].map(|name| service("shop", name, &[("127.0.0.1", backend.port)]));
@@ -110,9 +111,12 @@ fn assert_accessible(browser: &mut Browser, page: &str) {
     for (width, dark) in [(360, false), (360, true), (1280, false), (1280, true)] {
         browser.set_viewport(width, dark);
         // Links take the colours of another light a moment after the page does.
-        let wrong = (0..20).map(|_| browser.evaluate(ACCESSIBILITY_CHECK)).find(|wrong| *wrong == json!([]));
-        let wrong = wrong.unwrap_or_else(|| browser.evaluate(ACCESSIBILITY_CHECK));
-        assert_eq!(wrong, json!([]), "{page} at {width}, dark: {dark}");
+        let is_accessible = || match browser.evaluate(ACCESSIBILITY_CHECK) {
+            problems if problems == json!([]) => Ok(()),
+            problems => Err(problems),
+        };
+        let what = format!("{page} at {width}, dark: {dark}");
+        wait::blocking(WAIT_TIMEOUT, &what, is_accessible).expect("the page is accessible");
         let picture = SCREENSHOTS.iter().find(|(of, at, light, _)| (*of, *at, *light) == (page, width, dark));
         if let Some((_, _, _, name)) = picture.filter(|_| std::env::var_os("BLESS").is_some()) {
             let bytes = STANDARD.decode(browser.screenshot()).expect("a picture");

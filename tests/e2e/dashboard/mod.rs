@@ -5,53 +5,10 @@
 
 mod browser_checks;
 
-use std::ffi::OsString;
-use std::io::Write;
-use std::sync::mpsc::{Sender, channel};
-use std::time::Duration;
-
 use gateway_tests::agent::Agent;
 use gateway_tests::client::{TestResponse, get, raw};
 use gateway_tests::manifests::{GATEWAY, http_route, service};
-use kubectl_gateway::render::style::Environment;
-
-/// Sends a command's output to a channel.
-struct FirstLine(Sender<String>);
-
-impl Write for FirstLine {
-    fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
-        // The receiver may be gone after the first line.
-        let _ = self.0.send(String::from_utf8_lossy(bytes).trim().to_owned());
-        Ok(bytes.len())
-    }
-
-    fn flush(&mut self) -> std::io::Result<()> {
-        Ok(())
-    }
-}
-
-/// Runs `dashboard --no-open` against the agent at this address, until the test ends; the port and the path it prints.
-pub(crate) fn start_dashboard(agent: &str) -> (u16, String) {
-    let words = ["kubectl-gateway", "dashboard", "--no-open", "--agent", agent].map(OsString::from).to_vec();
-    let (sender, printed) = channel();
-    std::thread::spawn(move || {
-        let mut errors = Vec::new();
-        let environment = Environment::default();
-        let exit = kubectl_gateway::run(
-            words,
-            &environment,
-            &mut std::io::empty(),
-            &mut FirstLine(sender.clone()),
-            &mut errors,
-        );
-        let _ = sender.send(format!("it ended with {exit:?}: {}", String::from_utf8_lossy(&errors)));
-    });
-    let address = printed.recv_timeout(Duration::from_secs(20)).expect("an address is printed");
-    let rest = address.strip_prefix("http://127.0.0.1:").unwrap_or_default();
-    assert!(!rest.is_empty(), "{address}");
-    let (port, path) = rest.split_once('/').expect("a port and a path");
-    (port.parse().expect("a port"), format!("/{path}"))
-}
+use gateway_tests::plugin::start_dashboard;
 
 /// An agent with a Route that is refused, and one whose author means harm.
 async fn start_agent() -> Agent {
