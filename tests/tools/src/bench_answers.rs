@@ -15,8 +15,8 @@ use gateway_shared::proto::v1::{
 use gateway_shared::trace::request::Request;
 use gateway_tests::agent::{self, Agent};
 use gateway_tests::benchmark::{BASE_OBJECTS, endpoint_slice, median, millis, route, service};
-use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
+use gateway_tests::{envoy, ports, wait};
 use kubectl_gateway::exit::Exit;
 use kubectl_gateway::render::style::Environment;
 
@@ -46,7 +46,7 @@ fn with_envoy(documents: &[&str], size: usize) -> anyhow::Result<()> {
     let envoy = envoy::find()?;
     let program = std::env::current_exe()?;
     let agent = program.with_file_name("gateway-agent");
-    let manifests = documents.join("\n---\n").replacen(r#""port":80"#, &format!(r#""port":{}"#, envoy::free_port()), 1);
+    let manifests = documents.join("\n---\n").replacen(r#""port":80"#, &format!(r#""port":{}"#, ports::HTTP), 1);
     let runtime = tokio::runtime::Runtime::new()?;
     let _within = runtime.enter();
     let host = StandaloneAgent::start(&agent.to_string_lossy(), &envoy, &[&manifests]);
@@ -56,11 +56,7 @@ fn with_envoy(documents: &[&str], size: usize) -> anyhow::Result<()> {
         ensure!(output.status.success(), "{words}: {}", String::from_utf8_lossy(&output.stderr));
         Ok(started.elapsed())
     };
-    let started = Instant::now();
-    while let Err(error) = timed("explain httproute/r1") {
-        ensure!(started.elapsed() < Duration::from_mins(2), "nothing serves: {error}");
-        std::thread::sleep(Duration::from_secs(1));
-    }
+    wait::blocking(Duration::from_mins(2), "a route that serves", || timed("explain httproute/r1"))?;
     println!("\n{size} routes in a real Envoy, from exec to exit");
     for words in [
         "explain httproute/r1",

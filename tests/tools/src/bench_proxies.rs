@@ -8,7 +8,7 @@ use futures::future::try_join_all;
 use gateway_shared::xds::table::ResourceType;
 use gateway_tests::agent::{configuration, write};
 use gateway_tests::benchmark::endpoint_slice;
-use gateway_tests::envoy::free_port;
+use gateway_tests::{ports, wait};
 use tempfile::TempDir;
 use tokio::time::sleep;
 
@@ -117,7 +117,7 @@ impl Agent {
         std::fs::create_dir(&objects)?;
         write_routes(&objects, routes);
         std::fs::write(&config, configuration(&objects, ""))?;
-        let (log, address) = (std::fs::File::create(log)?, format!("127.0.0.1:{}", free_port()));
+        let (log, address) = (std::fs::File::create(log)?, format!("127.0.0.1:{}", ports::XDS));
         let mut command = Command::new(binary("gateway-agent")?);
         command.arg("--config").arg(config).arg("--state-dir").arg(state).arg("--xds-address").arg(&address);
         command.args(["api", "admin", "metrics", "wasm"].map(|server| format!("--{server}-address=127.0.0.1:0")));
@@ -127,14 +127,8 @@ impl Agent {
 
     /// Waits until the agent listens, and connects a proxy.
     async fn first_proxy(&self, routes: usize) -> anyhow::Result<(Proxy, Vec<Subscription>)> {
-        let started = Instant::now();
-        let mut proxy = loop {
-            match Proxy::open(&self.url, 0).await {
-                Ok(proxy) => break proxy,
-                Err(error) => ensure!(started.elapsed() < Duration::from_mins(1), "no xDS server: {error:#}"),
-            }
-            sleep(Duration::from_millis(100)).await;
-        };
+        let connect = async || Proxy::open(&self.url, 0).await;
+        let mut proxy = wait::within(Duration::from_mins(1), "the xDS server", connect).await?;
         let subscriptions = proxy.discover(routes).await?;
         Ok((proxy, subscriptions))
     }

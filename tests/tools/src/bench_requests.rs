@@ -10,16 +10,16 @@ use anyhow::{Context as _, ensure};
 use gateway_tests::benchmark::{BASE_OBJECTS, route, service};
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::{get, loopback};
-use gateway_tests::envoy::{self, free_port};
+use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
-use gateway_tests::host_admin;
+use gateway_tests::{host_admin, ports, wait};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::process::{Process, binary, last_lines, raise_file_limit};
 
 const ROUTES: usize = 5_000;
-const LISTENERS: usize = 200;
+const LISTENERS: u16 = 200;
 const CONNECTIONS: usize = 16;
 const ROUND: Duration = Duration::from_millis(500);
 const IDLE: Duration = Duration::from_secs(10);
@@ -105,9 +105,9 @@ async fn cpu(args: &Args, backend: u16) -> anyhow::Result<()> {
     let kinds = if args.only == Some(Part::Successes) { 1 } else { TRAFFIC.len() };
     let mut samples: Vec<Vec<Vec<[Sample; 2]>>> = vec![Vec::new(); kinds];
     for pair in 0..args.pairs {
-        let start = |is_on: bool| Proxy::start(is_on && !args.control, backend, 1, 0);
+        let start = |side: u16, is_on: bool| Proxy::start(side, is_on && !args.control, backend, 1, 0);
         let is_swapped = pair % 2 == 1;
-        let (first, second) = (start(!is_swapped).await?, start(is_swapped).await?);
+        let (first, second) = (start(0, !is_swapped).await?, start(1, is_swapped).await?);
         first.pin()?;
         second.pin()?;
         for (traffic, samples) in TRAFFIC.into_iter().zip(&mut samples) {
@@ -152,9 +152,9 @@ fn spread(values: impl Iterator<Item = f64>) -> [f64; 3] {
 }
 
 /// Prints memory and idle CPU.
-async fn footprint(args: &Args, title: &str, backend: u16, routes: usize, listeners: usize) -> anyhow::Result<()> {
-    let on = Proxy::start(!args.control, backend, routes, listeners).await?;
-    let off = Proxy::start(false, backend, routes, listeners).await?;
+async fn footprint(args: &Args, title: &str, backend: u16, routes: usize, listeners: u16) -> anyhow::Result<()> {
+    let on = Proxy::start(0, !args.control, backend, routes, listeners).await?;
+    let off = Proxy::start(1, false, backend, routes, listeners).await?;
     let (with, without) = tokio::try_join!(on.footprint(routes), off.footprint(routes))?;
     println!("\n{title:<40} {:>8} {:>8}  ratio", "log on", "off");
     let rows =
@@ -175,18 +175,20 @@ struct Proxy {
 }
 
 impl Proxy {
-    async fn start(has_log: bool, backend: u16, routes: usize, listeners: usize) -> anyhow::Result<Self> {
-        let port = free_port();
+    /// `side` is 0 or 1. The two sides have different ports.
+    async fn start(side: u16, has_log: bool, backend: u16, routes: usize, listeners: u16) -> anyhow::Result<Self> {
+        let first_listener = side * (LISTENERS + 1);
+        let port = ports::listener(first_listener);
         let flags = if has_log { "" } else { "runtimeFlags: {disabled: [RequestLog]}\n" };
         let (program, settings) = (binary("gateway-agent")?, format!("{ENVOY_PROXY}{flags}"));
-        let objects = objects(port, backend, routes, listeners).join("\n---\n");
+        let objects = objects(first_listener, backend, routes, listeners).join("\n---\n");
         let host =
             StandaloneAgent::start_with_config(&program.to_string_lossy(), &envoy::find()?, &settings, &[&objects]);
-        let started = Instant::now();
-        while !get("r0.example.com/200").send(port).await.is_ok_and(|it| it.status == 200) {
-            ensure!(started.elapsed() < Duration::from_mins(2), "nothing serves; {}", last_lines(&host.log()));
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
+        let serves = async || match get("r0.example.com/200").send(port).await {
+            Ok(response) if response.status == 200 => Ok(()),
+            other => Err(other),
+        };
+        wait::within(Duration::from_mins(2), "a response", serves).await.with_context(|| last_lines(&host.log()))?;
         let envoy_id = host_admin::process_id(&host.state()).await?;
         let agent = Process::of(host.agent_id().context("the agent has exited")?);
         Ok(Self { host, port, agent, envoy: Process::of(envoy_id.cast_unsigned()), envoy_id })
@@ -257,20 +259,21 @@ impl Proxy {
     }
 }
 
-/// A Gateway with HTTP on `port` and `listeners` HTTPS ports, and `routes` routes to `backend`.
-fn objects(port: u16, backend: u16, routes: usize, listeners: usize) -> Vec<String> {
+/// A Gateway with HTTP on the port of `first_listener` and HTTPS on the next `listeners` ones, and `routes` routes to `backend`.
+fn objects(first_listener: u16, backend: u16, routes: usize, listeners: u16) -> Vec<String> {
+    let port = ports::listener(first_listener);
     let slice = |index| {
         format!(
             r#"{{"apiVersion":"discovery.k8s.io/v1","kind":"EndpointSlice","metadata":{{"name":"s{index}-1","namespace":"bench","labels":{{"kubernetes.io/service-name":"s{index}"}}}},"addressType":"IPv4","ports":[{{"name":"http","port":{backend}}}],"endpoints":[{{"addresses":["127.0.0.1"]}}]}}"#
         )
     };
     // A Gateway has at most 64 listeners of its own.
-    let set = |index| {
+    let set = |index: u16| {
         format!(
             "{{apiVersion: gateway.networking.k8s.io/v1, kind: ListenerSet, metadata: {{name: l{index}, namespace: bench}}, \
              spec: {{parentRef: {{name: edge}}, listeners: [{{name: https, protocol: HTTPS, port: {}, \
              tls: {{certificateRefs: [{{name: tls}}]}}}}]}}}}",
-            free_port()
+            ports::listener(first_listener + 1 + index)
         )
     };
     let own = format!(r#""port":{port}}}],"allowedListeners":{{"namespaces":{{"from":"Same"}}}}"#);

@@ -20,6 +20,7 @@ const KNOWN_REJECTIONS: &[&str] = &[
     "Invalid path: /certs/ca.crt",
     "Failed to load dynamic module: /usr/lib/envoy/modules/",
     "Unable to open Maxmind database file",
+    r#"script load error: [string "local json = require("json")..."]:1: module 'json' not found"#,
     "cluster must support HTTP/2 for gRPC healthchecking",
 ];
 
@@ -51,7 +52,9 @@ pub(crate) async fn run(args: &Args) -> anyhow::Result<usize> {
     println!("Envoy {version}");
     let version = EnvoyVersion::parse(&version).context("Envoy's version can't be parsed")?;
     let mut cases = cases::read(folders, only)?;
-    cases.iter_mut().for_each(|case| case.run_on(version));
+    for case in &mut cases {
+        case.run_on(version);
+    }
     let mut judge = EnvoyValidator::start(&program);
     let began = Instant::now();
     let mut served = 0;

@@ -2,6 +2,7 @@
 
 mod bench;
 mod bench_answers;
+mod bench_delays;
 mod bench_plugin;
 mod bench_proxies;
 mod bench_requests;
@@ -17,6 +18,7 @@ use std::process::ExitCode;
 use clap::Parser;
 
 /// The agent's allocator, so that benchmarks measure its time and memory.
+#[cfg(feature = "jemalloc")]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
@@ -25,6 +27,8 @@ enum Tool {
     Bench(bench::Args),
     /// Measures how long a warm agent takes to respond to the plugin.
     BenchAnswers,
+    /// Measures how long changes, verdicts, reconnects, a shutdown and hostile input take.
+    BenchDelays,
     /// Measures the time and memory that the plugin needs for large inputs.
     BenchPlugin,
     BenchProxies(bench_proxies::Args),
@@ -40,6 +44,7 @@ fn main() -> anyhow::Result<ExitCode> {
     let passed = match Tool::parse() {
         Tool::Bench(args) => bench::run(&args).map(|()| true)?,
         Tool::BenchAnswers => bench_answers::run().map(|()| true)?,
+        Tool::BenchDelays => runtime()?.block_on(bench_delays::run()).map(|()| true)?,
         Tool::BenchPlugin => bench_plugin::run().map(|()| true)?,
         Tool::BenchProxies(args) => runtime()?.block_on(bench_proxies::run(&args)).map(|()| true)?,
         Tool::BenchRequests(args) => runtime()?.block_on(bench_requests::run(&args)).map(|()| true)?,

@@ -3,12 +3,12 @@
 mod objects;
 mod traffic;
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
-use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
-use tokio::time::{MissedTickBehavior, interval, sleep};
+use gateway_tests::{envoy, ports, wait};
+use tokio::time::{MissedTickBehavior, interval};
 
 use self::objects::Objects;
 use self::traffic::Traffic;
@@ -40,7 +40,7 @@ pub(crate) struct Args {
 pub(crate) async fn run(args: &Args) -> anyhow::Result<bool> {
     raise_file_limit()?;
     let mut host = StandaloneAgent::start(&binary("gateway-agent")?.to_string_lossy(), &envoy::find()?, &[]);
-    let mut objects = Objects::create(host.objects(), envoy::free_port(), args.seed).await;
+    let mut objects = Objects::create(host.objects(), ports::HTTP, args.seed).await;
     println!("{} changes, {} kills, seed {}", args.changes, args.kills, args.seed);
     converge(&host, &objects).await?;
     let traffic = Traffic::start(objects.port);
@@ -100,10 +100,6 @@ async fn memory(host: &StandaloneAgent, objects: &Objects) -> anyhow::Result<f64
 
 /// Waits until Envoy serves exactly what the files contain.
 async fn converge(host: &StandaloneAgent, objects: &Objects) -> anyhow::Result<()> {
-    let started = Instant::now();
-    while let Err(error) = objects.verify().await {
-        ensure!(started.elapsed() < Duration::from_mins(1), "{error:#}\n{}", last_lines(&host.log()));
-        sleep(Duration::from_millis(200)).await;
-    }
-    Ok(())
+    let verified = wait::within(Duration::from_mins(1), "all changes", async || objects.verify().await).await;
+    verified.with_context(|| last_lines(&host.log()))
 }
