@@ -212,7 +212,11 @@ mod tests {
     fn render_with(script: &str) -> (Result<String, ToolError>, Vec<String>) {
         let directory = tempfile::tempdir().unwrap();
         let tool = directory.path().join("tool");
-        std::fs::write(&tool, format!("#!/usr/bin/env bash\n{script}\n")).unwrap();
+        // A child writes the file. A descriptor of ours could be inherited by another thread's fork, and then the
+        // kernel would refuse to run the file (ETXTBSY).
+        let content = format!("#!/usr/bin/env bash\n{script}\n");
+        let written = Command::new("sh").args(["-c", r#"printf %s "$0" > "$1""#, &content]).arg(&tool).status();
+        assert!(written.unwrap().success());
         std::fs::set_permissions(&tool, std::fs::Permissions::from_mode(0o700)).unwrap();
         let budget = RenderBudget::new(TIME);
         let output = render(Command::new(tool).arg("build"), NetworkAccess::Blocked, &budget);
