@@ -2,7 +2,10 @@
 # The tests in a cluster, from nothing to nothing: brings it up where it isn't, builds, gives it the images, runs the
 # tests inside of it, and takes down what it brought up. Words choose tests by name.
 #
-#   hack/test-cluster.sh [--quick | --long] [NAME ...]
+#   hack/test-cluster.sh [--quick | --long] [--no-build] [NAME ...]
+#   hack/test-cluster.sh --build-only
+#
+# --build-only needs no cluster. --no-build uses what it built, and does not run Cargo.
 #
 # KEEP=1 leaves the cluster up. Where no cluster can be had, it says what is missing and fails.
 set -euo pipefail
@@ -10,21 +13,25 @@ cd "$(dirname "$0")/.."
 
 names=
 length='all()'
+mode=
 for word in "$@"; do
   case $word in
     --quick) length='not test(~::long::)' ;;
     --long) length='test(~::long::) + test(/^[0-9]+_(install|quickstart)::/)' ;;
-    -*) echo "error: unknown flag $word; the flags are --quick and --long" >&2; exit 64 ;;
+    --build-only | --no-build) mode=$word ;;
+    -*) echo "error: unknown flag $word; the flags are --quick, --long, --build-only and --no-build" >&2; exit 64 ;;
     *) names="$names $word" ;;
   esac
 done
 
-if ! which=$(hack/cluster.sh where 2>&1); then
+if [ "$mode" = --build-only ]; then
+  which=
+elif ! which=$(hack/cluster.sh where 2>&1); then
   echo "error: no cluster for the tests: $which" >&2
   echo "See tests/cluster-tools/README.md for the requirements of the local cluster, and for how to use kind." >&2
   exit 1
 fi
-echo "tests in $which"
+[ -z "$which" ] || echo "tests in $which"
 target=$(readlink -f "${CARGO_TARGET_DIR:-target}")
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -1)
 export AGENT_IMAGE=${AGENT_IMAGE:-ghcr.io/gateway-agent/gateway-agent:v$version}
@@ -44,6 +51,8 @@ build() {
   # What a test doesn't need, an image doesn't either.
   strip -o "$target/cluster/gateway-agent" "$target/debug/gateway-agent" 2>/dev/null ||
     cp "$target/debug/gateway-agent" "$target/cluster/gateway-agent"
+  # Another build may replace the plugin while the tests run.
+  cp -f "$target/debug/kubectl-gateway" "$target/cluster/bin/"
 }
 
 # Sets `selection` to nextest's arguments. A test that can't run in this cluster is skipped, and fails if it was named.
@@ -70,12 +79,18 @@ suite() {
 
 nextest=$(hack/get-nextest.sh)
 built=(--profile cluster --cargo-metadata "$target/cluster/cargo.json" --binaries-metadata "$target/cluster/binaries.json")
+mkdir -p "$target/cluster/bin"
+if [ "$mode" != --no-build ]; then
+  timed build
+elif [ ! -e "$target/cluster/bin/kubectl-gateway" ]; then
+  echo "error: nothing is built; run hack/test-cluster.sh --build-only first" >&2
+  exit 1
+fi
+[ "$mode" != --build-only ] || exit 0
+select_tests
 HELM_BINARY=$(hack/get-helm.sh)
 was_up=$(hack/cluster.sh is-up)
-mkdir -p "$target/cluster"
 hack/get-debian.sh prometheus promtool || echo "the tests that need Prometheus will fail" >&2
-timed build
-select_tests
 timed hack/cluster.sh up
 timed hack/cluster.sh images
 timed suite
@@ -84,7 +99,7 @@ processes=${GATEWAY_CLUSTER_DIR:-$HOME/.cache/gateway-cluster}/run
 [ "$which" = "a cluster made on this machine" ] || processes=
 [ -z "$processes" ] || hack/cluster.sh exec kubectl apply -f tests/cluster/quick-startup.yaml >/dev/null
 status=0
-hack/cluster.sh exec env "PATH=$target/debug:$PATH" "GATEWAY_TEST_PROCESSES=$processes" "HELM_BINARY=$HELM_BINARY" \
+hack/cluster.sh exec env "PATH=$target/cluster/bin:$PATH" "GATEWAY_TEST_PROCESSES=$processes" "HELM_BINARY=$HELM_BINARY" \
   "GATEWAY_TEST_DEFINITIONS=$(hack/cluster.sh definitions)" "GATEWAY_TEST_SUITE=$target/cluster/conformance.test" \
   "RUST_LIB_BACKTRACE=${RUST_LIB_BACKTRACE:-0}" \
   "$nextest" nextest run "${built[@]}" "${selection[@]}" --test-threads 1 --failure-output immediate || status=$?
