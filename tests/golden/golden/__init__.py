@@ -1,0 +1,1 @@
+"""The scorer and the importer of the golden cases."""
