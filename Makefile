@@ -4,7 +4,11 @@ export PROFILES TESTS FEATURES MODE INSTALL LOG
 PAIRS ?= $(CORPUS)/../pairs
 PYTHON := .venv/bin/python
 TARGET := $(or $(CARGO_TARGET_DIR),target)
-SCORE := $(PYTHON) $(CORPUS)/score --bin $(TARGET)/debug/kubectl-gateway --known tests/golden/known.yaml --diff 5
+# The golden cases: those that are made from PEER_SOURCE, or those in CORPUS.
+CASES := $(if $(PEER_SOURCE),$(TARGET)/golden/cases,$(CORPUS))
+CASE_SET := $(if $(PEER_SOURCE),--set source $(CASES),$(if $(PAIRS),--set corpus) $(CORPUS) $(PAIRS))
+# For tests that open no port. .cargo/config.toml makes the others run one at a time.
+THREADS := RUST_TEST_THREADS=$$(getconf _NPROCESSORS_ONLN)
 TOOLS := cargo run --quiet --locked --bin gateway-tools --
 
 .DEFAULT_GOAL := help
@@ -20,7 +24,7 @@ demo: ## Serve examples/quickstart with Envoy and explain two routes
 	ENVOY_BINARY="$$envoy" $(TARGET)/debug/demo
 
 build: ## Build the release binaries into target/release and target/programs
-	cargo build --locked --release --bin gateway-agent --bin kubectl-gateway
+	cargo build --locked --release --features gateway-agent/jemalloc --bin gateway-agent --bin kubectl-gateway
 	@mkdir -p target/programs && cp -f $(addprefix $(TARGET)/release/,gateway-agent kubectl-gateway) target/programs
 
 size: build ## Show the size of the release binaries by crate
@@ -50,23 +54,33 @@ check-platforms: .venv/cross ## Check that the plugin compiles for macOS and Win
 test-krew: ## Install, run and uninstall the plugin with krew
 	hack/test-krew.sh
 
-test: ## Run all tests that need no golden cases or cluster; gets Envoy, Helm and the rate limit service and, as root, missing Debian packages
+test: ## Run all tests that need no golden cases or cluster; gets their tools and, as root, missing Debian packages ([ONLY=cors])
 	@hack/check-tools.sh test
-	@envoy=$$(hack/get-envoy.sh) && oldest=$$(hack/get-envoy.sh oldest) && limits=$$(hack/get-ratelimit.sh) && helm=$$(hack/get-helm.sh) && \
-	ENVOY_BINARY="$$envoy" OLDEST_ENVOY_BINARY="$$oldest" RATELIMIT_BINARY="$$limits" HELM_BINARY="$$helm" \
-	  PATH="$$(dirname "$$helm"):$$PATH" cargo test --locked --workspace
-	@echo "not run: ignored tests and golden cases (make score), the CRD check (make crds), cluster tests (make test-cluster)"
+	@hack/nextest.sh $(ONLY)
+	@echo "not run: golden cases (make score), generated files (make crds protos), tests that need root or a cluster (make test-root test-cluster)"
+
+# gateway-tools has no library, so nothing of it is built. It stays selected to keep the features of `--workspace`.
+SLOW_CRATES := gateway-agent kubectl-gateway gateway-tests gateway-demo gateway-convert gateway-shared gateway-install
+.PHONY: test-fast test-root
+test-fast: ## Run the tests from manifests to xDS and reports; needs no Envoy or other tool ([ONLY=cors])
+	$(THREADS) cargo test --quiet --locked --workspace $(SLOW_CRATES:%=--exclude %) --lib --test pipeline $(ONLY)
+
+test-root: ## Check, as root, that another user can't open a standalone agent's sockets and files
+	@hack/nextest.sh --test e2e --run-ignored only file_permissions::
 
 crds: ## Check that the CRD files match the Rust types; BLESS=1 regenerates them
 	cargo test --locked --workspace --features gateway-api/crds --test crds
 
+.PHONY: protos
+protos: ## Check that the generated protobuf code matches the .proto files; BLESS=1 regenerates it
+	cargo test --locked $(CARGO_FLAGS) -p gateway-proto --features generator --test generated
+
 mistakes: ## Check that explain diagnoses common mistakes and that its fixes work ([MISTAKE=port])
-	@envoy=$$(hack/get-envoy.sh) && ENVOY_BINARY="$$envoy" \
-	cargo test --quiet --locked --workspace --test e2e -- --nocapture every_mistake
+	@hack/nextest.sh --test mistakes $(MISTAKE)
 
 verdicts: ## Compare the traffic verdict with what real clients get, for generated seeds or known cases ([SEEDS=500] [FIRST_SEED=1] or [CASE=tls])
-	@envoy=$$(hack/get-envoy.sh) && ENVOY_BINARY="$$envoy" SEEDS=$(or $(SEEDS),500) FIRST_SEED=$(FIRST_SEED) CASE=$(CASE) \
-	cargo test --quiet --locked --workspace --test e2e -- --nocapture verdicts::$(if $(CASE),cases,generated)
+	@SEEDS=$(or $(SEEDS),500) FIRST_SEED=$(FIRST_SEED) \
+	hack/nextest.sh --test verdicts --filterset 'test(/^$(if $(CASE),cases::.*$(CASE),generated::)/)'
 
 values: ## Compare our validation of unusual values with Envoy's ([VALUES="--count 2000 --seed 1 --only formats"])
 	@envoy=$$(hack/get-envoy.sh) && ENVOY_BINARY="$$envoy" $(TOOLS) values $(VALUES)
@@ -80,14 +94,20 @@ feature-pairs-all: .venv/feature-pairs ## Check that all pairs of features work 
 	@envoy=$$(hack/get-envoy.sh) && oldest=$$(hack/get-envoy.sh oldest) && $(PYTHON) tests/feature-pairs/run.py \
 	  --agent "$(or $(BINARIES),$(TARGET)/debug)/gateway-agent" --envoy "$$envoy" --envoy "$$oldest" $(FEATURE_PAIRS)
 
-envoy-accepts: corpus ## Check that both Envoy versions accept the xDS of the golden cases and their mutations (CORPUS=DIR [ACCEPTS="--only tls --mutants 1000 --seed 2"])
-	@envoy=$$(hack/get-envoy.sh) && ENVOY_BINARY="$$envoy" $(TOOLS) envoy-accepts $(CORPUS)/translate $(ACCEPTS)
-	@envoy=$$(hack/get-envoy.sh oldest) && ENVOY_BINARY="$$envoy" $(TOOLS) envoy-accepts $(CORPUS)/translate $(ACCEPTS)
+envoy-accepts: corpus ## Check that both Envoy versions accept the xDS of the golden cases and their mutations (PEER_SOURCE=DIR or CORPUS=DIR [ACCEPTS="--only tls --mutants 1000 --seed 2"])
+	@hack/get-envoy.sh >/dev/null && hack/get-envoy.sh oldest >/dev/null && cargo build --quiet --locked --bin gateway-tools
+	@$(MAKE) --no-print-directory --jobs 2 --output-sync default-envoy-accepts oldest-envoy-accepts
+
+# Each mostly waits for its Envoy, so they run at the same time.
+.PHONY: default-envoy-accepts oldest-envoy-accepts
+default-envoy-accepts:
+	@ENVOY_BINARY="$$(hack/get-envoy.sh)" $(TARGET)/debug/gateway-tools envoy-accepts $(CASES)/translate $(ACCEPTS)
+oldest-envoy-accepts:
+	@ENVOY_BINARY="$$(hack/get-envoy.sh oldest)" $(TARGET)/debug/gateway-tools envoy-accepts $(CASES)/translate $(ACCEPTS)
 
 .PHONY: ingress-samples
 ingress-samples: ## Convert real Ingresses, and check the proof and that Envoy accepts each result (SAMPLES=DIR)
-	@envoy=$$(hack/get-envoy.sh) && ENVOY_BINARY="$$envoy" INGRESS_SAMPLES="$(abspath $(SAMPLES))" \
-	  cargo test --locked --workspace --test e2e -- --ignored --nocapture convert::samples
+	@INGRESS_SAMPLES="$(abspath $(SAMPLES))" hack/nextest.sh --test e2e --run-ignored only --no-capture convert::samples
 
 fuzz: ## Fuzz manifests or one parser, and fail on a panic ([CORPUS=DIR] [FUZZ="--minutes 60 --seed 2 --parser cel --envoy"])
 	@envoy=$$(hack/get-envoy.sh) && ENVOY_BINARY="$$envoy" $(TOOLS) fuzz $(CORPUS:%=%/translate) $(FUZZ)
@@ -96,7 +116,7 @@ fuzz: ## Fuzz manifests or one parser, and fail on a panic ([CORPUS=DIR] [FUZZ="
 fuzz-guided: ## Fuzz our own parsers with coverage guidance, ten minutes each ([TARGETS="bundle yaml_limits"] [MINUTES=10])
 	MINUTES=$(MINUTES) tests/fuzz/run.sh $(TARGETS)
 
-test-cluster: ## Run the cluster tests in a local cluster, or in the cluster in KUBECONFIG ([ONLY="NAME …"] or [ONLY=--quick])
+test-cluster: ## Run the cluster tests in a local cluster, or in the cluster in KUBECONFIG ([ONLY="NAME …"], [ONLY=--quick] or [ONLY=--long])
 	hack/test-cluster.sh $(ONLY)
 
 test-ipv6: ## Test install, traffic and explain in local IPv6-only and dual-stack clusters
@@ -123,7 +143,7 @@ conformance: ## Run the Gateway API conformance suite ([PROFILES=…] [TESTS=…
 UNLINTED := .ci/run tests/cluster-tools/conformance/run.sh $(addprefix hack/,cluster.sh get-envoy.sh \
 	get-ratelimit.sh image.sh release.py size.py static-agent.sh test-cluster.sh test-krew.sh)
 SCRIPTS := $(filter-out $(UNLINTED),$(wildcard .ci/* hack/* hack/*/* tests/cluster-tools/* tests/cluster-tools/*/*))
-LINT_PYTHON := tests/chaos tests/cluster-tools/cluster tests/cluster-tools/bench tests/cluster-tools/bench-table tests/migration tests/feature-pairs tests/fuzz/seeds.py $(filter %.py,$(SCRIPTS))
+LINT_PYTHON := tests/chaos tests/cluster-tools/cluster tests/cluster-tools/bench tests/cluster-tools/bench-table tests/migration tests/feature-pairs tests/golden tests/fuzz/seeds.py $(filter %.py,$(SCRIPTS))
 LINT_SHELL := $(wildcard tests/fuzz/*.sh) $(filter %.sh,$(SCRIPTS))
 
 .venv/linters: hack/lint-requirements.txt
@@ -160,10 +180,10 @@ lint: lint-scripts lint-wording lint-workflows deny ## Check formatting, lints, 
 
 .PHONY: bench-programs bench-cluster soak
 bench-programs:
-	cargo build --quiet --locked --release --bin gateway-tools --bin gateway-agent --bin kubectl-gateway
+	cargo build --quiet --locked --release --features gateway-tools/jemalloc --bin gateway-tools --bin gateway-agent --bin kubectl-gateway
 
 bench: bench-programs ## Measure translation, queries, the request log, many proxies, the plugin and, in a local cluster, the whole agent
-	@envoy=$$(hack/get-envoy.sh) && for tool in bench bench-answers bench-requests bench-proxies bench-plugin; do \
+	@envoy=$$(hack/get-envoy.sh) && for tool in bench bench-answers bench-requests bench-proxies bench-plugin bench-delays; do \
 		ENVOY_BINARY="$$envoy" $(TARGET)/release/gateway-tools $$tool || exit; \
 	done
 	@if why=$$(hack/cluster.sh where 2>&1); then hack/bench-agent.sh; else echo "not run: the whole agent: $$why"; fi
@@ -174,16 +194,18 @@ bench-cluster: ## Measure any control plane that is installed in a cluster on th
 soak: bench-programs ## Make 10,000 changes under traffic, and kill the agent 20 times ([SOAK="--changes 1000 --kills 2 --seed 2"])
 	@envoy=$$(hack/get-envoy.sh) && ENVOY_BINARY="$$envoy" $(TARGET)/release/gateway-tools soak $(SOAK)
 
-.PHONY: corpus
-corpus:
-	@test -x "$(CORPUS)/score" || { echo "error: the golden cases are not in the repository; pass CORPUS=DIR" >&2; exit 1; }
+.PHONY: corpus test-scorer
+corpus: $(if $(PEER_SOURCE),$(PYTHON))
+	$(if $(PEER_SOURCE),$(PYTHON) tests/golden/import_cases.py "$(PEER_SOURCE)" $(TARGET)/golden)
+	@test -d "$(CASES)/translate" || { echo "error: the golden cases are not in the repository; pass a checkout of Envoy Gateway 1.9.0 as PEER_SOURCE=DIR, or cases as CORPUS=DIR" >&2; exit 1; }
 
-score: corpus $(PYTHON) ## Compare the output with the golden cases, except for the differences in tests/golden/known.yaml (CORPUS=DIR)
+test-scorer: $(PYTHON) ## Test the scorer of the golden cases, and that tests/golden/known.yaml excuses no lost protection
+	$(PYTHON) tests/golden/test_golden.py
+
+score: corpus test-scorer ## Compare the output with Envoy Gateway's, except for the differences in tests/golden/known.yaml (PEER_SOURCE=DIR or CORPUS=DIR [PAIRS=DIR] [SCORE="--only xds/jwt"])
 	cargo build --locked --bin kubectl-gateway
-	CORPUS=$(abspath $(CORPUS)) cargo test --locked --workspace --test integration -- --ignored
-	$(SCORE) --corpus $(CORPUS) --min-translate 100 --min-xds 100 --min-infra 100
-	$(SCORE) --corpus $(PAIRS) --min-translate 100 --min-xds 100
-	$(PYTHON) hack/score_empty_output.py $(CORPUS)/score $(CORPUS) $(PAIRS)
+	$(THREADS) CORPUS=$(abspath $(CASES)) cargo test --locked --workspace --test properties -- --ignored $(if $(PEER_SOURCE),--skip golden_infra_inputs)
+	$(PYTHON) tests/golden/score.py --bin $(TARGET)/debug/kubectl-gateway $(CASE_SET) $(SCORE)
 
 $(PYTHON):
 	python3 -m venv .venv
