@@ -42,7 +42,10 @@ async fn two_hundred_switches_of_the_backend_lose_no_request() {
     let mut expected = "cart";
     for switch in 1..=SWITCHES {
         expected = if expected == "cart" { "stock" } else { "cart" };
-        fixture.agent.write("checkout.yaml", &[&route_to(&format!("checkout-{}", switch % 2), expected)]);
+        let attached = route_to(&format!("checkout-{}", switch % 2), expected);
+        // The previous Route moves to another Gateway. If it left the file, the agent would keep it for a second.
+        let detached = route_to(&format!("checkout-{}", 1 - switch % 2), expected).replace("name: edge", "name: other");
+        fixture.agent.write("checkout.yaml", &[&attached, &detached]);
         fixture.wait_for_response(&get("x/"), |response| response.backend() == expected).await;
     }
     let tally = load.stop().await;
