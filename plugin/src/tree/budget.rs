@@ -45,6 +45,8 @@ pub(crate) enum RenderLimit {
     Time(Duration),
     ToolOutput,
     ToolMemory,
+    /// A chart that depends on itself has no end.
+    ChartCycle,
 }
 
 impl fmt::Display for RenderLimit {
@@ -55,6 +57,7 @@ impl fmt::Display for RenderLimit {
             Self::Time(time) => write!(f, "rendering takes longer than the limit of {time:?}"),
             Self::ToolOutput => write!(f, "a tool prints more than the limit of {} MiB", MAX_TOOL_OUTPUT >> 20),
             Self::ToolMemory => write!(f, "a tool uses more memory than the limit of {} MiB", MAX_TOOL_MEMORY >> 20),
+            Self::ChartCycle => write!(f, "a chart depends on itself"),
         }
     }
 }

@@ -6,6 +6,7 @@ use super::flux::kustomization;
 use super::{GATEWAY, ROUTE, Repository};
 
 const BYTES: &str = "rendering needs more than the limit of 512 MiB";
+const CYCLE: &str = "app: a chart depends on itself";
 const OBJECTS: &str = "rendering makes more than the limit of 500000 objects";
 
 fn chart(template: &str) -> Repository {
@@ -75,7 +76,16 @@ fn chart_that_depends_on_itself_many_times_is_refused() {
     let repository = chart("");
     let dependencies = "- {name: app, version: 1.0.0, repository: 'file://.'}\n".repeat(50);
     repository.write("app/Chart.yaml", &format!("{}dependencies:\n{dependencies}", repository.read("app/Chart.yaml")));
-    repository.write("app/large.txt", &"x".repeat(8 << 20));
+    repository.analyze().is(Exit::BadInput, &[CYCLE]);
+}
+
+#[test]
+fn chart_that_depends_on_a_large_chart_many_times_is_refused() {
+    let repository = chart("");
+    let dependencies = "- {name: large, version: 1.0.0, repository: 'file://../large'}\n".repeat(100);
+    repository.write("app/Chart.yaml", &format!("{}dependencies:\n{dependencies}", repository.read("app/Chart.yaml")));
+    repository.write("large/Chart.yaml", "apiVersion: v2\nname: large\nversion: 1.0.0\n");
+    repository.write("large/large.txt", &"x".repeat(8 << 20));
     repository.analyze().is(Exit::BadInput, &[BYTES]);
 }
 
@@ -101,12 +111,11 @@ fn chart_that_fills_the_memory_is_stopped() {
 }
 
 #[test]
-fn chart_that_depends_on_itself_through_a_link_is_named() {
+fn chart_that_depends_on_itself_through_a_link_is_refused() {
     let repository = chart(ROUTE);
     let dependencies = "- {name: app, version: 1.0.0, repository: 'file://again'}\n".repeat(20);
     repository
         .write("app/Chart.yaml", &format!("apiVersion: v2\nname: app\nversion: 1.0.0\ndependencies:\n{dependencies}"));
     std::os::unix::fs::symlink(".", repository.path("app/again")).unwrap();
-    let output = repository.analyze();
-    assert!(output.1.contains("the chart app depends on itself"), "{}", output.1);
+    repository.analyze().is(Exit::BadInput, &[CYCLE]);
 }

@@ -58,8 +58,9 @@ fn secret_that_three_listeners_lack_gives_one_finding_that_names_them_all() {
 
 #[test]
 fn suggested_secret_is_advised_for_every_listener_that_names_the_missing_one() {
-    let gateway = gateway_with_certificates(&["shops", "shops"]);
-    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: shop, namespace: infra}\n";
+    let gateway = gateway_with_certificates(&["shops", "shops", "shop"]);
+    let secret = "apiVersion: cert-manager.io/v1\nkind: Certificate\nmetadata: {name: shop, namespace: infra}\n\
+                  spec: {secretName: shop, dnsNames: ['*.example.com']}\n";
     let advice = ["did you mean Secret shop?", "and likewise at `spec.listeners[2].tls.certificateRefs[0]`"];
     shop(&joined(&[&gateway, secret]), ROUTE).analyze().is(Exit::Problem, &advice);
 }

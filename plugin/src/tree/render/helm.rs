@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::sandbox::NetworkAccess;
 use super::tool::{self, ToolError};
 use crate::input::SourceFile;
-use crate::tree::budget::{FILE_BYTES, RenderBudget};
+use crate::tree::budget::{FILE_BYTES, RenderBudget, RenderLimit};
 use crate::tree::content::{Chart, Content, Release, Unrendered, merge_values};
 use crate::tree::document::{Document, first_set, items, parse_within, text};
 use crate::tree::files::{Files, Unreadable, normalized};
@@ -186,7 +186,9 @@ impl<'t> Charts<'t> {
     fn copy(&self, directory: &Path, target: &Path, dependents: &[PathBuf]) -> std::io::Result<Vec<Value>> {
         let canonical = directory.canonicalize()?;
         if dependents.contains(&canonical) {
-            return Err(std::io::Error::other(format!("the chart {} depends on itself", self.files.name(&canonical))));
+            self.files.budget.exceed(RenderLimit::ChartCycle);
+            self.files.budget.blame(&self.files.name(&canonical));
+            return Err(std::io::Error::other(RenderLimit::ChartCycle.to_string()));
         }
         let chain = [dependents, &[canonical]].concat();
         let budget = &self.files.budget;
