@@ -101,7 +101,8 @@ fn product_code_has_no_allow_attributes() {
     let mut broken = Vec::new();
     for folder in product_folders() {
         for (path, text) in sources(folder) {
-            if text.contains("#[allow(") || text.contains("#![allow(") {
+            let is_generated = path.parent().is_some_and(|folder| folder.ends_with("proto/src/generated"));
+            if !is_generated && (text.contains("#[allow(") || text.contains("#![allow(")) {
                 broken.push(format!("{}: use `#[expect(lint, reason = \"…\")]`", path.display()));
             }
         }
