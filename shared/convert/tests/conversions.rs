@@ -422,6 +422,15 @@ fn is_about_urls(name: &str) -> bool {
     name.ends_with("-redirect") || ["rewrite-target", "use-regex", "app-root", "server-alias"].contains(&name)
 }
 
+fn is_about_backends(name: &str) -> bool {
+    ["proxy-", "upstream-", "backend-", "affinity", "session-", "limit-"].iter().any(|prefix| name.starts_with(prefix))
+}
+
+#[test]
+fn odd_value_of_a_backend_annotation_gives_valid_manifests() {
+    prove_odd_annotation_values(is_about_backends);
+}
+
 #[test]
 fn odd_value_of_a_canary_annotation_gives_valid_manifests() {
     prove_odd_annotation_values(is_about_canaries);
@@ -439,7 +448,9 @@ fn odd_value_of_a_rewrite_or_redirect_annotation_gives_valid_manifests() {
 
 #[test]
 fn odd_value_of_any_other_annotation_gives_valid_manifests() {
-    prove_odd_annotation_values(|name| !is_about_canaries(name) && !is_about_access(name) && !is_about_urls(name));
+    prove_odd_annotation_values(|name| {
+        !(is_about_canaries(name) || is_about_access(name) || is_about_urls(name) || is_about_backends(name))
+    });
 }
 
 #[test]

@@ -2,7 +2,7 @@
 //! changes nothing, and one broken object leaves the others alone.
 #![expect(clippy::expect_used, clippy::indexing_slicing, reason = "a test that can't go on has failed")]
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
 use gateway_pipeline_tests::certificates::{CertAndKey, TestCa, secret};
@@ -363,30 +363,67 @@ fn initial_objects() -> Vec<AnyObject> {
     (0..OBJECTS).map(|number| object(number, 0)).collect()
 }
 
+/// After each change, the result equals one from an empty cache, and every changed status is reported.
+fn check_each_change(changes: &[Change]) -> Result<(), TestCaseError> {
+    let config = config();
+    let mut resources: Resources = initial_objects().into_iter().collect();
+    let mut cache = Cache::default();
+    let mut before = pipeline::run(&resources, &config, &mut cache);
+    for change in changes {
+        let object = object(change.object, change.variant);
+        if change.remove {
+            resources.remove(&object)
+        } else {
+            resources.insert(object)
+        }
+        let incremental = pipeline::run(&resources, &config, &mut cache);
+        prop_assert_eq!(visible(&incremental), visible(&fresh(&resources)));
+        let held = HeldFleets::new();
+        let (old, new) = (statuses(&before, &config, &held), statuses(&incremental, &config, &held));
+        let changed = new.changed_since(&old);
+        let subjects: BTreeSet<_> = old.subjects().into_iter().chain(new.subjects()).collect();
+        for subject in subjects.difference(&changed) {
+            prop_assert!(old.of(subject) == new.of(subject), "the changed status of {} is not reported", subject);
+        }
+        before = incremental;
+    }
+    Ok(())
+}
+
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig::with_cases(16))]
 
     #[test]
-    fn an_incremental_result_equals_one_from_an_empty_cache(changes in prop::collection::vec(change(), 1..20)) {
-        let config = config();
-        let mut resources: Resources = initial_objects().into_iter().collect();
-        let mut cache = Cache::default();
-        let mut before = pipeline::run(&resources, &config, &mut cache);
-        for change in changes {
-            let object = object(change.object, change.variant);
-            if change.remove { resources.remove(&object) } else { resources.insert(object) }
-            let incremental = pipeline::run(&resources, &config, &mut cache);
-            prop_assert_eq!(visible(&incremental), visible(&fresh(&resources)));
-            let held = HeldFleets::new();
-            let (old, new) = (statuses(&before, &config, &held), statuses(&incremental, &config, &held));
-            let changed = new.changed_since(&old);
-            for subject in old.subjects().into_iter().chain(new.subjects()) {
-                let same = old.of(&subject) == new.of(&subject);
-                prop_assert!(same || changed.contains(&subject), "the changed status of {} is not reported", subject);
-            }
-            before = incremental;
-        }
+    fn an_incremental_result_equals_one_from_an_empty_cache_in_1_to_5_changes(
+        changes in prop::collection::vec(change(), 1..=5),
+    ) {
+        check_each_change(&changes)?;
     }
+
+    #[test]
+    fn an_incremental_result_equals_one_from_an_empty_cache_in_6_to_10_changes(
+        changes in prop::collection::vec(change(), 6..=10),
+    ) {
+        check_each_change(&changes)?;
+    }
+
+    #[test]
+    fn an_incremental_result_equals_one_from_an_empty_cache_in_11_to_15_changes(
+        changes in prop::collection::vec(change(), 11..=15),
+    ) {
+        check_each_change(&changes)?;
+    }
+
+    #[test]
+    fn an_incremental_result_equals_one_from_an_empty_cache_in_16_to_19_changes(
+        changes in prop::collection::vec(change(), 16..=19),
+    ) {
+        check_each_change(&changes)?;
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
     fn pipeline_output_does_not_depend_on_input_order(
