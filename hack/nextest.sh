@@ -20,7 +20,7 @@ if [ "${GATEWAY_TEST_NETWORK:-}" = shared ]; then
   why="GATEWAY_TEST_NETWORK=shared"
 elif why=$(hack/isolate.sh true 2>&1); then
   # Most tests with an Envoy wait for most of their time. .config/nextest.toml limits those that compute.
-  export NEXTEST_TEST_THREADS=${NEXTEST_TEST_THREADS:-$((3 * $(getconf _NPROCESSORS_ONLN)))}
+  export NEXTEST_TEST_THREADS=${NEXTEST_TEST_THREADS:-$((4 * $(getconf _NPROCESSORS_ONLN)))}
   exec "$nextest" nextest run --locked --workspace "$@"
 fi
 
