@@ -60,10 +60,10 @@ test: ## Run all tests that need no golden cases or cluster; gets their tools an
 	@echo "not run: golden cases (make score), generated files (make crds protos), tests that need root or a cluster (make test-root test-cluster)"
 
 # gateway-tools has no library, so nothing of it is built. It stays selected to keep the features of `--workspace`.
-SLOW_CRATES := gateway-agent kubectl-gateway gateway-tests gateway-demo gateway-convert gateway-shared gateway-install
+OTHER_CRATES := gateway-agent kubectl-gateway gateway-tests gateway-demo gateway-convert gateway-install gateway-proto gateway-core gateway-shared
 .PHONY: test-fast test-root
 test-fast: ## Run the tests from manifests to xDS and reports; needs no Envoy or other tool ([ONLY=cors])
-	$(THREADS) cargo test --quiet --locked --workspace $(SLOW_CRATES:%=--exclude %) --lib --test pipeline $(ONLY)
+	$(THREADS) cargo test --quiet --locked --workspace $(OTHER_CRATES:%=--exclude %) --lib --test pipeline $(ONLY)
 
 test-root: ## Check, as root, that another user can't open a standalone agent's sockets and files
 	@hack/nextest.sh --test e2e --run-ignored only file_permissions::
