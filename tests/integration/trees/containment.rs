@@ -6,6 +6,8 @@ use std::os::unix::fs::symlink;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use kubectl_gateway::exit::Exit;
 
 use super::charts::{release, write_chart};
@@ -270,6 +272,33 @@ fn translate_with_k_refuses_what_a_tree_leaves_out() {
     ] {
         shop(more).run("translate -k TREE").is(Exit::BadInput, &[why, "build them yourself"]);
     }
+}
+
+#[test]
+fn base_that_only_kustomize_would_see_is_not_read_with_k() {
+    let outside = Repository::with(&[("kustomization.yaml", "resources: [route.yaml]\n"), ("route.yaml", &outsider())]);
+    let base = format!("../{}", outside.0.path().file_name().unwrap().display());
+    for (more, why) in [
+        (format!("- !!binary {}\n", STANDARD.encode(&base)), "a YAML tag"),
+        (format!("- missing.yaml\n<<: {{resources: [{base}]}}\n"), "a merge key"),
+        (format!("#\u{85}- !!binary {}\n", STANDARD.encode(&base)), "a Unicode line break"),
+    ] {
+        let repository = shop(&more);
+        repository.run("translate -k TREE").is(Exit::BadInput, &[why]).lacks("outsider");
+        repository.run("analyze -k TREE").lacks("outsider");
+    }
+}
+
+#[test]
+fn translate_with_k_runs_built_in_plugins_that_name_files_of_the_tree() {
+    let repository = shop("transformers: [patch.yaml]\ngenerators: [generator.yaml]\n");
+    repository.write("patch.yaml", &transformer("PatchTransformer", "path: ops.json\ntarget: {kind: HTTPRoute}"));
+    repository.write("ops.json", r#"[{"op": "replace", "path": "/spec/hostnames/0", "value": "new.example.com"}]"#);
+    repository.write("generator.yaml", &transformer("ConfigMapGenerator", "files: [key=ops.json]"));
+    repository.run("translate -k TREE").is(Exit::Success, &["new.example.com"]);
+
+    repository.write("generator.yaml", &transformer("ConfigMapGenerator", "files: [key=.git/HEAD]"));
+    repository.run("translate -k TREE").is(Exit::BadInput, &[".git/HEAD", "outside the tree"]);
 }
 
 #[test]

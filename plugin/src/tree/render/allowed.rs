@@ -210,6 +210,49 @@ pub(super) fn transformer(written: &Value) -> Result<Value, String> {
     Ok(Value::Object(copy))
 }
 
+/// The files that the built-in generator or transformer `written` reads, or why it isn't run.
+pub(super) fn files_of_built_in(written: Value) -> Result<Vec<String>, String> {
+    let is_generator = ["ConfigMapGenerator", "SecretGenerator"].contains(&text(&written, "/kind"));
+    let is_built_in = text(&written, "/apiVersion") == "builtin";
+    let (Value::Object(mut fields), true) = (written, is_built_in) else {
+        return Err("plugins aren't run".to_owned());
+    };
+    let mut files = Vec::new();
+    for name in ["path", "paths", "env", "envs", "files"] {
+        let entries = match fields.shift_remove(name) {
+            Some(Value::Array(entries)) => entries,
+            Some(entry) => vec![entry],
+            None => Vec::new(),
+        };
+        for entry in entries {
+            let entry = entry.as_str().ok_or_else(|| format!("its field `{name}` has the wrong type"))?;
+            let file = match entry.split_once('=') {
+                Some((_key, file)) if name == "files" => file,
+                _ => entry,
+            };
+            files.push(file.to_owned());
+        }
+    }
+    if let Some(Value::Array(replacements)) = fields.get_mut("replacements") {
+        for replacement in replacements.iter_mut().filter_map(Value::as_object_mut) {
+            match replacement.shift_remove("path") {
+                Some(Value::String(file)) => files.push(file),
+                Some(_) => return Err("the `path` of a replacement has the wrong type".to_owned()),
+                None => {}
+            }
+        }
+    }
+    if is_generator {
+        fields.shift_remove("metadata");
+        if let Some(path) = first_unknown_field(&fields, &[HEADER, PLAIN_GENERATOR], "") {
+            return Err(format!("the generator isn't run, because its field `{path}` is unknown"));
+        }
+    } else {
+        transformer(&Value::Object(fields))?;
+    }
+    Ok(files)
+}
+
 /// What an entry of `resources` or `components` names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reference {

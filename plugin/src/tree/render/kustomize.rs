@@ -16,6 +16,7 @@ use gateway_shared::resources::decode;
 use serde_json::{Map, Value, json};
 
 use super::allowed::{self, Reference};
+use super::ambiguous::first_ambiguity;
 use super::helm::Charts;
 use super::sandbox::NetworkAccess;
 use super::tool::{self, ToolError};
@@ -125,7 +126,7 @@ impl<'t> Stage<'t> {
             return Err(Violation::NotAllowed(why));
         }
         if content.has_unread_parts {
-            return Err(Violation::NotAllowed("generators and validators aren't run".to_owned()));
+            return Err(Violation::NotAllowed("validators aren't run".to_owned()));
         }
         if let Some(error) = content.findings.iter().find(|finding| finding.severity == Severity::Error) {
             return Err(Violation::NotAllowed(format!("{}: {}", error.object.name, error.cause)));
@@ -171,6 +172,9 @@ impl<'t> Stage<'t> {
             job.problem(Severity::Error, "the kustomization isn't a YAML mapping".to_owned(), "");
         }
         Self::note_unread_fields(&kustomization, &mut job);
+        if let Some(file) = &file {
+            self.note_ambiguity(&file.source.name, &file.source.text, &mut job);
+        }
         self.files.budget.spend_bytes(FILE_BYTES);
         self.files.budget.spend_value(&kustomization);
         self.open.push(directory.to_path_buf());
@@ -196,6 +200,16 @@ impl<'t> Stage<'t> {
         }
     }
 
+    /// Keeps kustomize from getting the original of `text` if it may read that differently.
+    fn note_ambiguity(&self, name: &str, text: &str, job: &mut KustomizeJob) {
+        let Some(what) = first_ambiguity(text) else { return };
+        job.content.has_unread_parts = true;
+        if self.is_check {
+            job.content
+                .leave_unchecked(name.to_owned(), format!("it has {what}, which kustomize may read differently"));
+        }
+    }
+
     fn write(
         &mut self,
         base: &Path,
@@ -213,7 +227,11 @@ impl<'t> Stage<'t> {
             own.extend(strings(source, pointer).filter_map(|it| self.resource(base, it, &mut documents, job)));
         }
         for reference in strings(source, "/generators") {
-            self.generator(base, reference, &mut documents, job);
+            if self.is_check {
+                self.check_built_in(base, reference, job);
+            } else {
+                self.generator(base, reference, &mut documents, job);
+            }
         }
         for (chart, written) in items(source, "/helmCharts").iter().filter_map(|chart| Some((chart, written?))) {
             // Kustomize itself refuses charts.
@@ -241,8 +259,10 @@ impl<'t> Stage<'t> {
         let configurations = configurations.iter().map(|it| job.add_file(&it.text)).collect::<Result<Vec<_>, _>>()?;
         let mut transformers = Vec::new();
         for reference in strings(source, "/transformers") {
-            // Kustomize takes an inline text that it can't decode for a path or a URL, so each gets a file.
-            if let Some(copy) = self.transformer(base, reference, job) {
+            if self.is_check {
+                self.check_built_in(base, reference, job);
+            } else if let Some(copy) = self.transformer(base, reference, job) {
+                // Kustomize takes an inline text that it can't decode for a path or a URL, so each gets a file.
                 transformers.push(job.add_file(copy)?);
             }
         }
@@ -387,6 +407,30 @@ impl<'t> Stage<'t> {
             }
         }
         Some(copy)
+    }
+
+    /// Checks that the generators or transformers in `reference` are built in, and name only files of the tree.
+    fn check_built_in(&self, base: &Path, reference: &str, job: &mut KustomizeJob) {
+        let written = if reference.contains('\n') {
+            reference.to_owned()
+        } else {
+            let Some(file) = self.file(base, reference, job) else { return };
+            file.text.clone()
+        };
+        let name = reference.lines().next().unwrap_or_default();
+        self.note_ambiguity(name, &written, job);
+        for document in decode::documents(&written) {
+            let parsed = parse_within(document.text, &self.files.budget).ok_or_else(|| "it isn't YAML".to_owned());
+            let paths = match parsed.and_then(allowed::files_of_built_in) {
+                Ok(paths) => paths,
+                Err(why) => return job.leave_out(name, &Unreadable::Invalid(why)),
+            };
+            for path in paths {
+                if let Err(why) = self.files.resolve(base, &path) {
+                    job.leave_out(name, &Unreadable::Invalid(format!("it names {path}: {why}")));
+                }
+            }
+        }
     }
 
     /// All patches, inline.

@@ -1,6 +1,7 @@
 //! Renders kustomizations and charts with the real tools, and lets those read nothing but copies from the tree.
 
 mod allowed;
+mod ambiguous;
 pub(super) mod helm;
 pub(super) mod kustomize;
 pub(super) mod sandbox;
