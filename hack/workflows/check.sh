@@ -20,7 +20,9 @@ make_as_root() {
 
 case ${1:-} in
   lint) make lint crds protos ;;
-  test) make test values feature-pairs VALUES="--count 200" ;;
+  test)
+    make test values feature-pairs VALUES="--count 200"
+    make_as_root test-root ;;
   packaging) make test-krew test-release ;;
   platforms) make check-platforms test-arm64 ;;
   score) make score envoy-accepts PEER_SOURCE="${PEER_SOURCE:?}" ACCEPTS="--mutants 100" ;;

@@ -1,4 +1,4 @@
-//! Polling for a condition. No other test code has a loop that waits.
+//! Polling for a condition. Tests use this, and have no loop of their own that waits.
 
 use std::fmt::Debug;
 use std::time::{Duration, Instant};
