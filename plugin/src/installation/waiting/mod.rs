@@ -1,5 +1,6 @@
 //! Waits for applied objects to become ready: CRDs, certificates, the agent.
 
+use std::cell::Cell;
 use std::future::Future;
 use std::time::Duration;
 
@@ -147,14 +148,13 @@ pub async fn agent(
     step: &mut StepProgress,
     printer: &mut Printer<'_>,
 ) -> Result<String, Failure> {
+    let was_ready = Cell::new(false);
     let outcome = until(deadline, step, printer, || async {
         let deployment = live::get_typed::<Deployment>(&cluster.client, namespace, NAME);
         let deployment = cluster.request("get the agent's Deployment", deployment).await?;
         let pods = newest(pods(cluster, namespace, CONTROL_PLANE_SELECTOR).await?);
-        Ok(match rollout::progress(&deployment, &pods) {
-            RolloutProgress::Ready(message) => PollState::Done(message),
-            RolloutProgress::Waiting(message) => PollState::NotYet(message),
-        })
+        let progress = rollout::progress(&deployment, &pods);
+        Ok(confirmed(progress, &was_ready, Instant::now() >= deadline))
     });
     let why = match outcome.await? {
         Ok(message) => return Ok(message),
@@ -171,6 +171,16 @@ pub async fn agent(
             ShellCommand::new("kubectl describe pods").namespace(namespace).words("-l control-plane=envoy-gateway")
         ))
         .hint("fix the cause, then run the same command again to resume"))
+}
+
+/// A rollout is done when two polls in a row find it ready: a new pod can be reported ready, and then for a moment as
+/// not ready. The last poll before the timeout needs no second one.
+fn confirmed(progress: RolloutProgress, was_ready: &Cell<bool>, is_last_poll: bool) -> PollState {
+    let is_repeated = was_ready.replace(matches!(progress, RolloutProgress::Ready(_)));
+    match progress {
+        RolloutProgress::Ready(message) if is_repeated || is_last_poll => PollState::Done(message),
+        RolloutProgress::Ready(message) | RolloutProgress::Waiting(message) => PollState::NotYet(message),
+    }
 }
 
 /// The failure of a wait for `pods`. If they can't pull an unreleased default image, the hints say how to build one.
@@ -234,6 +244,28 @@ mod tests {
                 assert!(text.contains(part), "{reason}: no `{part}` in: {text}");
             }
         }
+    }
+
+    /// Whether the rollout is done after each poll, given whether that poll found it ready.
+    fn done_after(polls: &[bool], is_last_poll: bool) -> Vec<bool> {
+        let was_ready = Cell::new(false);
+        let mut results = Vec::new();
+        for is_ready in polls {
+            let progress = if *is_ready { RolloutProgress::Ready } else { RolloutProgress::Waiting };
+            let state = confirmed(progress(String::new()), &was_ready, is_last_poll);
+            results.push(matches!(state, PollState::Done(_)));
+        }
+        results
+    }
+
+    #[test]
+    fn rollout_that_is_ready_for_only_one_poll_is_not_done() {
+        assert_eq!(done_after(&[true, false, true, true], false), [false, false, false, true]);
+    }
+
+    #[test]
+    fn rollout_that_is_ready_at_the_timeout_is_done() {
+        assert_eq!(done_after(&[false, true], true), [false, true]);
     }
 
     #[test]
