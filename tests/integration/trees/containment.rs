@@ -281,6 +281,7 @@ fn base_that_only_kustomize_would_see_is_not_read_with_k() {
     for (more, why) in [
         (format!("- !!binary {}\n", STANDARD.encode(&base)), "a YAML tag"),
         (format!("- missing.yaml\n<<: {{resources: [{base}]}}\n"), "a merge key"),
+        (format!("commonLabels: {{}}\n<<: {{resources: [{base}]}}\n"), "a merge key"),
         (format!("#\u{85}- !!binary {}\n", STANDARD.encode(&base)), "a Unicode line break"),
     ] {
         let repository = shop(&more);
