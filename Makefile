@@ -71,9 +71,11 @@ test-root: ## Check, as root, that another user can't open a standalone agent's 
 crds: ## Check that the CRD files match the Rust types; BLESS=1 regenerates them
 	cargo test --locked --workspace --features gateway-api/crds --test crds
 
+# The generator runs once, so optimizing these costs more than it saves.
+UNOPTIMIZED := prost-reflect prost-types regex-automata
 .PHONY: protos
 protos: ## Check that the generated protobuf code matches the .proto files; BLESS=1 regenerates it
-	cargo test --locked $(CARGO_FLAGS) -p gateway-proto --features generator --test generated
+	cargo test --locked $(CARGO_FLAGS) $(UNOPTIMIZED:%=--config profile.dev.package.%.opt-level=0) -p gateway-proto --features generator --test generated
 
 mistakes: ## Check that explain diagnoses common mistakes and that its fixes work ([MISTAKE=port])
 	@hack/nextest.sh --test mistakes $(MISTAKE)
@@ -107,7 +109,7 @@ oldest-envoy-accepts:
 
 .PHONY: ingress-samples
 ingress-samples: ## Convert real Ingresses, and check the proof and that Envoy accepts each result (SAMPLES=DIR)
-	@INGRESS_SAMPLES="$(abspath $(SAMPLES))" hack/nextest.sh --test e2e --run-ignored only --no-capture convert::samples
+	@INGRESS_SAMPLES="$(abspath $(SAMPLES))" hack/nextest.sh --test ingress_samples --run-ignored only
 
 fuzz: ## Fuzz manifests or one parser, and fail on a panic ([CORPUS=DIR] [FUZZ="--minutes 60 --seed 2 --parser cel --envoy"])
 	@envoy=$$(hack/get-envoy.sh) && ENVOY_BINARY="$$envoy" $(TOOLS) fuzz $(CORPUS:%=%/translate) $(FUZZ)

@@ -59,7 +59,10 @@ fn tests() -> Vec<Test> {
         cluster_test!("own_objects", environments::existing_service_account_and_kube_root_ca_can_be_referenced),
         cluster_test!("monitoring", monitoring::dashboards_have_data).long(),
         cluster_test!("night", transcript::troubleshooting_transcript_matches_real_output),
-        Test::of_mistakes("mistakes").long(),
+        Test::of_cases("mistakes", mistakes::marked_cases, |cluster, case| {
+            Box::pin(mistakes::mistake_is_diagnosed_and_fixed(cluster, case))
+        })
+        .long(),
         cluster_test!("backend_pods", backend_pods::cause_of_a_service_without_ready_endpoints_is_named).long(),
         cluster_test!(
             "other_control_plane",
@@ -90,7 +93,14 @@ fn tests() -> Vec<Test> {
         cluster_test!("agent_killed", outage::killing_the_agent_repeatedly_fails_no_request).long(),
         cluster_test!("leader_killed", outage::second_replica_takes_over_when_leader_is_killed),
         cluster_test!("api_server_stopped", outage::api_server_outage_fails_no_request).long().local_only(),
-        cluster_test!("without_agent", without_agent::plugin_explains_cluster_objects_without_an_agent).long(),
+        cluster_test!("without_agent", without_agent::route_without_an_agent_is_serving_only_with_port_forward).long(),
+        Test::of_cases("without_agent", without_agent::catalogue::case_names, |cluster, case| {
+            Box::pin(without_agent::catalogue::mistake_is_diagnosed(cluster, case))
+        })
+        .long(),
+        cluster_test!("without_agent", without_agent::catalogue::most_mistakes_were_admitted_and_analyze_reads_them)
+            .long(),
+        cluster_test!("without_agent", without_agent::agent_that_is_scaled_up_again_becomes_ready).long(),
         cluster_test!("conformance", conformance::conformance_subset_passes),
         cluster_test!(
             "namespace_mode",

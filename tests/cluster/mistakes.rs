@@ -1,6 +1,7 @@
 //! The mistakes of the catalogue that are marked `cluster`. Their backends run in this program.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 use anyhow::{Context as _, anyhow, ensure};
 use gateway_shared::reports::report::Report;
@@ -12,6 +13,7 @@ use gateway_tests::{ports, wait};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::cluster::{Cluster, WAIT_TIMEOUT};
+use crate::suite::Case;
 
 /// The kinds that cases and their fixes create or change.
 const KINDS: &str = "httproutes,services,backendtlspolicies,backendtrafficpolicies,securitypolicies";
@@ -31,7 +33,8 @@ pub(crate) fn marked_cases() -> anyhow::Result<Vec<String>> {
 }
 
 /// The cases share their namespaces and their Gateway, so that only one proxy starts. The last case removes them.
-pub(crate) async fn mistake_is_diagnosed_and_fixed(cluster: &Cluster, name: &str, is_last: bool) -> anyhow::Result<()> {
+pub(crate) async fn mistake_is_diagnosed_and_fixed(cluster: Arc<Cluster>, case: Case) -> anyhow::Result<()> {
+    let Case { name, is_last } = case;
     let (authority, own) = (TestCa::new(), cluster.own_address().await?);
     let behind = CatalogueBackends::start(&authority).await;
     // Other tests use the catalogue's namespaces.
@@ -53,11 +56,11 @@ pub(crate) async fn mistake_is_diagnosed_and_fixed(cluster: &Cluster, name: &str
     }
     cluster.create_namespace("mistakes").await?;
     cluster.create_namespace("mistakes-edge").await?;
-    let mut case = mistakes::named(name, &authority).with_replacements(&places);
+    let mut case = mistakes::named(&name, &authority).with_replacements(&places);
     let answer = &mut case.head.answer;
     answer.object = answer.object.replace("shop/", "mistakes/");
     answer.says = answer.says.replace("shop/", "mistakes/");
-    let tested = break_diagnose_and_fix(cluster, &case).await;
+    let tested = break_diagnose_and_fix(&cluster, &case).await;
     if is_last {
         cluster.kubectl.run(&["delete", KINDS, "--all", "-n", "mistakes"]).await?;
         cluster.delete_namespace("mistakes").await?;

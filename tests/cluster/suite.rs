@@ -11,7 +11,6 @@ use libtest_mimic::{Failed, Trial};
 use tokio::task::LocalSet;
 
 use crate::cluster::Cluster;
-use crate::mistakes;
 
 /// A running test.
 type TestFuture = Pin<Box<dyn Future<Output = anyhow::Result<()>>>>;
@@ -38,8 +37,18 @@ enum Body {
         path: &'static str,
         start: fn(Arc<Cluster>) -> TestFuture,
     },
-    /// One test for each marked case of the catalogue of mistakes.
-    Mistakes,
+    /// One test for each case.
+    Cases {
+        names: fn() -> anyhow::Result<Vec<String>>,
+        start: fn(Arc<Cluster>, Case) -> TestFuture,
+    },
+}
+
+/// One of the cases of a [`Test`].
+pub(crate) struct Case {
+    pub(crate) name: String,
+    /// The last case removes what the cases share.
+    pub(crate) is_last: bool,
 }
 
 /// The clusters that a test runs in. In others, it is ignored.
@@ -56,13 +65,17 @@ impl Test {
         Self { name, body: Body::Function { path, start }, is_long: false, runs_in: Clusters::All }
     }
 
-    /// The tests of the catalogue of mistakes.
-    pub(crate) fn of_mistakes(name: &'static str) -> Self {
-        Self { name, body: Body::Mistakes, is_long: false, runs_in: Clusters::All }
+    /// One test for each of the `names`.
+    pub(crate) fn of_cases(
+        name: &'static str,
+        names: fn() -> anyhow::Result<Vec<String>>,
+        start: fn(Arc<Cluster>, Case) -> TestFuture,
+    ) -> Self {
+        Self { name, body: Body::Cases { names, start }, is_long: false, runs_in: Clusters::All }
     }
 
-    /// It waits for rollouts, timeouts or scrapes. It may depend only on `install` and `quickstart`, and no other test
-    /// may depend on it.
+    /// It waits for rollouts, timeouts or scrapes. It may depend only on `install` and `quickstart`, and only tests
+    /// with the same short name may depend on it.
     pub(crate) fn long(self) -> Self {
         Self { is_long: true, ..self }
     }
@@ -95,22 +108,17 @@ pub(crate) fn trials(tests: Vec<Test>) -> anyhow::Result<Vec<Trial>> {
                 let trial = Trial::test(format!("{prefix}::{description}"), move || run(start));
                 trials.push(trial.with_ignored_flag(!can_run));
             }
-            Body::Mistakes => {
-                let cases = mistakes::marked_cases()?;
-                for case in &cases {
-                    let trial = mistake_trial(&prefix, case.clone(), cases.last() == Some(case));
+            Body::Cases { names, start } => {
+                let names = names()?;
+                for name in &names {
+                    let case = Case { name: name.clone(), is_last: names.last() == Some(name) };
+                    let trial = Trial::test(format!("{prefix}::{name}"), move || run(|cluster| start(cluster, case)));
                     trials.push(trial.with_ignored_flag(!can_run));
                 }
             }
         }
     }
     Ok(trials)
-}
-
-fn mistake_trial(prefix: &str, case: String, is_last: bool) -> Trial {
-    Trial::test(format!("{prefix}::{case}"), move || {
-        run(|cluster| Box::pin(async move { mistakes::mistake_is_diagnosed_and_fixed(&cluster, &case, is_last).await }))
-    })
 }
 
 /// Runs one test. If it fails or panics, prints the state of the cluster.

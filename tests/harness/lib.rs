@@ -13,6 +13,7 @@ pub mod cases;
 pub mod catalogue_backends;
 pub mod certificates;
 pub mod client;
+pub mod conversion;
 pub mod envoy;
 pub mod envoy_validator;
 pub mod extension_server;

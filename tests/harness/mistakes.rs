@@ -169,11 +169,22 @@ pub fn named(name: &str, authority: &TestCa) -> MistakeCase {
     read_case(name, &PemPlaceholders::new(authority))
 }
 
+/// What the case with one of the [`names`] says about itself. It is much cheaper than [`named`].
+///
+/// # Panics
+/// When its file isn't a case.
+pub fn header(name: &str) -> CaseHeader {
+    let text = read(name);
+    let (head, _manifests) = text.split_once("\n---\n").unwrap_or((&text, ""));
+    serde_yaml::from_str(head).unwrap_or_else(|why| panic!("{name}: {why}"))
+}
+
+fn read(name: &str) -> String {
+    let path = folder().join(format!("{name}.yaml"));
+    std::fs::read_to_string(&path).unwrap_or_else(|why| panic!("{}: {why}", path.display()))
+}
+
 fn read_case(name: &str, words: &PemPlaceholders) -> MistakeCase {
-    let read = |name: &str| {
-        let path = folder().join(format!("{name}.yaml"));
-        std::fs::read_to_string(&path).unwrap_or_else(|why| panic!("{}: {why}", path.display()))
-    };
     let base = |name: &str| read(&format!("base/{name}"));
     MistakeCase::read(name.to_owned(), &read(name), base, words).unwrap_or_else(|why| panic!("{name}: {why}"))
 }

@@ -7,6 +7,7 @@ use gateway_shared::convert::proof::outcome::Outcome;
 use gateway_shared::convert::proof::prove;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::{TestResponse, get};
+use gateway_tests::conversion::{conversion_of, stand_in_certificate};
 use gateway_tests::manifests::service;
 use gateway_tests::plugin::plugin;
 use gateway_tests::ports;
@@ -14,8 +15,8 @@ use gateway_tests::rng::SeededRng;
 use kubectl_gateway::exit::Exit;
 use serde_json::json;
 
+use super::ConvertedGateway;
 use super::nginx::Nginx;
-use super::{ConvertedGateway, conversion_of, stand_in_certificate};
 
 const HOSTS: usize = 40;
 const SERVICES: [&str; 3] = ["red", "green", "blue"];

@@ -3,31 +3,14 @@
 
 mod generated;
 mod nginx;
-mod samples;
 mod traffic;
 
-use gateway_shared::convert::conversion::{Conversion, convert};
-use gateway_shared::convert::input::Input;
-use gateway_shared::convert::options::Options;
-use gateway_shared::convert::proof::stand_ins::StandInCertificate;
-use gateway_tests::certificates::{CertAndKey, TestCa};
 use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::plugin::plugin;
 use gateway_tests::ports;
 
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
-
-fn conversion_of(manifests: &str) -> Conversion {
-    let mut input = Input::default();
-    input.add_file("input", manifests, "default").expect("the input is valid");
-    convert(&input, &Options::default()).expect("the input has Ingresses")
-}
-
-fn stand_in_certificate() -> StandInCertificate {
-    let CertAndKey { certificate, key } = TestCa::new().certificate("stand-in.invalid");
-    StandInCertificate { certificate, key }
-}
 
 /// A standalone agent that serves the output of `convert`, on the tests' ports in place of 80 and 443.
 struct ConvertedGateway {
